@@ -22,6 +22,9 @@ const (
 	// FormatTypes adds counters, sets and maps.
 	FormatTypes Format = 6
 
+	// FormatLives adds the lives of keys, and ends that are versions of their own.
+	FormatLives Format = 7
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatTypes
+	FormatNewest = FormatLives
 )
