@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/merkle"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -216,81 +215,14 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 // the others have missed. Of larger ones, only the change is sent.
 const WholeSetBytes = 4 << 10
 
-// applyWrite returns the record after a write, without checking any limit, and the
-// result for the coordinator. It has no flush yet, and only the changed part of the set.
-func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalResult) {
-	context := w.Context
-	if w.Overwrite {
-		context = rec.set.Clock.Join(context)
-	}
-	epoch := rec.epoch
-	if epoch.Start != r.config.Start && (epoch.IsZero() || !bug.On(bug.ContinueEpoch)) || r.detectLostData(rec, context) {
-		epoch = r.freshEpoch(rec.set.Clock, context)
-	}
-	if w.ReplaceEnded && !bug.On(bug.KeepEndedSiblings) {
-		rec.set = rec.set.WithoutEnded(w.Wall)
-	}
-	actor := version.Actor{Node: r.config.Self, Epoch: epoch}
-	known := rec.set
-	if !w.Known.IsEmpty() {
-		var err error
-		if known, err = version.Merge(known, w.Known); err != nil {
-			r.Conflict()
-			return rec, core.LocalResult{Code: core.CodeStopped}
-		}
-	}
-	if w.Update != nil {
-		return r.applyUpdate(rec, known, actor, &w)
-	}
-	if bug.On(bug.DeleteHalf) && w.Write.Tombstone && known.CountParts() > 1 {
-		context = version.DotsOf(known.Versions[:len(known.Versions)/2])
-	}
-	if known.HasCounts() && !bug.On(bug.ForgetCounts) {
-		writes := types.Replace(known, context, w.Write)
-		w.Write, w.More = writes[0], append(writes[1:], w.More...)
-	}
-	set, dot := r.mint(rec.set, context, actor, w.Write)
-	var others version.Clock // the dots of w.More
-	for _, more := range w.More {
-		var other version.Dot
-		set, other = r.mint(set, version.Clock{}, actor, more)
-		others = others.With(other)
-	}
-	rec.epoch, rec.set = epoch, set
-	var seen version.Clock
-	switch {
-	case w.Overwrite && bug.On(bug.OverwriteOwnDot):
-		seen = others.With(dot)
-	case w.Overwrite, bug.On(bug.ContextCoversUnseen):
-		seen = set.Clock // it includes the context of the request
-	default:
-		seen = context.Join(others).With(dot)
-	}
-	return rec, core.LocalResult{Code: core.CodeOK, Set: set, Context: seen, Previous: known}
-}
-
-// applyUpdate is applyWrite for a change of a counter, set or map.
-func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.Actor, w *core.LocalWrite) (record, core.LocalResult) {
-	result, code := w.Update.Apply(known, types.Stamp{ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires})
-	if code != core.CodeOK {
-		return rec, core.LocalResult{Code: code}
-	}
-	rec.epoch, rec.set = actor.Epoch, result.Set
-	return rec, core.LocalResult{Code: core.CodeOK, Set: result.Delta, Number: result.Number, Context: result.Set.Clock}
-}
-
 // findWrites returns the dots of the versions that a write has minted earlier. If a part of them was
 // replaced since, it returns the others.
 func findWrites(set version.Siblings, w *core.LocalWrite) (minted version.Clock, found bool) {
+	minted = set.FindAll(w.More)
 	if v, ok := set.Find(w.Write.ID); ok {
-		minted, found = version.DotClock(v.Dot), true
+		minted = minted.With(v.Dot)
 	}
-	for i := range w.More {
-		if v, ok := set.Find(w.More[i].ID); ok {
-			minted, found = minted.With(v.Dot), true
-		}
-	}
-	return minted, found
+	return minted, !minted.IsEmpty()
 }
 
 // repeated returns the result of a repeated write, whose version is already in set.
@@ -319,50 +251,6 @@ func repeatedContext(w core.LocalWrite, set version.Siblings, minted version.Clo
 		return set.Clock
 	}
 	return minted
-}
-
-// mint adds a version to a set, as Siblings.Put does. The rest are seeded bugs.
-func (r *Replica) mint(set version.Siblings, context version.Clock, a version.Actor, w version.Write) (version.Siblings, version.Dot) {
-	if bug.On(bug.EqualDots) { // plain vector clocks: only the client's context determines the dot
-		fresh, dot := version.Siblings{Clock: context}.Put(version.Clock{}, a, w)
-		if merged, err := version.Merge(set, fresh); err == nil {
-			fresh = merged
-		}
-		return fresh, dot
-	}
-	if bug.On(bug.ContextNotJoined) {
-		after, dot := set.Put(context, a, w)
-		return version.Siblings{Clock: set.Clock.With(dot), Versions: after.Versions}, dot
-	}
-	return set.Put(context, a, w)
-}
-
-// maxEnded limits the siblings of a key together with those that have ended. There are many only if a
-// key is written all the time through nodes with a wrong clock, which do not replace them.
-const maxEnded = 100 * id.MaxSiblings
-
-// checkLimits reports whether a client's write may change a key's set from before to
-// after. Merges have no limits, so a set may already exceed them. Then a write is
-// allowed if it does not make the set larger. Siblings that have ended do not count. The
-// length of the clock only limits puts that leave siblings. So a client can always read the
-// key, and then replace or delete what it has read.
-func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
-	if n := len(after.Versions); n > id.MaxSiblings && n > len(before.Versions) {
-		parts := after.CountParts()
-		if parts > types.MaxFields && parts > before.CountParts() {
-			return core.CodeSetTooLarge
-		}
-		if after.CountNotEnded(w.Wall)-parts > id.MaxSiblings || bug.On(bug.KeepEndedSiblings) || n > maxEnded+parts {
-			return core.CodeTooManySiblings
-		}
-	}
-	if n := after.Size(); n > id.MaxSetBytes && n > before.Size() {
-		return core.CodeSetTooLarge
-	}
-	if n := after.Clock.Len(); n > id.MaxClockEntries && n > before.Clock.Len() && len(after.Versions) > 1 && !w.Write.Tombstone {
-		return core.CodeClockTooLong
-	}
-	return core.CodeOK
 }
 
 // detectLostData reports whether a clock from outside has a higher counter of the

@@ -304,11 +304,12 @@ func (w *writer) result(number int64) Result {
 
 // counted returns the versions whose amounts the writes keep. A node that gets only the delta needs them in its
 // clock. Otherwise it would drop the amounts, because it would take their versions for forgotten.
-func (w *writer) counted() (dots version.Clock) {
+func (w *writer) counted() version.Clock {
+	dots := make([]version.Dot, 0, len(w.amounts))
 	for i := range w.amounts {
 		if d := (version.Dot{Actor: w.amounts[i].actor, Counter: w.amounts[i].at}); w.set.Clock.Covers(d) {
-			dots = dots.With(d)
+			dots = append(dots, d)
 		}
 	}
-	return dots
+	return version.ClockOfDots(dots)
 }

@@ -80,6 +80,21 @@ func DotClock(d Dot) Clock {
 	return Clock{dots: []Dot{d}}
 }
 
+// RangeClock returns the clock that covers only n dots of an actor, from the counter first on.
+func RangeClock(a Actor, first uint64, n int) Clock {
+	switch {
+	case n == 0:
+		return Clock{}
+	case first == 1:
+		return Clock{vector: []Dot{{Actor: a, Counter: uint64(n)}}}
+	}
+	dots := make([]Dot, n)
+	for i := range dots {
+		dots[i] = Dot{Actor: a, Counter: first + uint64(i)}
+	}
+	return Clock{dots: dots}
+}
+
 // dotsClock returns the clock that covers only these dots, which must be sorted and without duplicates.
 func dotsClock(dots []Dot) Clock { return fold(nil, dots) }
 
@@ -89,8 +104,13 @@ func DotsOf(versions []Version) Clock {
 	for i := range versions {
 		dots[i] = versions[i].Dot
 	}
+	return ClockOfDots(dots)
+}
+
+// ClockOfDots returns the clock that covers only these dots, which must be valid. It reorders them and removes duplicates.
+func ClockOfDots(dots []Dot) Clock {
 	slices.SortFunc(dots, Dot.Compare)
-	return dotsClock(dots)
+	return dotsClock(slices.Compact(dots))
 }
 
 // search returns the index of the first entry of list whose actor is not below a. It does not use

@@ -83,6 +83,24 @@ func (s Siblings) Find(w WriteID) (Version, bool) {
 	return Version{}, false
 }
 
+// FindAll returns the dots of the versions that have the ID of one of the writes. It finds none for the zero ID.
+func (s Siblings) FindAll(writes []Write) Clock {
+	if len(writes) == 0 || len(s.Versions) == 0 {
+		return Clock{}
+	}
+	ids := make(map[WriteID]bool, len(writes))
+	for i := range writes {
+		ids[writes[i].ID] = !writes[i].ID.IsZero()
+	}
+	var dots []Dot
+	for i := range s.Versions {
+		if v := &s.Versions[i]; ids[v.WriteID] {
+			dots = append(dots, v.Dot)
+		}
+	}
+	return dotsClock(dots)
+}
+
 // CountParts returns the number of versions that are parts of a counter, set or map.
 func (s Siblings) CountParts() (n int) {
 	for i := range s.Versions {
