@@ -172,6 +172,8 @@ const (
 	ContinueShare
 	// DeleteHalf: a delete of a set or map removes half of it.
 	DeleteHalf
+	// CarryHidesShares: what a node keeps from an old disk replaces the shares of other nodes in a map.
+	CarryHidesShares
 
 	count // number of constants
 )
@@ -276,5 +278,6 @@ func names() []string { //nolint:funlen // a table
 		CountAgain:              "count-again",
 		ContinueShare:           "continue-share",
 		DeleteHalf:              "delete-half",
+		CarryHidesShares:        "carry-hides-shares",
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/core/coretest"
+	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -16,6 +17,7 @@ func typeScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "lost-share", Bug: bug.ContinueShare, Run: lostShare},
 		{Name: "half-deleted-set", Bug: bug.DeleteHalf, Run: halfDeletedSet},
+		{Name: "map-set-aside", Bug: bug.CarryHidesShares, Run: mapSetAside},
 	}
 }
 
@@ -86,6 +88,30 @@ func halfDeletedSet(t *testing.T) string {
 		if _, fields := types.Read(h.read(), 1); len(fields) > 0 {
 			return fmt.Sprintf("%d members of a deleted set are left", len(fields))
 		}
+	}
+	return ""
+}
+
+// newNamedHarness returns the replica of another node than a.
+func newNamedHarness(t *testing.T, self id.Node) *harness {
+	h := newHarness(t)
+	h.config.Self = self
+	return h
+}
+
+func addTo(field string, n int64) types.Change {
+	return types.Change{Action: types.Add, Field: []byte(field), Number: n}
+}
+
+// A adds 1 to a field, which B and C have, and then 2, which only C has. C adds 4 and sets its data aside. B gets what C
+// keeps.
+func mapSetAside(t *testing.T) string {
+	a, b, c := newHarness(t), newNamedHarness(t, "b"), newNamedHarness(t, "c")
+	b.apply(a.update(types.Map, addTo("f", 1)))
+	c.apply(a.update(types.Map, addTo("f", 2)))
+	b.apply(types.MintedIn(c.update(types.Map, addTo("f", 4)), "c", 1))
+	if _, fields := types.Read(b.read(), 1); len(fields) != 1 || string(fields[0].Value) != "5" {
+		return fmt.Sprintf("the map is %q, want f=5", fields)
 	}
 	return ""
 }

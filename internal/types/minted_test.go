@@ -5,6 +5,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/kv"
 	_ "github.com/dynamo-kv/dynamo/internal/seeded"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -21,6 +23,26 @@ func TestCounterAfterSetAside(t *testing.T) {
 	c.add(t, n0, 100)
 	if got := c.valueWith(t, n2, n0); got != 101 {
 		t.Errorf("the counter is %d, want 101", got)
+	}
+}
+
+// The same holds for each field of a map. That the node has removed another field, which was counted later, does not mean
+// that it has seen this one removed.
+func TestMapAfterSetAside(t *testing.T) {
+	change := func(set version.Siblings, node id.Node, action Action, field string, n int64) version.Siblings {
+		u := Update{Type: Map, Changes: []Change{{Action: action, Field: []byte(field), Number: n}}}
+		r, code := u.Apply(set, Stamp{Actor: version.Actor{Node: node, Epoch: version.Epoch{Start: 1, Seq: 1}}, Wall: 1})
+		if code != kv.CodeOK {
+			t.Fatal(code)
+		}
+		return r.Set
+	}
+	owner := change(change(version.Siblings{}, "a", Add, "removed", 1000), "a", Add, "kept", 1)
+	disk := change(change(owner, "a", Add, "kept", 10), "a", Add, "removed", 1000)
+	disk = change(change(disk, "c", Remove, "removed", 0), "c", Add, "kept", 100)
+	merged, err := version.Merge(owner, MintedIn(disk, "c", 1))
+	if _, fields := Read(merged, 1); err != nil || len(fields) != 1 || string(fields[0].Value) != "101" {
+		t.Errorf("the map is %q, want kept=101 (%v)", fields, err)
 	}
 }
 

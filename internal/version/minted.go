@@ -6,30 +6,34 @@ import "github.com/dynamo-kv/dynamo/internal/id"
 // these versions and the replaced ones, but no other version of s. So for the actor of each other
 // version it only covers lower counters. It also ends before each dot of ends.
 func (s Siblings) MintedIn(node id.Node, start uint64, ends ...Dot) Siblings {
-	var own, others Siblings
+	lowest := make(map[Actor]uint64) // the lowest counter of each actor that the clock must not cover
+	leaveOut := func(d Dot) {
+		if counter, found := lowest[d.Actor]; !found || d.Counter < counter {
+			lowest[d.Actor] = d.Counter
+		}
+	}
+	for _, end := range ends {
+		leaveOut(end)
+	}
+	var own Siblings
 	for _, v := range s.Versions {
 		if a := v.Dot.Actor; a.Node == node && a.Epoch.Start == start {
 			own.Versions = append(own.Versions, v)
 		} else {
-			others.Versions = append(others.Versions, v)
+			leaveOut(v.Dot)
 		}
 	}
 	if len(own.Versions) == 0 {
 		return Siblings{}
 	}
 	for _, d := range s.Clock.vector {
-		d.Counter = min(d.Counter, others.below(d.Actor, Dot{}))
-		for _, end := range ends {
-			if end.Actor == d.Actor {
-				d.Counter = min(d.Counter, end.Counter-1)
-			}
+		if end, found := lowest[d.Actor]; found {
+			d.Counter = min(d.Counter, end-1)
 		}
 		if d.Counter > 0 {
 			own.Clock.vector = append(own.Clock.vector, d)
 		}
 	}
-	for i := range own.Versions {
-		own.Clock = own.Clock.With(own.Versions[i].Dot)
-	}
+	own.Clock = own.Clock.Join(DotsOf(own.Versions))
 	return own
 }
