@@ -130,6 +130,8 @@ const (
 	TrustWrongClock
 	// AgreeWithoutDead: members that are dead do not count when the members agree on a format.
 	AgreeWithoutDead
+	// AgreeWhileDown: the trial period of an upgrade ends although a member is down.
+	AgreeWhileDown
 	// ServeOlder: members whose programs are too old for the cluster are served.
 	ServeOlder
 	// ReduceAtOnce: a request with enough votes for a reduced quorum does not wait for other nodes.
@@ -257,6 +259,7 @@ func names() []string { //nolint:funlen // a table
 		ForgetByOneClock:        "forget-by-one-clock",
 		TrustWrongClock:         "trust-wrong-clock",
 		AgreeWithoutDead:        "agree-without-dead",
+		AgreeWhileDown:          "agree-while-down",
 		ServeOlder:              "serve-older",
 		ReduceAtOnce:            "reduce-at-once",
 		NoMarkers:               "no-markers",

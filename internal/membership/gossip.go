@@ -72,6 +72,7 @@ func (m *Machine) afterRound(now core.Now, out *core.Out) {
 	}
 	m.checkDuplicate(now)
 	m.judgeClock(now)
+	m.watchUpgrade(now, out)
 	for _, p := range m.peers {
 		if p.health.latencies.refresh(now.Mono, m.latency) {
 			m.viewDirty, m.statusesStale = true, true
@@ -409,7 +410,7 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	p := m.peers[i]
 	m.handleDiskStamps(now, p, e, state, out)
 	if f := max(state.Format, core.FormatReleased); p.format != f && !m.isTooOld(f) {
-		p.format, m.viewDirty, m.upkeepDue = f, true, true
+		p.format, m.trialSince, m.viewDirty, m.upkeepDue = f, now.Mono, true, true
 	}
 	if e.Reply {
 		m.compareClock(now, p, e, state.Wall)

@@ -61,6 +61,9 @@ type Machine struct {
 	// Decisions about the cluster.
 	decisions decisions
 	upkeepDue bool // something has changed that may need a decision
+	// trialSince is when this node has last learned which format a new process of a member reads, or the time of its
+	// own start.
+	trialSince time.Duration
 	// hasLeft says that this node has left the cluster: it is leaving, and has delivered all its
 	// data. The disk knows it too, so that the node joins again as an empty one when it is started
 	// again.
@@ -257,7 +260,7 @@ func (m *Machine) Begin(now core.Now, out *core.Out) {
 	}
 	m.checkDiskAge(now)
 	m.statusDue, m.lastAnswer = now.Mono, now.Mono
-	m.wantedSince = now.Mono
+	m.wantedSince, m.trialSince = now.Mono, now.Mono
 	m.nextRound = now.Mono + m.withJitter(m.cfg.GossipInterval)
 	m.nextSeedRequest = now.Mono
 	m.changed = true
@@ -285,7 +288,7 @@ func (m *Machine) formCluster(first []core.Member, out *core.Out) {
 	}
 	m.dirty.identity, m.dirty.members, m.dirty.decisions = true, true, true
 	m.setLayouts(core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone})
-	m.decisions.state = decision.State{Number: 1}.WithVoters([]decision.Disk{m.ownDisk()})
+	m.decisions.state = decision.State{Number: 1, Format: uint32(core.FormatNewest)}.WithVoters([]decision.Disk{m.ownDisk()})
 	if len(members) == 1 || bug.On(bug.ServeForming) {
 		m.decisions.state.Moved = layout.Name()
 	}

@@ -3,15 +3,51 @@ package membership
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
 )
 
-// With the first request that needs a newer format, such as core.FormatExpiry, the members decide that each of them
-// must read it. All must read it already, dead ones included. From then on, programs that cannot read it are refused. Without
-// such a request, operators can still go back to an older release.
+// The members decide which format each of them must read. From then on, programs that cannot read it are refused. A new
+// cluster begins with the newest format of its founder. An upgraded cluster decides on a newer one when all members read
+// it, dead ones included: after trialPeriod, or with the first request that needs it.
+
+// trialPeriod is how long all members run a new program before they agree on its format by themselves. Until then operators
+// can go back to the older release.
+const trialPeriod = 10 * time.Minute
+
+// upgradeComplete reports whether this site should decide on the newest format, although no request needs it. Members that
+// are not alive delay this, because operators may be taking them back to the older release (scenario going-back). If
+// another site has decided, this one follows, so that the format stays if that site is removed.
+func (m *Machine) upgradeComplete(now core.Now) bool {
+	switch {
+	case core.Format(m.decisions.state.Format) == core.FormatNewest:
+		return false
+	case m.agreed() == core.FormatNewest:
+		return true
+	}
+	allAlive := !slices.ContainsFunc(m.peers, func(p *peer) bool { return p.health.status != core.Alive })
+	return m.format() == core.FormatNewest && now.Mono-m.trialSince >= trialPeriod && (allAlive || bug.On(bug.AgreeWhileDown))
+}
+
+// watchUpgrade runs once in each round of gossip. Until the newest format is decided, it asks for the formats of the
+// members, and notices the end of the trial period.
+func (m *Machine) watchUpgrade(now core.Now, out *core.Out) {
+	if m.agreed() < core.FormatNewest {
+		m.askFormats(now, out)
+	}
+	m.upkeepDue = m.upkeepDue || m.upgradeComplete(now)
+}
+
+// requireFormat returns the change by which all members must read a format.
+func requireFormat(f core.Format) func(decision.State) decision.State {
+	return func(s decision.State) decision.State {
+		s.Format = max(s.Format, uint32(f))
+		return s
+	}
+}
 
 // neededFormat returns the newest format that a request of this node waits for, or 0.
 func (m *Machine) neededFormat() (f core.Format) {

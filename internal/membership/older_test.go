@@ -104,7 +104,7 @@ func TestLostNodeIsNotOlder(t *testing.T) {
 	}
 }
 
-// The nodes of an earlier release agree on the format when all of them are upgraded.
+// The nodes of an earlier release agree on the format of a request when all of them are upgraded.
 func TestUpgradedNodesAgree(t *testing.T) {
 	for size := 1; size <= 3; size++ {
 		w, nodes := growCluster(t, size)
@@ -151,7 +151,7 @@ func TestOlderProgramPassesRecordsOn(t *testing.T) {
 	}
 }
 
-// Without a request that needs it, nodes of older releases can still return.
+// In the trial period, only a request that needs a format makes the nodes agree on it.
 func TestNodesAgreeWithTheFirstRequest(t *testing.T) {
 	w, nodes := growCluster(t, 3)
 	w.noExpiry = true
@@ -168,23 +168,14 @@ func TestNodesAgreeWithTheFirstRequest(t *testing.T) {
 	}
 }
 
-// In a new cluster, the first request that needs to know the formats of the members makes the node ask for them. With many
-// members it would otherwise take many rounds of gossip until it has heard from all.
-func TestNewNodesAgreeAtOnce(t *testing.T) {
-	w := newWorld(3)
+// After an upgrade, the first request that needs to know the formats of the members makes the node ask for them. With many
+// members it would otherwise wait for a round of gossip.
+func TestRequestAsksForFormats(t *testing.T) {
+	w, nodes := growCluster(t, 40)
 	w.noExpiry = true
-	for i := range 40 {
-		cfg := config(nodeName(i))
-		if i > 0 {
-			cfg.Seeds = addresses([]string{"n1"})
-		}
-		if err := w.add(cfg).begin(); err != nil {
-			t.Fatal(err)
-		}
-		w.run(time.Millisecond)
-	}
-	w.run(time.Second)
-	n := w.nodes[39]
+	upgrade(t, nodes)
+	w.run(500 * time.Millisecond)
+	n := nodes[39]
 	if v := n.view; v.Format != core.FormatReleased || v.Possible != core.FormatNewest {
 		t.Fatalf("the node knows the format %d of all members, and %d is possible", v.Format, v.Possible)
 	}
@@ -193,6 +184,128 @@ func TestNewNodesAgreeAtOnce(t *testing.T) {
 	w.run(100 * time.Millisecond)
 	if f := n.view.Agreed; f != core.FormatExpiry {
 		t.Errorf("a request waits for the format, and %d is agreed", f)
+	}
+}
+
+// expectAgreed checks the format that the shards of some nodes know as agreed.
+func expectAgreed(t *testing.T, when string, nodes []*node, want core.Format) {
+	t.Helper()
+	for _, n := range nodes {
+		if n.view.Agreed != want {
+			t.Errorf("%s, %s has agreed on the format %d; want %d", when, n.cfg.Self, n.view.Agreed, want)
+		}
+	}
+}
+
+// No node of a new cluster ever serves without the newest format, so no request needs other members to agree on it.
+func TestNewClusterHasNewestFormat(t *testing.T) {
+	for _, test := range []struct {
+		name         string
+		size, expect int
+	}{{"one node", 1, 0}, {"nodes that join", 4, 0}, {"equal nodes", 3, 3}} {
+		t.Run(test.name, func(t *testing.T) {
+			w := newWorld(1)
+			w.noExpiry = true
+			w.serving = func(n *node, v *core.View) {
+				if v.Agreed != core.FormatNewest {
+					t.Errorf("%s serves with the format %d", n.cfg.Self, v.Agreed)
+				}
+			}
+			for i := range test.size {
+				cfg := config(nodeName(i))
+				cfg.Expect, cfg.Seeds = test.expect, addresses([]string{"n1"})
+				w.add(cfg).restart(t)
+			}
+			w.run(30 * time.Second)
+			expectAgreed(t, "at the end", w.nodes, core.FormatNewest)
+		})
+	}
+}
+
+// trialPeriod is the time after an upgrade that the runbook gives operators to go back.
+const trialPeriod = 10 * time.Minute
+
+// expectTrial checks that the nodes keep a format for the trial period from now on, and then agree on the newest one.
+func (w *world) expectTrial(t *testing.T, before core.Format) {
+	t.Helper()
+	w.run(trialPeriod - time.Second)
+	expectAgreed(t, "in the trial period", w.nodes, before)
+	w.run(10 * time.Second)
+	expectAgreed(t, "after the trial period", w.nodes, core.FormatNewest)
+}
+
+// Without any request, the members agree when the last of them has run the new program for the trial period.
+func TestNodesAgreeAfterTrialPeriod(t *testing.T) {
+	for _, size := range []int{1, 2, 3, 12} {
+		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
+			w, nodes := growCluster(t, size)
+			w.noExpiry = true
+			older, last := w.usePrograms(), nodes[size-1]
+			if size > 1 {
+				older[last.cfg.Self] = core.FormatDecisions
+				upgrade(t, nodes)
+				w.run(trialPeriod + time.Minute)
+				expectAgreed(t, "with an older member", nodes, 0)
+				clear(older)
+			}
+			upgrade(t, []*node{last})
+			w.expectTrial(t, 0)
+		})
+	}
+}
+
+// A node that fails with the new program and restarts gives operators the whole time again.
+func TestRestartRenewsTrialPeriod(t *testing.T) {
+	w, nodes := growCluster(t, 3)
+	w.noExpiry = true
+	upgrade(t, nodes)
+	w.run(trialPeriod - time.Minute)
+	nodes[1].restart(t)
+	w.expectTrial(t, 0)
+}
+
+// The end of the trial period waits for a cut to heal, and no longer.
+func TestNodesAgreeAfterCut(t *testing.T) {
+	w, nodes := growCluster(t, 3)
+	w.noExpiry = true
+	upgrade(t, nodes)
+	w.run(time.Minute)
+	cutBetween(w, nodes[:1], nodes[1:], true)
+	w.run(trialPeriod)
+	expectAgreed(t, "in the cut", nodes, 0)
+	cutBetween(w, nodes[:1], nodes[1:], false)
+	w.run(10 * time.Second)
+	expectAgreed(t, "after the cut", nodes, core.FormatNewest)
+}
+
+// The members of all datacentres count, and each datacentre keeps the format when the other one is removed.
+func TestDatacentresAgreeAfterTrialPeriod(t *testing.T) {
+	for _, lost := range []string{"eu", "us"} {
+		t.Run(lost+" is lost", func(t *testing.T) {
+			w, eu, us := stretch(t)
+			w.noExpiry = true
+			upgrade(t, w.nodes)
+			w.run(5 * time.Second)
+			eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
+			w.run(20 * time.Second)
+			w.sending = func(e *core.Envelope) {
+				if e.From == "n6" {
+					stateOf(e).Format = core.FormatSites
+				}
+			}
+			us[2].restart(t)
+			w.run(trialPeriod - time.Minute)
+			w.sending = func(*core.Envelope) {}
+			us[2].restart(t)
+			w.expectTrial(t, core.FormatSites)
+
+			gone, left := eu, us
+			if lost == "us" {
+				gone, left = us, eu
+			}
+			left[0].loses(t, lost, gone...)
+			expectAgreed(t, "without the other datacentre", left, core.FormatNewest)
+		})
 	}
 }
 
@@ -348,12 +461,32 @@ func olderReturns(t *testing.T) string {
 	return ""
 }
 
+// goingBack plays the scenario going-back: within the trial period, an operator stops n3 to install the older program. It
+// returns after the end of this time.
+func goingBack(t *testing.T) string {
+	t.Helper()
+	w, nodes := growCluster(t, 3)
+	w.noExpiry = true
+	upgrade(t, nodes)
+	w.run(trialPeriod - time.Minute)
+	nodes[2].crash()
+	w.run(5 * time.Minute)
+	w.usePrograms()["n3"] = core.FormatDecisions
+	nodes[2].restart(t)
+	w.run(time.Minute)
+	if s := nodes[0].machine.Status(); s.Member("n3").Older {
+		return "n3 is refused, although it has left the new program in time"
+	}
+	return ""
+}
+
 // TestFormatScenarios plays sequences in which a rule about older programs prevents a failure.
 func TestFormatScenarios(t *testing.T) { coretest.RunScenarios(t, formatScenarios()) }
 
 func formatScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "agree-without-dead", Bug: bug.AgreeWithoutDead, Run: agreeWithoutDead},
+		{Name: "going-back", Bug: bug.AgreeWhileDown, Run: goingBack},
 		{Name: "older-returns", Bug: bug.ServeOlder, Run: olderReturns},
 	}
 }

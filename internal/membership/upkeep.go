@@ -28,6 +28,7 @@ const (
 	removeFinished        // a node without partitions has stopped
 	foundSite             // a datacentre has enough nodes for a site of its own
 	agreeOnFormat         // a request waits until each member must read its format
+	endUpgrade            // all members run this program, and have not agreed on its format
 )
 
 // updateOwnChange computes which change is needed, and when this node proposes it.
@@ -116,10 +117,10 @@ func (m *Machine) neededChange(now core.Now) (upkeep, func(decision.State) decis
 		}
 	}
 	if f := m.neededFormat(); m.agreed() < f && m.format() >= f {
-		return agreeOnFormat, func(s decision.State) decision.State {
-			s.Format = max(s.Format, uint32(f))
-			return s
-		}
+		return agreeOnFormat, requireFormat(f)
+	}
+	if m.upgradeComplete(now) {
+		return endUpgrade, requireFormat(core.FormatNewest)
 	}
 	return nothing, nil
 }

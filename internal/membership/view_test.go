@@ -19,7 +19,7 @@ func TestViewHasFormatOfOldestMember(t *testing.T) {
 			t.Errorf("%s the format is %d, %d is possible, and %d is agreed; want %d, %[4]d and %d", when, n.view.Format, n.view.Possible, n.view.Agreed, want, agreed)
 		}
 	}
-	expect("with new members only", core.FormatNewest, core.FormatExpiry)
+	expect("with new members only", core.FormatNewest, core.FormatNewest)
 
 	older := w.usePrograms()
 	older["n3"] = 0

@@ -70,7 +70,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,
 		bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,
 		bug.DropAtEnd, bug.KeepEndedSiblings, bug.OverwriteUnread,
-		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.ServeOlder,
+		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.AgreeWhileDown, bug.ServeOlder,
 		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce,
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,
 		bug.CarryHidesShares,

@@ -338,6 +338,9 @@ func (w *world) flush(p *process, l *loop) {
 		return
 	}
 	if v := l.control.View(); v != nil {
+		if v.Agreed != core.FormatNewest {
+			w.fail("format", "%v serves with the format %d, although its cluster was formed with %d", p.id, v.Agreed, core.FormatNewest)
+		}
 		w.noteView(p, v)
 		w.noteSlots(v)
 		l.view = v
