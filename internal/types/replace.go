@@ -10,35 +10,22 @@ import (
 // context covers what the write replaces. If there are counters among that, the writes keep which of their shares
 // were seen.
 func Replace(set version.Siblings, context version.Clock, w version.Write) []version.Write {
-	writes := []version.Write{w}
-	type name struct {
-		typ   Type
-		field string
-	}
-	fields := make(map[name]*tally)
-	var order []name
-	for i := range set.Versions {
-		v := &set.Versions[i]
-		if v.Kind != version.Count || !context.Covers(v.Dot) {
-			continue
+	counters, next := countersOf(set, context)
+	writes := append(make([]version.Write, 0, 1+len(counters)), w)
+	var t tally // one for all counters, so that its memory is used again
+	for _, first := range counters {
+		var p part
+		t.live, t.seen = t.live[:0], t.seen[:0]
+		for i := first; i >= 0; i = next[i] {
+			p = partOf(&set.Versions[i])
+			if t.seen = append(t.seen, p.seen...); p.counts {
+				t.live = append(t.live, p.share)
+			}
 		}
-		p := partOf(v)
-		n := name{p.typ, string(p.field)}
-		t := fields[n]
-		if t == nil {
-			t = new(tally)
-			fields[n], order = t, append(order, n)
-		}
-		t.seen = append(t.seen, p.seen...)
-		if p.counts {
-			t.live = append(t.live, p.share)
-		}
-	}
-	for _, n := range order {
-		p := part{typ: n.typ, field: []byte(n.field), seen: fields[n].replaced(set.Clock)}
+		p = part{typ: p.typ, field: p.field, seen: t.replaced(set.Clock)}
 		switch {
 		case len(p.seen) == 0:
-		case n.typ == Value && w.Kind == version.Value:
+		case p.typ == Value && w.Kind == version.Value:
 			p.hasText, p.text = !w.Tombstone, w.Data
 			writes[0].Kind, writes[0].Data = version.Count, p.encode()
 		default:
@@ -46,4 +33,38 @@ func Replace(set version.Siblings, context version.Clock, w version.Write) []ver
 		}
 	}
 	return slices.Clip(writes)
+}
+
+// countersOf groups the counts that context covers by their type and field. Each counter is a list of indexes of
+// versions: counters has the first one, and next the one that follows an index, or -1.
+func countersOf(set version.Siblings, context version.Clock) (counters, next []int) {
+	next = make([]int, len(set.Versions))
+	var byName [Map + 1]map[string]int // the index in counters
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		if v.Kind != version.Count || !context.Covers(v.Dot) {
+			continue
+		}
+		typ, name := nameOf(v)
+		if byName[typ] == nil {
+			byName[typ] = make(map[string]int, min(len(set.Versions)-i, MaxFields))
+		}
+		if at, found := byName[typ][string(name)]; found {
+			next[i], counters[at] = counters[at], i
+			continue
+		}
+		byName[typ][string(name)] = len(counters)
+		next[i], counters = -1, append(counters, i)
+	}
+	return counters, next
+}
+
+// nameOf returns the type and the field of a part or count. It decodes nothing else.
+func nameOf(v *version.Version) (Type, []byte) {
+	d := decoder{rest: v.Data}
+	typ := Type(d.byte() & typeBits)
+	if typ == None || typ == Value {
+		return typ, nil
+	}
+	return typ, d.bytes()
 }

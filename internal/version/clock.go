@@ -3,6 +3,7 @@ package version
 import (
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 )
 
@@ -95,6 +96,15 @@ func RangeClock(a Actor, first uint64, n int) Clock {
 	return Clock{dots: dots}
 }
 
+// withNext returns the clock that also covers the next n dots of an actor, and the counter of the first one.
+func (c Clock) withNext(a Actor, n int) (Clock, uint64) {
+	last := c.Max(a)
+	if n > 0 && last == c.Counter(a) { // there is no gap, so one entry covers them
+		return c.Join(Clock{vector: []Dot{{Actor: a, Counter: last + uint64(n)}}}), last + 1
+	}
+	return c.Join(RangeClock(a, last+1, n)), last + 1
+}
+
 // dotsClock returns the clock that covers only these dots, which must be sorted and without duplicates.
 func dotsClock(dots []Dot) Clock { return fold(nil, dots) }
 
@@ -131,11 +141,7 @@ func search(list []Dot, a Actor) int {
 // isolated returns the range [from, to) of c.dots that has the isolated dots of a.
 func (c Clock) isolated(a Actor) (from, to int) {
 	from = search(c.dots, a)
-	to = from
-	for to < len(c.dots) && c.dots[to].Actor == a {
-		to++
-	}
-	return from, to
+	return from, from + sort.Search(len(c.dots)-from, func(i int) bool { return c.dots[from+i].Actor != a })
 }
 
 // Covers reports whether c covers d. No clock covers a dot with counter 0.
@@ -148,6 +154,32 @@ func (c Clock) Covers(d Dot) bool {
 	}
 	_, found := slices.BinarySearchFunc(c.dots, d, Dot.Compare)
 	return found
+}
+
+// coverWalk answers Covers for dots in ascending order. It needs one pass over the clock for all of them, where Covers
+// searches for each.
+type coverWalk struct {
+	vector, dots []Dot // not yet passed
+}
+
+// covers reports whether the clock covers d, which must be valid and not below the dot of the previous call.
+func (w *coverWalk) covers(d *Dot) bool {
+	for ; len(w.vector) > 0; w.vector = w.vector[1:] {
+		if entry := &w.vector[0]; entry.Actor == d.Actor {
+			if d.Counter <= entry.Counter {
+				return true
+			}
+			break
+		} else if entry.Actor.Compare(d.Actor) > 0 {
+			break
+		}
+	}
+	for ; len(w.dots) > 0; w.dots = w.dots[1:] {
+		if order := w.dots[0].Compare(*d); order >= 0 {
+			return order == 0
+		}
+	}
+	return false
 }
 
 // Counter returns the counter up to which c covers all dots of a, or 0. It ignores isolated dots.
@@ -194,8 +226,9 @@ func (c Clock) Dominates(o Clock) bool {
 			return false
 		}
 	}
-	for _, d := range o.dots {
-		if !c.Covers(d) {
+	walk := coverWalk(c)
+	for i := range o.dots {
+		if !walk.covers(&o.dots[i]) {
 			return false
 		}
 	}
@@ -267,6 +300,9 @@ func joinVectors(a, b []Dot) []Dot {
 
 // mergeDots returns the dots of both lists, sorted and without duplicates.
 func mergeDots(a, b []Dot) []Dot {
+	if len(a) == 0 {
+		return b
+	}
 	out := make([]Dot, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
 		order := a[0].Compare(b[0])
@@ -300,7 +336,7 @@ func fold(vector, dots []Dot) Clock {
 			case d.Counter == head.Counter+1:
 				head.Counter++
 			case d.Counter > head.Counter:
-				c.dots = append(c.dots, d)
+				c.dots = append(slices.Grow(c.dots, len(dots)), d) // the first call makes room for all
 			}
 			dots = dots[1:]
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 )
 
 // ErrConflict means that two different versions have the same dot. So a counter was used twice,
@@ -212,7 +213,7 @@ func Merge(a, b Siblings) (Siblings, error) {
 		return Siblings{Clock: clock, Versions: b.Versions}, nil
 	}
 	out := make([]Version, 0, t.total)
-	for w := (mergeWalk{a: a, b: b}); w.more(); {
+	for w := walkMerge(a, b); w.more(); {
 		if v, keep, _ := w.next(); keep {
 			out = append(out, *v)
 		}
@@ -227,7 +228,7 @@ type mergeCounts struct{ total, fromA, fromB int }
 // countMerge counts the versions that a merge would keep. It returns an error if there is a conflict.
 func countMerge(a, b Siblings) (mergeCounts, error) {
 	var t mergeCounts
-	for w := (mergeWalk{a: a, b: b}); w.more(); {
+	for w := walkMerge(a, b); w.more(); {
 		v, keep, from := w.next()
 		if w.conflict {
 			return t, fmt.Errorf("%w: %s", ErrConflict, v.Dot)
@@ -257,37 +258,38 @@ const (
 
 // mergeWalk visits the versions of two sets in the order of their dots.
 type mergeWalk struct {
-	a, b     Siblings
-	i, j     int  // the next version of each
-	conflict bool // the latest version differs between the sets
+	a, b           []Version // not yet visited
+	clockA, clockB coverWalk
+	conflict       bool // the latest version differs between the sets
 }
 
-func (w *mergeWalk) more() bool { return w.i < len(w.a.Versions) || w.j < len(w.b.Versions) }
+func walkMerge(a, b Siblings) mergeWalk {
+	return mergeWalk{a: a.Versions, b: b.Versions, clockA: coverWalk(a.Clock), clockB: coverWalk(b.Clock)}
+}
+
+func (w *mergeWalk) more() bool { return len(w.a) > 0 || len(w.b) > 0 }
 
 // next returns the version with the next dot, whether the merge keeps it, and which sets have it.
 func (w *mergeWalk) next() (v *Version, keep bool, from side) {
 	order := 0
 	switch {
-	case w.j == len(w.b.Versions):
+	case len(w.b) == 0:
 		order = -1
-	case w.i == len(w.a.Versions):
+	case len(w.a) == 0:
 		order = 1
 	default:
-		order = w.a.Versions[w.i].Dot.Compare(w.b.Versions[w.j].Dot)
+		order = w.a[0].Dot.Compare(w.b[0].Dot)
 	}
 	switch {
 	case order < 0:
-		v = &w.a.Versions[w.i]
-		w.i++
-		return v, !w.b.Clock.Covers(v.Dot), onlyA
+		v, w.a = &w.a[0], w.a[1:]
+		return v, !w.clockB.covers(&v.Dot), onlyA
 	case order > 0:
-		v = &w.b.Versions[w.j]
-		w.j++
-		return v, !w.a.Clock.Covers(v.Dot), onlyB
+		v, w.b = &w.b[0], w.b[1:]
+		return v, !w.clockA.covers(&v.Dot), onlyB
 	}
-	v, other := &w.a.Versions[w.i], &w.b.Versions[w.j]
-	w.i++
-	w.j++
+	v, other := &w.a[0], &w.b[0]
+	w.a, w.b = w.a[1:], w.b[1:]
 	w.conflict = !v.sameWrite(other)
 	switch {
 	case v.Dropped == other.Dropped:
@@ -300,9 +302,9 @@ func (w *mergeWalk) next() (v *Version, keep bool, from side) {
 
 // countUncovered returns the number of versions that ctx does not cover.
 func (s Siblings) countUncovered(ctx Clock) int {
-	n := 0
+	n, walk := 0, coverWalk(ctx)
 	for i := range s.Versions {
-		if !ctx.Covers(s.Versions[i].Dot) {
+		if !walk.covers(&s.Versions[i].Dot) {
 			n++
 		}
 	}
@@ -313,8 +315,9 @@ func (s Siblings) countUncovered(ctx Clock) int {
 // versions.
 func (s Siblings) appendUncovered(out []Version, n int, ctx Clock) []Version {
 	out = slices.Grow(out, n)
+	walk := coverWalk(ctx)
 	for i := range s.Versions {
-		if !ctx.Covers(s.Versions[i].Dot) {
+		if !walk.covers(&s.Versions[i].Dot) {
 			out = append(out, s.Versions[i])
 		}
 	}
@@ -357,27 +360,27 @@ func (w *Write) version(dot Dot) Version {
 // PutAll applies several writes of one actor in one step, and returns the new set and the counter of the first
 // new version. The others follow it. ctx covers the versions that the writes replace.
 func (s Siblings) PutAll(ctx Clock, a Actor, writes []Write) (Siblings, uint64) {
-	clock := s.Clock.Join(ctx)
-	first := clock.Max(a) + 1
-	fresh := make([]Version, len(writes))
-	added := make([]Dot, len(writes))
-	for i := range writes {
-		added[i] = Dot{Actor: a, Counter: first + uint64(i)}
-		fresh[i] = writes[i].version(added[i])
-	}
+	clock, first := s.Clock.Join(ctx).withNext(a, len(writes))
 	kept := s.countUncovered(ctx)
-	versions := s.appendUncovered(nil, kept+len(fresh), ctx)
-	at := len(versions)
-	for at > 0 && len(fresh) > 0 && versions[at-1].Dot.Compare(fresh[0].Dot) > 0 {
-		at--
+	versions := s.appendUncovered(nil, kept+len(writes), ctx)
+	at := indexOf(versions, Dot{Actor: a, Counter: first})
+	versions = versions[:kept+len(writes)]
+	copy(versions[at+len(writes):], versions[at:kept])
+	for i := range writes {
+		versions[at+i] = writes[i].version(Dot{Actor: a, Counter: first + uint64(i)})
 	}
-	return Siblings{Clock: clock.Join(dotsClock(added)), Versions: slices.Insert(versions, at, fresh...)}, first
+	return Siblings{Clock: clock, Versions: versions}, first
+}
+
+// indexOf returns the index of the first of the sorted versions whose dot is not below d.
+func indexOf(versions []Version, d Dot) int {
+	return sort.Search(len(versions), func(i int) bool { return versions[i].Dot.Compare(d) >= 0 })
 }
 
 // Minted returns the versions of an actor from a counter on, with a clock that covers only these and replaced.
 func (s Siblings) Minted(a Actor, first uint64, replaced Clock) Siblings {
-	versions := slices.Clone(s.Versions)
-	versions = slices.DeleteFunc(versions, func(v Version) bool { return v.Dot.Actor != a || v.Dot.Counter < first })
+	from, to := indexOf(s.Versions, Dot{Actor: a, Counter: first}), indexOf(s.Versions, Dot{Actor: a, Counter: MaxCounter + 1})
+	versions := slices.Clone(s.Versions[from:to]) // a copy, so that it does not keep the whole set in memory
 	return Siblings{Clock: replaced.Join(DotsOf(versions)), Versions: versions}
 }
 
