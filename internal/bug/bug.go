@@ -176,6 +176,10 @@ const (
 	DeleteHalf
 	// CarryHidesShares: what a node keeps from an old disk replaces the shares of other nodes in a map.
 	CarryHidesShares
+	// TrimOthers: a node removes what remains of other nodes' shares in the removed fields of a map.
+	TrimOthers
+	// TrimVolatile: a node removes what remains of its shares before their removal is on its disk.
+	TrimVolatile
 
 	count // number of constants
 )
@@ -282,5 +286,7 @@ func names() []string { //nolint:funlen // a table
 		ContinueShare:           "continue-share",
 		DeleteHalf:              "delete-half",
 		CarryHidesShares:        "carry-hides-shares",
+		TrimOthers:              "trim-others",
+		TrimVolatile:            "trim-volatile",
 	}
 }

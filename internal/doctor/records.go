@@ -113,8 +113,8 @@ func (c *checker) countKey(key, value []byte, set version.Siblings) {
 // because merges are never refused.
 func (c *checker) noteLimits(key []byte, set version.Siblings) {
 	parts := set.CountParts()
-	if parts > types.MaxFields {
-		c.note("%s has %d members or fields; no further ones are accepted above %d", recordName(key), parts, types.MaxFields)
+	if over := types.FieldsOverLimit(set, 0); over > 0 {
+		c.note("%s has %d members or fields; no further ones are accepted above %d", recordName(key), types.MaxFields+over, types.MaxFields)
 	}
 	if n := len(set.Versions) - parts; n > id.MaxSiblings {
 		c.note("%s has %d siblings; puts are refused above %d, until a client resolves them", recordName(key), n, id.MaxSiblings)

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
@@ -67,6 +69,13 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	if code != core.CodeOK {
 		return rec, core.LocalResult{Code: code}
 	}
+	// A fallback does not trim: its actor ends with its hint, so it has few amounts of its own.
+	if before := known.Clock.Max(actor); len(w.For) == 0 && result.Set.Clock.Max(actor) > before {
+		durable := func() version.Clock { return r.store.durableClock(w.Key.Data(), rec.set.Clock) }
+		if set, trimmed := types.Trim(result.Set, actor, before, durable); trimmed {
+			result.Set, result.Delta = set, version.Siblings{} // without a delta the owners get the whole set
+		}
+	}
 	rec.epoch, rec.set = actor.Epoch, result.Set
 	return rec, core.LocalResult{Code: core.CodeOK, Set: result.Delta, Number: result.Number, Context: result.Set.Clock}
 }
@@ -97,20 +106,43 @@ const maxEnded = 100 * id.MaxSiblings
 // length of the clock only limits puts that leave siblings. So a client can always read the
 // key, and then replace or delete what it has read.
 func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
-	if n := len(after.Versions); n > id.MaxSiblings && n > len(before.Versions) {
+	// An update replaces all whole values. Its removals are tombstones, but no siblings that a client must resolve.
+	if n := len(after.Versions); n > id.MaxSiblings && n > len(before.Versions) && w.Update == nil {
 		parts := after.CountParts()
-		if parts > types.MaxFields && parts > before.CountParts() {
-			return core.CodeSetTooLarge
-		}
 		if after.CountNotEnded(w.Wall)-parts > id.MaxSiblings || bug.On(bug.KeepEndedSiblings) || n > maxEnded+parts {
 			return core.CodeTooManySiblings
 		}
 	}
-	if n := after.Size(); n > id.MaxSetBytes && n > before.Size() {
+	if n := after.Size(); adds(w) && (n > id.MaxSetBytes && n > before.Size() || addsTooManyFields(before, after, w)) {
 		return core.CodeSetTooLarge
 	}
 	if n := after.Clock.Len(); n > id.MaxClockEntries && n > before.Clock.Len() && len(after.Versions) > 1 && !w.Write.Tombstone {
 		return core.CodeClockTooLong
 	}
 	return core.CodeOK
+}
+
+// adds reports whether a write may add data. Others are never too large, although what remains of a counter can be
+// larger than the counter.
+func adds(w *core.LocalWrite) bool {
+	if w.Update == nil {
+		return !w.Write.Tombstone
+	}
+	return slices.ContainsFunc(w.Update.Changes, func(c types.Change) bool { return c.Action == types.Put || c.Action == types.Add })
+}
+
+// addsTooManyFields reports whether readers see more members or fields after a write than are allowed, and more than
+// before it.
+func addsTooManyFields(before, after version.Siblings, w *core.LocalWrite) bool {
+	if w.Update == nil && w.Write.Kind == version.Value && len(w.More) == 0 {
+		return false
+	}
+	over := types.FieldsOverLimit(after, w.Wall)
+	if over == 0 {
+		return false
+	}
+	if known, err := version.Merge(before, w.Known); err == nil {
+		before = known
+	}
+	return over > types.FieldsOverLimit(before, w.Wall)
 }

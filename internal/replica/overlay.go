@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // overlay shows the store with all pending writes, which are not durable yet. For each
@@ -21,6 +22,8 @@ type overlay struct {
 type pendingWrite struct {
 	flush uint64
 	index int
+	// before is the clock of the replica that the write replaces. It is empty for removals and hints.
+	before version.Clock
 }
 
 func newOverlay(base core.Store, watch Watcher, cacheBytes int) overlay {
@@ -71,6 +74,19 @@ func (o *overlay) track(key []byte, w cacheEntry) {
 		o.watch.Changed(core.DataPosition(key), w.record.set)
 	}
 	o.pending = append(o.pending, pendingWrite{flush: w.flush, index: o.cache.setPending(key, w)})
+}
+
+// replaces notes the clock of the replica that the latest write has replaced.
+func (o *overlay) replaces(before version.Clock) { o.pending[len(o.pending)-1].before = before }
+
+// durableClock returns the clock that a replica has without its pending writes. newest is its clock with them.
+func (o *overlay) durableClock(key []byte, newest version.Clock) version.Clock {
+	for _, w := range o.pending {
+		if o.cache.entries[w.index].key == string(key) {
+			return w.before
+		}
+	}
+	return newest
 }
 
 // durable is called when flush n is durable, and with it all before it.

@@ -146,6 +146,7 @@ func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte,
 	after.hash = r.updateTree(dataKey, before, after, out)
 	r.updateDue(dataKey, before.set, after.set, out)
 	r.store.putEncoded(dataKey, after, value, out)
+	r.store.replaces(before.set.Clock)
 	out.Writes[len(out.Writes)-1].Frees = max(0, before.set.Size()-after.set.Size())
 }
 

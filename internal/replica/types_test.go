@@ -18,6 +18,8 @@ func typeScenarios() []coretest.Scenario {
 		{Name: "lost-share", Bug: bug.ContinueShare, Run: lostShare},
 		{Name: "half-deleted-set", Bug: bug.DeleteHalf, Run: halfDeletedSet},
 		{Name: "map-set-aside", Bug: bug.CarryHidesShares, Run: mapSetAside},
+		{Name: "trimmed-while-counting", Bug: bug.TrimOthers, Run: trimmedWhileCounting},
+		{Name: "trimmed-before-crash", Bug: bug.TrimVolatile, Run: trimmedBeforeCrash},
 	}
 }
 

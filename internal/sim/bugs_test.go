@@ -73,7 +73,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.AgreeWhileDown, bug.ServeOlder,
 		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce,
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,
-		bug.CarryHidesShares,
+		bug.CarryHidesShares, bug.TrimOthers, bug.TrimVolatile,
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,
 		bug.RemoveKnownDisks, bug.ReuseSites, bug.RemovalsEnd, bug.ServeStrangers,
 	}
