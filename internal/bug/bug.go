@@ -146,6 +146,8 @@ const (
 	HintsLast
 	// SearchOnce: a read asks the members only once for what its client has seen.
 	SearchOnce
+	// ChangeUnseen: a change of a counter, set or map does not wait for what its client has seen.
+	ChangeUnseen
 	// RelayAtOnce: a write from another datacentre is acknowledged when its receiver has it.
 	RelayAtOnce
 	// VoteByOlderLayout: a vote from another datacentre counts, although its layout has changed.
@@ -271,6 +273,7 @@ func names() []string { //nolint:funlen // a table
 		SeekForgotten:           "seek-forgotten",
 		HintsLast:               "hints-last",
 		SearchOnce:              "search-once",
+		ChangeUnseen:            "change-unseen",
 		RelayAtOnce:             "relay-at-once",
 		VoteByOlderLayout:       "vote-by-older-layout",
 		ServeWithoutSites:       "serve-without-sites",

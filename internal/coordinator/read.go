@@ -196,9 +196,13 @@ func (r *reading) fail(now core.Now, code core.Code, t quorum.Tally, byFallbacks
 
 // relayout starts the read over if the owners may be others.
 func (r *reading) relayout(now core.Now, out *core.Out) {
-	if !r.hasNewOwners() {
-		return
+	if r.hasNewOwners() {
+		r.startOver(now, out)
 	}
+}
+
+// startOver begins the request again, by the present layout.
+func (r *reading) startOver(now core.Now, out *core.Out) {
 	if r.Op != core.OpGet && r.from != nil && !r.ownsRead() && !r.standsIn {
 		// Nothing has been written, and a forwarded write is not forwarded again.
 		r.finish(now, core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: r.need(r.c.view.ReadLayout())}, out)

@@ -25,6 +25,7 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"forgotten-seen", bug.SeekForgotten, forgottenSeen},
 		{"delivered-meanwhile", bug.HintsLast, deliveredMeanwhile},
 		{"passed-on-meanwhile", bug.SearchOnce, passedOnMeanwhile},
+		{"change-unseen", bug.ChangeUnseen, changeUnseen},
 		{"relay-lost", bug.RelayAtOnce, relayLost},
 		{"each-layout", bug.VoteByOlderLayout, eachLayout},
 		{"delete-while-counting", bug.ForgetCounts, deleteWhileCounting},

@@ -41,9 +41,11 @@ type searching struct {
 	again     time.Duration // Mono, when the read begins again; core.Never: it does not wait for that
 }
 
-// lacksSeen reports whether a client has seen more than the answers to its read have.
+// lacksSeen reports whether a client has seen more than the answers to its read have. This matters for gets, and
+// for writes that depend on what they find (scenario change-unseen).
 func (r *reading) lacksSeen() bool {
-	return r.Op == core.OpGet && !r.merged.Clock.Dominates(r.Context) && !bug.On(bug.IgnoreSeen)
+	needsContent := r.Op == core.OpGet || (r.Op == core.OpUpdate || r.Options.Previous) && !bug.On(bug.ChangeUnseen)
+	return needsContent && !r.merged.Clock.Dominates(r.Context) && !bug.On(bug.IgnoreSeen)
 }
 
 // findSeen asks the owners that a read has left out, and then all members.
@@ -154,7 +156,7 @@ func (s *searching) pause(now core.Now, out *core.Out) {
 func (s *searching) beginAgain(now core.Now, out *core.Out) {
 	if s.again <= now.Mono {
 		s.again = core.Never
-		s.restart(now, out)
+		s.read.startOver(now, out)
 	}
 }
 
@@ -178,5 +180,5 @@ func (s *searching) expire(now core.Now, out *core.Out) {
 // relayout begins the read again, since there may be other members.
 func (s *searching) relayout(now core.Now, out *core.Out) {
 	s.stop(now, out)
-	s.restart(now, out)
+	s.read.startOver(now, out)
 }

@@ -298,3 +298,72 @@ func TestSeenScenarios(t *testing.T) {
 		})
 	}
 }
+
+// serveReads answers reads until a write is replicated.
+func (s stored) serveReads(b *bench) {
+	b.t.Helper()
+	for len(b.sent) > 0 {
+		m, ok := b.sent[0].Msg.(*core.Read)
+		if !ok {
+			return
+		}
+		e := b.take(b.sent[0].To)
+		set := s.replicas[e.To]
+		if m.Hints {
+			set = s.hints[e.To]
+		}
+		b.answer(e, &core.ReadReply{Set: set})
+	}
+}
+
+func TestWritesFindWhatTheirClientHasSeen(t *testing.T) {
+	if bad := changeUnseen(t); bad != "" {
+		t.Error(bad)
+	}
+}
+
+// changeUnseen: a client has counted to 5, which only a fallback has. Then it adds 1 at an owner, or replaces the
+// number and asks for the one before.
+func changeUnseen(t *testing.T) string {
+	t.Helper()
+	for _, op := range []core.Op{core.OpUpdate, core.OpPut} {
+		b := newBench(t, "a", 5)
+		b.typesView(b.Coordinator.view.ReadLayout())
+		five, r := countAt(t, version.Siblings{}, "b", 5), b.increment(true, 1)
+		_, fallbacks := b.preference(r.Key.Bytes())
+		at := nothingStored()
+		at.hints[fallbacks[0]] = five
+		r.Op, r.Context, r.Options.Overwrite, r.Options.Previous = op, five.Clock, op == core.OpPut, op == core.OpPut
+		b.submit(r)
+		at.serveReads(b)
+		b.flush()
+		b.answer(b.take(b.sent[0].To), &core.Applied{})
+		switch got := b.result(); {
+		case got.Code != core.CodeOK:
+			t.Fatalf("%v: %+v", op, got)
+		case op == core.OpUpdate && got.Number != 6:
+			return "a client has counted to 5, and its next increment does not answer 6"
+		case op == core.OpPut && valueOf(t, got.Set) != "5":
+			return "a client has counted to 5, and its overwrite does not return that"
+		}
+	}
+	return ""
+}
+
+// A change is not written while the only node with what its client has seen is down.
+func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
+	b := newBench(t, "a", 4)
+	b.typesView(b.Coordinator.view.ReadLayout())
+	r := b.increment(true, 1)
+	_, fallbacks := b.preference(r.Key.Bytes())
+	b.believe(core.Dead, fallbacks[0])
+	r.Context = countAt(t, version.Siblings{}, "b", 5).Clock
+	b.submit(r)
+	for range 20 {
+		nothingStored().serve(b, still)
+		b.pass(100 * ms)
+	}
+	if got := b.result(); got.Code != core.CodeStale || got.Outcome != core.NotWritten || b.Active() != 0 || b.searches != 0 {
+		t.Errorf("%+v, with %d requests and %d searches under way; want %v", got, b.Active(), b.searches, core.CodeStale)
+	}
+}

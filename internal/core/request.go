@@ -127,7 +127,7 @@ type Request struct {
 	Key   Key
 	Value []byte
 	// Context is what a write replaces. Of an OpGet it is what the client has seen, which the answer must
-	// cover.
+	// cover. An OpUpdate, and a write with Options.Previous, must find it before they begin.
 	Context    version.Clock
 	HasContext bool
 	Options    Options

@@ -71,7 +71,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,
 		bug.DropAtEnd, bug.KeepEndedSiblings, bug.OverwriteUnread,
 		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.AgreeWhileDown, bug.ServeOlder,
-		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce,
+		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce, bug.ChangeUnseen,
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,
 		bug.CarryHidesShares, bug.TrimOthers, bug.TrimVolatile,
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,
