@@ -146,6 +146,9 @@ func (r *request) start(q *core.Request) {
 		c.end()
 		return
 	}
+	if !q.HasContext {
+		q.Context = c.session.contextOf(q.Key.Position())
+	}
 	r.asked = question{q.Value, q.Context, q.HasContext, q.Options}
 	begin := func() {
 		r.since = time.Now()
@@ -227,7 +230,9 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 		c.fail(failureOf(core.OpGet, core.Result{Code: core.CodeOverloaded}))
 	default:
 		if r.Op != core.OpGet {
-			c.session.wrote(r.Key, &r.result)
+			c.session.wrote(r.Key, r.since, &r.result)
+		} else if !r.result.Context.Dominates(r.asked.context) {
+			c.session.forgetWrite(r.Key.Position())
 		}
 		if then := r.then; then != nil {
 			r.then = nil

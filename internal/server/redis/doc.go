@@ -9,6 +9,7 @@
 //	write.go       replies
 //	session.go     the queue of calls, their order and their replies
 //	call.go        a command that runs, and its requests to the runtime
+//	recent.go      the latest writes of a connection, which its requests must see
 //	table.go       all commands, with a handler for each
 //	strings.go …   handlers, one file for each group
 //

@@ -17,6 +17,11 @@ const (
 	// maxKeysAtOnce limits the requests of a command that run at the same time.
 	maxKeysAtOnce = 256
 
+	// maxRecent limits the keys whose latest writes a connection remembers, each in about 200 bytes. recentFor limits the
+	// time. It is shorter than the cluster takes to forget a write: requests for a forgotten one fail while any member is down.
+	maxRecent = 256
+	recentFor = 5 * time.Minute
+
 	// repeatFor limits the time for which a command of a pipeline is repeated while the node is overloaded. The first
 	// pause is firstPause, and each further one twice as long.
 	repeatFor  = 10 * time.Second

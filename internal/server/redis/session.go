@@ -58,6 +58,7 @@ type session struct {
 	user     string     // the name that the client has sent
 	library  [2]string  // name and version of the client's library
 	written  written    // what WAIT knows
+	recent   recentWrites
 }
 
 // serve serves the commands of one connection until it ends.

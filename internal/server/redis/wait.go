@@ -23,9 +23,10 @@ type written struct {
 }
 
 // wrote records a write that was answered.
-func (t *session) wrote(key core.Key, r *core.Result) {
+func (t *session) wrote(key core.Key, began time.Time, r *core.Result) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.recent.add(recentWrite{key.Position(), r.Context, began})
 	w := &t.written
 	if w.count == 0 || r.Acknowledged < w.copies {
 		w.copies = r.Acknowledged
