@@ -15,10 +15,14 @@ type tally struct {
 	seen []amount // replaced by puts and deletes, or ended
 }
 
+// fewAmounts is enough for most counters. Functions that run for each field of a map keep so many on the stack.
+const fewAmounts = 4
+
 // sum returns what the live shares have counted and no put or delete has seen. counted is false if there is
 // nothing of the kind.
 func (t *tally) sum(clock version.Clock) (sum int64, counted bool) {
-	live, seen := latest(amounts(t.settled(clock))), latestOfActors(t.seen)
+	var room [2][fewAmounts]amount
+	live, seen := latest(appendAmountsOf(room[0][:0], t.settled(clock))), latestOfActors(append(room[1][:0], t.seen...))
 	for i := range live {
 		if rest, left := remaining(&live[i], seen); left && !t.isVoid(&live[i]) {
 			sum, counted = sum+rest, true
@@ -49,24 +53,25 @@ func (t *tally) isVoid(a *amount) bool {
 }
 
 // amounts returns the amounts of shares, and those that they carry.
-func amounts(shares []share) (all []amount) {
+func amounts(shares []share) []amount { return appendAmountsOf(nil, shares) }
+
+// appendAmountsOf appends the amounts of shares, and those that they carry.
+func appendAmountsOf(all []amount, shares []share) []amount {
 	for i := range shares {
 		all = append(append(all, shares[i].amount), shares[i].carried...)
 	}
 	return all
 }
 
-// latest returns the latest amount of each share, in order.
+// latest returns the latest amount of each share, in order. It modifies all.
 func latest(all []amount) []amount {
-	all = slices.Clone(all)
 	slices.SortFunc(all, func(a, b amount) int { return cmp.Or(a.compare(&b), cmp.Compare(b.at, a.at)) })
 	return slices.CompactFunc(all, func(a, b amount) bool { return a.compare(&b) == 0 })
 }
 
 // latestOfActors returns the latest amount of each actor, in order. Whoever has seen a share of an actor has also
-// seen its earlier ones, because an actor never loses what it has counted.
+// seen its earlier ones, because an actor never loses what it has counted. It modifies all.
 func latestOfActors(all []amount) []amount {
-	all = slices.Clone(all)
 	slices.SortFunc(all, func(a, b amount) int {
 		return cmp.Or(a.actor.Compare(b.actor), cmp.Compare(b.first, a.first), cmp.Compare(b.at, a.at))
 	})
@@ -77,6 +82,9 @@ func latestOfActors(all []amount) []amount {
 // have confirmed that nothing else of these actors exists, and that they know this share. Then the share has the
 // amounts as its own, unless another one carries them too.
 func (t *tally) settled(clock version.Clock) []share {
+	if !slices.ContainsFunc(t.live, func(s share) bool { return len(s.carried) > 0 }) {
+		return t.live
+	}
 	out := slices.Clone(t.live)
 	for i := range out {
 		s := &out[i]
@@ -86,7 +94,7 @@ func (t *tally) settled(clock version.Clock) []share {
 		if slices.ContainsFunc(s.carried, open) {
 			continue
 		}
-		seen := latestOfActors(t.seen)
+		seen := latestOfActors(slices.Clone(t.seen))
 		for j := range s.carried {
 			rest, _ := remaining(&s.carried[j], seen)
 			s.before += rest
@@ -99,7 +107,7 @@ func (t *tally) settled(clock version.Clock) []share {
 // add returns the share of an actor after it has counted delta more. A new share carries the earlier ones of its
 // node.
 func (t *tally) add(actor version.Actor, delta int64, clock version.Clock) share {
-	var own []share
+	own := make([]share, 0, 1)
 	for _, s := range t.settled(clock) {
 		if s.actor.Node == actor.Node {
 			own = append(own, s)
@@ -118,16 +126,20 @@ func (t *tally) add(actor version.Actor, delta int64, clock version.Clock) share
 // replaced returns what a version must keep that replaces all of t: the latest amount of each actor that it has
 // seen.
 func (t *tally) replaced(clock version.Clock) []amount {
-	return prune(slices.Concat(t.seen, amounts(t.live)), nil, clock)
+	var room [fewAmounts]amount
+	return prune(appendAmountsOf(append(room[:0], t.seen...), t.live), nil, clock)
 }
 
 // prune returns the latest amount of each actor, in order. It leaves out those that cannot appear any more: the
 // clock has no entry for the actor, and no share carries an amount of it. But other nodes may forget the entry later,
 // and have a later share of the same node that still carries the amount. So the latest few of each node stay.
+// It modifies all.
 func prune(all []amount, live []share, clock version.Clock) (kept []amount) {
 	var node id.Node
 	later := 0 // kept amounts of the node
-	for _, a := range slices.Backward(latestOfActors(all)) {
+	all = latestOfActors(all)
+	kept = slices.Grow(kept, len(all))
+	for _, a := range slices.Backward(all) {
 		if a.actor.Node != node {
 			node, later = a.actor.Node, 0
 		}

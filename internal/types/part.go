@@ -84,6 +84,9 @@ const (
 	allFlags = typeBits | hasText | hasShare | hasSeen
 )
 
+// usualAmountBytes is enough for an encoded amount with a short node ID and small numbers.
+const usualAmountBytes = 24
+
 func (p *part) encode() []byte {
 	flags := byte(p.typ)
 	if p.hasText {
@@ -95,7 +98,7 @@ func (p *part) encode() []byte {
 	if len(p.seen) > 0 {
 		flags |= hasSeen
 	}
-	b := append(make([]byte, 0, 16+len(p.field)+len(p.text)), flags)
+	b := append(make([]byte, 0, 16+len(p.field)+len(p.text)+usualAmountBytes*len(p.seen)), flags)
 	if p.typ != Value {
 		b = appendBytes(b, p.field)
 	}
