@@ -62,7 +62,7 @@ func quit(c *call, _ [][]byte) { c.session.ends = errQuit }
 
 func reset(c *call, _ [][]byte) {
 	t := c.session
-	t.resp, t.silence, t.refused = 2, speaks, false
+	t.resp, t.silence, t.inTransaction = 2, speaks, false
 	t.access = t.newAccess("")
 	t.in.stranger = t.isStranger()
 	t.mu.Lock()

@@ -46,8 +46,8 @@ func (t *session) check(c *call, args [][]byte) string {
 			return refusalOf(err)
 		}
 	}
-	if t.refused && cmd.flags&open == 0 && cmd.name != "exec" && cmd.name != "discard" {
-		return "ERR the command was not executed, because it belongs to a transaction; " + noTransactions
+	if t.inTransaction && !cmd.endsTransaction() {
+		return errInTransaction
 	}
 	for arg := range cmd.keysIn(args) {
 		key, err := server.KeyOf(arg)

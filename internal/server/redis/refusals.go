@@ -42,9 +42,6 @@ func refusedCommands() []command {
 			all = append(all, command{name: name, arity: -1, flags: refused, run: refuse(group.why), about: group.why})
 		}
 	}
-	for name, run := range map[string]func(*call, [][]byte){"multi": multi, "exec": endMulti, "discard": endMulti} {
-		all = append(all, command{name: name, arity: 1, flags: refused, run: run, about: noTransactions})
-	}
 	return all
 }
 
@@ -55,16 +52,4 @@ func refuse(why string) func(*call, [][]byte) {
 
 func refusalFor(name, why string) string {
 	return "ERR " + strings.ToUpper(name) + " is not supported: " + why
-}
-
-// multi refuses a transaction. Clients send its commands together with it, so none of those is executed either.
-func multi(c *call, _ [][]byte) {
-	c.session.refused = true
-	c.fail(refusalFor("multi", noTransactions))
-}
-
-// endMulti refuses the end of a transaction.
-func endMulti(c *call, _ [][]byte) {
-	c.session.refused = false
-	c.fail(refusalFor(c.command.name, noTransactions))
 }

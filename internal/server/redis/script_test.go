@@ -91,7 +91,7 @@ func TestScriptsHaveAllCommands(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	c := connect(t, startNode(t, nil).Addr())
 	for name, refused := range redis.Commands() {
-		if !refused {
+		if !refused || name == "multi" || name == "exec" || name == "discard" { // see transactions.txt
 			continue
 		}
 		prefix := "-ERR " + strings.ToUpper(name) + " is not supported: "

@@ -38,7 +38,8 @@ type session struct {
 	fresh   bool           // calls were added since the last endBatch
 	ends    error          // why the connection ends after the present command, or nil
 	silence silence
-	refused bool // MULTI was refused, and so are the commands that have arrived with it
+	// inTransaction is true from MULTI until EXEC or DISCARD. The commands in between are refused.
+	inTransaction bool
 
 	// Only the sender uses these fields.
 	out     writer
@@ -184,9 +185,6 @@ func (t *session) mustWait(c *call) bool {
 
 // endBatch sends the replies to the commands that have arrived so far, as soon as they are complete.
 func (t *session) endBatch() {
-	if t.in.begin == t.in.end {
-		t.refused = false
-	}
 	if !t.fresh {
 		return
 	}

@@ -64,20 +64,22 @@ func TestPipeline(t *testing.T) {
 	}
 }
 
-// A transaction that is sent at once has no effect at all.
+// A transaction has no effect at all, in whichever pieces it arrives.
 func TestTransactionHasNoEffect(t *testing.T) {
 	c := connect(t, startNode(t, nil).Addr())
-	c.send(encode("MULTI") + encode("SET", "k", "v") + encode("EXEC") + encode("SET", "other", "v"))
-	for _, want := range []string{"-ERR MULTI is not supported: ", "-ERR the command was not executed", "-ERR EXEC is not supported: ", "+OK"} {
-		if got := c.reply(); !strings.HasPrefix(got, want) {
-			t.Errorf("got %s, want %s", got, want)
+	const refused = "-ERR the command was not executed"
+	for piece, replies := range [][]string{{"+OK", refused}, {refused, "-EXECABORT ", "+OK"}} {
+		c.send([]string{
+			encode("MULTI") + encode("SET", "k", "v"),
+			encode("SET", "l", "v") + encode("EXEC") + encode("SET", "other", "v"),
+		}[piece])
+		for _, want := range replies {
+			if got := c.reply(); !strings.HasPrefix(got, want) {
+				t.Errorf("got %s, want %s", got, want)
+			}
 		}
 	}
-	c.want("nil", "GET", "k")
-	if got := c.do("MULTI"); !strings.HasPrefix(got, "-ERR MULTI") {
-		t.Error(got)
-	}
-	c.want("+OK", "SET", "k", "v") // the client knows that there is no transaction
+	c.want(`[nil nil "v"]`, "MGET", "k", "l", "other")
 }
 
 func TestClientReply(t *testing.T) {
