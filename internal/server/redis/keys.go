@@ -34,13 +34,19 @@ func typeOfKey(c *call, _ [][]byte) {
 	c.read(c.key, nil)
 }
 
-// del deletes what it finds, and keeps what is written meanwhile.
+// del deletes the keys that it finds. It counts those that still existed when they were deleted, because another client
+// may have deleted them since the read.
 func del(c *call, args [][]byte) {
 	c.reply = replyCount
+	previous := c.session.server.returnsPrevious()
 	remove := func(r *request) {
-		if r.found = r.typ() != types.None; r.found {
-			r.remove(false)
+		if noteFound(r); !r.found {
+			return
 		}
+		if previous {
+			r.then = noteFound
+		}
+		r.remove(previous)
 	}
 	if len(args) == 2 {
 		c.read(c.key, remove)
@@ -58,9 +64,12 @@ func del(c *call, args [][]byte) {
 func count(c *call, args [][]byte) {
 	c.reply = replyCount
 	for _, arg := range args[1:] {
-		c.read(core.NewKey(arg), func(r *request) { r.found = r.typ() != types.None })
+		c.read(core.NewKey(arg), noteFound)
 	}
 }
+
+// noteFound notes whether the key that a request has read or replaced had a value.
+func noteFound(r *request) { r.found = r.typ() != types.None }
 
 // replyCount replies with the number of requests that have found a value.
 func replyCount(c *call, w *writer) {

@@ -31,6 +31,8 @@ type recorder struct {
 
 func (*recorder) Process() {}
 
+func (*recorder) Status() core.ClusterStatus { return core.ClusterStatus{} }
+
 func (b *recorder) Begin(q *core.Request, _ time.Duration, to core.ResultReceiver) {
 	r := b.execute(q)
 	go func() {

@@ -67,6 +67,7 @@ type Server struct {
 	held      atomic.Int64 // see maxHeldBytes
 	lists     *semaphore.Weighted
 	bookmarks bookmarks
+	previous  atomic.Bool // returnsPrevious is true, and stays so
 }
 
 // New returns a Server.
@@ -98,6 +99,15 @@ func (s *Server) Leave() {
 func (s *Server) Close() {
 	s.conns.Close()
 	s.texts.Close()
+}
+
+// returnsPrevious reports whether the members have agreed on a format in which a write returns what it has replaced. DEL
+// must also work without that, while nodes are upgraded.
+func (s *Server) returnsPrevious() bool {
+	if !s.previous.Load() && core.Format(s.backend.Status().Decisions.Format) >= core.FormatTypes {
+		s.previous.Store(true)
+	}
+	return s.previous.Load()
 }
 
 // reserve reserves memory and reports whether there was enough. own is what the session already has. After the

@@ -238,3 +238,27 @@ func TestManyKeys(t *testing.T) {
 	c.want(":20000", del...)
 	c.want(":0", "DBSIZE")
 }
+
+// Of two clients that remove the same thing at one node, one is told that it has removed it.
+func TestOneClientRemoves(t *testing.T) {
+	n := startNode(t, nil)
+	clients := []*client{connect(t, n.Addr()), connect(t, n.Addr())}
+	for _, test := range []struct{ create, remove, won string }{
+		{"SET k v", "DEL k", ":1"},
+		{"SADD k a b", "UNLINK k other", ":1"},
+		{"SET k v", "GETDEL k", `"v"`},
+		{"SADD s a", "SREM s a", ":1"},
+		{"HSET h f v", "HDEL h f", ":1"},
+	} {
+		for range 300 {
+			clients[0].do(strings.Fields(test.create)...)
+			for _, c := range clients {
+				c.send(encode(strings.Fields(test.remove)...))
+			}
+			if a, b := clients[0].reply(), clients[1].reply(); (a == test.won) == (b == test.won) {
+				t.Errorf("%s: the replies are %s and %s", test.remove, a, b)
+				break
+			}
+		}
+	}
+}
