@@ -43,7 +43,7 @@ func role(c *call, _ [][]byte) {
 	}
 }
 
-// info replies with sections, as Redis does. Each line is true of this node.
+// info replies with sections, as Redis does. Each line is true of this node, and the number of keys of the cluster.
 func info(c *call, args [][]byte) {
 	s := c.session.server
 	st := s.backend.Status()
@@ -52,6 +52,15 @@ func info(c *call, args [][]byte) {
 		loading = 1
 	}
 	uptime := int(time.Since(s.began).Seconds())
+	wanted := func(section string) bool {
+		return len(args) == 1 || slices.ContainsFunc(args[1:], func(arg []byte) bool {
+			return is(arg, section) || is(arg, "all") || is(arg, "everything") || is(arg, "default")
+		})
+	}
+	keyspace := ""
+	if wanted("Keyspace") {
+		keyspace = s.describeKeys(&st)
+	}
 	sections := []struct{ name, lines string }{
 		{"Server", fmt.Sprintf("redis_version:%s\nserver_name:dynamo\ndynamo_version:%s\nredis_mode:standalone\nprocess_id:%d\nuptime_in_seconds:%d\nuptime_in_days:%d\n",
 			redisVersion, s.version, os.Getpid(), uptime, uptime/(24*3600))},
@@ -60,13 +69,12 @@ func info(c *call, args [][]byte) {
 		{"Stats", fmt.Sprintf("total_commands_processed:%d\n", s.commands.Load())},
 		{"Replication", "role:master\nconnected_slaves:0\n"},
 		{"Cluster", "cluster_enabled:0\n"},
+		{"Keyspace", keyspace},
 		{"Dynamo", fmt.Sprintf("node:%s\nmembers:%d\nreachable_members:%d\nreplicas:%d\n", st.Self, countMembers(&st), st.Reachable, st.Replicas)},
 	}
 	var text strings.Builder
 	for _, section := range sections {
-		if len(args) == 1 || slices.ContainsFunc(args[1:], func(arg []byte) bool {
-			return is(arg, section.name) || is(arg, "all") || is(arg, "everything") || is(arg, "default")
-		}) {
+		if wanted(section.name) {
 			if text.Len() > 0 {
 				text.WriteString("\r\n")
 			}
@@ -74,6 +82,20 @@ func info(c *call, args [][]byte) {
 		}
 	}
 	c.reply = func(_ *call, w *writer) { w.verbatim(text.String()) }
+}
+
+// describeKeys returns the line with the number of keys, which is estimated from this node's share. Like Redis it has no
+// line for an empty database. Tools need the two other fields, which are not counted here.
+func (s *Server) describeKeys(st *core.ClusterStatus) string {
+	layout := st.Layouts.Reading()
+	if s.storedKeys == nil || layout == nil || layout.Load(st.Self) == 0 {
+		return ""
+	}
+	keys := s.storedKeys() * uint64(layout.Partitions()) / uint64(layout.Load(st.Self))
+	if keys == 0 {
+		return ""
+	}
+	return fmt.Sprintf("db0:keys=%d,expires=0,avg_ttl=0\n", keys)
 }
 
 // countMembers returns the number of members, this node included.

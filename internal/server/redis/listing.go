@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// defaultCount is the COUNT of a SCAN without one.
-	defaultCount = 10
+	// defaultCount is the COUNT of a SCAN without one. Redis has 10, but here each call asks other nodes.
+	defaultCount = 1000
 	// maxKeysBytes limits the reply to KEYS.
 	maxKeysBytes = 64 << 20
 	// cursorShift makes the cursor of SCAN a number that clients without 64-bit integers keep exactly: the first 53 bits

@@ -41,6 +41,7 @@ type Options struct {
 	Version     string        // of the program
 	InMemory    bool          // the node keeps no data on its disk
 	MaxMemory   int64         // for the data of such a node, in bytes; 0: no limit
+	StoredKeys  func() uint64 // estimates the keys that this node stores; nil: they are not known
 	Logger      *slog.Logger
 }
 
@@ -54,6 +55,7 @@ type Server struct {
 	version     string
 	inMemory    bool
 	maxMemory   int64
+	storedKeys  func() uint64 // may be nil
 	logger      *slog.Logger
 	began       time.Time
 
@@ -75,7 +77,7 @@ func New(o Options) *Server {
 	s := &Server{
 		backend: o.Backend, limits: o.Limits, tracer: o.Tracer, users: o.Users, connections: o.Connections,
 		version: o.Version, inMemory: o.InMemory, maxMemory: o.MaxMemory, logger: o.Logger, began: time.Now(), lists: semaphore.NewWeighted(maxLists),
-		table: newTable(), needs: newNeeds(), open: sessions{all: map[*session]struct{}{}},
+		storedKeys: o.StoredKeys, table: newTable(), needs: newNeeds(), open: sessions{all: map[*session]struct{}{}},
 	}
 	s.conns = frame.NewServer(func(c net.Conn) { s.serve(c, false) })
 	s.texts = frame.NewServer(func(c net.Conn) { s.serve(c, true) })

@@ -192,36 +192,36 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// SCAN returns each key once, however many it returns at a time.
+// SCAN returns each key once, however many it returns at a time. Without COUNT it needs few calls.
 func TestScan(t *testing.T) {
 	c := connect(t, startNode(t, nil).Addr())
-	const keys = 300
+	const keys = 1500
 	all := []string{"MSET"}
 	for i := range keys {
 		all = append(all, fmt.Sprint("k", i), "v")
 	}
 	c.want("+OK", all...)
-	for _, count := range []string{"1", "7", "1000"} {
+	for count, calls := range map[string]int{"COUNT 1": 2 * keys, "COUNT 7": keys, "COUNT 10000": keys / 100, "": keys / 100} {
 		seen := map[string]int{}
 		cursor := "0"
 		for round := 0; round == 0 || cursor != "0"; round++ {
-			reply := strings.NewReplacer("[", " ", "]", " ", `"`, "").Replace(c.do("SCAN", cursor, "COUNT", count))
+			reply := strings.NewReplacer("[", " ", "]", " ", `"`, "").Replace(c.do(strings.Fields("SCAN " + cursor + " " + count)...))
 			fields := strings.Fields(reply)
 			cursor = fields[0]
 			for _, key := range fields[1:] {
 				seen[key]++
 			}
-			if round > 2*keys {
-				t.Fatal("SCAN does not end")
+			if round > calls {
+				t.Fatalf("%q: SCAN has not ended after %d calls", count, round)
 			}
 		}
 		for key, times := range seen {
 			if times != 1 {
-				t.Errorf("COUNT %s: %s came %d times", count, key, times)
+				t.Errorf("%q: %s came %d times", count, key, times)
 			}
 		}
 		if len(seen) != keys {
-			t.Errorf("COUNT %s: %d keys, want %d", count, len(seen), keys)
+			t.Errorf("%q: %d keys, want %d", count, len(seen), keys)
 		}
 	}
 }

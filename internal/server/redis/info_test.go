@@ -1,0 +1,28 @@
+package redis
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/ring"
+)
+
+// A node that owns half of the partitions reports twice the keys that it stores.
+func TestKeysOfTheClusterAreEstimated(t *testing.T) {
+	layout, err := ring.Form(16, 1, []ring.Member{{ID: "n1", Weight: 1}, {ID: "n2", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		node   id.Node
+		stored uint64
+		want   string
+	}{{"n1", 500, "db0:keys=1000,expires=0,avg_ttl=0\n"}, {"n1", 0, ""}, {"spare", 0, ""}} {
+		s := &Server{storedKeys: func() uint64 { return test.stored }}
+		st := core.ClusterStatus{Self: test.node, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+		if got := s.describeKeys(&st); got != test.want {
+			t.Errorf("%s with %d keys: %q, want %q", test.node, test.stored, got, test.want)
+		}
+	}
+}
