@@ -81,6 +81,10 @@ func (t *session) newAccess(authorization string) *users.Session {
 func auth(c *call, args [][]byte) {
 	switch len(args) {
 	case 2:
+		if c.session.server.users == nil {
+			c.fail("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+			return
+		}
 		c.fail(c.session.authenticate(defaultUser, string(args[1])))
 	case 3:
 		c.fail(c.session.authenticate(string(args[1]), string(args[2])))
@@ -91,10 +95,10 @@ func auth(c *call, args [][]byte) {
 
 // authenticate makes the client a user. It returns an error line if that has failed. Then the client stays who it was.
 func (t *session) authenticate(name, secret string) string {
-	if t.server.users == nil {
-		return "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"
-	}
-	if name == "" || secret == "" || strings.Contains(name, ":") {
+	switch {
+	case t.server.users == nil && name == defaultUser: // as in Redis, any secret is right for a user without one
+		return ""
+	case t.server.users == nil, name == "", secret == "", strings.Contains(name, ":"):
 		return errWrongPass
 	}
 	access := t.newAccess(credentials.Credentials{Name: name, Secret: secret}.Authorization())

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"math"
-	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
@@ -22,8 +21,8 @@ func add(n int64) func(*call, [][]byte) {
 
 func addBy(sign int64) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
-		n, err := strconv.ParseInt(string(args[2]), 10, 64)
-		if err != nil || n == math.MinInt64 && sign < 0 {
+		n, ok := types.Number(args[2])
+		if !ok || n == math.MinInt64 && sign < 0 {
 			c.fail(errInteger)
 			return
 		}

@@ -1,9 +1,6 @@
 package redis
 
 import (
-	"math"
-	"strconv"
-
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -43,8 +40,8 @@ func hmset(c *call, args [][]byte) {
 }
 
 func hincrby(c *call, args [][]byte) {
-	n, err := strconv.ParseInt(string(args[3]), 10, 64)
-	if err != nil || n == math.MinInt64 {
+	n, ok := types.Number(args[3])
+	if !ok {
 		c.fail(errInteger)
 		return
 	}

@@ -34,6 +34,9 @@ const (
 	// maxCommandBytes limits the arguments of a command together. The largest value and many smaller ones fit.
 	maxCommandBytes = 4 * id.MaxValueBytes
 
+	// maxSkippedArgs limits the arguments of a command that the node skips, as maxSkippedBytes does for their size.
+	maxSkippedArgs = 1 << 24
+
 	// maxSkippedBytes is the largest argument that a client of Redis sends. The node skips those above its own
 	// limits, so that the client gets an error in place of a closed connection.
 	maxSkippedBytes = 512 << 20

@@ -61,7 +61,7 @@ func (r *reader) next() ([][]byte, error) {
 		return nil, err
 	}
 	switch {
-	case count > maxArgs:
+	case count > maxSkippedArgs:
 		return nil, protocolError("invalid multibulk length")
 	case r.stranger && count > maxStrangerArgs:
 		return nil, protocolError("unauthenticated multibulk length")
@@ -73,6 +73,9 @@ func (r *reader) next() ([][]byte, error) {
 func (r *reader) arguments(count, at int) ([][]byte, error) {
 	r.places = r.places[:0]
 	var tooLarge error
+	if count > maxArgs {
+		tooLarge = skippedError(fmt.Sprintf("the command has %d arguments; at most %d are allowed, so send several commands", count, maxArgs))
+	}
 	for range count {
 		b, err := r.peek(at, 1)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -118,6 +119,7 @@ func TestTooLarge(t *testing.T) {
 		many = append(many, fmt.Sprint("k", i), large)
 	}
 	c.want("-ERR the command has more than 67108864 bytes; send several commands", many...)
+	c.want("-ERR the command has 65537 arguments; at most 65536 are allowed, so send several commands", slices.Repeat([]string{"DEL"}, 65537)...)
 	c.want("+PONG", "PING")
 }
 

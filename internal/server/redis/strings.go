@@ -2,7 +2,6 @@ package redis
 
 import (
 	"bytes"
-	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/types"
@@ -67,9 +66,9 @@ func mget(c *call, args [][]byte) {
 }
 
 func getrange(c *call, args [][]byte) {
-	first, err1 := strconv.ParseInt(string(args[2]), 10, 64)
-	last, err2 := strconv.ParseInt(string(args[3]), 10, 64)
-	if err1 != nil || err2 != nil {
+	first, ok1 := types.Number(args[2])
+	last, ok2 := types.Number(args[3])
+	if !ok1 || !ok2 {
 		c.fail(errInteger)
 		return
 	}
@@ -85,6 +84,9 @@ func getrange(c *call, args [][]byte) {
 
 // part returns the bytes from first to last. Negative positions count from the end.
 func part(data []byte, first, last int64) []byte {
+	if last < first && first < 0 { // also if both are before the first byte
+		return nil
+	}
 	n := int64(len(data))
 	if first < 0 {
 		first = max(first+n, 0)
