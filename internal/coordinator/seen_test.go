@@ -329,7 +329,7 @@ func changeUnseen(t *testing.T) string {
 	for _, op := range []core.Op{core.OpUpdate, core.OpPut} {
 		b := newBench(t, "a", 5)
 		b.typesView(b.Coordinator.view.ReadLayout())
-		five, r := countAt(t, version.Siblings{}, "b", 5), b.increment(true, 1)
+		five, r := countAt(t, version.Siblings{}, "c", 5), b.increment(true, 1)
 		_, fallbacks := b.preference(r.Key.Bytes())
 		at := nothingStored()
 		at.hints[fallbacks[0]] = five
@@ -357,7 +357,7 @@ func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
 	r := b.increment(true, 1)
 	_, fallbacks := b.preference(r.Key.Bytes())
 	b.believe(core.Dead, fallbacks[0])
-	r.Context = countAt(t, version.Siblings{}, "b", 5).Clock
+	r.Context = countAt(t, version.Siblings{}, "c", 5).Clock
 	b.submit(r)
 	for range 20 {
 		nothingStored().serve(b, still)

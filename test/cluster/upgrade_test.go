@@ -286,7 +286,7 @@ func (u *upgrade) format(p *process) int {
 
 // upgradeAndBack upgrades a cluster of an older release node by node, and downgrades it again, while
 // clients work. In each direction, one node is killed instead of stopped, a node joins, and a new weight
-// moves partitions.
+// moves partitions. The way back begins within the ten minutes after which the nodes would agree on the new format.
 func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 	t.Parallel()
 	both := build(t, oldProgram, presentProgram)
