@@ -75,6 +75,7 @@ type explainedSibling struct {
 	Timestamp time.Time
 	Tombstone bool
 	Expires   time.Time // zero: never
+	SetsEnd   bool      `json:"sets_end"`
 	Ended     bool
 	Dropped   bool // ended, and without data
 	Bytes     int
@@ -84,6 +85,8 @@ type explainedSibling struct {
 func (v *explainedSibling) content() (what, size string) {
 	size = strconv.Itoa(v.Bytes)
 	switch {
+	case v.SetsEnd:
+		return "end", "-"
 	case v.Tombstone:
 		return "tombstone", size
 	case v.Dropped:

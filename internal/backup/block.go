@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -66,13 +67,15 @@ func RecordOf(key core.Key, set version.Siblings, at int64) Record {
 	return r
 }
 
-// Digest returns a hash of the dots that have values at a time. Two states of a key with equal digests
-// have the same values, because a dot is used once. It is 0 if there are no values.
+// Digest returns a hash of the dots that have values at a time, and of those that set their ends. Two states of a
+// key with equal digests have the same values, because a dot is used once. It is 0 if there are no values.
 func Digest(set version.Siblings, at int64) uint64 {
+	set = set.Resolved()
 	var memory [128]byte
 	b := memory[:0]
+	lives := livesOf(set, at)
 	for i := range set.Versions {
-		if v := &set.Versions[i]; isLive(v, at) {
+		if v := &set.Versions[i]; isLive(v, at) || v.Kind == version.End && slices.Contains(lives, v.Life) {
 			b = append(append(b, v.Dot.Actor.Node...), 0) // no node ID has a zero byte
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Actor.Epoch.Start)
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Actor.Epoch.Seq)
@@ -83,6 +86,19 @@ func Digest(set version.Siblings, at int64) uint64 {
 		return 0
 	}
 	return max(1, xxhash.Sum64(b))
+}
+
+// livesOf returns the lives that have values at a time, if the key has named lives or ends.
+func livesOf(set version.Siblings, at int64) (lives []version.Life) {
+	if !set.HasLives() {
+		return nil
+	}
+	for i := range set.Versions {
+		if v := &set.Versions[i]; isLive(v, at) && !slices.Contains(lives, v.LifeOf()) {
+			lives = append(lives, v.LifeOf())
+		}
+	}
+	return lives
 }
 
 func isLive(v *version.Version, at int64) bool { return v.IsLive() && !v.Ended(at) }

@@ -128,6 +128,20 @@ const (
 	ForgetByOneClock
 	// TrustWrongClock: a node with a wrong clock accepts values with an expiry.
 	TrustWrongClock
+	// TrustUncomparedClock: a node acts on ends before it has compared its clock.
+	TrustUncomparedClock
+	// ChangeByWrongClock: a node with a wrong clock changes counters, sets and maps that have an end.
+	ChangeByWrongClock
+	// ReadByWrongClock: a node with a wrong clock decides by it whether a value has ended.
+	ReadByWrongClock
+	// EndWritesAgain: a change of the end writes the whole content again.
+	EndWritesAgain
+	// OneLife: a change of a missing key begins no new life.
+	OneLife
+	// ReplaceEnds: a put or delete replaces the ends that it has seen.
+	ReplaceEnds
+	// RemoveEndedAtOnce: a put removes each sibling that has ended as far as its node knows.
+	RemoveEndedAtOnce
 	// AgreeWithoutDead: members that are dead do not count when the members agree on a format.
 	AgreeWithoutDead
 	// AgreeWhileDown: the trial period of an upgrade ends although a member is down.
@@ -264,6 +278,13 @@ func names() []string { //nolint:funlen // a table
 		OverwriteUnread:         "overwrite-unread",
 		ForgetByOneClock:        "forget-by-one-clock",
 		TrustWrongClock:         "trust-wrong-clock",
+		TrustUncomparedClock:    "trust-uncompared-clock",
+		ChangeByWrongClock:      "change-by-wrong-clock",
+		ReadByWrongClock:        "read-by-wrong-clock",
+		EndWritesAgain:          "end-writes-again",
+		OneLife:                 "one-life",
+		ReplaceEnds:             "replace-ends",
+		RemoveEndedAtOnce:       "remove-ended-at-once",
 		AgreeWithoutDead:        "agree-without-dead",
 		AgreeWhileDown:          "agree-while-down",
 		ServeOlder:              "serve-older",

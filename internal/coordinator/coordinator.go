@@ -115,6 +115,7 @@ type Coordinator struct {
 	limiter    *admission.RequestLimiter
 	queue      queue
 	unagreed   queue // see refuseUnsupported
+	clock      ownClock
 	executed   executions
 	attempts   uint32 // the number of the latest try of a forward, over all requests
 	full       fullPeers
@@ -144,6 +145,7 @@ func New(c Config, local Local) *Coordinator {
 		executed: newExecutions(),
 		queue:    newQueue(),
 		unagreed: newQueue(),
+		clock:    newOwnClock(),
 		lists:    newLists(c.Slots),
 		limiter:  admission.NewRequestLimiter(c.PeerTimeout/fastShare, maxRequests+1),
 	}
@@ -189,7 +191,7 @@ func (c *Coordinator) Durable(now core.Now, n uint64, out *core.Out) {
 
 // Next returns when Tick is due.
 func (c *Coordinator) Next() (time.Duration, bool) {
-	at := min(c.queue.lateAt, c.unagreed.lateAt, c.lists.due())
+	at := min(c.queue.lateAt, c.unagreed.lateAt, c.clock.uncompared.lateAt, c.lists.due())
 	if due, ok := c.timers.next(); ok {
 		at = min(at, due)
 	}
@@ -211,6 +213,7 @@ func (c *Coordinator) SetView(now core.Now, v *core.View, out *core.Out) {
 	before := c.view
 	c.view = v
 	c.caller.SetView(v)
+	c.beginCompared(now, out)
 	c.beginAgreed(now, out)
 	if before.Stamp() == v.Stamp() && before.HasSameSites(v) {
 		return

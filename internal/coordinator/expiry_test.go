@@ -145,7 +145,7 @@ func TestGetAfterTheEnd(t *testing.T) {
 // A restore writes all siblings in one step. A retry finds them.
 func TestRestoreWritesAllSiblings(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.expiryView(core.ClockUnknown)
+	b.expiryView(core.ClockRight)
 	var saved version.Siblings
 	for i := range 3 {
 		a := version.Actor{Node: "old", Epoch: version.Epoch{Start: 9, Seq: 1}}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
-	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 )
 
@@ -54,6 +53,8 @@ func (c *Coordinator) begin(now core.Now, q *core.Request, out *core.Out) {
 		c.refuseRequest(q, core.CodeOverloaded, out)
 	case may == core.CodeUnsupported:
 		c.refuseUnsupported(q, out)
+	case may == core.CodeNotReady:
+		c.awaitClock(now, q, out)
 	case may != core.CodeOK:
 		c.refuseRequest(q, may, out)
 	case q.Client != nil && !q.Client.Begins():
@@ -70,16 +71,13 @@ func (c *Coordinator) begin(now core.Now, q *core.Request, out *core.Out) {
 	}
 }
 
-// mayBegin returns why a write that needs a newer format than the released one cannot begin, or CodeOK.
+// mayBegin returns why a write that needs a newer format or a right clock cannot begin, or CodeOK.
 func (c *Coordinator) mayBegin(now core.Now, q *core.Request) core.Code {
-	f := formatOf(q)
-	switch {
-	case f == core.FormatReleased:
-		return core.CodeOK
-	case c.view.Agreed < f:
+	switch f := formatOf(q); {
+	case f != core.FormatReleased && c.view.Agreed < f:
 		return core.CodeUnsupported
-	case (f == core.FormatExpiry || q.Options.Expires != 0) && c.view.Clock.At(now) == core.ClockWrong && !bug.On(bug.TrustWrongClock):
-		return core.CodeWrongClock
+	case needsClock(q):
+		return c.clockCode(now)
 	}
 	return core.CodeOK
 }
@@ -146,6 +144,7 @@ func (c *Coordinator) beginQueued(now core.Now, out *core.Out) {
 // refuseLate refuses the requests that have waited for too long.
 func (c *Coordinator) refuseLate(now core.Now, out *core.Out) {
 	c.counters.ExpiredRequests += c.queue.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeOverloaded, out) })
+	c.clock.uncompared.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeNotReady, out) })
 	c.unagreed.refuseLate(now, func(q *core.Request) {
 		code := core.CodeTimeout
 		if c.view.Format < formatOf(q) {
@@ -182,7 +181,7 @@ func (c *Coordinator) refuseRequest(q *core.Request, code core.Code, out *core.O
 
 // Abandon answers all clients that wait, since the node stops.
 func (c *Coordinator) Abandon(out *core.Out) {
-	for _, q := range slices.Concat(c.queue.waiting, c.unagreed.waiting, c.lists.waiting) {
+	for _, q := range slices.Concat(c.queue.waiting, c.unagreed.waiting, c.clock.uncompared.waiting, c.lists.waiting) {
 		c.refuseRequest(q, core.CodeStopped, out)
 	}
 	for _, r := range c.slots {

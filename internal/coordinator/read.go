@@ -159,6 +159,9 @@ func (r *reading) found(now core.Now, t quorum.Tally, byFallbacks int) core.Resu
 		Code: core.CodeOK, Set: r.merged, Context: r.merged.Clock,
 		Acknowledged: t.Yes, Fallbacks: byFallbacks, Required: t.Need,
 	}
+	if code := r.clockCode(now); code != core.CodeOK {
+		return core.Result{Code: code, Outcome: core.NotWritten}
+	}
 	if r.Options.Typed {
 		return result
 	}

@@ -38,6 +38,7 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 		For: w.hintsFor(), RefuseLongClock: w.mayHandOver(),
 		Key: w.Key, Context: w.Context, Overwrite: w.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceEnded: c.view.Clock.At(now) == core.ClockRight, Known: w.read.merged,
+		ClockCode: c.clockCode(now), Lives: c.view.Agreed >= core.FormatLives,
 		Write: version.Write{
 			ID: w.Options.WriteID, Tombstone: w.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: w.Options.Expires, Data: w.Value,
 		},

@@ -36,6 +36,8 @@ type Clock struct {
 	State ClockState
 	// Origin is the wall time at which Mono was 0, as the wall clock was at the comparison.
 	Origin time.Duration
+	// Offset is how far a wrong clock is ahead of those of most members. It is 0 in the other states.
+	Offset time.Duration
 }
 
 // At returns the state at a time. If the wall clock was set since the comparison, nothing is known

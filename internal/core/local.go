@@ -24,9 +24,13 @@ type LocalWrite struct {
 	// replica. Other writes take from it which amounts of a counter they replace.
 	Known version.Siblings
 	// Wall is the node's wall clock in Unix nanoseconds. Siblings that have ended by then do not
-	// count against limits. ReplaceEnded replaces them, as if the context covered them.
+	// count against limits. ReplaceEnded says that the clock is right, so that the write may replace them.
 	Wall         int64
 	ReplaceEnded bool
+	// ClockCode is the result of an Update of a key that has an end, if Wall may be wrong. Otherwise it is CodeOK or 0.
+	ClockCode Code
+	// Lives says that the members have agreed on FormatLives.
+	Lives bool
 	// For has the owners for which this node stores the version as a hint. It is set if this
 	// node does not own the key and no owner can be reached.
 	For []id.Node

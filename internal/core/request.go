@@ -116,6 +116,9 @@ type Options struct {
 	// Typed has a get return the versions of a counter, set or map as they are stored, for package types. Otherwise
 	// a counter reads as a value, and sets and maps have CodeWrongType. An OpRestore needs it to write sets and maps.
 	Typed bool
+	// ByClock says that a write depends on the clock of the node that has got the request: it is a delete because a time
+	// has passed, or it follows this get. Then the node refuses it, or a get of a key with an end, if its clock is wrong.
+	ByClock bool
 }
 
 // Request is a client's request. The shell has checked its sizes and ranges. The machine

@@ -96,7 +96,7 @@ func (c *checker) countKey(key, value []byte, set version.Siblings) {
 	d := &c.report.Data
 	d.Bytes += uint64(len(key) + len(value))
 	live := len(set.Live())
-	d.Tombstones += uint64(len(set.Versions) - live)
+	d.Tombstones += uint64(len(set.Versions) - live - set.CountEnds())
 	if live == 0 {
 		d.Deleted++
 		return

@@ -51,7 +51,7 @@ const (
 	CodeStopped         // this node is stopping
 	CodeRefused         // this node cannot join that cluster, or the change of the cluster is not possible
 	CodeStorageFull     // too few nodes have space for the write
-	CodeWrongClock      // this node's clock is wrong, so the value would end at the wrong time; nothing was written
+	CodeWrongClock      // this node's clock is wrong, so the key would end at the wrong time; nothing was written
 	CodeUnsupported     // some members run a release that does not know this operation; nothing was written
 	CodeStale           // no node that can be reached has all that the client has seen
 	CodeWrongType       // the key has another type than the operation; nothing was written
@@ -122,7 +122,7 @@ var infos = [...]CodeInfo{ //nolint:gochecknoglobals // a table that is never wr
 	},
 	CodeNotReady: {
 		Name: "not_ready", Err: ErrNotReady, HTTPStatus: 503, RetryAfter: true, GRPCStatus: codes.Unavailable,
-		Message: "the node is not ready: it has no layout yet; /health says what it waits for",
+		Message: "the node is not ready: it has no layout yet, or has not compared its clock for a key that ends; /health says what it waits for",
 	},
 	CodeStopped: {
 		Name: "stopped", Err: ErrStopped, HTTPStatus: 503, RetryAfter: true, GRPCStatus: codes.Unavailable,
@@ -138,7 +138,7 @@ var infos = [...]CodeInfo{ //nolint:gochecknoglobals // a table that is never wr
 	},
 	CodeWrongClock: {
 		Name: "wrong_clock", Err: ErrNotReady, HTTPStatus: 503, RetryAfter: true, GRPCStatus: codes.Unavailable,
-		Message: "the clock of this node is wrong, so the value would end at the wrong time; use another node, or set the clock",
+		Message: "the clock of this node is wrong, so the key would end at the wrong time; use another node, or set the clock",
 	},
 	CodeUnsupported: {
 		Name: "unsupported", Err: ErrUnsupported, HTTPStatus: 501, GRPCStatus: codes.Unimplemented,

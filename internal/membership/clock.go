@@ -27,6 +27,9 @@ func (m *Machine) compareClock(now core.Now, p *peer, e *core.Envelope, wall int
 		return
 	}
 	p.clockOrigin, p.clockKnown, m.clocks.compared = time.Duration(wall)+trip/2-now.Mono, true, true
+	if m.clocks.view.At(now) != core.ClockRight { // writes of keys that end wait for this
+		m.judgeClock(now)
+	}
 }
 
 // forgetClocks forgets all comparisons. Mono may have advanced because the wall clock was set, and then
@@ -57,9 +60,10 @@ func (m *Machine) judgeClock(now core.Now) {
 	}
 	m.clocks.offset = farthestMedian(offsets)
 	if m.clocks.offset.Abs() > core.MaxClockError {
-		next.State = core.ClockWrong
+		next.State, next.Offset = core.ClockWrong, m.clocks.offset
 	}
-	if last := m.clocks.view; next.State != last.State || (next.Origin-last.Origin).Abs() > core.NormalClockError {
+	if last := m.clocks.view; next.State != last.State ||
+		max((next.Origin-last.Origin).Abs(), (next.Offset-last.Offset).Abs()) > core.NormalClockError {
 		m.clocks.view, m.viewDirty = next, true
 	}
 }

@@ -41,9 +41,10 @@ type due struct{ end, ended, deleted, clock int64 }
 // dueOf returns the entries of a record with this set.
 func dueOf(storeKey []byte, set version.Siblings) due {
 	d := due{never, never, never, never}
+	set = set.Resolved()
 	if core.IsHintKey(storeKey) {
 		for i := range set.Versions {
-			if v := &set.Versions[i]; v.Expires != 0 && !v.Dropped {
+			if v := &set.Versions[i]; v.Expires != 0 && v.IsLive() {
 				d.end = min(d.end, v.Expires)
 			}
 		}
@@ -52,16 +53,14 @@ func dueOf(storeKey []byte, set version.Siblings) due {
 	if set.Clock.Len() > id.PruneClockEntries && set.Unused() > 0 {
 		d.clock = 0
 	}
-	latest, left, tombstones, dropped := int64(0), false, false, int64(never)
+	latest, left, tombstones := int64(0), false, false
 	for i := range set.Versions {
 		switch v := &set.Versions[i]; {
+		case v.Kind == version.End:
 		case v.Tombstone:
 			tombstones, latest = true, max(latest, v.Timestamp)
 		case v.Dropped:
 			latest = max(latest, v.Expires)
-			if v.Kind != version.Count {
-				dropped = min(dropped, v.Expires)
-			}
 		default:
 			left = true
 			if v.Expires != 0 {
@@ -70,9 +69,7 @@ func dueOf(storeKey []byte, set version.Siblings) due {
 		}
 	}
 	switch {
-	case len(set.Versions) == 0:
-	case left: // a dropped value beside others can be removed
-		d.end = min(d.end, dropped)
+	case len(set.Versions) == 0, left:
 	case tombstones:
 		d.deleted = latest
 	default:
@@ -245,19 +242,16 @@ func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int
 		}
 		r.putHint(core.KeyAt(storeKey), rec, after, out)
 	} else {
-		after.set = withoutEnded(rec.set, until)
+		after.set = withoutData(rec.set, until)
 		r.put(storeKey, rec, after, out)
 	}
 	return rec.set.Size()
 }
 
-// withoutEnded returns the set without the data of the values that have ended at a time. If other values are
-// left, it removes the ended ones, as if these had replaced them. Counts stay.
-func withoutEnded(set version.Siblings, at int64) version.Siblings {
+// withoutData returns the set without the data of the values that have ended at a time. The versions stay, so that
+// another owner that knows a later end can give the data back.
+func withoutData(set version.Siblings, at int64) version.Siblings {
 	dropped := set.Drop(at)
-	if rest := dropped.WithoutEnded(at); len(rest.Live()) > 0 {
-		return rest
-	}
 	if bug.On(bug.DropWithoutMark) {
 		for i := range dropped.Versions {
 			dropped.Versions[i].Dropped, dropped.Versions[i].Expires = false, 0

@@ -21,9 +21,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 	if epoch.Start != r.config.Start && (epoch.IsZero() || !bug.On(bug.ContinueEpoch)) || r.detectLostData(rec, context) {
 		epoch = r.freshEpoch(rec.set.Clock, context)
 	}
-	if w.ReplaceEnded && !bug.On(bug.KeepEndedSiblings) {
-		rec.set = rec.set.WithoutEnded(w.Wall)
-	}
+	rec.set = withFewEnded(rec.set, &w)
 	actor := version.Actor{Node: r.config.Self, Epoch: epoch}
 	known := rec.set
 	if !w.Known.IsEmpty() {
@@ -36,6 +34,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 	if w.Update != nil {
 		return r.applyUpdate(rec, known, actor, &w)
 	}
+	nameLives(&w, known, actor)
 	if bug.On(bug.DeleteHalf) && w.Write.Tombstone && known.CountParts() > 1 {
 		context = version.DotsOf(known.Versions[:len(known.Versions)/2])
 	}
@@ -50,6 +49,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		set, first = set.PutAll(version.Clock{}, actor, w.More)
 		others = version.RangeClock(actor, first, len(w.More))
 	}
+	set = withEnds(set, known)
 	rec.epoch, rec.set = epoch, set
 	var seen version.Clock
 	switch {
@@ -65,7 +65,12 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 
 // applyUpdate is applyWrite for a change of a counter, set or map.
 func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.Actor, w *core.LocalWrite) (record, core.LocalResult) {
-	result, code := w.Update.Apply(known, types.Stamp{ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires})
+	if w.ClockCode > core.CodeOK && known.DependsOnTime() && !bug.On(bug.ChangeByWrongClock) {
+		return rec, core.LocalResult{Code: w.ClockCode}
+	}
+	result, code := w.Update.Apply(known, types.Stamp{
+		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Lives: w.Lives, Unsure: !w.ReplaceEnded,
+	})
 	if code != core.CodeOK {
 		return rec, core.LocalResult{Code: code}
 	}

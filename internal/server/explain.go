@@ -141,9 +141,10 @@ type siblingJSON struct {
 	Clock     map[string]uint64 `json:"clock"` // the largest clock that covers no other sibling
 	Timestamp time.Time         `json:"timestamp"`
 	Tombstone bool              `json:"tombstone"`
-	Expires   time.Time         `json:"expires,omitzero"`  // when the value ends; absent if it never does
-	Ended     bool              `json:"ended,omitempty"`   // by the clock of the node
-	Dropped   bool              `json:"dropped,omitempty"` // the value has ended, and its data is removed
+	Expires   time.Time         `json:"expires,omitzero"`   // when the value ends; absent if it never does
+	SetsEnd   bool              `json:"sets_end,omitempty"` // a tombstone that only says when others end
+	Ended     bool              `json:"ended,omitempty"`    // by the clock of the node
+	Dropped   bool              `json:"dropped,omitempty"`  // the value has ended, and its data is removed
 	Bytes     int               `json:"bytes"`
 	WriteID   string            `json:"write_id,omitempty"`
 }
@@ -459,11 +460,12 @@ func setOf(set version.Siblings, now int64) setJSON {
 	if !set.IsEmpty() {
 		out.Digest = fmt.Sprintf("%016x", xxhash.Sum64(set.Drop(math.MaxInt64).AppendBinary(nil)))
 	}
+	resolved := set.Resolved()
 	for i, at := range listed {
-		v := &set.Versions[at]
+		v := &resolved.Versions[at]
 		out.Siblings[i] = siblingJSON{
 			Dot: dotOf(v.Dot), Clock: vectorOf(set.ClockOf(at)), Timestamp: time.Unix(0, v.Timestamp).UTC(),
-			Tombstone: v.Tombstone, Ended: v.Ended(now), Dropped: v.Dropped, Bytes: len(v.Data),
+			Tombstone: v.Tombstone, SetsEnd: v.Kind == version.End, Ended: v.Ended(now), Dropped: v.Dropped, Bytes: len(v.Data),
 		}
 		if v.Expires != 0 {
 			out.Siblings[i].Expires = time.Unix(0, v.Expires).UTC()
@@ -491,7 +493,7 @@ func listedOf(set version.Siblings) []int {
 
 // describe returns the counter, set or map that a set of versions is, or nil.
 func describe(set version.Siblings, now int64) *contentJSON {
-	if set.CountParts() == 0 {
+	if !slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Kind == version.Part || v.Kind == version.Count }) {
 		return nil
 	}
 	typ, fields := types.Read(set, now)

@@ -2,14 +2,12 @@ package server
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 const (
@@ -225,7 +223,7 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 		}
 		page := s.result.Page
 		for i := range page.Items {
-			if it := &page.Items[i]; exists(it.Set, w.now) {
+			if it := &page.Items[i]; it.Set.Exists(w.now) {
 				s.keys = append(s.keys, it.Key.Bytes())
 				left.take(it.Key.Bytes())
 			}
@@ -255,9 +253,4 @@ func (w *walk) limit(left room) core.Limit {
 		return core.Limit{}
 	}
 	return core.Limit{Keys: left.keys}
-}
-
-// exists reports whether a key has a value at a time.
-func exists(set version.Siblings, at int64) bool {
-	return slices.ContainsFunc(set.Versions, func(v version.Version) bool { return !v.Tombstone && !v.Ended(at) })
 }

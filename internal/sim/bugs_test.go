@@ -69,6 +69,8 @@ func TestSeededBugs(t *testing.T) {
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,
 		bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,
+		bug.TrustUncomparedClock, bug.ChangeByWrongClock, bug.ReadByWrongClock,
+		bug.EndWritesAgain, bug.OneLife, bug.ReplaceEnds, bug.RemoveEndedAtOnce,
 		bug.DropAtEnd, bug.KeepEndedSiblings, bug.OverwriteUnread,
 		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.AgreeWhileDown, bug.ServeOlder,
 		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce, bug.ChangeUnseen,

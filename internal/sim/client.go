@@ -65,6 +65,7 @@ type operation struct {
 	lossEvents      int  // that of the world when it began
 	site            int  // whose owners had to answer when it began
 	answeredIn      int  // the site that has answered
+	byWrongClock    bool // see readsByWrongClock
 }
 
 // attempt is one request for an operation.
@@ -415,7 +416,7 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 		return
 	}
 	a.answered = true
-	a.operation.answeredIn = w.readSite(p)
+	a.operation.answeredIn, a.operation.byWrongClock = w.readSite(p), w.readsByWrongClock(p, a.operation)
 	a.operation.listed(&r.Result)
 	w.checkDurable(p, a.operation, &r.Result)
 	w.checkBlockingRead(p, a.operation, &r.Result)

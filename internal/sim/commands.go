@@ -122,7 +122,7 @@ func (c *client) drawMixed(w *world) *operation {
 // after returns a command that reads first. The node continues with what next returns, unless that is nil.
 func (d *drawing) after(first *operation, next func(*core.Result) *operation) *operation {
 	first.options.R, first.r = 0, d.w.plan.R
-	first.seen, first.next = nil, next
+	first.seen, first.next, first.options.ByClock = nil, next, true
 	return first
 }
 
@@ -158,9 +158,6 @@ func (d *drawing) context() *clientContext {
 
 // drawEnd draws when a key ends: soon, or after the run.
 func (d *drawing) drawEnd() time.Duration {
-	if !d.w.plan.shows(WrongClock) && d.w.plan.hasWrongClocks() {
-		return d.w.plan.Warmup + d.w.plan.Length + 100*time.Hour
-	}
 	if d.rng.IntN(2) == 0 {
 		return d.w.plan.Warmup + d.w.plan.Length + farEnd
 	}
@@ -174,11 +171,6 @@ func (d *drawing) drawEnd() time.Duration {
 // farEnd is how long after the end of the faults the last values end: after the checks, and before a clock that is 10
 // hours ahead.
 const farEnd = 3 * time.Hour
-
-// hasWrongClocks reports whether a wall clock will be wrong at some time.
-func (p *Plan) hasWrongClocks() bool {
-	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == Skew && f.By.Abs() > core.MaxClockError })
-}
 
 func (d *drawing) read() *operation {
 	o := d.c.get(d.w, d.k)
@@ -273,7 +265,7 @@ func (d *drawing) hasCounted() bool {
 }
 
 func (d *drawing) put(context *clientContext, ends time.Duration) *operation {
-	if d.k.mixed.inTurn || d.hasCounted() && (context != nil || !d.w.plan.shows(HiddenSibling)) {
+	if d.k.mixed.inTurn || d.hasCounted() && context != nil {
 		return nil
 	}
 	o := d.value(audit.Change{All: true, OnlySeen: true, End: ends})
@@ -379,18 +371,8 @@ func (d *drawing) removeFields(typ types.Type) *operation {
 	return d.update(change, typ, changes...)
 }
 
-// mayEnd reports whether a command may set when the key ends.
-func (d *drawing) mayEnd() bool {
-	p := d.w.plan
-	inDoubt := func(wr *write) bool { return wr.outcome == unknown || wr.outcome == unfinished }
-	return p.shows(EndWritesAgain) || d.k.mixed.inTurn && p.R+p.W > p.N && p.Datacentres == nil && !slices.ContainsFunc(d.k.mixed.writes, inDoubt)
-}
-
 // end sets when the key ends.
 func (d *drawing) end(ends time.Duration) *operation {
-	if !d.mayEnd() {
-		return nil
-	}
 	return d.update(audit.Change{SetsEnd: true, End: ends}, types.None, types.Change{Action: types.End})
 }
 

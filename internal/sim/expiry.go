@@ -39,7 +39,7 @@ func expiresOf(ends time.Duration) int64 {
 // a reader sees a value that has ended as a tombstone.
 func (m *mint) matches(v *version.Version) bool {
 	switch {
-	case m.ends != 0 && v.Dropped:
+	case v.Dropped:
 		return v.Expires == expiresOf(m.ends)
 	case m.ends != 0 && v.Tombstone:
 		return !m.tombstone
@@ -75,6 +75,16 @@ func (w *world) noteClock(p *process, v *core.View) {
 		}
 	}
 	w.clocksMislead = w.clocksMislead || wrong >= right
+}
+
+// readsByWrongClock reports whether a node may answer an operation by a wrong clock: it does not know that its clock is
+// wrong, or lists keys. Then values end earlier or later for the client (docs/runbook.md, "Wrong clocks").
+func (w *world) readsByWrongClock(p *process, o *operation) bool {
+	if p.skew.Abs() <= core.MaxClockError {
+		return false
+	}
+	return o.op == core.OpList || p.view == nil || (p.view.Clock.Offset-p.skew).Abs() > core.MaxClockError ||
+		p.view.Clock.At(core.Now{Wall: w.wall(p), Mono: w.mono(p)}) != core.ClockWrong
 }
 
 // ended returns the mints whose values have ended by a time, and what they have replaced. Nodes may remove them from a

@@ -238,7 +238,7 @@ func (h *history) checkSameData(p *process, k *keyHistory, at int, v *version.Ve
 }
 
 func versionSum(v *version.Version) uint64 {
-	sum := xxhash.Sum64(v.Data) ^ mix(uint64(v.Timestamp)) ^ mix(uint64(v.Expires)+3) ^
+	sum := xxhash.Sum64(v.Data) ^ mix(uint64(v.Timestamp)) ^ mix(uint64(v.Expires)+3) ^ mix(uint64(v.Life)+4) ^
 		mix(binary.BigEndian.Uint64(v.WriteID[:8])+1) ^ mix(binary.BigEndian.Uint64(v.WriteID[8:])+2)
 	if v.Tombstone {
 		sum = ^sum
@@ -269,7 +269,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 			m.index++
 		}
 	}
-	if v.Expires != 0 {
+	if v.Expires != 0 && v.Kind != version.End {
 		m.ends = time.Duration(v.Expires) - epoch
 	}
 	var past audit.Set
@@ -343,7 +343,7 @@ func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (show
 			continue
 		}
 		m := &k.mints[at]
-		if !m.matches(v) {
+		if k.mixed == nil && !m.matches(v) { // readers see the end of the life in its versions
 			h.w.fail("equal dots", "%s of %s has other data for %v", who, k.key, v.Dot)
 		}
 		if m.write.outcome == notWritten {

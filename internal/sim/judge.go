@@ -176,7 +176,7 @@ func (h *history) judgeFinal(who string, k *keyHistory, final *version.Siblings)
 func (h *history) mixedGetDone(o *operation, r *core.Result) {
 	k := o.key
 	covered, _ := k.CoveredBy(r.Context)
-	if r.Code == core.CodeOK && !h.w.mayServeOldDisk() {
+	if r.Code == core.CodeOK && !h.w.mayServeOldDisk() && !o.byWrongClock {
 		var found audit.Set
 		if !isReduced(r) && o.lossEvents == h.w.lossEvents && o.answeredIn == o.site {
 			found = k.writesOf(o.mustSee)

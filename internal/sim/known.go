@@ -10,10 +10,7 @@ type Known uint8
 const (
 	LateForward Known = iota
 	OverwriteUnread
-	EndWritesAgain
-	HiddenSibling
 	LateRepeat
-	WrongClock
 
 	knownCount
 )
@@ -41,14 +38,6 @@ func KnownFaults() []KnownFault {
 		OverwriteUnread: {
 			"overwrite-unread", "SET, PUT with overwrite and without an end", "values, counters", "none", "stays gone", 183, short,
 			"The owner that executes the write replaces only what it has itself, and not what other owners have acknowledged.",
-		},
-		EndWritesAgain: {
-			"end-writes-again", "EXPIRE, PERSIST, GETEX beside other writes", "all", "none", "stays gone", 24, short,
-			"The node writes the whole content again, as new versions. A delete that has not seen these leaves them, and of two such contents only one is shown.",
-		},
-		HiddenSibling: {
-			"hidden-sibling", "PUT without a context", "values of keys that were a map of counters", "none", "not lost", 11, short,
-			"What remains of the counters makes readers take the key for a counter, which shows only its newest value. The next write replaces the other one unread.",
 		},
 		LateRepeat: {
 			"late-repeat", "writes that a client sends again to another node", "all", "pause", "stays gone", 54, short,

@@ -14,17 +14,19 @@ type content struct {
 	at     int64             // the time, in Unix nanoseconds
 	lapsed int64             // see lapsedBefore
 	ends   int64             // when the key ends; 0: never
+	life   version.Life      // that changes continue, and that ends then; 0: nothing exists
 	fields map[string]*field // a value has one, with an empty name
 	// rest has the versions that say nothing about the present content: deletes, values that have ended, and
 	// parts of another type than the newest one.
 	rest []version.Version
 }
 
-// lapsedBefore returns the latest end of a counter that has passed. What other nodes have counted until then,
-// without knowing of it, has ended too. Otherwise the next period would begin with it, and might never end.
+// lapsedBefore returns the latest end of a counter without a named life that has passed. What other nodes have
+// counted until then, without knowing of it, has ended too. Otherwise the next period would begin with it, and might
+// never end.
 func lapsedBefore(set version.Siblings, at int64) (end int64) {
 	for i := range set.Versions {
-		if v := &set.Versions[i]; v.Kind == version.Count && v.Ended(at) {
+		if v := &set.Versions[i]; v.Kind == version.Count && v.Life == 0 && v.Ended(at) {
 			end = max(end, v.Expires)
 		}
 	}
@@ -33,7 +35,7 @@ func lapsedBefore(set version.Siblings, at int64) (end int64) {
 
 // isGone reports whether a version was deleted or has ended.
 func (c *content) isGone(v *version.Version, p *part) bool {
-	lapsed := p.typ == Value && p.counts && v.Expires == 0 && v.Timestamp <= c.lapsed
+	lapsed := p.typ == Value && p.counts && v.Life == 0 && v.Expires == 0 && v.Timestamp <= c.lapsed
 	return !v.IsLive() || v.Ended(c.at) || lapsed
 }
 
@@ -48,6 +50,7 @@ type field struct {
 // read returns the content of a set at a time. If nothing exists, the type is as. wants says which fields are
 // needed; nil: all of them.
 func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool) content {
+	set = set.Resolved()
 	c := content{at: at, lapsed: lapsedBefore(set, at), fields: make(map[string]*field)}
 	parts := make([]part, len(set.Versions))
 	var newest, put *version.Version // put is the newest one with a text
@@ -57,7 +60,6 @@ func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool)
 		if parts[i].typ == None || c.isGone(v, &parts[i]) {
 			continue
 		}
-		c.ends = max(c.ends, v.Expires)
 		if newest == nil || isNewer(v, newest) {
 			newest, c.typ = v, parts[i].typ
 		}
@@ -69,12 +71,15 @@ func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool)
 	case newest == nil:
 		c.typ = as
 	case c.typ == Value && put != nil:
-		c.ends = put.Expires
+		c.ends, c.life = put.Expires, put.LifeOf()
+	default:
+		c.findLife(set, parts)
 	}
 	for i := range set.Versions {
 		v, p := &set.Versions[i], &parts[i]
 		gone := c.isGone(v, p)
 		switch {
+		case v.Kind == version.End: // only another end of its life replaces it
 		case gone && v.Kind == version.Count && p.typ != c.typ && p.typ != None:
 			// It stays, because it says what was deleted. Otherwise a late increment could bring the old type back.
 		case p.typ == None, gone && v.Kind != version.Count, c.typ != None && p.typ != c.typ:
@@ -84,6 +89,21 @@ func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool)
 		}
 	}
 	return c
+}
+
+// findLife finds the life that lasts longest. There are several if nodes have begun the key at the same time.
+func (c *content) findLife(set version.Siblings, parts []part) {
+	ends := make(map[version.Life]int64) // the latest of each life; the versions of an unnamed one can differ
+	for i := range set.Versions {
+		if v := &set.Versions[i]; parts[i].typ == c.typ && !c.isGone(v, &parts[i]) {
+			ends[v.LifeOf()] = max(ends[v.LifeOf()], v.Expires)
+		}
+	}
+	for life, end := range ends {
+		if later := end != c.ends && (end == 0 || c.ends != 0 && end > c.ends); c.life == 0 || later || end == c.ends && life < c.life {
+			c.life, c.ends = life, end
+		}
+	}
 }
 
 // partOf returns the content of a version. A whole value is a part without a field. The type is None if the
@@ -224,7 +244,7 @@ func Ends(set version.Siblings, at int64) int64 {
 // AsValues returns a set as readers see it who know only values: a counter is one value with its number. typ is
 // Set or Map if the key has no value because it is one.
 func AsValues(set version.Siblings, at int64) (values version.Siblings, typ Type) {
-	if !slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Kind != version.Value }) {
+	if !slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Kind == version.Part || v.Kind == version.Count }) {
 		return set.ReadAt(at), Value
 	}
 	c := read(set, at, None, nil)
@@ -236,11 +256,32 @@ func AsValues(set version.Siblings, at int64) (values version.Siblings, typ Type
 			}
 		}
 	} else if f != nil {
+		if _, counted := f.tally.sum(set.Clock); !counted {
+			return c.siblings(set, f), Value
+		}
 		if text, exists := f.value(set.Clock); exists {
 			return version.Siblings{Clock: set.Clock, Versions: []version.Version{f.shown(text, c.ends)}}, Value
 		}
 	}
 	return deleted(set), Value
+}
+
+// siblings returns the values that were put into a key to which nothing was added since. What remains of earlier
+// counters does not hide any of them, because the next put with a context replaces them all.
+func (c *content) siblings(set version.Siblings, f *field) version.Siblings {
+	out := deleted(set)
+	at := 0
+	for i := range f.versions { // they are in the order of the set
+		v := &f.versions[i]
+		if p := partOf(v); p.hasText && !c.isGone(v, &p) {
+			for out.Versions[at].Dot != v.Dot {
+				at++
+			}
+			shown := &out.Versions[at]
+			shown.Tombstone, shown.Expires, shown.Data = false, v.Expires, p.text
+		}
+	}
+	return out
 }
 
 // shown returns the newest version of the field, with what readers see as its data.

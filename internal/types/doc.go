@@ -7,6 +7,8 @@
 //   - Each node that has counted for a key has a version with its share (version.Count). The value is the sum of
 //     the shares, and of the number that was put before them.
 //
+// When a key ends is a version too (version.End). It holds for one life of the key, whose name the others carry.
+//
 // A delete or put of a counter must remove what it has seen of each share, and no more. So it keeps a list of the
 // shares that it has seen. If a share continues elsewhere, only the difference counts.
 //

@@ -114,6 +114,10 @@ type Stamp struct {
 	Actor   version.Actor
 	Wall    int64 // Unix nanoseconds
 	Expires int64 // when the key ends, of an update with End; 0: never
+	// Lives says that all members read named lives, and ends that are versions of their own.
+	Lives bool
+	// Unsure says that the clock was not compared with others. What has ended by it is not replaced.
+	Unsure bool
 }
 
 // Result is the result of an update.
@@ -135,17 +139,15 @@ func (u *Update) Apply(set version.Siblings, s Stamp) (Result, kv.Code) {
 		last[string(u.Changes[i].Field)] = i
 	}
 	wants := func(name []byte) bool { _, found := last[string(name)]; return found }
+	s.Lives = s.Lives || set.HasLives() // another node may have heard of the agreement first
 	if u.Changes[0].Action == End {
-		wants = nil
+		return end(set, s), kv.CodeOK
 	}
 	w := writer{set: set, stamp: s, content: read(set, s.Wall, u.Type, wants)}
-	if u.Changes[0].Action == End {
-		return w.end(), kv.CodeOK
-	}
 	if w.content.typ != u.Type {
 		return Result{}, kv.CodeWrongType
 	}
-	w.stamp.Expires = w.content.ends
+	w.stamp.Expires, w.life = w.content.ends, w.chooseLife()
 	number := int64(0)
 	for i := range u.Changes {
 		if last[string(u.Changes[i].Field)] != i {
@@ -172,6 +174,9 @@ func (u *Update) Repeated(set version.Siblings, written version.WriteID, at int6
 		}
 		return number
 	}
+	if u.Changes[0].Action == End {
+		return 1
+	}
 	for i := range set.Versions {
 		if set.Versions[i].WriteID == written {
 			number++
@@ -185,6 +190,7 @@ type writer struct {
 	set      version.Siblings
 	stamp    Stamp
 	content  content
+	life     version.Life // of the writes
 	replaced []version.Version
 	writes   []version.Write
 	amounts  []amount // of earlier versions, which the writes keep
@@ -226,7 +232,7 @@ func (w *writer) replace(f *field, p *part) {
 
 func (w *writer) write(p *part) {
 	w.amounts = append(append(w.amounts, p.seen...), p.share.carried...)
-	out := version.Write{ID: w.stamp.ID, Timestamp: w.stamp.Wall, Expires: w.stamp.Expires, Kind: version.Part}
+	out := version.Write{ID: w.stamp.ID, Timestamp: w.stamp.Wall, Expires: w.stamp.Expires, Kind: version.Part, Life: w.life}
 	if p.counts || len(p.seen) > 0 {
 		out.Kind = version.Count
 	}
@@ -260,7 +266,7 @@ func (w *writer) count(f *field, p *part, delta int64) (total int64, code kv.Cod
 		v := &f.versions[i]
 		old := partOf(v)
 		gone := w.content.isGone(v, &old)
-		if !gone && (old.hasText || v.Dot.Actor.Node != w.stamp.Actor.Node) {
+		if !gone && (old.hasText || v.Dot.Actor.Node != w.stamp.Actor.Node) || w.spares(v) {
 			continue
 		}
 		w.replaced = append(w.replaced, *v)
@@ -274,27 +280,12 @@ func (w *writer) count(f *field, p *part, delta int64) (total int64, code kv.Cod
 	return total + delta, kv.CodeOK
 }
 
-// end writes all fields again with another end. They keep their times, so a field that another node changes
-// meanwhile is still newer.
-func (w *writer) end() Result {
-	number := int64(0)
-	for name, f := range w.content.fields {
-		text, exists := f.value(w.set.Clock)
-		if exists {
-			number = 1
-			w.stamp.Wall = f.written()
-			w.replace(f, &part{typ: w.content.typ, field: []byte(name), hasText: true, text: text})
-		}
-	}
-	slices.SortFunc(w.writes, func(a, b version.Write) int { return slices.Compare(a.Data, b.Data) })
-	return w.result(number)
-}
-
 func (w *writer) result(number int64) Result {
 	if len(w.writes) == 0 {
 		return Result{Set: w.set, Number: number}
 	}
-	context := version.DotsOf(slices.Concat(w.replaced, w.content.rest))
+	rest := slices.DeleteFunc(w.content.rest, func(v version.Version) bool { return w.spares(&v) })
+	context := version.DotsOf(slices.Concat(w.replaced, rest, w.set.SurplusEnds()))
 	r := Result{Number: number}
 	var first uint64
 	r.Set, first = w.set.PutAll(context, w.stamp.Actor, w.writes)

@@ -286,14 +286,21 @@ func (d *decoder) version(v *Version) {
 			d.failf("the end of a value is 0")
 		}
 	}
+	if flags&flagLife != 0 {
+		if v.Life = Life(d.uint64("life")); v.Life == 0 {
+			d.failf("the name of a life is 0")
+		}
+	}
 	v.Dropped = flags&flagDropped != 0
 	switch {
+	case flags&flagsEnd == flagsEnd:
+		v.Kind = End
 	case flags&flagPart != 0:
 		v.Kind = Part
 	case flags&flagCount != 0:
 		v.Kind = Count
 	}
-	if v.Tombstone && (v.Expires != 0 || v.Kind == Part) || v.Dropped && v.Expires == 0 || flags&(flagPart|flagCount) == flagPart|flagCount {
+	if v.Tombstone && (v.Expires != 0 && v.Kind != End || v.Kind == Part || v.Dropped) || !v.fitsLife() {
 		d.failf("flags %#x contradict each other", flags)
 	}
 	size := d.uvarint(math.MaxInt64, "length of the data")

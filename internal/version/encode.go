@@ -23,7 +23,7 @@ import (
 //	versions = number, {version}
 //	version  = index of the actor, counter, flags (1 byte), write ID (16 bytes, if its
 //	           flag is set), timestamp (8 bytes), end (8 bytes, if its flag is set),
-//	           length, data
+//	           life (8 bytes, if its flag is set), length, data
 //
 // The table has each actor once. Actors, dots and versions are sorted as in memory. The gap of a
 // dot is the difference between its counter and the lowest possible one. That is 2 above the
@@ -40,7 +40,9 @@ const (
 	flagDropped
 	flagPart // since core.FormatTypes, and the next one too
 	flagCount
-	flagsKnown = flagTombstone | flagWriteID | flagExpires | flagDropped | flagPart | flagCount
+	flagLife   // since core.FormatLives, and the next one too
+	flagsEnd   = flagPart | flagCount
+	flagsKnown = flagTombstone | flagWriteID | flagExpires | flagDropped | flagPart | flagCount | flagLife
 )
 
 // The sizes of the shortest encodings. Decoders use them to limit allocations: the memory for a
@@ -225,6 +227,9 @@ func (s Siblings) append(b []byte, own []Version) []byte {
 		if v.Expires != 0 {
 			b = binary.LittleEndian.AppendUint64(b, uint64(v.Expires))
 		}
+		if v.Life != 0 {
+			b = binary.LittleEndian.AppendUint64(b, uint64(v.Life))
+		}
 		b = binary.AppendUvarint(b, uint64(len(v.Data)))
 		b = append(b, v.Data...)
 		if own != nil && len(v.Data) > 0 {
@@ -248,12 +253,17 @@ func (v *Version) flags() byte {
 	if v.Dropped {
 		f |= flagDropped
 	}
+	if v.Life != 0 {
+		f |= flagLife
+	}
 	switch v.Kind {
 	case Value:
 	case Part:
 		f |= flagPart
 	case Count:
 		f |= flagCount
+	case End:
+		f |= flagsEnd
 	}
 	return f
 }
@@ -273,6 +283,9 @@ func (s Siblings) Size() int {
 			size += len(v.WriteID)
 		}
 		if v.Expires != 0 {
+			size += 8
+		}
+		if v.Life != 0 {
 			size += 8
 		}
 		size += uvarintLen(uint64(len(v.Data))) + len(v.Data)

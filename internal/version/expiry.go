@@ -3,13 +3,16 @@ package version
 import "slices"
 
 // Ended reports whether the value of v has ended at a time, in Unix nanoseconds. A copy that was
-// dropped has ended at any time.
-func (v *Version) Ended(at int64) bool { return v.Dropped || v.Expires != 0 && v.Expires <= at }
+// dropped has ended at any time. v must be from a set that Resolved has returned.
+func (v *Version) Ended(at int64) bool {
+	return v.Dropped || !v.Tombstone && v.Expires != 0 && v.Expires <= at
+}
 
 // IsGone reports whether the key has been deleted or has ended at a time: s has versions, and all are
 // tombstones or values that end by then. It does not matter whether their data was dropped, because the
 // clock of another node may have decided that.
 func (s Siblings) IsGone(at int64) bool {
+	s = s.Resolved()
 	for i := range s.Versions {
 		if v := &s.Versions[i]; !v.Tombstone && (v.Expires == 0 || v.Expires > at) {
 			return false
@@ -18,16 +21,29 @@ func (s Siblings) IsGone(at int64) bool {
 	return len(s.Versions) > 0
 }
 
-// ReadAt returns s as a reader sees it at a time. Values that have ended are tombstones.
+// Exists reports whether the key has a value, part or count that has not ended at a time.
+func (s Siblings) Exists(at int64) bool {
+	return slices.ContainsFunc(s.Resolved().Versions, func(v Version) bool { return !v.Tombstone && !v.Ended(at) })
+}
+
+// DependsOnTime reports whether the time decides what the key has: something has an end, and was not dropped.
+func (s Siblings) DependsOnTime() bool {
+	return slices.ContainsFunc(s.Resolved().Versions, func(v Version) bool { return v.IsLive() && v.Expires != 0 })
+}
+
+// ReadAt returns s as a reader sees it at a time. Each value has the end that holds for it. Values that have ended,
+// and versions of the kind End, are plain tombstones.
 func (s Siblings) ReadAt(at int64) Siblings {
-	return s.change(func(v *Version) bool { return v.Ended(at) }, func(v *Version) {
-		v.Tombstone, v.Expires, v.Dropped, v.Kind, v.Data = true, 0, false, Value, nil
+	s = s.Resolved()
+	return s.change(func(i int) bool { return s.Versions[i].Ended(at) || s.Versions[i].Kind == End }, func(v *Version) {
+		*v = Version{Dot: v.Dot, WriteID: v.WriteID, Timestamp: v.Timestamp, Tombstone: true}
 	})
 }
 
 // Drop returns s without the data of the values that have ended at a time. Counts keep theirs.
 func (s Siblings) Drop(at int64) Siblings {
-	return s.change(func(v *Version) bool { return !v.Dropped && v.Ended(at) }, func(v *Version) {
+	resolved := s.Resolved().Versions
+	return s.change(func(i int) bool { return !resolved[i].Dropped && resolved[i].Ended(at) }, func(v *Version) {
 		v.Dropped = true
 		if v.Kind != Count {
 			v.Data = nil
@@ -35,11 +51,11 @@ func (s Siblings) Drop(at int64) Siblings {
 	})
 }
 
-// change returns s with changes of the versions for which applies returns true.
-func (s Siblings) change(applies func(*Version) bool, apply func(*Version)) Siblings {
+// change returns s with changes of the versions for whose indexes applies returns true.
+func (s Siblings) change(applies func(i int) bool, apply func(*Version)) Siblings {
 	var versions []Version
 	for i := range s.Versions {
-		if !applies(&s.Versions[i]) {
+		if !applies(i) {
 			continue
 		}
 		if versions == nil {
@@ -56,15 +72,23 @@ func (s Siblings) change(applies func(*Version) bool, apply func(*Version)) Sibl
 // WithoutEnded returns s without the values that have ended at a time, as if another version had
 // replaced them. It keeps counts.
 func (s Siblings) WithoutEnded(at int64) Siblings {
+	resolved := s.Resolved().Versions
 	ended := func(v Version) bool { return v.Kind != Count && v.Ended(at) }
-	if !slices.ContainsFunc(s.Versions, ended) {
+	if !slices.ContainsFunc(resolved, ended) {
 		return s
 	}
-	return Siblings{Clock: s.Clock, Versions: slices.DeleteFunc(slices.Clone(s.Versions), ended)}
+	out := Siblings{Clock: s.Clock}
+	for i := range resolved {
+		if !ended(resolved[i]) {
+			out.Versions = append(out.Versions, s.Versions[i])
+		}
+	}
+	return out
 }
 
 // CountNotEnded returns the number of versions that have not ended at a time.
 func (s Siblings) CountNotEnded(at int64) (n int) {
+	s = s.Resolved()
 	for i := range s.Versions {
 		if !s.Versions[i].Ended(at) {
 			n++

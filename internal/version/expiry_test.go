@@ -1,6 +1,7 @@
 package version
 
 import (
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -13,14 +14,18 @@ func TestExpiry(t *testing.T) {
 		read, dropped, rest := s.ReadAt(at), s.Drop(at), s.WithoutEnded(at)
 		gone, live := len(s.Versions) > 0, 0
 		for i, v := range s.Versions {
-			ended := v.Dropped || v.Expires != 0 && v.Expires <= at
+			ends := v.Expires
+			if slices.ContainsFunc(s.Versions, func(end Version) bool { return end.Kind == End && end.Life == v.Life }) {
+				ends = endOfLife
+			}
+			ended := v.Dropped || !v.Tombstone && ends != 0 && ends <= at
 			if got := read.Versions[i]; got.Dot != v.Dot || got.Tombstone != (v.Tombstone || ended) || got.IsLive() == (v.Tombstone || ended) {
 				t.Fatalf("at %d %v reads as %v", at, v, got)
 			}
 			if got := dropped.Versions[i]; got.Dropped != ended || got.Dropped && got.Data != nil || !got.sameWrite(&v) {
 				t.Fatalf("at %d %v is dropped as %v", at, v, got)
 			}
-			gone = gone && (v.Tombstone || v.Expires != 0 && v.Expires <= at)
+			gone = gone && (v.Tombstone || ends != 0 && ends <= at)
 			if !ended {
 				live++
 			}

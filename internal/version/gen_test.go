@@ -92,10 +92,20 @@ func genClock(t *rapid.T) Clock {
 	return c
 }
 
+// endOfLife is the time of all versions of the kind End.
+const endOfLife = 2
+
 // versionOf returns a version for a dot. It is always the same, so that random sets never conflict.
 func versionOf(d Dot) Version {
 	v := Version{Dot: d, Timestamp: -int64(d.Counter), WriteID: WriteID{byte(d.Counter)}}
 	v.Kind = Kind(d.Counter % 5 % 3)
+	if d.Counter == 5 {
+		v.Kind, v.Tombstone, v.Life, v.Expires = End, true, 7, endOfLife
+		return v
+	}
+	if v.Kind == Part && d.Counter%3 != 0 {
+		v.Life = 7
+	}
 	if d.Counter%3 == 0 {
 		v.Tombstone = true
 		if v.Kind != Count {

@@ -16,11 +16,12 @@ var ErrConflict = errors.New("two versions with one dot differ")
 type Version struct {
 	Dot       Dot
 	WriteID   WriteID // of the client's write; zero if there is none
-	Tombstone bool    // the write was a delete; Data is empty
+	Tombstone bool    // the write was a delete, or has set an end; Data is empty
 	Timestamp int64   // wall clock of the coordinator in Unix nanoseconds; only informative
-	Expires   int64   // when the value ends, in Unix nanoseconds; 0: never
+	Expires   int64   // when the value ends, in Unix nanoseconds; 0: never. See Resolved.
 	Dropped   bool    // the value has ended, and this copy has no Data any more, unless it is a Count
 	Kind      Kind
+	Life      Life   // 0 for whole values, deletes, and versions without a name; see LifeOf
 	Data      []byte // immutable
 }
 
@@ -34,12 +35,14 @@ const (
 	// Count is a part that counts. Its data is kept until the version is replaced or forgotten, also by
 	// deletes, so that later versions of the same count can be compared with it.
 	Count
+	// End is a tombstone that says when a life of the key ends, or that it never does. It has no data.
+	End
 )
 
 // sameWrite reports whether v and o can be copies of one version. The data of a dropped copy is
 // not known.
 func (v *Version) sameWrite(o *Version) bool {
-	return v.Dot == o.Dot && v.WriteID == o.WriteID && v.Tombstone == o.Tombstone && v.Kind == o.Kind &&
+	return v.Dot == o.Dot && v.WriteID == o.WriteID && v.Tombstone == o.Tombstone && v.Kind == o.Kind && v.Life == o.Life &&
 		v.Timestamp == o.Timestamp && v.Expires == o.Expires && (v.Dropped || o.Dropped || bytes.Equal(v.Data, o.Data))
 }
 
@@ -63,8 +66,9 @@ type Write struct {
 	ID        WriteID
 	Tombstone bool
 	Timestamp int64 // as in Version
-	Expires   int64 // as in Version; ignored for a tombstone
+	Expires   int64 // as in Version; ignored for a delete
 	Kind      Kind
+	Life      Life   // as in Version; ignored for a whole value and for a delete
 	Data      []byte // ignored for a tombstone, unless it is a Count
 }
 
@@ -102,7 +106,7 @@ func (s Siblings) FindAll(writes []Write) Clock {
 	return dotsClock(dots)
 }
 
-// CountParts returns the number of versions that are parts of a counter, set or map.
+// CountParts returns the number of versions that are parts of a counter, set or map, or ends.
 func (s Siblings) CountParts() (n int) {
 	for i := range s.Versions {
 		if s.Versions[i].Kind != Value {
@@ -348,7 +352,10 @@ func (s Siblings) Put(ctx Clock, a Actor, w Write) (Siblings, Dot) {
 // version returns the version that w creates.
 func (w *Write) version(dot Dot) Version {
 	v := Version{Dot: dot, WriteID: w.ID, Tombstone: w.Tombstone, Timestamp: w.Timestamp, Expires: w.Expires, Kind: w.Kind, Data: w.Data}
-	if w.Tombstone {
+	if w.Kind == End || w.Kind != Value && !w.Tombstone {
+		v.Life = w.Life
+	}
+	if w.Tombstone && w.Kind != End {
 		v.Expires = 0
 		if w.Kind != Count {
 			v.Kind, v.Data = Value, nil
@@ -422,16 +429,18 @@ func (s Siblings) Validate() error {
 			return fmt.Errorf("%w siblings: %s follows %s; versions must be sorted by dot, without duplicates", ErrMalformed, v.Dot, s.Versions[i-1].Dot)
 		case !s.Clock.Covers(v.Dot):
 			return fmt.Errorf("%w siblings: the clock does not cover the version %s", ErrMalformed, v.Dot)
-		case v.Kind > Count:
+		case v.Kind > End:
 			return fmt.Errorf("%w siblings: the version %s is of the unknown kind %d", ErrMalformed, v.Dot, v.Kind)
 		case v.Tombstone && v.Kind == Part:
 			return fmt.Errorf("%w siblings: the tombstone %s is a part", ErrMalformed, v.Dot)
 		case v.Tombstone && len(v.Data) > 0 && v.Kind != Count:
 			return fmt.Errorf("%w siblings: the tombstone %s has %d bytes of data", ErrMalformed, v.Dot, len(v.Data))
-		case v.Tombstone && v.Expires != 0:
+		case !v.fitsLife():
+			return fmt.Errorf("%w siblings: the version %s has a life that does not fit its kind, or is an end and no tombstone", ErrMalformed, v.Dot)
+		case v.Tombstone && v.Expires != 0 && v.Kind != End:
 			return fmt.Errorf("%w siblings: the tombstone %s has a time at which it ends", ErrMalformed, v.Dot)
-		case v.Dropped && (v.Expires == 0 || len(v.Data) > 0 && v.Kind != Count):
-			return fmt.Errorf("%w siblings: the value of %s was dropped, but it never ends or has data", ErrMalformed, v.Dot)
+		case v.Dropped && (v.Tombstone || len(v.Data) > 0 && v.Kind != Count):
+			return fmt.Errorf("%w siblings: the value of %s was dropped, but it is a tombstone or has data", ErrMalformed, v.Dot)
 		}
 	}
 	return nil

@@ -136,6 +136,7 @@ func (r *request) start(q *core.Request) {
 	c := r.call
 	c.running.Add(1)
 	s := c.session.server
+	q.Options.ByClock = q.Options.ByClock || q.Op == core.OpGet && c.command.flags&writes != 0
 	if err := s.limits.Check(q); err != nil {
 		c.fail(refusalOf(err))
 		c.end()

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/kv"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -61,6 +62,11 @@ type end struct {
 // isPast reports whether the value ends before it is written.
 func (e end) isPast() bool { return e.at != 0 && e.at <= now() }
 
+// removeAt deletes the key because an end is past. It is for then. A node with a wrong clock refuses that.
+func (r *request) removeAt(e end, previous bool) {
+	r.again(&core.Request{Op: core.OpDelete, Key: r.Key, Options: core.Options{Overwrite: true, Previous: previous, ByClock: e.at != past}})
+}
+
 // past is an end that is always past.
 const past = 1
 
@@ -116,7 +122,7 @@ func expire(u unit) func(*call, [][]byte) {
 				return
 			}
 			if e.isPast() {
-				r.remove(false)
+				r.removeAt(e, false)
 			} else {
 				r.end(e.at)
 			}
@@ -160,7 +166,7 @@ func getex(c *call, args [][]byte) {
 		switch {
 		case before == nil || !e.given || e.at == before.Expires:
 		case e.isPast():
-			r.remove(false)
+			r.removeAt(e, false)
 		default:
 			r.end(e.at)
 		}

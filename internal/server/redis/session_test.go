@@ -152,7 +152,7 @@ func TestErrorsAreOneLine(t *testing.T) {
 	c.want("+PONG", "PING")
 }
 
-// Every node answers with the same one of several siblings, and the next write replaces all of them.
+// Every node answers with the same one of several siblings, and the next write replaces all of them. An end does not.
 func TestSiblings(t *testing.T) {
 	n := startNode(t, nil)
 	c := connect(t, n.Addr())
@@ -164,7 +164,12 @@ func TestSiblings(t *testing.T) {
 	c.want(`"third"`, "GET", "k")
 	c.want(":1", "EXPIRE", "k", "1000")
 	r, err := n.Get(t.Context(), "k")
-	if err != nil || len(r.Values) != 1 || string(r.Values[0].Data) != "third" {
+	if err != nil || len(r.Values) != 3 || r.Values[0].Expires.IsZero() {
+		t.Errorf("after EXPIRE: %v, %v", r, err)
+	}
+	c.want("+OK", "SET", "k", "fourth")
+	r, err = n.Get(t.Context(), "k")
+	if err != nil || len(r.Values) != 1 || string(r.Values[0].Data) != "fourth" {
 		t.Errorf("after a write: %v, %v", r, err)
 	}
 }

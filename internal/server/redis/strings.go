@@ -167,7 +167,7 @@ func (c *call) store(value []byte, o setOptions) {
 			expires = before.Expires
 		}
 		if o.end.isPast() {
-			r.remove(o.get)
+			r.removeAt(o.end, o.get)
 		} else {
 			r.replace(data, expires, o.get)
 		}
@@ -192,7 +192,7 @@ func writeVersion(w *writer, v *version.Version) {
 // delete starts to delete the only key of the call.
 func (c *call) delete() {
 	r := c.add(c.key)
-	r.Op, r.Options.Overwrite = core.OpDelete, true
+	r.Op, r.Options.Overwrite, r.Options.ByClock = core.OpDelete, true, true
 	r.start(&r.Request)
 }
 

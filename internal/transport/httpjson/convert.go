@@ -171,8 +171,17 @@ func (v *Version) withoutDot() (out version.Version, err error) {
 		out.Kind = version.Part
 	case kindCount:
 		out.Kind = version.Count
+	case kindEnd:
+		out.Kind = version.End
 	default:
-		return out, fmt.Errorf("the kind is %q; it must be %s or %s, or missing for a value", excerpt(v.Kind), kindPart, kindCount)
+		return out, fmt.Errorf("the kind is %q; it must be %s, %s or %s, or missing for a value", excerpt(v.Kind), kindPart, kindCount, kindEnd)
+	}
+	if v.Life != "" {
+		life, err := strconv.ParseUint(v.Life, 16, 64)
+		if err != nil || life == 0 {
+			return out, fmt.Errorf("the life is %q; it must be a hexadecimal number above 0 with up to 16 digits", excerpt(v.Life))
+		}
+		out.Life = version.Life(life)
 	}
 	if v.IsTombstone && len(v.Data) > 0 && out.Kind != version.Count {
 		return out, fmt.Errorf("the tombstone has %d bytes of data; it must have none", len(v.Data))
@@ -208,6 +217,7 @@ func (t *Time) nanoseconds(name string) (int64, error) {
 const (
 	kindPart  = "part"
 	kindCount = "count"
+	kindEnd   = "end"
 )
 
 // dot returns the dot, checked.
@@ -279,6 +289,11 @@ func versionsOf(set version.Siblings) []Version {
 			out[i].Kind = kindPart
 		case version.Count:
 			out[i].Kind = kindCount
+		case version.End:
+			out[i].Kind = kindEnd
+		}
+		if v.Life != 0 {
+			out[i].Life = fmt.Sprintf("%016x", uint64(v.Life))
 		}
 		if v.Expires != 0 {
 			out[i].Expires = Time{time.Unix(0, v.Expires).UTC()}

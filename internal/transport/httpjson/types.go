@@ -193,8 +193,11 @@ type Version struct {
 	Expires Time `json:"expires,omitzero"`
 	// IsDropped says that the value has ended, and that this copy has no data any more.
 	IsDropped bool `json:"is_dropped,omitempty"`
-	// Kind is "part" for a part of a set or map, "count" for one that counts, and missing for a value.
+	// Kind is "part" for a part of a set or map, "count" for one that counts, "end" for a tombstone that says when a life
+	// ends, and missing for a value.
 	Kind string `json:"kind,omitempty"`
+	// Life names the life of the key that a part, count or end belongs to. It has 16 hexadecimal digits.
+	Life string `json:"life,omitempty"`
 	// Dot is the dot of the version. It may be missing in a request with a single version that was not dropped.
 	Dot *Dot `json:"dot,omitempty"`
 	// WriteID is the same for all retries of a client's write. It has 32 hexadecimal

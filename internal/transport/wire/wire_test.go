@@ -54,6 +54,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 		requireNoZero(t, reflect.ValueOf(e), "Envelope", "Envelope.Addr", "Envelope.CanWait", "Envelope.Reply",
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
 			"Envelope.Msg.Options.Typed",
+			"Envelope.Msg.Options.ByClock",
 			"Envelope.Msg.Result.Hint", // only used within a node, like the next one
 			"Envelope.Msg.Result.Page")
 		got, _, err := decode(0, encode(0, e))

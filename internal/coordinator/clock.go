@@ -1,0 +1,91 @@
+package coordinator
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/bug"
+	"github.com/dynamo-kv/dynamo/internal/core"
+)
+
+// compareWithin is for how long a node does not act on ends after its start, or after its clock was set, unless it has
+// compared its clock. After that it has reached nobody, and must stay writable.
+const compareWithin = 10 * time.Second
+
+// maxUncompared limits the requests that wait until the clock is compared.
+const maxUncompared = 1024
+
+// ownClock is what a coordinator knows about the wall clock beside the view.
+type ownClock struct {
+	unknownSince time.Duration // Mono; core.Never while the state of the clock is known
+	uncompared   queue         // writes that set an end, and wait for the comparison
+	origin       time.Duration // of the clock by which their ends were computed, as in core.Clock
+}
+
+func newOwnClock() ownClock { return ownClock{unknownSince: core.Never, uncompared: newQueue()} }
+
+// clockCode returns why this node must not act on ends, or CodeOK.
+func (c *Coordinator) clockCode(now core.Now) core.Code {
+	state := c.view.Clock.At(now)
+	if state != core.ClockUnknown {
+		c.clock.unknownSince = core.Never
+	} else {
+		c.clock.unknownSince = min(c.clock.unknownSince, now.Mono)
+	}
+	switch {
+	case state == core.ClockWrong && !bug.On(bug.TrustWrongClock):
+		return core.CodeWrongClock
+	case state == core.ClockUnknown && now.Mono-c.clock.unknownSince < compareWithin && !bug.On(bug.TrustUncomparedClock):
+		return core.CodeNotReady
+	}
+	return core.CodeOK
+}
+
+// clockCode returns why this node must not answer a read with what it has found, or CodeOK. A wrong clock matters if the
+// others disagree about whether something has ended. The client would replace a value that it was not shown, or write
+// one again that has ended.
+func (r *reading) clockCode(now core.Now) core.Code {
+	code := r.c.clockCode(now)
+	if code == core.CodeOK || r.Options.ByClock && r.merged.DependsOnTime() {
+		return code
+	}
+	others := now.Wall - r.c.view.Clock.Offset
+	if code == core.CodeWrongClock && r.merged.CountNotEnded(int64(now.Wall)) != r.merged.CountNotEnded(int64(others)) && !bug.On(bug.ReadByWrongClock) {
+		return code
+	}
+	return core.CodeOK
+}
+
+// needsClock reports whether a request must not begin unless the clock is right. For other changes of counters, sets and
+// maps, that depends on whether the key has an end.
+func needsClock(q *core.Request) bool {
+	return q.Options.Expires != 0 || q.Op == core.OpRestore || q.Options.ByClock && q.Op != core.OpGet
+}
+
+// awaitClock lets a request wait until the clock is compared, which takes one exchange of gossip.
+func (c *Coordinator) awaitClock(now core.Now, q *core.Request, out *core.Out) {
+	if len(c.clock.uncompared.waiting) >= maxUncompared {
+		c.refuseRequest(q, core.CodeNotReady, out)
+		return
+	}
+	if len(c.clock.uncompared.waiting) == 0 {
+		c.clock.origin = now.Wall - now.Mono
+	}
+	c.clock.uncompared.add(q)
+}
+
+// beginCompared submits the requests that wait for the clock again, if it was compared. It refuses them if the clock was
+// set meanwhile, because the comparison says nothing about the time from which their ends were computed.
+func (c *Coordinator) beginCompared(now core.Now, out *core.Out) {
+	if c.clockCode(now) == core.CodeNotReady {
+		return
+	}
+	waiting := c.clock.uncompared.waiting
+	c.clock.uncompared = newQueue()
+	for _, q := range waiting {
+		if (now.Wall - now.Mono - c.clock.origin).Abs() > core.NormalClockError {
+			c.refuseRequest(q, core.CodeNotReady, out)
+		} else {
+			c.Submit(now, q, out)
+		}
+	}
+}

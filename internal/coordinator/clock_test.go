@@ -1,0 +1,181 @@
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/version"
+)
+
+// clockView installs a view in which all members know the lives of keys.
+func (b *bench) clockView(clock core.ClockState) {
+	v := *b.Coordinator.view
+	v.Agreed, v.Peers = core.FormatLives, nil
+	v.Clock = core.Clock{State: clock, Origin: b.now.Wall - b.now.Mono}
+	b.setView(&v)
+}
+
+// answerReads answers all reads with the number 100, which ends at a time. 0 means never.
+func (b *bench) answerReads(ends time.Duration) {
+	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("100"), Expires: int64(ends)})
+	for _, n := range b.targets() {
+		b.answer(b.take(n), &core.ReadReply{Set: set})
+	}
+}
+
+// Scenario change-by-wrong-clock.
+func TestWrongClockRefusesChanges(t *testing.T) {
+	if bad := changeByWrongClock(t); bad != "" {
+		t.Error(bad)
+	}
+}
+
+// changeByWrongClock: the clock of a node is an hour behind. It adds to a counter that has ended by all other clocks.
+func changeByWrongClock(t *testing.T) string {
+	t.Helper()
+	b := newBench(t, "a", 3)
+	b.clockView(core.ClockWrong)
+	b.submit(b.increment(true, 1))
+	b.answerReads(b.now.Wall + time.Minute)
+	if len(b.replies) == 0 {
+		return "the increment is accepted, and has ended by all other clocks"
+	}
+	if r := b.result(); r.Code != core.CodeWrongClock || r.Outcome != core.NotWritten {
+		t.Errorf("%+v", r)
+	}
+	return ""
+}
+
+// Scenario read-by-wrong-clock.
+func TestWrongClockRefusesReadsThatItDecides(t *testing.T) {
+	if bad := readByWrongClock(t); bad != "" {
+		t.Error(bad)
+	}
+}
+
+// readByWrongClock: the clock of a node is an hour ahead or behind. It reads values that end at several times.
+func readByWrongClock(t *testing.T) string {
+	t.Helper()
+	for _, c := range []struct {
+		ahead, left time.Duration // left is by the other clocks
+		want        core.Code
+	}{
+		{time.Hour, 2 * time.Hour, core.CodeOK},
+		{time.Hour, time.Minute, core.CodeWrongClock},
+		{time.Hour, -time.Minute, core.CodeNotFound},
+		{-time.Hour, -time.Minute, core.CodeWrongClock},
+	} {
+		b := newBench(t, "a", 3)
+		b.now.Wall += 24 * time.Hour
+		v := *b.Coordinator.view
+		v.Peers, v.Clock = nil, core.Clock{State: core.ClockWrong, Origin: b.now.Wall - b.now.Mono, Offset: c.ahead}
+		b.setView(&v)
+		b.get(b.key(true), core.Options{})
+		b.answerReads(b.now.Wall - c.ahead + c.left)
+		if r := b.result(); r.Code != c.want {
+			return fmt.Sprintf("a node that is %v ahead answers %v for a value that ends in %v", c.ahead, r.Code, c.left)
+		}
+	}
+	return ""
+}
+
+// Scenario uncompared-clock.
+func TestEndWaitsForTheClock(t *testing.T) {
+	if bad := uncomparedClock(t); bad != "" {
+		t.Error(bad)
+	}
+}
+
+// uncomparedClock: a node starts with a wrong clock, and gets a value with an end before it has compared it.
+func uncomparedClock(t *testing.T) string {
+	t.Helper()
+	b := newBench(t, "a", 3)
+	b.clockView(core.ClockUnknown)
+	b.submit(b.ending(time.Minute))
+	if len(b.sent) > 0 {
+		return "the value is accepted"
+	}
+	b.clockView(core.ClockWrong)
+	if r := b.result(); r.Code != core.CodeWrongClock || r.Outcome != core.NotWritten {
+		t.Errorf("%+v", r)
+	}
+	return ""
+}
+
+func TestUncomparedClock(t *testing.T) {
+	for name, c := range map[string]struct {
+		then func(b *bench)
+		want core.Code // CodeOK: the write begins
+	}{
+		"is right":         {func(b *bench) { b.clockView(core.ClockRight) }, core.CodeOK},
+		"stays unknown":    {func(b *bench) { b.pass(compareWithin) }, core.CodeNotReady},
+		"is set meanwhile": {func(b *bench) { b.now.Wall += time.Hour; b.clockView(core.ClockRight) }, core.CodeNotReady},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, "a", 3)
+			b.clockView(core.ClockUnknown)
+			b.submit(b.ending(time.Minute))
+			if c.then(b); c.want == core.CodeOK {
+				b.take("b")
+			} else if r := b.result(); r.Code != c.want || r.Outcome != core.NotWritten {
+				t.Errorf("%+v", r)
+			}
+		})
+	}
+}
+
+// Only keys with an end need the clock. A node that cannot compare it accepts all writes after some time.
+func TestChangesAndTheClock(t *testing.T) {
+	for name, c := range map[string]struct {
+		clock core.ClockState
+		after time.Duration
+		ends  bool
+		want  core.Code // CodeOK: the write is sent to the others
+	}{
+		"wrong, without an end":   {core.ClockWrong, 0, false, core.CodeOK},
+		"wrong for long":          {core.ClockWrong, compareWithin, true, core.CodeWrongClock},
+		"unknown, without an end": {core.ClockUnknown, 0, false, core.CodeOK},
+		"unknown":                 {core.ClockUnknown, 0, true, core.CodeNotReady},
+		"unknown for long":        {core.ClockUnknown, compareWithin, true, core.CodeOK},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, "a", 3)
+			b.clockView(c.clock)
+			b.pass(c.after)
+			b.submit(b.increment(true, 1))
+			var ends time.Duration
+			if c.ends {
+				ends = b.now.Wall + time.Minute
+			}
+			if b.answerReads(ends); c.want == core.CodeOK {
+				b.take("b")
+			} else if r := b.result(); r.Code != c.want {
+				t.Errorf("%+v", r)
+			}
+		})
+	}
+}
+
+// Commands of Redis read a key, or the clock, and decide by that what they write.
+func TestWrongClockDecidesNothing(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.clockView(core.ClockWrong)
+	r := b.put(true)
+	r.Op, r.Value, r.Options.ByClock = core.OpDelete, nil, true
+	b.submit(r)
+	if r := b.result(); r.Code != core.CodeWrongClock {
+		t.Errorf("a delete because a time has passed: %+v", r)
+	}
+	for ends, want := range map[time.Duration]core.Code{0: core.CodeOK, b.now.Wall - time.Minute: core.CodeWrongClock} {
+		b := newBench(t, "a", 3)
+		b.clockView(core.ClockWrong)
+		b.get(b.key(true), core.Options{ByClock: true})
+		b.answerReads(ends)
+		if r := b.result(); r.Code != want {
+			t.Errorf("a get of a key that ends at %v: %+v", ends, r)
+		}
+	}
+}
