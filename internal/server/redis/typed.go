@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/types"
@@ -41,12 +42,10 @@ func (c *call) fields(typ types.Type, names [][]byte, write func(*writer, []type
 // fewNames is for how many names it is faster not to read all fields.
 const fewNames = 16
 
-// find returns the value of a member or field, or nil without it.
+// find returns the value of a member or field, or nil without it. The fields are sorted by name.
 func find(fields []types.Field, name []byte) []byte {
-	for i := range fields {
-		if bytes.Equal(fields[i].Name, name) {
-			return append([]byte{}, fields[i].Value...)
-		}
+	if i, found := slices.BinarySearchFunc(fields, name, func(f types.Field, name []byte) int { return bytes.Compare(f.Name, name) }); found {
+		return append([]byte{}, fields[i].Value...)
 	}
 	return nil
 }
