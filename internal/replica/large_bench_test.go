@@ -27,6 +27,7 @@ func BenchmarkLargeKey(b *testing.B) {
 		{name: "set", typ: types.Set, action: types.Put, writers: 1},
 		{name: "counters", typ: types.Map, action: types.Add, writers: 1},
 		{name: "counters-of-3-nodes", typ: types.Map, action: types.Add, writers: 3},
+		{name: "map-of-30-MiB", typ: types.Map, action: types.Put, writers: 1, value: make([]byte, 3<<10)},
 	} {
 		b.Run(k.name, func(b *testing.B) {
 			k.fill(b)
@@ -43,6 +44,7 @@ type largeKey struct {
 	typ     types.Type
 	action  types.Action
 	writers int
+	value   []byte // of each field
 	set     version.Siblings
 	epoch   version.Epoch // of node a
 }
@@ -70,7 +72,7 @@ func (k *largeKey) fill(b *testing.B) {
 func (k *largeKey) update(writeID byte, n int) core.LocalWrite {
 	u := &types.Update{Type: k.typ}
 	for i := range n {
-		u.Changes = append(u.Changes, types.Change{Action: k.action, Field: fmt.Append(nil, "field-", i), Number: 1})
+		u.Changes = append(u.Changes, types.Change{Action: k.action, Field: fmt.Append(nil, "field-", i), Value: k.value, Number: 1})
 	}
 	w := k.write(version.Write{ID: version.WriteID{writeID}})
 	w.Update = u
@@ -78,7 +80,7 @@ func (k *largeKey) update(writeID byte, n int) core.LocalWrite {
 }
 
 func (k *largeKey) write(w version.Write) core.LocalWrite {
-	return core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Context: k.set.Clock, Known: k.set, Wall: 1, Write: w}
+	return core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Context: k.set.Clock, Known: k.set, Wall: 1, Lives: true, Write: w}
 }
 
 // restore returns the write that restores the key from a backup, which has one version for each field.
@@ -109,28 +111,40 @@ func (k *largeKey) steps(b *testing.B) []largeStep {
 			}
 		}
 	}
+	hint := func(w core.LocalWrite) func(*Replica, *core.Out) {
+		m := &core.Hint{Key: key, Set: sent(full, w), Owner: "b"}
+		return func(r *Replica, out *core.Out) {
+			if _, why := r.Hint(core.Now{}, m, false, out); why != 0 {
+				b.Fatal(why)
+			}
+		}
+	}
+	// after returns a step with a write that follows another one.
+	after := func(name string, first, w core.LocalWrite) largeStep {
+		w.Write.ID, w.Known = version.WriteID{10}, sent(full, first)
+		return largeStep{name: name, stored: record{epoch: k.epoch, set: w.Known}, run: write(w)}
+	}
+	expire := k.write(version.Write{ID: version.WriteID{9}, Expires: 2})
+	expire.Update = &types.Update{Changes: []types.Change{{Action: types.End}}}
 	remove := k.write(version.Write{ID: version.WriteID{9}, Tombstone: true})
 	one, all := k.update(9, 1), k.update(9, types.MaxChanges)
 	return []largeStep{
 		{name: "read", stored: full, cold: true, run: func(r *Replica, out *core.Out) { r.Read(key, out) }},
 		{name: "read-as-value", stored: full, run: func(*Replica, *core.Out) { types.AsValues(k.set, 1) }},
 		{name: "change-one", stored: full, run: write(one)},
+		after("change-one-with-end", expire, one),
+		{name: "change-1000", stored: full, run: write(k.update(9, 1000))},
 		{name: "change-all", stored: full, run: write(all)},
+		{name: "expire", stored: full, run: write(expire)},
 		{name: "delete", stored: full, run: write(remove)},
+		after("trim", remove, k.update(9, 1000)),
 		{name: "overwrite", stored: full, run: write(k.write(version.Write{ID: version.WriteID{9}, Data: []byte("x")}))},
 		{name: "restore", run: write(k.restore())},
 		{name: "restore-again", stored: record{set: sent(record{}, k.restore())}, run: write(k.restore())},
 		{name: "apply-one", stored: record{set: k.set}, run: apply(one)},
 		{name: "apply-all", stored: record{set: k.set}, run: apply(all)},
 		{name: "apply-delete", stored: record{set: k.set}, run: apply(remove)},
-		{name: "hint-all", run: func() func(*Replica, *core.Out) {
-			hint := &core.Hint{Key: key, Set: sent(full, all), Owner: "b"}
-			return func(r *Replica, out *core.Out) {
-				if _, why := r.Hint(core.Now{}, hint, false, out); why != 0 {
-					b.Fatal(why)
-				}
-			}
-		}()},
+		{name: "hint-all", run: hint(all)},
 	}
 }
 
@@ -167,7 +181,7 @@ func largeReplica(b *testing.B, self id.Node, stored record, cold bool) *Replica
 		b.Fatal(err)
 	}
 	store, out := coretest.NewStore(), new(core.Out)
-	r := New(Config{Self: self, Start: 1, Shards: 1, CacheBytes: 256 << 20, MaxHintBytes: 64 << 20}, store)
+	r := New(Config{Self: self, Start: 1, Shards: 1, CacheBytes: 1 << 40, MaxHintBytes: 64 << 20}, store)
 	r.SetView(&core.View{Self: self, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseCopy}})
 	r.OpenHints(1, out)
 	for r.BuildTrees(core.Limit{Keys: 1000, Bytes: 1 << 20}, out) > 0 {
@@ -179,6 +193,7 @@ func largeReplica(b *testing.B, self id.Node, stored record, cold bool) *Replica
 		store.Commit([]core.Write{{Key: key, Value: value}})
 	default:
 		r.put(key, record{}, stored, out)
+		r.Durable(r.Flush())
 	}
 	return r
 }

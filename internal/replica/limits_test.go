@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -73,6 +74,38 @@ func TestLimitCountsVisibleFields(t *testing.T) {
 	o.delete(2)
 	o.update(0, fieldChanges(types.Add, types.MaxFields, 2*types.MaxFields)...)
 	refused()
+}
+
+// A write of 10,000 versions copies the key a few times, and not once for each version, which would be gigabytes.
+func TestLargeWritesCopyLittle(t *testing.T) {
+	const limit = 64 << 20
+	check := func(name string, write func()) {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		write()
+		runtime.ReadMemStats(&after)
+		if n := after.TotalAlloc - before.TotalAlloc; n > limit {
+			t.Errorf("%s has allocated %d MiB, want at most %d", name, n>>20, limit>>20)
+		}
+	}
+	o := newMapOwners(t)[:1]
+	all := fieldChanges(types.Add, 0, types.MaxFields)
+	o.update(0, all...)
+	var writes []version.Write
+	for i, v := range o[0].read().Versions {
+		writes = append(writes, version.Write{ID: version.WriteID{0, 1, byte(i), byte(i >> 8)}, Kind: v.Kind, Data: v.Data})
+	}
+	check("a delete", func() { o.delete(0) })
+	check("a change of all removed fields", func() { o.update(0, all...) })
+	h := newHarness(t)
+	for _, name := range []string{"a restore", "a repeated restore"} {
+		check(name, func() {
+			w := core.LocalWrite{Key: core.NewKey("k"), Write: writes[0], More: writes[1:]}
+			if r := h.Write(w, &h.out); r.Code != core.CodeOK || len(r.Set.Versions) != len(writes) {
+				t.Errorf("%s: %s, %d versions", name, r.Code, len(r.Set.Versions))
+			}
+		})
+	}
 }
 
 // Merges can exceed the limit. The fields of such a map can still be changed, also at an owner that has missed some.

@@ -74,6 +74,9 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	if code != core.CodeOK {
 		return rec, core.LocalResult{Code: code}
 	}
+	if result.Grows && types.FieldsOverLimit(result.Set, w.Wall) > 0 {
+		return rec, core.LocalResult{Code: core.CodeSetTooLarge}
+	}
 	// A fallback does not trim: its actor ends with its hint, so it has few amounts of its own.
 	if before := known.Clock.Max(actor); len(w.For) == 0 && result.Set.Clock.Max(actor) > before {
 		durable := func() version.Clock { return r.store.durableClock(w.Key.Data(), rec.set.Clock) }
@@ -118,7 +121,11 @@ func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
 			return core.CodeTooManySiblings
 		}
 	}
-	if n := after.Size(); adds(w) && (n > id.MaxSetBytes && n > before.Size() || addsTooManyFields(before, after, w)) {
+	if n := after.Size(); n > id.MaxSetBytes && n > before.Size() && adds(w) {
+		return core.CodeSetTooLarge
+	}
+	// Of the other writes only a restore has fields. applyUpdate checks those of an update.
+	if (w.Write.Kind != version.Value || len(w.More) > 0) && types.FieldsOverLimit(after, w.Wall) > types.FieldsOverLimit(before, w.Wall) {
 		return core.CodeSetTooLarge
 	}
 	if n := after.Clock.Len(); n > id.MaxClockEntries && n > before.Clock.Len() && len(after.Versions) > 1 && !w.Write.Tombstone {
@@ -134,20 +141,4 @@ func adds(w *core.LocalWrite) bool {
 		return !w.Write.Tombstone
 	}
 	return slices.ContainsFunc(w.Update.Changes, func(c types.Change) bool { return c.Action == types.Put || c.Action == types.Add })
-}
-
-// addsTooManyFields reports whether readers see more members or fields after a write than are allowed, and more than
-// before it.
-func addsTooManyFields(before, after version.Siblings, w *core.LocalWrite) bool {
-	if w.Update == nil && w.Write.Kind == version.Value && len(w.More) == 0 {
-		return false
-	}
-	over := types.FieldsOverLimit(after, w.Wall)
-	if over == 0 {
-		return false
-	}
-	if known, err := version.Merge(before, w.Known); err == nil {
-		before = known
-	}
-	return over > types.FieldsOverLimit(before, w.Wall)
 }

@@ -15,10 +15,11 @@ type content struct {
 	lapsed int64             // see lapsedBefore
 	ends   int64             // when the key ends; 0: never
 	life   version.Life      // that changes continue, and that ends then; 0: nothing exists
+	latest []byte            // the name of the field that was written last
 	fields map[string]*field // a value has one, with an empty name
 	// rest has the versions that say nothing about the present content: deletes, values that have ended, and
 	// parts of another type than the newest one.
-	rest []version.Version
+	rest []*version.Version
 }
 
 // lapsedBefore returns the latest end of a counter without a named life that has passed. What other nodes have
@@ -34,15 +35,15 @@ func lapsedBefore(set version.Siblings, at int64) (end int64) {
 }
 
 // isGone reports whether a version was deleted or has ended.
-func (c *content) isGone(v *version.Version, p *part) bool {
-	lapsed := p.typ == Value && p.counts && v.Life == 0 && v.Expires == 0 && v.Timestamp <= c.lapsed
+func (c *content) isGone(v *version.Version, h head) bool {
+	lapsed := h.typ == Value && h.counts && v.Life == 0 && v.Expires == 0 && v.Timestamp <= c.lapsed
 	return !v.IsLive() || v.Ended(c.at) || lapsed
 }
 
 // field is a value, a member of a set or a field of a map.
 type field struct {
-	versions []version.Version // all that say something about it, also deletes that have seen shares
-	newest   *version.Version  // that has a text; nil: there is none
+	versions []*version.Version // all that say something about it, also deletes that have seen shares
+	newest   *version.Version   // that has a text; nil: there is none
 	text     []byte
 	tally    tally
 }
@@ -52,18 +53,17 @@ type field struct {
 func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool) content {
 	set = set.Resolved()
 	c := content{at: at, lapsed: lapsedBefore(set, at), fields: make(map[string]*field)}
-	parts := make([]part, len(set.Versions))
 	var newest, put *version.Version // put is the newest one with a text
 	for i := range set.Versions {
 		v := &set.Versions[i]
-		parts[i] = partOf(v)
-		if parts[i].typ == None || c.isGone(v, &parts[i]) {
+		h := headOf(v)
+		if h.typ == None || c.isGone(v, h) {
 			continue
 		}
 		if newest == nil || isNewer(v, newest) {
-			newest, c.typ = v, parts[i].typ
+			newest, c.typ = v, h.typ
 		}
-		if parts[i].hasText && (put == nil || isNewer(v, put)) {
+		if h.hasText && (put == nil || isNewer(v, put)) {
 			put = v
 		}
 	}
@@ -73,30 +73,40 @@ func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool)
 	case c.typ == Value && put != nil:
 		c.ends, c.life = put.Expires, put.LifeOf()
 	default:
-		c.findLife(set, parts)
+		c.latest = nameOf(newest)
+		c.findLife(set)
 	}
 	for i := range set.Versions {
-		v, p := &set.Versions[i], &parts[i]
-		gone := c.isGone(v, p)
+		v := &set.Versions[i]
+		h := headOf(v)
+		gone := c.isGone(v, h)
 		switch {
 		case v.Kind == version.End: // only another end of its life replaces it
-		case gone && v.Kind == version.Count && p.typ != c.typ && p.typ != None:
+		case gone && v.Kind == version.Count && h.typ != c.typ && h.typ != None:
 			// It stays, because it says what was deleted. Otherwise a late increment could bring the old type back.
-		case p.typ == None, gone && v.Kind != version.Count, c.typ != None && p.typ != c.typ:
-			c.rest = append(c.rest, *v)
-		case wants == nil || wants(p.field):
-			c.field(p.field).add(v, p, gone)
+		case h.typ == None, gone && v.Kind != version.Count, c.typ != None && h.typ != c.typ:
+			c.rest = append(c.rest, v)
+		case wants == nil || wants(nameOf(v)):
+			if p := partOf(v); p.typ == None {
+				c.rest = append(c.rest, v)
+			} else {
+				c.field(p.field).add(v, &p, gone)
+			}
 		}
 	}
 	return c
 }
 
 // findLife finds the life that lasts longest. There are several if nodes have begun the key at the same time.
-func (c *content) findLife(set version.Siblings, parts []part) {
+func (c *content) findLife(set version.Siblings) {
 	ends := make(map[version.Life]int64) // the latest of each life; the versions of an unnamed one can differ
+	var life version.Life                // of the previous version, and its end; most have the same
+	var end int64
 	for i := range set.Versions {
-		if v := &set.Versions[i]; parts[i].typ == c.typ && !c.isGone(v, &parts[i]) {
-			ends[v.LifeOf()] = max(ends[v.LifeOf()], v.Expires)
+		v := &set.Versions[i]
+		if h := headOf(v); h.typ == c.typ && !c.isGone(v, h) && (v.LifeOf() != life || v.Expires != end) {
+			life, end = v.LifeOf(), v.Expires
+			ends[life] = max(ends[life], end)
 		}
 	}
 	for life, end := range ends {
@@ -151,7 +161,7 @@ func (c *content) field(name []byte) *field {
 
 // add adds a version of the field. gone means that it was deleted or has ended, so its share is one that was seen.
 func (f *field) add(v *version.Version, p *part, gone bool) {
-	f.versions = append(f.versions, *v)
+	f.versions = append(f.versions, v)
 	f.tally.seen = append(f.tally.seen, p.seen...)
 	if gone {
 		if p.counts {
@@ -218,9 +228,11 @@ func Read(set version.Siblings, at int64) (Type, []Field) {
 
 // ReadOnly is Read for the fields with these names. It is faster for large sets and maps.
 func ReadOnly(set version.Siblings, at int64, names [][]byte) (Type, []Field) {
-	wants := func(name []byte) bool {
-		return slices.ContainsFunc(names, func(n []byte) bool { return bytes.Equal(n, name) })
+	wanted := make(map[string]bool, len(names))
+	for _, name := range names {
+		wanted[string(name)] = true
 	}
+	wants := func(name []byte) bool { return wanted[string(name)] }
 	return read(set, at, None, wants).shown(set.Clock)
 }
 
@@ -247,13 +259,12 @@ func AsValues(set version.Siblings, at int64) (values version.Siblings, typ Type
 	if !slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Kind == version.Part || v.Kind == version.Count }) {
 		return set.ReadAt(at), Value
 	}
-	c := read(set, at, None, nil)
+	c := read(set, at, None, func(name []byte) bool { return len(name) == 0 })
 	f := c.fields[""]
 	if c.typ == Set || c.typ == Map {
-		for _, f := range c.fields {
-			if _, exists := f.value(set.Clock); exists {
-				return version.Siblings{Clock: set.Clock}, c.typ
-			}
+		latest := func(name []byte) bool { return bytes.Equal(name, c.latest) } // it nearly always exists
+		if read(set, at, None, latest).hasField(set.Clock) || read(set, at, None, nil).hasField(set.Clock) {
+			return version.Siblings{Clock: set.Clock}, c.typ
 		}
 	} else if f != nil {
 		if _, counted := f.tally.sum(set.Clock); !counted {
@@ -266,14 +277,23 @@ func AsValues(set version.Siblings, at int64) (values version.Siblings, typ Type
 	return deleted(set), Value
 }
 
+// hasField reports whether one of the fields exists.
+func (c content) hasField(clock version.Clock) bool {
+	for _, f := range c.fields {
+		if _, exists := f.value(clock); exists {
+			return true
+		}
+	}
+	return false
+}
+
 // siblings returns the values that were put into a key to which nothing was added since. What remains of earlier
 // counters does not hide any of them, because the next put with a context replaces them all.
 func (c *content) siblings(set version.Siblings, f *field) version.Siblings {
 	out := deleted(set)
 	at := 0
-	for i := range f.versions { // they are in the order of the set
-		v := &f.versions[i]
-		if p := partOf(v); p.hasText && !c.isGone(v, &p) {
+	for _, v := range f.versions { // they are in the order of the set
+		if p := partOf(v); p.hasText && !c.isGone(v, headOf(v)) {
 			for out.Versions[at].Dot != v.Dot {
 				at++
 			}
@@ -286,10 +306,10 @@ func (c *content) siblings(set version.Siblings, f *field) version.Siblings {
 
 // shown returns the newest version of the field, with what readers see as its data.
 func (f *field) shown(text []byte, ends int64) version.Version {
-	latest := &f.versions[0]
-	for i := range f.versions {
-		if isNewer(&f.versions[i], latest) {
-			latest = &f.versions[i]
+	latest := f.versions[0]
+	for _, v := range f.versions {
+		if isNewer(v, latest) {
+			latest = v
 		}
 	}
 	return version.Version{Dot: latest.Dot, WriteID: latest.WriteID, Timestamp: latest.Timestamp, Expires: ends, Data: text}

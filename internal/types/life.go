@@ -39,7 +39,7 @@ func end(set version.Siblings, s Stamp) Result {
 	var lives []version.Life
 	for i := range resolved.Versions {
 		v := &resolved.Versions[i]
-		if p := partOf(v); !c.isGone(v, &p) && !slices.Contains(lives, v.LifeOf()) {
+		if !c.isGone(v, headOf(v)) && !slices.Contains(lives, v.LifeOf()) {
 			lives = append(lives, v.LifeOf())
 		}
 	}

@@ -17,7 +17,7 @@ func FieldsOverLimit(set version.Siblings, at int64) int {
 	names := make(map[string]struct{}, MaxFields)
 	for i := range set.Versions {
 		if v := &set.Versions[i]; v.Kind != version.Value && v.IsLive() {
-			_, name := nameOf(v)
+			name := nameOf(v)
 			if _, found := names[string(name)]; !found {
 				names[string(name)] = struct{}{}
 			}
@@ -62,7 +62,7 @@ func trim(set version.Siblings, actor version.Actor, durable version.Clock) (_ v
 	counting := make(map[string]bool) // fields with a live share, which may continue or carry a removed one
 	for i := range set.Versions {
 		if v := &set.Versions[i]; v.Kind == version.Count && v.IsLive() {
-			if _, name := nameOf(v); !counting[string(name)] {
+			if name := nameOf(v); !counting[string(name)] {
 				counting[string(name)] = true
 			}
 		}

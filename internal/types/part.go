@@ -140,6 +140,32 @@ func appendAmounts(b []byte, list []amount) []byte {
 	return b
 }
 
+// head is what the flags of a part say. A pass over all versions of a large key decodes no more than this and the name.
+type head struct {
+	typ             Type
+	hasText, counts bool
+}
+
+// headOf returns the flags of what partOf returns. It does not notice if the rest of the data is malformed.
+func headOf(v *version.Version) head {
+	switch {
+	case v.Kind == version.Value && v.IsLive():
+		return head{typ: Value, hasText: true}
+	case len(v.Data) == 0 || v.Data[0]&^allFlags != 0:
+		return head{}
+	}
+	return head{typ: Type(v.Data[0] & typeBits), hasText: v.Data[0]&hasText != 0, counts: v.Data[0]&hasShare != 0}
+}
+
+// nameOf returns the member or field of a version.
+func nameOf(v *version.Version) []byte {
+	if typ := headOf(v).typ; typ != Set && typ != Map {
+		return nil
+	}
+	d := decoder{rest: v.Data[1:]}
+	return d.bytes()
+}
+
 var errMalformed = errors.New("malformed part of a set, map or counter")
 
 // decodePart decodes the data of a version. The result uses the memory of the data.

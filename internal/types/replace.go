@@ -14,15 +14,15 @@ func Replace(set version.Siblings, context version.Clock, w version.Write) []ver
 	writes := append(make([]version.Write, 0, 1+len(counters)), w)
 	var t tally // one for all counters, so that its memory is used again
 	for _, first := range counters {
-		var p part
 		t.live, t.seen = t.live[:0], t.seen[:0]
 		for i := first; i >= 0; i = next[i] {
-			p = partOf(&set.Versions[i])
+			p := partOf(&set.Versions[i])
 			if t.seen = append(t.seen, p.seen...); p.counts {
 				t.live = append(t.live, p.share)
 			}
 		}
-		p = part{typ: p.typ, field: p.field, seen: t.replaced(set.Clock)}
+		v := &set.Versions[first]
+		p := part{typ: headOf(v).typ, field: nameOf(v), seen: t.replaced(set.Clock)}
 		switch {
 		case len(p.seen) == 0:
 		case p.typ == Value && w.Kind == version.Value:
@@ -45,7 +45,7 @@ func countersOf(set version.Siblings, context version.Clock) (counters, next []i
 		if v.Kind != version.Count || !context.Covers(v.Dot) {
 			continue
 		}
-		typ, name := nameOf(v)
+		typ, name := headOf(v).typ, nameOf(v)
 		if byName[typ] == nil {
 			byName[typ] = make(map[string]int, min(len(set.Versions)-i, MaxFields))
 		}
@@ -57,14 +57,4 @@ func countersOf(set version.Siblings, context version.Clock) (counters, next []i
 		next[i], counters = -1, append(counters, i)
 	}
 	return counters, next
-}
-
-// nameOf returns the type and the field of a part or count. It decodes nothing else.
-func nameOf(v *version.Version) (Type, []byte) {
-	d := decoder{rest: v.Data}
-	typ := Type(d.byte() & typeBits)
-	if typ == None || typ == Value {
-		return typ, nil
-	}
-	return typ, d.bytes()
 }

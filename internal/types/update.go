@@ -129,6 +129,8 @@ type Result struct {
 	// Number is the new number after Add. Otherwise it is the number of fields that were created, removed, or
 	// given an end.
 	Number int64
+	// Grows says that readers see more members or fields than before.
+	Grows bool
 }
 
 // Apply applies the update to the versions of a key. If it returns another code than CodeOK, nothing has changed.
@@ -148,6 +150,7 @@ func (u *Update) Apply(set version.Siblings, s Stamp) (Result, kv.Code) {
 		return Result{}, kv.CodeWrongType
 	}
 	w.stamp.Expires, w.life = w.content.ends, w.chooseLife()
+	w.writes, w.replaced = make([]version.Write, 0, len(last)), make([]version.Dot, 0, len(last))
 	number := int64(0)
 	for i := range u.Changes {
 		if last[string(u.Changes[i].Field)] != i {
@@ -191,9 +194,10 @@ type writer struct {
 	stamp    Stamp
 	content  content
 	life     version.Life // of the writes
-	replaced []version.Version
+	replaced []version.Dot
 	writes   []version.Write
 	amounts  []amount // of earlier versions, which the writes keep
+	growth   int      // fields that were created, less those that were removed
 }
 
 // change applies one change, and returns what it adds to the result's number.
@@ -202,11 +206,18 @@ func (w *writer) change(c *Change) (number int64, code kv.Code) {
 	if f == nil {
 		f = new(field)
 	}
-	_, exists := f.value(w.set.Clock)
+	sum, counted := f.tally.sum(w.set.Clock)
+	exists := counted || f.newest != nil
+	switch {
+	case c.Action == Remove && exists:
+		w.growth--
+	case c.Action != Remove && !exists:
+		w.growth++
+	}
 	p := part{typ: w.content.typ, field: c.Field}
 	switch c.Action {
 	case Add:
-		return w.count(f, &p, c.Number)
+		return w.count(f, &p, sum, c.Number)
 	case Put:
 		p.hasText, p.text = true, c.Value
 		w.replace(f, &p)
@@ -226,7 +237,9 @@ func (w *writer) change(c *Change) (number int64, code kv.Code) {
 // replace adds the version that replaces all of a field. A part without text is a delete.
 func (w *writer) replace(f *field, p *part) {
 	p.seen = f.tally.replaced(w.set.Clock)
-	w.replaced = append(w.replaced, f.versions...)
+	for _, v := range f.versions {
+		w.replaced = append(w.replaced, v.Dot)
+	}
 	w.write(p)
 }
 
@@ -248,34 +261,35 @@ func (w *writer) write(p *part) {
 	w.writes = append(w.writes, out)
 }
 
-// count adds to a counter. The new version replaces the earlier shares of this node, and takes over what deletes
+// count adds to a counter whose shares have this sum. The new version replaces the earlier shares of this node, and takes over what deletes
 // have seen. Numbers that were put stay.
-func (w *writer) count(f *field, p *part, delta int64) (total int64, code kv.Code) {
+func (w *writer) count(f *field, p *part, sum, delta int64) (total int64, code kv.Code) {
 	number, ok := f.number()
 	if !ok {
 		return 0, kv.CodeNotNumber
 	}
-	sum, _ := f.tally.sum(w.set.Clock)
 	total = number + sum
 	if delta > 0 && total > math.MaxInt64-delta || delta < 0 && total < math.MinInt64-delta {
 		return 0, kv.CodeNotNumber
 	}
 	p.counts, p.share = true, f.tally.add(w.stamp.Actor, delta, w.set.Clock)
 	var seen []amount
-	for i := range f.versions {
-		v := &f.versions[i]
-		old := partOf(v)
-		gone := w.content.isGone(v, &old)
-		if !gone && (old.hasText || v.Dot.Actor.Node != w.stamp.Actor.Node) || w.spares(v) {
+	for _, v := range f.versions {
+		h := headOf(v)
+		gone := w.content.isGone(v, h)
+		if !gone && (h.hasText || v.Dot.Actor.Node != w.stamp.Actor.Node) || w.spares(v) {
 			continue
 		}
-		w.replaced = append(w.replaced, *v)
+		old := partOf(v)
+		w.replaced = append(w.replaced, v.Dot)
 		seen = append(seen, old.seen...)
 		if gone && old.counts {
 			seen = append(seen, amounts([]share{old.share})...)
 		}
 	}
-	p.seen = prune(seen, append(f.tally.live, p.share), w.set.Clock)
+	if len(seen) > 0 {
+		p.seen = prune(seen, append(f.tally.live, p.share), w.set.Clock)
+	}
 	w.write(p)
 	return total + delta, kv.CodeOK
 }
@@ -284,9 +298,13 @@ func (w *writer) result(number int64) Result {
 	if len(w.writes) == 0 {
 		return Result{Set: w.set, Number: number}
 	}
-	rest := slices.DeleteFunc(w.content.rest, func(v version.Version) bool { return w.spares(&v) })
-	context := version.DotsOf(slices.Concat(w.replaced, rest, w.set.SurplusEnds()))
-	r := Result{Number: number}
+	for _, v := range w.content.rest {
+		if !w.spares(v) {
+			w.replaced = append(w.replaced, v.Dot)
+		}
+	}
+	context := version.ClockOfDots(w.replaced).Join(version.DotsOf(w.set.SurplusEnds()))
+	r := Result{Number: number, Grows: w.growth > 0}
 	var first uint64
 	r.Set, first = w.set.PutAll(context, w.stamp.Actor, w.writes)
 	r.Delta = r.Set.Minted(w.stamp.Actor, first, context.Join(w.counted()))

@@ -411,9 +411,12 @@ func (s Siblings) ClockOf(i int) Clock {
 // below returns the highest counter of a that is below those of all its versions in s, except own. If
 // there are none, it returns MaxCounter.
 func (s Siblings) below(a Actor, own Dot) uint64 {
-	for i := range s.Versions { // they are sorted, so the first one is the lowest
-		if d := s.Versions[i].Dot; d.Actor == a && d != own {
-			return d.Counter - 1
+	for _, v := range s.Versions[indexOf(s.Versions, Dot{Actor: a}):] {
+		if v.Dot.Actor != a {
+			break
+		}
+		if v.Dot != own { // they are sorted, so the first one is the lowest
+			return v.Dot.Counter - 1
 		}
 	}
 	return MaxCounter
