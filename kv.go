@@ -90,6 +90,7 @@ func (n *Node) do(ctx context.Context, r *request) (core.Result, error) {
 	if err := r.check(); err != nil {
 		return core.Result{}, refused(r.Op, err)
 	}
+	r.BeginBy = core.Never // if the node stands still, its caller does too
 	result, err := n.service.Do(ctx, &r.Request, within(ctx, cmp.Or(r.timeout, r.limits.DefaultTimeout(&r.Request))))
 	if err != nil {
 		e := n.unavailable(r.Op.String(), err)

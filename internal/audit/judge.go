@@ -18,9 +18,6 @@ type Change struct {
 	// the latest time at which a node has executed the write.
 	Began, Ended time.Duration
 
-	// Repeated is set if a node may have executed the write once more until Ended.
-	Repeated bool
-
 	Type types.Type // of the items; None: there are none
 	Adds []Item
 
@@ -30,6 +27,8 @@ type Change struct {
 	OnlySeen bool
 	// Seen has the changes that the write has certainly found, by their indexes.
 	Seen Set
+	// Partly has the changes that were executed twice, and of which the write may have found only one version.
+	Partly Set
 
 	// SetsEnd says that the write sets when the key ends: what it adds itself or, if it adds nothing, what it finds.
 	SetsEnd bool
@@ -159,12 +158,6 @@ func (v *verdicts) findGone() {
 	}
 }
 
-// mayFollow reports whether a node may have executed a write once more after another one had replaced it.
-func (v *verdicts) mayFollow(i int, r *Change) bool {
-	c := v.Changes[i]
-	return c.Repeated && c.Ended >= r.Began
-}
-
 // precedes reports whether a write has ended before another one began.
 func (c *Change) precedes(o *Change) bool { return c.Ended < o.Began }
 
@@ -177,7 +170,7 @@ func (c *Change) extends() bool { return c.SetsEnd && c.Type == types.None }
 // whyRemoved says which write has certainly replaced an item.
 func (v *verdicts) whyRemoved(i int, item *Item) string {
 	for n, r := range v.Changes {
-		if n != i && v.certain.Has(n) && r.Outcome == Done && r.replaces(item.Field) && r.Seen.Has(i) && !v.mayFollow(i, r) {
+		if n != i && v.certain.Has(n) && r.Outcome == Done && r.replaces(item.Field) && r.Seen.Has(i) && !r.Partly.Has(i) {
 			return fmt.Sprintf("write %d has replaced it", r.Number)
 		}
 	}
@@ -283,7 +276,7 @@ func (v *verdicts) whyEnded(i int) string {
 		if e.Outcome != Done || !v.certain.Has(n) || !e.SetsEnd || !v.hasPassed(e.End) {
 			continue
 		}
-		if n != i && (!e.extends() || !e.Seen.Has(i)) || v.mayFollow(i, e) {
+		if n != i && (!e.extends() || !e.Seen.Has(i)) || n != i && e.Partly.Has(i) {
 			continue
 		}
 		lifted := slices.ContainsFunc(v.Changes, func(o *Change) bool {

@@ -182,6 +182,20 @@ const (
 	RemovalsEnd
 	// ServeStrangers: after the removal of a datacentre, shards serve nodes that are no members.
 	ServeStrangers
+	// BeginLate: a write begins after the time that its sender has named.
+	BeginLate
+	// IgnoreStandstill: a node that stood still executes the writes that were waiting.
+	IgnoreStandstill
+	// RepeatReplaced: a repeated write is executed again if its version was replaced.
+	RepeatReplaced
+	// RepeatUnasked: the coordinator of a repeated write does not ask the other owners for it.
+	RepeatUnasked
+	// OverwriteOwnCopy: an overwrite replaces only what its coordinator has.
+	OverwriteOwnCopy
+	// OverwriteReplaced: an overwrite gets a second version although its first one was replaced.
+	OverwriteReplaced
+	// RefuseForeignResult: the result of a forwarded write counts as refused if it has an unknown layout of another site.
+	RefuseForeignResult
 	// ForgetCounts: a delete or put of a counter does not keep which amounts it has replaced.
 	ForgetCounts
 	// CountAgain: another owner gets an increment that the first one may have executed.
@@ -305,6 +319,13 @@ func names() []string { //nolint:funlen // a table
 		ReuseSites:              "reuse-sites",
 		RemovalsEnd:             "removals-end",
 		ServeStrangers:          "serve-strangers",
+		BeginLate:               "begin-late",
+		IgnoreStandstill:        "ignore-standstill",
+		RepeatReplaced:          "repeat-replaced",
+		RepeatUnasked:           "repeat-unasked",
+		OverwriteOwnCopy:        "overwrite-own-copy",
+		OverwriteReplaced:       "overwrite-replaced",
+		RefuseForeignResult:     "refuse-foreign-result",
 		ForgetCounts:            "forget-counts",
 		CountAgain:              "count-again",
 		ContinueShare:           "continue-share",

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -39,6 +40,8 @@ type Local interface {
 	Write(w core.LocalWrite, out *core.Out) core.LocalResult
 	// Apply merges a set into the replica, which is durable after the flush, or says why not.
 	Apply(key core.Key, set version.Siblings, out *core.Out) (flush uint64, why core.Refusal)
+	// WasReplaced reports whether a version of a write was replaced here lately.
+	WasReplaced(key core.Key, write version.WriteID) bool
 	// HasSpace reports whether this node accepts what takes disk space.
 	HasSpace() bool
 	// Conflict counts a peer's answer that breaks an invariant.
@@ -118,6 +121,7 @@ type Coordinator struct {
 	clock      ownClock
 	executed   executions
 	attempts   uint32 // the number of the latest try of a forward, over all requests
+	clocks     peerClocks
 	full       fullPeers
 	repairs    repairs
 	probes     probes
@@ -143,6 +147,7 @@ func New(c Config, local Local) *Coordinator {
 		caller:   peercall.New(c.Retry, rng),
 		view:     &core.View{Self: c.Self},
 		executed: newExecutions(),
+		clocks:   make(peerClocks),
 		queue:    newQueue(),
 		unagreed: newQueue(),
 		clock:    newOwnClock(),
@@ -218,6 +223,7 @@ func (c *Coordinator) SetView(now core.Now, v *core.View, out *core.Out) {
 	if before.Stamp() == v.Stamp() && before.HasSameSites(v) {
 		return
 	}
+	maps.DeleteFunc(c.clocks, func(n id.Node, _ peerClock) bool { _, member := v.Peer(n); return !member })
 	for _, r := range c.slots {
 		if r.task == nil {
 			continue

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/core/coretest"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/replica"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -40,6 +41,8 @@ type bench struct {
 	traced  []core.Span
 	ids     byte
 	fills   uint64 // number of space measurements
+	// asksClocks is set if the coordinator must ask for the clocks of its peers. Otherwise it knows them.
+	asksClocks bool
 }
 
 // newBench returns a coordinator on node self. The cluster has this number of nodes, named a, b,
@@ -118,9 +121,17 @@ func (b *bench) submit(r core.Request) {
 		r.Deadline = b.now.Mono + 2*time.Second
 	}
 	r.Arrived = b.now.Mono
+	if !b.asksClocks {
+		for _, p := range b.Coordinator.view.Peers {
+			b.clocks.add(p.ID, p.Start, remoteclock.Reading{At: b.now.Mono, Remote: b.peerClock()})
+		}
+	}
 	b.Submit(b.now, &r, &b.out)
 	b.collect()
 }
+
+// peerClock returns the Mono of all peers, which have started an hour earlier.
+func (b *bench) peerClock() time.Duration { return b.now.Mono + time.Hour }
 
 // flush makes this node's own writes durable.
 func (b *bench) flush() {

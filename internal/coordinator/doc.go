@@ -17,7 +17,8 @@
 //	listing.go   listing     reads a part of a partition from R owners, as background work
 //
 // The tasks share the calls to peers (peer.go), the votes of owners and fallbacks (votes.go, reduced.go) and
-// the timers (timers.go). execute.go has the receiving end of forwarded writes.
+// the timers (timers.go). execute.go has the receiving end of forwarded writes, late.go says until when a write
+// may begin, and overwrite.go how an overwrite learns what it has missed.
 //
 // With all owners alive and one layout a put is: request.begin, writing.begin, writing.replicate,
 // request.ask for each other owner; then writing.answered and writing.settle until W have it.

@@ -11,28 +11,20 @@ import (
 
 const (
 	// maxExecutions bounds the forwarded writes that a shard remembers: what a busy shard executes
-	// within forwardLimit. Above it forwards are not answered.
+	// within 10 s. Above it forwards are not answered.
 	maxExecutions = 1 << 17
 
-	// copiesFor is how long after the receipt of a forward another copy of it may come: a request may
-	// send it again for as long as a message may live, and the copy may live as long.
-	copiesFor = 2 * id.MaxMessageAge
+	// rememberFor is how long after its limit a forward is remembered. So long, the sender of a late copy learns
+	// whether the write was executed.
+	rememberFor = 5 * time.Second
 )
 
 // executions remembers the writes that other nodes have forwarded here, so that each is executed once,
 // whatever copies and tries of it come, and a try that was refused never is. A write that has failed is
 // not executed again either: its version may have been minted and replaced since, and would come back.
-//
-// Limits are times of wall clocks, which may be set back. A copy of a write that was forgotten at its
-// limit must not be executed then, so the limit is kept until no copy can come. It is not kept for
-// longer: after a clock was far ahead for a while, forwards must be accepted again.
 type executions struct {
 	byKey map[executionKey]*execution // looked up by key only
 	order []expiry                    // in the order of receipt
-	// passed has the latest limit of what was forgotten or refused for its limit, while copies of it
-	// may come: since the latest turn, and in the copiesFor before that.
-	passed [2]time.Duration // Wall
-	turn   time.Duration    // Mono, when the older one is dropped
 }
 
 // executionKey names a forwarded write at its receiver.
@@ -42,7 +34,7 @@ type executionKey struct {
 }
 
 type execution struct {
-	until   time.Duration // Wall, the latest limit of its tries
+	until   time.Duration // Mono, after which it is forgotten
 	refused uint32        // the latest try that was refused; 0: none
 	begun   bool
 	ended   bool // with result
@@ -50,29 +42,18 @@ type execution struct {
 }
 
 type expiry struct {
-	at  time.Duration // Wall; there is a later expiry if the execution's until is later
-	end time.Duration // Mono, after which no copy comes, whatever the wall clock shows
+	at  time.Duration // Mono; there is a later expiry if the execution's until is later
 	key executionKey
 }
 
 func newExecutions() executions { return executions{byKey: make(map[executionKey]*execution)} }
 
-// expire forgets what is past its limit, and what can have no copies any more.
+// expire forgets the writes whose time is over.
 func (e *executions) expire(now core.Now) {
-	if now.Mono >= e.turn {
-		e.passed = [2]time.Duration{0, e.passed[0]}
-		if now.Mono >= e.turn+copiesFor {
-			e.passed[1] = 0
-		}
-		e.turn = now.Mono + copiesFor
-	}
 	n := 0
-	for n < len(e.order) && (e.order[n].at < now.Wall || e.order[n].end <= now.Mono) {
+	for n < len(e.order) && e.order[n].at < now.Mono {
 		if x := e.order[n]; e.byKey[x.key].until == x.at {
 			delete(e.byKey, x.key)
-			if x.end > now.Mono {
-				e.passed[0] = max(e.passed[0], x.at)
-			}
 		}
 		n++
 	}
@@ -83,21 +64,20 @@ func (e *executions) expire(now core.Now) {
 	}
 }
 
-// refuses reports whether a forward with that limit must not be executed: it has come too late, or its
-// sender's clock is too far ahead to remember it until then.
-func (e *executions) refuses(now core.Now, limit time.Duration) bool {
-	if limit < now.Wall {
-		e.passed[0] = max(e.passed[0], limit)
-		return true
+// keepUntil returns the Mono until which a forward must be remembered. ok is false if that time is over, or too far
+// away to be right.
+func keepUntil(now core.Now, m *core.Forward) (until time.Duration, ok bool) {
+	if m.BeginBy == 0 {
+		return now.Mono + m.Limit - now.Wall, m.Limit > 0 && m.Limit >= now.Wall && m.Limit <= now.Wall+2*forwardLimit
 	}
-	return limit > now.Wall+2*forwardLimit || limit <= max(e.passed[0], e.passed[1])
+	return m.BeginBy + rememberFor, m.BeginBy >= now.Mono-rememberFor && m.BeginBy <= now.Mono+id.MaxMessageAge
 }
 
-// remember returns what is known of a write, and keeps it until a limit. It returns nil if there are
+// remember returns what is known of a write, and keeps it until a time. It returns nil if there are
 // too many.
-func (e *executions) remember(now core.Now, k executionKey, limit time.Duration) *execution {
+func (e *executions) remember(k executionKey, until time.Duration) *execution {
 	x := e.byKey[k]
-	if x != nil && limit <= x.until {
+	if x != nil && until <= x.until {
 		return x
 	}
 	if len(e.order) >= maxExecutions {
@@ -107,14 +87,21 @@ func (e *executions) remember(now core.Now, k executionKey, limit time.Duration)
 		x = &execution{}
 		e.byKey[k] = x
 	}
-	x.until = limit
-	e.order = append(e.order, expiry{at: limit, end: now.Mono + copiesFor, key: k})
+	x.until = until
+	e.order = append(e.order, expiry{at: until, key: k})
 	return x
 }
 
 func (e *executions) finish(k executionKey, r core.Result) {
 	if x := e.byKey[k]; x != nil {
 		x.ended, x.result = true, r
+	}
+}
+
+// refuse notes that a try was not executed, and must never be. A later try may be.
+func (e *executions) refuse(k executionKey, attempt uint32) {
+	if x := e.byKey[k]; x != nil {
+		x.begun, x.refused = false, attempt
 	}
 }
 
@@ -127,24 +114,26 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 		c.refuse(now, e, core.RefusedStart, out)
 		return
 	}
-	if c.executed.refuses(now, m.Limit) {
+	until, ok := keepUntil(now, m)
+	if !ok {
 		c.refuse(now, e, core.RefusedExpired, out)
 		return
 	}
-	x := c.executed.remember(now, executionKey{e.From, m.Options.WriteID}, m.Limit)
+	key := executionKey{e.From, m.Options.WriteID}
+	x := c.executed.remember(key, until)
 	if x == nil {
 		c.counters.Limits[core.LimitForwards]++
 		return // a refusal must be remembered
 	}
 	switch {
 	case x.ended && !bug.On(bug.ForwardTwice):
-		out.Sends = append(out.Sends, c.reply(now, e, &core.Forwarded{Result: x.result}))
+		out.Sends = append(out.Sends, c.reply(now, e, &core.Forwarded{Result: x.result, Clock: now.Mono}))
 	case x.begun && !bug.On(bug.ForwardTwice), m.Attempt <= x.refused:
 		// It is under way, or this is a copy of a try that was refused.
 	default:
 		x.begun = true
 		if why := c.execute(now, e, m, stale, out); why != 0 {
-			x.begun, x.refused = false, m.Attempt
+			c.executed.refuse(key, m.Attempt)
 			c.refuse(now, e, why, out)
 		}
 	}
@@ -170,7 +159,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, s
 	}
 	r := c.prepare(now, &core.Request{
 		Op: m.Op, Key: m.Key, Value: m.Value, Context: m.Context, Options: m.Options,
-		Arrived: now.Mono, Deadline: now.Mono + m.Timeout, Trace: e.Trace,
+		Arrived: now.Mono, Deadline: now.Mono + m.Timeout, BeginBy: m.BeginBy, Trace: e.Trace,
 	})
 	if r == nil {
 		return core.RefusedOverloaded
@@ -181,6 +170,30 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, s
 	return 0
 }
 
+// answerForward answers the node that has forwarded the write.
+func (r *request) answerForward(now core.Now, result core.Result, out *core.Out) {
+	c, key, m := r.c, executionKey{r.from.From, r.Options.WriteID}, r.from.Msg.(*core.Forward)
+	if result.Code == core.CodeTimeout && result.Outcome == core.NotWritten && r.isLate(now) {
+		why := core.RefusedLate
+		if m.BeginBy == 0 { // its sender does not know that reason
+			why = core.RefusedExpired
+		}
+		c.executed.refuse(key, m.Attempt)
+		c.refuse(now, r.from, why, out)
+		return
+	}
+	c.executed.finish(key, result)
+	if r.local == failed && result.Code == core.CodeStorageFull && result.Outcome == core.NotWritten {
+		c.refuse(now, r.from, core.RefusedStorageFull, out) // this node is full, whatever W is
+		return
+	}
+	out.Sends = append(out.Sends, c.reply(now, r.from, &core.Forwarded{Result: result, Clock: now.Mono}))
+}
+
 func (c *Coordinator) refuse(now core.Now, e *core.Envelope, why core.Refusal, out *core.Out) {
-	out.Sends = append(out.Sends, c.reply(now, e, &core.Refused{Why: why}))
+	refusal := &core.Refused{Why: why}
+	if m, ok := e.Msg.(*core.Forward); ok {
+		refusal.Attempt, refusal.Clock = m.Attempt, now.Mono
+	}
+	out.Sends = append(out.Sends, c.reply(now, e, refusal))
 }

@@ -8,14 +8,21 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// forwardLimit is how long after its first sending a forwarded write may begin, on the wall clocks of
-// two nodes: more than the clocks of a cluster differ, and less than a message may live.
-const forwardLimit = 10 * time.Second
+const (
+	// forwardLimit is how long after its first sending a forwarded write may begin at most. Older releases get it as
+	// a time of the wall clock, so it is more than the clocks of a cluster differ.
+	forwardLimit = 10 * time.Second
+
+	// maxLate is how often one owner may refuse a write as late before it is not asked again. Each time it gets
+	// more time.
+	maxLate = 2
+)
 
 // forwarding has an owner coordinate a write. One owner at a time is asked. Where none can be reached,
 // a fallback writes into its hints, which may be this node.
@@ -24,21 +31,36 @@ type forwarding struct {
 	layout     ring.Name // whose owners are asked
 	overloaded bool      // an owner refused the write because of its load
 	longClock  bool      // an owner refused it because the clock of the key is too long
+	// result is the answer of an owner, while another one may still begin the write; nil: there is none.
+	result *core.Result
 }
 
-// executor is a node that may have executed the write, with the start and the limit of the first
-// forward to it. A node remembers the forwards of its present start, and only up to their limit.
-// So it gets the same start and limit again, and refuses the write if it may have forgotten it.
+// executor is a node that may have executed the write, with the start and the limits of the first
+// forward to it. A node remembers the forwards of its present start, and only for a short time.
+// So it gets the same start and limits again, and refuses the write if it may have forgotten it.
 // Otherwise it could execute the write twice after a restart and a layout change.
 type executor struct {
-	node  id.Node
-	start uint64
-	limit time.Duration // Wall
-	sent  int           // times that it may have executed
+	node    id.Node
+	start   uint64
+	beginBy time.Duration // its Mono; 0: it is an older release
+	limit   time.Duration // Wall
+	sent    int           // times that it may have executed
+}
+
+// try is what the sender of a forward keeps of its latest try at one node.
+type try struct {
+	attempt   uint32
+	start     uint64        // of the node
+	asksClock bool          // the try has no write, and asks only for the node's clock
+	slack     time.Duration // that the node gets beside PeerTimeout
+	late      int           // tries that it has refused as late
+	// refused is set at the first refusal. Those of older releases do not name their attempt, so another one may be a
+	// copy of it, though the try that followed is being executed.
+	refused bool
 }
 
 // begin looks for the owners: the fastest one first. An overwrite goes to the first one that is alive,
-// so that overwrites in sequence meet at one node and replace each other.
+// so that overwrites in sequence meet at one node and need no second version.
 func (f *forwarding) begin(now core.Now, out *core.Out) {
 	f.turn(out)
 	for _, owner := range f.c.view.ReadLayout().Owners(f.partition) {
@@ -65,22 +87,82 @@ func (f *forwarding) turn(out *core.Out) {
 	f.release(out)
 }
 
+// message returns the write with the time until which it may begin. If the clock of the node is not known, it first
+// returns a forward that each release refuses, because the refusal has the clock.
 func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
 	c := f.c
-	i := f.executor(p.node)
-	if i < 0 {
-		known, _ := c.view.Peer(p.node)
-		i = len(f.executors)
-		f.executors = append(f.executors, executor{node: p.node, start: known.Start, limit: now.Wall + forwardLimit})
-	}
-	to := &f.executors[i]
-	to.sent++
 	c.attempts = max(1, c.attempts+1)
+	options := f.Options
+	options.Repeat = f.repeat()
+	to := f.executorFor(now, p)
+	p.forward.attempt, p.forward.asksClock = c.attempts, to == nil
+	if to == nil {
+		return &core.Forward{Start: p.forward.start, Attempt: c.attempts, Op: core.OpPut, Key: f.Key, Options: core.Options{WriteID: options.WriteID}}, 0
+	}
+	to.sent++
 	c.counters.Forwarded++
 	return &core.Forward{
-		Start: to.start, Limit: to.limit, Timeout: f.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.owner != "",
-		Op: f.Op, Key: f.Key, Value: f.Value, Context: f.Context, Options: f.Options,
+		Start: to.start, BeginBy: to.beginBy, Limit: to.limit, Timeout: f.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.owner != "",
+		Op: f.Op, Key: f.Key, Value: f.Value, Context: f.Context, Options: options,
 	}, len(f.Value)
+}
+
+// executorFor returns a node as an executor of the write, or nil if its clock is not known. A new executor may begin
+// the write until the next node is asked, and no longer than this node may.
+func (f *forwarding) executorFor(now core.Now, p *peer) *executor {
+	if i := f.executor(p.node); i >= 0 {
+		p.forward.start = f.executors[i].start
+		return &f.executors[i]
+	}
+	known, _ := f.c.view.Peer(p.node)
+	p.forward.start = known.Start
+	clock, ok := f.c.clocks.current(now, p.node, known.Start)
+	if !ok {
+		return nil
+	}
+	p.forward.slack = max(p.forward.slack, clock.Trip)
+	until := min(f.limit(), now.Mono+forwardLimit)
+	if !f.counts() { // otherwise there is no next node
+		until = min(until, f.answerDue(now, p, len(f.Value)))
+	}
+	f.executors = append(f.executors, executor{node: p.node, start: known.Start, beginBy: clock.Earliest(until), limit: now.Wall + forwardLimit})
+	return &f.executors[len(f.executors)-1]
+}
+
+// noteRefusal notes what a refusal says about the write and the node's clock. It reports whether the node has failed.
+// Otherwise it is asked again, or the refusal was of an earlier try.
+func (f *forwarding) noteRefusal(now core.Now, p *peer, m *core.Refused) (failed bool) {
+	t := &p.forward
+	if m.Attempt != 0 && m.Attempt != t.attempt {
+		return false
+	}
+	mayBeCopy := t.refused && m.Attempt == 0
+	t.refused = t.refused || !t.asksClock
+	switch {
+	case m.Why == core.RefusedStart:
+		return true
+	case t.asksClock && m.Why != core.RefusedExpired:
+		return true
+	case m.Why == core.RefusedLate:
+		f.executors = slices.DeleteFunc(f.executors, func(e executor) bool { return e.node == p.node })
+		t.late, t.slack = t.late+1, now.Mono-p.sent
+	case m.Why != core.RefusedExpired && !mayBeCopy:
+		f.notExecuted(p.node)
+	}
+	if m.Clock != 0 || t.asksClock {
+		f.readClock(now, p, m.Clock)
+	}
+	if t.asksClock || m.Why == core.RefusedLate && t.late <= maxLate {
+		p.state = idle
+		f.c.caller.Refused(&p.call)
+		return false
+	}
+	return true
+}
+
+// readClock notes the time in a node's answer.
+func (f *forwarding) readClock(now core.Now, p *peer, clock time.Duration) {
+	f.c.clocks.add(p.node, p.forward.start, remoteclock.Reading{At: now.Mono, Remote: clock, Trip: now.Mono - p.sent})
 }
 
 func (r *request) executor(n id.Node) int {
@@ -99,14 +181,20 @@ func (r *request) notExecuted(n id.Node) {
 }
 
 // answered passes an owner's result on. If the owner has no disk space for the write, or would make the
-// clock of the key too long, the next owner may take it.
+// clock of the key too long, the next owner may take it. The next one also completes a write whose time was over.
 func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.Out) {
 	reply, ok := m.(*core.Forwarded)
 	if !ok {
 		return
 	}
 	f.c.caller.Answered(now.Mono, &p.call, 0, out) // the time that it took says as much about others
+	f.readClock(now, p, reply.Clock)
 	result := reply.Result
+	if result.Code == core.CodeTimeout && result.Outcome == core.Unknown && now.Mono < f.Deadline && !f.counts() {
+		p.state = failed
+		f.advance(now, out)
+		return
+	}
 	if result.Outcome == core.NotWritten {
 		f.notExecuted(p.node)
 		full, long := result.Code == core.CodeStorageFull, result.Code == core.CodeClockTooLong
@@ -117,13 +205,32 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 		}
 	}
 	p.state = done
-	f.finish(now, result, out)
+	switch {
+	case f.result != nil && f.result.Outcome == core.Written:
+	case f.mayBegin():
+		held := result
+		f.result = &held
+	default:
+		f.finish(now, result, out)
+		return
+	}
+	f.advance(now, out)
+}
+
+// mayBegin reports whether a node may still begin the write. Until then no other one is asked, and the client gets no
+// answer, because it would go on to newer writes.
+func (f *forwarding) mayBegin() bool {
+	return slices.ContainsFunc(f.peers, func(p peer) bool { return p.state == asked && p.due != core.Never })
 }
 
 // settle asks the next owner if none is awaited. One that has not answered in time may still do it: the
 // next one gets the same write ID.
 func (f *forwarding) settle(now core.Now, out *core.Out) {
-	if slices.ContainsFunc(f.peers, func(p peer) bool { return p.state == asked && p.due != core.Never }) {
+	if f.mayBegin() {
+		return
+	}
+	if f.result != nil {
+		f.expire(now, out)
 		return
 	}
 	if len(f.executors) > 0 && f.counts() { // also when the layout has changed: this node may be an owner now
@@ -132,13 +239,19 @@ func (f *forwarding) settle(now core.Now, out *core.Out) {
 		}
 		return
 	}
+	if f.isLate(now) {
+		f.expire(now, out)
+		return
+	}
 	if f.c.view.ReadLayout().Name() != f.layout {
 		f.restart(now, out)
 		return
 	}
 	if next := f.nextIdle(); next != nil {
 		f.ask(now, next, out)
-		f.c.probeBeside(now, f.request, out)
+		if !next.forward.asksClock {
+			f.c.probeBeside(now, f.request, out)
+		}
 		return
 	}
 	if !f.awaits() {
@@ -192,6 +305,10 @@ func (f *forwarding) fail(now core.Now, out *core.Out) {
 }
 
 func (f *forwarding) expire(now core.Now, out *core.Out) {
+	if f.result != nil {
+		f.finish(now, *f.result, out)
+		return
+	}
 	f.finish(now, core.Result{Code: core.CodeTimeout, Outcome: core.NotWritten, Required: f.need(f.c.view.ReadLayout())}, out)
 }
 

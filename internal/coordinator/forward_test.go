@@ -27,7 +27,7 @@ func (b *bench) forwardStale(m core.Forward, attempt uint32, stale bool) {
 
 func (b *bench) forwardOf() core.Forward {
 	return core.Forward{
-		Start: 1, Limit: b.now.Wall + forwardLimit, Timeout: time.Second,
+		Start: 1, BeginBy: b.now.Mono + 300*ms, Limit: b.now.Wall + forwardLimit, Timeout: time.Second,
 		Op: core.OpPut, Key: core.NewKey(b.key(true)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{7}},
 	}
 }
@@ -75,7 +75,9 @@ func TestForwardUnansweredIsUnknown(t *testing.T) {
 	first := b.take(b.sent[0].To)
 	b.pass(300 * ms)
 	second := b.take(b.sent[0].To)
-	if second.To == first.To || second.Msg.(*core.Forward).Options != first.Msg.(*core.Forward).Options {
+	want := first.Msg.(*core.Forward).Options
+	want.Repeat = core.RepeatUnanswered
+	if second.To == first.To || second.Msg.(*core.Forward).Options != want {
 		t.Errorf("the second forward goes to %s with %+v", second.To, second.Msg)
 	}
 	b.answer(second, &core.Forwarded{Result: core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: 2}})
@@ -174,6 +176,8 @@ func TestLateAnswerToAForwardCounts(t *testing.T) {
 	first := b.take(b.sent[0].To)
 	b.pass(400 * ms)
 	b.answer(first, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}})
+	b.silent() // the second owner may still begin the write
+	b.pass(200 * ms)
 	if got := b.result(); got.Outcome != core.Written {
 		t.Errorf("%+v", got)
 	}
@@ -262,8 +266,12 @@ func TestForwardIsRefusedAndThenNeverExecuted(t *testing.T) {
 		want   core.Refusal
 	}{
 		{"to an earlier start", func(_ *bench, m *core.Forward) { m.Start = 2 }, false, core.RefusedStart},
-		{"past its limit", func(b *bench, m *core.Forward) { m.Limit = b.now.Wall - 1 }, false, core.RefusedExpired},
-		{"far in the future", func(b *bench, m *core.Forward) { m.Limit = b.now.Wall + time.Hour }, false, core.RefusedExpired},
+		{"late", func(b *bench, m *core.Forward) { m.BeginBy = b.now.Mono - 1 }, false, core.RefusedLate},
+		{"too late to be remembered", func(b *bench, _ *core.Forward) { b.now.Mono += time.Second + rememberFor }, false, core.RefusedExpired},
+		{"far in the future", func(b *bench, m *core.Forward) { m.BeginBy = b.now.Mono + time.Hour }, false, core.RefusedExpired},
+		{"without a limit", func(_ *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, 0 }, false, core.RefusedExpired},
+		{"older release, past its limit", func(b *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, b.now.Wall-1 }, false, core.RefusedExpired},
+		{"older release, far in the future", func(b *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, b.now.Wall+time.Hour }, false, core.RefusedExpired},
 		{"stale", func(*bench, *core.Forward) {}, true, core.RefusedStale},
 		{"not owned", func(b *bench, m *core.Forward) { m.Key = core.NewKey(b.key(false)) }, false, core.RefusedNotOwner},
 	} {
@@ -300,19 +308,19 @@ func TestForwardIsRememberedUntilItsLatestLimit(t *testing.T) {
 	m := b.forwardOf()
 	b.forwardStale(m, 1, true)
 	b.take("e")
-	b.now.Wall += forwardLimit - ms
-	m.Limit = b.now.Wall + forwardLimit
+	b.now.Mono = m.BeginBy + rememberFor - ms
+	m.BeginBy = b.now.Mono + 300*ms
 	b.forward(m, 2)
 	b.flush()
 	b.answer(b.take("b"), &core.Applied{})
 	b.take("e")
-	b.now.Wall += 2 * ms // past the limit of the first attempt
+	b.now.Mono += 2 * ms // the first attempt alone would be forgotten
 	b.forward(m, 2)
 	if _, ok := b.take("e").Msg.(*core.Forwarded); !ok || len(b.out.Writes) > 0 {
 		t.Error("a copy of the second attempt was executed")
 	}
-	b.now.Wall += forwardLimit
-	m.Limit = b.now.Wall + forwardLimit
+	b.now.Mono += time.Second + rememberFor
+	m.BeginBy = b.now.Mono + 300*ms
 	m.Options.WriteID = version.WriteID{8}
 	b.forward(m, 3)
 	if len(b.executed.byKey) != 1 || len(b.executed.order) != 1 {
@@ -347,21 +355,12 @@ func TestForwardsAreForgottenAfterTheirLimit(t *testing.T) {
 	if len(b.executed.byKey) != 1 {
 		t.Fatal("the forward is not remembered")
 	}
-	b.now.Wall += forwardLimit + 1
+	b.now.Mono += time.Second + rememberFor
 	m := b.forwardOf()
 	m.Options.WriteID = version.WriteID{8}
 	b.forward(m, 1)
 	if len(b.executed.byKey) != 1 || len(b.executed.order) != 1 {
 		t.Errorf("%d forwards remembered", len(b.executed.byKey))
-	}
-	// A wall clock that goes back does not reopen the window.
-	b.now.Wall -= time.Minute
-	m = b.forwardOf()
-	m.Options.WriteID = version.WriteID{10}
-	b.forward(m, 1)
-	b.take("b")
-	if got := b.take("e"); got.Msg.(*core.Refused).Why != core.RefusedExpired {
-		t.Errorf("%+v", got.Msg)
 	}
 }
 
@@ -466,12 +465,12 @@ func TestForwardOfARepeatedWriteIsNoCopy(t *testing.T) {
 	}
 }
 
-// A forward from a node whose clock is far ahead is refused, and not remembered until its limit.
+// A forward from an older release whose clock is far ahead is refused, and not remembered until its limit.
 // Otherwise no later forward could be forgotten before it.
 func TestForwardsOfAClockThatIsAheadAreForgotten(t *testing.T) {
 	b := newBench(t, "a", 3)
 	m := b.forwardOf()
-	m.Limit = b.now.Wall + 24*time.Hour
+	m.BeginBy, m.Limit = 0, b.now.Wall+24*time.Hour
 	b.forward(m, 1)
 	if got := b.take("e").Msg.(*core.Refused).Why; got != core.RefusedExpired {
 		t.Fatalf("refused as %v", got)
@@ -480,50 +479,30 @@ func TestForwardsOfAClockThatIsAheadAreForgotten(t *testing.T) {
 		m := b.forwardOf()
 		m.Options.WriteID = version.WriteID{100 + i}
 		b.forward(m, 1)
-		b.now.Wall += 3 * forwardLimit
+		b.now.Mono += forwardLimit
 	}
 	if len(b.executed.byKey) != 1 || len(b.executed.order) != 1 {
 		t.Errorf("%d forwards remembered; want only the latest", len(b.executed.byKey))
 	}
 }
 
-// A clock was far ahead for a while: on this node, or on all nodes. After it is set back,
-// forwards are refused only as long as copies of earlier ones may arrive.
-func TestForwardsAreExecutedAfterAClockWasSetBack(t *testing.T) {
-	for _, all := range []bool{false, true} {
+// Wall clocks do not limit forwards. Those of older releases have no other limit.
+func TestForwardsAndWallClocks(t *testing.T) {
+	for _, c := range []struct {
+		older    bool
+		ahead    time.Duration // the receiver's wall clock
+		executed uint64
+	}{{false, time.Hour, 1}, {false, -time.Hour, 1}, {true, 0, 1}, {true, time.Hour, 0}} {
 		b := newBench(t, "a", 3)
-		ids := byte(100)
-		// send delivers a forward from a node whose clock is ahead. It reports whether it was executed.
-		send := func(ahead time.Duration) bool {
-			ids++
-			m := b.forwardOf()
-			m.Options.WriteID = version.WriteID{ids}
-			m.Limit += ahead
-			before := b.counters().Executed
-			b.forward(m, 1)
-			return b.counters().Executed > before
+		m := b.forwardOf()
+		if c.older {
+			m.BeginBy = 0
 		}
-		const jump = 365 * 24 * time.Hour
-		b.now.Wall += jump
-		if all {
-			if !send(0) {
-				t.Error("refused while all clocks are ahead")
-			}
-			b.now.Wall += forwardLimit + 1
-			send(0) // the first one is forgotten now
-		} else if send(-jump) {
-			t.Error("executed past its limit")
-		}
-		b.now.Wall -= jump
-		for range 2 {
-			b.now.Mono, b.now.Wall = b.now.Mono+copiesFor, b.now.Wall+copiesFor
-			send(0)
-		}
-		if !send(0) {
-			t.Errorf("all clocks were ahead: %t: forwards are still refused", all)
-		}
-		if n := len(b.executed.byKey); n > 3 {
-			t.Errorf("%d forwards are remembered", n)
+		b.now.Wall += c.ahead
+		b.forward(m, 1)
+		b.forward(m, 1)
+		if got := b.counters().Executed; got != c.executed {
+			t.Errorf("%+v: executed %d times", c, got)
 		}
 	}
 }

@@ -71,8 +71,11 @@ func TestLongClockIsForwardedToAnOwnerWithFewerRestarts(t *testing.T) {
 func TestNodeWritesItselfIfTheForwardFails(t *testing.T) {
 	for name, fail := range map[string]func(b *bench, e core.Envelope){
 		"not sent": func(b *bench, e core.Envelope) { b.refuse(e) },
-		"silence":  func(b *bench, e core.Envelope) { b.pass(300 * ms) },
-		"no room":  func(b *bench, e core.Envelope) { b.refuseFull(e) },
+		"silence": func(b *bench, _ core.Envelope) {
+			b.pass(300 * ms)
+			b.answer(b.take("c"), &core.ReadReply{}) // B may have executed the write, so this node asks for it
+		},
+		"no room": func(b *bench, e core.Envelope) { b.refuseFull(e) },
 		"the first release, which refuses it": func(b *bench, e core.Envelope) {
 			b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeClockTooLong, Outcome: core.NotWritten}})
 		},

@@ -48,10 +48,8 @@ type peer struct {
 
 	answer   version.Siblings // to a read
 	repaired bool             // it was sent what a read has found
-	// refused is set at the first refusal: another one may be a copy of it, though the question
-	// that followed is being carried out.
-	refused bool
-	missed  bool // a question to it has failed: fallbacks vote for it until it answers
+	forward  try              // the latest one
+	missed   bool             // a question to it has failed: fallbacks vote for it until it answers
 	// lastResort is set if the peer is asked although its breaker is open, because there is no
 	// other node to ask. lastTry is set if its retries were used up before that.
 	lastResort, lastTry bool
@@ -87,6 +85,10 @@ func (r *request) partOf(n id.Node, m core.Message) *peer {
 		return r.owner(n)
 	case *core.Hint, *core.Hinted:
 		return r.fallback(n)
+	case *core.ReadReply:
+		if r.task == &r.write { // it answers an Apply
+			return r.owner(n)
+		}
 	}
 	var found *peer
 	for i := range r.peers {
@@ -144,18 +146,22 @@ func (r *request) ask(now core.Now, p *peer, out *core.Out) {
 	c.caller.Try(&p.call, p.node)
 	m, bytes := r.task.message(now, p)
 	p.state, p.sent = asked, now.Mono
-	// A large set takes longer. Half of the time that is left is for other nodes, in case this one
-	// does not answer.
-	p.due = now.Mono + c.config.PeerTimeout + min(peercall.Transfer(bytes, 0), (r.Deadline-now.Mono)/2)
+	p.due = r.answerDue(now, p, bytes)
 	e := core.Envelope{
 		From: c.config.Self, To: p.node, Cluster: c.view.Cluster, Req: r.id, Start: c.config.Start,
 		Partition: r.partition, Stamp: c.view.Stamp(), Deadline: r.Deadline, Trace: r.traceAsk(p, m), Msg: m,
 	}
 	if _, ok := m.(*core.Forward); ok {
-		e.Deadline = min(e.Deadline, p.due) // the latest moment to begin the write
+		e.Deadline = min(e.Deadline, p.due) // it is not sent after another owner was asked
 	}
 	out.Sends = append(out.Sends, e)
 	r.arm()
+}
+
+// answerDue returns when a peer that is asked now counts as failed. A large set takes longer, and so does a forward over
+// a long link. Half of the time that is left is for other nodes, in case this one does not answer.
+func (r *request) answerDue(now core.Now, p *peer, bytes int) time.Duration {
+	return now.Mono + r.c.config.PeerTimeout + min(peercall.Transfer(bytes, 0)+p.forward.slack, (r.Deadline-now.Mono)/2)
 }
 
 // deliver takes a peer's answer.
@@ -166,17 +172,26 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 	r.traceReply(now, p, e.Msg, out)
 	m, refused := e.Msg.(*core.Refused)
-	if !refused && r.each && r.c.view.IsForeign(e.From) && r.c.view.StampOf(e.From).Older(e.Stamp) && !bug.On(bug.VoteByOlderLayout) {
-		// Nodes of another site do not compare stamps. So this node refuses the vote, which may not count in
-		// the newer layout there (scenario each-layout).
+	if !refused && r.isStaleVote(e) {
 		m, refused = &core.Refused{Why: core.RefusedStale}, true
 	}
-	if refused {
-		r.refused(now, p, m.Why, e.Stamp, out)
-		r.advance(now, out)
+	if !refused {
+		r.task.answered(now, p, e.Msg, out)
 		return
 	}
-	r.task.answered(now, p, e.Msg, out)
+	if p.state == asked && (r.task != &r.forward || r.forward.noteRefusal(now, p, m)) {
+		r.refused(now, p, m.Why, e.Stamp, out)
+	}
+	r.advance(now, out)
+}
+
+// isStaleVote reports whether a node of another site has voted by a layout that this node does not know. Nodes of
+// different sites do not compare stamps. So this node refuses the vote, which may not count in the newer layout there
+// (scenario each-layout). The result of a forward is no vote: its write was executed (scenario foreign-result).
+func (r *request) isStaleVote(e *core.Envelope) bool {
+	v := r.c.view
+	return r.each && (r.task != &r.forward || bug.On(bug.RefuseForeignResult)) &&
+		v.IsForeign(e.From) && v.StampOf(e.From).Older(e.Stamp) && !bug.On(bug.VoteByOlderLayout)
 }
 
 // succeeded notes that a peer has done what it was asked, and goes on.
@@ -188,18 +203,10 @@ func (r *request) succeeded(now core.Now, p *peer, out *core.Out) {
 
 // refused notes why a peer has not done what it was asked.
 func (r *request) refused(now core.Now, p *peer, why core.Refusal, stamp core.Stamp, out *core.Out) {
-	if p.state != asked {
-		return
-	}
-	forwarding := r.task == &r.forward
-	if forwarding && !p.refused && why != core.RefusedStart && why != core.RefusedExpired {
-		r.notExecuted(p.node)
-	}
-	p.refused = true
 	switch why {
 	case core.RefusedStale, core.RefusedNotOwner, core.RefusedBehind:
 		p.state, p.due = stale, now.Mono+staleRetry
-		if !r.repeats && !forwarding {
+		if !r.repeats && r.task != &r.forward {
 			p.state = failed // a later read goes by the new layout
 			r.c.caller.Refused(&p.call)
 		}
@@ -238,7 +245,7 @@ func (r *request) failed(now core.Now, p *peer, why peercall.Reason, out *core.O
 
 // sendFailed notes that a question was never sent.
 func (r *request) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	if _, ok := e.Msg.(*core.Forward); ok {
+	if m, ok := e.Msg.(*core.Forward); ok && m.Limit != 0 { // otherwise it asks only for the clock
 		r.notExecuted(e.To)
 	}
 	p := r.partOf(e.To, e.Msg)

@@ -32,6 +32,11 @@ type reading struct {
 	merged version.Siblings // of the answers so far
 	own    version.Siblings // this node's answer, which is merged once it is durable
 	hedge  time.Duration    // Mono, when one more owner is asked; core.Never: not
+
+	// These fields are for the read before a write.
+	giveUp   time.Duration  // Mono, when the write goes on without a quorum; core.Never: it needs one
+	ended    quorum.Verdict // Pending until the write goes on
+	replaced bool           // a node has said that a version of the write was replaced
 }
 
 // begin asks the R fastest owners, this node among them if it is one, or all of them. Answers by an
@@ -40,13 +45,20 @@ func (r *reading) begin(now core.Now, out *core.Out) {
 	r.task, r.repeats, r.quorum, r.reads = r, true, r.Options.R, true
 	r.by = r.layouts()
 	r.listOwners(now, out)
-	if r.c.config.Reads.All || r.each {
+	if r.c.config.Reads.All || r.each || r.giveUp != core.Never {
 		r.askAll(now, out)
 	}
 	r.askMissing(now, out)
 	r.planHedge(now)
 	r.c.probeBeside(now, r.request, out)
 	r.advance(now, out)
+}
+
+// beginOptional begins a read that helps a write, which must also be possible with only W nodes. So it asks all
+// owners at once, and leaves the write half of its time.
+func (r *reading) beginOptional(now core.Now, out *core.Out) {
+	r.giveUp = now.Mono + min(r.c.config.PeerTimeout, (r.limit()-now.Mono)/2)
+	r.begin(now, out)
 }
 
 // listOwners makes the owners the peers of the request, and reads this node's own replica if it is one.
@@ -68,7 +80,11 @@ func (r *reading) listOwners(now core.Now, out *core.Out) {
 }
 
 func (r *reading) message(_ core.Now, p *peer) (core.Message, int) {
-	return &core.Read{Key: r.Key, Hints: p.owner != ""}, r.own.Size()
+	m := &core.Read{Key: r.Key, Hints: p.owner != ""}
+	if r.repeat() != core.NoRepeat {
+		m.Write = r.Options.WriteID
+	}
+	return m, r.own.Size()
 }
 
 func (r *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out) {
@@ -78,6 +94,7 @@ func (r *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 	}
 	p.answer = reply.Set
 	if r.merge(reply.Set) {
+		r.replaced = r.replaced || reply.Replaced
 		r.succeeded(now, p, out)
 		return
 	}
@@ -116,6 +133,10 @@ func (r *reading) merge(set version.Siblings) bool {
 // settle answers once R owners have answered, or cannot any more.
 func (r *reading) settle(now core.Now, out *core.Out) {
 	verdict, t, byFallbacks := r.votes()
+	if verdict == quorum.Lost && r.giveUp != core.Never || verdict == quorum.Pending && r.giveUp <= now.Mono {
+		r.beginWrite(now, quorum.Lost, out)
+		return
+	}
 	switch verdict {
 	case quorum.Pending:
 		if r.askFurther(now, out) {
@@ -141,16 +162,23 @@ func (r *reading) conclude(now core.Now, t quorum.Tally, byFallbacks int, out *c
 	}
 	switch {
 	case r.Op != core.OpGet:
-		r.Context = r.Context.Join(r.merged.Clock)
-		r.hedge = core.Never
-		r.renew()
-		r.write.begin(now, out)
+		r.beginWrite(now, quorum.Won, out)
 	case r.Options.Repair == core.RepairBlocking && !bug.On(bug.AnswerBeforeRepair):
 		r.repair.beginBlocking(now, out)
 	default:
 		r.answer(now, r.found(now, t, byFallbacks), out)
 		r.repair.begin(now, out)
 	}
+}
+
+// beginWrite goes on with the write, after its read has ended with or without a quorum.
+func (r *reading) beginWrite(now core.Now, ended quorum.Verdict, out *core.Out) {
+	if r.Options.Overwrite {
+		r.Context = r.Context.Join(r.merged.Clock)
+	}
+	r.hedge, r.giveUp, r.ended = core.Never, core.Never, ended
+	r.renew()
+	r.write.begin(now, out)
 }
 
 // found returns the result of a read. Values that have ended read as deleted.

@@ -156,8 +156,40 @@ func eachLayout(t *testing.T) string {
 	return ""
 }
 
+// foreignResult is the scenario foreign-result: X is in a datacentre that still copies its first data, so it forwards an
+// increment to an owner in the other one. This owner has a layout that X does not know yet.
+func foreignResult(t *testing.T) string {
+	b := newBench(t, "x", 3)
+	first := layout(t, 3)
+	next, err := first.Plan(2, []ring.Member{{ID: "x", Weight: 1}, {ID: "y", Weight: 1}, {ID: "z", Weight: 1}}, 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := &core.View{
+		Self: "x", Cluster: 1, Site: "us", Agreed: core.FormatNewest, Layouts: core.LayoutState{Live: []*ring.Layout{first, next}, Phase: core.PhaseCopy},
+		Sites: []core.Site{core.NewSite("eu", core.LayoutState{Live: []*ring.Layout{first}, Phase: core.PhaseDone})},
+	}
+	for _, n := range []id.Node{"a", "b", "c"} {
+		v.Peers = append(v.Peers, core.Peer{ID: n, Addr: string(n), Start: 1, Site: "eu", Status: core.Alive})
+	}
+	b.SetView(b.now, v, &b.out)
+	r := b.put(false)
+	r.Op, r.Value, r.Options.Quorum = core.OpUpdate, increment(1).Encode(), core.QuorumEach
+	b.submit(r)
+	e := b.take(b.sent[0].To)
+	e.Stamp = core.Stamp{Layout: ring.Name{Number: 3}, Phase: core.PhaseCopy}
+	b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}})
+	if len(b.sent) > 0 {
+		return "the increment is executed, and sent to another owner"
+	}
+	if got := b.result(); got.Outcome != core.Written {
+		t.Errorf("%+v", got)
+	}
+	return ""
+}
+
 func TestRelayScenario(t *testing.T) {
-	for _, scenario := range []func(*testing.T) string{relayLost, eachLayout} {
+	for _, scenario := range []func(*testing.T) string{relayLost, eachLayout, foreignResult} {
 		if bad := scenario(t); bad != "" {
 			t.Error(bad)
 		}

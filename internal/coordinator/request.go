@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -80,7 +81,7 @@ type request struct {
 // reset frees the slot. It keeps the memory of its lists.
 func (r *request) reset(c *Coordinator, id core.ReqID) {
 	*r = request{c: c, id: id, peers: r.peers[:0], executors: r.executors[:0]}
-	r.read.request, r.read.hedge = r, core.Never
+	r.read.request, r.read.hedge, r.read.giveUp = r, core.Never, core.Never
 	r.search.request, r.search.again = r, core.Never
 	r.repair.request, r.write.request, r.forward.request, r.probe.request = r, r, r, r
 	r.relay.request, r.spread.request = r, r
@@ -138,7 +139,7 @@ func (r *request) begin(now core.Now, out *core.Out) {
 	owned := l.Owns(r.c.config.Self, r.partition)
 	r.standsIn = r.standsIn && !owned
 	r.fallbacks.reset()
-	r.read.hedge = core.Never
+	r.read.hedge, r.read.giveUp, r.read.ended = core.Never, core.Never, quorum.Pending
 	if r.handover == handedOver {
 		r.handover = takenBack
 	}
@@ -151,15 +152,32 @@ func (r *request) begin(now core.Now, out *core.Out) {
 		r.finish(now, core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: wanted}, out)
 	case r.Op == core.OpGet:
 		r.read.begin(now, out)
+	case r.isLate(now):
+		r.finish(now, core.Result{Code: core.CodeTimeout, Outcome: core.NotWritten}, out)
 	case !owned && !r.standsIn:
 		r.forward.begin(now, out)
-	case r.Op == core.OpUpdate, r.Options.Overwrite && (r.Op == core.OpDelete || r.Options.Previous || r.Options.Expires != 0 && !bug.On(bug.OverwriteUnread)):
-		// Other owners may have acknowledged what this one misses. The write must cover that too, because it
-		// would be visible again after the delete or the end of the value.
+	case r.mustRead():
 		r.read.begin(now, out)
+	case r.repeat() != core.NoRepeat && !bug.On(bug.RepeatUnasked):
+		r.read.beginOptional(now, out)
 	default:
 		r.write.begin(now, out)
 	}
+}
+
+// mustRead reports whether a write fails unless it has read a quorum. Other owners may have acknowledged what this one
+// misses. The answer depends on that, or it would be visible again after the delete or the end of the value.
+func (r *request) mustRead() bool {
+	o := &r.Options
+	return r.Op == core.OpUpdate || o.Overwrite && (r.Op == core.OpDelete || o.Previous || o.Expires != 0 && !bug.On(bug.OverwriteUnread))
+}
+
+// repeat says whether a node may have executed the write.
+func (r *request) repeat() core.Repeat {
+	if r.Options.Repeat == core.NoRepeat && len(r.executors) > 0 {
+		return core.RepeatUnanswered
+	}
+	return r.Options.Repeat
 }
 
 // restart begins the request once more: by a newer layout, or as a fallback.
@@ -227,7 +245,7 @@ func (r *request) arm() {
 
 // due returns when the request is to be woken.
 func (r *request) due() time.Duration {
-	at := min(r.Deadline, r.read.hedge, r.search.again)
+	at := min(r.Deadline, r.read.hedge, r.read.giveUp, r.search.again)
 	for i := range r.peers {
 		switch r.peers[i].state {
 		case asked, waiting, stale:
@@ -276,12 +294,7 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 		out.Replies = append(out.Replies, core.Reply{Request: r.Request, Result: result})
 		return
 	}
-	c.executed.finish(executionKey{r.from.From, r.Options.WriteID}, result)
-	var m core.Message = &core.Forwarded{Result: result}
-	if r.local == failed && result.Code == core.CodeStorageFull && result.Outcome == core.NotWritten {
-		m = &core.Refused{Why: core.RefusedStorageFull} // this node is full, whatever W is
-	}
-	out.Sends = append(out.Sends, c.reply(now, r.from, m))
+	r.answerForward(now, result, out)
 }
 
 // finish ends the request and frees its slot. It sends the result, unless that was done before.

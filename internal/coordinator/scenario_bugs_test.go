@@ -32,6 +32,15 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"relay-lost", bug.RelayAtOnce, relayLost},
 		{"each-layout", bug.VoteByOlderLayout, eachLayout},
 		{"delete-while-counting", bug.ForgetCounts, deleteWhileCounting},
+		{"late-forward", bug.BeginLate, lateForward},
+		{"late-after-read", bug.BeginLate, lateAfterRead},
+		{"late-second-version", bug.BeginLate, lateSecondVersion},
+		{"stood-still", bug.IgnoreStandstill, stoodStill},
+		{"repeat-elsewhere", bug.RepeatUnasked, repeatElsewhere},
+		{"repeat-replaced", bug.RepeatReplaced, repeatReplaced},
+		{"overwrite-missed", bug.OverwriteOwnCopy, overwriteMissed},
+		{"overwrite-replaced", bug.OverwriteReplaced, overwriteReplaced},
+		{"foreign-result", bug.RefuseForeignResult, foreignResult},
 		{"counted-twice", bug.CountAgain, countedTwice},
 	} {
 		t.Run(s.name, func(t *testing.T) {

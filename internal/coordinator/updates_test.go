@@ -71,6 +71,7 @@ func TestForwardedIncrementCountsOnce(t *testing.T) {
 			t.Errorf("%s: another owner is asked: %t", c.typ, again)
 		}
 		b.answer(first, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Number: 7}})
+		b.pass(300 * ms) // until the second owner may no longer begin
 		if got := b.result(); got.Number != 7 {
 			t.Errorf("%s: %+v", c.typ, got)
 		}

@@ -20,6 +20,9 @@ type writing struct {
 	number int64            // the result of an update
 	before version.Siblings // what an overwrite has replaced, if the client wants it
 	minted core.Stamp       // the view's when the version was minted
+
+	repeated bool // the version is that of an earlier execution
+	compared comparison
 }
 
 // begin mints the version. A node without disk space hands the write to one that may have some.
@@ -27,6 +30,9 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 	c := w.c
 	w.quorum, w.reads = w.Options.W, false
 	switch {
+	case w.isLate(now):
+		w.finish(now, core.Result{Code: core.CodeTimeout, Outcome: core.NotWritten}, out)
+		return
 	case !w.mayFit():
 		w.finish(now, core.Result{Code: core.CodeStorageFull, Outcome: core.NotWritten}, out)
 		return
@@ -35,8 +41,10 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 		return
 	}
 	local := core.LocalWrite{
-		For: w.hintsFor(), RefuseLongClock: w.mayHandOver(),
-		Key: w.Key, Context: w.Context, Overwrite: w.Options.Overwrite,
+		For: w.hintsFor(), RefuseLongClock: w.mayHandOver(), Earlier: w.earlier(),
+		// Changes may come all the time, and a second version would replace those that have seen the first one.
+		RefuseParts: w.mayMiss() && w.read.ended == quorum.Pending,
+		Key:         w.Key, Context: w.Context, Overwrite: w.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceEnded: c.view.Clock.At(now) == core.ClockRight, Known: w.read.merged,
 		ClockCode: c.clockCode(now), Lives: c.view.Agreed >= core.FormatLives,
 		Write: version.Write{
@@ -62,7 +70,11 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 	res := c.local.Write(local, out)
 	switch {
 	case res.Code == core.CodeOK:
+		w.repeated = res.Repeated
+		w.beginComparison(res)
 		w.replicate(now, res, out)
+	case res.Code == core.CodeWrongType && local.RefuseParts:
+		w.read.beginOptional(now, out)
 	case res.Code == core.CodeClockTooLong && w.mayHandOver():
 		w.handOver(now, res.Set.Clock, out)
 	case res.Code == core.CodeStorageFull && w.from == nil && !w.standsIn:
@@ -77,6 +89,17 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 		}
 		w.finish(now, core.Result{Code: res.Code, Outcome: core.NotWritten}, out)
 	}
+}
+
+// earlier returns what is known of earlier executions of the write.
+func (w *writing) earlier() core.Earlier {
+	switch {
+	case w.repeat() == core.NoRepeat:
+		return core.EarlierUnknown
+	case (w.read.replaced || w.c.local.WasReplaced(w.Key, w.Options.WriteID)) && !bug.On(bug.RepeatReplaced):
+		return core.EarlierReplaced
+	}
+	return core.EarlierPossible
 }
 
 // hintsFor returns the owners of every live layout, each once, if this node writes into its hints.
@@ -106,7 +129,9 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) {
 	if w.Options.Previous {
 		w.before = res.Previous
 	}
-	w.Value = nil // it is in the set
+	if !w.compared.open {
+		w.Value = nil // it is in the set
+	}
 	w.release(out)
 	w.awaitLocal(res.Flush)
 	w.traceLocal(now, "write", out)
@@ -139,13 +164,20 @@ func (w *writing) message(_ core.Now, p *peer) (core.Message, int) {
 	if p.owner != "" {
 		return &core.Hint{Key: w.Key, Set: w.set, Owner: p.owner}, w.set.Size()
 	}
-	return &core.Apply{Key: w.Key, Set: w.set}, w.set.Size()
+	return &core.Apply{Key: w.Key, Set: w.set, Compare: w.compared.open}, w.set.Size()
 }
 
 func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out) {
-	switch m.(type) {
+	switch m := m.(type) {
 	case *core.Applied, *core.Hinted:
 		w.succeeded(now, p, out)
+	case *core.ReadReply:
+		if w.compare(m.Set) {
+			w.succeeded(now, p, out)
+			return
+		}
+		p.state = failed
+		w.advance(now, out)
 	}
 }
 
@@ -157,8 +189,14 @@ func (w *writing) settle(now core.Now, out *core.Out) {
 		if verdict == quorum.Lost && w.askSkipped(now, out) {
 			verdict = quorum.Pending
 		}
+		if w.compared.open && w.isCompared(verdict) && !w.endComparison(now, out) {
+			return
+		}
 		if verdict == quorum.Pending {
 			w.askFallbacks(now, out)
+			return
+		}
+		if verdict == quorum.Won && w.compared.open {
 			return
 		}
 		w.c.countQuorum(core.QuorumWrite, verdict, result.Fallbacks, result.Required-result.Acknowledged)

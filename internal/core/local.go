@@ -37,7 +37,26 @@ type LocalWrite struct {
 	// RefuseLongClock refuses a write that would add an entry to a long clock. The result
 	// then has CodeClockTooLong and the stored set.
 	RefuseLongClock bool
+	// RefuseParts refuses the write with CodeWrongType if the key is a counter, set or map.
+	RefuseParts bool
+	// Earlier says what is known of earlier executions of the write.
+	Earlier Earlier
 }
+
+// Earlier says what is known of earlier executions of a write.
+type Earlier uint8
+
+// What can be known. Except with EarlierIncomplete, nothing is minted if a version has the ID of the write.
+const (
+	// EarlierUnknown: only the replica is searched for a version of the write.
+	EarlierUnknown Earlier = iota
+	// EarlierPossible: LocalWrite.Known is searched too.
+	EarlierPossible
+	// EarlierReplaced: an owner had a version of the write, which was replaced. Nothing is minted.
+	EarlierReplaced
+	// EarlierIncomplete: the version of an overwrite has missed others, so a second one replaces them all.
+	EarlierIncomplete
+)
 
 // LocalResult is the result of a LocalWrite.
 type LocalResult struct {
@@ -56,4 +75,6 @@ type LocalResult struct {
 	Context version.Clock
 	// Flush is the flush that makes the set durable, or 0 if it is durable already.
 	Flush uint64
+	// Repeated is set if nothing was minted, because the write was executed before.
+	Repeated bool
 }

@@ -65,6 +65,9 @@ type (
 	Apply struct {
 		Key Key
 		Set version.Siblings
+		// Compare asks for a ReadReply instead of Applied if the replica had anything that Set lacks. It has the
+		// replica's set from before the merge. Older releases ignore this.
+		Compare bool
 	}
 	// Applied says that the replica durably stores the set of an Apply, or newer versions.
 	Applied struct{}
@@ -96,17 +99,23 @@ type (
 		Key Key
 		// Hints asks a fallback for the hint that it has of the key, instead of its replica.
 		Hints bool
+		// Write asks whether a version of this write was replaced lately. It is zero except for repeated writes.
+		Write version.WriteID
 	}
 	// ReadReply has the durable sibling set, which is empty if there is none.
-	ReadReply struct{ Set version.Siblings }
+	ReadReply struct {
+		Set      version.Siblings
+		Replaced bool // answers Read.Write
+	}
 
 	// Forward asks an owner to coordinate a write. It must not be executed twice: the receiver
 	// executes each pair of sender and write ID once, only in the named start of its process,
-	// and never after Limit. The execution must begin before the envelope's deadline. Reply:
-	// Forwarded.
+	// and never after its limit. A Forward without any limit is always refused, so it asks only for the
+	// receiver's clock. Reply: Forwarded.
 	Forward struct {
 		Start    uint64        // the receiver's start
-		Limit    time.Duration // Wall after which the write is not executed
+		BeginBy  time.Duration // the receiver's Mono after which no version is minted; 0: one side is an older release
+		Limit    time.Duration // Wall after which the write is not executed, if there is no BeginBy
 		Timeout  time.Duration // time that the receiver may take for the execution
 		Attempt  uint32        // grows with each try; an attempt that was refused is never executed
 		Fallback bool          // no owner can be reached: the receiver mints the version into its hints
@@ -117,7 +126,10 @@ type (
 		Options  Options // WriteID is set
 	}
 	// Forwarded has the result of a Forward.
-	Forwarded struct{ Result Result }
+	Forwarded struct {
+		Result Result
+		Clock  time.Duration // the Mono of the node that answers; 0: it is an older release
+	}
 
 	// Pull asks an old owner for the next part of a partition. The receiver must already have
 	// adopted the sender's layout. Reply: PullReply.
@@ -139,7 +151,13 @@ type (
 	}
 
 	// Refused says that a request was not executed, and why.
-	Refused struct{ Why Refusal }
+	Refused struct {
+		Why Refusal
+		// Attempt is that of a refused Forward, and Clock the Mono of the node that refuses it. Both are 0 for other
+		// requests, and from older releases.
+		Attempt uint32
+		Clock   time.Duration
+	}
 
 	// Gossip has what its sender knows about the cluster, and asks for the same. Only Control
 	// sends it. Reply: GossipReply.
@@ -212,7 +230,7 @@ const (
 	RefusedBehind
 	// RefusedStart: the Forward names another start of the receiver.
 	RefusedStart
-	// RefusedExpired: the limit of the Forward has passed.
+	// RefusedExpired: the limit of the Forward has passed, and the receiver may have forgotten an earlier copy.
 	RefusedExpired
 	// RefusedOverloaded: a queue or table of the receiver is full.
 	RefusedOverloaded
@@ -226,6 +244,8 @@ const (
 	// RefusedStorageFull: the receiver has no disk space for the request. It still accepts
 	// requests that free space.
 	RefusedStorageFull
+	// RefusedLate: the BeginBy of the Forward has passed, and no copy of it was executed.
+	RefusedLate
 )
 
 // String returns the name of the reason, as in metrics and logs.
@@ -249,6 +269,8 @@ func (r Refusal) String() string {
 		return "hints full"
 	case RefusedStorageFull:
 		return "storage full"
+	case RefusedLate:
+		return "late"
 	}
 	return "unknown refusal"
 }

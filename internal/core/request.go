@@ -99,6 +99,18 @@ const (
 	RepairBlocking
 )
 
+// Repeat says whether a node may have executed a write before. Its coordinator then asks the owners first.
+type Repeat uint8
+
+// The kinds of repeats.
+const (
+	NoRepeat Repeat = iota
+	// RepeatUnanswered: an earlier try has had no answer, and the client still waits for the outcome.
+	RepeatUnanswered
+	// RepeatNamed: the write has an idempotency key, so its client may have sent it any time before.
+	RepeatNamed
+)
+
 // DefaultRepairBytes limits the memory for background read repair on a node. It is enough
 // for some thousand repairs of usual sibling sets at once. Anti-entropy does the others.
 const DefaultRepairBytes = 32 << 20
@@ -108,7 +120,8 @@ type Options struct {
 	R, W      int // 0 means the configured number, or that of the owners if it is lower
 	Quorum    Quorum
 	Repair    Repair          // of a get; only the coordinator uses it
-	Overwrite bool            // use the coordinator's stored clock as the context
+	Overwrite bool            // replace all that a quorum has stored
+	Repeat    Repeat          // of a write with a WriteID
 	WriteID   version.WriteID // if it is zero, the first node draws one
 	Expires   int64           // when the value of a put ends, in Unix nanoseconds; 0: never
 	// Previous has an overwrite read a quorum first, and return what it has replaced in Result.Set.
@@ -136,6 +149,7 @@ type Request struct {
 	Options    Options
 	Arrived    time.Duration // Mono; when the shell received it, for metrics
 	Deadline   time.Duration // Mono; at most id.MaxMessageAge away
+	BeginBy    time.Duration // Mono after which a write must not begin; 0: its sender names no limit
 	Trace      *Trace        // nil if the request is not traced
 	Range      *Range        // of OpSum and OpList
 	List       *ListOptions  // of OpList

@@ -14,10 +14,16 @@ type Now struct {
 	// back. It includes the time for which the machine was suspended, so it may jump ahead.
 	Mono time.Duration
 	// Wall is the time since the Unix epoch. It may jump, so it is only used as the timestamp
-	// of versions, for the ends of values, and for the limits of forwarded writes. A wrong clock
-	// never loses a write whose value does not end.
+	// of versions, for the ends of values, and for the limits of writes that older releases forward. A wrong
+	// clock never loses a write whose value does not end.
 	Wall time.Duration
+	// Resumed is the Mono at which the process last went on after it had stood still for MinStandstill or
+	// longer; 0: it has never stood still.
+	Resumed time.Duration
 }
+
+// MinStandstill is how long a process must not run for its clients to have given up, perhaps.
+const MinStandstill = time.Second
 
 // Never is a value of Mono that is never reached.
 const Never = time.Duration(math.MaxInt64)

@@ -167,7 +167,7 @@ func (s *Shard) read(now core.Now, e *core.Envelope, m *core.Read, out *core.Out
 	}
 	set, flush := read(m.Key, out)
 	if out.Failed == nil {
-		s.reply(now, e, &core.ReadReply{Set: set}, flush, out)
+		s.reply(now, e, &core.ReadReply{Set: set, Replaced: s.replica.WasReplaced(m.Key, m.Write)}, flush, out)
 	}
 }
 
@@ -196,14 +196,18 @@ func (s *Shard) apply(now core.Now, e *core.Envelope, m *core.Apply, out *core.O
 		s.reply(now, e, &core.Refused{Why: core.RefusedNotOwner}, 0, out)
 		return
 	}
-	flush, why := s.replica.Apply(m.Key, m.Set, out)
+	had, flush, why := s.replica.Merge(m.Key, m.Set, out)
 	switch {
 	case out.Failed != nil:
 	case why != 0:
 		s.reply(now, e, &core.Refused{Why: why}, 0, out)
 	default:
 		s.handoff.Stored(e.Partition)
-		s.reply(now, e, &core.Applied{}, flush, out)
+		var answer core.Message = &core.Applied{}
+		if m.Compare && !m.Set.Covers(had) {
+			answer = &core.ReadReply{Set: had}
+		}
+		s.reply(now, e, answer, flush, out)
 	}
 }
 
@@ -271,6 +275,7 @@ func (s *Shard) SetView(now core.Now, v *core.View, out *core.Out) {
 // Tick does the work that is due. Each kind of background work does at most one step.
 func (s *Shard) Tick(now core.Now, out *core.Out) {
 	s.coordinator.Tick(now, out)
+	s.replica.ForgetReplaced(now)
 	s.handoff.Tick(now, out)
 	for p, ok := s.replica.TakeDirty(); ok; p, ok = s.replica.TakeDirty() {
 		s.antientropy.MarkDirty(p)

@@ -171,3 +171,38 @@ func TestWaitingRequestIsReported(t *testing.T) {
 		t.Errorf("the request waits for the format %d; want %d", f, core.FormatExpiry)
 	}
 }
+
+// An owner says what it had beside an overwrite, and which writes were replaced within the last minute.
+func TestOwnerAnswersWithWhatTheCoordinatorMisses(t *testing.T) {
+	b := newTestShard(controlOptions("a:1"), newLayout(t, "n1", "n2", "n3"))
+	key := core.NewKey("k")
+	ask := func(m core.Message) core.Message {
+		var out core.Out
+		b.Deliver(b.now, b.request("n2", key.Bytes(), m), &out)
+		return append(out.Sends, out.SendsHeld...)[0].Msg
+	}
+	put := func(set version.Siblings, n id.Node, write byte) version.Siblings {
+		set, _ = set.Put(set.Clock, version.Actor{Node: n, Epoch: version.Epoch{Start: 1, Seq: 1}}, version.Write{ID: version.WriteID{write}})
+		return set
+	}
+	first := put(version.Siblings{}, "n2", 1)
+	second := put(first, "n2", 2)
+	for _, set := range []version.Siblings{first, second, second} {
+		if got, ok := ask(&core.Apply{Key: key, Set: set, Compare: true}).(*core.ReadReply); ok {
+			t.Errorf("a set that misses nothing is answered with %v", got.Set)
+		}
+	}
+	if got, ok := ask(&core.Apply{Key: key, Set: put(version.Siblings{}, "n3", 3), Compare: true}).(*core.ReadReply); !ok || !got.Set.Equal(second) {
+		t.Errorf("a set that misses a value is answered with %+v", got)
+	}
+	replaced := func(write byte) bool {
+		return ask(&core.Read{Key: key, Write: version.WriteID{write}}).(*core.ReadReply).Replaced
+	}
+	for minute, want := range []bool{true, false} {
+		b.now.Mono += id.MaxMessageAge
+		b.Tick(b.now, &b.out)
+		if replaced(1) != want || replaced(2) || replaced(4) {
+			t.Errorf("after %d minutes, replaced are: first %t, second %t, unknown %t", minute+1, replaced(1), replaced(2), replaced(4))
+		}
+	}
+}

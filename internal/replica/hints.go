@@ -517,8 +517,8 @@ func (r *Replica) writeHint(w core.LocalWrite, out *core.Out) core.LocalResult {
 	if !ok {
 		return core.LocalResult{Code: core.CodeStopped}
 	}
-	if minted, ok := findWrites(before.set, &w); ok {
-		return r.repeatHintWrite(w, before, minted, flush, out)
+	if after, minted, ok := r.findEarlier(before, &w); ok {
+		return r.repeatHintWrite(w, before, after, minted, flush, out)
 	}
 	after, result := r.applyWrite(before, w)
 	if result.Code != core.CodeOK {
@@ -544,13 +544,12 @@ func hintRefusalCode(why core.Refusal) core.Code {
 	return core.CodeOverloaded
 }
 
-// repeatHintWrite handles a write whose version is already in the hint. The request may
+// repeatHintWrite handles a write that was executed before. The request may
 // name further owners. This node votes for each of them, so the hint must be for them
 // too.
-func (r *Replica) repeatHintWrite(w core.LocalWrite, before record, minted version.Clock, flush uint64, out *core.Out) core.LocalResult {
-	after := before
+func (r *Replica) repeatHintWrite(w core.LocalWrite, before, after record, minted version.Clock, flush uint64, out *core.Out) core.LocalResult {
 	after.owners = addHints(after.owners, &w)
-	if !slices.Equal(after.owners, before.owners) {
+	if !slices.Equal(after.owners, before.owners) || !after.set.Equal(before.set) {
 		if why := r.putHint(w.Key, before, after, out); why != 0 {
 			return core.LocalResult{Code: hintRefusalCode(why)}
 		}

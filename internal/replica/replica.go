@@ -50,6 +50,7 @@ type Replica struct {
 	alarms   core.Alarms
 	trees    trees
 	space    space
+	replaced replacedWrites
 	lostKeys map[string]bool // data keys whose records the disk has lost; see maxLost
 }
 
@@ -109,27 +110,34 @@ func (r *Replica) dropped(key core.Key) version.Clock {
 // nothing, if the set breaks an invariant or the node has no space for it. If the store
 // fails, it sets out.Failed and refuses nothing.
 func (r *Replica) Apply(key core.Key, set version.Siblings, out *core.Out) (flush uint64, why core.Refusal) {
+	_, flush, why = r.Merge(key, set, out)
+	return flush, why
+}
+
+// Merge is Apply, and also returns the set that the replica had.
+func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had version.Siblings, flush uint64, why core.Refusal) {
 	set = set.Without(r.dropped(key))
 	dataKey := key.Data()
 	rec, _, flush, err := r.getRecord(dataKey)
 	if err != nil {
 		r.fail(key.Bytes(), err, out)
-		return 0, 0
+		return had, 0, 0
 	}
-	merged, err := version.Merge(rec.set, set)
+	had = rec.set
+	merged, err := version.Merge(had, set)
 	if err != nil {
 		r.Conflict()
-		return 0, core.RefusedInvalid
+		return had, 0, core.RefusedInvalid
 	}
 	lost := r.detectLostData(rec, set.Clock)
 	if !lost && rec.set.Covers(set) {
 		if bug.On(bug.NoopAtOnce) {
-			return 0, 0
+			return had, 0, 0
 		}
-		return flush, 0
+		return had, flush, 0
 	}
 	if !r.space.reserve(key, rec.set, merged) {
-		return 0, core.RefusedStorageFull
+		return had, 0, core.RefusedStorageFull
 	}
 	before := rec
 	if lost {
@@ -145,7 +153,7 @@ func (r *Replica) Apply(key core.Key, set version.Siblings, out *core.Out) (flus
 	} else {
 		r.put(dataKey, before, rec, out)
 	}
-	return r.pendingFlush(), 0
+	return had, r.pendingFlush(), 0
 }
 
 // epochIn returns an epoch of this start from a clock. Only bug.EpochFromMerge uses it.
@@ -168,7 +176,7 @@ func (r *Replica) pendingFlush() uint64 {
 
 // Write mints a version. In one step it removes the siblings that the context covers,
 // adds the context to the clock, and adds the new version (docs/design.md, "Writes").
-// If a sibling has the write's ID already, nothing is minted.
+// If the write was executed before, nothing is minted.
 func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 	if len(w.For) > 0 {
 		return r.writeHint(w, out)
@@ -180,8 +188,11 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 		r.fail(w.Key.Bytes(), err, out)
 		return core.LocalResult{Code: core.CodeStopped}
 	}
-	if minted, ok := findWrites(rec.set, &w); ok {
-		return repeated(&w, rec.set, minted, flush)
+	if after, minted, ok := r.findEarlier(rec, &w); ok {
+		return r.repeatWrite(&w, rec, after, minted, flush, out)
+	}
+	if w.RefuseParts && rec.set.CountParts() > 0 {
+		return core.LocalResult{Code: core.CodeWrongType}
 	}
 	if w.RefuseLongClock && rec.epoch.Start != r.config.Start && max(rec.set.Clock.Len(), w.Context.Len()) >= id.LongClockEntries {
 		return core.LocalResult{Code: core.CodeClockTooLong, Set: rec.set}
@@ -214,44 +225,6 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 // WholeSetBytes is the size up to which a set or map is replicated as a whole after a change. This repairs what
 // the others have missed. Of larger ones, only the change is sent.
 const WholeSetBytes = 4 << 10
-
-// findWrites returns the dots of the versions that a write has minted earlier. If a part of them was
-// replaced since, it returns the others.
-func findWrites(set version.Siblings, w *core.LocalWrite) (minted version.Clock, found bool) {
-	minted = set.FindAll(w.More)
-	if v, ok := set.Find(w.Write.ID); ok {
-		minted = minted.With(v.Dot)
-	}
-	return minted, !minted.IsEmpty()
-}
-
-// repeated returns the result of a repeated write, whose version is already in set.
-func repeated(w *core.LocalWrite, set version.Siblings, minted version.Clock, flush uint64) core.LocalResult {
-	r := core.LocalResult{Code: core.CodeOK, Set: set, Context: repeatedContext(*w, set, minted), Flush: flush}
-	if w.Update != nil {
-		r.Number = w.Update.Repeated(set, w.Write.ID, w.Wall)
-	}
-	return r
-}
-
-// repeatedContext returns the context for a repeated write, whose version is already in
-// set.
-//
-// The context of a repeated overwrite must not cover more than the first one did. Its
-// request has the clock of a new quorum read, and the stored clock may cover versions
-// that were written since. The client has not seen these versions, so its next write
-// would wrongly replace them. If the version is the only one in the set, it has
-// replaced everything that the clock covers, directly or through others, and the
-// context is the whole clock (scenario overwrite-context).
-func repeatedContext(w core.LocalWrite, set version.Siblings, minted version.Clock) version.Clock {
-	switch {
-	case !w.Overwrite:
-		return w.Context.Join(minted)
-	case len(set.Versions) == 1:
-		return set.Clock
-	}
-	return minted
-}
 
 // detectLostData reports whether a clock from outside has a higher counter of the
 // record's actor than this node has minted. Then the disk has lost data. It counts this

@@ -145,6 +145,7 @@ func (r *Replica) put(dataKey []byte, before, after record, out *core.Out) {
 func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte, out *core.Out) {
 	after.hash = r.updateTree(dataKey, before, after, out)
 	r.updateDue(dataKey, before.set, after.set, out)
+	r.replaced.add(dataKey, before.set.Versions, after.set.Versions)
 	r.store.putEncoded(dataKey, after, value, out)
 	r.store.replaces(before.set.Clock)
 	out.Writes[len(out.Writes)-1].Frees = max(0, before.set.Size()-after.set.Size())

@@ -21,6 +21,10 @@ const (
 
 	// clockTries bounds the attempts to read all clocks within clockNoise.
 	clockTries = 3
+
+	// beatInterval is how often the runtime reads its clock at least, so that a longer time between two readings shows
+	// that the process stood still.
+	beatInterval = core.MinStandstill / 5
 )
 
 // Clocks reads the clocks of the machine.
@@ -76,6 +80,9 @@ type clock struct {
 
 	mu      sync.Mutex // held while offsets change
 	offsets atomic.Pointer[clockOffsets]
+
+	read    atomic.Int64 // Mono of a reading, at most beatInterval/2 before the latest one
+	resumed atomic.Int64 // see core.Now
 }
 
 // clockOffsets are differences between clocks.
@@ -103,7 +110,28 @@ func (c *clock) now() core.Now {
 	if apart(wall-awake, o.wall) {
 		wall, awake, o = c.adjust()
 	}
-	return core.Now{Mono: awake + o.mono, Wall: wall}
+	mono := awake + o.mono
+	if since := mono - time.Duration(c.read.Load()); since > beatInterval/2 {
+		if since >= core.MinStandstill {
+			c.resumed.Store(int64(mono)) // first, so that no reading after the standstill misses it
+		}
+		c.read.Store(int64(mono))
+	}
+	return core.Now{Mono: mono, Wall: wall, Resumed: time.Duration(c.resumed.Load())}
+}
+
+// beat reads the clock regularly until stop is closed.
+func (c *clock) beat(stop <-chan struct{}) {
+	ticker := time.NewTicker(beatInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-stop:
+			return
+		case <-ticker.C:
+			c.now()
+		}
+	}
 }
 
 // mono returns the Mono of now.

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/transport/pause"
 )
@@ -122,5 +123,22 @@ func BenchmarkClock(b *testing.B) {
 				read()
 			}
 		})
+	}
+}
+
+func TestClockNoticesAStandstill(t *testing.T) {
+	h := &fakeClocks{wall: 1e18}
+	clock := newClock(h.clocks())
+	for range 100 {
+		h.run(beatInterval)
+		if now := clock.now(); now.Resumed != 0 {
+			t.Fatalf("a process that runs has stood still at %v", now.Resumed)
+		}
+	}
+	h.run(core.MinStandstill)
+	resumed := clock.now()
+	h.run(beatInterval)
+	if later := clock.now(); resumed.Resumed != resumed.Mono || later.Resumed != resumed.Mono {
+		t.Errorf("after the standstill the time is %+v, and then %+v", resumed, later)
 	}
 }

@@ -201,12 +201,14 @@ func (l *loop) drain(to *outbound) {
 		return
 	}
 	l.outbound = to
-	now := l.runtime.clock.now()
 	flushed, err := l.queue.take(&l.left, &l.spare)
 	if err != nil {
 		l.check(err)
 		return
 	}
+	// All inputs are older than this time. So a write that is in time by it replaces nothing that came later, even if
+	// the process stands still before the write is minted.
+	now := l.runtime.clock.now()
 	out := &l.out
 	out.Reset()
 	if flushed > l.flushed {

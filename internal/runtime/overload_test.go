@@ -138,9 +138,10 @@ func TestCallersThatWaitAreServed(t *testing.T) {
 		began := time.Now()
 		for caller := range callers {
 			go func() {
+				n := caller % len(c.nodes) // each has its own keys, because overwrites that meet need a second version
 				for i := range each {
-					results <- c.nodes[caller%len(c.nodes)].Do(t.Context(), &core.Request{
-						Op: core.OpPut, Key: core.NewKey(fmt.Appendf(nil, "key-%d", (caller*each+i*7)%5000)), Value: []byte("v"),
+					results <- c.nodes[n].Do(t.Context(), &core.Request{
+						Op: core.OpPut, Key: core.NewKey(fmt.Appendf(nil, "key-%d-%d", n, (caller*each+i*7)%5000)), Value: []byte("v"),
 						Options: core.Options{Overwrite: true},
 					}, timeout)
 				}

@@ -147,6 +147,7 @@ func New(o Options) (*Runtime, error) {
 	for _, l := range r.allLoops() {
 		r.loops.Go(l.run)
 	}
+	r.loops.Go(func() { r.clock.beat(r.stop) })
 	if o.Space != nil {
 		r.loops.Go(r.watchSpace)
 	}
@@ -230,6 +231,9 @@ func (r *Runtime) noticeStandstill(suspended, jump time.Duration) {
 		l.queue.signal()
 	}
 }
+
+// Mono returns the time of the clock on which core.Request.BeginBy is.
+func (r *Runtime) Mono() time.Duration { return r.clock.mono() }
 
 // Status returns the status that Control had after its latest drain. The caller must not modify
 // it.

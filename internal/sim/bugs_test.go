@@ -57,6 +57,8 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ForgetCounts, 20, []string{"types"}, []uint64{4}},
 		{bug.ContinueShare, 20, []string{"types"}, []uint64{1}},
 		{bug.CountAgain, 20, []string{"minted twice"}, nil},
+		{bug.BeginLate, 20, []string{"late"}, nil},
+		{bug.OverwriteOwnCopy, 40, []string{"stays gone"}, nil},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
 	// Random runs seldom find these bugs. They have scenarios instead, which
@@ -74,6 +76,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.DropAtEnd, bug.KeepEndedSiblings, bug.OverwriteUnread,
 		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.AgreeWhileDown, bug.ServeOlder,
 		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce, bug.ChangeUnseen,
+		bug.IgnoreStandstill, bug.RepeatReplaced, bug.RepeatUnasked, bug.OverwriteReplaced, bug.RefuseForeignResult,
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,
 		bug.CarryHidesShares, bug.TrimOthers, bug.TrimVolatile,
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,

@@ -115,17 +115,19 @@ func (h *history) writeAcknowledged(o *operation, r *core.Result) {
 	if wr.counts() {
 		h.w.report.Stats.Types.Increments++
 	}
-	repeated := false
+	repeated, sentTwice := false, wr.attempts > 1 || wr.forwarded
 	if wr.update != nil && k.mixed == nil { // the context covers all that the node has found, or only what another node has written
 		covered, _ := k.CoveredBy(r.Context)
 		c.seen, repeated = k.Closure(covered), covered.Count() == own
 	}
 	if k.mixed != nil {
 		c.seen, _ = k.CoveredBy(r.Context)
-		repeated = (wr.attempts > 1 || wr.forwarded) && c.seen.Count() == own
+		repeated = sentTwice && c.seen.Count() == own
 		h.noteFound(o, r)
 	}
-	if own == 0 && (wr.update == nil || r.Number > 0) {
+	replaced := own == 0 && sentTwice && k.mayBeReplaced(wr) // before its repeat arrived
+	repeated = repeated || replaced
+	if own == 0 && !replaced && (wr.update == nil || r.Number > 0) {
 		h.w.fail("reply", "write %d to %s is acknowledged with a context that does not cover it", wr.number, k.key)
 	}
 	if wr.context != nil {

@@ -309,7 +309,7 @@ func (w *world) noteEarlier(o *operation) {
 	switch {
 	case o.write == nil || o.key.mixed == nil:
 	case o.write.context != nil:
-		o.write.found = o.key.writesOf(o.write.context.seen)
+		o.write.found = o.write.context.seen
 	case o.strict:
 		o.mustFind = w.history.mustSee(o, w.plan.R)
 	}
@@ -330,9 +330,6 @@ func (w *world) startAttempt(o *operation) {
 		o.write.attempts++
 	}
 	p := w.chooseNode(o.client)
-	if o.key.mixed != nil {
-		p = w.chooseOwner(o, p)
-	}
 	n := int64(len(w.attempts))
 	a := &attempt{operation: o, node: p.index, gen: p.gen, began: w.now}
 	w.attempts = append(w.attempts, a)
@@ -380,6 +377,7 @@ func (w *world) submit(p *process, n int64) {
 	}
 	if o.write != nil {
 		r.Value = o.write.value
+		o.client.limitWrite(r, a, p)
 		if c := o.write.context; c != nil {
 			r.Context, r.HasContext = c.clock, true
 		}
@@ -394,6 +392,24 @@ func (w *world) submit(p *process, n int64) {
 		w.listRequest(r)
 	}
 	w.input(p, w.shardOf(p, o.key.key), input{kind: inSubmit, req: r})
+}
+
+// namesLimits reports whether the client says until when a write may begin, as the Go client does. The others are like
+// clients of HTTP.
+func (c *client) namesLimits() bool { return c.index%2 == 0 }
+
+// limitWrite says in a request what the client knows of its write.
+func (c *client) limitWrite(r *core.Request, a *attempt, p *process) {
+	if c.namesLimits() {
+		r.BeginBy = max(1, a.deadline-p.born)
+	}
+	switch {
+	case a.operation.attempts == 1:
+	case c.namesLimits():
+		r.Options.Repeat = core.RepeatUnanswered
+	default:
+		r.Options.Repeat = core.RepeatNamed
+	}
 }
 
 // handleReply checks a node's reply and sends it to the client.
@@ -474,6 +490,7 @@ func (w *world) finishAttempt(a *attempt, r *core.Result) {
 		o.possiblyWritten = o.possiblyWritten || r.Outcome == core.Unknown
 		if w.shouldRetry(o, r) {
 			w.report.Stats.Retries++
+			o.write.mayBeLate = o.write.mayBeLate || !o.client.namesLimits() || r.Code == core.CodeStopped
 			w.startAttempt(o)
 			return
 		}
@@ -494,7 +511,7 @@ func (w *world) finishAttempt(a *attempt, r *core.Result) {
 // shouldRetry decides whether a write is sent again with the same write ID. Only writes that
 // were possibly executed are.
 func (w *world) shouldRetry(o *operation, r *core.Result) bool {
-	if r.Outcome == core.Written || !o.possiblyWritten || o.write.id.IsZero() || o.write.counts() || o.key.mixed != nil && !w.plan.shows(LateRepeat) || o.attempts >= maxAttempts || w.healing {
+	if r.Outcome == core.Written || !o.possiblyWritten || o.write.id.IsZero() || o.write.counts() || o.attempts >= maxAttempts || w.healing {
 		return false
 	}
 	return o.client.rng.Float64() < w.plan.RetryShare

@@ -276,9 +276,6 @@ func (d *drawing) put(context *clientContext, ends time.Duration) *operation {
 }
 
 func (d *drawing) overwrite(ends time.Duration, previous bool) *operation {
-	if ends == 0 && !previous && !d.w.plan.shows(OverwriteUnread) {
-		return nil
-	}
 	o := d.value(audit.Change{All: true, End: ends})
 	if o != nil {
 		o.write.overwrite, o.options.Overwrite, o.options.Previous = true, true, previous
@@ -413,30 +410,4 @@ func (c *client) putMixed(w *world, k *keyHistory, context *clientContext, remov
 	o := d.write(core.OpDelete, audit.Change{All: true, OnlySeen: true})
 	o.write.context = context
 	return o
-}
-
-// chooseOwner returns a node that owns the key of an operation, if there is any.
-func (w *world) chooseOwner(o *operation, p *process) *process {
-	if o.write == nil && o.next == nil || w.plan.shows(LateForward) || w.ownsKey(p, o.key) {
-		return p
-	}
-	var owners []*process
-	for _, q := range w.nodes {
-		if q.joined && w.ownsKey(q, o.key) {
-			owners = append(owners, q)
-		}
-	}
-	if len(owners) == 0 {
-		return p
-	}
-	return owners[o.client.commands.IntN(len(owners))]
-}
-
-// ownsKey reports whether a node owns a key, as far as it knows.
-func (w *world) ownsKey(p *process, k *keyHistory) bool {
-	if p.view == nil || p.view.ReadLayout() == nil {
-		return false
-	}
-	l := p.view.ReadLayout()
-	return l.Owns(p.id, l.Partition(k.key))
 }

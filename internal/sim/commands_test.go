@@ -46,15 +46,12 @@ func shapeOf(op core.Op, value []byte, hasContext bool, o *core.Options) string 
 	return s
 }
 
-// drawnOperations returns the operations of some runs in which clients use mixed keys and all known faults may show.
+// drawnOperations returns the operations of some runs in which clients use mixed keys.
 func drawnOperations() (all []*operation) {
 	for seed := range uint64(3) {
 		p := newPlan(seed, 20*time.Minute, seed == 0)
 		p.MixedShare, p.VaryQuorums, p.SeenShare, p.BlockingShare = 0.5, true, 0.5, 0.1
 		p.addMixedKeys()
-		for f := range knownCount {
-			p.Show(f)
-		}
 		w := newWorld(p, nil)
 		w.run()
 		for _, a := range w.attempts {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -71,7 +72,7 @@ type mint struct {
 	site      int           // whose owners had to answer the node that minted it
 	index     int           // among the mints of one execution of the write
 	record    uint64        // number of the record in which it was first stored, which names the execution
-	minted    time.Duration // when; a slow owner may execute the write after its client has the answer
+	minted    time.Duration // when
 	timestamp int64
 	tombstone bool
 	counts    bool          // the version is a Count
@@ -110,7 +111,10 @@ type write struct {
 	mints     []int         // indexes in the key's mints
 	change    *audit.Change // of a mixed key
 	forwarded bool          // a node has asked another one to execute it
-	found     audit.Set     // the writes to a mixed key that it has certainly found
+	// mayBeLate is set if the client has sent it again while a node could still begin it: the client has named no limit,
+	// or its connection broke.
+	mayBeLate bool
+	found     audit.Set // the mints of a mixed key that it has certainly found
 }
 
 // clientContext is a context that a client got.
@@ -260,6 +264,9 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	if wr.outcome == notWritten {
 		h.w.fail("phantom", "%v mints write %d to %s after its client was told that it is not written", p.id, wr.number, k.key)
 	}
+	if wr.outcome == acknowledged && !wr.mayBeLate {
+		h.w.fail("late", "%v mints write %d to %s after its client was told that it is written", p.id, wr.number, k.key)
+	}
 	m := mint{
 		dot: v.Dot, write: wr, site: h.w.readSite(p), record: h.records, minted: h.w.now, timestamp: v.Timestamp,
 		tombstone: v.Tombstone, counts: v.Kind == version.Count, sum: versionSum(v),
@@ -298,11 +305,13 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 
 // earlierMint returns an earlier mint of a write by the same node, or -1. A node may execute a
 // write only once for each time that the client has sent it. Only another owner may execute it
-// again, when the first one does not answer, and only if it does not add to a counter.
+// again, when the first one does not answer, and only if it does not add to a counter. An overwrite
+// may get a second version, with the time of the first one.
 func (h *history) earlierMint(p *process, wr *write, m *mint) int {
+	second := wr.overwrite && !wr.tombstone && slices.ContainsFunc(wr.mints, func(i int) bool { return wr.key.mints[i].timestamp == m.timestamp })
 	for _, i := range wr.mints {
 		earlier := &wr.key.mints[i]
-		if earlier.record != m.record && (earlier.dot.Actor.Node == p.id || wr.counts()) {
+		if earlier.record != m.record && (earlier.dot.Actor.Node == p.id && !second || wr.counts()) {
 			return i
 		}
 	}
@@ -315,6 +324,19 @@ func (k *keyHistory) add(m mint, past audit.Set) int {
 	k.Name(i, m.dot)
 	k.mints = append(k.mints, m)
 	return i
+}
+
+// mayBeReplaced reports whether a version of a write may have been replaced, or has an end. The history of a mixed key
+// does not say what was replaced.
+func (k *keyHistory) mayBeReplaced(wr *write) bool {
+	for _, i := range wr.mints {
+		for later := i + 1; later < len(k.mints); later++ {
+			if k.mixed != nil || k.mints[i].ends != 0 || k.Replaced(later).Has(i) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // replacedBy returns what an overwrite has replaced. This is all that the clock of the

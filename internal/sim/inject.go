@@ -118,6 +118,9 @@ func (w *world) applyFault(i int, f *Fault) bool {
 			}
 			p.stalledUntil = max(p.stalledUntil, w.now+f.For)
 			p.lastStallEnd = p.stalledUntil
+			if f.For >= core.MinStandstill {
+				p.resumed = p.stalledUntil - p.born
+			}
 		case Misjudge:
 			w.setFalseStatuses(p, f)
 		case Wipe, Restore:
@@ -333,6 +336,7 @@ func (w *world) heal() {
 			continue
 		}
 		p.slowDisk, p.skew, p.stalledUntil, p.pausedUntil = 0, 0, 0, 0
+		p.resumed = min(p.resumed, w.mono(p))
 		p.falseStatuses = [maxNodes]core.Status{}
 		w.sendView(p)
 		if !p.up && !w.isAway(p) {

@@ -83,7 +83,8 @@ const judgeError = core.MaxClockError + 2*longestRequest
 // judgedChange returns what the judge must know of a write. final says that no node will execute it any more.
 func (w *world) judgedChange(wr *write, final bool) *audit.Change {
 	c := *wr.change
-	c.Began, c.Ended, c.Outcome, c.Seen = wr.began, wr.ended, audit.Unknown, wr.found
+	c.Began, c.Ended, c.Outcome, c.Seen = wr.began, wr.ended, audit.Unknown, wr.key.writesOf(wr.found)
+	c.Partly = wr.key.writesWithOthers(wr.found)
 	switch wr.outcome {
 	case acknowledged:
 		c.Outcome = audit.Done
@@ -100,9 +101,8 @@ func (w *world) judgedChange(wr *write, final bool) *audit.Change {
 			c.Ended = max(c.Ended, wr.key.mints[i].minted)
 		}
 	}
-	if wr.forwarded && !w.plan.shows(LateForward) { // a slow owner may have executed it once more
+	if wr.mayBeLate {
 		for _, i := range wr.mints {
-			c.Repeated = c.Repeated || wr.key.mints[i].minted > c.Ended
 			c.Ended = max(c.Ended, wr.key.mints[i].minted)
 		}
 	}
@@ -163,6 +163,22 @@ func (k *keyHistory) writesOf(mints audit.Set) (writes audit.Set) {
 	return writes
 }
 
+// writesWithOthers returns the writes that have been executed once more beside some mints.
+func (k *keyHistory) writesWithOthers(mints audit.Set) (writes audit.Set) {
+	for i, wr := range k.mixed.writes {
+		if len(wr.mints) < 2 {
+			continue
+		}
+		known := func(n int) bool {
+			return slices.ContainsFunc(wr.mints, func(o int) bool { return mints.Has(o) && k.mints[o].record == k.mints[n].record })
+		}
+		if slices.ContainsFunc(wr.mints, func(n int) bool { return !known(n) }) {
+			writes.Add(i)
+		}
+	}
+	return writes
+}
+
 // judgeFinal checks the merged replicas of all owners.
 func (h *history) judgeFinal(who string, k *keyHistory, final *version.Siblings) {
 	if h.w.siteLost {
@@ -199,12 +215,12 @@ func (h *history) mixedGetDone(o *operation, r *core.Result) {
 
 // noteFound records which changes a write has certainly found.
 func (h *history) noteFound(o *operation, r *core.Result) {
-	wr, k := o.write, o.key
+	wr := o.write
 	switch {
 	case wr.change.OnlySeen: // see noteEarlier
 	case o.lossEvents != h.w.lossEvents, o.answeredIn != o.site, isReduced(r), h.w.plan.MinR > 0 && h.w.mayReduce(o):
 	default:
-		wr.found = k.writesOf(o.mustFind)
+		wr.found = o.mustFind
 	}
 }
 

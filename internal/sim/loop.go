@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/node"
+	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // machine is what an event loop steps: a node.Shard or a node.Control.
@@ -132,7 +133,7 @@ func (w *world) drain(p *process, l *loop) {
 		w.scheduleDrain(p, l)
 		return
 	}
-	now := core.Now{Mono: w.mono(p), Wall: w.wall(p)}
+	now := core.Now{Mono: w.mono(p), Wall: w.wall(p), Resumed: p.resumed}
 	out := &l.out
 	out.Reset()
 	for range min(len(l.queue)-l.head, node.MaxDrain) {
@@ -271,8 +272,9 @@ func (w *world) checkEnvelope(p *process, now core.Now, e *core.Envelope) {
 	} else if ok && r.Why == core.RefusedStorageFull {
 		w.report.Stats.Space.Refused++
 	}
-	if f, ok := e.Msg.(*core.Forward); ok {
-		if wr := w.history.byID[f.Options.WriteID]; wr != nil {
+	if f, ok := e.Msg.(*core.Forward); ok && f.Limit != 0 {
+		v := version.Version{WriteID: f.Options.WriteID, Tombstone: f.Op == core.OpDelete, Data: f.Value}
+		if wr := w.history.writeOf(w.history.byKey[f.Key.String()], &v); wr != nil {
 			wr.forwarded = true
 		}
 	}

@@ -100,7 +100,6 @@ type Plan struct {
 	Faults []Fault // in order
 	// measuresSpace is set if nodes know the free space of their disks.
 	measuresSpace bool
-	known         uint32 // the known faults that may show, as bits
 	kinds         uint32 // the kinds of faults to draw, as bits; nodes are added whatever it says
 	noIdleKeys    bool   // clients always use all keys
 	fewStops      bool   // processes are seldom stopped, so that long tasks can finish

@@ -38,6 +38,7 @@ type process struct {
 
 	stalledUntil time.Duration // the event loops stand still until then
 	pausedUntil  time.Duration // what arrives waits in the sockets until then
+	resumed      time.Duration // see core.Now; it is set when the standstill begins
 	lastStallEnd time.Duration // requests may have missed their deadlines before then
 	slowDisk     time.Duration // maximum additional time of an fsync
 	syncing      bool
@@ -135,7 +136,7 @@ func (w *world) start(p *process) {
 	p.up, p.created, p.syncing = true, true, false
 	p.gen++
 	p.starts++
-	p.born, p.stalledUntil, p.pausedUntil = w.now, 0, 0
+	p.born, p.stalledUntil, p.pausedUntil, p.resumed = w.now, 0, 0, 0
 	p.falseStatuses, p.breakerOpenSince = [maxNodes]core.Status{}, [maxNodes]time.Duration{}
 	p.view = nil
 	w.net.addrs[p.addr] = p.index

@@ -27,7 +27,6 @@ var (
 	hoursFlag = flag.Int("sim.hours", 0, "the number of simulated hours of TestHours; 0: a few")
 	// A run adds the same number of nodes whatever its length, so short runs have more of them per hour.
 	lengthFlag = flag.Duration("sim.length", time.Hour, "the simulated time of each seed")
-	knownFlag  = flag.String("sim.known", "", "the names of known faults that may show, separated by commas, or all; see sim.KnownFaults")
 	// Otherwise only some seeds have two datacentres.
 	dividedFlag = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
 )
@@ -119,39 +118,10 @@ func TestSeed(t *testing.T) {
 
 // newPlan returns the plan for a seed as the flags say.
 func newPlan(seed uint64) *sim.Plan {
-	p := sim.NewPlan(seed, *lengthFlag)
 	if *dividedFlag {
-		p = sim.NewDividedPlan(seed, *lengthFlag)
+		return sim.NewDividedPlan(seed, *lengthFlag)
 	}
-	for i, f := range sim.KnownFaults() {
-		if *knownFlag == "all" || slices.Contains(strings.Split(*knownFlag, ","), f.Name) {
-			p.Show(sim.Known(i))
-		}
-	}
-	return p
-}
-
-// TestKnownFaults checks that each known fault still shows. It does so only for the faults in -sim.known, because their
-// seeds can find nothing after other changes.
-func TestKnownFaults(t *testing.T) {
-	for i, f := range sim.KnownFaults() {
-		t.Run(f.Name, func(t *testing.T) {
-			if f.Name == "" || f.Cause == "" || f.Breaks == "" {
-				t.Fatalf("the row is not complete: %+v", f)
-			}
-			if *knownFlag != "all" && !slices.Contains(strings.Split(*knownFlag, ","), f.Name) {
-				return
-			}
-			p := sim.NewPlan(f.Seed, f.Length)
-			p.Show(sim.Known(i))
-			r := sim.Run(p, nil)
-			if at := slices.IndexFunc(r.Violations, func(v sim.Violation) bool { return v.Checker == f.Breaks }); at >= 0 {
-				t.Log(r.Violations[at])
-			} else {
-				t.Errorf("seed %d of %v does not show [%s]; if the fault is mended, delete its row", f.Seed, f.Length, f.Breaks)
-			}
-		})
-	}
+	return sim.NewPlan(seed, *lengthFlag)
 }
 
 // only returns the plan with only the listed faults.

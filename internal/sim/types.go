@@ -23,7 +23,7 @@ import (
 //
 // An acknowledged increment may be missing at the end only if it was lost with all disks that had it, or if a delete or
 // put has ended after the increment has begun. A write ends when its client has the answer, and when the last owner has
-// executed it. An owner that was slow to get a forwarded write may execute it after another one has answered.
+// executed it. A node may execute a write late if its client has not waited for it.
 
 // maxIncrement limits the increments, so that no sum of a run overflows.
 const maxIncrement = 1 << 40

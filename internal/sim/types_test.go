@@ -110,12 +110,13 @@ func TestForgottenIncrementAfterAPut(t *testing.T) {
 }
 
 // The put was first forwarded to n1, which was slow. So n1 executes it after n2 has done so, and replaces the increment.
+// The checker of late writes finds that.
 func TestLatePutReplacesAnIncrement(t *testing.T) {
 	s := newStory(t)
 	put, set := s.putAndAdd()
 	set = s.execute(put, "n1", 1, set).Set
 	s.w.checkKey(s.layouts(), s.k, copies(set, set, set))
-	s.expect()
+	s.expect("late")
 }
 
 // getPartly reads a counter from an owner that has missed the second of three increments, and got only the changes of the

@@ -339,6 +339,56 @@ func (WriteOutcome) EnumDescriptor() ([]byte, []int) {
 	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{4}
 }
 
+// RepeatKind says whether a write may have been sent before.
+type RepeatKind int32
+
+const (
+	RepeatKind_REPEAT_KIND_UNSPECIFIED RepeatKind = 0 // no
+	RepeatKind_REPEAT_KIND_UNANSWERED  RepeatKind = 1 // a node has got it, and the client still waits for its outcome
+	RepeatKind_REPEAT_KIND_NAMED       RepeatKind = 2 // the write_id comes from the application, which may have used it any time before
+)
+
+// Enum value maps for RepeatKind.
+var (
+	RepeatKind_name = map[int32]string{
+		0: "REPEAT_KIND_UNSPECIFIED",
+		1: "REPEAT_KIND_UNANSWERED",
+		2: "REPEAT_KIND_NAMED",
+	}
+	RepeatKind_value = map[string]int32{
+		"REPEAT_KIND_UNSPECIFIED": 0,
+		"REPEAT_KIND_UNANSWERED":  1,
+		"REPEAT_KIND_NAMED":       2,
+	}
+)
+
+func (x RepeatKind) Enum() *RepeatKind {
+	p := new(RepeatKind)
+	*p = x
+	return p
+}
+
+func (x RepeatKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RepeatKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_dynamo_v1_kv_proto_enumTypes[5].Descriptor()
+}
+
+func (RepeatKind) Type() protoreflect.EnumType {
+	return &file_dynamo_v1_kv_proto_enumTypes[5]
+}
+
+func (x RepeatKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RepeatKind.Descriptor instead.
+func (RepeatKind) EnumDescriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{5}
+}
+
 // NodeHealth is the state of a node as another node sees it.
 type NodeHealth int32
 
@@ -376,11 +426,11 @@ func (x NodeHealth) String() string {
 }
 
 func (NodeHealth) Descriptor() protoreflect.EnumDescriptor {
-	return file_dynamo_v1_kv_proto_enumTypes[5].Descriptor()
+	return file_dynamo_v1_kv_proto_enumTypes[6].Descriptor()
 }
 
 func (NodeHealth) Type() protoreflect.EnumType {
-	return &file_dynamo_v1_kv_proto_enumTypes[5]
+	return &file_dynamo_v1_kv_proto_enumTypes[6]
 }
 
 func (x NodeHealth) Number() protoreflect.EnumNumber {
@@ -389,7 +439,7 @@ func (x NodeHealth) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeHealth.Descriptor instead.
 func (NodeHealth) EnumDescriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{5}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{6}
 }
 
 // GetRequest reads a key.
@@ -635,8 +685,7 @@ type PutRequest struct {
 	// Context is the context of the versions that the writer has read and wants to replace. Without
 	// a context, the value becomes a sibling of the stored versions.
 	Context []byte `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
-	// Overwrite replaces all versions that the coordinator has stored. It cannot be combined with a
-	// context.
+	// Overwrite replaces all versions that a quorum has stored. It cannot be combined with a context.
 	Overwrite bool `protobuf:"varint,4,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	// W is the number of nodes that must store the write, from 1 to N. 0 means the node's setting.
 	W      uint32     `protobuf:"varint,5,opt,name=w,proto3" json:"w,omitempty"`
@@ -1645,7 +1694,13 @@ type Request struct {
 	Traceparent string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	// Request_id names the request in logs, traces and its Failure. It has 1 to 64 of the
 	// characters A-Z a-z 0-9 . _ -. If it is empty or malformed, the node generates one.
-	RequestId     string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Begin_by is the time on the node's clock after which a write must not begin; see Replies.clock. The write then
+	// fails with REASON_TIMEOUT. 0 means no limit.
+	BeginBy int64 `protobuf:"varint,12,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
+	// Repeat says whether a write with this write_id may have been sent before. Then the node first asks the owners
+	// of the key whether it was executed.
+	Repeat        RepeatKind `protobuf:"varint,13,opt,name=repeat,proto3,enum=dynamo.v1.RepeatKind" json:"repeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1778,6 +1833,20 @@ func (x *Request) GetRequestId() string {
 	return ""
 }
 
+func (x *Request) GetBeginBy() int64 {
+	if x != nil {
+		return x.BeginBy
+	}
+	return 0
+}
+
+func (x *Request) GetRepeat() RepeatKind {
+	if x != nil {
+		return x.Repeat
+	}
+	return RepeatKind_REPEAT_KIND_UNSPECIFIED
+}
+
 type isRequest_Op interface {
 	isRequest_Op()
 }
@@ -1833,7 +1902,10 @@ type Replies struct {
 	// Leaving says that the node is stopping. The client must send new requests to other nodes, and
 	// close the connection after the last reply. It is only used in connections of frames, since
 	// gRPC has its own signal for this.
-	Leaving       bool `protobuf:"varint,2,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	Leaving bool `protobuf:"varint,2,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	// Clock is the monotonic time of the node, in nanoseconds. It can only be compared within one stream. It is 0 from
+	// older releases.
+	Clock         int64 `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1880,6 +1952,13 @@ func (x *Replies) GetLeaving() bool {
 		return x.Leaving
 	}
 	return false
+}
+
+func (x *Replies) GetClock() int64 {
+	if x != nil {
+		return x.Clock
+	}
+	return 0
 }
 
 // Reply is the result of one request of a Stream.
@@ -2097,7 +2176,9 @@ type TopologyReply struct {
 	// same addresses.
 	Cluster uint64 `protobuf:"fixed64,7,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// Datacentre is the datacentre of the owners. It is empty if all datacentres share their copies.
-	Datacentre    string `protobuf:"bytes,8,opt,name=datacentre,proto3" json:"datacentre,omitempty"`
+	Datacentre string `protobuf:"bytes,8,opt,name=datacentre,proto3" json:"datacentre,omitempty"`
+	// Clock is the same as in Replies. Only the first message in a connection of frames has it.
+	Clock         int64 `protobuf:"varint,9,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2186,6 +2267,13 @@ func (x *TopologyReply) GetDatacentre() string {
 		return x.Datacentre
 	}
 	return ""
+}
+
+func (x *TopologyReply) GetClock() int64 {
+	if x != nil {
+		return x.Clock
+	}
+	return 0
 }
 
 // TopologyNode describes one node.
@@ -2367,7 +2455,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"request_id\x18\a \x01(\tR\trequestId\"`\n" +
 	"\bRequests\x12.\n" +
 	"\brequests\x18\x01 \x03(\v2\x12.dynamo.v1.RequestR\brequests\x12$\n" +
-	"\rauthorization\x18\x02 \x01(\tR\rauthorization\"\xd2\x03\n" +
+	"\rauthorization\x18\x02 \x01(\tR\rauthorization\"\x9c\x04\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x04R\atimeout\x12)\n" +
@@ -2382,11 +2470,14 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06update\x18\v \x01(\v2\x18.dynamo.v1.UpdateRequestH\x00R\x06update\x12 \n" +
 	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\a \x01(\tR\trequestIdB\x04\n" +
-	"\x02op\"O\n" +
+	"request_id\x18\a \x01(\tR\trequestId\x12\x19\n" +
+	"\bbegin_by\x18\f \x01(\x03R\abeginBy\x12-\n" +
+	"\x06repeat\x18\r \x01(\x0e2\x15.dynamo.v1.RepeatKindR\x06repeatB\x04\n" +
+	"\x02op\"e\n" +
 	"\aReplies\x12*\n" +
 	"\areplies\x18\x01 \x03(\v2\x10.dynamo.v1.ReplyR\areplies\x12\x18\n" +
-	"\aleaving\x18\x02 \x01(\bR\aleaving\"\xbf\x02\n" +
+	"\aleaving\x18\x02 \x01(\bR\aleaving\x12\x14\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\xbf\x02\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x03got\x18\x02 \x01(\v2\x13.dynamo.v1.GetReplyH\x00R\x03got\x121\n" +
@@ -2396,7 +2487,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06fields\x18\x06 \x01(\v2\x16.dynamo.v1.FieldsReplyH\x00R\x06fields\x122\n" +
 	"\aupdated\x18\a \x01(\v2\x16.dynamo.v1.UpdateReplyH\x00R\aupdatedB\b\n" +
 	"\x06result\"\x11\n" +
-	"\x0fTopologyRequest\"\xfa\x01\n" +
+	"\x0fTopologyRequest\"\x90\x02\n" +
 	"\rTopologyReply\x12\x16\n" +
 	"\x06layout\x18\x01 \x01(\x04R\x06layout\x12\x1e\n" +
 	"\n" +
@@ -2409,7 +2500,8 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\acluster\x18\a \x01(\x06R\acluster\x12\x1e\n" +
 	"\n" +
 	"datacentre\x18\b \x01(\tR\n" +
-	"datacentre\"\x9b\x01\n" +
+	"datacentre\x12\x14\n" +
+	"\x05clock\x18\t \x01(\x03R\x05clock\"\x9b\x01\n" +
 	"\fTopologyNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -2462,7 +2554,12 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\fWriteOutcome\x12\x1d\n" +
 	"\x19WRITE_OUTCOME_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19WRITE_OUTCOME_NOT_WRITTEN\x10\x01\x12\x19\n" +
-	"\x15WRITE_OUTCOME_UNKNOWN\x10\x02*q\n" +
+	"\x15WRITE_OUTCOME_UNKNOWN\x10\x02*\\\n" +
+	"\n" +
+	"RepeatKind\x12\x1b\n" +
+	"\x17REPEAT_KIND_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16REPEAT_KIND_UNANSWERED\x10\x01\x12\x15\n" +
+	"\x11REPEAT_KIND_NAMED\x10\x02*q\n" +
 	"\n" +
 	"NodeHealth\x12\x1b\n" +
 	"\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x15\n" +
@@ -2494,7 +2591,7 @@ func file_dynamo_v1_kv_proto_rawDescGZIP() []byte {
 	return file_dynamo_v1_kv_proto_rawDescData
 }
 
-var file_dynamo_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_dynamo_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
 var file_dynamo_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_dynamo_v1_kv_proto_goTypes = []any{
 	(KeyType)(0),            // 0: dynamo.v1.KeyType
@@ -2502,85 +2599,87 @@ var file_dynamo_v1_kv_proto_goTypes = []any{
 	(QuorumKind)(0),         // 2: dynamo.v1.QuorumKind
 	(Reason)(0),             // 3: dynamo.v1.Reason
 	(WriteOutcome)(0),       // 4: dynamo.v1.WriteOutcome
-	(NodeHealth)(0),         // 5: dynamo.v1.NodeHealth
-	(*GetRequest)(nil),      // 6: dynamo.v1.GetRequest
-	(*GetReply)(nil),        // 7: dynamo.v1.GetReply
-	(*Value)(nil),           // 8: dynamo.v1.Value
-	(*PutRequest)(nil),      // 9: dynamo.v1.PutRequest
-	(*DeleteRequest)(nil),   // 10: dynamo.v1.DeleteRequest
-	(*KeysRequest)(nil),     // 11: dynamo.v1.KeysRequest
-	(*KeysReply)(nil),       // 12: dynamo.v1.KeysReply
-	(*FieldsRequest)(nil),   // 13: dynamo.v1.FieldsRequest
-	(*FieldsReply)(nil),     // 14: dynamo.v1.FieldsReply
-	(*Field)(nil),           // 15: dynamo.v1.Field
-	(*UpdateRequest)(nil),   // 16: dynamo.v1.UpdateRequest
-	(*Change)(nil),          // 17: dynamo.v1.Change
-	(*UpdateReply)(nil),     // 18: dynamo.v1.UpdateReply
-	(*WriteReply)(nil),      // 19: dynamo.v1.WriteReply
-	(*Failure)(nil),         // 20: dynamo.v1.Failure
-	(*Requests)(nil),        // 21: dynamo.v1.Requests
-	(*Request)(nil),         // 22: dynamo.v1.Request
-	(*Replies)(nil),         // 23: dynamo.v1.Replies
-	(*Reply)(nil),           // 24: dynamo.v1.Reply
-	(*TopologyRequest)(nil), // 25: dynamo.v1.TopologyRequest
-	(*TopologyReply)(nil),   // 26: dynamo.v1.TopologyReply
-	(*TopologyNode)(nil),    // 27: dynamo.v1.TopologyNode
+	(RepeatKind)(0),         // 5: dynamo.v1.RepeatKind
+	(NodeHealth)(0),         // 6: dynamo.v1.NodeHealth
+	(*GetRequest)(nil),      // 7: dynamo.v1.GetRequest
+	(*GetReply)(nil),        // 8: dynamo.v1.GetReply
+	(*Value)(nil),           // 9: dynamo.v1.Value
+	(*PutRequest)(nil),      // 10: dynamo.v1.PutRequest
+	(*DeleteRequest)(nil),   // 11: dynamo.v1.DeleteRequest
+	(*KeysRequest)(nil),     // 12: dynamo.v1.KeysRequest
+	(*KeysReply)(nil),       // 13: dynamo.v1.KeysReply
+	(*FieldsRequest)(nil),   // 14: dynamo.v1.FieldsRequest
+	(*FieldsReply)(nil),     // 15: dynamo.v1.FieldsReply
+	(*Field)(nil),           // 16: dynamo.v1.Field
+	(*UpdateRequest)(nil),   // 17: dynamo.v1.UpdateRequest
+	(*Change)(nil),          // 18: dynamo.v1.Change
+	(*UpdateReply)(nil),     // 19: dynamo.v1.UpdateReply
+	(*WriteReply)(nil),      // 20: dynamo.v1.WriteReply
+	(*Failure)(nil),         // 21: dynamo.v1.Failure
+	(*Requests)(nil),        // 22: dynamo.v1.Requests
+	(*Request)(nil),         // 23: dynamo.v1.Request
+	(*Replies)(nil),         // 24: dynamo.v1.Replies
+	(*Reply)(nil),           // 25: dynamo.v1.Reply
+	(*TopologyRequest)(nil), // 26: dynamo.v1.TopologyRequest
+	(*TopologyReply)(nil),   // 27: dynamo.v1.TopologyReply
+	(*TopologyNode)(nil),    // 28: dynamo.v1.TopologyNode
 }
 var file_dynamo_v1_kv_proto_depIdxs = []int32{
 	2,  // 0: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	8,  // 1: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
+	9,  // 1: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
 	2,  // 2: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	2,  // 3: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	2,  // 4: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	2,  // 5: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	0,  // 6: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
-	15, // 7: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
+	16, // 7: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
 	0,  // 8: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
-	17, // 9: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
+	18, // 9: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
 	2,  // 10: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	1,  // 11: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
 	3,  // 12: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
 	4,  // 13: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
-	22, // 14: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
-	6,  // 15: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
-	9,  // 16: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
-	10, // 17: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
-	11, // 18: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
-	9,  // 19: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
-	13, // 20: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
-	16, // 21: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
-	24, // 22: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
-	7,  // 23: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
-	19, // 24: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
-	20, // 25: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
-	12, // 26: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
-	14, // 27: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
-	18, // 28: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
-	27, // 29: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
-	5,  // 30: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
-	6,  // 31: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
-	9,  // 32: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
-	10, // 33: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
-	21, // 34: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
-	25, // 35: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
-	25, // 36: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
-	11, // 37: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
-	13, // 38: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
-	16, // 39: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
-	7,  // 40: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
-	19, // 41: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
-	19, // 42: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
-	23, // 43: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
-	26, // 44: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
-	26, // 45: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
-	12, // 46: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
-	14, // 47: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
-	18, // 48: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
-	40, // [40:49] is the sub-list for method output_type
-	31, // [31:40] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	23, // 14: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
+	7,  // 15: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
+	10, // 16: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
+	11, // 17: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
+	12, // 18: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
+	10, // 19: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
+	14, // 20: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
+	17, // 21: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
+	5,  // 22: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
+	25, // 23: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
+	8,  // 24: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
+	20, // 25: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
+	21, // 26: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
+	13, // 27: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
+	15, // 28: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
+	19, // 29: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
+	28, // 30: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
+	6,  // 31: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
+	7,  // 32: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
+	10, // 33: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
+	11, // 34: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
+	22, // 35: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
+	26, // 36: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
+	26, // 37: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
+	12, // 38: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
+	14, // 39: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
+	17, // 40: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
+	8,  // 41: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
+	20, // 42: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
+	20, // 43: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
+	24, // 44: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
+	27, // 45: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
+	27, // 46: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
+	13, // 47: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
+	15, // 48: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
+	19, // 49: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
+	41, // [41:50] is the sub-list for method output_type
+	32, // [32:41] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_kv_proto_init() }
@@ -2610,7 +2709,7 @@ func file_dynamo_v1_kv_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_kv_proto_rawDesc), len(file_dynamo_v1_kv_proto_rawDesc)),
-			NumEnums:      6,
+			NumEnums:      7,
 			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   3,

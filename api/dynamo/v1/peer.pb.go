@@ -418,21 +418,23 @@ const (
 	Refusal_REFUSAL_NOT_OWNER    Refusal = 7
 	Refusal_REFUSAL_HINTS_FULL   Refusal = 8
 	Refusal_REFUSAL_STORAGE_FULL Refusal = 9
+	Refusal_REFUSAL_LATE         Refusal = 10 // only for a Forward with begin_by
 )
 
 // Enum value maps for Refusal.
 var (
 	Refusal_name = map[int32]string{
-		0: "REFUSAL_UNSPECIFIED",
-		1: "REFUSAL_STALE",
-		2: "REFUSAL_BEHIND",
-		3: "REFUSAL_START",
-		4: "REFUSAL_EXPIRED",
-		5: "REFUSAL_OVERLOADED",
-		6: "REFUSAL_INVALID",
-		7: "REFUSAL_NOT_OWNER",
-		8: "REFUSAL_HINTS_FULL",
-		9: "REFUSAL_STORAGE_FULL",
+		0:  "REFUSAL_UNSPECIFIED",
+		1:  "REFUSAL_STALE",
+		2:  "REFUSAL_BEHIND",
+		3:  "REFUSAL_START",
+		4:  "REFUSAL_EXPIRED",
+		5:  "REFUSAL_OVERLOADED",
+		6:  "REFUSAL_INVALID",
+		7:  "REFUSAL_NOT_OWNER",
+		8:  "REFUSAL_HINTS_FULL",
+		9:  "REFUSAL_STORAGE_FULL",
+		10: "REFUSAL_LATE",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":  0,
@@ -445,6 +447,7 @@ var (
 		"REFUSAL_NOT_OWNER":    7,
 		"REFUSAL_HINTS_FULL":   8,
 		"REFUSAL_STORAGE_FULL": 9,
+		"REFUSAL_LATE":         10,
 	}
 )
 
@@ -473,6 +476,56 @@ func (x Refusal) Number() protoreflect.EnumNumber {
 // Deprecated: Use Refusal.Descriptor instead.
 func (Refusal) EnumDescriptor() ([]byte, []int) {
 	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{6}
+}
+
+// Repeat says whether a node may have executed a write before.
+type Repeat int32
+
+const (
+	Repeat_REPEAT_UNSPECIFIED Repeat = 0 // no
+	Repeat_REPEAT_UNANSWERED  Repeat = 1 // its sender has had no answer to an earlier try
+	Repeat_REPEAT_NAMED       Repeat = 2 // its client has named it, and may have sent it any time before
+)
+
+// Enum value maps for Repeat.
+var (
+	Repeat_name = map[int32]string{
+		0: "REPEAT_UNSPECIFIED",
+		1: "REPEAT_UNANSWERED",
+		2: "REPEAT_NAMED",
+	}
+	Repeat_value = map[string]int32{
+		"REPEAT_UNSPECIFIED": 0,
+		"REPEAT_UNANSWERED":  1,
+		"REPEAT_NAMED":       2,
+	}
+)
+
+func (x Repeat) Enum() *Repeat {
+	p := new(Repeat)
+	*p = x
+	return p
+}
+
+func (x Repeat) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Repeat) Descriptor() protoreflect.EnumDescriptor {
+	return file_dynamo_v1_peer_proto_enumTypes[7].Descriptor()
+}
+
+func (Repeat) Type() protoreflect.EnumType {
+	return &file_dynamo_v1_peer_proto_enumTypes[7]
+}
+
+func (x Repeat) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Repeat.Descriptor instead.
+func (Repeat) EnumDescriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 // Batch is a group of envelopes that a node sends at once, or a part of a large message, or the
@@ -1665,9 +1718,12 @@ func (x *KeyHash) GetHash() []byte {
 
 // Apply asks a replica to merge a sibling set into its own.
 type Apply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Set           []byte                 `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Set   []byte                 `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
+	// Compare asks for a ReadReply instead of Applied if the replica had anything that the set lacks. It has the
+	// replica's set from before the merge.
+	Compare       bool `protobuf:"varint,3,opt,name=compare,proto3" json:"compare,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1714,6 +1770,13 @@ func (x *Apply) GetSet() []byte {
 		return x.Set
 	}
 	return nil
+}
+
+func (x *Apply) GetCompare() bool {
+	if x != nil {
+		return x.Compare
+	}
+	return false
 }
 
 // Applied says that durable state covers the sibling set.
@@ -1856,7 +1919,9 @@ type Read struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// Hints asks a fallback for its hints for the key instead.
-	Hints         bool `protobuf:"varint,2,opt,name=hints,proto3" json:"hints,omitempty"`
+	Hints bool `protobuf:"varint,2,opt,name=hints,proto3" json:"hints,omitempty"`
+	// Write_id asks whether a version of this write was replaced lately. It has 16 bytes or is empty.
+	WriteId       []byte `protobuf:"bytes,3,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1905,10 +1970,19 @@ func (x *Read) GetHints() bool {
 	return false
 }
 
+func (x *Read) GetWriteId() []byte {
+	if x != nil {
+		return x.WriteId
+	}
+	return nil
+}
+
 // ReadReply has the sibling set. It is empty if there is none.
 type ReadReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Set           []byte                 `protobuf:"bytes,1,opt,name=set,proto3" json:"set,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Set   []byte                 `protobuf:"bytes,1,opt,name=set,proto3" json:"set,omitempty"`
+	// Replaced answers the write_id of a Read.
+	Replaced      bool `protobuf:"varint,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1950,13 +2024,20 @@ func (x *ReadReply) GetSet() []byte {
 	return nil
 }
 
+func (x *ReadReply) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
+}
+
 // Forward asks an owner to coordinate a write.
 type Forward struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Start is the start nonce of the receiver's process.
 	Start uint64 `protobuf:"fixed64,1,opt,name=start,proto3" json:"start,omitempty"`
 	// Limit is the wall time after which the write must not be executed, in nanoseconds since the
-	// Unix epoch.
+	// Unix epoch. Receivers that know begin_by use it only if that is 0.
 	Limit int64 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Timeout is the time that the receiver has for the write, in nanoseconds since it received the
 	// message.
@@ -1971,7 +2052,10 @@ type Forward struct {
 	Options *Options `protobuf:"bytes,9,opt,name=options,proto3" json:"options,omitempty"`
 	// Fallback says that no owner is reachable. The receiver, which is not an owner, mints the
 	// version and stores it as hints.
-	Fallback      bool `protobuf:"varint,10,opt,name=fallback,proto3" json:"fallback,omitempty"`
+	Fallback bool `protobuf:"varint,10,opt,name=fallback,proto3" json:"fallback,omitempty"`
+	// Begin_by is the time on the receiver's clock after which the write must not begin; see Refused.clock. 0 means
+	// that the sender does not know this clock.
+	BeginBy       int64 `protobuf:"varint,11,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2076,12 +2160,21 @@ func (x *Forward) GetFallback() bool {
 	return false
 }
 
+func (x *Forward) GetBeginBy() int64 {
+	if x != nil {
+		return x.BeginBy
+	}
+	return 0
+}
+
 // Forwarded is the result of a Forward.
 type Forwarded struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Result *Result                `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
 	// Fallbacks is the number of fallbacks among the nodes that acknowledged the write.
-	Fallbacks     uint32 `protobuf:"varint,2,opt,name=fallbacks,proto3" json:"fallbacks,omitempty"`
+	Fallbacks uint32 `protobuf:"varint,2,opt,name=fallbacks,proto3" json:"fallbacks,omitempty"`
+	// Clock is the same as in Refused.
+	Clock         int64 `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2126,6 +2219,13 @@ func (x *Forwarded) GetResult() *Result {
 func (x *Forwarded) GetFallbacks() uint32 {
 	if x != nil {
 		return x.Fallbacks
+	}
+	return 0
+}
+
+func (x *Forwarded) GetClock() int64 {
+	if x != nil {
+		return x.Clock
 	}
 	return 0
 }
@@ -2995,8 +3095,12 @@ func (x *Ballot) GetStart() uint64 {
 
 // Refused says that the receiver has not executed any part of a request, and why.
 type Refused struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Why           Refusal                `protobuf:"varint,1,opt,name=why,proto3,enum=dynamo.v1.Refusal" json:"why,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Why   Refusal                `protobuf:"varint,1,opt,name=why,proto3,enum=dynamo.v1.Refusal" json:"why,omitempty"`
+	// Attempt is that of a refused Forward, and clock the monotonic time of the node that refuses it, in nanoseconds
+	// since its start. Both are 0 for other requests, and from older releases.
+	Attempt       uint32 `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Clock         int64  `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3036,6 +3140,20 @@ func (x *Refused) GetWhy() Refusal {
 		return x.Why
 	}
 	return Refusal_REFUSAL_UNSPECIFIED
+}
+
+func (x *Refused) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *Refused) GetClock() int64 {
+	if x != nil {
+		return x.Clock
+	}
+	return 0
 }
 
 // Gossip sends the sender's state of the cluster and asks for the receiver's.
@@ -3759,7 +3877,8 @@ type Options struct {
 	// Expires is the time at which the value ends, in nanoseconds since 1970. 0 means never.
 	Expires int64 `protobuf:"fixed64,6,opt,name=expires,proto3" json:"expires,omitempty"`
 	// Previous asks for the siblings that an overwrite replaces. They are in the set of the result.
-	Previous      bool `protobuf:"varint,7,opt,name=previous,proto3" json:"previous,omitempty"`
+	Previous      bool   `protobuf:"varint,7,opt,name=previous,proto3" json:"previous,omitempty"`
+	Repeat        Repeat `protobuf:"varint,8,opt,name=repeat,proto3,enum=dynamo.v1.Repeat" json:"repeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3841,6 +3960,13 @@ func (x *Options) GetPrevious() bool {
 		return x.Previous
 	}
 	return false
+}
+
+func (x *Options) GetRepeat() Repeat {
+	if x != nil {
+		return x.Repeat
+	}
+	return Repeat_REPEAT_UNSPECIFIED
 }
 
 // Result is the result of a request.
@@ -4025,21 +4151,24 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"/\n" +
 	"\aKeyHash\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\"+\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"E\n" +
 	"\x05Apply\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
-	"\x03set\x18\x02 \x01(\fR\x03set\"\t\n" +
+	"\x03set\x18\x02 \x01(\fR\x03set\x12\x18\n" +
+	"\acompare\x18\x03 \x01(\bR\acompare\"\t\n" +
 	"\aApplied\"@\n" +
 	"\x04Hint\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\"\b\n" +
-	"\x06Hinted\".\n" +
+	"\x06Hinted\"I\n" +
 	"\x04Read\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
-	"\x05hints\x18\x02 \x01(\bR\x05hints\"\x1d\n" +
+	"\x05hints\x18\x02 \x01(\bR\x05hints\x12\x19\n" +
+	"\bwrite_id\x18\x03 \x01(\fR\awriteId\"9\n" +
 	"\tReadReply\x12\x10\n" +
-	"\x03set\x18\x01 \x01(\fR\x03set\"\xa5\x02\n" +
+	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
+	"\breplaced\x18\x02 \x01(\bR\breplaced\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +
@@ -4051,12 +4180,14 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\acontext\x18\b \x01(\fH\x00R\acontext\x88\x01\x01\x12,\n" +
 	"\aoptions\x18\t \x01(\v2\x12.dynamo.v1.OptionsR\aoptions\x12\x1a\n" +
 	"\bfallback\x18\n" +
-	" \x01(\bR\bfallbackB\n" +
+	" \x01(\bR\bfallback\x12\x19\n" +
+	"\bbegin_by\x18\v \x01(\x03R\abeginByB\n" +
 	"\n" +
-	"\b_context\"T\n" +
+	"\b_context\"j\n" +
 	"\tForwarded\x12)\n" +
 	"\x06result\x18\x01 \x01(\v2\x11.dynamo.v1.ResultR\x06result\x12\x1c\n" +
-	"\tfallbacks\x18\x02 \x01(\rR\tfallbacks\"\x92\x01\n" +
+	"\tfallbacks\x18\x02 \x01(\rR\tfallbacks\x12\x14\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\x92\x01\n" +
 	"\x04Pull\x12#\n" +
 	"\rlayout_number\x18\x01 \x01(\x04R\flayoutNumber\x12#\n" +
 	"\rlayout_digest\x18\x02 \x01(\x06R\flayoutDigest\x12\x14\n" +
@@ -4113,9 +4244,11 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\adecided\x18\a \x01(\fR\adecided\"4\n" +
 	"\x06Ballot\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x06R\x05start\"/\n" +
+	"\x05start\x18\x02 \x01(\x06R\x05start\"_\n" +
 	"\aRefused\x12$\n" +
-	"\x03why\x18\x01 \x01(\x0e2\x12.dynamo.v1.RefusalR\x03why\"6\n" +
+	"\x03why\x18\x01 \x01(\x0e2\x12.dynamo.v1.RefusalR\x03why\x12\x18\n" +
+	"\aattempt\x18\x02 \x01(\rR\aattempt\x12\x14\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\"6\n" +
 	"\x06Gossip\x12,\n" +
 	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\";\n" +
 	"\vGossipReply\x12,\n" +
@@ -4180,7 +4313,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\achanged\x18\x10 \x01(\x04R\achanged\x12\x1c\n" +
 	"\tdelivered\x18\x11 \x01(\bR\tdelivered\x12\x18\n" +
 	"\astopped\x18\x12 \x01(\bR\astopped\x12\x12\n" +
-	"\x04site\x18\x13 \x01(\tR\x04site\"\xbf\x01\n" +
+	"\x04site\x18\x13 \x01(\tR\x04site\"\xea\x01\n" +
 	"\aOptions\x12\f\n" +
 	"\x01r\x18\x01 \x01(\rR\x01r\x12\f\n" +
 	"\x01w\x18\x02 \x01(\rR\x01w\x12)\n" +
@@ -4188,7 +4321,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\toverwrite\x18\x04 \x01(\bR\toverwrite\x12\x19\n" +
 	"\bwrite_id\x18\x05 \x01(\fR\awriteId\x12\x18\n" +
 	"\aexpires\x18\x06 \x01(\x10R\aexpires\x12\x1a\n" +
-	"\bprevious\x18\a \x01(\bR\bprevious\"\xdf\x01\n" +
+	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
+	"\x06repeat\x18\b \x01(\x0e2\x11.dynamo.v1.RepeatR\x06repeat\"\xdf\x01\n" +
 	"\x06Result\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.dynamo.v1.OutcomeR\aoutcome\x12\"\n" +
@@ -4252,7 +4386,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13OUTCOME_NOT_WRITTEN\x10\x01\x12\x13\n" +
 	"\x0fOUTCOME_WRITTEN\x10\x02\x12\x13\n" +
-	"\x0fOUTCOME_UNKNOWN\x10\x03*\xe7\x01\n" +
+	"\x0fOUTCOME_UNKNOWN\x10\x03*\xf9\x01\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREFUSAL_STALE\x10\x01\x12\x12\n" +
@@ -4263,7 +4397,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x0fREFUSAL_INVALID\x10\x06\x12\x15\n" +
 	"\x11REFUSAL_NOT_OWNER\x10\a\x12\x16\n" +
 	"\x12REFUSAL_HINTS_FULL\x10\b\x12\x18\n" +
-	"\x14REFUSAL_STORAGE_FULL\x10\t28\n" +
+	"\x14REFUSAL_STORAGE_FULL\x10\t\x12\x10\n" +
+	"\fREFUSAL_LATE\x10\n" +
+	"*I\n" +
+	"\x06Repeat\x12\x16\n" +
+	"\x12REPEAT_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11REPEAT_UNANSWERED\x10\x01\x12\x10\n" +
+	"\fREPEAT_NAMED\x10\x0228\n" +
 	"\x04Peer\x120\n" +
 	"\x06Stream\x12\x10.dynamo.v1.Batch\x1a\x10.dynamo.v1.Batch(\x010\x01B4Z2github.com/dynamo-kv/dynamo/api/dynamo/v1;dynamov1b\x06proto3"
 
@@ -4279,7 +4419,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 	return file_dynamo_v1_peer_proto_rawDescData
 }
 
-var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
 var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
@@ -4289,114 +4429,116 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Code)(0),             // 4: dynamo.v1.Code
 	(Outcome)(0),          // 5: dynamo.v1.Outcome
 	(Refusal)(0),          // 6: dynamo.v1.Refusal
-	(*Batch)(nil),         // 7: dynamo.v1.Batch
-	(*Part)(nil),          // 8: dynamo.v1.Part
-	(*PartAnswer)(nil),    // 9: dynamo.v1.PartAnswer
-	(*Envelope)(nil),      // 10: dynamo.v1.Envelope
-	(*Relay)(nil),         // 11: dynamo.v1.Relay
-	(*Relayed)(nil),       // 12: dynamo.v1.Relayed
-	(*TreeCompare)(nil),   // 13: dynamo.v1.TreeCompare
-	(*TreeDiffer)(nil),    // 14: dynamo.v1.TreeDiffer
-	(*BucketAsk)(nil),     // 15: dynamo.v1.BucketAsk
-	(*BucketReply)(nil),   // 16: dynamo.v1.BucketReply
-	(*KeyHash)(nil),       // 17: dynamo.v1.KeyHash
-	(*Apply)(nil),         // 18: dynamo.v1.Apply
-	(*Applied)(nil),       // 19: dynamo.v1.Applied
-	(*Hint)(nil),          // 20: dynamo.v1.Hint
-	(*Hinted)(nil),        // 21: dynamo.v1.Hinted
-	(*Read)(nil),          // 22: dynamo.v1.Read
-	(*ReadReply)(nil),     // 23: dynamo.v1.ReadReply
-	(*Forward)(nil),       // 24: dynamo.v1.Forward
-	(*Forwarded)(nil),     // 25: dynamo.v1.Forwarded
-	(*Pull)(nil),          // 26: dynamo.v1.Pull
-	(*PullReply)(nil),     // 27: dynamo.v1.PullReply
-	(*Item)(nil),          // 28: dynamo.v1.Item
-	(*List)(nil),          // 29: dynamo.v1.List
-	(*Listed)(nil),        // 30: dynamo.v1.Listed
-	(*Confirm)(nil),       // 31: dynamo.v1.Confirm
-	(*KeyDigest)(nil),     // 32: dynamo.v1.KeyDigest
-	(*Confirmed)(nil),     // 33: dynamo.v1.Confirmed
-	(*Forget)(nil),        // 34: dynamo.v1.Forget
-	(*Forgotten)(nil),     // 35: dynamo.v1.Forgotten
-	(*Vote)(nil),          // 36: dynamo.v1.Vote
-	(*Voted)(nil),         // 37: dynamo.v1.Voted
-	(*Ballot)(nil),        // 38: dynamo.v1.Ballot
-	(*Refused)(nil),       // 39: dynamo.v1.Refused
-	(*Gossip)(nil),        // 40: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 41: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 42: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 43: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 44: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 45: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 46: dynamo.v1.Member
-	(*Options)(nil),       // 47: dynamo.v1.Options
-	(*Result)(nil),        // 48: dynamo.v1.Result
+	(Repeat)(0),           // 7: dynamo.v1.Repeat
+	(*Batch)(nil),         // 8: dynamo.v1.Batch
+	(*Part)(nil),          // 9: dynamo.v1.Part
+	(*PartAnswer)(nil),    // 10: dynamo.v1.PartAnswer
+	(*Envelope)(nil),      // 11: dynamo.v1.Envelope
+	(*Relay)(nil),         // 12: dynamo.v1.Relay
+	(*Relayed)(nil),       // 13: dynamo.v1.Relayed
+	(*TreeCompare)(nil),   // 14: dynamo.v1.TreeCompare
+	(*TreeDiffer)(nil),    // 15: dynamo.v1.TreeDiffer
+	(*BucketAsk)(nil),     // 16: dynamo.v1.BucketAsk
+	(*BucketReply)(nil),   // 17: dynamo.v1.BucketReply
+	(*KeyHash)(nil),       // 18: dynamo.v1.KeyHash
+	(*Apply)(nil),         // 19: dynamo.v1.Apply
+	(*Applied)(nil),       // 20: dynamo.v1.Applied
+	(*Hint)(nil),          // 21: dynamo.v1.Hint
+	(*Hinted)(nil),        // 22: dynamo.v1.Hinted
+	(*Read)(nil),          // 23: dynamo.v1.Read
+	(*ReadReply)(nil),     // 24: dynamo.v1.ReadReply
+	(*Forward)(nil),       // 25: dynamo.v1.Forward
+	(*Forwarded)(nil),     // 26: dynamo.v1.Forwarded
+	(*Pull)(nil),          // 27: dynamo.v1.Pull
+	(*PullReply)(nil),     // 28: dynamo.v1.PullReply
+	(*Item)(nil),          // 29: dynamo.v1.Item
+	(*List)(nil),          // 30: dynamo.v1.List
+	(*Listed)(nil),        // 31: dynamo.v1.Listed
+	(*Confirm)(nil),       // 32: dynamo.v1.Confirm
+	(*KeyDigest)(nil),     // 33: dynamo.v1.KeyDigest
+	(*Confirmed)(nil),     // 34: dynamo.v1.Confirmed
+	(*Forget)(nil),        // 35: dynamo.v1.Forget
+	(*Forgotten)(nil),     // 36: dynamo.v1.Forgotten
+	(*Vote)(nil),          // 37: dynamo.v1.Vote
+	(*Voted)(nil),         // 38: dynamo.v1.Voted
+	(*Ballot)(nil),        // 39: dynamo.v1.Ballot
+	(*Refused)(nil),       // 40: dynamo.v1.Refused
+	(*Gossip)(nil),        // 41: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 42: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 43: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 44: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 45: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 46: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 47: dynamo.v1.Member
+	(*Options)(nil),       // 48: dynamo.v1.Options
+	(*Result)(nil),        // 49: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
-	10, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
-	8,  // 1: dynamo.v1.Batch.part:type_name -> dynamo.v1.Part
-	9,  // 2: dynamo.v1.Batch.answer:type_name -> dynamo.v1.PartAnswer
+	11, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
+	9,  // 1: dynamo.v1.Batch.part:type_name -> dynamo.v1.Part
+	10, // 2: dynamo.v1.Batch.answer:type_name -> dynamo.v1.PartAnswer
 	0,  // 3: dynamo.v1.Envelope.phase:type_name -> dynamo.v1.Phase
-	18, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
-	19, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
-	22, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
-	23, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	39, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
-	24, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
-	25, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	40, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	41, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
-	26, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
-	27, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
-	13, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
-	14, // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
-	15, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
-	16, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
-	20, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
-	21, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
-	31, // 21: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
-	33, // 22: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
-	34, // 23: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
-	35, // 24: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	36, // 25: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	37, // 26: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	29, // 27: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	30, // 28: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
-	11, // 29: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
-	12, // 30: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	17, // 31: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	19, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
+	20, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
+	23, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
+	24, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
+	40, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	25, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
+	26, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
+	41, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	42, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	27, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
+	28, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
+	14, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
+	15, // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
+	16, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
+	17, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
+	21, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
+	22, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
+	32, // 21: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
+	34, // 22: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
+	35, // 23: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
+	36, // 24: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
+	37, // 25: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	38, // 26: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	30, // 27: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	31, // 28: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	12, // 29: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
+	13, // 30: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
+	18, // 31: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
 	2,  // 32: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	47, // 33: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	48, // 34: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	28, // 35: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	28, // 36: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	32, // 37: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	32, // 38: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	38, // 39: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	38, // 40: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	38, // 41: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	38, // 42: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	48, // 33: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	49, // 34: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	29, // 35: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	29, // 36: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	33, // 37: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	33, // 38: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	39, // 39: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	39, // 40: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	39, // 41: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	39, // 42: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
 	6,  // 43: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	42, // 44: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	42, // 45: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	46, // 46: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	43, // 44: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	43, // 45: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	47, // 46: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
 	0,  // 47: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	44, // 48: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	45, // 49: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	43, // 50: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	45, // 48: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	46, // 49: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	44, // 50: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
 	0,  // 51: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
 	1,  // 52: dynamo.v1.Member.state:type_name -> dynamo.v1.State
 	0,  // 53: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
 	3,  // 54: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	4,  // 55: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 56: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	7,  // 57: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	7,  // 58: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	58, // [58:59] is the sub-list for method output_type
-	57, // [57:58] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	7,  // 55: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 56: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 57: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	8,  // 58: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	8,  // 59: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	59, // [59:60] is the sub-list for method output_type
+	58, // [58:59] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -4439,7 +4581,7 @@ func file_dynamo_v1_peer_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
-			NumEnums:      7,
+			NumEnums:      8,
 			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -153,7 +153,12 @@ func after(b []byte) (core.Key, error) {
 
 func read(in *dynamov1.Read) (core.Message, error) {
 	key, err := core.ParseKey(in.Key)
-	return &core.Read{Key: key, Hints: in.Hints}, err
+	out := &core.Read{Key: key, Hints: in.Hints}
+	if n := len(in.WriteId); n != 0 && n != len(out.Write) {
+		return nil, fmt.Errorf("the write ID of a read has %d bytes; it must have %d or none", n, len(out.Write))
+	}
+	copy(out.Write[:], in.WriteId)
+	return out, err
 }
 
 // set decodes a sibling set that uses all of b. The data of its versions are slices of b.
@@ -194,7 +199,7 @@ func apply(in *dynamov1.Apply) (core.Message, error) {
 		return nil, err
 	}
 	s, err := set(in.Set)
-	return &core.Apply{Key: key, Set: s}, err
+	return &core.Apply{Key: key, Set: s, Compare: in.Compare}, err
 }
 
 func relay(in *dynamov1.Relay) (core.Message, error) {
@@ -221,12 +226,12 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	s, err := set(in.Set)
-	return &core.ReadReply{Set: s}, err
+	return &core.ReadReply{Set: s, Replaced: in.Replaced}, err
 }
 
 func refused(in *dynamov1.Refused) (core.Message, error) {
 	why, err := refusal(in.Why)
-	return &core.Refused{Why: why}, err
+	return &core.Refused{Why: why, Attempt: in.Attempt, Clock: time.Duration(in.Clock)}, err
 }
 
 func forward(in *dynamov1.Forward) (core.Message, error) {
@@ -258,6 +263,7 @@ func forward(in *dynamov1.Forward) (core.Message, error) {
 	}
 	out := &core.Forward{
 		Start:    in.Start,
+		BeginBy:  time.Duration(in.BeginBy),
 		Limit:    time.Duration(in.Limit),
 		Timeout:  time.Duration(in.Timeout),
 		Attempt:  in.Attempt,
@@ -297,6 +303,9 @@ func options(in *dynamov1.Options) (core.Options, error) {
 	}
 	copy(out.WriteID[:], in.GetWriteId())
 	out.Expires, out.Previous = in.GetExpires(), in.GetPrevious()
+	if out.Repeat, err = enum(in.GetRepeat(), core.RepeatNamed); err != nil {
+		return core.Options{}, err
+	}
 	if out.WriteID.IsZero() {
 		return core.Options{}, errors.New("the write ID of a forward is zero")
 	}
@@ -335,7 +344,7 @@ func forwarded(m *dynamov1.Forwarded) (core.Message, error) {
 			return nil, err
 		}
 	}
-	return &core.Forwarded{Result: r}, nil
+	return &core.Forwarded{Result: r, Clock: time.Duration(m.Clock)}, nil
 }
 
 func pull(in *dynamov1.Pull) (core.Message, error) {

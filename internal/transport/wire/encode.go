@@ -83,7 +83,7 @@ func (c *Encoder) fill(now time.Duration, envelopes []core.Envelope) {
 func (c *Encoder) release(n int) {
 	for _, s := range c.slots[:n] {
 		s.envelope.Message = nil
-		s.apply.Key, s.apply.Set, s.read.Key, s.reply.Set = nil, nil, nil, nil
+		s.apply.Key, s.apply.Set, s.read.Key, s.read.WriteId, s.reply.Set = nil, nil, nil, nil, nil
 	}
 	clear(c.batch.Envelopes)
 	c.batch.Envelopes = c.batch.Envelopes[:0]
@@ -104,7 +104,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	out.Trace = appendTrace(s.trace[:0], e.Trace)
 	switch m := e.Msg.(type) {
 	case *core.Apply:
-		s.apply.Key, s.apply.Set = m.Key.Bytes(), c.set(m.Set)
+		s.apply.Key, s.apply.Set, s.apply.Compare = m.Key.Bytes(), c.set(m.Set), m.Compare
 		out.Message = &s.applyOf
 	case *core.Applied:
 		out.Message = &s.appliedOf
@@ -113,13 +113,13 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	case *core.Hinted:
 		out.Message = &dynamov1.Envelope_Hinted{Hinted: &dynamov1.Hinted{}}
 	case *core.Read:
-		s.read.Key, s.read.Hints = m.Key.Bytes(), m.Hints
+		s.read.Key, s.read.Hints, s.read.WriteId = m.Key.Bytes(), m.Hints, writeID(&m.Write)
 		out.Message = &s.readOf
 	case *core.ReadReply:
-		s.reply.Set = c.set(m.Set)
+		s.reply.Set, s.reply.Replaced = c.set(m.Set), m.Replaced
 		out.Message = &s.replyOf
 	case *core.Refused:
-		out.Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: dynamov1.Refusal(m.Why)}}
+		out.Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: dynamov1.Refusal(m.Why), Attempt: m.Attempt, Clock: int64(m.Clock)}}
 	case *core.Forward:
 		out.Message = &dynamov1.Envelope_Forward{Forward: c.forward(m)}
 	case *core.Forwarded:
@@ -190,9 +190,18 @@ func (c *Encoder) clock(k version.Clock) []byte {
 	return c.sets[from:]
 }
 
+// writeID returns the bytes of a write ID, and none for the zero one.
+func writeID(w *version.WriteID) []byte {
+	if w.IsZero() {
+		return nil
+	}
+	return w[:]
+}
+
 func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
 	out := &dynamov1.Forward{
 		Start:    m.Start,
+		BeginBy:  int64(m.BeginBy),
 		Limit:    int64(m.Limit),
 		Timeout:  uint64(m.Timeout),
 		Attempt:  m.Attempt,
@@ -208,6 +217,7 @@ func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
 			WriteId:   m.Options.WriteID[:],
 			Expires:   m.Options.Expires,
 			Previous:  m.Options.Previous,
+			Repeat:    dynamov1.Repeat(m.Options.Repeat),
 		},
 	}
 	if !m.Context.IsEmpty() {
@@ -229,7 +239,7 @@ func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
 	if !r.Context.IsEmpty() {
 		out.Context = c.clock(r.Context)
 	}
-	return &dynamov1.Forwarded{Result: out, Fallbacks: uint32(r.Fallbacks)}
+	return &dynamov1.Forwarded{Result: out, Fallbacks: uint32(r.Fallbacks), Clock: int64(m.Clock)}
 }
 
 func (c *Encoder) pullReply(m *core.PullReply) *dynamov1.PullReply {

@@ -116,6 +116,7 @@ func genClock(t *rapid.T) version.Clock {
 func genForward(t *rapid.T) *core.Forward {
 	m := &core.Forward{
 		Start:    rapid.Uint64().Draw(t, "receiver's start"),
+		BeginBy:  time.Duration(rapid.Int64().Draw(t, "begin by")),
 		Limit:    time.Duration(rapid.Int64().Draw(t, "limit")),
 		Timeout:  time.Duration(rapid.Int64Range(0, int64(id.MaxMessageAge)).Draw(t, "timeout")),
 		Attempt:  rapid.Uint32().Draw(t, "attempt"),
@@ -300,25 +301,25 @@ func genExcept(t *rapid.T) (except []uint32) {
 func genMessage(t *rapid.T) core.Message {
 	switch rapid.IntRange(0, 24).Draw(t, "kind") {
 	case 0:
-		return &core.Apply{Key: genKey(t), Set: genSet(t)}
+		return &core.Apply{Key: genKey(t), Set: genSet(t), Compare: rapid.Bool().Draw(t, "compare")}
 	case 1:
 		return &core.Applied{}
 	case 2:
-		return &core.Read{Key: genKey(t), Hints: rapid.Bool().Draw(t, "hints")}
+		return &core.Read{Key: genKey(t), Hints: rapid.Bool().Draw(t, "hints"), Write: version.WriteID{rapid.Byte().Draw(t, "write")}}
 	case 3:
-		return &core.ReadReply{Set: genSet(t)}
+		return &core.ReadReply{Set: genSet(t), Replaced: rapid.Bool().Draw(t, "replaced")}
 	case 4:
 		return genForward(t)
 	case 5:
-		return &core.Forwarded{Result: genResult(t)}
+		return &core.Forwarded{Result: genResult(t), Clock: time.Duration(rapid.Int64().Draw(t, "clock"))}
 	case 6:
 		known := rapid.SliceOfN(rapid.Uint64(), 1, 9).Draw(t, "known")
 		return &core.Pull{Layout: genName(t), After: genAfter(t), Known: known, Until: genAfter(t)}
 	case 7:
 		return genPullReply(t)
 	case 8:
-		why := rapid.IntRange(int(core.RefusedStale), int(core.RefusedStorageFull)).Draw(t, "refusal")
-		return &core.Refused{Why: core.Refusal(why)}
+		why := rapid.IntRange(int(core.RefusedStale), int(core.RefusedLate)).Draw(t, "refusal")
+		return &core.Refused{Why: core.Refusal(why), Attempt: rapid.Uint32().Draw(t, "attempt"), Clock: time.Duration(rapid.Int64().Draw(t, "clock"))}
 	case 9:
 		return &core.Gossip{State: genState(t)}
 	case 10:
@@ -473,23 +474,23 @@ func samples(tb testing.TB) []core.Message {
 		Decided: 5, Decisions: decided, Expect: 3, Refusal: "node n1 was removed", Wall: 13,
 	}
 	return []core.Message{
-		&core.Apply{Key: core.NewKey("key"), Set: set},
+		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true},
 		&core.Applied{},
-		&core.Read{Key: core.NewKey("key"), Hints: true},
-		&core.ReadReply{Set: set},
+		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID},
+		&core.ReadReply{Set: set, Replaced: true},
 		&core.Forward{
-			Start: 1, Limit: time.Hour, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
+			Start: 1, BeginBy: time.Minute, Limit: time.Hour, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),
-			Options: core.Options{R: 2, W: 3, Quorum: core.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true},
+			Options: core.Options{R: 2, W: 3, Quorum: core.QuorumStrict, Overwrite: true, WriteID: w.ID, Expires: 12, Previous: true, Repeat: core.RepeatNamed},
 		},
 		&core.Forwarded{Result: core.Result{
 			Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
-		}},
+		}, Clock: time.Minute},
 		&core.Pull{Layout: name, After: core.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: core.NewKey("kez")},
 		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez")},
 		&core.List{After: core.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
 		&core.Listed{Same: true, Page: core.Page{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Through: core.NewKey("kez"), Done: true}},
-		&core.Refused{Why: core.RefusedBehind},
+		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute},
 		&core.Hint{Key: core.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},
 		&core.Relay{Key: core.NewKey("key"), Set: set},

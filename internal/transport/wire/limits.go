@@ -57,7 +57,7 @@ const (
 	memberBytes   = fieldBytes + 4*fieldBytes + 5*fixedBytes + 10*varintBytes
 	ballotBytes   = fieldBytes + varintBytes + fixedBytes
 	resultBytes   = fieldBytes + 5*varintBytes + 2*fieldBytes
-	forwardBytes  = 2*fixedBytes + 4*varintBytes + 3*fieldBytes + fieldBytes + 4*varintBytes + fixedBytes + fieldBytes + len(version.WriteID{})
+	forwardBytes  = 2*fixedBytes + 5*varintBytes + 3*fieldBytes + fieldBytes + 4*varintBytes + flagBytes + fixedBytes + fieldBytes + len(version.WriteID{})
 
 	// clockEntryBytes is the bound for an entry of a clock or a single dot, whose actor has
 	// the longest node ID.
@@ -66,6 +66,7 @@ const (
 	layoutBytes     = fieldBytes + 1 + 1 + 4*10 + 8 + 10 + 8
 	ringMemberBytes = 3 * 10
 	ownerBytes      = 2
+	flagBytes       = 2 // for a bool or a small enum
 	indexBytes      = 2 // for an index below core.MaxForgetKeys
 )
 
@@ -78,19 +79,19 @@ func Size(e *core.Envelope) int {
 func messageSize(m core.Message) int {
 	switch m := m.(type) {
 	case *core.Apply:
-		return 2*fieldBytes + m.Key.Len() + m.Set.Size()
+		return 2*fieldBytes + m.Key.Len() + m.Set.Size() + flagBytes
 	case *core.Relay:
 		return 2*fieldBytes + m.Key.Len() + m.Set.Size()
 	case *core.Hint:
 		return 3*fieldBytes + m.Key.Len() + m.Set.Size() + len(m.Owner)
 	case *core.Read:
-		return fieldBytes + m.Key.Len() + varintBytes
+		return 2*fieldBytes + m.Key.Len() + flagBytes + len(m.Write)
 	case *core.ReadReply:
-		return fieldBytes + m.Set.Size()
+		return fieldBytes + m.Set.Size() + flagBytes
 	case *core.Forward:
 		return forwardBytes + m.Key.Len() + len(m.Value) + clockSize(m.Context)
 	case *core.Forwarded:
-		return resultBytes + m.Result.Set.Size() + clockSize(m.Result.Context)
+		return resultBytes + varintBytes + m.Result.Set.Size() + clockSize(m.Result.Context)
 	case *core.Pull:
 		return varintBytes + fixedBytes + 3*fieldBytes + m.After.Len() + m.Until.Len() + 8*len(m.Known)
 	case *core.PullReply:
@@ -112,7 +113,7 @@ func messageSize(m core.Message) int {
 	case *core.Forgotten:
 		return exceptSize(m.Except)
 	case *core.Refused:
-		return varintBytes
+		return 3 * varintBytes
 	case *core.Vote:
 		return ballotBytes + decisionsSize(&m.Question.Base) + decisionsSize(&m.Question.Value)
 	case *core.Voted:

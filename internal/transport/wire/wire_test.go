@@ -137,6 +137,9 @@ func TestEnumsAgreeWithCore(t *testing.T) {
 		dynamov1.Refusal_REFUSAL_NOT_OWNER:    int(core.RefusedNotOwner),
 		dynamov1.Refusal_REFUSAL_HINTS_FULL:   int(core.RefusedHintsFull),
 		dynamov1.Refusal_REFUSAL_STORAGE_FULL: int(core.RefusedStorageFull),
+		dynamov1.Refusal_REFUSAL_LATE:         int(core.RefusedLate),
+		dynamov1.Repeat_REPEAT_UNANSWERED:     int(core.RepeatUnanswered),
+		dynamov1.Repeat_REPEAT_NAMED:          int(core.RepeatNamed),
 	}
 	for wire, want := range pairs {
 		if got := int(reflect.ValueOf(wire).Int()); got != want {

@@ -1,0 +1,59 @@
+package coordinator
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/bug"
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/remoteclock"
+)
+
+// No write begins late. A sender that gets no answer repeats its write at another node, and its client goes on to
+// write newer values. If the first node began the write then, it would replace these or bring the old value back
+// (docs/design.md, "Late and repeated writes").
+
+// backlogTime is how long after a standstill a node takes the requests that it reads for ones that were waiting in its
+// sockets.
+const backlogTime = 250 * time.Millisecond
+
+// isLate reports whether the sender of a write may have given up on it. Then no version is minted for it, and it is
+// not forwarded.
+func (r *request) isLate(now core.Now) bool {
+	if r.BeginBy != 0 {
+		return now.Mono > r.limit() && !bug.On(bug.BeginLate)
+	}
+	waited := now.Resumed != 0 && r.Arrived < now.Resumed+backlogTime && !bug.On(bug.IgnoreStandstill)
+	return waited || now.Mono > r.limit()
+}
+
+// limit returns the Mono after which the write must not begin.
+func (r *request) limit() time.Duration {
+	if r.BeginBy != 0 {
+		return min(r.BeginBy, r.Deadline)
+	}
+	return r.Deadline
+}
+
+// peerClocks has what the answers to forwards have shown of the clocks of peers. It is looked up by key only.
+type peerClocks map[id.Node]peerClock
+
+// peerClock is a reading of the clock of one start of a peer.
+type peerClock struct {
+	start uint64
+	remoteclock.Reading
+}
+
+// current returns the reading of a peer's clock, unless it is too old or of another start.
+func (c peerClocks) current(now core.Now, n id.Node, start uint64) (r remoteclock.Reading, ok bool) {
+	known, ok := c[n]
+	return known.Reading, ok && known.start == start && now.Mono-known.At <= remoteclock.MaxAge
+}
+
+// add adds a reading.
+func (c peerClocks) add(n id.Node, start uint64, r remoteclock.Reading) {
+	if known := c[n]; known.start == start {
+		r = known.Or(r)
+	}
+	c[n] = peerClock{start, r}
+}

@@ -1,0 +1,288 @@
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/version"
+)
+
+func TestLateScenarios(t *testing.T) {
+	for name, run := range map[string]func(*testing.T) string{
+		"late-forward": lateForward, "late-after-read": lateAfterRead, "stood-still": stoodStill,
+		"repeat-elsewhere": repeatElsewhere, "repeat-replaced": repeatReplaced,
+	} {
+		t.Run(name, func(t *testing.T) {
+			if bad := run(t); bad != "" {
+				t.Error(bad)
+			}
+		})
+	}
+}
+
+// values returns the values that this node's replica has.
+func (b *bench) values(key core.Key) string {
+	set, _ := b.replica.Read(key, &b.out)
+	var all []string
+	for _, v := range set.Live() {
+		all = append(all, string(v.Data))
+	}
+	return fmt.Sprint(all)
+}
+
+// mintedBy returns a set after the node other has put a value with a context.
+func mintedBy(other byte, set version.Siblings, context version.Clock, w version.Write) version.Siblings {
+	actor := version.Actor{Node: "other", Epoch: version.Epoch{Start: uint64(other), Seq: 1}}
+	set, _ = set.Put(context, actor, w)
+	return set
+}
+
+// setOf returns the set of a key that another node has written once.
+func setOf(value string) version.Siblings {
+	return mintedBy('b', version.Siblings{}, version.Clock{}, version.Write{ID: version.WriteID{200}, Data: []byte(value)})
+}
+
+// An overwrite waits in the socket of A. Its sender repeats it at B, and the client writes a newer value.
+func lateForward(t *testing.T) string {
+	t.Helper()
+	b := newBench(t, "a", 3)
+	m := b.forwardOf()
+	m.Options.Overwrite = true
+	b.now.Mono += time.Second
+	b.replica.Apply(m.Key, setOf("newer"), &b.out)
+	b.forward(m, 1)
+	if got := b.values(m.Key); got != "[newer]" {
+		return "the late overwrite has left " + got
+	}
+	return ""
+}
+
+// A delete arrives in time, but its read takes until the sender has asked another owner.
+func lateAfterRead(t *testing.T) string {
+	t.Helper()
+	b := newBench(t, "a", 3)
+	m := b.forwardOf()
+	m.Op, m.Value, m.Options.Overwrite = core.OpDelete, nil, true
+	b.forward(m, 1)
+	b.now.Mono += 301 * ms
+	b.answer(b.take("b"), &core.ReadReply{Set: setOf("newer")})
+	if len(b.out.Writes) > 0 {
+		return "the delete has removed a value that was written after it"
+	}
+	if got := *b.take("e").Msg.(*core.Refused); got != (core.Refused{Why: core.RefusedLate, Attempt: 1, Clock: b.now.Mono}) {
+		t.Errorf("refused with %+v", got)
+	}
+	m.BeginBy = b.now.Mono + time.Second
+	b.forward(m, 2)
+	b.answer(b.take("b"), &core.ReadReply{})
+	if len(b.out.Writes) == 0 {
+		t.Error("a try with more time is not executed")
+	}
+	return ""
+}
+
+// A client of HTTP or Redis sends a put to a node that stands still, gives up, and goes on at another node.
+func stoodStill(t *testing.T) string {
+	t.Helper()
+	b := newBench(t, "a", 3)
+	b.now.Mono += 12 * time.Second
+	b.now.Resumed = b.now.Mono
+	b.submit(b.put(true))
+	if len(b.out.Writes) > 0 {
+		return "the put is executed"
+	}
+	if got := b.result(); got.Code != core.CodeTimeout || got.Outcome != core.NotWritten {
+		t.Errorf("%+v", got)
+	}
+	return ""
+}
+
+func TestStandstillRefusesOnlyWritesThatMayHaveWaited(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.now.Resumed = b.now.Mono
+	get, limited := b.put(true), b.put(true)
+	get.Op, limited.BeginBy = core.OpGet, b.now.Mono+ms
+	b.submit(get)
+	b.submit(limited)
+	b.now.Mono += backlogTime
+	b.submit(b.put(true))
+	b.silent()
+	if got := b.values(get.Key); got != "[v v]" {
+		t.Errorf("the key has %s", got)
+	}
+}
+
+// repeatAfter runs a repeated put. Another owner has executed it, and answers with what has become of it.
+func repeatAfter(t *testing.T, answer func(executed version.Siblings) *core.ReadReply) (values string) {
+	t.Helper()
+	b := newBench(t, "a", 3)
+	r := b.put(true)
+	r.Options.Repeat = core.RepeatUnanswered
+	b.submit(r)
+	reply := answer(mintedBy('c', version.Siblings{}, version.Clock{}, version.Write{ID: r.Options.WriteID, Data: []byte("first")}))
+	e := b.take("b")
+	if m, ok := e.Msg.(*core.Read); ok && m.Write == r.Options.WriteID {
+		b.answer(e, reply)
+		e = b.take("b")
+	}
+	b.flush()
+	b.silent() // until W nodes have it
+	b.answer(e, &core.Applied{})
+	if got := b.result(); got.Outcome != core.Written {
+		t.Errorf("%+v", got)
+	}
+	b.replica.Apply(r.Key, reply.Set, &b.out)
+	return b.values(r.Key)
+}
+
+// C mints a put, B stores it, and C stops before it answers. The sender repeats the put at A, which has missed it.
+func repeatElsewhere(t *testing.T) string {
+	t.Helper()
+	if got := repeatAfter(t, func(s version.Siblings) *core.ReadReply { return &core.ReadReply{Set: s} }); got != "[first]" {
+		return "the key has " + got
+	}
+	return ""
+}
+
+// As in repeatElsewhere, but another client has read the value and replaced it.
+func repeatReplaced(t *testing.T) string {
+	t.Helper()
+	got := repeatAfter(t, func(s version.Siblings) *core.ReadReply {
+		return &core.ReadReply{Set: mintedBy('b', s, s.Clock, version.Write{Data: []byte("newer")}), Replaced: true}
+	})
+	if got != "[newer]" {
+		return "the key has " + got
+	}
+	return ""
+}
+
+func TestRepeatNeedsOnlyWNodes(t *testing.T) {
+	b := newBench(t, "a", 3)
+	r := b.put(true)
+	r.Options.Repeat, r.Options.W, r.Options.Quorum, r.BeginBy = core.RepeatNamed, 1, core.QuorumStrict, b.now.Mono+200*ms
+	b.submit(r)
+	b.pass(100 * ms)
+	b.flush()
+	if got := b.result(); got.Outcome != core.Written {
+		t.Errorf("%+v", got)
+	}
+}
+
+// forwardsWithClocks returns a node that owns nothing of the test's key, and must ask for the clocks of the owners.
+func forwardsWithClocks(t *testing.T) *bench {
+	t.Helper()
+	b := newBench(t, "f", 6)
+	b.asksClocks = true
+	return b
+}
+
+// tellClock answers a forward that asks for the clock after a round trip, and returns the forward that follows.
+func (b *bench) tellClock(trip time.Duration) (core.Envelope, *core.Forward) {
+	b.t.Helper()
+	e := b.take(b.sent[0].To)
+	m := e.Msg.(*core.Forward)
+	if m.BeginBy != 0 || m.Limit != 0 || len(m.Value) > 0 {
+		b.t.Fatalf("the first forward could be executed: %+v", m)
+	}
+	b.pass(trip / 2)
+	refusal := &core.Refused{Why: core.RefusedExpired, Attempt: m.Attempt, Clock: b.peerClock()}
+	b.pass(trip / 2)
+	b.answer(e, refusal)
+	b.answer(e, refusal) // a copy changes nothing
+	e = b.take(e.To)
+	return e, e.Msg.(*core.Forward)
+}
+
+func TestNextOwnerIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
+	for _, trip := range []time.Duration{0, 2 * ms, 280 * ms} {
+		b := forwardsWithClocks(t)
+		b.submit(b.put(false))
+		_, m := b.tellClock(trip)
+		if left := m.BeginBy - b.peerClock() - trip/2; left < 299*ms {
+			t.Errorf("round trip %v: the owner has %v when the forward arrives", trip, left)
+		}
+		for len(b.sent) == 0 {
+			b.pass(ms)
+		}
+		if b.peerClock() < m.BeginBy {
+			t.Errorf("round trip %v: the next owner is asked %v too early", trip, m.BeginBy-b.peerClock())
+		}
+	}
+}
+
+func TestClockIsAskedAgainWhenItIsOldOrOfAnotherStart(t *testing.T) {
+	b := forwardsWithClocks(t)
+	done := func(e core.Envelope) {
+		b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}, Clock: b.peerClock()})
+		b.result()
+	}
+	b.submit(b.put(false))
+	e, _ := b.tellClock(0)
+	done(e)
+	for range 2 { // each answer has the clock
+		b.pass(remoteclock.MaxAge)
+		b.submit(b.put(false))
+		if e = b.take(e.To); e.Msg.(*core.Forward).BeginBy == 0 {
+			t.Fatal("the clock is asked although it is known")
+		}
+		done(e)
+	}
+	b.pass(remoteclock.MaxAge + ms)
+	b.submit(b.put(false))
+	e, _ = b.tellClock(0)
+	done(e)
+	for i := range b.Coordinator.view.Peers {
+		b.Coordinator.view.Peers[i].Start++
+	}
+	b.submit(b.put(false))
+	b.tellClock(0)
+}
+
+func TestOlderReleaseGetsTheLimitOnTheWallClock(t *testing.T) {
+	b := forwardsWithClocks(t)
+	b.submit(b.put(false))
+	e := b.take(b.sent[0].To)
+	b.answer(e, &core.Refused{Why: core.RefusedExpired})
+	if m := b.take(e.To).Msg.(*core.Forward); m.BeginBy != 0 || m.Limit != b.now.Wall+forwardLimit || string(m.Value) != "v" {
+		t.Errorf("%+v", m)
+	}
+}
+
+// An owner that has refused an increment as late has not executed it, so it gets it again, with more time.
+func TestLateForwardIsSentAgain(t *testing.T) {
+	b := newBench(t, "f", 6)
+	b.Coordinator.view.Agreed = core.FormatNewest
+	r := b.put(false)
+	r.Op, r.Value = core.OpUpdate, increment(1).Encode()
+	b.submit(r)
+	e := b.take(b.sent[0].To)
+	b.pass(400 * ms)
+	jumped := b.peerClock() + time.Minute // its wall clock was set ahead
+	refusal := &core.Refused{Why: core.RefusedLate, Attempt: e.Msg.(*core.Forward).Attempt, Clock: jumped}
+	b.answer(e, refusal)
+	if m := b.take(e.To).Msg.(*core.Forward); m.BeginBy < jumped+time.Second || m.Options.Repeat != core.NoRepeat {
+		t.Errorf("%+v", m)
+	}
+	b.answer(e, refusal) // a copy says nothing about the second try
+	b.pass(2 * time.Second)
+	if got := b.result(); got.Outcome != core.Unknown || len(b.sent) > 0 {
+		t.Errorf("%+v; sent to %v", got, b.targets())
+	}
+}
+
+func TestForwardGetsOnlyWhatIsLeftOfItsTime(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	r.BeginBy = b.now.Mono + 100*ms
+	b.submit(r)
+	if m := b.take(b.sent[0].To).Msg.(*core.Forward); m.BeginBy > b.peerClock()+100*ms {
+		t.Errorf("the owner has %v", m.BeginBy-b.peerClock())
+	}
+	b.pass(300 * ms)
+	if got := b.result(); got.Code != core.CodeTimeout || got.Outcome != core.Unknown || len(b.sent) > 0 {
+		t.Errorf("%+v; sent to %v", got, b.targets())
+	}
+}

@@ -1,0 +1,115 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/bug"
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
+	"github.com/dynamo-kv/dynamo/internal/version"
+)
+
+// An overwrite must replace all that was acknowledged, also what its coordinator has missed. Nearly always it has
+// missed nothing, so a put does not read first. It mints its version at once, and the other owners answer with what they
+// had beside it. Only if they had anything, a second version replaces that and the first one (docs/design.md,
+// "Overwrites").
+
+// comparison is what an overwrite has learnt from the other owners.
+type comparison struct {
+	open  bool             // their answers are still needed
+	known version.Siblings // the written set, merged with the answers
+	// followed is set if a node had the version of the write beside another one that may have seen it.
+	followed bool
+}
+
+// mayMiss reports whether the write is a put that must replace everything, and has not read a quorum.
+func (w *writing) mayMiss() bool {
+	return w.Op == core.OpPut && w.Options.Overwrite && w.read.ended != quorum.Won && !bug.On(bug.OverwriteOwnCopy)
+}
+
+// beginComparison has the owners say what the write has missed, if that is needed. A repeated write also completes the
+// work of its first coordinator, which may have stopped before the second version.
+func (w *writing) beginComparison(res core.LocalResult) {
+	completes := res.Repeated && w.Op == core.OpPut && w.Options.Overwrite && !w.mustRead()
+	w.compared = comparison{open: w.mayMiss() || completes, known: res.Set}
+	w.compared.followed = res.Repeated && w.isFollowedIn(res.Set)
+}
+
+// compare adds what an owner had before it got the write. It reports whether this is consistent with the others.
+func (w *writing) compare(had version.Siblings) bool {
+	c := &w.compared
+	if !c.open {
+		return true
+	}
+	known, err := version.Merge(c.known, had)
+	if err != nil {
+		w.c.local.Conflict()
+		return false
+	}
+	c.known, c.followed = known, c.followed || w.isFollowedIn(had)
+	return true
+}
+
+// isFollowedIn reports whether a set has the version of the write, and a newer one that must stay. A change of a counter,
+// set or map may have built on the write. Any write may have begun after a named one was acknowledged.
+func (w *writing) isFollowedIn(set version.Siblings) bool {
+	own, ok := set.Find(w.Options.WriteID)
+	return ok && slices.ContainsFunc(set.Versions, func(v version.Version) bool {
+		return v.Timestamp > own.Timestamp && (v.Kind != version.Value || w.repeat() != core.RepeatUnanswered && w.repeated)
+	})
+}
+
+// isCompared reports whether R owners have answered. If fewer can be reached, the write is complete without them as soon
+// as it has its votes.
+func (w *writing) isCompared(verdict quorum.Verdict) bool {
+	for _, l := range w.layouts() {
+		answered, awaited := 0, false
+		for _, owner := range l.Owners(w.partition) {
+			switch p := w.owner(owner); {
+			case p == nil, p.state == done: // this node has no part as a peer
+				answered++
+			case p.state == stale, p.state == asked && !p.missed && w.c.status(owner) == core.Alive:
+				awaited = true
+			}
+		}
+		if answered < l.ReadQuorum(w.c.config.R) && (awaited || verdict != quorum.Won) {
+			return false
+		}
+	}
+	return true
+}
+
+// endComparison mints a second version if the first one has missed anything. It reports whether the write goes on as
+// it is. A first version that somebody has replaced must not come back, and neither may a second one be late.
+func (w *writing) endComparison(now core.Now, out *core.Out) (unchanged bool) {
+	c, id, value := w.compared, w.Options.WriteID, w.Value
+	w.compared, w.Value = comparison{}, nil
+	missed := slices.ContainsFunc(c.known.Versions, func(v version.Version) bool { return v.WriteID != id && !v.Tombstone })
+	if !missed || c.followed {
+		return true
+	}
+	read := w.c.local.Read
+	if w.standsIn {
+		read = w.c.local.ReadHint
+	}
+	here, _ := read(w.Key, out)
+	first, stands := c.known.Find(id)
+	if _, standsHere := here.Find(id); (!stands || !standsHere) && !bug.On(bug.OverwriteReplaced) {
+		return true
+	}
+	if w.isLate(now) {
+		w.expire(now, out)
+		return false
+	}
+	res := w.c.local.Write(core.LocalWrite{
+		For: w.hintsFor(), Key: w.Key, Context: c.known.Clock, Known: c.known, Earlier: core.EarlierIncomplete, Wall: int64(now.Wall),
+		Write: version.Write{ID: id, Timestamp: first.Timestamp, Expires: w.Options.Expires, Data: value},
+	}, out)
+	if res.Code != core.CodeOK {
+		w.end(now, core.Result{Code: res.Code, Outcome: core.Unknown}, out)
+		return false
+	}
+	w.renew()
+	w.replicate(now, res, out)
+	return false
+}

@@ -1,0 +1,206 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/version"
+)
+
+func TestOverwriteScenarios(t *testing.T) {
+	for name, run := range map[string]func(*testing.T) string{
+		"overwrite-missed": overwriteMissed, "overwrite-replaced": overwriteReplaced, "late-second-version": lateSecondVersion,
+	} {
+		t.Run(name, func(t *testing.T) {
+			if bad := run(t); bad != "" {
+				t.Error(bad)
+			}
+		})
+	}
+}
+
+func (b *bench) overwrite() core.Request {
+	r := b.put(true)
+	r.Options.Overwrite = true
+	return r
+}
+
+// applyAt answers an Apply as an owner with this set does. It returns the owner's set afterwards.
+func (b *bench) applyAt(e core.Envelope, had version.Siblings) version.Siblings {
+	b.t.Helper()
+	m := e.Msg.(*core.Apply)
+	merged, err := version.Merge(had, m.Set)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	if m.Compare && !m.Set.Covers(had) {
+		b.answer(e, &core.ReadReply{Set: had})
+	} else {
+		b.answer(e, &core.Applied{})
+	}
+	return merged
+}
+
+// settleAt lets the owner b answer until the client has its result, and returns that owner's set.
+func (b *bench) settleAt(had version.Siblings) (version.Siblings, core.Result) {
+	b.t.Helper()
+	for b.flush(); len(b.replies) == 0; b.flush() {
+		had = b.applyAt(b.take("b"), had)
+	}
+	return had, b.result()
+}
+
+func TestOverwriteThatMissesNothingHasOneRoundTrip(t *testing.T) {
+	b := newBench(t, "a", 3)
+	r := b.overwrite()
+	b.replica.Apply(r.Key, setOf("old"), &b.out)
+	b.submit(r)
+	b.flush()
+	b.applyAt(b.take("b"), setOf("old"))
+	if got := b.result(); got.Outcome != core.Written || len(b.sent) != 1 {
+		t.Errorf("%+v; open are %v", got, b.targets())
+	}
+}
+
+// B and C have acknowledged a value that A has missed. Then a client overwrites the key at A.
+func overwriteMissed(t *testing.T) string {
+	t.Helper()
+	b := newBench(t, "a", 3)
+	b.submit(b.overwrite())
+	set, got := b.settleAt(setOf("old"))
+	if len(set.Versions) != 1 || string(set.Versions[0].Data) != "v" {
+		return "the old value stays beside the new one"
+	}
+	if got.Outcome != core.Written || !got.Context.Dominates(set.Clock) {
+		t.Errorf("%+v", got)
+	}
+	return ""
+}
+
+// A client reads the first version of an overwrite and replaces it, before B answers with that.
+func overwriteReplaced(t *testing.T) string {
+	t.Helper()
+	b := newBench(t, "a", 3)
+	b.submit(b.overwrite())
+	first := b.sent[0].Msg.(*core.Apply).Set
+	set, _ := b.settleAt(mintedBy('b', first, first.Clock, version.Write{Data: []byte("newer")}))
+	if len(set.Versions) != 1 || string(set.Versions[0].Data) != "newer" {
+		return "the overwrite has replaced a write that had seen it"
+	}
+	return ""
+}
+
+// A mints an overwrite and stands still. Its sender repeats it at B, and the client writes a newer value. Then A learns
+// of that one.
+func lateSecondVersion(t *testing.T) string {
+	t.Helper()
+	b := newBench(t, "a", 3)
+	r := b.overwrite()
+	r.BeginBy = b.now.Mono + 100*ms
+	b.submit(r)
+	b.now.Mono += 200 * ms
+	set, got := b.settleAt(setOf("newer"))
+	if _, found := set.Find(version.WriteID{200}); !found {
+		return "the newer value is lost"
+	}
+	if got.Outcome != core.Unknown {
+		t.Errorf("%+v", got)
+	}
+	return ""
+}
+
+// C has minted an overwrite beside an older value, and has stopped before the second version.
+func TestRepeatCompletesAnOverwrite(t *testing.T) {
+	for _, c := range []struct {
+		repeat core.Repeat
+		other  int64 // the timestamp of the other value; that of the overwrite is 2
+		want   string
+	}{
+		{core.RepeatUnanswered, 1, "[v]"},
+		{core.RepeatUnanswered, 3, "[v]"}, // a clock was ahead
+		{core.RepeatNamed, 1, "[v]"},
+		{core.RepeatNamed, 3, "[other v]"}, // it may have been written after the overwrite was acknowledged
+	} {
+		b := newBench(t, "a", 3)
+		r := b.overwrite()
+		r.Options.Repeat = c.repeat
+		set := mintedBy('b', version.Siblings{}, version.Clock{}, version.Write{Timestamp: c.other, Data: []byte("other")})
+		set = mintedBy('c', set, version.Clock{}, version.Write{ID: r.Options.WriteID, Timestamp: 2, Data: r.Value})
+		b.submit(r)
+		b.answer(b.take("b"), &core.ReadReply{Set: set})
+		if _, got := b.settleAt(set); got.Outcome != core.Written || b.values(r.Key) != c.want {
+			t.Errorf("%+v: %+v; the key has %s", c, got, b.values(r.Key))
+		}
+	}
+}
+
+// incremented returns a set after another node has added 5.
+func incremented(t *testing.T, set version.Siblings, at time.Duration) version.Siblings {
+	t.Helper()
+	r, code := increment(5).Apply(set, types.Stamp{Actor: version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}, Wall: int64(at)})
+	if code != core.CodeOK {
+		t.Fatal(code)
+	}
+	return r.Set
+}
+
+func TestOverwriteOfACounter(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		// atB returns what B has when the first version arrives.
+		atB  func(b *bench, first version.Siblings) version.Siblings
+		want string
+	}{
+		{"removes increments that it has missed", func(b *bench, _ version.Siblings) version.Siblings {
+			return incremented(t, version.Siblings{}, b.now.Wall+5*time.Second) // a clock is ahead
+		}, "0"},
+		{"keeps increments that have seen it", func(b *bench, first version.Siblings) version.Siblings {
+			return incremented(t, first, b.now.Wall+ms)
+		}, "5"},
+	} {
+		b := newBench(t, "a", 3)
+		r := b.overwrite()
+		r.Value = []byte("0")
+		b.submit(r)
+		set, _ := b.settleAt(c.atB(b, b.sent[0].Msg.(*core.Apply).Set))
+		if _, fields := types.Read(set, int64(b.now.Wall)); len(fields) != 1 || string(fields[0].Value) != c.want {
+			t.Errorf("%s: the counter has %q; want %s", c.name, fields, c.want)
+		}
+	}
+}
+
+func TestOverwriteOfAKnownCounterReadsFirst(t *testing.T) {
+	b := newBench(t, "a", 3)
+	r := b.overwrite()
+	known := incremented(t, version.Siblings{}, b.now.Wall)
+	b.replica.Apply(r.Key, known, &b.out)
+	b.flush()
+	b.submit(r)
+	b.answer(b.take("b"), &core.ReadReply{Set: incremented(t, known, b.now.Wall)})
+	m := b.take("b").Msg.(*core.Apply)
+	if _, fields := types.Read(m.Set, int64(b.now.Wall)); m.Compare || string(fields[0].Value) != "v" {
+		t.Errorf("it sends %q, and compares: %t", fields, m.Compare)
+	}
+}
+
+func TestOverwriteWaitsForROwnersWhileTheyMayAnswer(t *testing.T) {
+	for _, reached := range []bool{true, false} {
+		b := newBench(t, "a", 3)
+		r := b.overwrite()
+		r.Options.W = 1
+		b.submit(r)
+		b.flush()
+		b.silent()
+		if reached {
+			b.applyAt(b.take("b"), setOf("old"))
+			b.flush()
+		} else {
+			b.pass(300 * ms)
+		}
+		if got := b.result(); got.Outcome != core.Written || reached != got.Context.Dominates(setOf("old").Clock) {
+			t.Errorf("owners are reached: %t: %+v", reached, got)
+		}
+	}
+}
