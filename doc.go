@@ -22,7 +22,7 @@
 //   - With the context of a read, a write replaces all values that the read returned, and no
 //     others.
 //   - With a nil context, it replaces nothing, and its value becomes a sibling.
-//   - With [Overwrite], it replaces all values that its coordinator has stored. Use this for data
+//   - With [Overwrite], it replaces all values that a quorum has stored. Use this for data
 //     where the last write may win.
 //
 // Deletes follow the same rules. With [WithTTL] or [WithExpires], a value ends by itself, and the key

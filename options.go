@@ -30,7 +30,7 @@ func (r *request) setErr(err error) {
 	}
 }
 
-// Overwrite makes a write replace all values that its coordinator has stored, without a context.
+// Overwrite makes a write replace all values that a quorum has stored, without a context.
 // Concurrent writes through different nodes can still leave siblings.
 func Overwrite() Option { return func(r *request) { r.Options.Overwrite = true } }
 
@@ -125,6 +125,6 @@ func WithIdempotencyKey(key string) Option {
 	return func(r *request) {
 		w, err := server.WriteIDFrom(key)
 		r.setErr(err)
-		r.Options.WriteID = w
+		r.Options.WriteID, r.Options.Repeat = w, core.RepeatNamed
 	}
 }

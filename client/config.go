@@ -23,7 +23,7 @@ type Config struct {
 	Timeout time.Duration
 	// AttemptTimeout is the time that a node has to answer before the client also asks the
 	// next one: 1 ms to 60 s. The write of a value above 64 KiB has one more second
-	// for each MiB. It should be longer than the peer timeout of the nodes, which is 300 ms by
+	// for each MiB. The node does not begin a write after this time. It should be longer than the peer timeout of the nodes, which is 300 ms by
 	// default.
 	AttemptTimeout time.Duration
 	// Datacentre is the datacentre whose nodes the client prefers, if each datacentre has its own copies

@@ -68,6 +68,7 @@ func (l *link) openFrames(ctx context.Context) (connection, error) {
 			err = authorize(conn, l.client.cfg.credentials().Authorization())
 		}
 		if err == nil {
+			l.readClock(time.Now(), hello.Clock)
 			return &framed{Conn: conn, link: l}, nil
 		}
 	}

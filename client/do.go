@@ -14,6 +14,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/kv"
 )
 
+// maxDoublings limits how often the time of an attempt doubles. From 1 ms it then reaches the longest timeout.
+const maxDoublings = 16
+
 // do runs a request and returns the reply that ends it. The reply has the type that the
 // request's operation expects.
 func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
@@ -35,7 +38,11 @@ func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
 		select {
 		case a := <-r.answers:
 			r.unanswered--
+			if a == r.latest {
+				r.latest = nil
+			}
 			if ended, err := c.handleAnswer(r, a); ended {
+				c.awaitLatest(ctx, r)
 				return a.reply, err
 			}
 		case <-r.timer.C:
@@ -48,6 +55,29 @@ func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
 			return nil, c.ended(ctx, r)
 		case <-c.ctx.Done():
 			return nil, c.ended(ctx, r)
+		}
+	}
+}
+
+// awaitLatest waits while the node that was asked last may still begin a write for which another one has answered.
+// Otherwise it could replace what the caller writes next.
+func (c *Client) awaitLatest(ctx context.Context, r *request) {
+	if r.latest == nil || !r.op.writes() || !r.latest.node.timed.Load() {
+		return
+	}
+	r.timer.Reset(time.Until(r.latest.beginBy))
+	for {
+		select {
+		case a := <-r.answers:
+			if r.unanswered--; a == r.latest {
+				return
+			}
+		case <-r.timer.C:
+			return
+		case <-ctx.Done():
+			return
+		case <-c.ctx.Done():
+			return
 		}
 	}
 }
@@ -69,9 +99,14 @@ func (c *Client) sendNext(r *request) {
 			r.pausing, r.next = false, r.deadline
 			return
 		}
+		next := time.Now().Add(c.attemptTimeout(r))
+		a.beginBy = earlier(next, r.deadline)
+		if r.counts { // no other node is asked
+			a.beginBy = r.deadline
+		}
 		if r.last = n.put(a); r.last == nil {
 			r.unanswered++
-			r.pausing, r.timedOut, r.next = false, false, time.Now().Add(c.attemptTimeout(r))
+			r.pausing, r.timedOut, r.next, r.latest = false, false, next, a
 			return
 		}
 	}
@@ -93,12 +128,13 @@ func (c *Client) timeout(r *request) time.Duration {
 }
 
 // attemptTimeout returns the time that a node has to answer before the client also asks the
-// next one. Large values get more time, because to send them twice would delay them further.
+// next one. Large values get more time, because to send them twice would delay them further. So does a write that was
+// late, because all nodes may be as slow.
 func (c *Client) attemptTimeout(r *request) time.Duration {
 	if r.op == opList {
 		return max(c.cfg.AttemptTimeout, listAttempt)
 	}
-	return c.cfg.AttemptTimeout + id.TransferTime(r.valueBytes())
+	return (c.cfg.AttemptTimeout + id.TransferTime(r.valueBytes())) << min(r.late, maxDoublings)
 }
 
 // pause delays the next attempt.
@@ -163,7 +199,7 @@ func (c *Client) handleAnswer(r *request, a *attempt) (ended bool, err error) {
 	r.failureID = f.RequestId
 	r.possiblyExecuted = r.possiblyExecuted || f.Outcome != dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
 	r.stale = r.stale || f.Reason == dynamov1.Reason_REASON_STALE
-	if !r.mayHaveCounted() && c.retries(r, f) {
+	if !r.mayHaveCounted() && c.retries(r, a, f) {
 		r.last = errors.New(f.Message)
 		return false, nil
 	}
@@ -176,7 +212,7 @@ func (r *request) mayHaveCounted() bool { return r.counts && r.possiblyExecuted 
 
 // retries reports whether the request continues after a failure, and prepares its next
 // attempt.
-func (c *Client) retries(r *request, f *dynamov1.Failure) bool {
+func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 	switch f.Reason {
 	case dynamov1.Reason_REASON_NOT_READY, dynamov1.Reason_REASON_STOPPED, dynamov1.Reason_REASON_WRONG_CLOCK:
 		c.sendNext(r)
@@ -188,15 +224,26 @@ func (c *Client) retries(r *request, f *dynamov1.Failure) bool {
 			c.sendNext(r)
 		}
 		return r.unanswered > 0
-	case dynamov1.Reason_REASON_OVERLOADED:
-		if r.unanswered > 0 {
-			return true
+	case dynamov1.Reason_REASON_TIMEOUT:
+		if !r.op.writes() || !a.node.timed.Load() || time.Since(a.sent) >= a.timeout {
+			return false
 		}
-		r.pause(overloadBackoff())
-		return r.next.Before(r.deadline) && c.budget.spend(r)
+		r.late++ // only the time to begin was over
+		return c.backsOff(r)
+	case dynamov1.Reason_REASON_OVERLOADED:
+		return c.backsOff(r)
 	default:
 		return false
 	}
+}
+
+// backsOff reports whether the request continues with its open attempts, or else after a pause.
+func (c *Client) backsOff(r *request) bool {
+	if r.unanswered > 0 {
+		return true
+	}
+	r.pause(overloadBackoff())
+	return r.next.Before(r.deadline) && c.budget.spend(r)
 }
 
 // unknownOperation is how the message begins with which nodes of older releases refuse an operation that

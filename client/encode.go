@@ -33,14 +33,16 @@ func newSlot() *slot {
 	return s
 }
 
-// add adds a request to the next message.
-func (e *encoder) add(id uint64, timeout time.Duration, r *request) {
+// add adds an attempt to the next message. beginBy is a time of the node's clock, or 0.
+func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
+	r := a.request
 	n := len(e.requests.Requests)
 	if n == len(e.slots) {
 		e.slots = append(e.slots, newSlot())
 	}
 	s := e.slots[n]
-	s.request.Id, s.request.Timeout = id, uint64(timeout)
+	s.request.Id, s.request.Timeout = id, uint64(a.timeout)
+	s.request.BeginBy, s.request.Repeat = int64(beginBy), a.repeat
 	s.request.RequestId, s.request.Traceparent = r.requestID, r.trace
 	switch r.op {
 	case opGet:

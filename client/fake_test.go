@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -28,8 +29,9 @@ type fakeNode struct {
 	// answer returns the reply. If it returns nil, the node stays silent. A reply without a
 	// result closes the connection.
 	answer func(*dynamov1.Request) *dynamov1.Reply
-	noise  []uint64 // IDs of unexpected replies that are sent with each reply
-	older  bool     // it does not understand frames
+	noise  []uint64     // IDs of unexpected replies that are sent with each reply
+	older  bool         // it does not understand frames
+	clock  atomic.Int64 // that it sends to clients
 
 	mu    sync.Mutex
 	conns int                 // number of open connections with frames
@@ -70,7 +72,7 @@ func (f *fakeNode) frames(conn net.Conn) {
 	if _, err := io.ReadFull(conn, make([]byte, len(frame.ClientPreface))); err != nil {
 		return
 	}
-	if err := send(&dynamov1.TopologyReply{Cluster: f.topology.Cluster, Datacentre: f.topology.Datacentre}); err != nil {
+	if err := send(&dynamov1.TopologyReply{Cluster: f.topology.Cluster, Datacentre: f.topology.Datacentre, Clock: f.clock.Load()}); err != nil {
 		return
 	}
 	f.mu.Lock()
@@ -136,7 +138,7 @@ func (f *fakeNode) answerAll(recv func() (*dynamov1.Requests, error), send func(
 					reply.Id = r.Id
 					sending.Lock()
 					defer sending.Unlock()
-					_ = send(&dynamov1.Replies{Replies: f.noisy(reply)})
+					_ = send(&dynamov1.Replies{Replies: f.noisy(reply), Clock: f.clock.Load()})
 				})
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/frame"
+	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 )
 
 // The errors of an attempt that has no reply.
@@ -54,6 +55,7 @@ type link struct {
 	paused       bool                // queue waits until pendingBytes has decreased
 	next         uint64              // the latest ID that was assigned
 	encoded      uint64              // the latest ID in a complete message; replies to later IDs are ignored
+	clock        remoteclock.Reading // of the node in this connection; its times count from node.created
 	down         error               // why the latest attempt to connect failed
 
 	state atomic.Int32 // a linkState; written under mu only
@@ -243,7 +245,12 @@ func (l *link) take(e *encoder, expired []*attempt) (_ []*attempt, more bool) {
 		l.pendingBytes += a.request.size()
 		l.next++
 		l.pending[l.next] = a
-		e.add(l.next, max(left-a.request.margin(left), minTimeout), a.request)
+		a.timeout = max(left-a.request.margin(left), minTimeout)
+		var beginBy time.Duration
+		if a.request.op.writes() {
+			beginBy = l.clock.Earliest(a.beginBy.Sub(l.node.created))
+		}
+		e.add(l.next, a, beginBy)
 	}
 	n := copy(l.queue, l.queue[taken:])
 	clear(l.queue[n:])
@@ -273,6 +280,7 @@ func (l *link) receive(conn connection) error {
 		}
 		now := time.Now()
 		l.node.heard.Store(int64(now.Sub(l.node.created)))
+		l.readClock(now, batch.Clock)
 		for _, r := range batch.Replies {
 			if a := l.takePending(r.Id); a != nil {
 				if a.request.op == opList || r.GetFailure().GetReason() == dynamov1.Reason_REASON_STALE { // take longer than other requests
@@ -291,6 +299,14 @@ func (l *link) receive(conn connection) error {
 			return errStopping
 		}
 	}
+}
+
+// readClock notes the node's time in a message that has arrived now.
+func (l *link) readClock(now time.Time, clock int64) {
+	l.node.timed.Store(clock != 0)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.clock = l.clock.Or(remoteclock.Reading{At: now.Sub(l.node.created), Remote: time.Duration(clock)})
 }
 
 // stopSending refuses further requests, because the node is stopping.
@@ -345,7 +361,7 @@ func (l *link) fail(s linkState, err error) {
 	l.mu.Lock()
 	queue, pending := l.queue, l.pending
 	l.queue, l.bytes, l.pending, l.pendingBytes, l.paused = nil, 0, map[uint64]*attempt{}, 0, false
-	l.sender, l.down = nil, down
+	l.sender, l.down, l.clock = nil, down, remoteclock.Reading{}
 	l.state.Store(int32(s))
 	l.mu.Unlock()
 	for _, a := range queue {

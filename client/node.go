@@ -22,6 +22,7 @@ type node struct {
 	p99      atomic.Int64  // 99th percentile of its latency in nanoseconds; 0 if not known
 	// stalled: a request timed out, and the node has answered none since.
 	stalled atomic.Bool
+	timed   atomic.Bool            // it sends its clock, so its writes have a time to begin; older releases do not
 	reached atomic.Bool            // it has been connected at least once
 	probed  atomic.Int64           // time of the latest probe, in nanoseconds since created
 	heard   atomic.Int64           // time of the latest message from it, in nanoseconds since created; 0 if there was none

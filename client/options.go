@@ -14,7 +14,7 @@ import (
 // Option sets an option of one request.
 type Option func(*request)
 
-// Overwrite replaces all versions that the coordinator has stored, without a context. The
+// Overwrite replaces all versions that a quorum has stored, without a context. The
 // last write wins. Concurrent writes can still leave siblings.
 func Overwrite() Option { return func(r *request) { r.overwrite = true } }
 
@@ -117,7 +117,7 @@ func WithIdempotencyKey(key string) Option {
 	return func(r *request) {
 		w, err := version.WriteIDFrom(key)
 		r.reject(err)
-		r.writeID = w
+		r.writeID, r.named = w, true
 	}
 }
 

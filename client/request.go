@@ -67,6 +67,7 @@ type request struct {
 	quorum      dynamov1.QuorumKind
 	blocking    bool
 	writeID     version.WriteID
+	named       bool          // writeID is that of WithIdempotencyKey, so the caller may have used it before
 	timeout     time.Duration // 0 means the default; see Client.timeout
 	deadline    time.Time
 	requestID   string     // for the nodes' logs and traces; if empty, the node chooses one
@@ -80,6 +81,8 @@ type request struct {
 	first            attempt     // memory for the first attempt; most requests need only one
 	abandoned        atomic.Bool // the caller has returned, so queued attempts must not be sent
 	unanswered       int         // number of attempts without an answer
+	latest           *attempt    // the one that was sent last; nil once it has its answer
+	late             int         // attempts that a node has refused because their time to begin was over
 	tried            []*node     // in order, since the latest pause
 	next             time.Time   // when handleTimer runs if there is no answer
 	pausing          bool        // the request waits until next, and no attempt is open
@@ -106,6 +109,12 @@ func (r *request) attempt(n *node) *attempt {
 		a = new(attempt) // the first one may still be in use
 	}
 	a.request, a.node = r, n
+	switch {
+	case r.named:
+		a.repeat = dynamov1.RepeatKind_REPEAT_KIND_NAMED
+	case r.op.writes() && (r.possiblyExecuted || r.unanswered > 0):
+		a.repeat = dynamov1.RepeatKind_REPEAT_KIND_UNANSWERED
+	}
 	return a
 }
 
@@ -113,8 +122,11 @@ func (r *request) attempt(n *node) *attempt {
 type attempt struct {
 	request   *request
 	node      *node
-	sent      time.Time // zero if it was not sent
-	throttled bool      // the throttle refused it, and it was not sent
+	repeat    dynamov1.RepeatKind
+	beginBy   time.Time     // after which the node must not begin a write, because the client asks the next one
+	sent      time.Time     // zero if it was not sent
+	timeout   time.Duration // that the node has got
+	throttled bool          // the throttle refused it, and it was not sent
 	reply     *dynamov1.Reply
 	err       error // set instead of reply if the connection failed
 }

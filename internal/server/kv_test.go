@@ -134,7 +134,7 @@ func TestParsedRequests(t *testing.T) {
 			[]string{"Dynamo-Context", token("k", seen), "Idempotency-Key", writeID.String()},
 			core.Request{
 				Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Context: seen, HasContext: true,
-				Options: core.Options{R: 1, W: 3, Quorum: core.QuorumStrict, WriteID: writeID},
+				Options: core.Options{R: 1, W: 3, Quorum: core.QuorumStrict, WriteID: writeID, Repeat: core.RepeatNamed},
 			},
 			500 * time.Millisecond,
 		},

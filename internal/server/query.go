@@ -209,6 +209,7 @@ func parseHeaders(q *core.Request, h http.Header) error {
 		return err
 	}
 	q.Options.WriteID, err = WriteIDFrom(key)
+	q.Options.Repeat = core.RepeatNamed
 	return err
 }
 

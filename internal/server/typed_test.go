@@ -99,7 +99,7 @@ func TestTypedRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := core.Options{W: 3, Quorum: core.QuorumStrict, WriteID: id}
+	want := core.Options{W: 3, Quorum: core.QuorumStrict, WriteID: id, Repeat: core.RepeatNamed}
 	if k.asked.Key.String() != "a/b" || k.asked.Options != want || k.timeout != 5*time.Second {
 		t.Errorf("the backend got %+v, with the timeout %v", k.asked, k.timeout)
 	}

@@ -191,7 +191,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	})
 	p.grpc = grpckv.New(grpckv.Options{
 		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
-		Stopping: p.leaving, Connections: p.Mux,
+		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono,
 	})
 	p.redis = redis.New(redis.Options{
 		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,

@@ -76,7 +76,7 @@ func (d *decoder) clear() {
 			break
 		}
 		s.request.Id, s.request.Timeout, s.request.Op = 0, 0, nil
-		s.request.Traceparent, s.request.RequestId = "", ""
+		s.request.Traceparent, s.request.RequestId, s.request.BeginBy, s.request.Repeat = "", "", 0, 0
 		s.clearOps()
 	}
 	clear(d.requests)
@@ -154,6 +154,10 @@ func (s *decoded) decode(b []byte, entries *int) error {
 				s.request.Op = op
 			}
 			r.fail(decodeUpdate(op.Update, r.bytes(), entries))
+		case 12:
+			s.request.BeginBy = int64(r.varint())
+		case 13:
+			s.request.Repeat = dynamov1.RepeatKind(r.varint())
 		}
 	}
 	return r.err

@@ -74,7 +74,7 @@ func (s *service) handshake(over *framed) error {
 	if st.Layouts.Reading() == nil || s.isStopping() {
 		return errors.New("the node is not ready or is stopping")
 	}
-	hello := &dynamov1.TopologyReply{Cluster: st.Cluster, Datacentre: st.Decisions.Home}
+	hello := &dynamov1.TopologyReply{Cluster: st.Cluster, Datacentre: st.Decisions.Home, Clock: s.now()}
 	if _, err := hello.MarshalToSizedBufferVT(over.Alloc(hello.SizeVT())); err != nil {
 		return err
 	}

@@ -47,7 +47,9 @@ type Options struct {
 	Stopping <-chan struct{}
 	// Connections gets the start and end of each request. It may be nil.
 	Connections Connections
-	Logger      *slog.Logger
+	// Clock returns the time on which the backend compares core.Request.BeginBy. nil means that clients do not get it.
+	Clock  func() time.Duration
+	Logger *slog.Logger
 }
 
 // service implements dynamo.v1.KV, dynamo.v1.Lists and dynamo.v1.Types. It is safe for concurrent use.
@@ -63,7 +65,8 @@ type service struct {
 	memory  memory
 
 	stopping    <-chan struct{}
-	connections Connections // may be nil
+	connections Connections          // may be nil
+	clock       func() time.Duration // may be nil
 
 	list  server.Lister
 	lists *semaphore.Weighted // limits concurrent calls of list
@@ -102,7 +105,7 @@ func (s *Service) Close() { s.service.framed.Close() }
 func newService(o Options) *service {
 	s := &service{
 		backend: o.Backend, limits: o.Limits, tracer: o.Tracer, users: o.Users, logger: o.Logger, overloaded: newRefusals(),
-		stopping: o.Stopping, connections: o.Connections, open: sessions{all: map[*session]struct{}{}},
+		stopping: o.Stopping, connections: o.Connections, clock: o.Clock, open: sessions{all: map[*session]struct{}{}},
 		list: server.ListKeys, lists: semaphore.NewWeighted(maxLists),
 	}
 	s.framed = frame.NewServer(s.serveFrames)
@@ -142,12 +145,23 @@ func (s *service) write(ctx context.Context, q *core.Request, refused error) (*d
 	return e.written(q, r), nil
 }
 
+// now returns the time that clients get with their replies, or 0.
+func (s *service) now() int64 {
+	if s.clock == nil {
+		return 0
+	}
+	return int64(s.clock())
+}
+
 // do executes the request of a unary call. refused is the error of its parser, or nil.
 func (s *service) do(ctx context.Context, q *core.Request, refused error) (core.Result, error) {
 	defer s.end(s.begin(ctx))
 	o, traceparent := incoming(ctx)
 	if refused != nil {
 		return core.Result{}, s.fail(ctx, &o, q, refusal(q.Op, refused))
+	}
+	if !q.Options.WriteID.IsZero() { // a single call cannot say whether it is the first one
+		q.Options.Repeat = core.RepeatNamed
 	}
 	need := sizeOf(q)
 	if !s.memory.reserve(0, need) {

@@ -266,6 +266,13 @@ func (s *service) read(q *core.Request, r *dynamov1.Request) (time.Duration, err
 	if err := s.parse(q, r); err != nil {
 		return 0, err
 	}
+	if r.Repeat < 0 || r.Repeat > dynamov1.RepeatKind_REPEAT_KIND_NAMED {
+		return 0, invalidf("repeat is %d; it must be between 0 and %d", r.Repeat, dynamov1.RepeatKind_REPEAT_KIND_NAMED)
+	}
+	if !q.Options.WriteID.IsZero() {
+		q.Options.Repeat = core.Repeat(r.Repeat) // the numbers are the same
+	}
+	q.BeginBy = time.Duration(r.BeginBy)
 	return s.timeoutOf(q, r.Timeout)
 }
 
@@ -363,6 +370,7 @@ func (t *session) Next(alloc func(size int) []byte, prompt bool) frame.Waiting {
 	}
 	t.sending, t.calls = t.calls[:n], t.calls[n:]
 	t.sendingRejections, t.nextRejections = rejected, t.nextRejections[rejected:]
+	t.encoder.replies.Clock = t.service.now()
 	t.encoder.encode(alloc)
 	return frame.Written
 }

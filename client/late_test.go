@@ -1,0 +1,87 @@
+package client_test
+
+import (
+	"testing"
+	"time"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/client"
+)
+
+// fakeClock is the time of the fake nodes, which stands still.
+const fakeClock = time.Hour
+
+// startTimed is startFakes with nodes that send their clocks.
+func startTimed(t *testing.T, cfg *client.Config, answers ...func(*dynamov1.Request) *dynamov1.Reply) ([]*fakeNode, *client.Client) {
+	t.Helper()
+	fakes, c := startFakes(t, cfg, answers...)
+	for _, f := range fakes {
+		f.clock.Store(int64(fakeClock))
+	}
+	return fakes, c
+}
+
+func TestNextNodeIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
+	cfg := patient()
+	cfg.AttemptTimeout = 50 * time.Millisecond
+	began := time.Now() // before any node has sent its clock
+	asked := make(chan time.Duration, 1)
+	fakes, c := startTimed(t, cfg, silent, func(r *dynamov1.Request) *dynamov1.Reply {
+		if isPut(r) {
+			asked <- time.Since(began)
+		}
+		return succeeds(r)
+	})
+	if _, err := c.Put(t.Context(), key, []byte("v"), nil, client.Overwrite()); err != nil {
+		t.Fatal(err)
+	}
+	first, second := fakes[0].await(1, isPut)[0], fakes[1].puts()[0]
+	if limit, after := time.Duration(first.BeginBy)-fakeClock, <-asked; first.BeginBy == 0 || limit > after {
+		t.Errorf("the first node may begin for %v, and the second is asked after %v", limit, after)
+	}
+	if first.Repeat != dynamov1.RepeatKind_REPEAT_KIND_UNSPECIFIED || second.Repeat != dynamov1.RepeatKind_REPEAT_KIND_UNANSWERED {
+		t.Errorf("the tries are marked as %v and %v", first.Repeat, second.Repeat)
+	}
+}
+
+func TestLateWriteIsSentAgainWithMoreTime(t *testing.T) {
+	cfg := patient()
+	cfg.AttemptTimeout = 20 * time.Second
+	fakes, c := startTimed(t, cfg, first(1, fails(dynamov1.Reason_REASON_TIMEOUT, notWritten), succeeds))
+	if _, err := c.Put(t.Context(), key, []byte("v"), nil, client.WithIdempotencyKey("k")); err != nil {
+		t.Fatal(err)
+	}
+	puts := fakes[0].puts()
+	if len(puts) != 2 || time.Duration(puts[1].BeginBy-puts[0].BeginBy) < cfg.AttemptTimeout/2 {
+		t.Fatalf("the node was asked %v", puts)
+	}
+	if puts[0].Repeat != dynamov1.RepeatKind_REPEAT_KIND_NAMED {
+		t.Errorf("a write with an idempotency key is marked as %v", puts[0].Repeat)
+	}
+}
+
+// The first node answers after the second one was asked. The caller gets its answer when the second one may no longer
+// begin the write.
+func TestAnswerWaitsWhileAnotherNodeMayBegin(t *testing.T) {
+	cfg := patient()
+	cfg.AttemptTimeout = 50 * time.Millisecond
+	asked := make(chan struct{})
+	_, c := startTimed(t, cfg, func(r *dynamov1.Request) *dynamov1.Reply {
+		if isPut(r) {
+			<-asked
+		}
+		return succeeds(r)
+	}, func(r *dynamov1.Request) *dynamov1.Reply {
+		if isPut(r) {
+			close(asked)
+		}
+		return nil
+	})
+	began := time.Now()
+	if _, err := c.Put(t.Context(), key, []byte("v"), nil, client.Overwrite()); err != nil {
+		t.Fatal(err)
+	}
+	if took := time.Since(began); took < 2*cfg.AttemptTimeout {
+		t.Errorf("the put has returned after %v", took)
+	}
+}
