@@ -159,7 +159,7 @@ func New(o Options) (*Runtime, error) {
 func (r *Runtime) publish() {
 	if v := r.machine.View(); v != nil {
 		if before := r.view.Swap(v); before != nil && before.Cluster == v.Cluster && before.Agreed < v.Agreed {
-			r.logger.Info("the members have agreed on a format of messages; programs that cannot read it are refused", "format", v.Agreed)
+			r.logger.Warn("the members have agreed on a format of messages; programs that cannot read it are refused", "format", v.Agreed)
 		}
 		for _, l := range r.shards {
 			l.do(func(now core.Now, out *core.Out) { l.shard.SetView(now, v, out) })
