@@ -75,3 +75,30 @@ func TestTrimModel(t *testing.T) {
 		})
 	})
 }
+
+// The shares of a map that has ended are remnants too. The node that trims keeps only those of other nodes.
+func TestTrimEndedShares(t *testing.T) {
+	c := newCounted()
+	n0, n1 := &c.nodes[0], &c.nodes[1]
+	apply := func(n *countedNode, set version.Siblings, change Change, expires int64) version.Siblings {
+		u := Update{Type: Map, Changes: []Change{change}}
+		r, code := u.Apply(set, Stamp{Actor: c.actor(n), Wall: 1, Expires: expires, Lives: true})
+		if code != kv.CodeOK {
+			t.Fatal(code)
+		}
+		return r.Set
+	}
+	set := apply(n0, version.Siblings{}, Change{Action: Add, Field: []byte("own"), Number: 1}, 0)
+	set = apply(n1, set, Change{Action: Add, Field: []byte("other"), Number: 1}, 0)
+	set = apply(n0, set, Change{Action: End}, 5).Drop(5)
+	set, _ = trim(set, c.actor(n0), set.Clock)
+	var left []string
+	for i := range set.Versions {
+		if v := &set.Versions[i]; isRemnant(v) {
+			left = append(left, string(nameOf(v)))
+		}
+	}
+	if typ, _ := Read(set, 5); typ != None || len(left) != 1 || left[0] != "other" {
+		t.Errorf("the key is a %s with the remnants %q, want none with only the other node's", typ, left)
+	}
+}
