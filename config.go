@@ -148,7 +148,8 @@ type Config struct {
 	Transport string
 	// Addresses of nodes of the cluster to join.
 	//
-	// A new node without seeds forms a cluster of its own. Up to 256 addresses are allowed.
+	// A new node without seeds forms a cluster of its own. If it gets seeds later, it joins their
+	// cluster only while it is alone and has no keys. Up to 256 addresses are allowed.
 	Seeds []string
 	// Number of equal new nodes that form a cluster together, between 2 and 1024, or 0 (off);
 	// all of them need the same number and list of addresses to join.

@@ -21,6 +21,9 @@ type Status struct {
 	// RemovedBy is a member that has removed this node by force, or empty. They belong to two
 	// clusters now.
 	RemovedBy string
+	// NotJoined names an address of Config.Seeds that is in another cluster, and says why this
+	// node does not join that cluster and what to do. It is empty if there is no such address.
+	NotJoined string
 	// UnderReplicated means that the cluster has fewer than N nodes to store a key.
 	UnderReplicated bool
 	// Reachable is the number of other members that have answered this node recently.
@@ -156,7 +159,7 @@ func statusOf(st core.ClusterStatus) Status {
 			Version: s.Layout.Version, Partitions: s.Layout.Partitions, Replicas: s.Layout.Replicas, R: s.Layout.R, W: s.Layout.W,
 			Stable: st.Layouts.Phase == core.PhaseDone, Blocked: s.Transition.Blocked,
 		},
-		RemovedBy: s.RemovedBy, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
+		RemovedBy: s.RemovedBy, NotJoined: s.NotJoined, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
 		AntiEntropy: AntiEntropy(s.AntiEntropy),
 		Hints: Hints{
 			Bytes: s.Hints.Bytes, MaxBytes: s.Hints.MaxBytes, Pending: make(map[string]uint64, len(s.Hints.Pending)),

@@ -118,7 +118,8 @@ files of the node. It reads them again without a restart.`,
 			return err
 		}
 		return c.save(cmd, made, args[0], fmt.Sprintf("the node %s at %s", node, strings.Join(hosts, ", ")), fmt.Sprintf(
-			"Copy both files and %s to the node, and start it with them:\n  dynamo serve --id %s --listen %s %s --node-certificates",
+			"Copy both files and %s to the node, and start it with them:\n  dynamo serve --id %s --listen %s %s --node-certificates\n"+
+				"Add --join HOST:PORT, with the address of a running node, unless this is the first node of its cluster.",
 			c.path(authorityName+".pem"), node, shellWord(bracketed(hosts[0])+":7171"), c.tlsFlags(args[0])))
 	}
 	cmd.PreRunE = c.check

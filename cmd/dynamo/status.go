@@ -143,6 +143,9 @@ func (st *status) notes() []string {
 	if st.RemovedBy != "" {
 		notes = append(notes, fmt.Sprintf("%s and others have removed this node with --force, and refuse its messages; to join them, start it with an empty data directory", st.RemovedBy))
 	}
+	if st.NotJoined != "" {
+		notes = append(notes, st.NotJoined)
+	}
 	if st.UnderReplicated {
 		notes = append(notes, fmt.Sprintf("under-replicated: fewer than %s", plural(st.Layout.Replicas, "node")))
 	}

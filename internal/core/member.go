@@ -328,6 +328,9 @@ type ClusterStatus struct {
 	Decisions decision.State
 	// ExpelledBy is a member that has removed this node by force, because it was lost.
 	ExpelledBy id.Node
+	// NotJoined names a configured seed that is in another cluster, and says why this node does not
+	// join that cluster and what the operator can do. It is empty if there is no such seed.
+	NotJoined string
 	// StopKnown reports whether all peers that are alive know that this process stops.
 	StopKnown bool
 	// Replicas is the configured N. UnderReplicated reports whether the newest layout has fewer

@@ -154,6 +154,12 @@
 // Two such nodes must not swap their clusters. So a node that wants to leave admits no
 // joiner, and a node that has admitted a joiner stays for a while.
 //
+// Such a node also leaves without a Join request, if a configured seed is in another cluster:
+// its first start lacked the seeds. It asks its seeds for their clusters in each round, and
+// asks only the first one in another cluster to admit it. So nodes with the same list choose
+// the same cluster. If this seed wants to leave too, both admit joiners again until their next
+// rounds, which begin at different times. A node that must stay says why in its status.
+//
 // Two new nodes that are each other's seeds wait for ever, and their status says so. The
 // first node of a cluster must have no seeds, or only its own address, unless equal nodes
 // form the cluster together.

@@ -65,7 +65,7 @@ func (m *Machine) gossipRound(now core.Now, regular bool, out *core.Out) {
 
 // afterRound does the periodic work that follows each regular round.
 func (m *Machine) afterRound(now core.Now, out *core.Out) {
-	if len(m.seeds) > 0 && m.rounds%seedRounds == 1 {
+	if len(m.seeds) > 0 && m.rounds%seedRounds == 1 && !m.checksSeeds() {
 		if i := m.rng.IntN(len(m.seeds)); m.seeds[i].latest != ownAddress && !m.isOlderAt(m.seeds[i].addr) {
 			m.sendToSeed(now, i, m.cluster, out)
 		}
@@ -336,6 +336,7 @@ func (m *Machine) handleReply(now core.Now, e *core.Envelope, state *core.Gossip
 		return
 	}
 	s := m.seedOf(e)
+	wasForeign := s != nil && m.isForeign(s)
 	if s != nil {
 		s.setAnswer(now, inCluster, state.Cluster, "")
 	}
@@ -360,12 +361,15 @@ func (m *Machine) handleReply(now core.Now, e *core.Envelope, state *core.Gossip
 			m.handleProbeResult(now, e, true)
 			m.handleDigestAnswer(now, e, &state.Digest, out)
 		}
-	case s != nil && (m.cluster == 0 || m.leaving):
+	case s != nil && (m.cluster == 0 || m.leaving && s.asked):
 		m.handleJoinAnswer(now, s, e, state, out)
 	case m.expects() && e.Req == m.reqID(e.Req.Slot()): // a candidate has found a cluster
 		m.handleJoinAnswer(now, &seed{addr: sender.Addr}, e, state, out)
 	default:
 		m.counters.Foreign++
+		if s != nil && !wasForeign && s == m.firstSeed() {
+			m.nextSeedRequest = now.Mono // join before a client writes a key
+		}
 	}
 }
 

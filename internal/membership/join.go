@@ -26,9 +26,11 @@ const (
 // seed is the address of a node through which this node joins, with its latest answer.
 type seed struct {
 	addr       string
+	configured bool // it is in Config.Seeds, and not only in a Join request
+	asked      bool // the latest request of askSeeds has asked it to admit this node
 	latest     seedAnswer
 	answeredAt time.Duration // when the latest answer arrived
-	cluster    uint64        // of an answer inCluster
+	cluster    uint64        // of an answer inCluster or refused
 	reason     string        // of an answer refused
 }
 
@@ -60,7 +62,7 @@ func (m *Machine) addSeed(addr string) int {
 	if i := slices.IndexFunc(m.seeds, func(s seed) bool { return s.addr == addr }); i >= 0 {
 		return i
 	}
-	s := seed{addr: addr}
+	s := seed{addr: addr, configured: slices.Contains(m.cfg.Seeds, addr)}
 	if addr == m.cfg.Addr {
 		s.latest = ownAddress
 	}
@@ -111,12 +113,16 @@ func (m *Machine) checkJoin(j *core.Request) (core.Code, string) {
 
 // needsSeeds reports whether this node must ask its seeds.
 func (m *Machine) needsSeeds() bool {
-	return len(m.joins) > 0 || m.cluster == 0 && m.hasOtherSeeds() || m.expects()
+	return len(m.joins) > 0 || m.cluster == 0 && m.hasOtherSeeds() || m.expects() || m.checksSeeds()
 }
 
 // askSeeds sends a request to the seeds: to all of them if this node has no cluster,
-// otherwise to those of the waiting Join requests.
+// otherwise to those of the waiting Join requests, or to the configured ones.
 func (m *Machine) askSeeds(now core.Now, out *core.Out) {
+	if m.checksSeeds() {
+		m.checkSeeds(now, out)
+		return
+	}
 	m.leaving = len(m.joins) > 0 && m.cluster != 0 && m.reasonToStay(now, out) == ""
 	cluster := m.cluster
 	if m.leaving {
@@ -125,6 +131,7 @@ func (m *Machine) askSeeds(now core.Now, out *core.Out) {
 	for i, s := range m.seeds {
 		wanted := m.cluster == 0 || slices.ContainsFunc(m.joins, func(j join) bool { return slices.Contains(j.seeds, i) })
 		if wanted && s.latest != ownAddress {
+			m.seeds[i].asked = cluster == 0
 			m.sendToSeed(now, i, cluster, out)
 		}
 	}
@@ -133,14 +140,18 @@ func (m *Machine) askSeeds(now core.Now, out *core.Out) {
 	}
 }
 
+// isAlone reports whether this node is the only member of its cluster.
+func (m *Machine) isAlone() bool {
+	layouts := m.layouts.Live
+	return len(m.peers) == 0 && len(layouts) == 1 && len(layouts[0].Members()) == 1 && layouts[0].Has(m.self.ID)
+}
+
 // reasonToStay returns why this node must not leave its cluster, or "" if it may leave.
 func (m *Machine) reasonToStay(now core.Now, out *core.Out) string {
 	if m.cluster == 0 {
 		return ""
 	}
-	layouts := m.layouts.Live
-	alone := len(m.peers) == 0 && len(layouts) == 1 && len(layouts[0].Members()) == 1 && layouts[0].Has(m.self.ID)
-	if !alone {
+	if !m.isAlone() {
 		return fmt.Sprintf("this node is in cluster %016x with %d members", m.cluster, len(m.peers)+1)
 	}
 	if now.Mono < m.lastJoinerUntil {
@@ -243,16 +254,16 @@ func (m *Machine) liveHolder(now core.Now, joiner core.Member) (core.Member, boo
 // handleJoinAnswer handles a seed's answer while this node looks for a cluster.
 func (m *Machine) handleJoinAnswer(now core.Now, s *seed, e *core.Envelope, state *core.GossipState, out *core.Out) {
 	if len(state.Layouts.Live) == 0 {
-		s.setAnswer(now, refused, 0, m.refusalReason(e, state))
+		s.setAnswer(now, refused, state.Cluster, m.refusalReason(e, state))
 		return
 	}
 	if checkLayouts(state.Layouts) != nil || tooFarAhead(state.Layouts.Stamp().Layout.Number, 0) {
 		m.counters.Invalid++
-		s.setAnswer(now, refused, 0, fmt.Sprintf("seed %s sent invalid layouts", s.addr))
+		s.setAnswer(now, refused, state.Cluster, fmt.Sprintf("seed %s sent invalid layouts", s.addr))
 		return
 	}
 	if err := checkFormat(&state.Decisions); err != nil {
-		s.setAnswer(now, refused, 0, err.Error())
+		s.setAnswer(now, refused, state.Cluster, err.Error())
 		return
 	}
 	if m.reasonToStay(now, out) != "" {
@@ -323,7 +334,11 @@ func (m *Machine) finishJoins(now core.Now, out *core.Out) {
 		out.Replies = append(out.Replies, core.Reply{Request: j.request, Result: core.Result{Code: code}, Detail: why})
 	}
 	m.joins = waiting
-	if len(m.joins) == 0 {
+	foreign := m.foreignSeed()
+	if foreign == nil {
+		m.notJoined = ""
+	}
+	if len(m.joins) == 0 && (foreign == nil || !foreign.asked) {
 		m.leaving = false
 	}
 }

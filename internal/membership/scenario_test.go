@@ -370,6 +370,9 @@ func (p *player) showStatus(d *datadriven.TestData) {
 		if len(s.Blocking) > 0 {
 			fmt.Fprintf(&p.output, ", blocked by %v", s.Blocking)
 		}
+		if s.NotJoined != "" {
+			fmt.Fprintf(&p.output, ", not joined: %s", p.anonymous(s.NotJoined))
+		}
 		if !s.Serving {
 			fmt.Fprintf(&p.output, ", waits for %s", p.anonymous(s.WaitsFor))
 		}

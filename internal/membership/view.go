@@ -108,6 +108,7 @@ func (m *Machine) Status() core.ClusterStatus {
 	}
 	s.WaitsFor = m.waitReason()
 	s.Serving = s.WaitsFor == ""
+	s.NotJoined = m.notJoined
 	s.FixedMembers = !m.cfg.LayoutAuto
 	return s
 }

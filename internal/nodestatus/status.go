@@ -21,7 +21,9 @@ type Status struct {
 	Members  []Member `json:"members"`
 	Layout   Layout   `json:"layout"`
 	// RemovedBy is a member that has removed this node by force. They belong to two clusters now.
-	RemovedBy       string `json:"removed_by,omitempty"`
+	RemovedBy string `json:"removed_by,omitempty"`
+	// NotJoined says why this node does not join the cluster of a seed, and what to do.
+	NotJoined       string `json:"not_joined,omitempty"`
 	UnderReplicated bool   `json:"under_replicated"`
 	Reachable       int    `json:"reachable"` // other members that have answered recently
 	Isolated        bool   `json:"isolated"`  // there are other members, and none is reachable
@@ -166,6 +168,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		WaitsFor:          st.WaitsFor,
 		Members:           membersOf(&st),
 		Layout:            Layout{Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W, Phase: st.Layouts.Phase.String()},
+		NotJoined:         st.NotJoined,
 		RemovedBy:         string(st.ExpelledBy),
 		UnderReplicated:   st.UnderReplicated,
 		Reachable:         st.Reachable,

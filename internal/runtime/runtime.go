@@ -182,6 +182,12 @@ func (r *Runtime) publish() {
 	if before.Serving && !status.Serving {
 		r.logger.Error("this node has stopped serving", "waits_for", status.WaitsFor)
 	}
+	if before.Cluster != 0 && before.Cluster != status.Cluster && status.Serving {
+		r.logger.Info("this node has left its own empty cluster and joined that of a seed", "cluster", fmt.Sprintf("%016x", status.Cluster))
+	}
+	if status.NotJoined != "" && status.NotJoined != before.NotJoined {
+		r.logger.Warn("this node does not join the cluster of a seed", "reason", status.NotJoined)
+	}
 	r.logSpace(before.Space, status.Space)
 	if before.Alarms != status.Alarms {
 		r.logger.Error("this node, or a peer, has lost data that it had acknowledged, or sends what breaks an invariant",

@@ -17,6 +17,8 @@ type healthJSON struct {
 	WaitsFor string `json:"waits_for,omitempty"`
 	Room     string `json:"room,omitempty"` // low or full
 	Isolated bool   `json:"isolated,omitempty"`
+	// NotJoined says why this node does not join the cluster of a seed, and what to do.
+	NotJoined string `json:"not_joined,omitempty"`
 	// Reachable is absent if the request has no peers parameter.
 	Reachable *int   `json:"reachable,omitempty"`
 	Reason    string `json:"reason,omitempty"`
@@ -36,7 +38,7 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	st := s.backend.Status()
-	out := healthJSON{Status: "serving", Node: string(st.Self)}
+	out := healthJSON{Status: "serving", Node: string(st.Self), NotJoined: st.NotJoined}
 	healthy := true
 	switch {
 	case s.stopping.Load():

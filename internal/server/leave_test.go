@@ -94,6 +94,13 @@ func TestHealthOfAnIsolatedNode(t *testing.T) {
 	}
 }
 
+func TestHealthOfANodeInTheWrongCluster(t *testing.T) {
+	w := call(t, &fake{status: core.ClusterStatus{Self: "n1", Serving: true, NotJoined: "why"}}, http.MethodGet, "/health", "")
+	if want := `{"status":"serving","node":"n1","not_joined":"why"}` + "\n"; w.Code != http.StatusOK || w.Body.String() != want {
+		t.Errorf("%d %s\nwant 200 %s", w.Code, w.Body, want)
+	}
+}
+
 // A client that waits for 100 Continue gets its refusal without it, if the header of the
 // request is reason enough.
 func TestRefusedWithoutContinue(t *testing.T) {
