@@ -501,3 +501,46 @@ func TestLargeWritesAreNotSentAgainTooSoon(t *testing.T) {
 		}
 	}
 }
+
+// setTrips sets the round trip to all peers.
+func (b *bench) setTrips(trip time.Duration) {
+	for i := range b.Coordinator.view.Peers {
+		b.Coordinator.view.Peers[i].Trip = trip
+	}
+}
+
+func TestPeersGetTheirRoundTripBesideTheTimeout(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.setTrips(324 * ms)
+	b.submit(b.put(true))
+	b.flush()
+	b.pass(623 * ms)
+	if len(b.reports) > 0 {
+		t.Errorf("before their time is over, the peers are reported with %+v", b.reports)
+	}
+	b.pass(ms)
+	if len(b.reports) != 2 {
+		t.Errorf("after their time, the peers are reported with %+v", b.reports)
+	}
+}
+
+// A node that takes all others for dead asks them once, and refuses its client soon.
+func TestIsolatedNodeRefusesSoon(t *testing.T) {
+	for _, nodes := range []int{3, 6} {
+		for _, quorum := range []core.Quorum{core.QuorumSloppy, core.QuorumStrict} {
+			for _, op := range []core.Op{core.OpGet, core.OpPut, core.OpDelete, core.OpUpdate} {
+				b := newBench(t, "a", nodes)
+				b.typesView(b.Coordinator.view.ReadLayout())
+				b.believe(core.Dead, "b", "c", "d", "e", "f")
+				r := b.put(nodes == 3)
+				r.Op, r.Value, r.Options.Quorum, r.Options.Overwrite = op, increment(1).Encode(), quorum, op != core.OpGet
+				b.submit(r)
+				b.flush()
+				b.pass(100 * ms)
+				if len(b.replies) != 1 || b.replies[0].Result.Code != core.CodeQuorum || len(b.sent) == 0 {
+					t.Errorf("%d nodes, quorum %d, %v: it has asked %v, and answered %+v", nodes, quorum, op, b.targets(), b.replies)
+				}
+			}
+		}
+	}
+}

@@ -52,7 +52,7 @@ type try struct {
 	attempt   uint32
 	start     uint64        // of the node
 	asksClock bool          // the try has no write, and asks only for the node's clock
-	slack     time.Duration // that the node gets beside PeerTimeout
+	slack     time.Duration // that the node gets beside its timeout, after it was late
 	late      int           // tries that it has refused as late
 	// refused is set at the first refusal. Those of older releases do not name their attempt, so another one may be a
 	// copy of it, though the try that followed is being executed.
@@ -120,7 +120,6 @@ func (f *forwarding) executorFor(now core.Now, p *peer) *executor {
 	if !ok {
 		return nil
 	}
-	p.forward.slack = max(p.forward.slack, clock.Trip)
 	until := min(f.limit(), now.Mono+forwardLimit)
 	if !f.counts() { // otherwise there is no next node
 		until = min(until, f.answerDue(now, p, len(f.Value)))
@@ -162,7 +161,7 @@ func (f *forwarding) noteRefusal(now core.Now, p *peer, m *core.Refused) (failed
 
 // readClock notes the time in a node's answer.
 func (f *forwarding) readClock(now core.Now, p *peer, clock time.Duration) {
-	f.c.clocks.add(p.node, p.forward.start, remoteclock.Reading{At: now.Mono, Remote: clock, Trip: now.Mono - p.sent})
+	f.c.clocks.add(p.node, p.forward.start, remoteclock.Reading{At: now.Mono, Remote: clock})
 }
 
 func (r *request) executor(n id.Node) int {
@@ -234,7 +233,7 @@ func (f *forwarding) settle(now core.Now, out *core.Out) {
 		return
 	}
 	if len(f.executors) > 0 && f.counts() { // also when the layout has changed: this node may be an owner now
-		if !f.open() {
+		if !slices.ContainsFunc(f.peers, func(p peer) bool { return p.state == asked }) {
 			f.fail(now, out)
 		}
 		return

@@ -197,8 +197,9 @@ func (b *bench) tellClock(trip time.Duration) (core.Envelope, *core.Forward) {
 }
 
 func TestNextOwnerIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
-	for _, trip := range []time.Duration{0, 2 * ms, 280 * ms} {
+	for _, trip := range []time.Duration{0, 2 * ms, 324 * ms} {
 		b := forwardsWithClocks(t)
+		b.setTrips(trip)
 		b.submit(b.put(false))
 		_, m := b.tellClock(trip)
 		if left := m.BeginBy - b.peerClock() - trip/2; left < 299*ms {

@@ -16,6 +16,10 @@ const (
 	// newer view has come by then.
 	staleRetry = 50 * time.Millisecond
 
+	// deadTimeout is how long a peer that is dead has to answer. It is asked only if no other node can do the work.
+	// Gossip goes on asking it and has had no answer, so its client is better served by a quick refusal.
+	deadTimeout = 30 * time.Millisecond
+
 	// lateShare is the part of PeerTimeout by which a loop may be late to notice that a peer has
 	// not answered in time. Above it the loop was busy or stood still, and the answer may be in
 	// its own queue.
@@ -51,7 +55,7 @@ type peer struct {
 	forward  try              // the latest one
 	missed   bool             // a question to it has failed: fallbacks vote for it until it answers
 	// lastResort is set if the peer is asked although its breaker is open, because there is no
-	// other node to ask. lastTry is set if its retries were used up before that.
+	// other node to ask. lastTry is set if its retries were used up before that, or if it is dead.
 	lastResort, lastTry bool
 
 	trace    *core.Trace // of the wait for its answer; nil: not traced, or over
@@ -158,10 +162,28 @@ func (r *request) ask(now core.Now, p *peer, out *core.Out) {
 	r.arm()
 }
 
-// answerDue returns when a peer that is asked now counts as failed. A large set takes longer, and so does a forward over
-// a long link. Half of the time that is left is for other nodes, in case this one does not answer.
+// timeoutOf returns how long a peer has to answer a small request.
+func (c *Coordinator) timeoutOf(n id.Node) time.Duration {
+	p, _ := c.view.Peer(n)
+	if p.Status == core.Dead {
+		return min(c.config.PeerTimeout, deadTimeout) + p.Trip
+	}
+	return c.config.PeerTimeout + p.Trip
+}
+
+// longestTimeout returns the longest time that a peer of the request has to answer.
+func (r *request) longestTimeout() time.Duration {
+	longest := r.c.config.PeerTimeout
+	for i := range r.peers {
+		longest = max(longest, r.c.timeoutOf(r.peers[i].node))
+	}
+	return longest
+}
+
+// answerDue returns when a peer that is asked now counts as failed. A large set takes longer, and so does a write that
+// was late. Half of the time that is left is for other nodes, in case this one does not answer.
 func (r *request) answerDue(now core.Now, p *peer, bytes int) time.Duration {
-	return now.Mono + r.c.config.PeerTimeout + min(peercall.Transfer(bytes, 0)+p.forward.slack, (r.Deadline-now.Mono)/2)
+	return now.Mono + r.c.timeoutOf(p.node) + min(peercall.Transfer(bytes, 0)+p.forward.slack, (r.Deadline-now.Mono)/2)
 }
 
 // deliver takes a peer's answer.
@@ -280,12 +302,15 @@ func (r *request) timedOut(now core.Now, p *peer, out *core.Out) {
 	if now.Mono-p.due > r.c.config.PeerTimeout/lateShare {
 		why = peercall.Late
 	}
-	switch r.task {
-	case &r.forward:
+	known, _ := r.c.view.Peer(p.node)
+	switch {
+	case known.Status == core.Dead:
+		p.lastTry = true
+	case r.task == &r.forward:
 		p.due = core.Never // it may still answer, and another owner is asked
 		r.c.caller.Failed(&p.call, why, out)
 		return
-	case &r.probe:
+	case r.task == &r.probe:
 		peercall.ReportSlow(p.node, now.Mono-p.sent, out)
 	}
 	r.failed(now, p, why, out)

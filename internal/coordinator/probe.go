@@ -52,7 +52,7 @@ func (c *Coordinator) probeBeside(now core.Now, r *request, out *core.Out) {
 		return
 	}
 	beside.task, beside.replied = &beside.probe, true
-	beside.Request = &core.Request{Op: core.OpGet, Key: r.Key, Deadline: now.Mono + 2*c.config.PeerTimeout} // it ends by its timeout
+	beside.Request = &core.Request{Op: core.OpGet, Key: r.Key, Deadline: now.Mono + 2*c.timeoutOf(node)} // it ends by its timeout
 	beside.began, beside.partition = now.Mono, r.partition
 	c.background++
 	c.counters.Calls.Probes++

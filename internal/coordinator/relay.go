@@ -53,9 +53,9 @@ func (c *Coordinator) relayTo(now core.Now, w *writing, s *core.Site, out *core.
 	}
 	r.task, r.replied, r.partition, r.began = &r.relay, true, w.partition, now.Mono
 	r.relay.site, r.relay.set, r.relay.hints = s.Owner, w.set, w.standsIn
-	r.Request = &core.Request{Op: core.OpPut, Key: w.Key, Deadline: now.Mono + time.Duration(len(owners)*relayTime)*c.config.PeerTimeout}
-	c.background++
 	r.peers = append(r.peers, owners...)
+	r.Request = &core.Request{Op: core.OpPut, Key: w.Key, Deadline: now.Mono + min(time.Duration(len(owners)*relayTime)*r.longestTimeout(), id.MaxMessageAge)}
+	c.background++
 	r.ask(now, r.nextIdle(), out)
 }
 

@@ -130,7 +130,7 @@ func (r *repairing) end(now core.Now, result core.Result, out *core.Out) {
 // deadline returns when the repair is given up: each owner is asked once. A message that is made from
 // a request's state must not outlive the request's own messages.
 func (r *repairing) deadline(now core.Now) time.Duration {
-	return min(now.Mono+r.c.config.PeerTimeout+peercall.Transfer(r.read.merged.Size(), 0), r.began+id.MaxMessageAge)
+	return min(now.Mono+r.longestTimeout()+peercall.Transfer(r.read.merged.Size(), 0), r.began+id.MaxMessageAge)
 }
 
 // isBehind reports whether a node has answered as an owner, with less than all answers together.

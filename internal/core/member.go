@@ -263,6 +263,7 @@ type Peer struct {
 	Status   Status
 	P95      time.Duration // response times of recent requests; 0: not known
 	P99      time.Duration
+	Trip     time.Duration // round trip of the network; 0: not known, or short
 	// Circuit is the state of the breaker for this peer.
 	Circuit Circuit
 }

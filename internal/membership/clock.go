@@ -21,9 +21,8 @@ type clocks struct {
 }
 
 // compareClock compares the wall clock of a peer with this node's, at the answer to a request.
-func (m *Machine) compareClock(now core.Now, p *peer, e *core.Envelope, wall int64) {
-	trip := now.Mono - time.Duration(e.Start)
-	if wall == 0 || e.Req != m.reqID(e.Req.Slot()) || trip < 0 || trip > maxClockTrip {
+func (m *Machine) compareClock(now core.Now, p *peer, trip time.Duration, wall int64) {
+	if wall == 0 || trip > maxClockTrip {
 		return
 	}
 	p.clockOrigin, p.clockKnown, m.clocks.compared = time.Duration(wall)+trip/2-now.Mono, true, true

@@ -416,8 +416,9 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	if f := max(state.Format, core.FormatReleased); p.format != f && !m.isTooOld(f) {
 		p.format, m.trialSince, m.viewDirty, m.upkeepDue = f, now.Mono, true, true
 	}
-	if e.Reply {
-		m.compareClock(now, p, e, state.Wall)
+	if trip := now.Mono - time.Duration(e.Start); e.Reply && e.Req == m.reqID(e.Req.Slot()) && trip >= 0 {
+		m.viewDirty = p.health.link.add(trip) || m.viewDirty
+		m.compareClock(now, p, trip, state.Wall)
 	}
 	if foreign {
 		p.stamp, p.decided = versionOfSite(state.Sites, m.self.Site)

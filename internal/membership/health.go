@@ -76,6 +76,7 @@ type health struct {
 	failedAt time.Duration
 
 	latencies latencies
+	link      link
 }
 
 // newHealth returns the state of a new or restarted peer, which counts as alive.

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/latency"
@@ -45,4 +46,30 @@ func (l *latencies) refresh(now time.Duration, c latency.Config) (changed bool) 
 // differs reports whether a percentile has changed by more than minLatencyChange.
 func differs(old, now time.Duration) bool {
 	return math.Abs(float64(now-old)) > minLatencyChange*float64(old)
+}
+
+const (
+	// minTripChange is by how much a round trip must change to be published. So it is 0 within a datacentre.
+	minTripChange = 10 * time.Millisecond
+
+	// maxTrip limits a round trip. It is longer than that of any link, satellites included.
+	maxTrip = 2 * time.Second
+)
+
+// link has the round trips of the latest gossip with one peer. The shortest one is that of the network. Longer ones show
+// load or a pause, for which a peer gets no more time.
+type link struct {
+	latest [3]time.Duration // the newest first; 0: there were fewer
+	trip   time.Duration    // as published to the shards; 0 until there are three
+}
+
+// add adds a round trip, and reports whether the published one has changed.
+func (l *link) add(trip time.Duration) (changed bool) {
+	l.latest = [...]time.Duration{min(trip, maxTrip), l.latest[0], l.latest[1]}
+	shortest := slices.Min(l.latest[:])
+	if (shortest-l.trip).Abs() < minTripChange || !differs(l.trip, shortest) {
+		return false
+	}
+	l.trip = shortest
+	return true
 }

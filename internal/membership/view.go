@@ -61,6 +61,7 @@ func (m *Machine) peerView(p *peer) core.Peer {
 		Status:   p.health.status,
 		P95:      p.health.latencies.p95,
 		P99:      p.health.latencies.p99,
+		Trip:     p.health.link.trip,
 
 		Circuit: p.circuit(),
 	}

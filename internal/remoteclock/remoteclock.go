@@ -22,8 +22,6 @@ const (
 type Reading struct {
 	At     time.Duration // when the answer arrived
 	Remote time.Duration // the other clock in the answer; 0: it had none
-	// Trip is the time from the question to the answer. A message that is as slow loses at most so much of its time.
-	Trip time.Duration
 }
 
 // Earliest returns what the other clock shows at least at a time. It returns 0 if that is not known.
@@ -36,10 +34,9 @@ func (r Reading) Earliest(at time.Duration) time.Duration {
 }
 
 // Or returns the better one of r and a later reading of the same clock. An answer that was slow to arrive shows too
-// early a time, so the time of r stays until half of MaxAge is over. Trip is always the later one.
+// early a time, so r stays until half of MaxAge is over.
 func (r Reading) Or(later Reading) Reading {
 	if later.Remote < r.Earliest(later.At) && later.At-r.At < MaxAge/2 {
-		r.Trip = later.Trip
 		return r
 	}
 	return later

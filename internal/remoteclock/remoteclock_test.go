@@ -10,7 +10,7 @@ const ms = time.Millisecond
 func TestEarliestIsNeverAheadOfASlowClock(t *testing.T) {
 	// The other clock is an hour ahead and 0.1 % slower. Its answer travels for 40 ms.
 	other := func(at time.Duration) time.Duration { return time.Hour + at - at/1000 }
-	r := Reading{At: time.Second + 40*ms, Remote: other(time.Second), Trip: 80 * ms}
+	r := Reading{At: time.Second + 40*ms, Remote: other(time.Second)}
 	for _, since := range []time.Duration{0, ms, time.Second, MaxAge, time.Hour} {
 		if behind := other(r.At+since) - r.Earliest(r.At+since); behind < 0 || behind > 40*ms {
 			t.Errorf("after %v the estimate is %v behind; want 0 to 40 ms", since, behind)

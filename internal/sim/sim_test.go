@@ -332,3 +332,11 @@ func TestTraceHash(t *testing.T) {
 		seen[a.TraceHash] = seed
 	}
 }
+
+// TestLinkLongerThanThePeerTimeout runs two datacentres whose round trip is longer than the peer timeout. Breakers
+// must close all the same.
+func TestLinkLongerThanThePeerTimeout(t *testing.T) {
+	plan := sim.NewDividedPlan(3, 10*time.Minute)
+	plan.Link.Latency = plan.PeerTimeout * 6 / 10
+	check(t, sim.Run(plan, nil))
+}
