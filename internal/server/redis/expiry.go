@@ -100,16 +100,52 @@ func parseAnyEnd(arg []byte, u unit, command string) (end, string) {
 	return end{given: true, at: from + n*int64(u.size)}, ""
 }
 
+// conditions says which ends EXPIRE may replace. They are tested on what a quorum has, so two clients can both pass them.
+// Then the later end counts.
+type conditions struct{ nx, xx, gt, lt bool }
+
+// parseConditions returns the conditions in the options of EXPIRE, or an error line.
+func parseConditions(options [][]byte) (c conditions, line string) {
+	for _, option := range options {
+		switch {
+		case is(option, "nx"):
+			c.nx = true
+		case is(option, "xx"):
+			c.xx = true
+		case is(option, "gt"):
+			c.gt = true
+		case is(option, "lt"):
+			c.lt = true
+		default:
+			return c, "ERR Unsupported option " + string(shorten(option))
+		}
+	}
+	switch {
+	case c.nx && (c.xx || c.gt || c.lt):
+		return c, "ERR NX and XX, GT or LT options at the same time are not compatible"
+	case c.gt && c.lt:
+		return c, "ERR GT and LT options at the same time are not compatible"
+	}
+	return c, ""
+}
+
+// allow reports whether a key may get the end at. For GT and LT, a key without an end has the latest one.
+func (c conditions) allow(set version.Siblings, at int64) bool {
+	if c == (conditions{}) {
+		return true
+	}
+	ends := types.Ends(set, now())
+	if ends == 0 {
+		return !c.xx && !c.gt
+	}
+	return !c.nx && (!c.gt || at > ends) && (!c.lt || at < ends)
+}
+
 func expire(u unit) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
-		for _, option := range args[3:] {
-			if !is(option, "nx") && !is(option, "xx") && !is(option, "gt") && !is(option, "lt") {
-				c.fail("ERR Unsupported option " + string(shorten(option)))
-				return
-			}
-		}
-		if len(args) > 3 {
-			c.fail(noConditions)
+		only, line := parseConditions(args[3:])
+		if line != "" {
+			c.fail(line)
 			return
 		}
 		e, line := parseAnyEnd(args[2], u, c.command.name)
@@ -118,7 +154,7 @@ func expire(u unit) func(*call, [][]byte) {
 			return
 		}
 		c.read(c.key, func(r *request) {
-			if r.found = r.typ() != types.None; !r.found {
+			if r.found = r.typ() != types.None && only.allow(r.result.Set, e.at); !r.found {
 				return
 			}
 			if e.isPast() {

@@ -5,7 +5,7 @@ import "strings"
 // The reasons why some commands do not exist, and what to use in place of them.
 const (
 	noTransactions = "this database has no transactions, because nodes accept writes without asking each other; send the commands without MULTI (in redis-py: pipeline(transaction=False))"
-	noConditions   = "ERR NX, XX, GT and LT are not supported: two nodes could fulfil the condition at the same time, so it would be no lock; write without a condition, or use a lock service"
+	noConditions   = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would be no lock; write without a condition, or use a lock service"
 	noConsensus    = "two nodes could execute it at the same time, so it would be no lock"
 	noChange       = "it reads and writes in two steps, and would lose concurrent writes; read the value, and write the whole new one"
 	noScripts      = "this database runs no scripts, because they need all keys at one node; send single commands"
