@@ -7,9 +7,14 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/internal/self"
 )
 
-func main() { os.Exit(run()) }
+func main() {
+	self.AbortOnCrash()
+	os.Exit(run())
+}
 
 // run executes the command line and returns the exit code. The first interrupt or
 // termination signal cancels ctx, so that the command can stop cleanly. The second one ends

@@ -1,0 +1,14 @@
+//go:build !unix
+
+package self
+
+import "os"
+
+// AbortOnCrash does nothing, because this system has no signals.
+func AbortOnCrash() {}
+
+// IsTerminal reports whether a file is a character device, which is usually a terminal.
+func IsTerminal(f *os.File) bool {
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}

@@ -1,0 +1,36 @@
+//go:build unix
+
+package self
+
+import (
+	"os"
+	"runtime/debug"
+
+	"golang.org/x/sys/unix"
+)
+
+// AbortOnCrash makes a panic, a fatal error and SIGQUIT end the process with SIGABRT. Otherwise Go exits with 2,
+// which a supervisor cannot tell from wrong settings.
+//
+// The signal leaves no core dump, because that would have the keys and the data. GOTRACEBACK=crash allows one.
+func AbortOnCrash() {
+	debug.SetTraceback("crash")
+	var limit unix.Rlimit
+	if os.Getenv("GOTRACEBACK") != "crash" && unix.Getrlimit(unix.RLIMIT_CORE, &limit) == nil {
+		limit.Cur = 0
+		_ = unix.Setrlimit(unix.RLIMIT_CORE, &limit) // a process may always lower its limit
+	}
+}
+
+// IsTerminal reports whether a file is a terminal. Other character devices, such as /dev/null or a tape, are not.
+func IsTerminal(f *os.File) (terminal bool) {
+	raw, err := f.SyscallConn() // f.Fd would make the file blocking
+	if err != nil {
+		return false
+	}
+	err = raw.Control(func(fd uintptr) {
+		_, err := unix.IoctlGetWinsize(int(fd), unix.TIOCGWINSZ)
+		terminal = err == nil
+	})
+	return err == nil && terminal
+}
