@@ -435,10 +435,11 @@ func DefaultConfig() *Config {
 	return c
 }
 
-// clone returns a copy that shares only the logger and the TLS configuration with c.
+// clone returns a copy that shares only the logger and the TLS configuration with c. Its seeds have no spaces
+// around them.
 func (c *Config) clone() *Config {
 	out := *c
-	out.Seeds = slices.Clone(c.Seeds)
+	out.Seeds = trimmed(c.Seeds)
 	out.Metrics.Buckets = slices.Clone(c.Metrics.Buckets)
 	return &out
 }

@@ -235,3 +235,22 @@ func TestConfigIsCopied(t *testing.T) {
 		t.Errorf("the node goes by what its caller changed later: %+v", n.cfg)
 	}
 }
+
+// Spaces around seeds are ignored. Hosts that nobody can find are refused, because the node would wait for ever.
+func TestSpacesInAddresses(t *testing.T) {
+	c := DefaultConfig()
+	c.Seeds = strings.Split("a:1, b:2\n", ",")
+	n, err := NewNode("n1", "127.0.0.1:0", c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Join(n.cfg.Seeds, ","); got != "a:1,b:2" {
+		t.Errorf("the seeds are %q", got)
+	}
+	for _, addr := range []string{"a b:1", "a,b:1", "'a:1", "$(POD_NAME).db:1", "a\u200b:1"} {
+		c.Seeds, c.AdvertiseAddr = []string{addr}, addr
+		if err := c.Validate(); err == nil || strings.Count(err.Error(), "a host cannot have") != 2 {
+			t.Errorf("%q: %v", addr, err)
+		}
+	}
+}

@@ -113,6 +113,7 @@ func (n *Node) Addr() string { return n.service.Addr() }
 //
 // The error is ErrJoinRefused, ErrTimeout if there is no answer within 30 seconds, or ErrStopped.
 func (n *Node) Join(seeds []string) error {
+	seeds = trimmed(seeds)
 	var f faults
 	f.check(len(seeds) > 0, "there are no seeds; give the address of at least one node of the cluster")
 	for _, seed := range seeds {

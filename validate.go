@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/dynamo-kv/dynamo/internal/histogram"
 	"github.com/dynamo-kv/dynamo/internal/membership"
@@ -34,7 +36,7 @@ func (c *Config) Validate() error {
 	f.check(!strings.ContainsRune(c.Users, 0), "Users is %q; a path cannot have NUL characters", c.Users)
 	f.check(len(c.Seeds) <= membership.MaxSeeds, "Seeds has %d addresses; it must have at most %d, and two or three are enough", len(c.Seeds), membership.MaxSeeds)
 	f.check(c.Expect == 0 || len(c.Seeds) > 0, "Expect is %d, but Seeds is empty; give all new nodes the same addresses to join, or one name that leads to any of them", c.Expect)
-	for _, seed := range c.Seeds {
+	for _, seed := range trimmed(c.Seeds) {
 		f.address("Seeds", seed, false)
 	}
 	if c.RedisAddr != "" {
@@ -50,6 +52,25 @@ func (c *Config) Validate() error {
 	c.checkEndpoint(&f)
 	c.checkTLS(&f)
 	return invalidConfig(f)
+}
+
+// ValidateFor is Validate for a node with this ID and listening address. It finds all faults that [NewNode] finds,
+// except those in files.
+func (c *Config) ValidateFor(id, listenAddr string) error {
+	if c == nil {
+		return c.Validate()
+	}
+	_, err := checkNode(id, listenAddr, c)
+	return err
+}
+
+// trimmed returns a copy of a list without spaces around its items, as they remain from splitting "a, b".
+func trimmed(list []string) []string {
+	list = slices.Clone(list)
+	for i := range list {
+		list[i] = strings.TrimSpace(list[i])
+	}
+	return list
 }
 
 // checkTLS checks the settings for TLS, but does not read the files.
@@ -142,7 +163,15 @@ func (f *faults) address(field, addr string, zeroPort bool) {
 	n, err := strconv.ParseUint(port, 10, 16)
 	f.check(err == nil && (n > 0 || zeroPort), "%s has %q; the port must be between 1 and 65535", field, addr)
 	f.check(len(host) <= maxHostBytes, "%s has a host of %d bytes; it must have at most %d", field, len(host), maxHostBytes)
+	f.check(!strings.ContainsFunc(host, isForeignToHosts), "%s has %q; a host cannot have spaces or any of %s", field, addr, foreignToHosts)
 	f.check(!unspecified(host), "%s has %q; the host must be a name or an IP address at which other nodes reach the node", field, addr)
+}
+
+// foreignToHosts are characters of lists, URLs and shells. A host with one of them is never found.
+const foreignToHosts = `,;/@"'$`
+
+func isForeignToHosts(r rune) bool {
+	return unicode.IsSpace(r) || !unicode.IsGraphic(r) || strings.ContainsRune(foreignToHosts, r)
 }
 
 // listener checks an address to listen on, and returns its host.

@@ -23,14 +23,22 @@ type debugServer struct {
 	ended    chan struct{}
 }
 
+// checkDebugAddr returns an error unless the address is empty or on loopback.
+func checkDebugAddr(cmd *cobra.Command, addr string) error {
+	if addr != "" && !loopback(addr) {
+		return usagef(cmd, "debug-addr is %q; it must be host:port on loopback, such as 127.0.0.1:6060, "+
+			"because profiles must not be visible in the network", addr)
+	}
+	return nil
+}
+
 // listenDebug starts the server. It returns nil if addr is empty.
 func listenDebug(cmd *cobra.Command, addr string) (*debugServer, error) {
 	if addr == "" {
 		return nil, nil
 	}
-	if !loopback(addr) {
-		return nil, usagef(cmd, "debug-addr is %q; it must be host:port on loopback, such as 127.0.0.1:6060, "+
-			"because profiles must not be visible in the network", addr)
+	if err := checkDebugAddr(cmd, addr); err != nil {
+		return nil, err
 	}
 	var config net.ListenConfig
 	l, err := config.Listen(cmd.Context(), "tcp", addr)

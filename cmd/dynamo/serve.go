@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strings"
@@ -55,11 +56,7 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 	memory := memoryBytes()
 	s.sizeCaches(memory)
 	if s.print {
-		out, err := s.yaml(cmd)
-		if err != nil {
-			return exitf(exitUsage, "print the settings: %w", err)
-		}
-		return write(cmd, out)
+		return s.printConfig(cmd)
 	}
 	logger, err := s.log.logger(cmd)
 	if err != nil {
@@ -74,6 +71,7 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 	}
 	defer debug.stop()
 	s.config.Logger = logger
+	s.checkCaches(memory, logger)
 	limitMemory(memory)
 	node, err := dynamo.NewNode(s.id, s.listen, s.config)
 	if err != nil {
@@ -90,6 +88,28 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 		err = exitf(exitNode, "%w", stopErr)
 	}
 	return err
+}
+
+// printConfig prints the settings, and returns an error if a node would refuse them. The ID may be missing, because
+// one file can be for all nodes.
+func (s *nodeSettings) printConfig(cmd *cobra.Command) error {
+	out, err := s.yaml(cmd)
+	if err != nil {
+		return exitf(exitUsage, "print the settings: %w", err)
+	}
+	if err := write(cmd, out); err != nil {
+		return err
+	}
+	if _, err := s.log.check(cmd); err != nil {
+		return err
+	}
+	if err := checkDebugAddr(cmd, s.debug); err != nil {
+		return err
+	}
+	if err := s.config.ValidateFor(cmp.Or(s.id, "n1"), s.listen); err != nil {
+		return usagef(cmd, "%s", explainConfig(err))
+	}
+	return nil
 }
 
 // missingSecurity returns a text that says which security connections lack, or nothing.

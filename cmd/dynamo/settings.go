@@ -76,6 +76,32 @@ func register(flags *pflag.FlagSet, target any, name, usage string) {
 	default:
 		panic(fmt.Sprintf("the setting %s has the type %T, which is not supported", name, target))
 	}
+	f := flags.Lookup(name)
+	if list, ok := f.Value.(listValue); ok {
+		f.Value = spacedList{list}
+	}
+}
+
+// listValue is the value of a flag that has a list.
+type listValue interface {
+	pflag.Value
+	pflag.SliceValue
+}
+
+// spacedList is a list on the command line that is read like those in the file and the environment.
+type spacedList struct{ listValue }
+
+// Set implements pflag.Value.
+func (l spacedList) Set(text string) error { return l.listValue.Set(strings.Join(itemsOf(text), ",")) }
+
+// itemsOf returns the items between commas, without spaces around them and without empty ones.
+func itemsOf(text string) (items []string) {
+	for item := range strings.SplitSeq(text, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
 }
 
 // commandOnly returns the flags that cannot be set in a file or in the environment.
@@ -185,13 +211,7 @@ func set(f *pflag.Flag, v *setting) error {
 		}
 		return nil
 	}
-	var items []string
-	for item := range strings.SplitSeq(v.text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	if list.Replace(items) != nil {
+	if list.Replace(itemsOf(v.text)) != nil {
 		return badValue(f, v.text)
 	}
 	return nil

@@ -363,3 +363,33 @@ func TestDocumentedExitCodes(t *testing.T) {
 		t.Errorf("docs/cli.md does not have the text of 'dynamo help exit-codes':\n%s", exitCodes)
 	}
 }
+
+// Lists in flags may have spaces, like those in the file and the environment.
+func TestListsWithSpaces(t *testing.T) {
+	s, _, err := loaded(t, "--join", "a:1, b:2,", "--join", " c:3 ", "--metrics-buckets", "1ms, 1s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprintf("%q %v", s.config.Seeds, s.config.Metrics.Buckets); got != `["a:1" "b:2" "c:3"] [1ms 1s]` {
+		t.Errorf("the lists are %s", got)
+	}
+}
+
+// --print-config refuses what a node refuses, but needs neither an ID nor the files.
+func TestPrintedConfigIsChecked(t *testing.T) {
+	for line, says := range map[string]string{
+		"engine: pebble.": `engine is "pebble."`, "r: 4": "at most n", "id: a b": `"a b"`, "listen: :7171": "advertise-addr is empty",
+		"log-level: loud": "log-level is", "debug-addr: :6060": "debug-addr is", "tls-cert: nowhere\ntls-key: nowhere": "",
+	} {
+		s, cmd, err := loaded(t, "--print-config", "--config", writeConfig(t, line))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out, errs strings.Builder
+		cmd.SetOut(&out)
+		code := report(&errs, s.serve(cmd))
+		if (code == exitUsage) != (says != "") || !strings.Contains(errs.String(), says) || !strings.Contains(out.String(), "\nw: 2\n") {
+			t.Errorf("%s: exit code %d, %d bytes of settings, and %q; want %q", line, code, out.Len(), errs.String(), says)
+		}
+	}
+}

@@ -14,19 +14,17 @@ import (
 
 	"github.com/lmittmann/tint"
 	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/internal/self"
 )
 
-// isTerminal reports whether a stream is a character device, which is usually a terminal.
+// isTerminal reports whether a stream is a terminal.
 func isTerminal(stream any) bool {
 	if o, ok := stream.(*output); ok {
 		stream = o.to
 	}
 	f, ok := stream.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+	return ok && self.IsTerminal(f)
 }
 
 // colours reports whether to print colours on a stream: on a terminal, unless NO_COLOR is
@@ -42,14 +40,22 @@ func (l *logging) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&l.format, "log-format", "auto", "format of the log: text, json, or auto (text, with colours on a terminal)")
 }
 
-// logger returns the logger for the flags.
-func (l *logging) logger(cmd *cobra.Command) (*slog.Logger, error) {
-	var level slog.Level
+// check checks the flags, and returns the level.
+func (l *logging) check(cmd *cobra.Command) (level slog.Level, err error) {
 	if err := level.UnmarshalText([]byte(l.level)); err != nil || strings.ContainsAny(l.level, "+-") {
-		return nil, usagef(cmd, "log-level is %q; it must be debug, info, warn or error", l.level)
+		return 0, usagef(cmd, "log-level is %q; it must be debug, info, warn or error", l.level)
 	}
 	if !slices.Contains([]string{"auto", "text", "json"}, l.format) {
-		return nil, usagef(cmd, "log-format is %q; it must be auto, text or json", l.format)
+		return 0, usagef(cmd, "log-format is %q; it must be auto, text or json", l.format)
+	}
+	return level, nil
+}
+
+// logger returns the logger for the flags.
+func (l *logging) logger(cmd *cobra.Command) (*slog.Logger, error) {
+	level, err := l.check(cmd)
+	if err != nil {
+		return nil, err
 	}
 	stream := cmd.ErrOrStderr()
 	h := l.handler(stream, stream, level)

@@ -33,7 +33,7 @@ func TestDurationsInLogs(t *testing.T) {
 // Whatever somebody wrote into a key or a name, it cannot send commands to the terminal of an operator.
 func TestTextStaysTextOnTerminals(t *testing.T) {
 	t.Setenv("NO_COLOR", "")
-	terminal, err := os.Open(os.DevNull) // also a character device
+	terminal, err := os.Open("/dev/ptmx")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,5 +58,17 @@ func TestTextStaysTextOnTerminals(t *testing.T) {
 		if strings.ContainsAny(left, "\x1b\a") || !utf8.ValidString(left) {
 			t.Errorf("the terminal gets %q", left)
 		}
+	}
+}
+
+// A backup may go to /dev/null or a tape, which are character devices like a terminal.
+func TestOtherDevicesAreNoTerminals(t *testing.T) {
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = null.Close() }()
+	if isTerminal(null) {
+		t.Errorf("%s counts as a terminal", os.DevNull)
 	}
 }
