@@ -1,13 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,21 +41,22 @@ type Client struct {
 	running sync.WaitGroup
 	once    sync.Once // closes learned
 
-	mu       sync.Mutex // guards the fields below
-	nodes    map[string]*node
-	watchErr error // why the latest watch for the topology ended
-	refusal  error // of a node that does not know the user; nil if there was none
-	closed   bool
+	mu      sync.Mutex // guards the fields below
+	nodes   map[string]*node
+	causes  map[string]string // why each address given to New has last sent no topology
+	refusal error             // of a node that does not know the user; nil if there was none
+	closed  bool
 }
 
 // New returns a client of the cluster that the nodes at addrs belong to. It asks them for
-// the cluster's topology, and returns when one has answered or when ctx ends. After that
+// the cluster's topology, and returns when one has answered or when ctx ends. If ctx has
+// no deadline, New waits for 15 seconds at most. After that
 // the client finds the nodes itself, and ctx has no effect. The client also sends requests
 // to addrs if it cannot reach the addresses that the nodes advertise. New copies cfg. A nil
 // cfg means [DefaultConfig].
 //
 // The error wraps ErrInvalidConfig and lists every fault, or it wraps ErrTimeout and says
-// why no node has answered. It wraps ErrUnauthenticated if a node does not know the user.
+// for each address why it has not answered. It wraps ErrUnauthenticated if a node does not know the user.
 func New(ctx context.Context, addrs []string, cfg *Config) (*Client, error) {
 	if cfg == nil {
 		cfg = DefaultConfig()
@@ -62,9 +64,14 @@ func New(ctx context.Context, addrs []string, cfg *Config) (*Client, error) {
 	if err := cfg.check(cfg.checkAddrs(addrs)); err != nil {
 		return nil, err
 	}
+	if _, limited := ctx.Deadline(); !limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, newTimeout)
+		defer cancel()
+	}
 	c := &Client{
 		cfg: *cfg, seeds: slices.Clone(addrs), logger: cfg.Logger, created: time.Now(),
-		learned: make(chan struct{}), doubts: make(chan struct{}, 1), nodes: map[string]*node{},
+		learned: make(chan struct{}), doubts: make(chan struct{}, 1), nodes: map[string]*node{}, causes: map[string]string{},
 		requests: sync.Pool{New: func() any { return newRequest() }},
 	}
 	if c.logger == nil {
@@ -86,15 +93,21 @@ func New(ctx context.Context, addrs []string, cfg *Config) (*Client, error) {
 		return nil, &Error{Op: "connect", Kind: ErrUnauthenticated, Detail: c.refusal.Error()}
 	case <-ctx.Done():
 		c.Close()
-		kind, why := ErrTimeout, errNoAnswer
+		kind := ErrTimeout
 		if errors.Is(ctx.Err(), context.Canceled) {
 			kind = context.Canceled
 		}
-		if c.watchErr != nil {
-			why = c.watchErr
-		}
-		return nil, &Error{Op: "connect", Kind: kind, Detail: fmt.Sprint("no node has sent the topology: ", why), Cause: ctx.Err()}
+		return nil, &Error{Op: "connect", Kind: kind, Detail: "no node has sent the topology: " + c.listCauses(), Cause: ctx.Err()}
 	}
+}
+
+// listCauses returns why each address given to New has sent no topology, a line for each. The client must be closed.
+func (c *Client) listCauses() string {
+	lines := make([]string, len(c.seeds))
+	for i, addr := range c.seeds {
+		lines[i] = addr + ": " + cmp.Or(c.causes[addr], "no answer yet")
+	}
+	return strings.Join(lines, "\n")
 }
 
 // Close ends the client and waits until its goroutines and connections have ended. Running

@@ -245,7 +245,7 @@ func TestNewFails(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err = client.New(ctx, []string{ln.Addr().String()}, nil); !errors.Is(err, client.ErrTimeout) ||
-		!strings.HasSuffix(err.Error(), "timeout: no node has sent the topology: no node has answered yet") {
+		!strings.HasSuffix(err.Error(), "timeout: no node has sent the topology: "+ln.Addr().String()+": no answer yet") {
 		t.Errorf("no answer: %v", err)
 	}
 	ctx, cancel = context.WithCancel(t.Context())

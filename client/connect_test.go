@@ -1,9 +1,16 @@
 package client_test
 
 import (
+	"context"
+	"errors"
+	"net"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/client"
 )
 
 // TestNodesWithoutFrames checks that the client uses gRPC for nodes that do not understand
@@ -56,5 +63,40 @@ func TestStoppingNodes(t *testing.T) {
 		fakes[0].mu.Lock()
 		open = fakes[0].conns
 		fakes[0].mu.Unlock()
+	}
+}
+
+// TestNewEnds checks that New ends with or without a deadline, and names the cause for each address.
+func TestNewEnds(t *testing.T) {
+	cfg := client.DefaultConfig()
+	cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		switch addr {
+		case "down:1":
+			return nil, errors.New("connection refused")
+		case "tls:1": // a node with TLS closes the connection
+			near, far := net.Pipe()
+			return near, far.Close()
+		}
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	for deadline, want := range map[time.Duration]time.Duration{0: 15 * time.Second, time.Minute: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, began := t.Context(), time.Now()
+			if deadline > 0 {
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, deadline)
+				defer cancel()
+			}
+			_, err := client.New(ctx, []string{"down:1", "tls:1", "silent:1"}, cfg)
+			if took := time.Since(began); !errors.Is(err, client.ErrTimeout) || took != want {
+				t.Fatalf("New returns %v after %v; want a timeout after %v", err, took, want)
+			}
+			for _, cause := range []string{"down:1: connection refused\n", "the node uses TLS and this client does not\n", "silent:1: no topology within 5s"} {
+				if !strings.Contains(err.Error(), cause) {
+					t.Errorf("%q is not in: %v", cause, err)
+				}
+			}
+		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -64,16 +65,7 @@ func (c *Client) followIn(ctx context.Context, preferred bool) {
 		if ctx.Err() != nil {
 			return
 		}
-		c.mu.Lock()
-		c.watchErr = fmt.Errorf("%s: %s", addr, c.describe(err))
-		refused := status.Code(err) == codes.Unauthenticated
-		if refused && c.refusal == nil {
-			c.refusal = c.watchErr
-		}
-		c.mu.Unlock()
-		if refused { // the other nodes have the same users
-			c.finishNew()
-		}
+		c.noteFailure(addr, err)
 		c.logger.Debug("topology watch ended", "addr", addr, "error", err)
 		if learned {
 			failed = 0
@@ -86,6 +78,21 @@ func (c *Client) followIn(ctx context.Context, preferred bool) {
 		if !sleep(ctx, pause) {
 			return
 		}
+	}
+}
+
+// noteFailure keeps for New why an address has sent no topology. If the node does not know the user, New returns,
+// because the other nodes have the same users.
+func (c *Client) noteFailure(addr string, err error) {
+	cause := c.describe(err)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if slices.Contains(c.seeds, addr) {
+		c.causes[addr] = cause
+	}
+	if status.Code(err) == codes.Unauthenticated && c.refusal == nil {
+		c.refusal = fmt.Errorf("%s: %s", addr, cause)
+		c.finishNew()
 	}
 }
 

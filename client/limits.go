@@ -44,6 +44,10 @@ const (
 	// allows several round trips around the world.
 	connectTimeout = 5 * time.Second
 
+	// newTimeout limits New if its context has no deadline. A program with a wrong address then ends with the
+	// reason, and one that starts together with its cluster still finds it.
+	newTimeout = 15 * time.Second
+
 	// connectGrace is how long requests wait for the first connection to a node. Then the
 	// client sends them to other nodes, and uses this one when it is connected. The
 	// addresses that the nodes advertise may be unreachable from the client.

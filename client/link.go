@@ -29,7 +29,6 @@ var (
 	errStopping = errors.New("the node is stopping")
 	errNoPong   = fmt.Errorf("the node was silent for %v", pingAfter+pingTimeout)
 	errNoHello  = fmt.Errorf("no answer within %v", connectTimeout)
-	errNoAnswer = errors.New("no node has answered yet")
 )
 
 // link is one connection to a node. Its goroutine connects and receives. It runs from the
