@@ -17,6 +17,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/settings"
+	"github.com/dynamo-kv/dynamo/internal/textfile"
 )
 
 // envPrefix is the prefix of environment variables for settings: DYNAMO_REQUEST_TIMEOUT is
@@ -263,7 +264,7 @@ func (s *nodeSettings) yaml(cmd *cobra.Command) ([]byte, error) {
 	if err := errors.Join(e.Encode(doc), e.Close()); err != nil {
 		return nil, err
 	}
-	return out.Bytes(), nil
+	return textfile.Enclose(out.Bytes()), nil
 }
 
 // valueOf returns the value of a flag for YAML.

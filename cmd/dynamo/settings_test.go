@@ -393,3 +393,28 @@ func TestPrintedConfigIsChecked(t *testing.T) {
 		}
 	}
 }
+
+// The files of settings that this project provides are refused if they are cut off. The settings for TLS are last.
+func TestCutSettings(t *testing.T) {
+	s, cmd, err := loaded(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	printed, err := s.yaml(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	example, err := os.ReadFile("../../deploy/systemd/dynamo.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, whole := range []string{string(printed), string(example)} {
+		if _, err := readFile(writeConfig(t, whole)); err != nil {
+			t.Error(err)
+		}
+		cut, _, _ := strings.Cut(whole, "tls-cert:")
+		if _, err := readFile(writeConfig(t, cut)); err == nil || !strings.Contains(err.Error(), "the file is cut off") {
+			t.Errorf("a file without its end: %v", err)
+		}
+	}
+}

@@ -14,6 +14,8 @@ import (
 	"unicode/utf8"
 
 	yamlv3 "go.yaml.in/yaml/v3"
+
+	"github.com/dynamo-kv/dynamo/internal/textfile"
 )
 
 // maxSettingsBytes limits the size of a settings file. All settings with their comments
@@ -47,6 +49,13 @@ func readFile(path string) ([]setting, error) {
 	raw, err := readSettings(path)
 	if err != nil {
 		return nil, err
+	}
+	text, wide := textfile.FromUTF16(raw)
+	if !wide {
+		text = string(raw)
+	}
+	if _, err := textfile.CheckEnd(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	root, err := parseSettings(raw)
 	if err != nil {

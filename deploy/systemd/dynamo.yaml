@@ -1,3 +1,4 @@
+# This file is complete only with its last line, which is: # end of file
 # Settings of one node, for /etc/dynamo.yaml. Only id and the addresses of this machine
 # differ between nodes. 'dynamo serve --print-config' lists all settings.
 id: n1
@@ -16,3 +17,5 @@ monitor-listen: 10.0.0.1:9090
 #tls-key: /etc/dynamo/n1-key.pem
 #tls-ca: /etc/dynamo/ca.pem
 #node-certificates: true
+
+# end of file

@@ -67,10 +67,19 @@ func readPEM(path string) (string, error) {
 		return "", fmt.Errorf("%s has no PEM text, which begins with -----BEGIN; openssl converts other formats", path)
 	case begins != strings.Count(text, "-----END "):
 		return "", fmt.Errorf("%s is not complete: a -----BEGIN has no -----END", path)
+	case endsWithinMark(text):
+		return "", fmt.Errorf("%s is not complete: it ends within a line with -----BEGIN or -----END", path)
 	case strings.Contains(text, "ENCRYPTED"):
 		return "", fmt.Errorf("%s has a key with a password; store the key without one, in a file that only this user can read", path)
 	}
 	return text, nil
+}
+
+// endsWithinMark reports whether a text ends within the first or last line of a PEM block. Go's packages would skip
+// this block without an error.
+func endsWithinMark(text string) bool {
+	last := text[strings.LastIndexByte(text, '\n')+1:]
+	return last != "" && strings.HasPrefix("-----BEGIN ", last) || strings.HasPrefix(last, "-----END ") && !strings.HasSuffix(last, "-----")
 }
 
 // toUTF8 removes a byte order mark, and converts UTF-16.
@@ -139,12 +148,11 @@ func serverConfig(c *tls.Config) *tls.Config {
 	return c
 }
 
-// endOf returns the time from which others refuse the certificate: its own end, or that of an authority
-// above it. It returns zero if there is no certificate.
-func endOf(c *tls.Config) time.Time {
+// chainsOf returns the ways from the certificate of a configuration to its authorities that are valid at a time.
+func chainsOf(c *tls.Config, at time.Time) [][]*x509.Certificate {
 	leaf := leafOf(c)
 	if leaf == nil {
-		return time.Time{}
+		return nil
 	}
 	above := x509.NewCertPool()
 	for _, der := range c.Certificates[0].Certificate[1:] {
@@ -152,11 +160,35 @@ func endOf(c *tls.Config) time.Time {
 			above.AddCert(authority)
 		}
 	}
-	chains, err := leaf.Verify(x509.VerifyOptions{
-		Roots: c.RootCAs, Intermediates: above, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	chains, _ := leaf.Verify(x509.VerifyOptions{ // none with an error
+		Roots: c.RootCAs, Intermediates: above, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
-	if err != nil {
-		return leaf.NotAfter // it has ended already, or only others know its authority
+	return chains
+}
+
+// checkChain returns an error if the file of the certificate may be cut off between two certificates: it has fewer than
+// the one in use, and they no longer lead to an authority.
+func (l *loaded) checkChain(inUse *loaded, now time.Time) error {
+	if len(l.client.Certificates) == 0 || len(l.client.Certificates[0].Certificate) >= len(inUse.client.Certificates[0].Certificate) ||
+		chainsOf(l.client, now) != nil || chainsOf(inUse.client, now) == nil {
+		return nil
+	}
+	return errors.New("the file of the certificate is not complete: it lacks the certificates between it and a trusted authority")
+}
+
+// endOf returns the time from which others refuse the certificate: its own end, or that of an authority
+// above it. It returns zero if there is no certificate.
+func endOf(c *tls.Config) time.Time {
+	leaf := leafOf(c)
+	if leaf == nil {
+		return time.Time{}
+	}
+	chains := chainsOf(c, time.Now())
+	if chains == nil { // an authority may have ended already
+		chains = chainsOf(c, leaf.NotBefore)
+	}
+	if chains == nil {
+		return leaf.NotAfter // only others know its authority
 	}
 	var end time.Time
 	for _, one := range chains {

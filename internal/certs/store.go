@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -101,7 +102,7 @@ func (s *Store) refresh(now time.Time) {
 	t, err := s.options.Files.read()
 	if err == nil && t != old.texts {
 		if next, err = s.options.parse(t); err == nil {
-			err = next.checkNow(now)
+			err = cmp.Or(next.checkNow(now), next.checkChain(old, now))
 		}
 	}
 	switch {

@@ -2,10 +2,16 @@ package certs
 
 import (
 	"bytes"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
+	"encoding/pem"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -200,5 +206,59 @@ func TestSecretsOfKubernetes(t *testing.T) {
 			t.Error("the new secret is not in use")
 		}
 		w.want("a new secret", w.serial(), "", 1)
+	})
+}
+
+// A file with several certificates is refused if it ends within one of them.
+func TestCutAuthorities(t *testing.T) {
+	one, err := NewAuthority(time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path, size := filepath.Join(t.TempDir(), "ca.pem"), len(one.Cert)
+	for _, n := range []int{1, 5, 10, 11, 20, size / 2, size - 20, size - 10, size - 2} {
+		if err := os.WriteFile(path, slices.Concat(one.Cert, one.Cert[:n]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(Options{Files: Files{CA: path}}); err == nil || !strings.Contains(err.Error(), "is not complete") {
+			t.Errorf("with %q at the end: %v", one.Cert[max(0, n-20):n], err)
+		}
+	}
+}
+
+// A node keeps its certificate if the file is cut off before that of an intermediate authority.
+func TestCutChain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root, middle := newFolder(t, time.Hour), newFolder(t, time.Hour)
+		files := middle.node("n1")
+		pairOf := func(f *folder) tls.Certificate {
+			pair, err := tls.LoadX509KeyPair(filepath.Join(f.path, "ca.pem"), filepath.Join(f.path, "ca-key.pem"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return pair
+		}
+		above, below := pairOf(root), pairOf(middle)
+		above.Leaf.MaxPathLen, above.Leaf.MaxPathLenZero = 1, false
+		certify := func(c *x509.Certificate) []byte {
+			der, err := x509.CreateCertificate(rand.Reader, c, above.Leaf, c.PublicKey, above.PrivateKey)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+		}
+		leaf, err := os.ReadFile(files.Cert)
+		err = errors.Join(err, os.WriteFile(files.CA, certify(above.Leaf), 0o600), os.WriteFile(files.Cert, slices.Concat(leaf, certify(below.Leaf)), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := watch(t, files)
+		if err := os.WriteFile(files.Cert, leaf, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		w.want("without the intermediate authority", w.serial(), "is not complete", 1)
+		if n := len(w.Config().Certificates[0].Certificate); n != 2 {
+			t.Errorf("the node shows %d certificates", n)
+		}
 	})
 }

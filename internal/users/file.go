@@ -34,7 +34,11 @@ type User struct {
 
 // File has the users of a file, and its comments. Each user has a line: the name, the hash of the secret
 // and the rights, with spaces or tabs between them.
-type File struct{ lines []line }
+type File struct {
+	lines  []line // without textfile.FirstLine and LastLine
+	text   string // that was parsed
+	proven bool   // the text ends with textfile.LastLine
+}
 
 type line struct {
 	text string // as it is in the file
@@ -85,10 +89,16 @@ func Parse(content []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{}
+	f := &File{text: text}
+	if f.proven, err = textfile.CheckEnd(text); err != nil {
+		return nil, err
+	}
 	var faults []error
 	lines := make(map[string]int)
 	for i, text := range strings.Split(strings.TrimSuffix(text, "\n"), "\n") {
+		if mark := strings.TrimSpace(text); mark == textfile.FirstLine || mark == textfile.LastLine {
+			continue
+		}
 		user, err := parseLine(text)
 		if err == nil && user != nil && lines[user.Name] > 0 {
 			err = fmt.Errorf("the user %s is already in line %d", user.Name, lines[user.Name])
@@ -152,6 +162,31 @@ func decode(content []byte) (string, error) {
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(content)), nil
 }
 
+// doubt returns why a file looks as if it were cut off, or nil. Files of earlier releases and of people have no last
+// line that proves their end.
+func (f *File) doubt() error {
+	switch {
+	case f.proven:
+		return nil
+	case strings.TrimSpace(f.text) == "":
+		return errors.New("the file is empty; copy it again, or write the line '" + textfile.LastLine + "' into it if there shall be no users")
+	case !strings.HasSuffix(f.text, "\n"):
+		return errors.New("the last line has no end, so it may be cut off; copy the file again, or end the line")
+	}
+	return nil
+}
+
+// checkReplaces returns an error if f may be an interrupted copy, and so must not replace the file in use. If that has
+// no line end at its end either, this is how its author saves files. Then f must only not end within one of its words.
+func (f *File) checkReplaces(inUse *File) error {
+	rest, shorter := strings.CutPrefix(inUse.text, f.text)
+	withinWord := shorter && strings.TrimLeft(rest, " \t\n") == rest && rest != ""
+	if inUse.doubt() == nil || withinWord || strings.TrimSpace(f.text) == "" {
+		return f.doubt()
+	}
+	return nil
+}
+
 // Users returns all users, in the order of the file.
 func (f *File) Users() (users []*User) {
 	for i := range f.lines {
@@ -198,11 +233,11 @@ func (f *File) Remove(name string) bool {
 	return true
 }
 
-// Bytes returns the content of the file, in UTF-8.
+// Bytes returns the content of the file, in UTF-8, with a last line that proves its end.
 func (f *File) Bytes() []byte {
 	var b bytes.Buffer
 	for _, l := range f.lines {
 		b.WriteString(l.text + "\n")
 	}
-	return b.Bytes()
+	return textfile.Enclose(b.Bytes())
 }

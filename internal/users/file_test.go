@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/dynamo-kv/dynamo/internal/textfile"
 )
 
 // hashOf returns a hash that costs little time.
@@ -121,7 +123,7 @@ func TestEdit(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := os.ReadFile(path)
-	if want := "# first\nann - write=a%20b # a friend\n\neve - read\n"; err != nil || string(got) != want {
+	if want := string(textfile.Enclose([]byte("# first\nann - write=a%20b # a friend\n\neve - read\n"))); err != nil || string(got) != want {
 		t.Errorf("the file has %q, %v; want %q", got, err, want)
 	}
 	if info, err := os.Lstat(path); err != nil || info.Mode() != 0o600 {
@@ -158,4 +160,15 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+// An earlier release adds users behind the last line. They count, and the next edit moves that line to the end.
+func TestUsersBehindTheLastLine(t *testing.T) {
+	f, err := Parse(append(textfile.Enclose([]byte("ann - read\n")), "bob - read\n"...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := string(f.Bytes()), string(textfile.Enclose([]byte("ann - read\nbob - read\n"))); f.Find("bob") == nil || got != want {
+		t.Errorf("the file has %q; want %q", got, want)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"runtime"
@@ -73,7 +74,7 @@ func Open(path string, logger *slog.Logger) (*Guard, error) {
 		return nil, err
 	}
 	if err := g.use(content); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel

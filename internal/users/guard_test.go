@@ -18,6 +18,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/credentials"
 	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/textfile"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -239,6 +240,60 @@ func TestHalfAFile(t *testing.T) {
 	g.reload([]byte("ann - read\nbob - read\neve - read\n"), nil)
 	if g.table.Load().entries["eve"] == nil {
 		t.Error("the whole file is not used")
+	}
+}
+
+// Wherever a copy of the file is interrupted, nobody gets more rights. If the file has a last line, nobody loses any.
+func TestCutFile(t *testing.T) {
+	const lines = "ops - read write admin\nann - read=cart/ write=cart/"
+	enclosed := string(textfile.Enclose([]byte(lines + "\n")))
+	for _, c := range []struct{ name, inUse, copied string }{
+		{"with a last line", enclosed, enclosed},
+		{"the first one with a last line", lines + "\n", enclosed},
+		{"of an earlier release", lines + "\n", strings.ReplaceAll(lines, "ann", "bob") + "\n"},
+		{"without a line end", lines, lines},
+	} {
+		g, _, log := open(t, c.inUse)
+		g.Close()
+		for n := range len(c.copied) - 1 {
+			for _, content := range []string{c.inUse, c.inUse, c.copied[:n], c.copied[:n]} {
+				g.reload([]byte(content), nil)
+			}
+			entries := g.table.Load().entries
+			for name, e := range entries {
+				if name != "ops" && (e.Rights.has(Write, "car") || e.Rights.has(Read, "car")) {
+					t.Errorf("%s: after %q, %s has %s", c.name, c.copied[:n], name, e.Rights.String())
+				}
+			}
+			if entries["ops"] == nil || c.copied == enclosed && (entries["ann"] == nil || !entries["ann"].Rights.has(Write, "cart/1")) {
+				t.Errorf("%s: rights are lost after %q", c.name, c.copied[:n])
+			}
+		}
+		if !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), "the file is empty") {
+			t.Errorf("%s: the log has:\n%s", c.name, log)
+		}
+		for range 2 {
+			g.reload(textfile.Enclose(nil), nil)
+		}
+		if n := len(g.table.Load().entries); n != 0 {
+			t.Errorf("%s: %d users stay after the last one was removed", c.name, n)
+		}
+	}
+}
+
+// A node does not start with a file that is cut off, and warns about one that may be.
+func TestCutFileAtTheStart(t *testing.T) {
+	_, path, log := open(t, "ann - write")
+	if !strings.Contains(log.String(), "may be incomplete") {
+		t.Errorf("the log has %q", log)
+	}
+	path += ".cut"
+	write(t, path, textfile.FirstLine, "ann - write")
+	if _, err := Open(path, slog.New(slog.DiscardHandler)); !errors.Is(err, textfile.ErrCut) {
+		t.Errorf("open: %v", err)
+	}
+	if err := Edit(path, func(*File) error { return nil }); !errors.Is(err, textfile.ErrCut) {
+		t.Errorf("edit: %v", err)
 	}
 }
 

@@ -13,6 +13,7 @@ const readInterval = 500 * time.Millisecond
 // watcher is what the goroutine of a guard knows about the file.
 type watcher struct {
 	content []byte // in use
+	file    *File  // what content says; nil before the first reading
 	next    []byte // of the latest reading, if that was different
 	fault   string // that was logged last; empty if the file is right
 }
@@ -62,11 +63,18 @@ func (g *Guard) use(content []byte) error {
 	if err != nil {
 		return err
 	}
+	if inUse := g.watcher.file; inUse != nil {
+		if err := f.checkReplaces(inUse); err != nil {
+			return err
+		}
+	} else if err := f.doubt(); err != nil {
+		g.logger.Warn("the file of users may be incomplete", "file", g.path, "error", err)
+	}
 	t, err := newTable(f, g.table.Load())
 	if err != nil {
 		return err
 	}
 	g.table.Store(t)
-	g.watcher.content = content
+	g.watcher.content, g.watcher.file = content, f
 	return nil
 }

@@ -18,7 +18,6 @@ import (
 	"io"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -96,10 +95,13 @@ func Parse(b []byte) ([]Key, error) {
 	return parseLines(text)
 }
 
-// isPrintable reports whether b is a line of ASCII text. Random bytes are not, except once
-// in 10^13 times.
+// isPrintable reports whether b is ASCII text in one of the encodings of a key file, such as the
+// beginning of a file that is cut off. Random bytes are not, except once in 10^13 times.
 func isPrintable(b []byte) bool {
-	return !slices.ContainsFunc(bytes.TrimRight(b, "\r\n"), func(c byte) bool { return c < ' ' || c > '~' })
+	text, err := decodeText(b)
+	return err == nil && !strings.ContainsFunc(text, func(r rune) bool {
+		return (r < ' ' || r > '~') && !strings.ContainsRune("\t\r\n", r)
+	})
 }
 
 // parseLines returns the keys of a text, which has one in each line.
@@ -156,6 +158,9 @@ func parseLine(line string) (k Key, err error) {
 // decodeKey decodes a key in hexadecimal digits, or in base64 of any kind.
 func decodeKey(text string) ([]byte, error) {
 	b, err := hex.DecodeString(text)
+	if errors.Is(err, hex.ErrLength) { // 43 digits would also be a key in base64
+		return nil, fmt.Errorf("the key has %d hexadecimal digits instead of %d, so it may be cut off; %s", len(text), 2*KeyBytes, advice)
+	}
 	if err != nil {
 		standard := strings.NewReplacer("-", "+", "_", "/").Replace(strings.TrimRight(text, "="))
 		b, err = base64.RawStdEncoding.DecodeString(standard)

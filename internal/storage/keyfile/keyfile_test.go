@@ -115,3 +115,19 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// A file that is cut off never gives another key. A new node would encrypt its data with that.
+func TestCutFile(t *testing.T) {
+	digits := hex.EncodeToString(secret(1))
+	named := "# keys\n2027 " + digits + "\n2026 " + base64.StdEncoding.EncodeToString(secret(2)) + "\n"
+	for _, whole := range [][]byte{[]byte(digits), []byte(named), []byte("\ufeff" + named), utf16Text(named, binary.LittleEndian)} {
+		for n := range whole {
+			keys, _ := Parse(whole[:n]) // none with an error
+			for i := range keys {
+				if !bytes.Equal(keys[i].Secret[:], secret(byte(1+i))) {
+					t.Errorf("%q gives another key", whole[:n])
+				}
+			}
+		}
+	}
+}
