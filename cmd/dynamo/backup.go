@@ -58,7 +58,7 @@ based on the one before.`,
   dynamo backup monday.bak --since full.bak
   dynamo backup tuesday.bak --since full.bak --since monday.bak
   dynamo backup --check full.bak monday.bak tuesday.bak
-  dynamo backup - | ssh store 'cat > full.bak'`,
+  dynamo backup - | ssh store 'umask 077; cat > full.bak'`,
 		Args: arguments(1, backup.MaxFiles),
 	}
 	q.registerAddr(cmd, "print a description of the backup as JSON")
@@ -92,10 +92,17 @@ func (q *request) takeBackup(cmd *cobra.Command, path string, since []string) er
 	}
 	defer nodes.Close()
 	o := &backup.TakeOptions{Nodes: nodes, Status: st, Path: path, Since: since, Progress: p.ofBackup}
+	var info backup.Info
+	take := func() (err error) {
+		info, err = backup.Take(cmd.Context(), o)
+		return err
+	}
 	if path == stdStream {
 		o.Path, o.Out = "", cmd.OutOrStdout()
+		err = printSecret(cmd, take)
+	} else {
+		err = take()
 	}
-	info, err := backup.Take(cmd.Context(), o)
 	p.end()
 	if err != nil {
 		return q.transferError(err, "run the same command again to continue")

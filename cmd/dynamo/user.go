@@ -65,7 +65,8 @@ func newUserAdd() *cobra.Command {
 		Use:   "add NAME [RIGHT...]",
 		Short: "Add a user, and print the credentials",
 		Long: `Add a user, and print NAME:SECRET with a new random secret. The file gets only
-its hash. Redirect the output to a file for --credentials-file.
+its hash. Redirect the output to a file for --credentials-file; only its owner
+can read that file then.
 
 To use a secret of your own, put it into a file, and name that with
 --secret-file. A user without a secret needs a client certificate with the name
@@ -123,7 +124,10 @@ func (a *addition) run(cmd *cobra.Command, name string, texts []string) error {
 	if err != nil {
 		return exitf(exitUsage, "%w", err)
 	}
-	return printf(cmd, "%s", printed)
+	if printed == "" {
+		return nil
+	}
+	return printSecret(cmd, func() error { return printf(cmd, "%s", printed) })
 }
 
 // setSecret sets the hash of a user's secret. It returns the text to print, which has a secret that it has made.

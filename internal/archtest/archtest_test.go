@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path"
@@ -33,7 +34,7 @@ func floors() [][]string {
 			"internal/antientropy", "internal/membership", "internal/forget",
 		},
 		{"internal/node"}, // the last one without IO
-		{"internal/credentials", "internal/textfile", "internal/typed"},
+		{"internal/credentials", "internal/safefile", "internal/textfile", "internal/typed"},
 		{"api/...", "internal/certs", "internal/frame", "internal/eventually", "internal/seeded"},
 		{"internal/backup"},
 		{"client", "internal/users"}, // so it depends on no node and no storage engine
@@ -141,6 +142,7 @@ func TestCheck(t *testing.T) {
 		{"internal/node", `import _ "sync/atomic"`, "may not import sync/atomic"},
 		{"internal/node", `import _ "github.com/cockroachdb/pebble/v2"`, "may not import github.com/cockroachdb/pebble/v2"},
 		{"internal/node", `func f() { go f() }`, "may not start a goroutine"},
+		{"internal/users", `func f() { os.Rename(a, b) }`, "may not call os.Rename; safefile.Rename also syncs the folder"},
 		{"internal/node", `import _ "github.com/dynamo-kv/dynamo/internal/core"`, ""},
 		{"internal/storage/lss", `import _ "github.com/dynamo-kv/dynamo/internal/storage/vfs"`, ""},
 		{"internal/runtime", `import _ "sync"; func f() { go f() }`, ""},
@@ -184,6 +186,9 @@ func check(pkg string, file *ast.File) []string {
 	ast.Inspect(file, func(n ast.Node) bool {
 		if _, ok := n.(*ast.GoStmt); ok && withoutIO {
 			problems = append(problems, "may not start a goroutine")
+		}
+		if s, ok := n.(*ast.SelectorExpr); ok && types.ExprString(s) == "os.Rename" && pkg != "internal/safefile" && !matches("test/...", pkg) {
+			problems = append(problems, "may not call os.Rename; safefile.Rename also syncs the folder")
 		}
 		return true
 	})

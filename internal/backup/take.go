@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/safefile"
 )
 
 // Path is the path of the HTTP API that returns a part of the data.
@@ -99,7 +100,7 @@ func takeSince(ctx context.Context, o *TakeOptions, codec *Codec, since chain) (
 	t.to = to
 	info, err := t.run(ctx)
 	if err == nil {
-		err = f.Sync()
+		err = errors.Join(f.Sync(), safefile.SyncName(o.Path))
 	}
 	return info, errors.Join(err, f.Close())
 }

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/dynamo-kv/dynamo/internal/safefile"
 )
 
 // Save writes the certificate to NAME.pem and its key to NAME-key.pem in a folder, and returns their
@@ -18,7 +20,7 @@ func (i *Issued) Save(folder, name string, overwrite bool) (cert, key string, er
 			return "", "", fmt.Errorf("%s: %w", path, fs.ErrExist)
 		}
 	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	if err := safefile.MakeFolder(folder, 0o755); err != nil {
 		return "", "", err
 	}
 	if err := save(key, i.Key, 0o600); err != nil {
@@ -36,10 +38,10 @@ func save(path string, content []byte, mode fs.FileMode) error {
 	_, err = f.Write(content)
 	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
 	if err == nil {
-		err = os.Rename(f.Name(), path)
+		err = safefile.Rename(f.Name(), path)
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
+		_ = os.Remove(f.Name()) // it is gone if only the sync has failed
 	}
-	return nil
+	return err
 }

@@ -86,6 +86,7 @@ func (s *Service) Start() error {
 	if s.parts.Load() != nil {
 		return kv.ErrAlreadyStarted
 	}
+	s.checkSecrets()
 	if s.options.Users != "" {
 		guard, err := users.Open(s.options.Users, s.logger)
 		if err != nil {

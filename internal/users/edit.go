@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/dynamo-kv/dynamo/internal/safefile"
 )
 
 // header is the begin of a new file.
@@ -14,7 +16,7 @@ const header = "# Users of this cluster. Each line has a name, the hash of the s
 
 // Edit changes a file, or makes it if it does not exist. The file has either its old or its new content at any
 // time, and only its owner can read it.
-func Edit(path string, change func(*File) error) (err error) {
+func Edit(path string, change func(*File) error) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
@@ -27,11 +29,6 @@ func Edit(path string, change func(*File) error) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(next))
-		}
-	}()
 	content, err := changed(path, change)
 	if err == nil {
 		_, err = out.Write(content)
@@ -43,9 +40,13 @@ func Edit(path string, change func(*File) error) (err error) {
 		err = out.Sync()
 	}
 	if err = errors.Join(err, out.Close()); err != nil {
-		return err
+		return errors.Join(err, os.Remove(next))
 	}
-	return os.Rename(next, path)
+	err = safefile.Rename(next, path)
+	if _, notRenamed := errors.AsType[*os.LinkError](err); notRenamed { // otherwise the lock may be that of another command
+		err = errors.Join(err, os.Remove(next))
+	}
+	return err
 }
 
 // changed returns the new content of a file.
