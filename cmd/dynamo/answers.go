@@ -49,6 +49,15 @@ func (a *changeAnswer) text(coloured bool) string {
 	return b.String()
 }
 
+// losesCopies reports whether the nodes give away more partitions than they get.
+func (a *changeAnswer) losesCopies() bool {
+	lost := 0
+	for _, m := range a.Moves {
+		lost += m.Gives - m.Gets
+	}
+	return lost > 0
+}
+
 // duration returns how long the copying takes, or 0 if that is not known.
 func (a *changeAnswer) duration() time.Duration {
 	if a.Seconds == nil {

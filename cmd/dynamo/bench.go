@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -40,7 +41,7 @@ type benchmark struct {
 	valueBytes, callers        int
 	duration, warmup, timeout  time.Duration
 	addrs                      []string
-	json, timeline             bool
+	json, timeline, clean      bool
 	tls                        security
 	login                      login
 	self                       selfCluster
@@ -68,7 +69,8 @@ func newBench() *cobra.Command {
 		Short: "Run a benchmark on a cluster",
 		Long: `Write keys, run a workload on them and measure it. --addr names nodes of the
 cluster. With --self the command starts a cluster of its own, with processes on
-this machine, and removes it afterwards.
+this machine, and removes it afterwards. In another cluster it overwrites the
+keys user000000000000 and following. They stay there, unless you use --clean.
 
 Without --rate each caller sends its next request when it has an answer (closed
 loop). This measures the highest throughput. With --rate requests are due at
@@ -104,7 +106,7 @@ nodes.`,
 func (b *benchmark) register(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringSliceVar(&b.addrs, "addr", []string{addrFromEnv()}, "addresses (host:port) of nodes, separated by commas; DYNAMO_ADDR sets the default")
+	f.StringSliceVar(&b.addrs, "addr", []string{addrFromEnv()}, "addresses (host:port or URL) of nodes, separated by commas; DYNAMO_ADDR sets the default")
 	b.tls.registerClient(cmd)
 	b.login.register(cmd)
 	b.self.register(f)
@@ -112,6 +114,7 @@ func (b *benchmark) register(cmd *cobra.Command) {
 	f.StringVar(&b.op, "op", "", "run one operation instead of a workload: put or get")
 	f.StringVar(&b.distribution, "distribution", "", "distribution of the keys: uniform, zipfian or latest (default: that of the workload; uniform with --op)")
 	f.StringVar(&b.phase, "phase", phaseAll, "load writes the keys, run runs the workload, all does both")
+	f.BoolVar(&b.clean, "clean", false, "delete the keys at the end")
 	f.Uint64Var(&b.keys, "keys", 10_000, "number of keys")
 	f.IntVar(&b.valueBytes, "value-size", 1024, "size of each value, in bytes")
 	f.IntVar(&b.callers, "concurrency", 64, "number of concurrent callers")
@@ -149,6 +152,7 @@ func (b *benchmark) check(cmd *cobra.Command) error {
 		{b.plot == "" || b.phase != phaseLoad, "--plot needs a run, but the phase is load; leave out one of them", nil},
 		{!b.timeline || b.json, "--timeline needs --json", nil},
 		{!b.self.on || !f.Changed("addr"), "--addr and --self exclude each other; use one of them", nil},
+		{!b.self.on || !b.clean, "--self removes its whole cluster; leave out --clean", nil},
 		{b.self.on || len(b.addrs) > 0, "there is no address; name a node with --addr, or use --self", nil},
 		{!b.self.on || b.phase != phaseRun, "phase is run, but the new nodes of --self have no keys; use all", nil},
 	} {
@@ -172,10 +176,13 @@ func (b *benchmark) check(cmd *cobra.Command) error {
 // inBenchLength reports whether d is allowed as a duration.
 func inBenchLength(d time.Duration) bool { return d >= minBenchLength && d <= maxBenchLength }
 
-// checkAddrs checks the addresses of nodes.
-func (b *benchmark) checkAddrs() error {
-	for _, addr := range b.addrs {
-		if err := checkAddr(addr); err != nil {
+// checkAddrs parses the addresses of nodes. The nodes of --self have none yet.
+func (b *benchmark) checkAddrs() (err error) {
+	if b.self.on {
+		return nil
+	}
+	for i, addr := range b.addrs {
+		if b.addrs[i], err = parseAddr(addr, b.tls); err != nil {
 			return err
 		}
 	}
@@ -268,11 +275,40 @@ func (b *benchmark) run(cmd *cobra.Command) (err error) {
 		return interruptedOr(ctx, exitUnreachable, err)
 	}
 	defer db.Close()
-	report, err := b.measure(ctx, cmd, db)
+	return b.runOn(cmd, bench.New(db, b.load))
+}
+
+// runOn measures a load, deletes its keys if the flags say so, and prints the report. Without a
+// report, the error says which keys stay.
+func (b *benchmark) runOn(cmd *cobra.Command, load *bench.Load) error {
+	ctx := cmd.Context()
+	report, err := b.measure(ctx, cmd, load)
 	if err != nil {
-		return interruptedOr(ctx, exitNotDone, err)
+		err = interruptedOr(ctx, exitNotDone, err)
 	}
-	return b.print(cmd, report)
+	left, cleanErr := b.cleanUp(cmd, load)
+	if err != nil {
+		return &exitError{code: exitNotDone, err: errors.Join(err, cleanErr), hint: bench.DescribeLeft(left)}
+	}
+	report.KeysLeft = left
+	return errors.Join(b.print(cmd, report), cleanErr)
+}
+
+// cleanUp deletes the keys with --clean, also after an interrupt. It returns the number of keys that
+// may stay in the cluster.
+func (b *benchmark) cleanUp(cmd *cobra.Command, load *bench.Load) (left uint64, err error) {
+	switch {
+	case b.self.on:
+		return 0, nil
+	case !b.clean:
+		return load.Keys(), nil
+	}
+	show := flaggedProgress(cmd.ErrOrStderr(), b.progress)
+	defer show.end()
+	if err := load.Clean(context.WithoutCancel(cmd.Context()), show.ofLoad("clean")); err != nil {
+		return load.Keys(), exitf(exitNotDone, "deleting the keys: %w", err)
+	}
+	return 0, nil
 }
 
 // interruptedOr returns err with an exit code, or the error of an interrupt if that has ended
@@ -285,8 +321,7 @@ func interruptedOr(ctx context.Context, code int, err error) error {
 }
 
 // measure runs the phases and returns their report.
-func (b *benchmark) measure(ctx context.Context, cmd *cobra.Command, db bench.DB) (*bench.Report, error) {
-	load := bench.New(db, b.load)
+func (b *benchmark) measure(ctx context.Context, cmd *cobra.Command, load *bench.Load) (*bench.Report, error) {
 	report := &bench.Report{
 		Workload: b.load.Workload.Name, Distribution: string(b.load.Distribution), Phase: b.phase,
 		Protocol: b.protocol, Keys: b.keys, ValueBytes: b.valueBytes, Concurrency: b.callers, Seed: b.seed,

@@ -112,6 +112,12 @@ func (c clientDB) Modify(ctx context.Context, key string, value []byte) error {
 	return failure(err)
 }
 
+// Delete implements bench.DB.
+func (c clientDB) Delete(ctx context.Context, key string) error {
+	_, err := c.Client.Delete(ctx, key, nil, client.Overwrite())
+	return failure(err)
+}
+
 // failure converts an error of the client to one that the benchmark counts. Its kind is the
 // error code of the HTTP API.
 func failure(err error) error {

@@ -53,10 +53,16 @@ type request struct {
 // registerAddr adds the flags of all client commands.
 func (q *request) registerAddr(cmd *cobra.Command, jsonUsage string) {
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringVar(&q.addr, "addr", addrFromEnv(), "address (host:port) of any node of the cluster; DYNAMO_ADDR sets the default")
+	cmd.Flags().StringVar(&q.addr, "addr", addrFromEnv(), "address (host:port or URL) of any node of the cluster; DYNAMO_ADDR sets the default")
 	q.tls.registerClient(cmd)
 	q.login.register(cmd)
 	cmd.Flags().BoolVar(&q.json, "json", false, jsonUsage)
+	cmd.PreRunE = func(*cobra.Command, []string) (err error) {
+		if q.addr, err = parseAddr(q.addr, q.tls); err != nil {
+			return exitf(exitUsage, "%w", err)
+		}
+		return nil
+	}
 }
 
 // addrFromEnv returns the default address of a node.
@@ -157,9 +163,6 @@ func pathURL(addr, prefix, key string, query url.Values) *url.URL {
 
 // do sends a request and returns the response.
 func (q *request) do(ctx context.Context, method string, u *url.URL, body []byte) (answer, error) {
-	if err := checkAddr(q.addr); err != nil {
-		return answer{}, exitf(exitUsage, "%w", err)
-	}
 	secure, err := q.tls.client()
 	if err != nil {
 		return answer{}, exitf(exitUsage, "%w", err)
@@ -270,16 +273,25 @@ func (q *request) decode(a answer, into any) error {
 	return nil
 }
 
-// checkAddr returns an error if the address of a node is invalid.
-func checkAddr(addr string) error {
-	_, port, err := net.SplitHostPort(addr)
+// parseAddr returns the host and port of a node. The text may also be a URL, as dynamo dev
+// prints it. The TLS files decide about TLS, so a URL with https needs them.
+func parseAddr(text string, files security) (string, error) {
+	addr := text
+	scheme, rest, isURL := strings.Cut(text, "://")
+	if isURL && (scheme == "http" || scheme == "https") {
+		addr = strings.TrimSuffix(rest, "/")
+	}
+	host, port, err := net.SplitHostPort(addr)
 	if err == nil {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
-	if err != nil {
-		return fmt.Errorf("addr is %q; it must be host:port, such as %s", addr, defaultAddr)
+	switch {
+	case err != nil || strings.ContainsAny(host, "/@"):
+		return "", fmt.Errorf("addr is %q; it must be host:port or http://host:port, such as %s", text, defaultAddr)
+	case isURL && scheme == "https" && files == security{}:
+		return "", fmt.Errorf("addr is %q, which needs TLS; set --tls-ca to the certificate authority of the nodes", text)
 	}
-	return nil
+	return addr, nil
 }
 
 // noAnswer returns the error of a request without a response. ctx is the context of the

@@ -43,9 +43,12 @@ can be reached, and does not lose a write that it has acknowledged.
 Start with a cluster on this machine:
 
   dynamo dev`,
+		Version:       versionLine(),
 		SilenceErrors: true, // report prints them
 		SilenceUsage:  true,
 	}
+	root.Flags().Bool("version", false, "print the version of this program") // cobra would also take -v
+	root.SetVersionTemplate("{{.Version}}")
 	root.SetFlagErrorFunc(flagError)
 	root.SetUsageFunc(showUsage)
 	root.SetHelpCommand(newHelp())

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -18,6 +19,7 @@ type operation struct {
 	wait   waiting
 	dryRun bool
 	force  bool
+	yes    bool // do not ask
 }
 
 // change is a change of the cluster.
@@ -29,6 +31,8 @@ type change struct {
 	done  string // said when it is complete
 	// doneRunning is said instead of done if a node that leaves still runs.
 	doneRunning string
+	// question is asked on a terminal if the change lowers the number of copies; empty: none.
+	question string
 }
 
 // register adds the flags of all these commands.
@@ -53,12 +57,16 @@ func newLeave() *cobra.Command {
 Clients continue meanwhile. The node must run until its state is 'left': --wait
 waits for this. For a node that is lost, use 'dynamo remove'.
 
+If too few nodes remain for all copies of a key, the command asks first, but
+only on a terminal and without --yes or --json.
+
 The command can be repeated. 'dynamo layout cancel' keeps the node.`,
 		Example: `  dynamo leave n4 --dry-run
   dynamo leave n4 --wait`,
 		Args: arguments(1, 1),
 	}
 	o.register(cmd, "the node may be stopped")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask before keys get fewer copies")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := checkNodes(cmd, args); err != nil {
 			return err
@@ -68,6 +76,8 @@ The command can be repeated. 'dynamo layout cancel' keeps the node.`,
 			goal:  goal{leaving: args[0]},
 			begun: args[0] + " is leaving; do not stop it before 'dynamo layout' shows it as left",
 			done:  args[0] + " has left", doneRunning: args[0] + " has left and may be stopped",
+
+			question: fmt.Sprintf("Let %s leave, and keep fewer copies of each key?", args[0]),
 		})
 	}
 	return cmd
@@ -184,6 +194,9 @@ func (o *operation) run(cmd *cobra.Command, c *change) error {
 	if o.dryRun {
 		c.query.Set("dry_run", "true")
 	}
+	if err := o.confirm(cmd, c); err != nil {
+		return err
+	}
 	estimate, err := o.ask(cmd, c)
 	switch {
 	case err != nil || o.json && !o.wait.on:
@@ -194,19 +207,45 @@ func (o *operation) run(cmd *cobra.Command, c *change) error {
 	return o.finish(cmd, c, estimate)
 }
 
+// confirm asks the person at the terminal if a dry run shows that the change lowers the number of
+// copies. It returns an error unless the change may go on.
+func (o *operation) confirm(cmd *cobra.Command, c *change) error {
+	if c.question == "" || o.yes || o.dryRun || o.json || !isInteractive(cmd) {
+		return nil
+	}
+	query := maps.Clone(c.query)
+	query.Set("dry_run", "true")
+	answer, _, err := o.post(cmd, c.path, query)
+	if err != nil || !answer.losesCopies() {
+		return err
+	}
+	for _, note := range answer.Notes {
+		cmd.PrintErrln(paint(note, yellow, colours(cmd.ErrOrStderr())))
+	}
+	if !agrees(cmd, c.question) {
+		return exitf(exitNotDone, "nothing has changed")
+	}
+	return nil
+}
+
+// post sends a change to the node. It returns the answer, decoded and as it is.
+func (o *operation) post(cmd *cobra.Command, path string, query url.Values) (answer changeAnswer, body []byte, err error) {
+	a, err := o.do(cmd.Context(), http.MethodPost, &url.URL{Scheme: "http", Host: o.addr, Path: path, RawQuery: query.Encode()}, nil)
+	if err == nil {
+		err = o.decode(a, &answer)
+	}
+	return answer, a.body, err
+}
+
 // ask sends the change to the node and prints the answer. It returns how long the change takes;
 // 0 means unknown.
 func (o *operation) ask(cmd *cobra.Command, c *change) (time.Duration, error) {
-	a, err := o.do(cmd.Context(), http.MethodPost, &url.URL{Scheme: "http", Host: o.addr, Path: c.path, RawQuery: c.query.Encode()}, nil)
+	answer, body, err := o.post(cmd, c.path, c.query)
 	if err != nil {
 		return 0, err
 	}
-	var answer changeAnswer
-	if err := o.decode(a, &answer); err != nil {
-		return 0, err
-	}
 	if o.json {
-		return answer.duration(), write(cmd, a.body)
+		return answer.duration(), write(cmd, body)
 	}
 	return answer.duration(), write(cmd, []byte(answer.text(colours(cmd.OutOrStdout()))))
 }

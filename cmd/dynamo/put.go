@@ -62,27 +62,19 @@ func valueFrom(cmd *cobra.Command, args []string, file string) ([]byte, error) {
 	return readInput(cmd)
 }
 
-// readInput reads the value from standard input. It returns when the command is
-// interrupted, even if the read still waits for a terminal.
+// readInput reads the value from standard input. On a terminal it says that it waits.
 func readInput(cmd *cobra.Command) ([]byte, error) {
-	type input struct {
-		value []byte
-		err   error
+	if isTerminal(cmd.InOrStdin()) {
+		cmd.PrintErrln("Type the value, and then Ctrl-D on a new line. Ctrl-C stores nothing.")
 	}
-	read := make(chan input, 1)
-	go func() {
-		value, err := readValue(cmd.InOrStdin())
-		read <- input{value, err}
-	}()
-	select {
-	case in := <-read:
-		if in.err != nil {
-			return nil, usagef(cmd, "standard input: %v", in.err)
-		}
-		return in.value, nil
-	case <-cmd.Context().Done():
+	value, err := awaitInput(cmd, readValue)
+	switch {
+	case cmd.Context().Err() != nil:
 		return nil, exitf(exitNotDone, "interrupted; nothing was stored")
+	case err != nil:
+		return nil, usagef(cmd, "standard input: %v", err)
 	}
+	return value, nil
 }
 
 // readValueFile reads the value from a file.

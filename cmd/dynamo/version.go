@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"runtime"
 	"strings"
 
@@ -16,9 +17,14 @@ func newVersion() *cobra.Command {
 		Short: "Print the version of this program",
 		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return printf(cmd, "dynamo %s, %s, %s/%s\n", version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			return write(cmd, []byte(versionLine()))
 		},
 	}
+}
+
+// versionLine returns what dynamo version and dynamo --version print.
+func versionLine() string {
+	return fmt.Sprintf("dynamo %s, %s, %s/%s\n", version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // version returns the version of the module. It adds the commit if that is known and not

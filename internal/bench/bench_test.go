@@ -84,6 +84,8 @@ func (f *fakeDB) Modify(ctx context.Context, key string, _ []byte) error {
 	return f.do(ctx, "modify", key)
 }
 
+func (f *fakeDB) Delete(ctx context.Context, key string) error { return f.do(ctx, "delete", key) }
+
 func options(t *testing.T, workload string, callers int) Options {
 	t.Helper()
 	w, err := ParseWorkload(workload)
@@ -330,6 +332,36 @@ func TestFillLimitsBytes(t *testing.T) {
 			t.Errorf("%d keys in %v s, want 100, four at a time: %v", r.Operations, r.Seconds, err)
 		}
 	})
+}
+
+// TestClean checks that Clean deletes the keys that were written, and no others: after a run with
+// new keys, and after a fill that was interrupted.
+func TestClean(t *testing.T) {
+	for _, limit := range []time.Duration{time.Hour, 1050 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			db := newFakeDB(always(100*time.Millisecond), nil)
+			load := New(db, options(t, "d", 3))
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			if _, err := load.Fill(ctx, nil); err == nil {
+				if _, err := load.Run(ctx, Plan{Duration: 20 * time.Second}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			db.requests = nil
+			if err := load.Clean(t.Context(), nil); err != nil {
+				t.Fatal(err)
+			}
+			if n := len(db.puts); n == 100 || len(db.requests) != n {
+				t.Errorf("%d keys were written, and %d deleted", n, len(db.requests))
+			}
+			for key := range db.puts {
+				if !slices.Contains(db.requests, "delete "+key) {
+					t.Errorf("%s was not deleted", key)
+				}
+			}
+		})
+	}
 }
 
 func TestFillStopsAfterError(t *testing.T) {

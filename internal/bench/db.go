@@ -16,6 +16,8 @@ type DB interface {
 	// Modify reads a key, and replaces only the versions that it has read. It must not keep
 	// value.
 	Modify(ctx context.Context, key string, value []byte) error
+	// Delete deletes a key, whatever it contains.
+	Delete(ctx context.Context, key string) error
 }
 
 // ErrNotFound means that a key does not exist. It is not counted as a failure.

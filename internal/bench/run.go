@@ -124,8 +124,26 @@ const (
 // Fill writes each key once. It returns the first error, because results without some keys
 // would be wrong. But it repeats writes that overloaded nodes have refused.
 func (l *Load) Fill(ctx context.Context, progress func(Progress)) (*Result, error) {
-	r := l.newRun(Plan{Progress: progress}, l.opts.Keys)
-	callers := max(1, fillBytes/max(1, l.opts.ValueBytes))
+	r, err := l.eachKey(ctx, OpInsert, l.opts.Keys, max(1, fillBytes/max(1, l.opts.ValueBytes)), progress)
+	if err != nil {
+		l.inserts = newInserts(min(r.next.Load(), r.total)) // the other keys were never sent
+	}
+	return r.result(err != nil), err
+}
+
+// Keys returns the number of keys that the load may have written or read: those of Fill, and the
+// new ones of its runs.
+func (l *Load) Keys() uint64 { return l.inserts.count() }
+
+// Clean deletes these keys. It treats errors as Fill does.
+func (l *Load) Clean(ctx context.Context, progress func(Progress)) error {
+	_, err := l.eachKey(ctx, opDelete, l.Keys(), l.opts.Callers, progress)
+	return err
+}
+
+// eachKey runs an operation once on each of the first total keys, with a limited number of callers.
+func (l *Load) eachKey(ctx context.Context, op Op, total uint64, callers int, progress func(Progress)) (*run, error) {
+	r := l.newRun(Plan{Progress: progress}, total)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	r.runCallers(ctx, func(ctx context.Context, c *caller) {
@@ -134,20 +152,19 @@ func (l *Load) Fill(ctx context.Context, progress func(Progress)) (*Result, erro
 			if i >= r.total {
 				return
 			}
-			if err := c.fillKey(ctx, i); err != nil {
+			if err := c.fillKey(ctx, op, i); err != nil {
 				cancel(err)
 			}
 		}
 	})
-	err := context.Cause(ctx)
-	return r.result(err != nil), err
+	return r, context.Cause(ctx)
 }
 
-// fillKey writes key i. It retries while nodes are overloaded.
-func (c *caller) fillKey(ctx context.Context, i uint64) error {
+// fillKey writes or deletes key i. It retries while nodes are overloaded.
+func (c *caller) fillKey(ctx context.Context, op Op, i uint64) error {
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		now := time.Now()
-		err := c.do(ctx, OpInsert, i, now, now)
+		err := c.do(ctx, op, i, now, now)
 		if err == nil {
 			c.lastFilled.Store(int64(time.Since(c.start)))
 			return nil
@@ -351,6 +368,8 @@ func (c *caller) do(ctx context.Context, op Op, i uint64, due, sent time.Time) e
 		err = c.db.Get(opCtx, key)
 	case OpModify:
 		err = c.db.Modify(opCtx, key, c.values.next(c.random))
+	case opDelete:
+		err = c.db.Delete(opCtx, key)
 	default:
 		err = c.db.Put(opCtx, key, c.values.next(c.random))
 	}

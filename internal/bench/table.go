@@ -46,6 +46,16 @@ type Report struct {
 	// GeneratorCPU is the CPU time of this process. On the same machine, the nodes cannot
 	// use it.
 	GeneratorCPU float64 `json:"generator_cpu_seconds"`
+	// KeysLeft is the number of keys of the benchmark that stay in the cluster.
+	KeysLeft uint64 `json:"keys_left"`
+}
+
+// DescribeLeft says which keys stay in the cluster and how to delete them. It returns "" for none.
+func DescribeLeft(keys uint64) string {
+	if keys == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The keys %s to %s stay in the cluster. To delete them, repeat the command with --clean --keys %d.", keyName(0), keyName(keys-1), keys)
 }
 
 // AddUsage adds the usage of the nodes.
@@ -101,6 +111,9 @@ func (r *Report) Table() string {
 	b.WriteString("\n")
 	r.latencies(&b)
 	r.usage(&b)
+	if r.KeysLeft > 0 {
+		fmt.Fprintf(&b, "\n%s\n", DescribeLeft(r.KeysLeft))
+	}
 	return b.String()
 }
 

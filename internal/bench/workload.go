@@ -17,11 +17,12 @@ const (
 	OpPut              // overwrite a key
 	OpInsert           // write a new key
 	OpModify           // read a key and replace the versions that were read
+	opDelete           // delete a key; only Clean does it
 	ops                // number of kinds
 )
 
 func (o Op) String() string {
-	return [ops]string{"get", "put", "insert", "modify"}[o]
+	return [ops]string{"get", "put", "insert", "modify", "delete"}[o]
 }
 
 // Workload is a mix of operations. Distribution is the default distribution of its keys.

@@ -77,6 +77,12 @@ func (d *DB) Modify(ctx context.Context, key string, value []byte) error {
 	return err
 }
 
+// Delete implements bench.DB.
+func (d *DB) Delete(ctx context.Context, key string) error {
+	_, err := d.do(ctx, http.MethodDelete, key, "&overwrite", "", nil)
+	return err
+}
+
 // do sends a request to one node after the other until one answers. seen is the context of
 // a previous read, or empty. It returns the context in the answer.
 func (d *DB) do(ctx context.Context, method, key, query, seen string, body []byte) (string, error) {
