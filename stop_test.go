@@ -140,6 +140,36 @@ func TestVirtualStopIsAnnounced(t *testing.T) {
 	})
 }
 
+// A stopping node closes its port first, and then serves the connections that it has accepted. A proxy can repeat a
+// request elsewhere after a refused connection, but not after a dropped one.
+func TestVirtualStopClosesThePortFirst(t *testing.T) {
+	for _, transport := range []string{TransportTCP, TransportGRPC, TransportHTTP} {
+		inLab(t, 3, 9, func(c *Config) { c.Transport = transport }, func(t *testing.T, l *lab) {
+			first, late := l.browse("n1:7171"), l.browse("n1:7171")
+			if code, _ := first.ask(http.MethodPut, "/v1/kv/k?overwrite"); code != http.StatusNoContent {
+				t.Errorf("%s: a put is answered with %d", transport, code)
+			}
+			_ = first.conn.Close()
+			var client sync.WaitGroup
+			client.Go(func() {
+				l.pass(settings.DefaultStopDelay + service.LeaveTime/2)
+				if conn, err := l.net.Dialer("client")(t.Context(), "n1:7171"); err == nil {
+					t.Errorf("%s: the port is open after the delay", transport)
+					_ = conn.Close()
+				}
+				if code, closes := late.ask(http.MethodPut, "/v1/kv/k?overwrite"); code != http.StatusNoContent || !closes {
+					t.Errorf("%s: the first request of an accepted connection is answered with %d, closing: %v", transport, code, closes)
+				}
+				_ = late.conn.Close()
+			})
+			h := l.hosts[0]
+			l.stop(h.node, h.slow)
+			h.node = nil
+			client.Wait()
+		})
+	}
+}
+
 // Idle connections are closed for new ones, so a client that leaks connections does not block others.
 func TestVirtualIdleConnections(t *testing.T) {
 	few := func(c *Config) { c.MaxConnections = 3 }

@@ -68,6 +68,7 @@ func (m *monitor) stop() error {
 	if m == nil {
 		return nil
 	}
+	m.mux.StopAccepting()
 	ctx, cancel := context.WithTimeout(context.Background(), monitorGrace)
 	defer cancel()
 	if m.http.Shutdown(ctx) != nil {

@@ -291,24 +291,26 @@ func (p *Parts) stop() error {
 }
 
 // announceStop tells load balancers and clients that the node stops. It waits for
-// Options.StopDelay, and then until all clients have left, for up to LeaveTime. If no client has
-// ever connected, it returns at once.
+// Options.StopDelay, unless no client has ever connected. Then it closes the ports, and waits until
+// the clients that it has accepted have left, for up to LeaveTime. Peers keep their connections.
 func (p *Parts) announceStop() {
-	if !p.Mux.HadClients() {
-		return
-	}
 	p.http.Announce()
-	delay := time.NewTimer(p.delay)
-	defer delay.Stop()
-	select {
-	case <-delay.C:
-	case <-p.Runtime.Done(): // it has failed, so no request can be answered
-		return
+	hadClients := p.Mux.HadClients()
+	if hadClients {
+		delay := time.NewTimer(p.delay)
+		defer delay.Stop()
+		select {
+		case <-delay.C:
+		case <-p.Runtime.Done(): // it has failed, so no request can be answered
+		}
 	}
-	close(p.leaving)
-	p.Peers.GRPC.Leave()
-	p.grpc.Leave()
-	p.redis.Leave()
+	p.Mux.StopAccepting()
+	if hadClients {
+		close(p.leaving)
+		p.Peers.GRPC.Leave()
+		p.grpc.Leave()
+		p.redis.Leave()
+	}
 	limit := time.NewTimer(LeaveTime)
 	defer limit.Stop()
 	select {

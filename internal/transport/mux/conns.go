@@ -12,7 +12,7 @@ import (
 // limits, so that clients cannot displace peers.
 type conns struct {
 	mu          sync.Mutex // guards the fields below and some of conn
-	ended       bool       // no further connections are accepted
+	ended       bool       // Close was called
 	silent      list.List  // of net.Conn whose protocol is not known yet, oldest first
 	silentLimit int
 	clients     group
@@ -50,13 +50,10 @@ func (g *group) longestIdle() *conn {
 }
 
 // addSilent adds a connection whose protocol is not known yet. If there are too many, it
-// closes the oldest one. It returns nil if no further connections are accepted.
+// closes the oldest one.
 func (s *conns) addSilent(c net.Conn) *list.Element {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ended {
-		return nil
-	}
 	if s.silent.Len() >= s.silentLimit {
 		s.closed++
 		_ = s.silent.Remove(s.silent.Front()).(net.Conn).Close() // its goroutine ends with an error

@@ -48,6 +48,10 @@ const (
 // use.
 type Mux struct {
 	ln           net.Listener
+	stopping     chan struct{} // closed by StopAccepting
+	stopErr      error         // of closing the listeners; valid after StopAccepting
+	stopOnce     sync.Once
+	accepting    sync.WaitGroup // the goroutines that accept connections
 	logger       *slog.Logger
 	http1, http2 *listener
 	frames       *listener // for connections from other nodes
@@ -63,11 +67,11 @@ type Mux struct {
 
 // New starts to split the connections of ln within the limits. It takes over ln.
 func New(ln net.Listener, limits Limits, logger *slog.Logger) *Mux {
-	m := &Mux{ln: ln, logger: logger, done: make(chan struct{}), closedLog: transport.LogLimiter{Every: closedLogInterval}, refusedLog: transport.LogLimiter{Every: closedLogInterval}}
+	m := &Mux{ln: ln, logger: logger, stopping: make(chan struct{}), done: make(chan struct{}), closedLog: transport.LogLimiter{Every: closedLogInterval}, refusedLog: transport.LogLimiter{Every: closedLogInterval}}
 	m.silentLimit = limits.Silent
 	m.clients.limit, m.peers.limit, m.peers.readIsUse = limits.Clients, limits.Peers, true
 	m.http1, m.http2, m.frames, m.clientFrames, m.redis = newListener(m, ln), newListener(m, ln), newListener(m, ln), newListener(m, ln), newListener(m, ln)
-	m.running.Go(func() { m.accept(ln, nil) })
+	m.accepting.Go(func() { m.accept(ln, nil) })
 	return m
 }
 
@@ -77,12 +81,14 @@ func (m *Mux) Add(ln net.Listener) net.Listener {
 	only := newListener(m, ln)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.ended {
+	select {
+	case <-m.stopping:
 		_ = ln.Close()
 		return only
+	default:
 	}
 	m.added = append(m.added, ln)
-	m.running.Go(func() { m.accept(ln, only) })
+	m.accepting.Go(func() { m.accept(ln, only) })
 	return only
 }
 
@@ -105,20 +111,33 @@ func (m *Mux) ClientFrames() net.Listener { return m.clientFrames }
 // Redis returns the listener for connections of clients that begin with a command of Redis.
 func (m *Mux) Redis() net.Listener { return m.redis }
 
+// StopAccepting closes the ports, so that the system refuses further connections. Those that were accepted still reach
+// their listeners, and NoClients waits for all of them. Call it before the servers stop: a proxy can repeat a request
+// elsewhere after a refused connection, but not after a dropped one. It is idempotent.
+func (m *Mux) StopAccepting() {
+	m.stopOnce.Do(func() {
+		m.mu.Lock()
+		close(m.stopping) // ends the changes of added
+		m.mu.Unlock()
+		m.stopErr = m.ln.Close()
+		for _, ln := range m.added {
+			m.stopErr = errors.Join(m.stopErr, ln.Close())
+		}
+		m.accepting.Wait()
+	})
+}
+
 // Close stops listening, closes the connections that no listener has accepted yet, and
 // waits for all goroutines. It is idempotent.
 func (m *Mux) Close() error {
+	m.StopAccepting()
 	if !m.close() {
 		m.running.Wait()
 		return nil
 	}
 	close(m.done)
-	err := m.ln.Close()
-	for _, ln := range m.added { // close has ended the changes
-		err = errors.Join(err, ln.Close())
-	}
 	m.running.Wait()
-	return err
+	return m.stopErr
 }
 
 // close closes the silent connections and reports whether it was the first call.
@@ -186,7 +205,7 @@ func (m *Mux) EndRequest(from net.Addr) {
 	}
 }
 
-// accept accepts the connections of ln until Close. If only is not nil, it gets all of them.
+// accept accepts the connections of ln until StopAccepting. If only is not nil, it gets all of them.
 func (m *Mux) accept(ln net.Listener, only *listener) {
 	pause := firstPause
 	for {
@@ -210,14 +229,14 @@ func (m *Mux) accept(ln net.Listener, only *listener) {
 	}
 }
 
-// wait returns true after the pause, or false on Close.
+// wait returns true after the pause, or false on StopAccepting.
 func (m *Mux) wait(pause time.Duration) bool {
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return true
-	case <-m.done:
+	case <-m.stopping:
 		return false
 	}
 }
@@ -225,10 +244,6 @@ func (m *Mux) wait(pause time.Duration) bool {
 // add starts a goroutine that detects the protocol of c, unless only is not nil.
 func (m *Mux) add(c net.Conn, only *listener) {
 	silent := m.addSilent(c)
-	if silent == nil {
-		_ = c.Close()
-		return
-	}
 	m.running.Go(func() { m.route(c, silent, only) })
 }
 
