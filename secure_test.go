@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
 	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
 )
 
@@ -142,6 +143,31 @@ func BenchmarkTLS(b *testing.B) {
 			if err := n.Stop(); err != nil {
 				b.Fatal(err)
 			}
+		}
+	}
+}
+
+// Clients may use TLS 1.2 with its modern ciphers. Nodes may not.
+func TestTLS12(t *testing.T) {
+	files := tlstest.NewAuthority(t).Node("n1")
+	cfg := withCertificate(memoryConfig(1), files)
+	cfg.NodeCertificates = false
+	n := startNode(t, "n1", cfg)
+	for _, c := range []struct {
+		version, cipher uint16
+		path, says      string
+	}{
+		{tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, "/live", "working"},
+		{tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA, "/live", "handshake failure"},
+		{tls.VersionTLS11, tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA, "/live", "protocol version"},
+		{tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, httpjson.HelloPath, "nodes need TLS 1.3"},
+		{tls.VersionTLS13, 0, httpjson.HelloPath, `"node":"n1"`},
+	} {
+		client := tlstest.Open(t, files).Config().Clone()
+		client.MinVersion, client.MaxVersion, client.CipherSuites = c.version, c.version, []uint16{c.cipher}
+		body, err := fetch(t, httpsClient(client), "https://"+n.Addr()+c.path)
+		if got := fmt.Sprint(body, err); !strings.Contains(got, c.says) {
+			t.Errorf("%s with %s: %s; want %q", c.path, tls.VersionName(c.version), got, c.says)
 		}
 	}
 }

@@ -46,6 +46,8 @@ type TLSStatus struct {
 	// Fault says why the node does not use certificate files that have changed. It is empty if there
 	// is no reason.
 	Fault string
+	// Invalid says why others refuse the certificate at this time. It is empty if it is valid.
+	Invalid string
 	// Optional means that the node also accepts connections without TLS (Config.TLSOptional).
 	// LastPlain is when there was last one, or zero if there was none since the start.
 	Optional  bool

@@ -95,6 +95,7 @@ type loaded struct {
 	texts  texts
 	client *tls.Config // for connections to others
 	server *tls.Config
+	from   time.Time // when others begin to accept the certificate; zero if that is not known
 	until  time.Time // when others stop to accept the certificate; zero without one
 	fault  string    // why newer files are not used; empty if there are none
 }
@@ -110,7 +111,7 @@ func (o *Options) parse(t texts) (*loaded, error) {
 		if err := o.checkNode(cert.Leaf); err != nil {
 			return nil, fmt.Errorf("%s: %w", o.Files.Cert, err)
 		}
-		l.client.Certificates = []tls.Certificate{cert}
+		l.client.Certificates, l.from = []tls.Certificate{cert}, cert.Leaf.NotBefore
 	}
 	if t.ca != "" {
 		l.client.RootCAs = x509.NewCertPool()
@@ -120,12 +121,23 @@ func (o *Options) parse(t texts) (*loaded, error) {
 	}
 	l.until = endOf(l.client)
 	l.server = serverConfig(l.client)
+	// Some proxies and clients of Redis have no TLS 1.3. Rule keeps nodes from using 1.2.
+	l.server.MinVersion, l.server.CipherSuites = tls.VersionTLS12, modernCiphers()
 	// Who resumes a session does not show its certificate again, although its authority may be gone.
 	l.server.SessionTicketsDisabled = true
 	if t.ca != "" {
 		l.server.ClientCAs, l.server.ClientAuth = l.client.RootCAs, tls.RequireAndVerifyClientCert
 	}
 	return l, nil
+}
+
+// modernCiphers returns the ciphers of TLS 1.2 that have forward secrecy and authenticated encryption, like all of 1.3.
+func modernCiphers() []uint16 {
+	return []uint16{
+		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+		tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+	}
 }
 
 // checkNode returns an error if the certificate must name a node and does not.
@@ -207,12 +219,10 @@ func endOf(c *tls.Config) time.Time {
 
 // checkNow returns an error if the certificate is not valid at this time.
 func (l *loaded) checkNow(now time.Time) error {
-	if len(l.client.Certificates) == 0 {
-		return nil
-	}
-	switch begin := l.client.Certificates[0].Leaf.NotBefore; {
-	case now.Before(begin):
-		return fmt.Errorf("the certificate is valid only from %s on", begin.Format(time.RFC3339))
+	switch {
+	case l.from.IsZero():
+	case now.Before(l.from):
+		return fmt.Errorf("the certificate is valid only from %s on", l.from.Format(time.RFC3339))
 	case now.After(l.until):
 		return errors.New("the certificate or its authority has ended at " + l.until.Format(time.RFC3339))
 	}

@@ -170,6 +170,8 @@ func TestRule(t *testing.T) {
 	}{
 		"no rule":                        {Rule{}, nil, "all", ""},
 		"no rule, a client":              {Rule{}, named(), "all", ""},
+		"TLS 1.2":                        {Rule{TLS13: true}, &tls.ConnectionState{Version: tls.VersionTLS12}, "", "nodes need TLS 1.3"},
+		"TLS 1.3":                        {Rule{TLS13: true}, &tls.ConnectionState{Version: tls.VersionTLS13}, "all", ""},
 		"no TLS":                         {strict, nil, "", "has no TLS"},
 		"no TLS while moving":            {moving, nil, "all", ""},
 		"no certificate":                 {moving, new(tls.ConnectionState), "", "no certificate"},

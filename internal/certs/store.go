@@ -61,12 +61,16 @@ func Open(o Options) (*Store, error) {
 // unless that is empty.
 func Fixed(c *tls.Config, node id.Node) (*Store, error) {
 	s := &Store{options: Options{Node: node}}
+	l := &loaded{client: c, server: serverConfig(c), until: endOf(c)}
 	if leaf := leafOf(c); leaf != nil {
 		if err := s.options.checkNode(leaf); err != nil {
 			return nil, err
 		}
+		if len(c.Certificates) == 1 && c.GetCertificate == nil && c.GetConfigForClient == nil && c.Time == nil {
+			l.from = leaf.NotBefore // otherwise another certificate or clock may count
+		}
 	}
-	s.current.Store(&loaded{client: c, server: serverConfig(c), until: endOf(c)})
+	s.current.Store(l)
 	return s, nil
 }
 
@@ -124,14 +128,19 @@ func (s *Store) refresh(now time.Time) {
 
 // Status is what operators need to know about a certificate.
 type Status struct {
-	Until time.Time // when others stop to accept it; zero if that is not known
-	Fault string    // why changed files are not used; empty if there is no reason
+	Until   time.Time // when others stop to accept it; zero if that is not known
+	Fault   string    // why changed files are not used; empty if there is no reason
+	Invalid string    // why others refuse it at this time; empty if it is valid
 }
 
 // Status returns the status of the certificate.
 func (s *Store) Status() Status {
 	l := s.load()
-	return Status{Until: l.until, Fault: l.fault}
+	status := Status{Until: l.until, Fault: l.fault}
+	if err := l.checkNow(time.Now()); err != nil {
+		status.Invalid = err.Error()
+	}
+	return status
 }
 
 // Config returns the present configuration for connections to others. The caller must not change it.
@@ -143,7 +152,7 @@ func (s *Store) Server() *tls.Config {
 		return s.current.Load().server
 	}
 	return &tls.Config{
-		MinVersion:         tls.VersionTLS13,
+		MinVersion:         tls.VersionTLS12,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.load().server, nil },
 	}
 }
@@ -182,6 +191,9 @@ func IsPlain(err error) bool {
 // IsRefusal reports whether a connection has failed because one side refuses the certificate or the TLS of
 // the other one, and not because of the network.
 func IsRefusal(err error) bool { return strings.Contains(err.Error(), "tls: ") } // most of these errors have no type
+
+// IsRefusedByOther reports whether the other side has refused the certificate or the TLS of this one.
+func IsRefusedByOther(err error) bool { return strings.Contains(err.Error(), "remote error: tls: ") }
 
 // CheckHost returns an error if the certificate is not valid for the host of addr.
 func (s *Store) CheckHost(addr string) error {

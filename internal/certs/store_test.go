@@ -262,3 +262,29 @@ func TestCutChain(t *testing.T) {
 		}
 	})
 }
+
+// The status says when the certificate or its authority is not valid, also if that is so from the start.
+func TestInvalidCertificate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFolder(t, 10*time.Hour)
+		want := func(files Files, says string) {
+			t.Helper()
+			w := watch(t, files)
+			fixed, err := Fixed(w.Config(), "n1")
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, got := range []string{w.Status().Invalid, fixed.Status().Invalid} {
+				if (got == "") != (says == "") || !strings.Contains(got, says) {
+					t.Errorf("the status says %q; want %q", got, says)
+				}
+			}
+		}
+		files := f.save("n1")(f.Node("n1", []string{"127.0.0.1"}, time.Now().Add(3*time.Hour), 100*time.Hour))
+		want(files, "valid only from")
+		<-time.After(3 * time.Hour)
+		want(files, "")
+		<-time.After(8 * time.Hour)
+		want(files, "has ended at 2000-01-01T10:00:00Z") // with its authority
+	})
+}

@@ -43,8 +43,9 @@ type Status struct {
 
 // TLS is what a node knows of its certificate, and of connections without TLS.
 type TLS struct {
-	Until time.Time `json:"certificate_until,omitzero"` // when others stop to accept it; absent if that is not known
-	Fault string    `json:"fault,omitempty"`            // why changed files are not used
+	Until   time.Time `json:"certificate_until,omitzero"` // when others stop to accept it; absent if that is not known
+	Fault   string    `json:"fault,omitempty"`            // why changed files are not used
+	Invalid string    `json:"invalid,omitempty"`          // why others refuse the certificate at this time
 	// Optional means that the node also accepts connections without TLS. LastPlain is when there was
 	// last one, if there was one since the start.
 	Optional  bool      `json:"optional,omitzero"`

@@ -45,6 +45,8 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 		healthy, out.Status = false, "stopping"
 	case !st.Serving:
 		healthy, out.Status, out.WaitsFor = false, "waiting", st.WaitsFor
+	case s.invalidCertificate() != "":
+		healthy, out.Status, out.WaitsFor = false, "waiting", "a valid certificate: "+s.invalidCertificate()
 	default:
 		out.Room, out.Isolated = roomOf(st.Space), st.Isolated
 		if st.Isolated {
@@ -63,6 +65,17 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Retry-After", retryAfter)
 	s.writeJSON(w, http.StatusServiceUnavailable, out)
+}
+
+// invalidCertificate returns why clients cannot connect because of the node's certificate, or nothing.
+func (s *Server) invalidCertificate() string {
+	if s.tls == nil {
+		return ""
+	}
+	if state := s.tls(); !state.Optional {
+		return state.Invalid
+	}
+	return ""
 }
 
 // parsePeers returns how many other members must be reachable, or 0 if the query does not

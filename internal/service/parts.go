@@ -61,8 +61,8 @@ type Parts struct {
 	leaving  chan struct{}      // closed when clients must use other nodes
 	replaced chan struct{}      // closed when other parts have replaced these
 	failed   chan error         // the first failure outside of the runtime
-	cancel   context.CancelFunc // ends syncing
-	routines sync.WaitGroup     // servers and syncing
+	cancel   context.CancelFunc // ends syncing and the checks of the certificate
+	routines sync.WaitGroup     // servers, and what cancel ends
 }
 
 // startParts starts a node that listens on addr. If it fails, nothing keeps running.
@@ -99,6 +99,9 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p.cancel = cancel
+	if s.certs != nil {
+		p.routines.Go(func() { s.watchValidity(ctx) })
+	}
 	if s.options.Runtime.Durability == core.NoSync {
 		p.routines.Go(func() { p.sync(ctx) })
 	}

@@ -15,6 +15,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/transport/socket"
 )
 
+// validityInterval is the time between two checks whether the node's certificate is valid.
+const validityInterval = 10 * time.Second
+
 // openCerts reads the certificates, if TLS is on.
 func (s *Service) openCerts() (err error) {
 	o := &s.options
@@ -27,6 +30,7 @@ func (s *Service) openCerts() (err error) {
 		s.certs, err = certs.Fixed(o.TLS, self)
 	case o.CertFiles != certs.Files{}:
 		s.certs, err = certs.Open(certs.Options{Files: o.CertFiles, Node: self, Logger: s.logger})
+		o.PeerRule.TLS13 = true // the files also allow 1.2, for clients
 	}
 	return err
 }
@@ -50,6 +54,29 @@ func (s *Service) checkCertificate(addr string) {
 	}
 	if err := s.certs.CheckHost(addr); err != nil {
 		s.logger.Warn("the certificate is not for the address of this node, so other nodes refuse it", "addr", addr, "error", err)
+	}
+}
+
+// watchValidity logs when the node's certificate is not valid, and when it is valid again, until ctx ends. The node
+// keeps running, because open connections still work and it reads renewed files.
+func (s *Service) watchValidity(ctx context.Context) {
+	ticker := time.NewTicker(validityInterval)
+	defer ticker.Stop()
+	for logged := ""; ; {
+		switch invalid := s.certs.Status().Invalid; invalid {
+		case logged:
+		case "":
+			logged = ""
+			s.logger.Warn("the certificate of this node is valid again")
+		default:
+			logged = invalid
+			s.logger.Error("the certificate of this node is not valid, so clients and other nodes refuse it; renew it, or correct the clock", "error", invalid)
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
@@ -104,7 +131,7 @@ func (s *Service) TLS() nodestatus.TLS {
 		return nodestatus.TLS{}
 	}
 	c := s.certs.Status()
-	out := nodestatus.TLS{Until: c.Until, Fault: c.Fault, Optional: s.options.PeerRule.Plain}
+	out := nodestatus.TLS{Until: c.Until, Fault: c.Fault, Invalid: c.Invalid, Optional: s.options.PeerRule.Plain}
 	if p := s.parts.Load(); p != nil && out.Optional {
 		out.LastPlain = p.Mux.Connections().LastPlain
 	}

@@ -21,7 +21,7 @@ func sendersOf(ctx context.Context) certs.Nodes {
 // Guard returns handlers that refuse connections which nodes may not use. The TLS state of a connection
 // must be in the context of its requests; see certs.WithState.
 func Guard(rule certs.Rule, routes map[string]http.Handler, logger *slog.Logger) map[string]http.Handler {
-	if !rule.NodeCertificates {
+	if rule.AllowsAll() {
 		return routes
 	}
 	var refused transport.LogLimiter // limits the log lines

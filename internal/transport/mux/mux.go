@@ -254,7 +254,11 @@ func (m *Mux) route(c net.Conn, silent *list.Element, only *listener) {
 		m.removeSilent(silent)
 		_ = c.Close()
 		if certs.IsRefusal(err) && m.refusedLog.Due() {
-			m.logger.Warn("connection refused because of its certificate or because it has no TLS", "from", c.RemoteAddr().String(), "error", err)
+			message := "connection refused because of its certificate or because it has no TLS"
+			if certs.IsRefusedByOther(err) {
+				message = "a client or peer refuses the certificate of this node"
+			}
+			m.logger.Warn(message, "from", c.RemoteAddr().String(), "error", err)
 		}
 		return
 	}
