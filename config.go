@@ -136,6 +136,9 @@ type Config struct {
 	// requests over the network, not about the methods of Node. With it, client certificates are
 	// optional, even if TLS requires them.
 	Users string
+	// Origins whose pages may use the HTTP API in a browser, such as https://shop.example; if
+	// empty, none.
+	CORSOrigins []string
 	// Additional host:port for clients of Redis, such as :6379; if empty, they use the main
 	// address.
 	RedisAddr string
@@ -440,6 +443,7 @@ func DefaultConfig() *Config {
 func (c *Config) clone() *Config {
 	out := *c
 	out.Seeds = trimmed(c.Seeds)
+	out.CORSOrigins = slices.Clone(c.CORSOrigins)
 	out.Metrics.Buckets = slices.Clone(c.Metrics.Buckets)
 	return &out
 }

@@ -254,3 +254,18 @@ func TestSpacesInAddresses(t *testing.T) {
 		}
 	}
 }
+
+// An origin that no browser sends is refused.
+func TestOrigins(t *testing.T) {
+	for origin, valid := range map[string]bool{
+		"https://shop.example": true, "http://localhost:3000": true, "http://[::1]:8080": true, "capacitor://localhost": true,
+		"*": false, "null": false, "": false, "shop.example": false, "https://shop.example/": false, "https://*.example": false,
+		"https://Shop.example": false, "https://shop.example:443": false, "https://ann@shop.example": false, "https://zürich.example": false,
+	} {
+		c := DefaultConfig()
+		c.CORSOrigins = []string{origin}
+		if err := c.Validate(); (err == nil) != valid {
+			t.Errorf("%q: %v", origin, err)
+		}
+	}
+}

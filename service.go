@@ -30,8 +30,8 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) service.Options
 		Limits:  server.Limits{MaxValueBytes: c.MaxValueBytes, Timeout: c.RequestTimeout}, MaxClients: c.MaxConnections,
 		IdleTimeout: cmp.Or(c.IdleTimeout, settings.DefaultIdleTimeout),
 		StopDelay:   cmp.Or(c.StopDelay, settings.DefaultStopDelay),
-		Transport:   c.Transport,
-		TLS:         c.TLS, CertFiles: certs.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA},
+		Transport:   c.Transport, Origins: c.CORSOrigins,
+		TLS: c.TLS, CertFiles: certs.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA},
 		PeerRule:     certs.Rule{NodeCertificates: c.NodeCertificates, Plain: c.TLSOptional},
 		MeasureSpace: c.Room.Enabled, Buckets: c.buckets(), Logger: c.Logger,
 	}

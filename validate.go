@@ -48,6 +48,7 @@ func (c *Config) Validate() error {
 	if c.AdvertiseAddr != "" {
 		f.address("AdvertiseAddr", c.AdvertiseAddr, true)
 	}
+	c.checkOrigins(&f)
 	c.checkBuckets(&f)
 	c.checkEndpoint(&f)
 	c.checkTLS(&f)
@@ -107,6 +108,18 @@ func (c *Config) checkPairs(f *faults) {
 	a := &c.Admission
 	f.check(a.BytesPerSecond/settings.MinSlotBytes >= int64(a.MaxSlots),
 		"Admission.BytesPerSecond is %d; it must be at least %d for each of Admission.MaxSlots, which is %d", a.BytesPerSecond, settings.MinSlotBytes, a.MaxSlots)
+}
+
+// checkOrigins checks that each origin is written as a browser sends it. Another one would never match.
+func (c *Config) checkOrigins(f *faults) {
+	for _, origin := range c.CORSOrigins {
+		u, err := url.Parse(origin)
+		f.check(err == nil && u.Hostname() != "" && origin == strings.ToLower(u.Scheme+"://"+u.Host) &&
+			!strings.ContainsFunc(origin, func(r rune) bool { return r == '*' || r > unicode.MaxASCII }) &&
+			!strings.HasSuffix(origin, ":") && !slices.Contains([]string{"http:80", "https:443"}, u.Scheme+":"+u.Port()),
+			"CORSOrigins has %q; an origin must be like https://shop.example or http://localhost:3000: "+
+				"in lower-case ASCII, and without a path, a wildcard or the default port", origin)
+	}
 }
 
 func (c *Config) checkBuckets(f *faults) {

@@ -40,6 +40,8 @@ type Options struct {
 	Tracer Tracer
 	// Users says what clients may do. nil means that they may do everything.
 	Users *users.Guard
+	// Origins are those whose pages may use the API in a browser.
+	Origins []string
 	// Peers is the client for requests to other nodes on behalf of a client.
 	Peers *http.Client
 	// Change changes the cluster.
@@ -68,7 +70,8 @@ type Server struct {
 	tracer   Tracer // nil if requests are not traced
 	peers    *http.Client
 	changes  Changer
-	users    *users.Guard                // nil if there are no users
+	users    *users.Guard // nil if there are no users
+	origins  []string
 	routes   map[string]http.HandlerFunc // by the results of patternOf
 	tls      func() nodestatus.TLS       // may be nil
 	others   map[string]http.Handler
@@ -94,7 +97,7 @@ type Server struct {
 func New(o Options) *Server {
 	s := &Server{
 		backend: o.Backend, limits: o.Limits, tracer: o.Tracer, peers: o.Peers, changes: o.Change, users: o.Users, tls: o.TLS, others: o.Others, logger: o.Logger,
-		bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
+		origins: o.Origins, bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
 		codec: backup.NewCodec(maxTransferBytes), transfers: semaphore.NewWeighted(maxTransfers), restores: semaphore.NewWeighted(maxTransfers),
 		anything: []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},
 	}
@@ -150,6 +153,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header()["Cache-Control"] = s.noStore
 	if _, expects := r.Header["Expect"]; expects {
 		r = withContinueBody(r)
+	}
+	if origin := r.Header["Origin"]; len(origin) > 0 && !s.admitPage(w, r, origin[0]) {
+		return
 	}
 	path := r.URL.EscapedPath()
 	pattern := patternOf(path)

@@ -89,8 +89,8 @@ func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) 
 	p, err := s.parse(q, r)
 	switch {
 	case err != nil:
-	case http.NewCrossOriginProtection().Check(r) != nil:
-		err = invalidf("web pages must not change keys; send the request from a program")
+	case !s.allowsOrigin(r) && http.NewCrossOriginProtection().Check(r) != nil:
+		err = invalidf("web pages must not change keys, unless the setting cors-origins names their origin")
 	case q.HasContext || q.Options.Overwrite:
 		err = invalidf("a change of a counter, set or map merges with all others, so it needs no context and no overwrite")
 	case q.Options.Expires != 0:

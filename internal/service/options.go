@@ -35,6 +35,7 @@ type Options struct {
 	Limits      server.Limits // of requests; New sets Replicas
 	MaxClients  int           // limit of client connections; 0 means what the open files allow
 	IdleTimeout time.Duration // of HTTP connections
+	Origins     []string      // whose pages may use HTTP in a browser
 	RedisAddr   string        // additional host:port for clients of Redis; empty: none
 	MonitorAddr string        // host:port that serves only monitoring, without TLS; empty: none
 	StopDelay   time.Duration // for which Stop still answers clients

@@ -190,7 +190,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
-		IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
+		Origins: o.Origins, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
 	})
 	p.grpc = grpckv.New(grpckv.Options{
 		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,

@@ -110,6 +110,8 @@ func requests() []Setting {
 			"number of event loops for the partitions, %s"),
 		setting("Users", "users", "", nil,
 			"file with the users who may use the cluster, and their rights; if empty, everybody may do everything"),
+		setting("CORSOrigins", "cors-origins", []string(nil), nil,
+			"origins whose pages may use the HTTP API in a browser, such as https://shop.example; if empty, none"),
 		setting("RedisAddr", "redis-listen", "", nil,
 			"additional host:port for clients of Redis, such as :6379; if empty, they use the main address"),
 	}
