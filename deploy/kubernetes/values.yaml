@@ -19,6 +19,14 @@ settings:
 # Kubernetes sets this label from version 1.35 on. Without the label, nodes have no zone.
 zoneLabel: topology.kubernetes.io/zone
 
+placement:
+  # No two nodes on one machine, which could otherwise hold two copies of a key. Pods without a machine
+  # of their own stay Pending. Set it to false to try the chart on fewer machines.
+  oneNodePerMachine: true
+  # What Kubernetes does if it cannot spread the pods evenly over the zones: ScheduleAnyway or
+  # DoNotSchedule. With DoNotSchedule, all machines need the label topology.kubernetes.io/zone.
+  unevenZones: ScheduleAnyway
+
 # Secret with tls.crt, tls.key and ca.crt. All nodes and clients then need a certificate of this
 # authority. The nodes' certificate must be for the names that docs/deploy.md lists. Empty: no TLS.
 tlsSecret: ""

@@ -331,6 +331,36 @@ func (o *objects) checkSelectors(t *testing.T) {
 	}
 }
 
+// No machine gets two nodes, unless a value allows it.
+func TestPlacement(t *testing.T) {
+	for values, want := range map[string]struct {
+		alone bool
+		zones corev1.UnsatisfiableConstraintAction
+	}{
+		"{image: dynamo}":                  {true, corev1.ScheduleAnyway},
+		"{image: dynamo, placement: null}": {false, corev1.ScheduleAnyway},
+		"{image: dynamo, placement: {oneNodePerMachine: false, unevenZones: DoNotSchedule}}": {false, corev1.DoNotSchedule},
+	} {
+		o, err := render(t, values, present{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		pod := &o.set.Spec.Template
+		alone := false
+		if a := pod.Spec.Affinity; a != nil {
+			term := a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0]
+			alone = term.TopologyKey == corev1.LabelHostname && maps.Equal(term.LabelSelector.MatchLabels, pod.Labels)
+		}
+		spread := map[string]corev1.UnsatisfiableConstraintAction{}
+		for _, c := range pod.Spec.TopologySpreadConstraints {
+			spread[c.TopologyKey] = c.WhenUnsatisfiable
+		}
+		if alone != want.alone || spread[corev1.LabelTopologyZone] != want.zones || spread[corev1.LabelHostname] != corev1.ScheduleAnyway {
+			t.Errorf("%s: a machine for each pod: %v; spread: %v", values, alone, spread)
+		}
+	}
+}
+
 // Settings keep their types.
 func TestChartSettings(t *testing.T) {
 	o, err := render(t, everything, present{})

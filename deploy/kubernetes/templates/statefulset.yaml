@@ -59,11 +59,23 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
+      {{- /* After 'helm upgrade --reuse-values' the value may be missing. */}}
+      {{- $placement := .Values.placement | default dict }}
+      {{- if $placement.oneNodePerMachine }}
+      # An even spread is not enough: it allows three pods on two machines.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  {{- include "dynamo.selector" . | nindent 18 }}
+      {{- end }}
       topologySpreadConstraints:
-        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
-        - topologyKey: {{ . }}
+        {{- range $key, $otherwise := dict "topology.kubernetes.io/zone" $placement.unevenZones "kubernetes.io/hostname" "" }}
+        - topologyKey: {{ $key }}
           maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
+          whenUnsatisfiable: {{ $otherwise | default "ScheduleAnyway" }}
           labelSelector:
             matchLabels:
               {{- include "dynamo.selector" $ | nindent 14 }}
