@@ -180,7 +180,7 @@ func (v *verdicts) whyRemoved(i int, item *Item) string {
 // mayMiss reports whether an item need not be read.
 func (v *verdicts) mayMiss(i int, item *Item) bool {
 	c := v.Changes[i]
-	if v.mayHaveEnded(i) {
+	if v.mayHaveEnded(i) || v.mayBeRemovedHidden(i) {
 		return true
 	}
 	siblings := c.Type == types.Value && !v.hasSums()
@@ -201,6 +201,28 @@ func (v *verdicts) mayMiss(i int, item *Item) bool {
 			if hides && v.whyRemoved(n, other) == "" {
 				return true
 			}
+		}
+	}
+	return false
+}
+
+// mayBeRemovedHidden reports whether the key may have had another type beside what a write has added. Readers see only
+// one type then, and the next change of that type removes the other.
+func (v *verdicts) mayBeRemovedHidden(i int) bool {
+	c := v.Changes[i]
+	for n, h := range v.Changes {
+		if h.Outcome == NotWritten || h.Type == types.None || h.Type == c.Type || h.Seen.Has(i) && !h.OnlySeen {
+			continue
+		}
+		replaced := slices.ContainsFunc(v.Changes, func(r *Change) bool {
+			return r.Outcome == Done && r.All && r.Seen.Has(n) && (r == c || r.precedes(c))
+		})
+		changed := slices.ContainsFunc(v.Changes, func(o *Change) bool {
+			changes := !o.All && !o.extends() && (o.Type == h.Type || o.Type == types.None)
+			return changes && o != h && o.Outcome != NotWritten && !o.precedes(c) && !o.precedes(h)
+		})
+		if !replaced && changed {
+			return true
 		}
 	}
 	return false
@@ -255,7 +277,25 @@ func (v *verdicts) mayHaveEnded(i int) bool {
 		case n == i, e.Outcome == NotWritten, !e.SetsEnd, !v.mayHavePassed(e.End):
 		case e.precedes(c) && e.End+v.ClockError < c.Began: // the write has begun a new life of the key
 		case c.SetsEnd && (!e.extends() || e.precedes(c)): // the write has set an end of its own
-		case !v.isLifted(n):
+		case !v.isLifted(n) && !v.isOfEarlierLife(n, i):
+			return true
+		}
+	}
+	return false
+}
+
+// isOfEarlierLife reports whether an end was set before a put or delete, and a write has come after that. No change may be
+// concurrent with the put or delete, because it could carry the earlier life on.
+func (v *verdicts) isOfEarlierLife(end, write int) bool {
+	for n, r := range v.Changes {
+		if !r.All || r.OnlySeen || r.Outcome != Done || !v.Changes[end].precedes(r) || !v.Changes[write].Seen.Has(n) {
+			continue
+		}
+		ordered := true
+		for k, o := range v.Changes {
+			ordered = ordered && (k == n || o.Outcome == NotWritten || len(o.Adds) == 0 || r.Seen.Has(k) || o.Seen.Has(n) && !o.OnlySeen)
+		}
+		if ordered {
 			return true
 		}
 	}

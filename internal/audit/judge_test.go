@@ -80,6 +80,10 @@ func TestJudge(t *testing.T) {
 		"a deleted set is back":             {sequence(member("a"), remove()), types.Set, members("a"), []string{"stays gone"}},
 		"an end has passed":                 {sequence(member("a"), expire(ended)), types.None, nil, nil},
 		"a member outlives the end":         {sequence(member("a"), expire(ended)), types.Set, members("a"), []string{"stays gone"}},
+		"a new life has an old end":         {sequence(member("a"), expire(ended), remove(), member("b")), types.None, nil, []string{"not lost"}},
+		"a later member ends too":           {sequence(member("a"), expire(ended), member("b")), types.None, nil, nil},
+		"a hidden value is removed":         {sequence(member("a"), blind(0), remove("a")), types.None, nil, nil},
+		"a value after a set is missing":    {sequence(member("a"), put(0), remove("a")), types.None, nil, []string{"not lost"}},
 		"an end was removed":                {sequence(add(0), expire(ended), expire(0), add(1)), types.Value, text(5), nil},
 		"a removed end counts":              {sequence(add(0), expire(ended), expire(0), add(1)), types.None, nil, []string{"not lost"}},
 	} {

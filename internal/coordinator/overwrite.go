@@ -55,6 +55,9 @@ func (w *writing) compare(had version.Siblings) bool {
 func (w *writing) isFollowedIn(set version.Siblings) bool {
 	own, ok := set.Find(w.Options.WriteID)
 	return ok && slices.ContainsFunc(set.Versions, func(v version.Version) bool {
+		if v.Kind == version.End { // those of earlier lives stay beside each put
+			return v.Life == own.LifeOf()
+		}
 		return v.Timestamp > own.Timestamp && (v.Kind != version.Value || w.repeat() != core.RepeatUnanswered && w.repeated)
 	})
 }
@@ -103,6 +106,7 @@ func (w *writing) endComparison(now core.Now, out *core.Out) (unchanged bool) {
 	}
 	res := w.c.local.Write(core.LocalWrite{
 		For: w.hintsFor(), Key: w.Key, Context: c.known.Clock, Known: c.known, Earlier: core.EarlierIncomplete, Wall: int64(now.Wall),
+		Lives: w.c.view.Agreed >= core.FormatLives,
 		Write: version.Write{ID: id, Timestamp: first.Timestamp, Expires: w.Options.Expires, Data: value},
 	}, out)
 	if res.Code != core.CodeOK {

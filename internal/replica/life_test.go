@@ -377,6 +377,18 @@ func TestEndsOfPastLivesAreLimited(t *testing.T) {
 	}
 }
 
+// Ends stay beside later values. They make the key no counter, set or map, for which an overwrite must read first.
+func TestOverwriteBesideEnds(t *testing.T) {
+	a, _ := twoOwners(t)
+	a.set("x", 0)
+	a.expire(100)
+	w := core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, RefuseParts: true, Write: version.Write{ID: version.WriteID{99}, Data: []byte("y")}}
+	first := a.Write(w, &a.out)
+	if again := a.Write(w, &a.out); first.Code != core.CodeOK || !again.Context.Equal(first.Context) {
+		t.Errorf("%v with the context %v, and %v when it is repeated", first.Code, first.Context, again.Context)
+	}
+}
+
 // A key that has as many members or siblings as it may have can get an end.
 func TestFullKeyGetsAnEnd(t *testing.T) {
 	a, b := twoOwners(t)

@@ -138,14 +138,14 @@ func repeated(w *core.LocalWrite, set version.Siblings, minted version.Clock, fl
 // The context of a repeated overwrite must not cover more than the first one did. Its
 // request has the clock of a new quorum read, and the stored clock may cover versions
 // that were written since. The client has not seen these versions, so its next write
-// would wrongly replace them. If the version is the only one in the set, it has
+// would wrongly replace them. If the version is the only one beside ends, it has
 // replaced everything that the clock covers, directly or through others, and the
 // context is the whole clock (scenario overwrite-context).
 func repeatedContext(w core.LocalWrite, set version.Siblings, minted version.Clock) version.Clock {
 	switch {
 	case !w.Overwrite:
 		return w.Context.Join(minted)
-	case len(set.Versions) == 1 && !minted.IsEmpty():
+	case len(set.Versions)-set.CountEnds() == 1 && !minted.IsEmpty():
 		return set.Clock
 	}
 	return minted

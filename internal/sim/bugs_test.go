@@ -59,6 +59,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.CountAgain, 20, []string{"minted twice"}, nil},
 		{bug.BeginLate, 20, []string{"late"}, nil},
 		{bug.OverwriteOwnCopy, 40, []string{"stays gone"}, nil},
+		{bug.EndWritesAgain, 20, []string{"not lost"}, []uint64{1}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
 	// Random runs seldom find these bugs. They have scenarios instead, which
@@ -72,7 +73,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,
 		bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,
 		bug.TrustUncomparedClock, bug.ChangeByWrongClock, bug.ReadByWrongClock,
-		bug.EndWritesAgain, bug.OneLife, bug.ReplaceEnds, bug.RemoveEndedAtOnce,
+		bug.OneLife, bug.ReplaceEnds, bug.RemoveEndedAtOnce,
 		bug.DropAtEnd, bug.KeepEndedSiblings, bug.OverwriteUnread,
 		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.AgreeWhileDown, bug.ServeOlder,
 		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce, bug.ChangeUnseen,
