@@ -118,8 +118,8 @@ func (r *Replica) repeatWrite(w *core.LocalWrite, before, after record, minted v
 // replaced since, it returns the others.
 func findWrites(set version.Siblings, w *core.LocalWrite) (minted version.Clock, found bool) {
 	minted = set.FindAll(w.More)
-	if v, ok := set.Find(w.Write.ID); ok {
-		minted = minted.With(v.Dot)
+	if _, ok := set.Find(w.Write.ID); ok { // a change has a version for each of its fields
+		minted = minted.Join(set.FindAll([]version.Write{w.Write}))
 	}
 	return minted, !minted.IsEmpty()
 }

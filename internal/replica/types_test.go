@@ -70,6 +70,19 @@ func lostShare(t *testing.T) string {
 	return ""
 }
 
+// The context of a repeated change covers all its members, so a delete with it leaves none.
+func TestRepeatedUpdateHasAllItsVersions(t *testing.T) {
+	h := newHarness(t)
+	w := core.LocalWrite{
+		Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{1}},
+		Update: &types.Update{Type: types.Set, Changes: []types.Change{{Action: types.Put, Field: []byte("a")}, {Action: types.Put, Field: []byte("b")}}},
+	}
+	first := h.Write(w, &h.out)
+	if again := h.Write(w, &h.out); !again.Context.Equal(first.Context) {
+		t.Errorf("the context is %v, and %v when the change is repeated", first.Context, again.Context)
+	}
+}
+
 // A deletes a large set. B has only a part of its members, and gets the others after the delete.
 func halfDeletedSet(t *testing.T) string {
 	a, b := newHarness(t), newHarness(t)
