@@ -180,7 +180,10 @@ func ExampleNode_Subscribe() {
 // A program prints all keys that begin with a prefix.
 func ExampleNode_Keys() {
 	ctx := context.Background()
-	node, err := dynamo.NewNode("n1", "10.0.0.1:7171", nil)
+	config := dynamo.DefaultConfig()
+	config.N, config.R, config.W = 1, 1, 1
+	config.StorageEngine = "memory"
+	node, err := dynamo.NewNode("n1", "127.0.0.1:0", config)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -188,6 +191,12 @@ func ExampleNode_Keys() {
 		log.Fatal(err)
 	}
 	defer func() { _ = node.Stop() }()
+	for _, key := range []string{"cart/7", "session/7"} {
+		if _, err := node.Put(ctx, key, nil, nil); err != nil {
+			log.Print(err)
+			return
+		}
+	}
 
 	for key, err := range node.Keys(ctx, "cart/") {
 		if err != nil {
@@ -196,4 +205,7 @@ func ExampleNode_Keys() {
 		}
 		fmt.Println(key)
 	}
+
+	// Output:
+	// cart/7
 }

@@ -86,10 +86,10 @@ func ExampleClient_Update() {
 		}
 	}
 
-	add := client.Modify(client.Union(","), func(value []byte) ([]byte, error) {
-		return append(value, ",tea"...), nil
-	})
-	if _, err := c.Update(ctx, "cart", add); err != nil {
+	addTea := func(siblings []client.Version) ([]byte, error) { // none if the key does not exist
+		return client.Union(",")(append(siblings, client.Version{Data: []byte("tea")}))
+	}
+	if _, err := c.Update(ctx, "cart", addTea); err != nil {
 		log.Fatal(err)
 	}
 	result, err := c.Get(ctx, "cart")
@@ -161,12 +161,20 @@ func ExampleWithTTL() {
 
 // A list of many keys continues after an error.
 func ExampleClient_Keys() {
-	ctx := context.Background()
-	c, err := client.New(ctx, []string{"10.0.0.1:7171", "10.0.0.2:7171"}, nil)
+	addr, stop := startExample()
+	defer stop()
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	c, err := client.New(ctx, []string{addr}, nil)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
+	for _, key := range []string{"session/7", "cart/7"} {
+		if _, err := c.Put(ctx, key, nil, nil); err != nil {
+			log.Fatal(err)
+		}
+	}
 
 	var cursor string
 	for tries := 1; ; tries++ {
@@ -185,6 +193,9 @@ func ExampleClient_Keys() {
 			log.Fatal(failed)
 		}
 	}
+
+	// Output:
+	// session/7
 }
 
 // Many clients can change a counter, a set or a map at the same time.
@@ -241,7 +252,7 @@ func ExampleClient_NewSession() {
 	defer c.Close()
 
 	session := c.NewSession()
-	if _, err := session.Put(ctx, "cart", []byte("milk"), nil); err != nil {
+	if _, err := session.Put(ctx, "cart", []byte("milk"), nil, client.Overwrite()); err != nil {
 		log.Fatal(err)
 	}
 	result, err := session.Get(ctx, "cart")

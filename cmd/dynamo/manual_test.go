@@ -2,13 +2,19 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/dynamo-kv/dynamo"
 )
 
 // TestManualCommands checks that the program has the commands, arguments and flags that the manual
@@ -91,4 +97,71 @@ func flagsOf(cmd *cobra.Command) map[string]bool {
 		}
 	}
 	return out
+}
+
+// TestManualKeys runs the manual's commands for keys with a new cluster, and again with what they have left.
+func TestManualKeys(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS != "linux" {
+		t.Skip("the commands need bash and the xargs of GNU")
+	}
+	t.Parallel()
+	addr := startThree(t)
+	script := `set -e -o pipefail
+echo cat > cat.jpg
+context() { dynamo get cart --json | sed 's/.*"context":"\([^"]*\)".*/\1/'; }
+`
+	here := strings.NewReplacer(`\|`, "|", "127.0.0.1:7173", addr, "CONTEXT", `"$(context)"`, "2030", strconv.Itoa(time.Now().Year()+1))
+	command := regexp.MustCompile("(?m)(?:^\\$ |`)((?:date \\\\\\| |xargs .*)?dynamo (?:put|get|delete|keys)\\b[^`\n]*)")
+	for _, part := range []struct{ page, from, to string }{
+		{"start.md", "In another terminal", "\n## "},
+		{"cli.md", "| `put` |", "| `delete` |"},
+		{"cli.md", "| store standard input", "\n\n"},
+		{"cli.md", "$ dynamo keys user/", "| go on after"},
+	} {
+		page, err := os.ReadFile("../../docs/" + part.page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, text, _ := strings.Cut(string(page), part.from)
+		text, _, _ = strings.Cut(part.from+text, part.to)
+		found := command.FindAllStringSubmatch(text, -1)
+		if len(found) < 2 {
+			t.Fatalf("%s has %d commands after %q", part.page, len(found), part.from)
+		}
+		for _, m := range found {
+			script += here.Replace(m[1]) + "\n"
+		}
+	}
+	for run := 1; run <= 2; run++ {
+		sh := exec.CommandContext(t.Context(), "bash", "-x", "-c", script) //nolint:gosec // the commands of the manual
+		sh.Dir, sh.Env = t.TempDir(), []string{"PATH=" + os.Getenv("PATH"), "GORACE=" + gorace, "DYNAMO_ADDR=" + addr}
+		if out, err := sh.CombinedOutput(); err != nil {
+			t.Fatalf("run %d: %v\n%s", run, err, out)
+		}
+	}
+}
+
+// startThree starts a cluster of three nodes, and returns the address of one.
+func startThree(t *testing.T) (addr string) {
+	t.Helper()
+	cfg := dynamo.DefaultConfig()
+	cfg.StorageEngine, cfg.Partitions, cfg.LayoutDelay, cfg.StopDelay, cfg.GossipInterval = "memory", 16, 0, 0, 100*time.Millisecond
+	var nodes []*dynamo.Node
+	for _, id := range []string{"n1", "n2", "n3"} {
+		node, err := dynamo.NewNode(id, "127.0.0.1:0", cfg)
+		if err == nil {
+			err = node.Start()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = node.Stop() })
+		nodes, cfg.Seeds = append(nodes, node), append(cfg.Seeds, node.Addr())
+	}
+	for _, node := range nodes {
+		if err := node.Ready(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return nodes[0].Addr()
 }

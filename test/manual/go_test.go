@@ -1,109 +1,205 @@
 package manual
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
-	"go/ast"
-	"go/importer"
-	"go/parser"
-	"go/token"
-	"go/types"
-	"io"
 	"os"
-	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/client"
 )
 
-// packages returns what the Go examples may import, by the name that they use.
-func packages() map[string]string {
-	return map[string]string{
-		"client":     "github.com/dynamo-kv/dynamo/client",
-		"context":    "context",
-		"dynamo":     "github.com/dynamo-kv/dynamo",
-		"errors":     "errors",
-		"fmt":        "fmt",
-		"log":        "log",
-		"prometheus": "github.com/prometheus/client_golang/prometheus",
-		"tls":        "crypto/tls",
-		"x509":       "crypto/x509",
+// examples returns the functions of examples_test.go by their names.
+func examples() map[string]func(*machine) error {
+	return map[string]func(*machine) error{
+		"readmeClient": readmeClient, "readmeNode": readmeNode,
+		"clientPut": clientPut, "clientUpdate": clientUpdate, "clientTypes": clientTypes, "clientSession": clientSession,
+		"clientCookie": clientCookie, "clientKeys": clientKeys, "clientOutcome": clientOutcome, "clientDatacentre": clientDatacentre,
+		"embeddedAlone": embeddedAlone, "embeddedCluster": embeddedCluster, "embeddedTLS": embeddedTLS,
+		"embeddedLeave": embeddedLeave, "embeddedSubscribe": embeddedSubscribe, "embeddedMetrics": embeddedMetrics,
 	}
 }
 
-// example is a function with a Go example of the manual as its body. Its parameters are what
-// the examples do not declare themselves.
-const example = `package manual
-%s
-func _(
-	ctx context.Context, cfg *dynamo.Config, node *dynamo.Node, nodes []*dynamo.Node, c *client.Client, err error,
-	merge func([]client.Version) []byte, cert tls.Certificate, pool *x509.CertPool, registry *prometheus.Registry,
-) error {
-	{
-//line %s:%d
-%s
-	}
-	return nil
-}
-`
-
-// TestGoExamples checks that the Go examples of the manual compile. Unused variables are no
-// error in them.
+// TestGoExamples runs each Go example of the manual from an empty state, and again on the state that it has left.
 func TestGoExamples(t *testing.T) {
-	files := token.NewFileSet()
-	load := exports(t, files)
-	var imports strings.Builder
-	for name, path := range packages() {
-		fmt.Fprintf(&imports, "import %s %q\n", name, path)
-	}
-	checked := 0
+	unused := copies(t)
 	for _, p := range pages(t) {
 		blocks, _ := p.split()
 		for _, b := range blocks {
 			if b.language != "go" {
 				continue
 			}
-			checked++
-			source := fmt.Sprintf(example, imports.String(), p.path, b.line, b.text)
-			file, err := parser.ParseFile(files, p.path, source, 0)
-			if err != nil {
-				t.Error(err)
+			code := strings.Join(strings.Fields(b.text), " ")
+			name := unused[code]
+			delete(unused, code)
+			run := examples()[name]
+			if run == nil {
+				t.Errorf("%s:%d: no test runs this example; copy it into a function of examples_test.go, and list that in examples", p.path, b.line)
 				continue
 			}
-			config := types.Config{Importer: load, Error: func(err error) {
-				var fault types.Error
-				if !errors.As(err, &fault) || !fault.Soft {
-					t.Error(err)
+			t.Run(name, func(t *testing.T) {
+				m := &machine{t: t, dir: t.TempDir()}
+				for m.round = 1; m.round <= 2; m.round++ {
+					if err := run(m); err != nil {
+						t.Fatalf("%s:%d: run %d: %v", p.path, b.line, m.round, err)
+					}
 				}
-			}}
-			_, _ = config.Check("manual", files, []*ast.File{file}, nil) // Error gets all errors
+			})
 		}
 	}
-	if checked < 5 {
-		t.Errorf("%d examples are found", checked)
+	for _, name := range unused {
+		t.Errorf("the manual does not have the example of %s", name)
 	}
 }
 
-// exports returns an importer of compiled packages, which the go command finds.
-func exports(t *testing.T, files *token.FileSet) types.Importer {
+// copies returns the names of the functions of examples_test.go by the text of their examples, with single spaces.
+func copies(t *testing.T) map[string]string {
 	t.Helper()
-	args := []string{"list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}"}
-	for _, path := range packages() {
-		args = append(args, path)
-	}
-	slices.Sort(args[5:])
-	out, err := exec.CommandContext(t.Context(), "go", args...).Output() //nolint:gosec // all arguments are constants
+	source, err := os.ReadFile("examples_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	compiled := map[string]string{}
-	for lines := bufio.NewScanner(bytes.NewReader(out)); lines.Scan(); {
-		path, file, _ := strings.Cut(lines.Text(), "\t")
-		compiled[path] = file
+	additions := regexp.MustCompile(`m\.here\(("[^"]*")\)|.*// not in the manual`)
+	names := map[string]string{}
+	for _, m := range regexp.MustCompile(`(?s)\nfunc (\w+).*?\t// begin\n(.*?)\t// end\n`).FindAllStringSubmatch(string(source), -1) {
+		names[strings.Join(strings.Fields(additions.ReplaceAllString(m[2], "$1")), " ")] = m[1]
 	}
-	return importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) {
-		return os.Open(compiled[path])
-	})
+	return names
+}
+
+// machine is the state of one example, which both of its runs share.
+type machine struct {
+	t      *testing.T
+	round  int // 1 or 2
+	dir    string
+	nodes  []*dynamo.Node
+	listen string // the address in the manual on which the example listens although other nodes run
+}
+
+// here returns what this machine has in place of a path or an address of the manual.
+func (m *machine) here(text string) string {
+	switch {
+	case strings.HasPrefix(text, "/"):
+		return m.dir
+	case len(m.nodes) == 0 || text == m.listen:
+		return "127.0.0.1:0"
+	}
+	return m.nodes[0].Addr()
+}
+
+// quickConfig returns the settings of a node in memory, in a cluster with this number of copies.
+func quickConfig(copies int) *dynamo.Config {
+	cfg := dynamo.DefaultConfig()
+	cfg.N, cfg.R, cfg.W = copies, copies/2+1, copies/2+1
+	cfg.StorageEngine, cfg.Partitions, cfg.Datacentre = "memory", 16, "eu"
+	cfg.LayoutDelay, cfg.StopDelay, cfg.GossipInterval = 0, 0, 20*time.Millisecond
+	return cfg
+}
+
+// add starts a node, which joins the others.
+func (m *machine) add(id string, cfg *dynamo.Config) *dynamo.Node {
+	m.t.Helper()
+	node, err := dynamo.NewNode(id, "127.0.0.1:0", cfg)
+	if err == nil {
+		err = node.Start()
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(func() { m.stop(node) })
+	if len(m.nodes) > 0 {
+		if err := node.Join([]string{m.nodes[0].Addr()}); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	m.nodes = append(m.nodes, node)
+	return node
+}
+
+func (m *machine) stop(node *dynamo.Node) {
+	if err := node.Stop(); err != nil {
+		m.t.Error(err)
+	}
+}
+
+// cluster returns the nodes n1, n2 and so on. It starts them in the first run.
+func (m *machine) cluster(size int) []*dynamo.Node {
+	m.t.Helper()
+	if len(m.nodes) > 0 {
+		return m.nodes
+	}
+	for i := range size {
+		m.add(fmt.Sprint("n", i+1), quickConfig(1))
+	}
+	for _, node := range slices.Backward(m.nodes) {
+		if err := node.AwaitLayout(m.t.Context(), nil); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	return m.nodes
+}
+
+// client returns a client of a cluster of one node.
+func (m *machine) client() *client.Client {
+	m.t.Helper()
+	c, err := client.New(m.t.Context(), []string{m.cluster(1)[0].Addr()}, nil)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(c.Close)
+	return c
+}
+
+// merge is the function that the manual leaves to its reader. Each call adds a letter.
+func merge(siblings []client.Version) (value []byte) {
+	for _, s := range siblings {
+		value = append(value, s.Data...)
+	}
+	return append(value, 'x')
+}
+
+// cart returns the result of one merge in each run so far.
+func (m *machine) cart() string { return strings.Repeat("x", m.round) }
+
+// stores returns an error unless the cluster has only this value for a key.
+func (m *machine) stores(key, want string) error {
+	result, err := m.nodes[0].Get(m.t.Context(), key)
+	return errors.Join(err, hasOnly(result, want))
+}
+
+// hasOnly returns an error unless a read has found only this value.
+func hasOnly(result *client.GetResult, want string) error {
+	if result == nil || len(result.Values) != 1 {
+		return fmt.Errorf("the result is %+v; want one value", result)
+	}
+	return equal(string(result.Values[0].Data), want)
+}
+
+func equal(got, want string) error {
+	if got != want {
+		return fmt.Errorf("got %q; want %q", got, want)
+	}
+	return nil
+}
+
+// printer stands for the packages fmt and log, and keeps what an example prints.
+type printer struct {
+	strings.Builder
+	last string // then is called when this line is printed
+	then func()
+}
+
+func (p *printer) Println(text string) { p.Printf("%s", text) }
+
+func (p *printer) Printf(format string, args ...any) {
+	line := fmt.Sprintf(format, args...)
+	p.WriteString(line + "\n")
+	if p.then != nil && line == p.last {
+		p.then()
+	}
 }

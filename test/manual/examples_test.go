@@ -1,0 +1,312 @@
+package manual
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+)
+
+// These functions have the Go examples of the manual between the comments "begin" and "end". The
+// code around an example provides what it does not declare, and checks its result.
+
+// readmeClient updates a key with the client.
+func readmeClient(m *machine) error {
+	ctx := m.t.Context()
+	m.cluster(1)
+	// begin
+	c, err := client.New(ctx, []string{m.here("10.0.0.5:7171")}, nil)
+	_, err = c.Update(ctx, "cart", func(siblings []client.Version) ([]byte, error) {
+		return merge(siblings), nil
+	})
+	// end
+	defer c.Close()
+	return errors.Join(err, m.stores("cart", m.cart()))
+}
+
+// readmeNode runs a node with the default settings.
+func readmeNode(m *machine) error {
+	ctx := m.t.Context()
+	m.t.Chdir(m.dir)
+	// begin
+	node, err := dynamo.NewNode("n1", m.here("10.0.0.1:7171"), dynamo.DefaultConfig())
+	err = node.Start()
+	_, err = node.Put(ctx, "cart", []byte("v1"), nil, dynamo.Overwrite())
+	result, err := node.Get(ctx, "cart")
+	// end
+	return errors.Join(err, hasOnly(result, "v1"), node.Stop())
+}
+
+// clientPut reads, merges and writes.
+func clientPut(m *machine) error {
+	ctx := m.t.Context()
+	m.cluster(1)
+	// begin
+	c, err := client.New(ctx, []string{m.here("10.0.0.1:7171"), m.here("10.0.0.2:7171")}, nil)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	result, err := c.Get(ctx, "cart")
+	if err != nil && !errors.Is(err, client.ErrKeyNotFound) {
+		return err
+	}
+	// There can be no value, or several. merge is your function, and returns one.
+	_, err = c.Put(ctx, "cart", merge(result.Values), result.Context)
+	// end
+	return errors.Join(err, m.stores("cart", m.cart()))
+}
+
+// clientUpdate adds an element to a set in a value.
+func clientUpdate(m *machine) error {
+	ctx, c := m.t.Context(), m.client()
+	// begin
+	addTea := func(siblings []client.Version) ([]byte, error) { // none if the key does not exist
+		return client.Union(",")(append(siblings, client.Version{Data: []byte("tea")}))
+	}
+	_, err := c.Update(ctx, "cart", addTea)
+	// end
+	return errors.Join(err, m.stores("cart", "tea"))
+}
+
+// clientTypes changes a counter, a set and a map.
+func clientTypes(m *machine) error {
+	ctx, c := m.t.Context(), m.client()
+	// begin
+	visits, err := c.Counter("visits").Add(ctx, 1)
+
+	basket := c.Set("basket/17")
+	err = basket.Add(ctx, "tea", "milk")
+	err = basket.Remove(ctx, "milk")
+	members, err := basket.Members(ctx)
+
+	user := c.Map("user/17")
+	err = user.Put(ctx, "name", []byte("Ada"))
+	logins, err := user.Add(ctx, "logins", 1)
+	name, err := user.Get(ctx, "name")
+	// end
+	return errors.Join(err, equal(fmt.Sprint(visits, members, logins, " ", string(name)), fmt.Sprintf("%d [tea] %[1]d Ada", m.round)))
+}
+
+// clientSession reads its own write.
+func clientSession(m *machine) error {
+	ctx, c := m.t.Context(), m.client()
+	var err error
+	// begin
+	session := c.NewSession()
+	_, err = session.Put(ctx, "cart", []byte("milk"), nil, client.Overwrite())
+	result, err := session.Get(ctx, "cart")
+	if errors.Is(err, client.ErrStale) { // no node that can be reached has the write
+		session.Forget("cart") // go on with an older state
+		result, err = session.Get(ctx, "cart")
+	}
+	// end
+	return errors.Join(err, hasOnly(result, "milk"))
+}
+
+// clientCookie passes a context as text.
+func clientCookie(m *machine) error {
+	ctx, c := m.t.Context(), m.client()
+	// begin
+	written, err := c.Put(ctx, "cart", []byte("milk"), nil, client.Overwrite())
+	cookie := written.Token()
+
+	seen, err := client.ParseContext(cookie) // in the other program
+	result, err := c.Get(ctx, "cart", client.WithSeen(seen))
+	// end
+	return errors.Join(err, hasOnly(result, "milk"))
+}
+
+// clientKeys lists keys: none at first, and then one.
+func clientKeys(m *machine) error {
+	ctx, c := m.t.Context(), m.client()
+	fmt := &printer{}
+	// begin
+	for key, err := range c.Keys(ctx, "session/") {
+		if err != nil {
+			return err
+		}
+		fmt.Println(key)
+	}
+	// end
+	_, err := c.Put(ctx, "session/7", nil, nil)
+	return errors.Join(err, equal(fmt.String(), []string{"", "session/7\n"}[m.round-1]))
+}
+
+// clientOutcome inspects the error of a write that is surely not stored.
+func clientOutcome(m *machine) error {
+	ctx, c := m.t.Context(), m.client()
+	_, err := c.Put(ctx, "", nil, nil)
+	// begin
+	var e *client.Error
+	if errors.As(err, &e) && e.Outcome == client.Unknown {
+		// Read the key, or repeat the write with the same WithIdempotencyKey.
+	}
+	// end
+	if e == nil || e.Outcome != client.NotWritten {
+		return fmt.Errorf("the error has not the outcome NotWritten: %w", err)
+	}
+	return nil
+}
+
+// clientDatacentre prefers a datacentre.
+func clientDatacentre(m *machine) error {
+	ctx := m.t.Context()
+	m.cluster(1)
+	// begin
+	cfg := client.DefaultConfig()
+	cfg.Datacentre = "eu"                                                                      // as in the nodes' --datacentre
+	c, err := client.New(ctx, []string{m.here("10.0.0.1:7171"), m.here("10.1.0.1:7171")}, cfg) // a node in each, in case one is gone
+	// end
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Put(ctx, "cart", []byte("milk"), nil, client.Overwrite())
+	return errors.Join(err, m.stores("cart", "milk"))
+}
+
+// embeddedAlone runs one node, which keeps its data.
+func embeddedAlone(m *machine) error {
+	ctx := m.t.Context()
+	// begin
+	cfg := dynamo.DefaultConfig()
+	cfg.StoragePath = m.here("/var/lib/myservice/dynamo")
+	cfg.N, cfg.R, cfg.W = 1, 1, 1 // one node; the default is three copies of each key
+
+	node, err := dynamo.NewNode("n1", m.here("127.0.0.1:7171"), cfg)
+	if err != nil {
+		return err // lists all faults of the configuration
+	}
+	if err := node.Start(); err != nil {
+		return err
+	}
+	defer node.Stop()
+
+	if err := node.Ready(ctx); err != nil {
+		return err
+	}
+	result, err := node.Get(ctx, "cart")
+	if err != nil && !errors.Is(err, dynamo.ErrKeyNotFound) {
+		return err
+	}
+	// There can be no value, or several. merge is your function, and returns one.
+	_, err = node.Put(ctx, "cart", merge(result.Values), result.Context)
+	// end
+	if err == nil {
+		result, err = node.Get(ctx, "cart")
+	}
+	return errors.Join(err, hasOnly(result, m.cart()))
+}
+
+// embeddedCluster starts the second of three nodes.
+func embeddedCluster(m *machine) error {
+	cfg := quickConfig(3)
+	cfg.StorageEngine, cfg.StoragePath = "pebble", m.dir
+	if m.round == 1 {
+		m.add("n1", quickConfig(3))
+		m.add("n3", quickConfig(3))
+	}
+	m.listen = "10.0.0.2:7171"
+	// begin
+	cfg.Seeds = []string{m.here("10.0.0.1:7171")}
+	node, err := dynamo.NewNode("n2", m.here("10.0.0.2:7171"), cfg)
+	// end
+	if err != nil {
+		return err
+	}
+	return errors.Join(node.Start(), node.Ready(m.t.Context()), node.Stop())
+}
+
+// embeddedTLS gives a node its certificates.
+func embeddedTLS(m *machine) error {
+	cfg, files := quickConfig(1), tlstest.Config(m.t)
+	cert, pool := files.Certificates[0], files.RootCAs
+	// begin
+	cfg.TLS = &tls.Config{
+		MinVersion:   tls.VersionTLS13,
+		Certificates: []tls.Certificate{cert},
+		RootCAs:      pool, // for the certificates of other nodes
+		ClientCAs:    pool, // for those of clients and nodes that connect
+		ClientAuth:   tls.RequireAndVerifyClientCert,
+	}
+	// end
+	m.nodes = nil
+	secure := client.DefaultConfig()
+	secure.TLS = files
+	c, err := client.New(m.t.Context(), []string{m.add("n1", cfg).Addr()}, secure)
+	if err == nil {
+		c.Close()
+	}
+	return err
+}
+
+// embeddedLeave lets a node leave.
+func embeddedLeave(m *machine) error {
+	ctx, node, log := m.t.Context(), m.cluster(4)[0], &printer{}
+	err := func() error {
+		// begin
+		plan, err := node.Leave(ctx, "n4", dynamo.DryRun())
+		if err != nil {
+			return err
+		}
+		log.Printf("%d bytes move", plan.LeastBytes)
+		if _, err := node.Leave(ctx, "n4"); err != nil {
+			return err
+		}
+		return node.AwaitLayout(ctx, func(p dynamo.LayoutProgress) {
+			for _, w := range p.WaitsFor {
+				log.Printf("waiting for %s: %s", w.Node, w.Why)
+			}
+		})
+		// end
+	}()
+	return errors.Join(err, equal(node.Status().Members[3].State, "left"))
+}
+
+// embeddedSubscribe reports that a peer has stopped.
+func embeddedSubscribe(m *machine) error {
+	m.nodes = nil // the example leaves no state
+	node, peer := m.add("n1", quickConfig(2)), m.add("n2", quickConfig(2))
+	if err := node.Ready(m.t.Context()); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
+	defer cancel()
+	log := &printer{last: "n2 is dead", then: cancel}
+	// begin
+	changes, err := node.Subscribe(ctx)
+	if err != nil {
+		return err
+	}
+	m.stop(peer) // not in the manual
+	for change := range changes {
+		log.Printf("%s is %s", change.Member, change.To) // alive, suspected or dead
+	}
+	// end
+	return equal(fmt.Sprint(ctx.Err()), context.Canceled.Error())
+}
+
+// embeddedMetrics registers the metrics of two nodes.
+func embeddedMetrics(m *machine) error {
+	nodes, registry := m.cluster(2), prometheus.NewPedanticRegistry()
+	// begin
+	for _, n := range nodes {
+		labels := prometheus.Labels{"node": n.ID()}
+		prometheus.WrapRegistererWith(labels, registry).MustRegister(n.Metrics())
+	}
+	// end
+	families, err := registry.Gather()
+	if len(families) == 0 {
+		return errors.Join(err, errors.New("there are no metrics"))
+	}
+	return err
+}
