@@ -23,12 +23,15 @@ func readmeClient(m *machine) error {
 	m.cluster(1)
 	// begin
 	c, err := client.New(ctx, []string{m.here("10.0.0.5:7171")}, nil)
+	if err != nil {
+		return err
+	}
 	_, err = c.Update(ctx, "cart", func(siblings []client.Version) ([]byte, error) {
 		return merge(siblings), nil
 	})
 	// end
 	defer c.Close()
-	return errors.Join(err, m.stores("cart", m.cart()))
+	return errors.Join(err, m.storesCart(m.cart()))
 }
 
 // readmeNode runs a node with the default settings.
@@ -37,11 +40,16 @@ func readmeNode(m *machine) error {
 	m.t.Chdir(m.dir)
 	// begin
 	node, err := dynamo.NewNode("n1", m.here("10.0.0.1:7171"), dynamo.DefaultConfig())
-	err = node.Start()
+	if err != nil {
+		return err
+	}
+	if err := node.Start(); err != nil {
+		return err
+	}
 	_, err = node.Put(ctx, "cart", []byte("v1"), nil, dynamo.Overwrite())
-	result, err := node.Get(ctx, "cart")
 	// end
-	return errors.Join(err, hasOnly(result, "v1"), node.Stop())
+	result, readErr := node.Get(ctx, "cart")
+	return errors.Join(err, readErr, hasOnly(result, "v1"), node.Stop())
 }
 
 // clientPut reads, merges and writes.
@@ -62,7 +70,7 @@ func clientPut(m *machine) error {
 	// There can be no value, or several. merge is your function, and returns one.
 	_, err = c.Put(ctx, "cart", merge(result.Values), result.Context)
 	// end
-	return errors.Join(err, m.stores("cart", m.cart()))
+	return errors.Join(err, m.storesCart(m.cart()))
 }
 
 // clientUpdate adds an element to a set in a value.
@@ -74,10 +82,12 @@ func clientUpdate(m *machine) error {
 	}
 	_, err := c.Update(ctx, "cart", addTea)
 	// end
-	return errors.Join(err, m.stores("cart", "tea"))
+	return errors.Join(err, m.storesCart("tea"))
 }
 
 // clientTypes changes a counter, a set and a map.
+//
+//nolint:staticcheck // the manual only lists the calls; the results show that they have worked
 func clientTypes(m *machine) error {
 	ctx, c := m.t.Context(), m.client()
 	// begin
@@ -142,6 +152,8 @@ func clientKeys(m *machine) error {
 }
 
 // clientOutcome inspects the error of a write that is surely not stored.
+//
+//nolint:staticcheck // the manual leaves the branch to its reader
 func clientOutcome(m *machine) error {
 	ctx, c := m.t.Context(), m.client()
 	_, err := c.Put(ctx, "", nil, nil)
@@ -171,10 +183,12 @@ func clientDatacentre(m *machine) error {
 	}
 	defer c.Close()
 	_, err = c.Put(ctx, "cart", []byte("milk"), nil, client.Overwrite())
-	return errors.Join(err, m.stores("cart", "milk"))
+	return errors.Join(err, m.storesCart("milk"))
 }
 
 // embeddedAlone runs one node, which keeps its data.
+//
+//nolint:errcheck // as in the manual
 func embeddedAlone(m *machine) error {
 	ctx := m.t.Context()
 	// begin

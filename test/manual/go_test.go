@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -28,6 +29,8 @@ func examples() map[string]func(*machine) error {
 // TestGoExamples runs each Go example of the manual from an empty state, and again on the state that it has left.
 func TestGoExamples(t *testing.T) {
 	unused := copies(t)
+	var running sync.WaitGroup
+	defer running.Wait()
 	for _, p := range pages(t) {
 		blocks, _ := p.split()
 		for _, b := range blocks {
@@ -42,13 +45,15 @@ func TestGoExamples(t *testing.T) {
 				t.Errorf("%s:%d: no test runs this example; copy it into a function of examples_test.go, and list that in examples", p.path, b.line)
 				continue
 			}
-			t.Run(name, func(t *testing.T) {
-				m := &machine{t: t, dir: t.TempDir()}
-				for m.round = 1; m.round <= 2; m.round++ {
-					if err := run(m); err != nil {
-						t.Fatalf("%s:%d: run %d: %v", p.path, b.line, m.round, err)
+			running.Go(func() { // all at once, because they mostly wait
+				t.Run(name, func(t *testing.T) {
+					m := &machine{t: t, dir: t.TempDir()}
+					for m.round = 1; m.round <= 2; m.round++ {
+						if err := run(m); err != nil {
+							t.Fatalf("%s:%d: run %d: %v", p.path, b.line, m.round, err)
+						}
 					}
-				}
+				})
 			})
 		}
 	}
@@ -166,9 +171,9 @@ func merge(siblings []client.Version) (value []byte) {
 // cart returns the result of one merge in each run so far.
 func (m *machine) cart() string { return strings.Repeat("x", m.round) }
 
-// stores returns an error unless the cluster has only this value for a key.
-func (m *machine) stores(key, want string) error {
-	result, err := m.nodes[0].Get(m.t.Context(), key)
+// storesCart returns an error unless the cluster has only this value for the key "cart".
+func (m *machine) storesCart(want string) error {
+	result, err := m.nodes[0].Get(m.t.Context(), "cart")
 	return errors.Join(err, hasOnly(result, want))
 }
 
