@@ -94,6 +94,7 @@ func TestValidateFindsEachFault(t *testing.T) {
 		{"Tracing.Endpoint", func(c *Config) { c.Tracing.Endpoint = "http://collector:4317/v1" }, []string{"/v1"}},
 		{"Tracing.Endpoint", func(c *Config) { c.Tracing.Endpoint = "http://collector" }, []string{`"http://collector"`, "http://host:port"}},
 		{"Tracing.Endpoint", func(c *Config) { c.Tracing.Endpoint = "http://collector:4317?a=b" }, []string{"a=b"}},
+		{"CORSOrigins", func(c *Config) { c.CORSOrigins = []string{"*"} }, []string{`"*"`, "wildcard"}},
 		{"TLSCert", func(c *Config) { c.TLSCert = "n1.pem" }, []string{"TLSCert and TLSKey", "set both"}},
 		{"TLSKey", func(c *Config) { c.TLSKey = "n1-key.pem" }, []string{"TLSCert and TLSKey", "set both"}},
 		{"TLSCA", func(c *Config) { c.TLSCA = "ca.pem" }, []string{"TLSCA is set", "needs a certificate"}},
