@@ -26,6 +26,7 @@ var (
 	traceFlag = flag.String("sim.trace", "", "the file to which TestSeed writes its trace as text")
 	hoursFlag = flag.Int("sim.hours", 0, "the number of simulated hours of TestHours; 0: a few")
 	// A run adds the same number of nodes whatever its length, so short runs have more of them per hour.
+	shrinkFlag = flag.Int("sim.shrink", 150, "the number of runs that look for the fewest faults of a failed run")
 	lengthFlag = flag.Duration("sim.length", time.Hour, "the simulated time of each seed")
 	// Otherwise only some seeds have two datacentres.
 	dividedFlag = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
@@ -40,8 +41,6 @@ const (
 	// rareHours is the number of hours in which events that need several lost disks must have
 	// happened too.
 	rareHours = 300
-	// shrinkTries limits the runs that are used to shrink a failing plan.
-	shrinkTries = 150
 )
 
 // regressions lists seeds that have failed once, with the reason.
@@ -230,7 +229,7 @@ func check(t *testing.T, r *sim.Report) {
 		return
 	}
 	checker := r.Checkers()[0]
-	shrunk := sim.Shrink(r.Plan, shrinkTries, func(p *sim.Plan) bool {
+	shrunk := sim.Shrink(r.Plan, *shrinkFlag, func(p *sim.Plan) bool {
 		return slices.Contains(sim.Run(p, nil).Checkers(), checker)
 	})
 	var b strings.Builder
