@@ -39,6 +39,7 @@ type request struct {
 	// The client's request. A delete adds the clock that it has read to the context. The value is in the
 	// sibling set once it is written.
 	*core.Request
+	given     version.Clock  // the context as the client has sent it
 	from      *core.Envelope // the Forward of another node; nil: a client's request
 	began     time.Duration  // Mono, at this node
 	partition ring.Partition
@@ -93,7 +94,7 @@ func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
 	if r == nil {
 		return nil
 	}
-	r.Request = q
+	r.Request, r.given = q, q.Context
 	r.began = now.Mono
 	r.trace = newTrace(now, q.Trace)
 	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)

@@ -28,13 +28,14 @@ func (b *bench) refuseFull(e core.Envelope) {
 func TestFullOwnerForwardsAWrite(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.fill(true)
-	r := b.put(true)
+	r := b.overwrite()
+	r.Context = setOf("written by the same connection").Clock
 	b.submit(r)
 	if len(b.sent) != 1 {
 		t.Fatalf("sent to %v, want one other owner", b.targets())
 	}
 	first := b.take(b.sent[0].To)
-	if m := first.Msg.(*core.Forward); m.Options.WriteID != r.Options.WriteID || m.Fallback {
+	if m := first.Msg.(*core.Forward); m.Options.WriteID != r.Options.WriteID || m.Fallback || !m.Context.Equal(r.Context) {
 		t.Fatalf("forwarded %+v", m)
 	}
 	b.refuseFull(first)

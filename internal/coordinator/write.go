@@ -79,9 +79,7 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 		w.handOver(now, res.Set.Clock, out)
 	case res.Code == core.CodeStorageFull && w.from == nil && !w.standsIn:
 		w.full, w.local = true, idle
-		if w.Options.Overwrite {
-			w.Context = version.Clock{} // the next owner reads for itself what it replaces
-		}
+		w.Context = w.given // the next owner reads for itself what else it replaces
 		w.forward.begin(now, out)
 	default:
 		if res.Code == core.CodeStorageFull {
