@@ -30,7 +30,7 @@ ENGINES   ?= pebble lss bolt badger memory
 .DEFAULT_GOAL := help
 .NOTPARALLEL: # so that the output of the stages is not mixed
 
-# Linters and simulated runs allocate a lot and keep little. They take a quarter less time if the
+# Linters allocate a lot and keep little. They take a quarter less time if the
 # garbage collector runs less often.
 RARE_GC := GOGC=300 GOMEMLIMIT=3GiB
 
@@ -128,12 +128,12 @@ sim: ## replay one simulated run: make sim SEED=42
 
 .PHONY: sim-long
 sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000
-	@$(RARE_GC) $(GO) test ./internal/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.seed=$(SEED) -timeout 24h -v
+	@$(GO) test ./internal/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.seed=$(SEED) -timeout 24h -v
 
 .PHONY: sim-bugs
 sim-bugs: ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
-	@$(RARE_GC) $(GO) test -tags simbugs ./internal/sim . ./internal/replica ./internal/coordinator ./internal/handoff ./internal/forget ./internal/membership ./internal/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+	@$(GO) test -tags simbugs ./internal/sim . ./internal/replica ./internal/coordinator ./internal/handoff ./internal/forget ./internal/membership ./internal/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
 
 .PHONY: test-engines
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss
