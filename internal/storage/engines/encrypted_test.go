@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -31,7 +32,7 @@ func readable(t *testing.T, dir string) (files []string) {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		b, err := os.ReadFile(path)
+		b, err := readWritten(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // the engine has removed it
 		}
@@ -46,6 +47,26 @@ func readable(t *testing.T, dir string) (files []string) {
 		t.Fatal(err)
 	}
 	return files
+}
+
+// readWritten returns the content of a file. Badger creates its value logs with hundreds of megabytes of zeros, and
+// fills them from the start. So these end at the first megabyte of zeros.
+func readWritten(path string) (content []byte, err error) {
+	if filepath.Ext(path) != ".vlog" {
+		return os.ReadFile(path)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	for {
+		part, err := io.ReadAll(io.LimitReader(f, 1<<20))
+		if err != nil || bytes.Count(part, []byte{0}) == len(part) {
+			return content, err
+		}
+		content = append(content, part...)
+	}
 }
 
 // secretBatch returns writes to a key: its data, a hint, an entry of the due index that
