@@ -109,10 +109,11 @@ func clientTypes(m *machine) error {
 // clientSession reads its own write.
 func clientSession(m *machine) error {
 	ctx, c := m.t.Context(), m.client()
-	var err error
 	// begin
 	session := c.NewSession()
-	_, err = session.Put(ctx, "cart", []byte("milk"), nil, client.Overwrite())
+	if _, err := session.Put(ctx, "cart", []byte("milk"), nil, client.Overwrite()); err != nil {
+		return err
+	}
 	result, err := session.Get(ctx, "cart")
 	if errors.Is(err, client.ErrStale) { // no node that can be reached has the write
 		session.Forget("cart") // go on with an older state
@@ -127,9 +128,15 @@ func clientCookie(m *machine) error {
 	ctx, c := m.t.Context(), m.client()
 	// begin
 	written, err := c.Put(ctx, "cart", []byte("milk"), nil, client.Overwrite())
+	if err != nil {
+		return err
+	}
 	cookie := written.Token()
 
 	seen, err := client.ParseContext(cookie) // in the other program
+	if err != nil {
+		return err
+	}
 	result, err := c.Get(ctx, "cart", client.WithSeen(seen))
 	// end
 	return errors.Join(err, hasOnly(result, "milk"))
