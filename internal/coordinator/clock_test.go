@@ -38,7 +38,7 @@ func changeByWrongClock(t *testing.T) string {
 	t.Helper()
 	b := newBench(t, "a", 3)
 	b.clockView(core.ClockWrong)
-	b.submit(b.increment(true, 1))
+	b.submit(b.increment(true, 5))
 	b.answerReads(b.now.Wall + time.Minute)
 	if len(b.replies) == 0 {
 		return "the increment is accepted, and has ended by all other clocks"

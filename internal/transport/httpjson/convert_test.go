@@ -3,6 +3,7 @@ package httpjson
 import (
 	"encoding/json"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -303,6 +304,21 @@ func TestMalformedMembers(t *testing.T) {
 		c.change(&m)
 		if _, err := m.record(); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: the error %v does not say %q", name, err, c.want)
+		}
+	}
+}
+
+func TestLivesRoundTrip(t *testing.T) {
+	set, _ := version.Siblings{}.PutAll(version.Clock{}, version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}, []version.Write{
+		{Kind: version.Part, Life: 1<<63 | 7, Data: []byte("x")},
+		{Kind: version.End, Life: 1<<63 | 7, Tombstone: true, Expires: 100},
+	})
+	for _, want := range []version.Siblings{set, set.Drop(100)} {
+		for i, v := range versionsOf(want) {
+			got, err := v.version()
+			if err != nil || !reflect.DeepEqual(got, want.Versions[i]) {
+				t.Errorf("%+v, %v; want %+v", got, err, want.Versions[i])
+			}
 		}
 	}
 }
