@@ -275,7 +275,7 @@ func (v *verdicts) mayHaveEnded(i int) bool {
 	for n, e := range v.Changes {
 		switch {
 		case n == i, e.Outcome == NotWritten, !e.SetsEnd, !v.mayHavePassed(e.End):
-		case e.precedes(c) && e.End+v.ClockError < c.Began: // the write has begun a new life of the key
+		case e.precedes(c) && e.End+v.ClockError < c.Began && (!e.extends() || c.Seen.Has(n)): // it has begun a new life of the key
 		case c.SetsEnd && (!e.extends() || e.precedes(c)): // the write has set an end of its own
 		case !v.isLifted(n) && !v.isOfEarlierLife(n, i):
 			return true
@@ -319,12 +319,22 @@ func (v *verdicts) whyEnded(i int) string {
 		if n != i && (!e.extends() || !e.Seen.Has(i)) || n != i && e.Partly.Has(i) {
 			continue
 		}
-		lifted := slices.ContainsFunc(v.Changes, func(o *Change) bool {
-			return o != e && o.Outcome != NotWritten && o.extends() && !o.precedes(e)
-		})
-		if !lifted {
+		if !v.mayBeLifted(n) {
 			return fmt.Sprintf("write %d has let it end at %v", e.Number, e.End)
 		}
 	}
 	return ""
+}
+
+// mayBeLifted reports whether another end may count in place of one. That may also be an earlier one which it has not
+// found, because the two are concurrent then.
+func (v *verdicts) mayBeLifted(n int) bool {
+	e := v.Changes[n]
+	for k, o := range v.Changes {
+		replaced := o.precedes(e) && (!e.extends() || e.Seen.Has(k) && !e.Partly.Has(k))
+		if k != n && o.Outcome != NotWritten && o.extends() && !replaced {
+			return true
+		}
+	}
+	return false
 }
