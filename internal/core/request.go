@@ -124,7 +124,8 @@ type Options struct {
 	Repeat    Repeat          // of a write with a WriteID
 	WriteID   version.WriteID // if it is zero, the first node draws one
 	Expires   int64           // when the value of a put ends, in Unix nanoseconds; 0: never
-	// Previous has an overwrite read a quorum first, and return what it has replaced in Result.Set.
+	// Previous has an overwrite read a quorum first, and return what it has replaced in Result.Set. An OpUpdate
+	// returns the key as it was before the change.
 	Previous bool
 	// Typed has a get return the versions of a counter, set or map as they are stored, for package types. Otherwise
 	// a counter reads as a value, and sets and maps have CodeWrongType. An OpRestore needs it to write sets and maps.

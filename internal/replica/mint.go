@@ -85,7 +85,7 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 		}
 	}
 	rec.epoch, rec.set = actor.Epoch, result.Set
-	return rec, core.LocalResult{Code: core.CodeOK, Set: result.Delta, Number: result.Number, Context: result.Set.Clock}
+	return rec, core.LocalResult{Code: core.CodeOK, Set: result.Delta, Number: result.Number, Context: result.Set.Clock, Previous: known}
 }
 
 // mint adds a version to a set, as Siblings.Put does. The rest are seeded bugs.
