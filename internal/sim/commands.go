@@ -74,12 +74,14 @@ func commands() []command {
 		{"HINCRBY", 8, []keyKind{countersKey}, func(d *drawing) *operation { return d.add(types.Map, d.field()) }},
 		{"HDEL", 3, hash, func(d *drawing) *operation { return d.removeFields(types.Map) }},
 		{"EXPIRE", 2, nil, func(d *drawing) *operation {
-			return d.after(d.read(), d.ifExists(func() *operation { return d.end(d.drawEnd()) }))
+			return d.after(d.read(), d.ifExists(func() *operation { return d.end(d.drawEnd(), false) }))
 		}},
 		{"GETEX", 1, values, func(d *drawing) *operation {
-			return d.after(d.c.get(d.w, d.k), d.ifExists(func() *operation { return d.end(d.drawEnd()) }))
+			return d.after(d.c.get(d.w, d.k), d.ifExists(func() *operation { return d.end(d.drawEnd(), true) }))
 		}},
-		{"PERSIST", 1, nil, func(d *drawing) *operation { return d.after(d.read(), d.ifEnds(func() *operation { return d.end(0) })) }},
+		{"PERSIST", 1, nil, func(d *drawing) *operation {
+			return d.after(d.read(), d.ifEnds(func() *operation { return d.end(0, true) }))
+		}},
 	}
 }
 
@@ -369,8 +371,10 @@ func (d *drawing) removeFields(typ types.Type) *operation {
 }
 
 // end sets when the key ends.
-func (d *drawing) end(ends time.Duration) *operation {
-	return d.update(audit.Change{SetsEnd: true, End: ends}, types.None, types.Change{Action: types.End})
+func (d *drawing) end(ends time.Duration, previous bool) *operation {
+	o := d.update(audit.Change{SetsEnd: true, End: ends}, types.None, types.Change{Action: types.End})
+	o.options.Previous = previous
+	return o
 }
 
 // continueCommand begins the next request of a command that has read a key, at the same node. It reports whether there is

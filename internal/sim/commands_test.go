@@ -206,9 +206,11 @@ func redisShapes(t *testing.T) map[string]string {
 		for count := range 4 {
 			for _, o := range options {
 				b.call(name)
-				call(append(append([]string{name}, []string{"10", "10", "10"}[:count]...), o...)...)
+				call(append(append([]string{name}, []string{"10", "11", "12"}[:count]...), o...)...)
 			}
 		}
+		call(name, "set", "11")
+		call(name, "map", "11")
 	}
 	return b.shapes
 }
@@ -223,7 +225,8 @@ func commandNames(reply string) (names []string) {
 	return names
 }
 
-// recorder is a node that has a value with an end under each key, and records what it is asked.
+// recorder is a node that records what it is asked. The keys "set" and "map" have these types, and all others have a value.
+// Each has an end.
 type recorder struct {
 	status core.ClusterStatus
 
@@ -246,9 +249,24 @@ func (b *recorder) Do(_ context.Context, q *core.Request, _ time.Duration) core.
 	if b.shapes[shape] == "" {
 		b.shapes[shape] = b.name
 	}
-	set, _ := version.Siblings{}.Put(version.Clock{}, version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}},
-		version.Write{ID: version.WriteID{1}, Data: []byte("10"), Expires: time.Now().Add(time.Hour).UnixNano()})
+	set := recordedKey(q.Key.String())
 	return core.Result{Code: core.CodeOK, Outcome: core.Written, Set: set, Context: set.Clock, Page: &core.Page{Done: true}}
+}
+
+// recordedKey returns what a recorder has under a key.
+func recordedKey(key string) version.Siblings {
+	s := types.Stamp{
+		ID: version.WriteID{1}, Actor: version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}},
+		Wall: time.Now().UnixNano(), Expires: time.Now().Add(time.Hour).UnixNano(),
+	}
+	typ, found := map[string]types.Type{"set": types.Set, "map": types.Map}[key]
+	if !found {
+		set, _ := version.Siblings{}.Put(version.Clock{}, s.Actor, version.Write{ID: s.ID, Data: []byte("10"), Expires: s.Expires})
+		return set
+	}
+	filled, _ := (&types.Update{Type: typ, Changes: []types.Change{{Action: types.Put, Field: []byte("a")}}}).Apply(version.Siblings{}, s)
+	ending, _ := (&types.Update{Changes: []types.Change{{Action: types.End}}}).Apply(filled.Set, s)
+	return ending.Set
 }
 
 // Begin implements redis.Backend.

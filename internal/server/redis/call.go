@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -20,11 +21,10 @@ type call struct {
 	reply   func(*call, *writer) // writes the reply when all requests have ended
 	text    string               // of a reply that needs no request
 
-	requests []*request
-	first    request // memory for the only request of most calls
-	failure  string  // error line in place of the reply
-	running  atomic.Int32
-	held     atomic.Int64 // bytes reserved from the memory of the server
+	first   request // the only request of a call with one key
+	failure string  // error line in place of the reply
+	running atomic.Int32
+	held    atomic.Int64 // bytes reserved from the memory of the server
 
 	// The order of calls depends on these fields. The goroutine that reads commands sets them.
 	keys   int      // number of keys, or allKeys
@@ -38,10 +38,7 @@ type call struct {
 	done   bool // the reply can be sent
 	last   bool // send the reply at once, because no further command has arrived
 	silent bool // the client wants no reply
-	// open is the number of requests that the runtime has, of a command with more than maxKeysAtOnce keys. The others
-	// wait.
-	open    int
-	waiting []func()
+	open   int  // requests of next that have not ended
 }
 
 // allKeys is the number of keys of a command that depends on any key.
@@ -73,6 +70,11 @@ type request struct {
 	found    bool          // for handlers: the key had a value
 	timeout  time.Duration // 0: the usual one
 	optional bool          // if the request fails, the call does not
+
+	// These fields belong to a request of call.next.
+	ofMany bool
+	steps  atomic.Int32 // questions whose results were not handled yet
+	held   atomic.Int64 // bytes of call.held that are released when the request ends
 }
 
 // question has the parts of a core.Request that the runtime may change.
@@ -83,15 +85,10 @@ type question struct {
 	options    core.Options
 }
 
-// add returns a request of the call for a key, which the caller must start.
+// add returns the only request of the call, which the caller must start.
 func (c *call) add(key core.Key) *request {
-	r := &c.first
-	if len(c.requests) > 0 {
-		r = new(request)
-	}
-	r.call, r.Key = c, key
-	c.requests = append(c.requests, r)
-	return r
+	c.first.call, c.first.Key = c, key
+	return &c.first
 }
 
 // get reads a key, and then calls then unless it is nil.
@@ -102,12 +99,8 @@ func (c *call) get(key core.Key, then func(*request)) {
 }
 
 // put starts to write a value that replaces what the coordinator holds. Use expires in Unix nanoseconds, or 0.
-func (c *call) put(key core.Key, value []byte, expires int64) {
-	r := c.add(key)
-	r.Op, r.Value, r.Options.Overwrite, r.Options.Expires = core.OpPut, bytes.Clone(value), true, expires
-	if r.Value == nil {
-		r.Value = []byte{}
-	}
+func (r *request) put(value []byte, expires int64) {
+	r.Op, r.Value, r.Options.Overwrite, r.Options.Expires = core.OpPut, notNil(bytes.Clone(value)), true, expires
 	r.start(&r.Request)
 }
 
@@ -135,57 +128,22 @@ func (r *request) again(q *core.Request) {
 func (r *request) start(q *core.Request) {
 	c := r.call
 	c.running.Add(1)
-	s := c.session.server
+	r.steps.Add(1)
 	q.Options.ByClock = q.Options.ByClock || q.Op == core.OpGet && c.command.flags&writes != 0
-	if err := s.limits.Check(q); err != nil {
+	err := c.session.server.limits.Check(q)
+	if err != nil {
 		c.fail(refusalOf(err))
-		c.end()
-		return
 	}
-	if !c.reserve(int64(q.Key.Len() + len(q.Value))) {
-		c.fail(failureOf(q.Op, core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten}))
+	if err != nil || !r.reserve(q.Op, int64(q.Key.Len()+len(q.Value))) {
+		r.endStep()
 		c.end()
 		return
 	}
 	if !q.HasContext {
 		q.Context = c.session.contextOf(q.Key.Position())
 	}
-	r.asked = question{q.Value, q.Context, q.HasContext, q.Options}
-	begin := func() {
-		r.since = time.Now()
-		r.begin(q)
-	}
-	if c.keys <= maxKeysAtOnce {
-		begin()
-		return
-	}
-	c.session.mu.Lock()
-	waits := c.open >= maxKeysAtOnce
-	if waits {
-		c.waiting = append(c.waiting, begin)
-	} else {
-		c.open++
-	}
-	c.session.mu.Unlock()
-	if !waits {
-		begin()
-	}
-}
-
-// beginNext begins a request that waits until one of the others has ended.
-func (c *call) beginNext() {
-	if c.keys <= maxKeysAtOnce {
-		return
-	}
-	c.session.mu.Lock()
-	defer c.session.mu.Unlock()
-	if len(c.waiting) == 0 {
-		c.open--
-		return
-	}
-	begin := c.waiting[0]
-	c.waiting = c.waiting[1:]
-	go begin() // the caller may be the event loop of another shard
+	r.asked, r.since = question{q.Value, q.Context, q.HasContext, q.Options}, time.Now()
+	r.begin(q)
 }
 
 // begin passes q to the runtime.
@@ -221,15 +179,12 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 	switch {
 	case r.result.Code == core.CodeOverloaded && r.repeat():
 		return nil
-	}
-	defer c.beginNext()
-	switch {
 	case r.optional && r.result.Code != core.CodeOK:
+	case r.result.Code == core.CodeNotNumber:
+		r.explainNotNumber()
 	case r.result.Code != core.CodeOK && r.result.Code != core.CodeNotFound:
 		c.failRequest(r.Op, &r.result)
-	case !c.reserve(sizeOf(&r.result)):
-		c.fail(failureOf(core.OpGet, core.Result{Code: core.CodeOverloaded}))
-	default:
+	case r.reserve(core.OpGet, sizeOf(&r.result)):
 		if r.Op != core.OpGet {
 			c.session.wrote(r.Key, r.since, &r.result)
 		} else if !r.result.Context.Dominates(r.asked.context) {
@@ -240,6 +195,7 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 			then(r)
 		}
 	}
+	r.endStep()
 	if c.end() {
 		return c.session
 	}
@@ -254,17 +210,31 @@ func sizeOf(r *core.Result) (n int64) {
 	return n
 }
 
-// reserve reserves memory for the call and reports whether there was enough.
-func (c *call) reserve(n int64) bool {
-	if n == 0 {
-		return true
-	}
-	if !c.session.server.reserve(c.session.held.Load(), n) {
+// reserve reserves memory for the call, until its reply is sent. If there is not enough for an operation, the call fails
+// and reserve returns false.
+func (c *call) reserve(op core.Op, n int64) bool {
+	switch {
+	case n == 0:
+	case c.held.Load()+n > maxCallBytes:
+		c.fail(fmt.Sprintf("ERR the command needs more than %d bytes of memory for its values; send several commands", maxCallBytes))
 		return false
+	case !c.session.server.reserve(c.session.held.Load(), n):
+		c.failRequest(op, &core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten})
+		return false
+	default:
+		c.session.held.Add(n)
+		c.held.Add(n)
 	}
-	c.session.held.Add(n)
-	c.held.Add(n)
 	return true
+}
+
+// reserve is call.reserve for memory that the request needs.
+func (r *request) reserve(op core.Op, n int64) bool {
+	ok := r.call.reserve(op, n)
+	if ok && r.ofMany {
+		r.held.Add(n)
+	}
+	return ok
 }
 
 // fail makes an error the reply. The first one counts.

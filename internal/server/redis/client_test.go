@@ -77,7 +77,7 @@ func (c *client) do(args ...string) string {
 func (c *client) want(reply string, args ...string) {
 	c.t.Helper()
 	if got := c.do(args...); got != reply {
-		c.t.Errorf("%q: got %s, want %s", args, got, reply)
+		c.t.Errorf("%.100q: got %.1000s, want %.1000s", args, got, reply)
 	}
 }
 

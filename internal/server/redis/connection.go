@@ -2,6 +2,7 @@ package redis
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -54,7 +55,8 @@ func selectDB(c *call, args [][]byte) {
 	case err != nil:
 		c.fail("ERR invalid DB index")
 	case n != 0:
-		c.fail("ERR DB index is out of range")
+		c.fail("ERR DB index is out of range: there is only database 0; set the database to 0 in the client (redis://host:port/0), " +
+			"and give the keys of each application a prefix")
 	}
 }
 
@@ -244,7 +246,7 @@ func client(c *call, args [][]byte) {
 		line := t.describe()
 		c.reply = func(_ *call, w *writer) { w.verbatim(line) }
 	case "list":
-		c.clients()
+		c.clients(args[2:])
 	case "reply":
 		t.setReply(c, args[2])
 	case "no-evict", "no-touch": // nothing is evicted, and reads do not count
@@ -297,8 +299,13 @@ func (t *session) setReply(c *call, mode []byte) {
 }
 
 // clients replies with a line for each connection. With users, this needs the same right as changes of the cluster.
-func (c *call) clients() {
+func (c *call) clients(filter [][]byte) {
 	t := c.session
+	wanted, line := parseClientFilter(filter)
+	if line != "" {
+		c.fail(line)
+		return
+	}
 	if t.access != nil {
 		if err := t.allows(t.server.needs.admin, ""); err != nil {
 			c.fail(refusalOf(err))
@@ -307,9 +314,35 @@ func (c *call) clients() {
 	}
 	var all strings.Builder
 	for _, other := range t.server.open.list() {
-		all.WriteString(other.describe())
+		if wanted(other.id) {
+			all.WriteString(other.describe())
+		}
 	}
 	c.reply = func(_ *call, w *writer) { w.verbatim(all.String()) }
+}
+
+// parseClientFilter returns which connections the options of CLIENT LIST select, or an error line. All have the type normal.
+func parseClientFilter(args [][]byte) (wanted func(id int64) bool, line string) {
+	switch {
+	case len(args) == 0, len(args) == 2 && is(args[0], "type") && is(args[1], "normal"):
+		return func(int64) bool { return true }, ""
+	case len(args) == 2 && is(args[0], "type"):
+		if !slices.Contains([]string{"master", "replica", "slave", "pubsub"}, strings.ToLower(string(args[1]))) {
+			return nil, "ERR Unknown client type '" + string(shorten(args[1])) + "'"
+		}
+		return func(int64) bool { return false }, ""
+	case len(args) < 2 || !is(args[0], "id"):
+		return nil, errSyntax
+	}
+	ids := map[int64]bool{}
+	for _, arg := range args[1:] {
+		id, err := strconv.ParseInt(string(arg), 10, 64)
+		if err != nil {
+			return nil, "ERR Invalid client ID"
+		}
+		ids[id] = true
+	}
+	return func(id int64) bool { return ids[id] }, ""
 }
 
 // describe returns a line about the connection, as in CLIENT LIST.

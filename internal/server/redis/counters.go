@@ -3,6 +3,7 @@ package redis
 import (
 	"math"
 
+	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -22,10 +23,36 @@ func add(n int64) func(*call, [][]byte) {
 func addBy(sign int64) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
 		n, ok := types.Number(args[2])
-		if !ok || n == math.MinInt64 && sign < 0 {
+		switch {
+		case !ok:
 			c.fail(errInteger)
-			return
+		case n == math.MinInt64 && sign < 0:
+			c.fail("ERR decrement would overflow")
+		default:
+			c.update(types.Value, []types.Change{{Action: types.Add, Number: sign * n}})
 		}
-		c.update(types.Value, []types.Change{{Action: types.Add, Number: sign * n}})
 	}
+}
+
+// explainNotNumber fails the call after an addition was refused. Nodes have one code for a value that is no integer and for a
+// sum that is out of range, and Redis has different errors. So it reads the value.
+func (r *request) explainNotNumber() {
+	u, err := types.DecodeUpdate(r.asked.value)
+	if err != nil {
+		r.call.fail(errInteger)
+		return
+	}
+	r.then = func(r *request) {
+		name := u.Changes[0].Field
+		_, fields := types.ReadOnly(r.result.Set, now(), [][]byte{name})
+		switch _, isNumber := types.Number(find(fields, name)); {
+		case isNumber:
+			r.call.fail("ERR increment or decrement would overflow")
+		case u.Type == types.Map:
+			r.call.fail("ERR hash value is not an integer")
+		default:
+			r.call.fail(errInteger)
+		}
+	}
+	r.again(&core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{Typed: true}})
 }

@@ -32,8 +32,6 @@ func failureOf(op core.Op, r core.Result) string {
 	switch r.Code {
 	case core.CodeWrongType:
 		return errWrongType
-	case core.CodeNotNumber:
-		return errInteger
 	case core.CodeNotReady:
 		return "LOADING " + message
 	case core.CodeQuorum:

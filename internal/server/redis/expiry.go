@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"strconv"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -83,8 +82,8 @@ func invalidEnd(command string) string { return "ERR invalid expire time in '" +
 
 // parseAnyEnd is parseEnd for any number. Those below 1 are past.
 func parseAnyEnd(arg []byte, u unit, command string) (end, string) {
-	n, err := strconv.ParseInt(string(arg), 10, 64)
-	if err != nil {
+	n, ok := types.Number(arg)
+	if !ok {
 		return end{}, errInteger
 	}
 	from, latest := now(), now()+int64(kv.MaxTTL)
@@ -153,24 +152,32 @@ func expire(u unit) func(*call, [][]byte) {
 			c.fail(line)
 			return
 		}
-		c.read(c.key, func(r *request) {
-			if r.found = r.typ() != types.None && only.allow(r.result.Set, e.at); !r.found {
-				return
-			}
-			if e.isPast() {
+		previous := c.session.server.returnsPrevious()
+		c.read(func(r *request) {
+			switch {
+			case r.typ() == types.None || !only.allow(r.result.Set, e.at):
+			case !e.isPast():
+				r.then = func(r *request) { r.found = r.result.Number > 0 }
+				r.end(e.at, false)
+			case previous:
+				r.then = func(r *request) { r.found = r.typ() != types.None }
+				r.removeAt(e, true)
+			default:
+				r.found = true
 				r.removeAt(e, false)
-			} else {
-				r.end(e.at)
 			}
 		})
 		c.reply = replyFound
 	}
 }
 
+// persist replies 1 if the key still had an end when it was changed. Another client may have removed it since the read.
 func persist(c *call, _ [][]byte) {
-	c.read(c.key, func(r *request) {
-		if r.found = types.Ends(r.result.Set, now()) != 0; r.found {
-			r.end(0)
+	hasEnd := func(r *request) bool { return types.Ends(r.result.Set, now()) != 0 }
+	c.read(func(r *request) {
+		if hasEnd(r) {
+			r.then = func(r *request) { r.found = r.result.Number > 0 && (!r.hasPrevious() || hasEnd(r)) }
+			r.end(0, true)
 		}
 	})
 	c.reply = replyFound
@@ -197,14 +204,24 @@ func getex(c *call, args [][]byte) {
 		}
 	}
 	var before *version.Version
+	changed := func(r *request) { // another client may have replaced or deleted the value since the read
+		if r.Op == core.OpDelete || r.result.Number == 0 || r.hasPrevious() {
+			before = r.shown()
+		}
+	}
+	previous := c.session.server.returnsPrevious()
 	c.get(c.key, func(r *request) {
 		before = r.value()
 		switch {
 		case before == nil || !e.given || e.at == before.Expires:
 		case e.isPast():
-			r.removeAt(e, false)
+			if previous {
+				r.then = changed
+			}
+			r.removeAt(e, previous)
 		default:
-			r.end(e.at)
+			r.then = changed
+			r.end(e.at, true)
 		}
 	})
 	c.reply = func(_ *call, w *writer) { writeVersion(w, before) }
@@ -227,7 +244,7 @@ func left(size time.Duration, absolute bool) func(*call, [][]byte) {
 				w.integer(rounded(max(0, ends-now()), size))
 			}
 		}
-		c.read(c.key, nil)
+		c.read(nil)
 	}
 }
 

@@ -1,7 +1,8 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"sync/atomic"
+
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -11,6 +12,7 @@ func keyCommands() []command {
 		{"unlink", -2, writes, 1, -1, 1, del, "DEL"},
 		{"exists", -2, reads, 1, -1, 1, count, "the number of keys that exist"},
 		{"touch", -2, reads, 1, -1, 1, count, "EXISTS"},
+		{"rename", 3, reads | writes, 1, 2, 1, rename, "copies a key to another one, and then deletes it"},
 		{"type", 2, reads, 1, 1, 1, typeOfKey, "the type of a value"},
 	}
 }
@@ -31,53 +33,59 @@ func nameOf(t types.Type) string {
 
 func typeOfKey(c *call, _ [][]byte) {
 	c.reply = func(c *call, w *writer) { w.status(nameOf(c.first.typ())) }
-	c.read(c.key, nil)
+	c.read(nil)
 }
 
 // del deletes the keys that it finds. It counts those that still existed when they were deleted, because another client
 // may have deleted them since the read.
 func del(c *call, args [][]byte) {
-	c.reply = replyCount
+	deleted := c.replyCount()
 	previous := c.session.server.returnsPrevious()
 	remove := func(r *request) {
-		if noteFound(r); !r.found {
+		if r.typ() == types.None {
 			return
 		}
 		if previous {
-			r.then = noteFound
+			r.then = deleted
+		} else {
+			deleted(r)
 		}
+		r.release() // many keys with large values may wait for their deletes
 		r.remove(previous)
-	}
-	if len(args) == 2 {
-		c.read(c.key, remove)
-		return
 	}
 	seen := make(map[string]struct{}, len(args)-1)
 	for _, arg := range args[1:] {
-		if _, twice := seen[string(arg)]; !twice {
-			seen[string(arg)] = struct{}{}
-			c.read(core.NewKey(arg), remove)
+		if _, twice := seen[string(arg)]; twice {
+			continue
 		}
+		seen[string(arg)] = struct{}{}
+		r := c.next(arg)
+		if r == nil {
+			return
+		}
+		r.read(remove)
 	}
 }
 
 func count(c *call, args [][]byte) {
-	c.reply = replyCount
+	found := c.replyCount()
 	for _, arg := range args[1:] {
-		c.read(core.NewKey(arg), noteFound)
+		r := c.next(arg)
+		if r == nil {
+			return
+		}
+		r.read(found)
 	}
 }
 
-// noteFound notes whether the key that a request has read or replaced had a value.
-func noteFound(r *request) { r.found = r.typ() != types.None }
-
-// replyCount replies with the number of requests that have found a value.
-func replyCount(c *call, w *writer) {
-	n := int64(0)
-	for _, r := range c.requests {
-		if r.found {
-			n++
+// replyCount makes a number of keys the reply. The returned function counts the key that a request has read or replaced, if it
+// had a value.
+func (c *call) replyCount() func(*request) {
+	var n atomic.Int64
+	c.reply = func(_ *call, w *writer) { w.integer(n.Load()) }
+	return func(r *request) {
+		if r.typ() != types.None {
+			n.Add(1)
 		}
 	}
-	w.integer(n)
 }

@@ -28,8 +28,11 @@ const (
 	firstPause = 5 * time.Millisecond
 	lastPause  = 500 * time.Millisecond
 
-	// maxArgs limits the arguments of a command, as MSET needs them for 32768 keys.
-	maxArgs = 1 << 16
+	// maxArgs limits the arguments of a command. Each needs 40 bytes beside its data while the command is read.
+	maxArgs = 1 << 20
+
+	// replyEntryBytes is the memory that an element of a reply needs beside its data.
+	replyEntryBytes = 32
 
 	// maxCommandBytes limits the arguments of a command together. The largest value and many smaller ones fit.
 	maxCommandBytes = 4 * id.MaxValueBytes
@@ -52,6 +55,9 @@ const (
 	// overloaded.
 	maxHeldBytes = 16 * id.MaxValueBytes
 
+	// maxCallBytes limits the part of it that one command has. A node that is otherwise idle has that much for a connection.
+	maxCallBytes = maxHeldBytes / 2
+
 	// maxReplies and maxReplyBytes limit the replies that are sent at once.
 	maxReplies    = 1024
 	maxReplyBytes = 256 << 10
@@ -62,6 +68,9 @@ const (
 
 	// keepBytes limits the buffers that an idle connection keeps.
 	keepBytes = 64 << 10
+
+	// keepArgs limits the arguments for which an idle connection keeps memory.
+	keepArgs = 1024
 
 	// maxShownBytes limits the text of a client in an error.
 	maxShownBytes = 128

@@ -265,11 +265,11 @@ func keys(c *call, args [][]byte) {
 				size += int64(len(key))
 			}
 			found = append(found, page...)
-			if c.held.Load()+size > maxKeysBytes || !c.reserve(size) {
+			if c.held.Load()+size > maxKeysBytes {
 				c.fail("ERR there are too many keys for one reply; use SCAN")
 				return false
 			}
-			return true
+			return c.reserve(core.OpList, size)
 		})
 		if ok {
 			c.reply = func(_ *call, w *writer) { writeKeys(w, found) }

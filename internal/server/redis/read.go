@@ -46,6 +46,9 @@ type reader struct {
 
 // next returns the arguments of the next command, and none for an empty one. They are valid until the next call.
 func (r *reader) next() ([][]byte, error) {
+	if cap(r.places) > keepArgs {
+		r.places, r.args = nil, nil // they were needed for a large command
+	}
 	first, err := r.peek(0, 1)
 	if err != nil {
 		return nil, err

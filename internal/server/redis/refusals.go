@@ -18,8 +18,9 @@ func refusedCommands() []command {
 	for _, group := range []struct{ why, names string }{
 		{noTransactions, "watch unwatch"},
 		{noConsensus + "; use SET, or a lock service", "setnx msetnx hsetnx"},
+		{noConsensus + "; use RENAME, or a lock service", "renamenx"},
 		{noChange, "append setrange"},
-		{"two keys cannot change together; write the new key, and then delete the old one", "rename renamenx copy smove lmove rpoplpush blmove brpoplpush"},
+		{"two keys cannot change together; write the new key, and then delete the old one", "copy smove lmove rpoplpush blmove brpoplpush"},
 		{noScripts, "eval eval_ro evalsha evalsha_ro script fcall fcall_ro function"},
 		{notYet, "lpush rpush lpushx rpushx lpop rpop llen lrange lindex linsert lset lrem ltrim lpos lmpop blpop brpop blmpop"},
 		{notYet, "xadd xack xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim"},
@@ -32,11 +33,11 @@ func refusedCommands() []command {
 		{notYet, "spop srandmember sinter sintercard sinterstore sunion sunionstore sdiff sdiffstore"},
 		{notYet, "hrandfield hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime"},
 		{"this database passes no messages between clients; use a message broker", "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe publish spublish pubsub"},
-		{"use dynamo backup and dynamo restore", "dump restore migrate save bgsave bgrewriteaof lastsave"},
+		{"use dynamo backup and dynamo restore", "dump restore restore-asking migrate save bgsave bgrewriteaof lastsave"},
 		{"the keys are on many nodes, which cannot delete all of them in one step; delete the keys that SCAN finds", "flushdb flushall"},
 		{"there is only database 0", "swapdb move"},
 		{"use the command dynamo to see and to change the cluster", "replicaof slaveof failover psync sync replconf readonly readwrite asking shutdown"},
-		{"this database does not offer it", "sort sort_ro lcs monitor debug latency slowlog module object memory waitaof"},
+		{"this database does not offer it", "sort sort_ro lcs monitor debug latency slowlog module object memory waitaof lolwut"},
 	} {
 		for name := range strings.FieldsSeq(group.names) {
 			all = append(all, command{name: name, arity: -1, flags: refused, run: refuse(group.why), about: group.why})

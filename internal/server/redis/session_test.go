@@ -119,7 +119,15 @@ func TestTooLarge(t *testing.T) {
 		many = append(many, fmt.Sprint("k", i), large)
 	}
 	c.want("-ERR the command has more than 67108864 bytes; send several commands", many...)
-	c.want("-ERR the command has 65537 arguments; at most 65536 are allowed, so send several commands", slices.Repeat([]string{"DEL"}, 65537)...)
+	c.send("*1048577\r\n" + strings.Repeat("$1\r\nk\r\n", 1<<20+1))
+	if got := c.reply(); got != "-ERR the command has 1048577 arguments; at most 1048576 are allowed, so send several commands" {
+		t.Error(got)
+	}
+	const tooMuch = "-ERR the command needs more than 134217728 bytes of memory for its values; send several commands"
+	c.want(tooMuch, append([]string{"MGET"}, slices.Repeat([]string{"k"}, 200)...)...)
+	c.want(":200", append([]string{"EXISTS"}, slices.Repeat([]string{"k"}, 200)...)...) // it keeps no values
+	c.want(":1", "HSET", "h", "f", large[100:])
+	c.want(tooMuch, append([]string{"HMGET", "h"}, slices.Repeat([]string{"f"}, 200)...)...)
 	c.want("+PONG", "PING")
 }
 
@@ -254,6 +262,9 @@ func TestOneClientRemoves(t *testing.T) {
 		{"SET k v", "DEL k", ":1"},
 		{"SADD k a b", "UNLINK k other", ":1"},
 		{"SET k v", "GETDEL k", `"v"`},
+		{"SET k v EX 100", "PERSIST k", ":1"},
+		{"SET k v", "EXPIRE k 0", ":1"},
+		{"SET k v", "GETEX k EXAT 1", `"v"`},
 		{"SADD s a", "SREM s a", ":1"},
 		{"HSET h f v", "HDEL h f", ":1"},
 	} {

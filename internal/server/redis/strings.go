@@ -54,14 +54,28 @@ func strlen(c *call, _ [][]byte) {
 
 // mget replies with null for a key that is a set or hash, as Redis does.
 func mget(c *call, args [][]byte) {
-	c.reply = func(c *call, w *writer) {
-		w.array(len(c.requests))
-		for _, r := range c.requests {
-			writeVersion(w, r.shown())
+	keys := args[1:]
+	if !c.reserve(core.OpGet, int64(len(keys))*replyEntryBytes) {
+		return
+	}
+	values := make([][]byte, len(keys))
+	c.reply = func(_ *call, w *writer) {
+		w.array(len(values))
+		for _, value := range values {
+			writeData(w, value)
 		}
 	}
-	for _, arg := range args[1:] {
-		c.read(core.NewKey(arg), nil)
+	for i, key := range keys {
+		r := c.next(key)
+		if r == nil {
+			return
+		}
+		r.read(func(r *request) {
+			if v := r.shown(); v != nil {
+				values[i] = notNil(v.Data)
+				r.keep()
+			}
+		})
 	}
 }
 
@@ -156,7 +170,7 @@ func (c *call) store(value []byte, o setOptions) {
 		if o.end.isPast() {
 			c.delete()
 		} else {
-			c.put(c.key, value, o.end.at)
+			c.add(c.key).put(value, o.end.at)
 		}
 		return
 	}
@@ -227,8 +241,13 @@ func mset(c *call, args [][]byte) {
 		last[string(args[i])] = i
 	}
 	for i := 1; i < len(args); i += 2 {
-		if last[string(args[i])] == i {
-			c.put(core.NewKey(args[i]), args[i+1], 0)
+		if last[string(args[i])] != i {
+			continue
 		}
+		r := c.next(args[i])
+		if r == nil {
+			return
+		}
+		r.put(args[i+1], 0)
 	}
 }

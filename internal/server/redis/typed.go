@@ -8,9 +8,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
-// read reads a key of any type, and then calls then unless it is nil.
-func (c *call) read(key core.Key, then func(*request)) {
-	r := c.add(key)
+// read reads the key of the call, which may have any type, and then calls then unless it is nil.
+func (c *call) read(then func(*request)) { c.add(c.key).read(then) }
+
+// read is call.read for the key of the request.
+func (r *request) read(then func(*request)) {
 	r.Op, r.Options.Typed, r.then = core.OpGet, true, then
 	r.start(&r.Request)
 }
@@ -26,7 +28,7 @@ func (r *request) typ() types.Type {
 func (c *call) fields(typ types.Type, names [][]byte, write func(*writer, []types.Field)) {
 	var fields []types.Field
 	c.reply = func(_ *call, w *writer) { write(w, fields) }
-	c.read(c.key, func(r *request) {
+	c.read(func(r *request) {
 		var found types.Type
 		if len(names) > 0 && len(names) <= fewNames {
 			found, fields = types.ReadOnly(r.result.Set, now(), names)
@@ -36,18 +38,37 @@ func (c *call) fields(typ types.Type, names [][]byte, write func(*writer, []type
 		if found != typ && found != types.None {
 			c.fail(errWrongType)
 		}
+		if len(names) > 1 { // a name may be repeated, and then its value is too
+			c.reserve(core.OpGet, replySize(fields, names))
+		}
 	})
 }
 
 // fewNames is for how many names it is faster not to read all fields.
 const fewNames = 16
 
+// replySize returns the memory of a reply with a value for each name, in bytes.
+func replySize(fields []types.Field, names [][]byte) (n int64) {
+	for _, name := range names {
+		n += replyEntryBytes + int64(len(find(fields, name)))
+	}
+	return n
+}
+
 // find returns the value of a member or field, or nil without it. The fields are sorted by name.
 func find(fields []types.Field, name []byte) []byte {
 	if i, found := slices.BinarySearchFunc(fields, name, func(f types.Field, name []byte) int { return bytes.Compare(f.Name, name) }); found {
-		return append([]byte{}, fields[i].Value...)
+		return notNil(fields[i].Value)
 	}
 	return nil
+}
+
+// notNil returns data that writeData does not take for null.
+func notNil(data []byte) []byte {
+	if data == nil {
+		return []byte{}
+	}
+	return data
 }
 
 // update changes the key of the call, and replies with the resulting number.
@@ -58,15 +79,21 @@ func (c *call) update(typ types.Type, changes []types.Change) {
 		return
 	}
 	c.reply = func(c *call, w *writer) { w.integer(c.first.result.Number) }
-	r := c.add(c.key)
+	c.add(c.key).update(u)
+}
+
+// update starts to change the key of the request.
+func (r *request) update(u types.Update) {
 	r.Op, r.Value = core.OpUpdate, u.Encode()
 	r.start(&r.Request)
 }
 
-// end changes when the key that the request has read ends. It is for then.
-func (r *request) end(at int64) {
+// end changes when the key of the request ends. If previous is set, the next result has the key as it was just before that.
+func (r *request) end(at int64, previous bool) {
 	u := types.Update{Changes: []types.Change{{Action: types.End}}}
-	q := &core.Request{Op: core.OpUpdate, Key: r.Key, Value: u.Encode()}
-	q.Options.Expires = at
-	r.again(q)
+	r.again(&core.Request{Op: core.OpUpdate, Key: r.Key, Value: u.Encode(), Options: core.Options{Expires: at, Previous: previous}})
 }
+
+// hasPrevious reports whether the result of end has the key as it was. Nodes of release d80f058e do not return it, and
+// neither does a node that has recognized the request as a repeated one.
+func (r *request) hasPrevious() bool { return len(r.result.Set.Versions) > 0 }

@@ -15,6 +15,9 @@ func IntendedChanges() map[string]string {
 		"dynamo serve --transport string = grpc": "the transport tcp uses gRPC for nodes that do not support frames",
 
 		"dynamo serve --tombstone-interval duration = 1h0m0s": "a search reads only the keys that are due, and costs less than one an hour did",
+
+		"INCR most: -ERR value is not an integer or out of range":           "the text was wrong: Redis says that the increment would overflow",
+		"HINCRBY hash name 1: -ERR value is not an integer or out of range": "the text was wrong: Redis says that the hash value is not an integer",
 	}
 }
 

@@ -1,0 +1,56 @@
+package redis
+
+import "github.com/dynamo-kv/dynamo/internal/core"
+
+// A handler of a command with several keys starts a request for one key after the other, and waits while too many of them
+// run. Requests that have ended are not kept, so a million keys need little more memory than their arguments. The
+// connection reads no further command meanwhile.
+
+// next returns a request for a key, which the caller must start. It first waits until fewer than maxKeysAtOnce run. It
+// returns nil if the call has failed.
+func (c *call) next(key []byte) *request {
+	if !c.await(maxKeysAtOnce - 1) {
+		return nil
+	}
+	c.session.mu.Lock()
+	c.open++
+	c.session.mu.Unlock()
+	return &request{call: c, ofMany: true, Request: core.Request{Key: core.NewKey(key)}}
+}
+
+// await waits until at most n requests of next run, and reports whether the call is still without a failure. Only a handler
+// may call it.
+func (c *call) await(n int) bool {
+	t := c.session
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for c.open > n { // the runtime answers every request
+		t.progress.Wait()
+	}
+	return c.failure == ""
+}
+
+// endStep notes that a result was handled. A request of next ends if that has not made it ask again.
+func (r *request) endStep() {
+	if r.steps.Add(-1) > 0 || !r.ofMany {
+		return
+	}
+	r.release()
+	t := r.call.session
+	t.mu.Lock()
+	r.call.open--
+	t.progress.Signal()
+	t.mu.Unlock()
+}
+
+// release forgets the result of a request of next, and releases the memory that the request has reserved so far.
+func (r *request) release() {
+	r.result = core.Result{}
+	held := r.held.Swap(0)
+	r.call.held.Add(-held)
+	r.call.session.held.Add(-held)
+	r.call.session.server.held.Add(-held)
+}
+
+// keep keeps the memory of the latest result reserved until the reply is sent. It is for then.
+func (r *request) keep() { r.held.Add(-sizeOf(&r.result)) }

@@ -1,0 +1,201 @@
+package redis
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/version"
+)
+
+// stepper is a connection to a server whose requests wait until the test answers them.
+type stepper struct {
+	server.Backend
+
+	t       *testing.T
+	server  *Server
+	conn    net.Conn
+	replies *bufio.Reader
+	waiting chan *core.Request
+}
+
+func (*stepper) Process() {}
+
+func (*stepper) Status() (s core.ClusterStatus) {
+	s.Decisions.Format = uint32(core.FormatTypes)
+	return s
+}
+
+func (b *stepper) Begin(q *core.Request, _ time.Duration, to core.ResultReceiver) {
+	q.To = to
+	b.waiting <- q
+}
+
+func withStepper(t *testing.T, test func(b *stepper)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		b := &stepper{t: t, conn: here, replies: bufio.NewReader(here), waiting: make(chan *core.Request, 2*maxKeysAtOnce)}
+		b.server = New(Options{
+			Backend: b, Logger: slog.New(slog.DiscardHandler),
+			Limits: server.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
+		})
+		go b.server.serve(there, true)
+		test(b)
+		b.wantWaiting(0)
+		if held := b.server.held.Load(); held != 0 {
+			t.Errorf("%d bytes are still reserved", held)
+		}
+		_ = here.Close()
+	})
+}
+
+func (b *stepper) send(command string) {
+	b.t.Helper()
+	if _, err := io.WriteString(b.conn, command+"\r\n"); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *stepper) wantWaiting(n int) {
+	b.t.Helper()
+	synctest.Wait()
+	if len(b.waiting) != n {
+		b.t.Fatalf("%d requests run; want %d", len(b.waiting), n)
+	}
+}
+
+// answer answers the only request that runs, which must be want, as in "get k".
+func (b *stepper) answer(want string, r core.Result) {
+	b.t.Helper()
+	b.wantWaiting(1)
+	if q := b.answerNext(r); fmt.Sprint(q.Op, " ", q.Key) != want {
+		b.t.Fatalf("the request is %v %v; want %s", q.Op, q.Key, want)
+	}
+}
+
+func (b *stepper) answerNext(r core.Result) *core.Request {
+	q := <-b.waiting
+	go func() {
+		if f := q.To.Take(&core.Reply{Request: q, Result: r}); f != nil {
+			f.Flush()
+		}
+	}()
+	return q
+}
+
+// wantReply checks how the next reply begins.
+func (b *stepper) wantReply(want string) {
+	b.t.Helper()
+	got, err := b.replies.ReadString('\n')
+	if err == nil && got[0] == '$' && got[1] != '-' {
+		got, err = b.replies.ReadString('\n')
+	}
+	if err != nil || !strings.HasPrefix(got, want) {
+		b.t.Errorf("the reply is %q, %v; want %q", got, err, want)
+	}
+}
+
+func testStamp() types.Stamp {
+	return types.Stamp{Actor: version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}, Wall: now(), Expires: now() + int64(time.Hour)}
+}
+
+// withValue returns a result with a value.
+func withValue(value string, expires int64) core.Result {
+	set, _ := version.Siblings{}.Put(version.Clock{}, testStamp().Actor, version.Write{Data: []byte(value), Expires: expires})
+	return core.Result{Code: core.CodeOK, Set: set, Number: 1}
+}
+
+// withLargeMap returns a result with a map that has an end, and is too large for one update.
+func withLargeMap() core.Result {
+	large := make([]byte, 60)
+	fill := types.Update{Type: types.Map, Changes: []types.Change{
+		{Action: types.Put, Field: []byte("f"), Value: large}, {Action: types.Put, Field: []byte("g"), Value: large},
+	}}
+	filled, _ := fill.Apply(version.Siblings{}, testStamp())
+	ending, _ := (&types.Update{Changes: []types.Change{{Action: types.End}}}).Apply(filled.Set, testStamp())
+	return core.Result{Code: core.CodeOK, Set: ending.Set}
+}
+
+// RENAME makes one request at a time, deletes the old key last, and makes none after one has failed.
+func TestRenameDeletesLast(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		for _, test := range []struct {
+			old   core.Result
+			steps []string
+		}{
+			{withValue("v", 0), []string{"put new", "delete old"}},
+			{withLargeMap(), []string{"delete new", "update new", "update new", "update new", "delete old"}},
+		} {
+			for succeeding := range len(test.steps) + 1 {
+				b.send("RENAME old new")
+				b.answer("get old", test.old)
+				for _, step := range test.steps[:succeeding] {
+					b.answer(step, core.Result{Code: core.CodeOK})
+				}
+				if succeeding == len(test.steps) {
+					b.wantReply("+OK")
+					continue
+				}
+				b.answer(test.steps[succeeding], core.Result{Code: core.CodeTimeout, Outcome: core.Unknown})
+				b.wantReply("-ERR timeout")
+			}
+		}
+	})
+}
+
+// Another client changes the key between the read and the write of a command.
+func TestRepliesComeFromTheWrite(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		gone, unknown := core.Result{Code: core.CodeOK}, core.Result{Code: core.CodeOK, Number: 1}
+		for _, test := range []struct {
+			command, write string
+			result         core.Result
+			reply          string
+		}{
+			{"EXPIRE k 100", "update k", gone, ":0"},
+			{"EXPIRE k 0", "delete k", gone, ":0"},
+			{"PERSIST k", "update k", gone, ":0"},
+			{"PERSIST k", "update k", withValue("old", 0), ":0"},
+			{"PERSIST k", "update k", unknown, ":1"},
+			{"GETDEL k", "delete k", withValue("new", 0), "new"},
+			{"GETEX k EX 100", "update k", withValue("new", 0), "new"},
+			{"GETEX k EX 100", "update k", gone, "$-1"},
+			{"GETEX k EX 100", "update k", unknown, "old"},
+			{"GETEX k EXAT 1", "delete k", gone, "$-1"},
+		} {
+			b.send(test.command)
+			b.answer("get k", withValue("old", testStamp().Expires))
+			b.answer(test.write, test.result)
+			b.wantReply(test.reply)
+		}
+	})
+}
+
+// Only the running requests of a command need memory, and no further one begins after a failure.
+func TestManyKeysStopAtAFailure(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		b.send("MSET " + strings.Join(each("%04d v", 1, 1000), " "))
+		for range 300 {
+			b.wantWaiting(maxKeysAtOnce)
+			if held, want := b.server.held.Load(), int64(maxKeysAtOnce*len("0001v")); held != want {
+				t.Fatalf("%d bytes are reserved; want %d", held, want)
+			}
+			b.answerNext(core.Result{Code: core.CodeOK})
+		}
+		b.wantWaiting(maxKeysAtOnce)
+		for range maxKeysAtOnce {
+			b.answerNext(core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten})
+		}
+		b.wantReply("-CLUSTERDOWN")
+	})
+}
