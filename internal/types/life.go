@@ -21,6 +21,17 @@ func (w *writer) chooseLife() version.Life {
 	return version.CollectionLife(next)
 }
 
+// afterDropped returns the time for the versions of a change: wall, unless the clock is behind an end whose data was
+// dropped. Then it is just after that end, because a count from before it would end with it.
+func afterDropped(set version.Siblings, wall int64) int64 {
+	for _, v := range set.Resolved().Versions {
+		if v.Dropped {
+			wall = max(wall, v.Expires+1)
+		}
+	}
+	return wall
+}
+
 // spares reports whether a version must stay, because only a clock that may be wrong says that it has ended.
 func (w *writer) spares(v *version.Version) bool {
 	return w.stamp.Unsure && v.Ended(w.content.at) && !bug.On(bug.TrustUncomparedClock)

@@ -150,6 +150,9 @@ func (u *Update) Apply(set version.Siblings, s Stamp) (Result, kv.Code) {
 		return Result{}, kv.CodeWrongType
 	}
 	w.stamp.Expires, w.life = w.content.ends, w.chooseLife()
+	if s.Unsure {
+		w.stamp.Wall = afterDropped(set, s.Wall)
+	}
 	w.writes, w.replaced = make([]version.Write, 0, len(last)), make([]version.Dot, 0, len(last))
 	number := int64(0)
 	for i := range u.Changes {

@@ -282,3 +282,16 @@ func FuzzParts(f *testing.F) {
 		}
 	})
 }
+
+// A value has ended, and was dropped. Then a node counts whose clock is behind that end.
+func TestCountAfterADroppedEndStays(t *testing.T) {
+	a, _ := replicas(t)
+	a.write(version.Write{Data: []byte("5"), Expires: 1000})
+	u := Update{Type: Value, Changes: []Change{{Action: Add, Number: 1}}}
+	result, code := u.Apply(a.set.Drop(2000), Stamp{Actor: a.actor(), Wall: 500, Lives: true, Unsure: true})
+	if code != kv.CodeOK {
+		t.Fatal(code)
+	}
+	a.set, a.wall = result.Set, 3000
+	a.shows("value =1")
+}
