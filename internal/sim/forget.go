@@ -190,6 +190,7 @@ func (w *world) writeAll(blind bool, f func(e ending) (write, remove bool)) []*o
 		}
 		o.final, o.timeout = true, w.plan.RequestTimeout
 		o.options.W = min(w.plan.N, w.countMembers())
+		o.options.R = o.options.W // some overwrite the key instead, after a read of their own
 		o.write.required = o.options.W
 		w.startOperation(o)
 		all = append(all, o)
