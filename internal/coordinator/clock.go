@@ -40,6 +40,15 @@ func (c *Coordinator) clockCode(now core.Now) core.Code {
 	return core.CodeOK
 }
 
+// commonWall returns the wall time of most members. Changes get this time, because a count that seems older than an end
+// ends with it.
+func (c *Coordinator) commonWall(now core.Now) time.Duration {
+	if c.view.Clock.At(now) == core.ClockWrong {
+		return now.Wall - c.view.Clock.Offset
+	}
+	return now.Wall
+}
+
 // clockCode returns why this node must not answer a read with what it has found, or CodeOK. A wrong clock matters if the
 // others disagree about whether something has ended. The client would replace a value that it was not shown, or write
 // one again that has ended.
@@ -48,7 +57,7 @@ func (r *reading) clockCode(now core.Now) core.Code {
 	if code == core.CodeOK || r.Options.ByClock && r.merged.DependsOnTime() {
 		return code
 	}
-	others := now.Wall - r.c.view.Clock.Offset
+	others := r.c.commonWall(now)
 	if code == core.CodeWrongClock && r.merged.CountNotEnded(int64(now.Wall)) != r.merged.CountNotEnded(int64(others)) && !bug.On(bug.ReadByWrongClock) {
 		return code
 	}

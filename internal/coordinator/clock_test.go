@@ -179,3 +179,15 @@ func TestWrongClockDecidesNothing(t *testing.T) {
 		}
 	}
 }
+
+// A count with the time of a clock that is behind would end with a value that has ended long ago.
+func TestChangeByAWrongClockHasTheTimeOfTheOthers(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.clockView(core.ClockWrong)
+	b.Coordinator.view.Clock.Offset = -5 * time.Hour
+	b.submit(b.increment(true, 1))
+	b.answer(b.take("b"), &core.ReadReply{})
+	if got := time.Duration(b.take("b").Msg.(*core.Apply).Set.Versions[0].Timestamp); got != b.now.Wall+5*time.Hour {
+		t.Errorf("the count has the time %v, and the own clock shows %v", got, b.now.Wall)
+	}
+}

@@ -65,7 +65,7 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 			w.finish(now, core.Result{Code: core.CodeRefused, Outcome: core.NotWritten}, out)
 			return
 		}
-		local.Update, local.Write.Data = &update, nil
+		local.Update, local.Write.Data, local.Wall = &update, nil, int64(c.commonWall(now))
 	}
 	res := c.local.Write(local, out)
 	switch {
