@@ -277,7 +277,7 @@ func (v *verdicts) mayHaveEnded(i int) bool {
 		case n == i, e.Outcome == NotWritten, !e.SetsEnd, !v.mayHavePassed(e.End):
 		case e.precedes(c) && e.End+v.ClockError < c.Began && (!e.extends() || c.Seen.Has(n)): // it has begun a new life of the key
 		case c.SetsEnd && (!e.extends() || e.precedes(c)): // the write has set an end of its own
-		case !v.isLifted(n) && !v.isOfEarlierLife(n, i):
+		case !v.isLifted(n, i) && !v.isOfEarlierLife(n, i):
 			return true
 		}
 	}
@@ -302,12 +302,22 @@ func (v *verdicts) isOfEarlierLife(end, write int) bool {
 	return false
 }
 
-// isLifted reports whether a later write has certainly removed an end before it passed.
-func (v *verdicts) isLifted(n int) bool {
-	e := v.Changes[n]
-	return slices.ContainsFunc(v.Changes, func(o *Change) bool {
-		return o.Outcome == Done && o.SetsEnd && !o.OnlySeen && !v.mayHavePassed(o.End) && o.Seen.Has(n) && e.precedes(o) && o.Ended < e.End-v.ClockError
-	})
+// isLifted reports whether a later write has certainly removed an end from what a write has added, before it passed.
+// After a put or delete it may concern another life of the key, unless one of the two writes has found the other.
+func (v *verdicts) isLifted(end, write int) bool {
+	e := v.Changes[end]
+	for n, o := range v.Changes {
+		if o.Outcome != Done || !o.SetsEnd || o.OnlySeen || v.mayHavePassed(o.End) || !o.Seen.Has(end) || !e.precedes(o) || o.Ended >= e.End-v.ClockError {
+			continue
+		}
+		oneLife := !slices.ContainsFunc(v.Changes, func(r *Change) bool {
+			return r != e && r.All && r.Outcome != NotWritten && !r.precedes(e) && !o.precedes(r)
+		})
+		if oneLife || o.Seen.Has(write) || v.Changes[write].Seen.Has(n) {
+			return true
+		}
+	}
+	return false
 }
 
 // whyEnded says which end has certainly removed what a write has added.

@@ -102,6 +102,9 @@ func (w *world) checkUnownedRemoved(p *process, l *ring.Layout, k *keyHistory, l
 		if q.lostDisk.covered != nil {
 			has = has.Join(q.lostDisk.covered[k.index])
 		}
+		if q.view != nil && !q.view.Layouts.Owns(q.id, l.Partition(k.key)) { // it is further in the change, and has passed the key on
+			has = has.Join(q.hints.everDurable[k.index])
+		}
 		if has.Dominates(gone) {
 			continue
 		}

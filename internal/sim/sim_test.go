@@ -276,8 +276,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"sets refused by full nodes": s.Space.Refused, "writes refused because nodes were full": s.Space.NotWritten,
 		"deletes on full nodes":          s.Space.Shrunk,
 		"writes with votes of fallbacks": s.Hints.Writes, "reads with votes of fallbacks": s.Hints.Reads,
-		"keys made equal by hints alone": s.Hints.EqualByHints,
-		"read repairs":                   s.Repairs.Sent, "read repairs of the own copy": s.Repairs.Own, "read repairs dropped": s.Repairs.Dropped,
+		"read repairs": s.Repairs.Sent, "read repairs of the own copy": s.Repairs.Own, "read repairs dropped": s.Repairs.Dropped,
 		"reads with a reduced quorum": s.Reduced.Reads, "writes with a reduced quorum": s.Reduced.Writes,
 		"reads with a quorum in each datacentre": s.Each.Reads, "writes with a quorum in each datacentre": s.Each.Writes,
 		"gets that covered what their client had seen": s.Sessions.Found, "stale gets": s.Sessions.Stale,
@@ -289,6 +288,9 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"versions on lost disks":              s.LostDisks.Versions,
 		"writes stored by another datacentre": s.Sites.Relayed, "clients that moved to another datacentre": s.Sites.Moves,
 		"waits for slots": s.SlotWaits, "views with fewer slots": s.Throttled,
+	}
+	if !*dividedFlag { // two datacentres always have anti-entropy
+		must["keys made equal by hints alone"] = s.Hints.EqualByHints
 	}
 	if s.Hours() >= rareHours {
 		must["acknowledged versions lost with their disks"] = s.LostDisks.VersionsGone
