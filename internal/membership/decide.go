@@ -242,6 +242,13 @@ func (m *Machine) propose(now core.Now, out *core.Out) {
 	if base.Number == 0 { // the cluster comes from an older release
 		base = base.WithVoters(m.disksOf(m.newestLayout()))
 	}
+	if replaced := m.replacedDisks(base.Voters); len(replaced) > 0 && len(replaced) == len(base.Voters) {
+		for i := range replaced { // nobody could ever vote again, so the new disks of these nodes do
+			rec, _ := m.record(replaced[i].Node)
+			replaced[i] = rec.Disk()
+		}
+		base = base.WithVoters(replaced)
+	}
 	d.round++
 	d.proposal = decision.NewProposal(base, decision.Ballot{Round: d.round, Start: m.cfg.Start})
 	d.proposal.Lost = slices.Concat(d.current.lost, m.replacedDisks(base.Voters))
