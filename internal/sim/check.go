@@ -92,7 +92,7 @@ func (h *history) writeAcknowledged(o *operation, r *core.Result) {
 	wr, k := o.write, o.key
 	h.w.countEach(o)
 	c := &clientContext{clock: r.Context, fromWrite: true}
-	own, votes := 0, wr.required
+	own, votes := 0, min(wr.required, r.Required) // a new cluster may have fewer than W owners
 	if isReduced(r) {
 		votes = r.Acknowledged
 	}
