@@ -95,7 +95,7 @@ deploy-check: build ## test the files for Kubernetes, systemd and Docker, with t
 	@cd test/deploy && $(GO) test ./... && $(RARE_GC) $(LINT) run ./...
 
 .PHONY: redis-check
-redis-check: build ## test with clients of Redis in Go, Python, JavaScript and Java; the first run installs them
+redis-check: build ## test with clients of Redis in Go, Python, JavaScript, Java, Ruby and PHP; the first run installs them
 	@cd test/redis && clients=$$(./install) && REDIS_CLIENTS=$$clients $(GO) test ./... && $(RARE_GC) $(LINT) run ./...
 
 .PHONY: peers-check

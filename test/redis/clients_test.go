@@ -21,6 +21,14 @@ func TestPrograms(t *testing.T) {
 		"ioredis.js":         {"node"},
 		"express_session.js": {"node"},
 		"Jedis.java":         {"java", "-cp", modules + "/java/*"},
+
+		// These show the table of frameworks in docs/redis.md, also what does not work.
+		"django_cache.py":      {"python3"},
+		"python_frameworks.py": {"python3"},
+		"node_frameworks.js":   {"node"},
+		"JavaFrameworks.java":  {"java", "-XX:TieredStopAtLevel=1", "-cp", modules + "/java/*"},
+		"ruby_frameworks.rb":   {"ruby"},
+		"php_frameworks.php":   {"php"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			args := append(command[1:], "clients/"+name, "redis://"+startCluster(t))

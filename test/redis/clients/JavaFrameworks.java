@@ -1,0 +1,99 @@
+// Keeps sessions with the repositories of Spring Session, and values with the cache of Spring Data Redis. It also tries the
+// rate limiter and the queue of Redisson.
+
+import java.net.URI;
+import java.time.Duration;
+import java.util.Objects;
+import org.redisson.Redisson;
+import org.redisson.api.RateType;
+import org.redisson.config.Config;
+import org.springframework.data.redis.cache.RedisCacheConfiguration;
+import org.springframework.data.redis.cache.RedisCacheManager;
+import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
+import org.springframework.data.redis.core.RedisTemplate;
+import org.springframework.data.redis.serializer.RedisSerializer;
+import org.springframework.session.Session;
+import org.springframework.session.SessionRepository;
+import org.springframework.session.data.redis.RedisIndexedSessionRepository;
+import org.springframework.session.data.redis.RedisSessionRepository;
+
+public class JavaFrameworks {
+  public static void main(String[] args) {
+    var url = URI.create(args[0]);
+    var connections = new LettuceConnectionFactory(url.getHost(), url.getPort());
+    connections.start();
+    try {
+      var db = new RedisTemplate<String, Object>();
+      db.setConnectionFactory(connections);
+      db.setKeySerializer(RedisSerializer.string());
+      db.setHashKeySerializer(RedisSerializer.string());
+      db.afterPropertiesSet();
+
+      logIn(new RedisSessionRepository(db), db);
+      refused("PUBLISH is not supported", () -> logIn(new RedisIndexedSessionRepository(db), db));
+
+      var settings = RedisCacheConfiguration.defaultCacheConfig().entryTtl(Duration.ofMinutes(1));
+      var cache = RedisCacheManager.builder(connections).cacheDefaults(settings).build().getCache("greetings");
+      check("hello", cache.get("ann", () -> "hello"));
+      check("hello", cache.get("ann", String.class));
+      cache.clear();
+      check(null, cache.get("ann"));
+      refused("NX", () -> cache.putIfAbsent("ann", "hello"));
+    } finally {
+      connections.destroy();
+    }
+    tryRedisson(args[0]);
+  }
+
+  static void tryRedisson(String url) {
+    var config = new Config();
+    config.useSingleServer().setAddress(url).setConnectionMinimumIdleSize(1);
+    var redisson = Redisson.create(config);
+    try {
+      refused("EVAL is not supported", () -> redisson.getRateLimiter("ann").trySetRate(RateType.OVERALL, 3, Duration.ofHours(1)));
+      refused("RPUSH is not supported", () -> redisson.getQueue("mail").add("greet"));
+    } finally {
+      redisson.shutdown();
+    }
+  }
+
+  // logIn gives a session another ID, as Spring Security does at a login.
+  static <S extends Session> void logIn(SessionRepository<S> sessions, RedisTemplate<String, Object> db) {
+    S session = sessions.createSession();
+    session.setAttribute("cart", "tea");
+    sessions.save(session);
+    String before = session.getId();
+
+    session = sessions.findById(before);
+    String after = session.changeSessionId();
+    session.setAttribute("user", "ann");
+    sessions.save(session);
+
+    check(null, sessions.findById(before));
+    check("tea", sessions.findById(after).getAttribute("cart"));
+    check("ann", sessions.findById(after).getAttribute("user"));
+    check(true, db.getExpire("spring:session:sessions:" + after) > 0);
+    sessions.deleteById(after);
+    check(null, sessions.findById(after));
+  }
+
+  static void check(Object want, Object got) {
+    if (!Objects.equals(want, got)) {
+      throw new AssertionError("got " + got + ", want " + want);
+    }
+  }
+
+  static void refused(String text, Runnable action) {
+    try {
+      action.run();
+    } catch (RuntimeException e) {
+      for (Throwable cause = e; cause != null; cause = cause.getCause()) {
+        if (String.valueOf(cause.getMessage()).contains(text)) {
+          return;
+        }
+      }
+      throw e;
+    }
+    throw new AssertionError("there was no error with " + text);
+  }
+}
