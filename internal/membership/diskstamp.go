@@ -319,7 +319,7 @@ func (m *Machine) handleDiskStamps(now core.Now, p *peer, e *core.Envelope, stat
 		}
 		d.remembered, d.due = state.Remembers, now.Mono // otherwise the next start would seem to use an old copy
 	}
-	d.lastConfirmation = now.Mono
+	d.lastConfirmation, p.stampsStart = now.Mono, p.rec.Start
 	m.confirmDisk(now, p)
 }
 
@@ -330,8 +330,10 @@ func (m *Machine) checkRemembered(p *peer, remembers, known uint64) error {
 	tooOld := remembers-known > uint64(id.MaxDiskAge)
 	kind := core.ErrOldDisk
 	switch {
-	case !p.confirmed && (m.disk.startedEmpty || m.cfg.ForceServe):
-		return nil // the stamp belongs to an earlier disk, or the user has chosen to ignore it
+	case m.disk.startedEmpty && p.stampsStart != p.rec.Start:
+		return nil // the stamp belongs to an earlier disk; a peer that restarts may find it on its own disk again
+	case !p.confirmed && m.cfg.ForceServe:
+		return nil // the user has chosen to ignore it
 	case p.confirmed && m.refuted.start == 0: // no duplicate can have made the stamp
 		kind = core.ErrReverted
 		if tooOld {

@@ -17,8 +17,9 @@ type peer struct {
 	stamp core.Stamp // newest layouts that the peer is known to have
 	// diskStamp is the newest stamp of the peer's disk that this node has received, over
 	// all instances of the peer.
-	diskStamp uint64
-	confirmed bool // the peer has confirmed this node's disk
+	diskStamp   uint64
+	confirmed   bool   // the peer has confirmed this node's disk
+	stampsStart uint64 // the start of the peer that has last said which stamp of this node it remembers
 
 	decided       uint64 // number of the newest decision that the peer is known to have
 	sentDecisions uint64 // number of the newest decisions that were sent to the peer

@@ -94,6 +94,12 @@ func TestCarriedVersions(t *testing.T) {
 	check(t, sim.Run(plan, nil))
 }
 
+// TestStampOfAnEarlierDisk runs a seed in which a node has stamped its disk by a clock that is hours ahead, and gets an
+// empty one. A peer forgets the old stamp, loses power, and has it again. The node must not take its new disk for an old copy.
+func TestStampOfAnEarlierDisk(t *testing.T) {
+	check(t, sim.Run(sim.NewDividedPlan(40004042, time.Hour), nil))
+}
+
 // TestSeed runs one seed and prints a summary.
 func TestSeed(t *testing.T) {
 	plan := only(t, newPlan(*seedFlag), *onlyFlag)
