@@ -155,6 +155,9 @@ func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.No
 		w.checkRelayed(p, k, site, kept)
 		return
 	}
+	if isSiteName(owner) && w.siteLost {
+		return // the site may be gone, and its datacentre may have got the hint as a new site
+	}
 	has := func(n id.Node) bool {
 		if isSiteName(n) { // all owners must have it instead
 			return false

@@ -116,6 +116,9 @@ func (w *world) judgedChange(wr *write, final bool) *audit.Change {
 // find. In the end, these are all that are acknowledged.
 func (h *history) judge(who string, k *keyHistory, final bool, certain audit.Set, typ types.Type, fields []types.Field) {
 	j := audit.Judge{ClockError: judgeError}
+	if h.w.clocksMislead {
+		j.ClockError = year
+	}
 	for i, wr := range k.mixed.writes {
 		j.Changes = append(j.Changes, h.w.judgedChange(wr, final))
 		if final && wr.outcome == acknowledged {
