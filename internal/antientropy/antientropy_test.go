@@ -102,6 +102,24 @@ func TestOnlyDifferencesAreExchanged(t *testing.T) {
 	}
 }
 
+// A node can learn the layout of another site before it learns of the members there.
+func TestAllPartitionsAreComparedWithAnotherSite(t *testing.T) {
+	const partitions = 16
+	layouts := func(n id.Node) core.LayoutState {
+		l, err := ring.Form(partitions, 1, []ring.Member{{ID: n, Weight: 1}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
+	}
+	a := New(Config{Self: "a", Shards: 1, Interval: interval}, nil, new(admission.SlotPool))
+	a.view = &core.View{Self: "a", Site: "east", Layouts: layouts("a"), Sites: []core.Site{{Name: "west", Layouts: layouts("b")}}}
+	a.planPeers(core.Now{})
+	if got := a.peerOf("b").partitions; len(got) != partitions {
+		t.Errorf("the node compares the partitions %v with the other site, want all %d", got, partitions)
+	}
+}
+
 // For each partition one node of a pair starts the exchange, and both do this for about half.
 func TestPairsShareTheWork(t *testing.T) {
 	a, b := New(Config{Self: "a"}, nil, new(admission.SlotPool)), New(Config{Self: "b"}, nil, new(admission.SlotPool))

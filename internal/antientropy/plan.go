@@ -51,7 +51,7 @@ func (a *AntiEntropy) planPeers(now core.Now) {
 		partition := ring.Partition(p)
 		for _, n := range a.otherOwners(partition) {
 			q := a.peerOf(n)
-			if a.initiates(n, partition) {
+			if !l.Owns(n, partition) || a.initiates(n, partition) { // with other sites, this node always starts
 				q.partitions = append(q.partitions, partition)
 			}
 		}
@@ -92,12 +92,9 @@ func (a *AntiEntropy) foreignOwners(p ring.Partition) (others []id.Node) {
 	return others
 }
 
-// initiates reports whether this node starts the exchanges with n about p. A hash of p decides,
+// initiates reports whether this node starts the exchanges about p with n, an owner in its site. A hash of p decides,
 // because the partitions of one shard are often all even or all odd.
 func (a *AntiEntropy) initiates(n id.Node, p ring.Partition) bool {
-	if a.view.IsForeign(n) {
-		return true
-	}
 	const golden = 0x9e3779b1 // 2^32 over the golden ratio: neighbours differ in the top bit
 	return (a.config.Self < n) == (uint32(p)*golden>>31 == 0)
 }
