@@ -337,7 +337,7 @@ func (w *world) checkKey(all []siteLayout, k *keyHistory, copies []ownerCopy) {
 		w.fail("lost write", "%v of write %d to %s (%v) is neither in the final siblings nor replaced by them",
 			m.dot, m.write.number, k.key, h.whyRequired(k, i))
 	})
-	h.checkNotForgotten("the final merge", k, shown)
+	h.checkNotForgotten("the final merge", k, shown.Minus(k.endedIn(final, w.now)))
 	h.checkSiblings("the final merge", k, shown, must)
 	if k.mixed != nil {
 		h.judgeFinal("the final merge", k, &final)

@@ -99,6 +99,16 @@ func (k *keyHistory) ended(by time.Duration) (gone audit.Set) {
 	return gone
 }
 
+// endedIn returns the mints of a set that have ended by a time, also by an end that a later write has given their key.
+func (k *keyHistory) endedIn(set version.Siblings, by time.Duration) (gone audit.Set) {
+	for _, v := range set.ReadAt(int64(epoch + by)).Versions {
+		if i, ok := k.At(v.Dot); ok && !v.IsLive() {
+			gone.Add(i)
+		}
+	}
+	return gone
+}
+
 // checkEnds checks the answer to a get when it leaves the node. By the clock of the node, all values that have
 // ended must read as deleted, and no others.
 func (w *world) checkEnds(p *process, o *operation, r *core.Result) {
