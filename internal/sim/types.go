@@ -312,10 +312,11 @@ func (h *history) valueGetDone(o *operation, r *core.Result) {
 	case types.Value:
 	}
 	got := ""
-	if live := r.Set.Live(); len(live) > 0 {
-		got = string(live[0].Data)
+	if v := types.Newest(r.Set); v != nil {
+		got = string(v.Data)
 	}
-	if r.Code != code || got != want || len(r.Set.Live()) > 1 {
+	// Concurrent puts are siblings until something is added.
+	if r.Code != code || got != want || len(r.Set.Live()) > 1 && !e.counted.IsEmpty() {
 		h.w.fail("types", "a get of %s answers %v with %q, want %v with %q", k.key, r.Code, got, code, want)
 	}
 }
