@@ -57,8 +57,8 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ForgetCounts, 20, []string{"types"}, []uint64{4}},
 		{bug.ContinueShare, 20, []string{"types"}, []uint64{1}},
 		{bug.CountAgain, 20, []string{"minted twice"}, nil},
-		{bug.BeginLate, 20, []string{"late"}, nil},
-		{bug.OverwriteOwnCopy, 40, []string{"stays gone"}, nil},
+		{bug.BeginLate, 20, []string{"late"}, []uint64{1}},
+		{bug.OverwriteOwnCopy, 200, []string{"stays gone"}, []uint64{144}},
 		{bug.EndWritesAgain, 20, []string{"not lost"}, []uint64{1}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
