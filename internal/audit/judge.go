@@ -329,11 +329,29 @@ func (v *verdicts) whyEnded(i int) string {
 		if n != i && (!e.extends() || !e.Seen.Has(i)) || n != i && e.Partly.Has(i) {
 			continue
 		}
-		if !v.mayBeLifted(n) {
+		if !v.mayBeLifted(n) && !v.mayJoinPut(i, e) {
 			return fmt.Sprintf("write %d has let it end at %v", e.Number, e.End)
 		}
 	}
 	return ""
+}
+
+// mayJoinPut reports whether an increment may have left its life before the end e passed. A node has one share of a
+// counter. If it adds to a put that has replaced nothing, the whole share belongs to the life of that put.
+func (v *verdicts) mayJoinPut(i int, e *Change) bool {
+	counts := func(c *Change) bool { return c.Outcome != NotWritten && len(c.Adds) > 0 && c.Adds[0].Sum }
+	for n, put := range v.Changes {
+		if !counts(v.Changes[i]) || !put.All || len(put.Adds) == 0 || put.Outcome == NotWritten || put.Seen.Has(i) || e.Seen.Has(n) {
+			continue
+		}
+		joins := func(c *Change) bool {
+			return c != v.Changes[i] && counts(c) && !c.precedes(put) && c.Began < e.End+v.ClockError
+		}
+		if slices.ContainsFunc(v.Changes, joins) {
+			return true
+		}
+	}
+	return false
 }
 
 // mayBeLifted reports whether another end may count in place of one. That may also be an earlier one which it has not

@@ -80,6 +80,8 @@ func TestJudge(t *testing.T) {
 		"a deleted set is back":             {sequence(member("a"), remove()), types.Set, members("a"), []string{"stays gone"}},
 		"an end has passed":                 {sequence(member("a"), expire(ended)), types.None, nil, nil},
 		"a member outlives the end":         {sequence(member("a"), expire(ended)), types.Set, members("a"), []string{"stays gone"}},
+		"a share joins a concurrent put":    {sequence(add(0), expire(ended), blind(1), add(2)), types.Value, text(21), nil},
+		"a count outlives the end":          {sequence(add(0), expire(ended), blind(1)), types.Value, text(5), []string{"stays gone"}},
 		"a new life has an old end":         {sequence(member("a"), expire(ended), remove(), member("b")), types.None, nil, []string{"not lost"}},
 		"a later member ends too":           {sequence(member("a"), expire(ended), member("b")), types.None, nil, nil},
 		"a hidden value is removed":         {sequence(member("a"), blind(0), remove("a")), types.None, nil, nil},
