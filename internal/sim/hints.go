@@ -169,6 +169,9 @@ func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.No
 		return
 	}
 	passedOn := func(q *process) bool {
+		if q != p && q.lostDisk.covered != nil && q.lostDisk.covered[k.index].Dominates(kept) {
+			return true // it may have lost its disk while its answer was on the way
+		}
 		return q != p && q.takesPart() && (has(q.id) || q.hints.durable[k.index].Clock.Dominates(kept)) &&
 			(l.view.Leaving || q.hints.current[k.index].find(owner) != core.HintOwner{Node: owner})
 	}
