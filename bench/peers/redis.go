@@ -44,7 +44,10 @@ func (s *redisProtocol) start(dir string, callers int) error {
 	return nil
 }
 
-func (s *redisProtocol) ops() []string       { return []string{"put", "get", "incr"} }
+func (s *redisProtocol) ops() []string {
+	return []string{"put", "get", "incr", "hset", "getset", "put-del"}
+}
+
 func (s *redisProtocol) caller(i int) caller { return redisCaller{s.clients[i%len(s.clients)]} }
 
 func (s *redisProtocol) stop() {
@@ -64,6 +67,15 @@ func (c redisCaller) do(ctx context.Context, op, key string, value []byte) (int,
 		return len(b), err
 	case "incr":
 		return 0, c.client.Incr(ctx, "count-"+key).Err()
+	case "hset":
+		return 0, c.client.HSet(ctx, "map-"+key, "field", value).Err()
+	case "getset":
+		return 0, c.client.GetSet(ctx, key, value).Err()
+	case "put-del": // a delete of a missing key writes nothing
+		if err := c.client.Set(ctx, "short-"+key, value, 0).Err(); err != nil {
+			return 0, err
+		}
+		return 0, c.client.Del(ctx, "short-"+key).Err()
 	}
 	return 0, c.client.Set(ctx, key, value, 0).Err()
 }
