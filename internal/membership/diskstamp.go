@@ -69,6 +69,9 @@ type disk struct {
 	// other members. A node that serves an unconfirmed disk sends data only to members
 	// that have answered.
 	serving, confirmed bool
+	// confirmedBy has the members that have confirmed the disk, and so get the newest stamp. One that is removed
+	// stays in it: it may join again, and remember a stamp that it got before this node heard of the removal.
+	confirmedBy map[id.Node]bool
 	// old says that the stamp is older than id.MaxDiskAge by the wall clock. Such a disk
 	// is not served before it is confirmed.
 	old bool
@@ -169,7 +172,7 @@ func (m *Machine) checkDiskAge(now core.Now) {
 	d.due, d.madeAt, d.lastConfirmation, d.askAt = now.Mono, now.Mono, now.Mono, now.Mono
 	age := now.Wall - time.Duration(min(d.stamp, math.MaxInt64))
 	d.old = age > id.MaxDiskAge
-	d.startedEmpty = m.cluster == 0
+	d.startedEmpty, d.confirmedBy = m.cluster == 0, make(map[id.Node]bool)
 	d.confirmed = d.startedEmpty || m.cfg.ForceServe || len(m.peers) == 0 || bug.On(bug.ServeOldDisk) || !d.old && bug.On(bug.TrustClock)
 	d.serving = d.confirmed
 	d.serveAt = now.Mono + confirmTimeout
@@ -202,7 +205,7 @@ func (m *Machine) requestConfirmations(now core.Now, out *core.Out) {
 	}
 	for i := range m.peers {
 		p := m.peers[(first+i)%len(m.peers)]
-		if p.confirmed || p.requestedAt == now.Mono {
+		if m.disk.confirmedBy[p.rec.ID] || p.requestedAt == now.Mono {
 			continue
 		}
 		m.gossipWith(now, p, true, out)
@@ -221,7 +224,7 @@ func (m *Machine) countConfirmations() (have, needed int) {
 			continue
 		}
 		others++
-		if p.confirmed {
+		if m.disk.confirmedBy[p.rec.ID] {
 			have++
 		}
 	}
@@ -278,7 +281,7 @@ func (m *Machine) stampDurable() {
 // stampToSend returns the stamp to send to a member. The newest one goes only to members
 // that have confirmed the disk. While heardRecord exists, all members get disk.heard.
 func (m *Machine) stampToSend(n id.Node) uint64 {
-	if i, ok := m.findPeer(n); ok && m.peers[i].confirmed && m.disk.confirmed && !m.disk.heardStored {
+	if m.disk.confirmedBy[n] && m.disk.confirmed && !m.disk.heardStored {
 		return m.disk.stamp
 	}
 	return m.disk.heard
@@ -307,7 +310,7 @@ func (m *Machine) handleDiskStamps(now core.Now, p *peer, e *core.Envelope, stat
 	}
 	d := &m.disk
 	known := d.heard
-	if p.confirmed {
+	if m.disk.confirmedBy[p.rec.ID] {
 		known = d.stamp
 		if !e.Reply {
 			return // only a reply would also contain the record of a duplicate of this node
@@ -332,9 +335,9 @@ func (m *Machine) checkRemembered(p *peer, remembers, known uint64) error {
 	switch {
 	case m.disk.startedEmpty && p.stampsStart != p.rec.Start:
 		return nil // the stamp belongs to an earlier disk; a peer that restarts may find it on its own disk again
-	case !p.confirmed && m.cfg.ForceServe:
+	case !m.disk.confirmedBy[p.rec.ID] && m.cfg.ForceServe:
 		return nil // the user has chosen to ignore it
-	case p.confirmed && m.refuted.start == 0: // no duplicate can have made the stamp
+	case m.disk.confirmedBy[p.rec.ID] && m.refuted.start == 0: // no duplicate can have made the stamp
 		kind = core.ErrReverted
 		if tooOld {
 			kind = fmt.Errorf("%w: %w", core.ErrReverted, core.ErrOldDisk)
@@ -350,10 +353,10 @@ func (m *Machine) checkRemembered(p *peer, remembers, known uint64) error {
 // confirmDisk records that a member has confirmed the disk. When enough members have, the
 // node serves it.
 func (m *Machine) confirmDisk(now core.Now, p *peer) {
-	if p.confirmed {
+	if m.disk.confirmedBy[p.rec.ID] {
 		return
 	}
-	p.confirmed = true
+	m.disk.confirmedBy[p.rec.ID] = true
 	if m.disk.confirmed {
 		return
 	}

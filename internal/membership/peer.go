@@ -18,7 +18,6 @@ type peer struct {
 	// diskStamp is the newest stamp of the peer's disk that this node has received, over
 	// all instances of the peer.
 	diskStamp   uint64
-	confirmed   bool   // the peer has confirmed this node's disk
 	stampsStart uint64 // the start of the peer that has last said which stamp of this node it remembers
 
 	decided       uint64 // number of the newest decision that the peer is known to have

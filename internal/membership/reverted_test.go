@@ -97,3 +97,34 @@ func TestStampOfEarlierDiskIsHarmless(t *testing.T) {
 		n.crash()
 	}
 }
+
+// A member that was removed can join again so soon that it gets a node's newest stamp before that node has heard of the
+// removal. The stamp is no proof against the disk then.
+func TestMemberThatJoinsAgainRemembersANewStamp(t *testing.T) {
+	w, nodes := growCluster(t, 4)
+	n, again := nodes[0], nodes[3]
+	n.restart(t)
+	w.run(2 * id.MaxDiskAge)
+	var newest uint64
+	w.sending = func(e *core.Envelope) {
+		switch {
+		case e.From == "n1" && e.To == "n4":
+			newest = max(newest, stateOf(e).DiskStamp)
+		case e.From == "n4" && e.To == "n1":
+			stateOf(e).Remembers = max(stateOf(e).Remembers, newest)
+		}
+	}
+	w.run(time.Minute)
+	again.crash()
+	w.run(time.Minute)
+	n.request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}})
+	w.run(3 * time.Second)
+	if n.lists("n4") {
+		t.Fatal("n4 is not removed")
+	}
+	again.beginEmpty(t, n)
+	w.run(10 * time.Second)
+	if n.failed != nil || !n.lists("n4") {
+		t.Errorf("n4 has not joined again, or n1 has stopped: %v", n.failed)
+	}
+}

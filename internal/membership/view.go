@@ -65,7 +65,7 @@ func (m *Machine) peerView(p *peer) core.Peer {
 
 		Circuit: p.circuit(),
 	}
-	if !m.disk.confirmed && !p.confirmed && !bug.On(bug.ServeBeforeConfirmation) {
+	if !m.disk.confirmed && !m.disk.confirmedBy[p.rec.ID] && !bug.On(bug.ServeBeforeConfirmation) {
 		v.Addr, v.Status = "", core.Dead
 	}
 	if p.rec.Addr == m.self.Addr || p.older {
