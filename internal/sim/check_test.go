@@ -67,7 +67,7 @@ func (s *story) acked(o *operation, dot version.Dot) *clientContext {
 	if o.write.context != nil {
 		c = o.write.context.clock
 	}
-	s.w.history.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: c.With(dot)})
+	s.w.history.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: c.With(dot), Required: o.write.required, Acknowledged: o.write.required})
 	return s.w.clients[0].contexts[0]
 }
 

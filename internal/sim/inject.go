@@ -103,7 +103,7 @@ func (w *world) applyFault(i int, f *Fault) bool {
 			}
 			w.stop(p)
 			if f.Kind == Reweigh {
-				p.weight = p.weight%maxWeight + 1
+				p.weight, w.layoutsChange = p.weight%maxWeight+1, true
 			}
 			p.downBy = i
 		case SlowDisk:

@@ -109,6 +109,7 @@ func (w *world) startOperator(i int, f *Fault) bool {
 	if f.Kind != Cancel && f.Kind != Divide && !w.mayGoAway(o.node) {
 		return false
 	}
+	w.layoutsChange = true
 	if f.Kind == Remove {
 		w.crash(o.node)
 		o.node.downBy = i

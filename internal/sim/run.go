@@ -37,7 +37,7 @@ type world struct {
 	siteLost      bool          // a datacentre was lost whole
 	linkHealed    time.Duration // when the last cut of the link has ended
 	divided       bool          // an operator has given each datacentre its own copies
-	layoutsChange bool          // nodes join while clients work
+	layoutsChange bool          // nodes join while clients work, or a fault has changed the layout
 	movingNode    int           // index of the node that may change its address; there may be none
 
 	waitingFaults   []int             // indexes of faults that wait for their triggers
