@@ -50,6 +50,9 @@ type keyHistory struct {
 	written   time.Duration // time of the latest mint
 	pruned    time.Duration // when a clock entry was last pruned
 	partial   bool          // owners may have got a change without an earlier one
+	// unseenCounts says that such an owner has removed a change, but not the increments that this change had seen. They
+	// still count, although the history has them as replaced.
+	unseenCounts bool
 
 	// lost has the mints that are on no disk any more. notAtAllOwners has those that an owner
 	// has lost with its disk, until all owners have them again. notRestored also has those that
@@ -289,6 +292,10 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 		past = k.replacedBy(set)
 	case wr.context != nil:
 		past = wr.context.seen
+	}
+	if k.partial && !wr.counts() {
+		had, _ := k.CoveredBy(set.Clock)
+		past.Minus(had).Minus(k.forgotten).Each(func(i int) { k.unseenCounts = k.unseenCounts || k.mints[i].write.counts() })
 	}
 	if at := h.earlierMint(p, wr, &m); at >= 0 && wr.attempts < 2 {
 		h.w.fail("minted twice", "%v mints write %d to %s as %v, and has already minted it as %v; the client sent it once",

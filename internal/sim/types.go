@@ -251,7 +251,7 @@ func (h *history) checkContent(who string, k *keyHistory, set *version.Siblings,
 	for _, f := range fields {
 		got[string(f.Name)] = string(f.Value)
 	}
-	if a, b := describeFields(typ, got), describeFields(e.typ, e.fields); a != b {
+	if a, b := describeFields(typ, got), describeFields(e.typ, e.fields); a != b && !k.unseenCounts {
 		h.w.fail("types", "%s of %s shows %s, and its versions have %s", who, k.key, a, b)
 	}
 	return e
