@@ -176,6 +176,11 @@ func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.No
 			(l.view.Leaving || q.hints.current[k.index].find(owner) != core.HintOwner{Node: owner})
 	}
 	if slices.ContainsFunc(w.nodes, passedOn) {
+		if l.view.Leaving { // an owner may have taken it; then there is one copy less, as after the loss of a disk
+			mints, _ := k.CoveredBy(kept)
+			k.notRestored.AddAll(mints)
+			p.lostDisk.notRestored = true
+		}
 		return
 	}
 	for _, layout := range l.view.Layouts.Live {

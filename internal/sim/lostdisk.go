@@ -32,6 +32,7 @@ type lostDiskState struct {
 	seeds       []string        // for a start with an empty disk; nil: it has never started so
 	covered     []version.Clock // clocks of its lost replicas and hints, by index of the key
 	newestStamp core.Stamp      // the newest one that the node had used before
+	undivided   bool            // the disk is from before the node joined the site of its datacentre
 	notRestored bool            // some lost data is not restored
 	// provablyOld is set if the process runs on an old copy that other nodes can certainly
 	// recognize. wrongClock is set if the wall clock was wrong at its start, so that it may not
@@ -442,7 +443,7 @@ func (w *world) layoutsInUse() []*ring.Layout {
 // It may then accept requests that it had refused for good.
 func (w *world) usesOlderLayout() bool {
 	for _, p := range w.nodes {
-		if p.up && p.view != nil && p.stamp.Older(p.lostDisk.newestStamp) {
+		if p.up && p.view != nil && (p.stamp.Older(p.lostDisk.newestStamp) || p.lostDisk.undivided) {
 			return true
 		}
 	}
