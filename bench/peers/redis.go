@@ -70,7 +70,7 @@ func (c redisCaller) do(ctx context.Context, op, key string, value []byte) (int,
 	case "hset":
 		return 0, c.client.HSet(ctx, "map-"+key, "field", value).Err()
 	case "getset":
-		return 0, c.client.GetSet(ctx, key, value).Err()
+		return 0, c.client.Do(ctx, "getset", key, value).Err()
 	case "put-del": // a delete of a missing key writes nothing
 		if err := c.client.Set(ctx, "short-"+key, value, 0).Err(); err != nil {
 			return 0, err
