@@ -188,7 +188,7 @@ func (v *verdicts) mayMiss(i int, item *Item) bool {
 		if n == i || o.Outcome == NotWritten {
 			continue
 		}
-		if o.replaces(item.Field) && (o.OnlySeen && o.Seen.Has(i) || !o.OnlySeen && !o.precedes(c)) {
+		if o.replaces(item.Field) && (o.OnlySeen && v.hasSeen(o, i, item) || !o.OnlySeen && !o.precedes(c)) {
 			return true
 		}
 		if o.Type == types.None || v.gone[n] != "" {
@@ -204,6 +204,18 @@ func (v *verdicts) mayMiss(i int, item *Item) bool {
 		}
 	}
 	return false
+}
+
+// hasSeen reports whether a write has seen an item, or a later addition of the same member. That replaces the earlier
+// one, which contexts lack once it is forgotten.
+func (v *verdicts) hasSeen(by *Change, i int, item *Item) bool {
+	seen := by.Seen.Has(i)
+	if item.Digit < 0 {
+		by.Seen.Each(func(n int) {
+			seen = seen || n < len(v.Changes) && !v.Changes[n].precedes(v.Changes[i]) && slices.Contains(v.Changes[n].Adds, *item)
+		})
+	}
+	return seen
 }
 
 // mayBeRemovedHidden reports whether the key may have had another type beside what a write has added. Readers see only
