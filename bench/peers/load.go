@@ -177,7 +177,7 @@ func (l load) run(callers []caller, op string, length time.Duration) result {
 				}
 				n, err := c.do(ctx, op, keyOf(rng.IntN(l.keys)), v)
 				took := time.Since(begun)
-				if err == nil && op != "put" && n != l.size {
+				if err == nil && (op == "get" || op == "sget") && n != l.size {
 					err = fmt.Errorf("read %d bytes of %d", n, l.size)
 				}
 				if err != nil {
