@@ -92,11 +92,11 @@ install-test: ## test the module's archive, its Go API, go install and go get
 
 .PHONY: deploy-check
 deploy-check: build ## test the files for Kubernetes, systemd and Docker, with the modules of Helm
-	@cd test/deploy && $(GO) test ./... && $(RARE_GC) $(LINT) run ./...
+	@cd test/deploy && $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
 
 .PHONY: redis-check
 redis-check: build ## test with clients of Redis in Go, Python, JavaScript, Java, Ruby and PHP; the first run installs them
-	@cd test/redis && clients=$$(./install) && REDIS_CLIENTS=$$clients $(GO) test ./... && $(RARE_GC) $(LINT) run ./...
+	@cd test/redis && clients=$$(./install) && REDIS_CLIENTS=$$clients $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
 
 .PHONY: peers-check
 peers-check: ## build and lint bench/peers, which needs the modules of other stores
