@@ -72,7 +72,7 @@ COMPUTED := Everywhere$$|^TestEveryByte$$|^TestCheck|^TestReadOnlyDisk$$|^TestRe
 .PHONY: race
 race: ## test packages with goroutines in random order, with the race detector; needs a C compiler
 	@CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -vet=off -shuffle=on -timeout 20m -skip '$(COMPUTED)' \
-		$$($(GO) list ./... | grep -vE '/internal/($(PURE)|archtest)$$|/test/')
+		$$($(GO) list ./... | grep -vE '/internal/(testkit/)?($(PURE)|archtest)$$|/test/')
 
 .PHONY: transports
 transports: ## test nodes that use HTTP between each other
@@ -124,16 +124,16 @@ datacentres: ## measure two datacentres with a long link, and cut it under load:
 
 .PHONY: sim
 sim: ## replay one simulated run: make sim SEED=42
-	@$(GO) test ./internal/sim -run '^TestSeed$$' -sim.seed=$(SEED) -v
+	@$(GO) test ./internal/testkit/sim -run '^TestSeed$$' -sim.seed=$(SEED) -v
 
 .PHONY: sim-long
 sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000
-	@$(GO) test ./internal/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.seed=$(SEED) -timeout 24h -v
+	@$(GO) test ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.seed=$(SEED) -timeout 24h -v
 
 .PHONY: sim-bugs
 sim-bugs: ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
-	@$(GO) test -tags simbugs ./internal/sim . ./internal/replica ./internal/coordinator ./internal/handoff ./internal/forget ./internal/membership ./internal/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+	@$(GO) test -tags simbugs ./internal/testkit/sim . ./internal/replica ./internal/coordinator ./internal/handoff ./internal/forget ./internal/membership ./internal/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
 
 .PHONY: test-engines
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/audit"
-	"github.com/dynamo-kv/dynamo/internal/transport/memconn"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
 // Three nodes with the same configuration start at the same time and form one cluster, whenever one

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // output collects a log, which several goroutines write.

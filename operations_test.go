@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // keys is the number of keys that must survive a change.

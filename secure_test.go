@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
 )
 
 // httpsClient returns a client with a TLS configuration that keeps no connections.

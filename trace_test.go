@@ -23,7 +23,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // otlpCollector stores the spans that it receives.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/audit"
 	"github.com/dynamo-kv/dynamo/internal/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // The power cuts and checks of the virtual tests find seeded bugs, and pass without a bug.

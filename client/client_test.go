@@ -13,7 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 func TestReadModifyWrites(t *testing.T) {

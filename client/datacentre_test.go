@@ -17,7 +17,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/transport/memconn"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
 // places is a fake cluster with three nodes in each of two datacentres, eu and us. All nodes of a datacentre own all

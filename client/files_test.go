@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // A client can name its certificates as files. TestRenewCertificates in test/cluster replaces them.

@@ -18,7 +18,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/transport/memconn"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
 // dialSilent connects to a node that reads everything and never answers, like a stopped

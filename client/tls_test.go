@@ -12,7 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // TestTLS checks that a client with a certificate can use all nodes of a cluster with TLS,

@@ -11,7 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/certs"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // With node certificates, users have only their rights, also those with a certificate of the same authority.

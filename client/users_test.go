@@ -19,7 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bench/documents"
 	"github.com/dynamo-kv/dynamo/internal/credentials"
 	"github.com/dynamo-kv/dynamo/internal/self"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 

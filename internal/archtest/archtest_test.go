@@ -27,7 +27,7 @@ func floors() [][]string {
 		},
 		{"internal/kv", "internal/decision"},
 		{"internal/types"},
-		{"internal/core", "internal/audit"},
+		{"internal/core"},
 		{"internal/peercall", "internal/nodestatus"},
 		{
 			"internal/replica", "internal/coordinator", "internal/handoff",
@@ -35,26 +35,27 @@ func floors() [][]string {
 		},
 		{"internal/node"}, // the last one without IO
 		{"internal/credentials", "internal/safefile", "internal/textfile", "internal/typed"},
-		{"api/...", "internal/certs", "internal/frame", "internal/eventually", "internal/seeded"},
+		{"api/...", "internal/certs", "internal/frame"},
 		{"internal/backup"},
 		{"client", "internal/users"}, // so it depends on no node and no storage engine
 		{
 			"internal/storage/...", "internal/transport/...", "internal/runtime", "internal/server/...",
-			"internal/tracing", "internal/sim/...", "internal/bench/...", "internal/self",
+			"internal/tracing", "internal/bench/...", "internal/self",
 		},
 		{"internal/metrics", "internal/enginebench", "internal/migrate", "internal/doctor"},
 		{"internal/settings", "internal/service"},
 		{"."},
 		{"cmd/dynamo"},
-		{"test/...", "examples/...", "internal/core/coretest", "internal/archtest"},
+		{"internal/testkit/..."}, // so nothing that ships imports it
+		{"test/...", "examples/...", "internal/archtest"},
 	}
 }
 
 // importers lists the only packages that may import some packages.
 func importers() map[string][]string {
 	return map[string][]string{
-		"internal/node": {"internal/runtime", "internal/sim"}, // so the simulator runs the same code
-		"api/dynamo/v1": {"internal/transport/...", "internal/server/...", "client", "test/...", "examples/..."},
+		"internal/node": {"internal/runtime", "internal/testkit/sim"}, // so the simulator runs the same code
+		"api/dynamo/v1": {"internal/transport/...", "internal/server/...", "client", "internal/testkit/...", "test/...", "examples/..."},
 	}
 }
 
@@ -76,7 +77,7 @@ func TestPackages(t *testing.T) {
 }
 
 // TestRandomPropertiesAreSeeded checks that the tests of each package that import rapid also import
-// internal/seeded, so that they check the same properties in each run.
+// internal/testkit/seeded, so that they check the same properties in each run.
 func TestRandomPropertiesAreSeeded(t *testing.T) {
 	random, seeded := make(map[string]bool), make(map[string]bool)
 	for name, file := range sources(t) {
@@ -84,18 +85,18 @@ func TestRandomPropertiesAreSeeded(t *testing.T) {
 			switch spec.Path.Value {
 			case `"pgregory.net/rapid"`:
 				random[path.Dir(name)] = true
-			case `"` + module + `/internal/seeded"`:
+			case `"` + module + `/internal/testkit/seeded"`:
 				seeded[path.Dir(name)] = true
 			}
 		}
 	}
-	delete(random, "internal/seeded")
+	delete(random, "internal/testkit/seeded")
 	if len(random) == 0 {
 		t.Error("no package imports rapid")
 	}
 	for pkg := range random {
 		if !seeded[pkg] {
-			t.Errorf("the tests of %s begin with another seed in each run: let one of them import %s/internal/seeded", pkg, module)
+			t.Errorf("the tests of %s begin with another seed in each run: let one of them import %s/internal/testkit/seeded", pkg, module)
 		}
 	}
 }
@@ -139,6 +140,7 @@ func TestCheck(t *testing.T) {
 		{"internal/ring", `import _ "github.com/dynamo-kv/dynamo/internal/version"`, "may not import internal/version"},
 		{"client", `import _ "github.com/dynamo-kv/dynamo/internal/runtime"`, "may not import internal/runtime"},
 		{"internal/metrics", `import _ "github.com/dynamo-kv/dynamo/internal/node"`, "may not import internal/node"},
+		{"cmd/dynamo", `import _ "github.com/dynamo-kv/dynamo/internal/testkit/memconn"`, "may not import internal/testkit/memconn"},
 		{"internal/node", `import _ "sync/atomic"`, "may not import sync/atomic"},
 		{"internal/node", `import _ "github.com/cockroachdb/pebble/v2"`, "may not import github.com/cockroachdb/pebble/v2"},
 		{"internal/node", `func f() { go f() }`, "may not start a goroutine"},

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/breaker"
-	_ "github.com/dynamo-kv/dynamo/internal/seeded"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 func want(t *testing.T, b *breaker.Breaker, s breaker.State) {

@@ -7,7 +7,7 @@
 // number of seeds.
 //
 // To add a bug, add a constant and its name in bug.go, the branch in the machine, and a line to
-// the list in internal/sim/bugs_test.go.
+// the list in internal/testkit/sim/bugs_test.go.
 //
 // This package imports no other package of this module.
 package bug

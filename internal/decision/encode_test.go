@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	_ "github.com/dynamo-kv/dynamo/internal/seeded"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 func genDisk(t *rapid.T) Disk {

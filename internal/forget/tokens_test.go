@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	_ "github.com/dynamo-kv/dynamo/internal/seeded"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
-	"github.com/dynamo-kv/dynamo/internal/core/coretest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // TestScenariosNeedTheirRules checks that each scenario fails when its rule is switched off.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/core/coretest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // lostSiteScenarios are about datacentres that were lost and removed.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
-	"github.com/dynamo-kv/dynamo/internal/core/coretest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // Each scenario of layout changes must fail when its rule is turned off by a seeded bug.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 var kills = flag.Int("migrate.kills", 3, "number of processes that TestKill kills for each pair of engines")

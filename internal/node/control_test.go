@@ -6,8 +6,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/core/coretest"
 	"github.com/dynamo-kv/dynamo/internal/node"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 func controlOptions(addr string, seeds ...string) node.Options {

@@ -1,6 +1,6 @@
 // Package node combines the state machines of a node. A Shard has all state of its partitions,
 // and Control has the members and layouts. They have no goroutines, locks, clock or IO.
-// internal/runtime runs them in production, and internal/sim in simulations. No other package
+// internal/runtime runs them in production, and internal/testkit/sim in simulations. No other package
 // may import this one (internal/archtest).
 //
 // # Event loops

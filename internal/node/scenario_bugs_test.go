@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
-	"github.com/dynamo-kv/dynamo/internal/core/coretest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // A shard that accepts old messages restores deleted values. One that accepts older stamps stores writes

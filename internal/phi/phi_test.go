@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/phi"
-	_ "github.com/dynamo-kv/dynamo/internal/seeded"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // precision is the number of bits of referencePhi. The series for erfc(z) adds terms up

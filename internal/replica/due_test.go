@@ -11,9 +11,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/core/coretest"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	_ "github.com/dynamo-kv/dynamo/internal/seeded"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 

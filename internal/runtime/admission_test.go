@@ -10,7 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/transport/memnet"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 // foreground sends puts with W=3 from several callers for this length of time. It returns the

@@ -15,7 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/transport/memnet"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 // resultChannel receives results. It must have room for them.

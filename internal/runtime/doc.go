@@ -1,6 +1,6 @@
 // Package runtime runs a node's machines. It has a goroutine and a queue for each shard and for
 // Control, the timers, and the connections between machines, storage engine, transport and clients. It
-// makes no decisions. internal/sim steps the same machines in virtual time.
+// makes no decisions. internal/testkit/sim steps the same machines in virtual time.
 //
 // # A loop
 //

@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/node"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/transport/memnet"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 // machineClocks are the clocks of a node's machine. The awake clock is virtual time. The test

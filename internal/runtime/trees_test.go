@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/node"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/transport/memnet"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 const compareEach = 10 * time.Second

@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/backup"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	_ "github.com/dynamo-kv/dynamo/internal/seeded"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // A starting node warns about each key file that everybody can read.

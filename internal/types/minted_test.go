@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/kv"
-	_ "github.com/dynamo-kv/dynamo/internal/seeded"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	remote "github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // TestManyValuesEnd is short by default. `make expiry` runs it with more keys.

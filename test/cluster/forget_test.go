@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/eventually"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // changeTTL is at least seven minutes, so only `make changes` runs this test.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/eventually"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // BenchmarkListKeys measures `dynamo keys` with three nodes as processes on loopback: 200,000 keys of 100

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/certs"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // codeIn returns the text of the blocks in a section of a page, by their order.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/audit"
-	"github.com/dynamo-kv/dynamo/internal/eventually"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // Tests of two datacentres of three nodes each, with a long link between them. By default they are short, and only log

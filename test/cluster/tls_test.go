@@ -14,7 +14,7 @@ import (
 
 	remote "github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/certs"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // eitherClient returns an HTTP client that uses TLS, and no TLS for nodes without it. It has the

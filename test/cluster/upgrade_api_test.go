@@ -15,7 +15,7 @@ import (
 	"time"
 
 	remote "github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // api is an interface of the nodes for clients. An api has one caller at a time.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // TestUpgradeModel checks that the model finds each kind of loss, and accepts what is allowed.

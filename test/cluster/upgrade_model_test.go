@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // command is a change of a key, written as a command of Redis: SET key value [PX ms], DEL key,
@@ -35,7 +35,7 @@ const (
 type content map[string]string
 
 // model knows what clients have written to values, counters, sets and maps, and what a read may find.
-// internal/audit does the same for siblings. All times are passed in.
+// internal/testkit/audit does the same for siblings. All times are passed in.
 type model struct {
 	numbers []*number
 	items   []*item

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // redisAPI is a client of Redis with one connection. When it breaks, the client connects to the node that

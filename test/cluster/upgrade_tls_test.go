@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // TestUpgradeToNodeCertificates moves clusters of the first release, with and without TLS, to this one and

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	remote "github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 const (

@@ -37,9 +37,9 @@ func machines() []string {
 func suites() []suite {
 	return []suite{
 		{"race", []string{"*.go"}},
-		{"sim-bugs", append(machines(), "internal/sim/", "internal/audit/")},
-		{"transports", []string{"internal/transport/"}},
-		{"tier3", append(machines(), "internal/transport/", "internal/runtime/", "internal/storage/", "internal/server/", "test/cluster/")},
+		{"sim-bugs", append(machines(), "internal/testkit/sim/", "internal/testkit/audit/")},
+		{"transports", []string{"internal/transport/", "internal/testkit/memconn/"}},
+		{"tier3", append(machines(), "internal/transport/", "internal/runtime/", "internal/storage/", "internal/server/", "internal/testkit/audit/", "test/cluster/")},
 		{"upgrade", []string{
 			"api/", "internal/core/", "internal/decision/", "internal/frame/", "internal/membership/", "internal/replica/", "internal/ring/",
 			"internal/storage/", "internal/transport/", "internal/types/", "internal/version/", "test/cluster/", "test/compat/",

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 

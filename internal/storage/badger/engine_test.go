@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/badger"
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 // TestMain ignores the goroutines that badger leaves behind when its Open fails.

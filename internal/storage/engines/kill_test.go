@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 var kills = flag.Int("storage.kills", 16, "number of processes that TestKill kills, for all engines together")

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 // Flags of TestMetamorphic.

@@ -12,8 +12,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 // subjects returns all engines, each in a data directory like that of a node. Each

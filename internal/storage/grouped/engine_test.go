@@ -16,7 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/grouped"
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

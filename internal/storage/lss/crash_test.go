@@ -17,8 +17,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 // openDirectory opens a data directory on fs as a node does. Segments are small, so

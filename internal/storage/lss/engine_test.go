@@ -11,8 +11,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

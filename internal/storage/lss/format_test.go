@@ -16,9 +16,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	_ "github.com/dynamo-kv/dynamo/internal/seeded"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // drawWrites draws the writes of one frame.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 // openDirectory opens a data directory on fs as a node does. Memtables are small, so

@@ -9,7 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/transport/transporttest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )

@@ -14,7 +14,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/transport/memconn"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/transport/memconn"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 

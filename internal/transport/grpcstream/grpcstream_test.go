@@ -22,11 +22,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 	"github.com/dynamo-kv/dynamo/internal/transport/mux"
 	"github.com/dynamo-kv/dynamo/internal/transport/outbox"
 	"github.com/dynamo-kv/dynamo/internal/transport/socket"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
-	"github.com/dynamo-kv/dynamo/internal/transport/transporttest"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 	"github.com/dynamo-kv/dynamo/internal/transport"
-	"github.com/dynamo-kv/dynamo/internal/transport/transporttest"
 )
 
 func TestMain(m *testing.M) {

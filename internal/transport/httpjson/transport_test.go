@@ -19,9 +19,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 	"github.com/dynamo-kv/dynamo/internal/transport/outbox"
 	"github.com/dynamo-kv/dynamo/internal/transport/pause"
-	"github.com/dynamo-kv/dynamo/internal/transport/transporttest"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )

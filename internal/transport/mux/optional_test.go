@@ -12,7 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // A client without TLS may not see why it is refused, so the node logs it.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/transport/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // The name in a client's certificate is known behind the Mux, to HTTP handlers and to servers of frames.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 // patience is the time limit for waiting. It is much longer than any wait should take.

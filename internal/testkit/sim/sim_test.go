@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/sim"
+	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
 // The flags of this package's tests.
@@ -252,7 +252,7 @@ func check(t *testing.T, r *sim.Report) {
 	if r.Plan.Length == time.Hour {
 		fmt.Fprintf(&b, "  replay: make sim SEED=%d\n", r.Plan.Seed)
 	}
-	fmt.Fprintf(&b, "  with only these faults: go test ./internal/sim -run TestSeed -v -sim.seed=%d -sim.divided=%v -sim.length=%v -sim.only=%s -sim.trace=trace.txt\n",
+	fmt.Fprintf(&b, "  with only these faults: go test ./internal/testkit/sim -run TestSeed -v -sim.seed=%d -sim.divided=%v -sim.length=%v -sim.only=%s -sim.trace=trace.txt\n",
 		r.Plan.Seed, r.Plan.Datacentres != nil, r.Plan.Length, cmp.Or(strings.Join(numbers, ","), "-1"))
 	t.Error(b.String())
 }

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	_ "github.com/dynamo-kv/dynamo/internal/seeded" // engines are tested with the same operations in each run
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded" // engines are tested with the same operations in each run
 )
 
 // model is the expected content of an engine.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
-	"github.com/dynamo-kv/dynamo/internal/sim"
+	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
 // seeded is a bug and the checkers that must find it. Each must do so within the first budget

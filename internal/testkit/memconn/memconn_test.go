@@ -15,7 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dynamo-kv/dynamo/internal/transport/memconn"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

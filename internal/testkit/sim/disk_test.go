@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/sim"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/storagetest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
+	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 // TestDiskContract tests that the simulated disk fulfils the contract of real storage engines.

@@ -9,9 +9,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
+	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 	"github.com/dynamo-kv/dynamo/internal/transport"
-	"github.com/dynamo-kv/dynamo/internal/transport/memnet"
-	"github.com/dynamo-kv/dynamo/internal/transport/transporttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

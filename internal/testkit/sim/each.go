@@ -3,8 +3,8 @@ package sim
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/audit"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // Some operations of clusters with two datacentres need a quorum in each of them. They and the strict ones must see each

@@ -10,7 +10,7 @@
 //
 // The network delays, loses, repeats and reorders messages, and can be cut in one direction or
 // both. After a crash a disk has everything that was synced and some prefix of the rest. The
-// next batch may be there in part; recovery removes it. internal/storage/storagetest tests the
+// next batch may be there in part; recovery removes it. internal/testkit/storagetest tests the
 // same contract for all real engines. Wall clocks are wrong and jump. Disks are wiped, or
 // replaced by old copies; lostdisk.go says which data may be lost by that.
 //

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
-	"github.com/dynamo-kv/dynamo/internal/audit"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // slowPlan returns the plan for a cluster of three nodes without faults, to which more nodes

@@ -3,9 +3,9 @@ package sim
 import (
 	"math/rand/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/audit"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // RepairStats counts read repairs.

@@ -1,0 +1,10 @@
+// Package testkit is the folder of the code that only tests use. No package outside of it imports
+// one of these, except in its tests; internal/archtest checks this.
+//
+//   - sim runs the machines of whole clusters in virtual time, with faults.
+//   - audit checks what the clients of a cluster have seen.
+//   - storagetest and transporttest are the contracts of storage engines and transports.
+//   - memconn and memnet are networks in memory, and tlstest makes certificates.
+//   - coretest has a store in memory for tests of the machines, and runs their scenarios.
+//   - eventually waits for a state, and seeded fixes the seed of random properties.
+package testkit
