@@ -6,7 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // The kinds of errors, for errors.Is. The error of a request is an *Error.
@@ -91,10 +91,10 @@ type QuorumError = kv.QuorumError
 // refused returns the error of a request that was not executed.
 func refused(op core.Op, err error) *Error {
 	e := &Error{Op: op.String(), Kind: ErrInvalidRequest, Detail: err.Error()}
-	if r, ok := errors.AsType[*server.Refused](err); ok {
+	if r, ok := errors.AsType[*rules.Refused](err); ok {
 		e.Kind = r.Code.Info().Err
 	}
-	if server.IsWrite(op) {
+	if rules.IsWrite(op) {
 		e.Outcome = NotWritten
 	}
 	return e
@@ -105,8 +105,8 @@ func failed(ctx context.Context, op core.Op, r core.Result) *Error {
 	if r.Code == core.CodeOK {
 		return nil
 	}
-	e := &Error{Op: op.String(), Kind: r.Code.Info().Err, Detail: server.Explain(op, r)}
-	if server.IsWrite(op) {
+	e := &Error{Op: op.String(), Kind: r.Code.Info().Err, Detail: rules.Explain(op, r)}
+	if rules.IsWrite(op) {
 		e.Outcome = NotWritten
 		if r.Outcome == core.Unknown {
 			e.Outcome = Unknown

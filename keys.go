@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/service"
 )
 
@@ -28,10 +28,10 @@ import (
 //		fmt.Println(key)
 //	}
 func (n *Node) Keys(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
-	return n.keys(ctx, server.ListKeys, prefix, options)
+	return n.keys(ctx, rules.ListKeys, prefix, options)
 }
 
-func (n *Node) keys(ctx context.Context, list server.Lister, prefix string, options []Option) iter.Seq2[string, error] {
+func (n *Node) keys(ctx context.Context, list rules.Lister, prefix string, options []Option) iter.Seq2[string, error] {
 	r := &request{limits: n.service.Limits()}
 	r.Op = core.OpList
 	for _, o := range options {
@@ -45,15 +45,15 @@ func (n *Node) keys(ctx context.Context, list server.Lister, prefix string, opti
 		if err != nil {
 			return nil, "", refused(r.Op, err)
 		}
-		return n.page(ctx, list, server.KeysQuery{
+		return n.page(ctx, list, rules.KeysQuery{
 			Prefix: []byte(prefix), Cursor: cursor, Options: r.Options,
-			Timeout: within(ctx, cmp.Or(r.timeout, server.KeysTimeout)),
+			Timeout: within(ctx, cmp.Or(r.timeout, rules.KeysTimeout)),
 		})
 	})
 }
 
 // page returns a page of keys, and the cursor of the next one.
-func (n *Node) page(ctx context.Context, list server.Lister, q server.KeysQuery) ([][]byte, string, error) {
+func (n *Node) page(ctx context.Context, list rules.Lister, q rules.KeysQuery) ([][]byte, string, error) {
 	if _, err := n.service.Status(); err != nil {
 		return nil, "", n.unavailable(core.OpList.String(), err)
 	}
@@ -67,10 +67,10 @@ func (n *Node) page(ctx context.Context, list server.Lister, q server.KeysQuery)
 	return page.Keys, page.Cursor, nil
 }
 
-// backend is the node as a backend of package server.
+// backend is the node as a backend of package rules.
 type backend struct{ *service.Service }
 
-// Do implements server.Backend.
+// Do implements rules.Backend.
 func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
 	r, err := b.Service.Do(ctx, q, timeout)
 	if err != nil {
@@ -79,10 +79,10 @@ func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration)
 	return r
 }
 
-// Refuses implements server.Backend. Do refuses requests.
+// Refuses implements rules.Backend. Do refuses requests.
 func (backend) Refuses(core.Op, core.Key) core.Code { return core.CodeOK }
 
-// Status implements server.Backend.
+// Status implements rules.Backend.
 func (b backend) Status() core.ClusterStatus {
 	st, _ := b.Service.Status() // empty if the node does not run
 	return st

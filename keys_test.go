@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // keysOf returns the keys of a list until its error or its end.
@@ -27,8 +27,8 @@ func keysOf(list iter.Seq2[string, error]) (keys []string, err error) {
 func TestKeys(t *testing.T) {
 	n := startNode(t, "n1", memoryConfig(1))
 	put(t, n, "a", "v", nil)
-	var asked []server.KeysQuery
-	list := func(ctx context.Context, b server.Backend, q server.KeysQuery) (server.KeysPage, core.Result, error) {
+	var asked []rules.KeysQuery
+	list := func(ctx context.Context, b rules.Backend, q rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 		asked = append(asked, q)
 		if r := b.Do(ctx, &core.Request{Op: core.OpGet, Key: core.NewKey("a")}, q.Timeout); r.Code != core.CodeOK {
 			t.Errorf("a read of the list: %v", r.Code)
@@ -38,11 +38,11 @@ func TestKeys(t *testing.T) {
 		}
 		switch q.Cursor {
 		case "":
-			return server.KeysPage{Keys: [][]byte{[]byte("a"), []byte("b")}, Cursor: "2"}, core.Result{Code: core.CodeOK}, nil
+			return rules.KeysPage{Keys: [][]byte{[]byte("a"), []byte("b")}, Cursor: "2"}, core.Result{Code: core.CodeOK}, nil
 		case "2":
-			return server.KeysPage{Keys: [][]byte{[]byte("c")}}, core.Result{Code: core.CodeOK}, nil
+			return rules.KeysPage{Keys: [][]byte{[]byte("c")}}, core.Result{Code: core.CodeOK}, nil
 		}
-		return server.KeysPage{}, core.Result{}, &server.Refused{Code: core.CodeInvalidRequest, Message: "the cursor is malformed"}
+		return rules.KeysPage{}, core.Result{}, &rules.Refused{Code: core.CodeInvalidRequest, Message: "the cursor is malformed"}
 	}
 	keys, err := keysOf(n.keys(t.Context(), list, "prefix", []Option{WithR(1), Strict(), WithTimeout(time.Second)}))
 	if err != nil || !slices.Equal(keys, []string{"a", "b", "c"}) {
@@ -57,7 +57,7 @@ func TestKeys(t *testing.T) {
 	if keys, err = keysOf(n.keys(t.Context(), list, "", []Option{WithCursor(&cursor)})); err != nil || !slices.Equal(keys, []string{"c"}) || cursor != "" {
 		t.Errorf("from a cursor the keys are %q, %v", keys, err)
 	}
-	if last := asked[len(asked)-1]; last.Timeout != server.KeysTimeout {
+	if last := asked[len(asked)-1]; last.Timeout != rules.KeysTimeout {
 		t.Errorf("the default timeout of a page is %v", last.Timeout)
 	}
 	cursor = "nonsense"
@@ -69,8 +69,8 @@ func TestKeys(t *testing.T) {
 
 func TestKeysFail(t *testing.T) {
 	n := startNode(t, "n1", memoryConfig(1))
-	fails := func(context.Context, server.Backend, server.KeysQuery) (server.KeysPage, core.Result, error) {
-		return server.KeysPage{}, core.Result{Code: core.CodeQuorum, Required: 2}, nil
+	fails := func(context.Context, rules.Backend, rules.KeysQuery) (rules.KeysPage, core.Result, error) {
+		return rules.KeysPage{}, core.Result{Code: core.CodeQuorum, Required: 2}, nil
 	}
 	_, err := keysOf(n.keys(t.Context(), fails, "", nil))
 	if e, ok := errors.AsType[*Error](err); !ok || !errors.Is(err, ErrQuorum) || e.Outcome != "" {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -58,7 +58,7 @@ func (n *Node) request(op core.Op, key string, c *Context, options []Option) *re
 	r := &request{limits: n.service.Limits()}
 	var err error
 	r.Op = op
-	r.Key, err = server.KeyOf(key)
+	r.Key, err = rules.KeyOf(key)
 	r.setErr(err)
 	r.setContext(c)
 	for _, o := range options {
@@ -72,7 +72,7 @@ func (r *request) setContext(c *Context) {
 	if c == nil {
 		return
 	}
-	clock, err := server.BindContext(kv.Inner(c), r.Key)
+	clock, err := rules.BindContext(kv.Inner(c), r.Key)
 	r.setErr(err)
 	r.Context, r.HasContext = clock, true
 }
@@ -94,7 +94,7 @@ func (n *Node) do(ctx context.Context, r *request) (core.Result, error) {
 	result, err := n.service.Do(ctx, &r.Request, within(ctx, cmp.Or(r.timeout, r.limits.DefaultTimeout(&r.Request))))
 	if err != nil {
 		e := n.unavailable(r.Op.String(), err)
-		if server.IsWrite(r.Op) {
+		if rules.IsWrite(r.Op) {
 			e.Outcome = NotWritten
 		}
 		return core.Result{}, e
@@ -142,8 +142,8 @@ func within(ctx context.Context, timeout time.Duration) time.Duration {
 }
 
 func resultOf(key core.Key, r core.Result) *GetResult {
-	var few [2]server.Shown // saves an allocation, because most keys have one value
-	shown := server.Show(few[:0], r.Set)
+	var few [2]rules.Shown // saves an allocation, because most keys have one value
+	shown := rules.Show(few[:0], r.Set)
 	out := &GetResult{
 		Values:  make([]Version, len(shown)),
 		Context: kv.NewContext(version.ContextAt(uint64(key.Position()), r.Context)),

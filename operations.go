@@ -9,7 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // ChangeResult says what a change of the cluster does.
@@ -160,14 +160,14 @@ func (n *Node) change(ctx context.Context, c *clusterChange, options []ChangeOpt
 	}
 	op := c.Kind.String()
 	if c.err == nil {
-		c.err = server.CheckChange(&c.Change)
+		c.err = rules.CheckChange(&c.Change)
 	}
 	if c.err != nil {
 		return nil, &Error{Op: op, Kind: ErrInvalidRequest, Detail: c.err.Error()}
 	}
-	timeout := server.ChangeTimeout
+	timeout := rules.ChangeTimeout
 	if _, ok := ctx.Deadline(); ok {
-		timeout = within(ctx, server.MaxTimeout)
+		timeout = within(ctx, rules.MaxTimeout)
 	}
 	reply, plan, err := n.service.Change(ctx, &c.Change, c.dryRun, timeout)
 	if err != nil {
@@ -191,7 +191,7 @@ func (n *Node) change(ctx context.Context, c *clusterChange, options []ChangeOpt
 
 // notChanged returns the error of a change that was not made.
 func notChanged(ctx context.Context, op string, reply *core.Reply) *Error {
-	e := &Error{Op: op, Kind: reply.Result.Code.Info().Err, Detail: server.ExplainChange(reply)}
+	e := &Error{Op: op, Kind: reply.Result.Code.Info().Err, Detail: rules.ExplainChange(reply)}
 	switch {
 	case reply.Result.Code == core.CodeRefused:
 		e.Kind = ErrChangeRefused

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // Option changes a request.
@@ -19,7 +19,7 @@ type request struct {
 	lifetime kv.Lifetime   // of the value of a put
 	met      *QuorumMet    // set at the end, if not nil
 	cursor   *string       // of Keys; may be nil
-	limits   server.Limits
+	limits   rules.Limits
 	err      error // the first error of an argument or option
 }
 
@@ -69,7 +69,7 @@ func WithExpires(t time.Time) Option { return func(r *request) { r.lifetime.Expi
 // Config.RequestTimeout. An earlier deadline of the context still applies.
 func WithTimeout(d time.Duration) Option {
 	return func(r *request) {
-		r.setErr(server.CheckTimeout(d))
+		r.setErr(rules.CheckTimeout(d))
 		r.timeout = d
 	}
 }
@@ -123,7 +123,7 @@ func WithCursor(cursor *string) Option { return func(r *request) { r.cursor = cu
 // ErrQuorum.
 func WithIdempotencyKey(key string) Option {
 	return func(r *request) {
-		w, err := server.WriteIDFrom(key)
+		w, err := rules.WriteIDFrom(key)
 		r.setErr(err)
 		r.Options.WriteID, r.Options.Repeat = w, core.RepeatNamed
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/latency"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/service"
 	"github.com/dynamo-kv/dynamo/internal/settings"
 	"github.com/dynamo-kv/dynamo/internal/space"
@@ -27,7 +27,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) service.Options
 		Addr: listenAddr, MonitorAddr: c.MonitorAddr, RedisAddr: c.RedisAddr, Advertise: c.AdvertiseAddr, Seeds: c.Seeds, Users: c.Users,
 		Storage: c.storageOptions(self),
 		Tracing: tracing.Options{Endpoint: c.Tracing.Endpoint, SampleRatio: c.Tracing.SampleRatio},
-		Limits:  server.Limits{MaxValueBytes: c.MaxValueBytes, Timeout: c.RequestTimeout}, MaxClients: c.MaxConnections,
+		Limits:  rules.Limits{MaxValueBytes: c.MaxValueBytes, Timeout: c.RequestTimeout}, MaxClients: c.MaxConnections,
 		IdleTimeout: cmp.Or(c.IdleTimeout, settings.DefaultIdleTimeout),
 		StopDelay:   cmp.Or(c.StopDelay, settings.DefaultStopDelay),
 		Transport:   c.Transport, Origins: c.CORSOrigins,

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // keyList is a run of dynamo keys.
@@ -92,7 +92,7 @@ func (k *keyList) run(cmd *cobra.Command) error {
 	k.shown = flaggedProgress(cmd.ErrOrStderr(), "auto")
 	k.shown.off = k.shown.off || !k.count && isTerminal(cmd.OutOrStdout()) // where the keys are
 	k.shown.begin("keys")
-	k.from = server.CursorShare(k.cursor)
+	k.from = rules.CursorShare(k.cursor)
 	defer k.shown.end()
 	for next := k.fetch(cmd, k.cursor); ; {
 		got := <-next
@@ -200,7 +200,7 @@ func (k *keyList) showProgress() {
 	if !k.shown.due() {
 		return
 	}
-	share, text := server.CursorShare(k.cursor), fmt.Sprintf("%d keys", k.found)
+	share, text := rules.CursorShare(k.cursor), fmt.Sprintf("%d keys", k.found)
 	if share > k.from {
 		text += fmt.Sprintf(", %.0f %%, %v left", 100*share, k.shown.left(k.from, share))
 	}

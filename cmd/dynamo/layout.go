@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // newLayout returns the command dynamo layout with its subcommands.
@@ -143,7 +143,7 @@ func (o *operation) setReplicas(cmd *cobra.Command, text string) (*change, error
 
 // setCopies returns the change that gives each datacentre its own copies.
 func (o *operation) setCopies(cmd *cobra.Command, text string) (*change, error) {
-	copies, err := server.ParseDatacentreCopies(text)
+	copies, err := rules.ParseDatacentreCopies(text)
 	switch {
 	case err != nil:
 		return nil, usagef(cmd, "%v", err)

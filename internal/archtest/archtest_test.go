@@ -38,6 +38,7 @@ func floors() [][]string {
 		{"api/...", "internal/certs", "internal/frame"},
 		{"internal/backup"},
 		{"client", "internal/users"}, // so it depends on no node and no storage engine
+		{"internal/rules"},
 		{
 			"internal/storage/...", "internal/transport/...", "internal/runtime", "internal/server/...",
 			"internal/tracing", "internal/bench/...", "internal/self",
@@ -54,8 +55,9 @@ func floors() [][]string {
 // importers lists the only packages that may import some packages.
 func importers() map[string][]string {
 	return map[string][]string{
-		"internal/node": {"internal/runtime", "internal/testkit/sim"}, // so the simulator runs the same code
-		"api/dynamo/v1": {"internal/transport/...", "internal/server/...", "client", "internal/testkit/...", "test/...", "examples/..."},
+		"internal/node":   {"internal/runtime", "internal/testkit/sim"}, // so the simulator runs the same code
+		"internal/server": {"internal/service"},                         // what other protocols need too is in internal/rules
+		"api/dynamo/v1":   {"internal/transport/...", "internal/server/...", "client", "internal/testkit/...", "test/...", "examples/..."},
 	}
 }
 

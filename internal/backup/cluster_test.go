@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/server"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -54,7 +55,7 @@ func newCluster(t testing.TB, number uint64, partitions int) *cluster {
 	for i := range 2 {
 		s := server.New(server.Options{
 			Backend: c, Logger: slog.New(slog.DiscardHandler),
-			Limits: server.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 1 << 20, Timeout: time.Minute},
+			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 1 << 20, Timeout: time.Minute},
 		})
 		h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			s.ServeHTTP(&cutter{ResponseWriter: w, c: c}, r)

@@ -2,12 +2,12 @@ package server
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
@@ -50,21 +50,12 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, pattern string) b
 	if err == nil {
 		certificate, _ := r.Context().Value(certificateKey{}).(string)
 		session := s.users.Session(users.Client{Authorization: authorizationIn(r.Header), Certificate: certificate, Addr: r.RemoteAddr})
-		err = Check(r.Context(), session, need, keys)
+		err = rules.CheckAccess(r.Context(), session, need, keys)
 	}
 	if err != nil {
 		s.fail(w, r, refusal(op, err))
 	}
 	return err == nil
-}
-
-// Check returns a *Refused if a client may not make a request. See users.Session.
-func Check(ctx context.Context, s *users.Session, n users.Need, keys string) error {
-	err := s.Check(ctx, n, keys)
-	if refused, ok := errors.AsType[*users.Refused](err); ok {
-		return &Refused{Code: refused.Code, Message: refused.Message}
-	}
-	return err
 }
 
 // authorizationIn returns what the client says about itself. Several headers count as a wrong one.

@@ -6,13 +6,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/credentials"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
@@ -169,43 +166,4 @@ func TestRefusalsOfUsers(t *testing.T) {
 			t.Errorf("the backend was asked for %s", f.asked.Key)
 		}
 	})
-}
-
-// A private list has all keys with the prefix, and its cursors have no others.
-func TestPrivateCursors(t *testing.T) {
-	keys := someKeys(300)
-	b := newLister(t, 4, keys...)
-	for limit := 1; limit < 40; limit += 7 {
-		var got []string
-		for cursor := ""; len(got) == 0 || cursor != ""; {
-			q := KeysQuery{Prefix: []byte("a/"), Limit: limit, Cursor: cursor, Timeout: time.Minute, Private: true}
-			page, result, err := ListKeys(t.Context(), b, q)
-			if err != nil || result.Code != core.CodeOK {
-				t.Fatal(result, err)
-			}
-			for _, key := range page.Keys {
-				got = append(got, string(key))
-			}
-			if cursor = page.Cursor; cursor != "" {
-				if body, _, ok := decodeCursor(cursor); !ok || len(body) > cursorHead && !strings.HasPrefix(string(body[cursorHead:]), "a/") {
-					t.Fatalf("a cursor has %q", body)
-				}
-			}
-		}
-		slices.Sort(got)
-		want := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.HasPrefix(key, "a/") })
-		if !slices.Equal(got, want) {
-			t.Errorf("with the limit %d the list has %d keys, want %d", limit, len(got), len(want))
-		}
-	}
-}
-
-// A private list that finds nothing in time fails, because its cursor would stay the same for ever.
-func TestPrivateListInTime(t *testing.T) {
-	b := newLister(t, 1, "b/1", "b/2", "b/3")
-	b.widest, b.fails = 1, 3
-	_, result, err := ListKeys(t.Context(), b, KeysQuery{Prefix: []byte("a/"), Timeout: time.Minute, Private: true})
-	if err != nil || result.Code != core.CodeQuorum {
-		t.Errorf("the list ends with %v, %v", result.Code, err)
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 const (
@@ -66,7 +67,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 		result := s.readBlock(ctx, q)
 		if result.Code == core.CodeOK && q.block.HasTypes() && !backup.StoresTypes(r.Header.Get(backup.FormatHeader)) {
 			if blocks == 0 {
-				s.fail(w, r, refusal(core.OpGet, &Refused{
+				s.fail(w, r, refusal(core.OpGet, &rules.Refused{
 					Code: core.CodeUnsupported, Message: "the cluster has sets or maps, which this program cannot back up; use a newer one",
 				}))
 			}
@@ -102,30 +103,30 @@ func (q *backupQuery) ended() bool {
 func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*backupQuery, error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return nil, invalidf("the query is malformed: %v", err)
+		return nil, rules.Invalidf("the query is malformed: %v", err)
 	}
 	for name, given := range values {
 		if name != "partition" && name != "after" || len(given) > 1 {
-			return nil, invalidf("the query parameter %q is unknown or repeated; use partition and after, each once", name)
+			return nil, rules.Invalidf("the query parameter %q is unknown or repeated; use partition and after, each once", name)
 		}
 	}
 	q := &backupQuery{gets: 1}
 	newest := s.backend.Status().Layouts.Newest()
 	if newest == nil {
-		return nil, &Refused{Code: core.CodeNotReady, Message: core.CodeNotReady.Info().Message}
+		return nil, &rules.Refused{Code: core.CodeNotReady, Message: core.CodeNotReady.Info().Message}
 	}
 	p, err := strconv.ParseUint(values.Get("partition"), 10, 32)
 	if err != nil || p >= uint64(newest.Partitions()) {
-		return nil, invalidf("partition is %q; it must be a number between 0 and %d", values.Get("partition"), newest.Partitions()-1)
+		return nil, rules.Invalidf("partition is %q; it must be a number between 0 and %d", values.Get("partition"), newest.Partitions()-1)
 	}
 	q.block.Partition = ring.Partition(p)
 	q.span.First, q.span.Last = newest.Range(q.block.Partition)
 	if after := values.Get("after"); after != "" {
-		if q.span.After, err = KeyOf(after); err != nil {
+		if q.span.After, err = rules.KeyOf(after); err != nil {
 			return nil, err
 		}
 		if at := q.span.After.Position(); at < q.span.First || at > q.span.Last {
-			return nil, invalidf("the key in after does not belong to partition %d", p)
+			return nil, rules.Invalidf("the key in after does not belong to partition %d", p)
 		}
 	}
 	if r.Method == http.MethodPost {
@@ -137,13 +138,13 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*backupQue
 // readBody reads the block in the body of a request.
 func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (*backup.Block, error) {
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
-		return nil, invalidf("web pages must not send backups; send the request from a program")
+		return nil, rules.Invalidf("web pages must not send backups; send the request from a program")
 	}
-	tooLarge := &Refused{Code: core.CodeTooLarge, Message: "the values have more than " + strconv.Itoa(maxTransferBytes) + " bytes, the limit for a request"}
+	tooLarge := &rules.Refused{Code: core.CodeTooLarge, Message: "the values have more than " + strconv.Itoa(maxTransferBytes) + " bytes, the limit for a request"}
 	if r.ContentLength > maxTransferBytes {
 		return nil, tooLarge
 	}
-	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, Limits{MaxValueBytes: maxTransferBytes})
+	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, rules.Limits{MaxValueBytes: maxTransferBytes})
 	if err != nil {
 		return nil, err
 	}
@@ -154,9 +155,9 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (*backup.Block
 	case backup.IsTooLarge(err):
 		return nil, tooLarge
 	case err != nil:
-		return nil, invalidf("the body is not a block of a backup: %v", err)
+		return nil, rules.Invalidf("the body is not a block of a backup: %v", err)
 	case in.Len() > 0:
-		return nil, invalidf("%d bytes follow the block in the body; send one block", in.Len())
+		return nil, rules.Invalidf("%d bytes follow the block in the body; send one block", in.Len())
 	}
 	return block, nil
 }
@@ -190,7 +191,7 @@ func (s *Server) readPage(ctx context.Context, q *backupQuery) ([]backup.Record,
 	result := s.backend.Do(ctx, &core.Request{
 		Op: core.OpList, Range: &span,
 		List: &core.ListOptions{Data: q.known == nil, Limit: core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}},
-	}, KeysTimeout)
+	}, rules.KeysTimeout)
 	if result.Code != core.CodeOK {
 		return nil, core.Key{}, result
 	}

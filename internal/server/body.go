@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 const (
@@ -50,10 +51,10 @@ func newBudget() budget { return budget{bytes: semaphore.NewWeighted(maxBodies)}
 // length, or -1 if it is not known. The buffer grows as bytes arrive, so that a client
 // cannot reserve memory with a length alone. The error is a *Refused, errBodies, or an
 // error of the connection.
-func (b budget) read(from io.Reader, length int64, l Limits) (body []byte, release func(), err error) {
+func (b budget) read(from io.Reader, length int64, l rules.Limits) (body []byte, release func(), err error) {
 	limit := int64(l.MaxValueBytes)
 	if length > limit {
-		return nil, nil, l.tooLarge()
+		return nil, nil, l.TooLarge()
 	}
 	want := length
 	if want < 0 {
@@ -77,7 +78,7 @@ func (b budget) read(from io.Reader, length int64, l Limits) (body []byte, relea
 	}
 	if int64(len(body)) > limit {
 		b.bytes.Release(held)
-		return nil, nil, l.tooLarge()
+		return nil, nil, l.TooLarge()
 	}
 	holds := held
 	return body, func() { b.bytes.Release(holds) }, nil

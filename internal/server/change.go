@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,10 +13,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
-
-// ChangeTimeout is the default time for the nodes to agree on a change of the cluster.
-const ChangeTimeout = 10 * time.Second
 
 // Changer changes the cluster, and returns when the change is decided. The code of the reply is
 // CodeOK, or says with the detail why nothing was changed. The plan says what moves. A dry run
@@ -62,10 +59,10 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, route changeRout
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
-	reply, plan := s.changes(r.Context(), &q.change, q.dryRun, cmp.Or(q.timeout, ChangeTimeout))
+	reply, plan := s.changes(r.Context(), &q.change, q.dryRun, cmp.Or(q.timeout, rules.ChangeTimeout))
 	switch code := reply.Result.Code; {
 	case code != core.CodeOK:
-		f := newFailure(code, ExplainChange(&reply))
+		f := newFailure(code, rules.ExplainChange(&reply))
 		if code == core.CodeRefused {
 			f.status = http.StatusConflict
 		}
@@ -76,17 +73,6 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, route changeRout
 	default:
 		s.writeJSON(w, http.StatusOK, nodestatus.Change{Notes: reply.Notes, Plan: plan})
 	}
-}
-
-// ExplainChange returns a sentence that says why the cluster was not changed.
-func ExplainChange(r *core.Reply) string {
-	if r.Detail != "" {
-		return r.Detail
-	}
-	if r.Result.Code == core.CodeTimeout {
-		return "the nodes have not agreed in time; the change may still follow, so repeat the request"
-	}
-	return r.Result.Code.Info().Message
 }
 
 // changeQuery is a parsed request that changes the cluster.
@@ -100,17 +86,17 @@ type changeQuery struct {
 func parseChange(route changeRoute, r *http.Request) (changeQuery, error) {
 	q := changeQuery{change: core.Change{Kind: route.kind}}
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
-		return q, invalidf("web pages must not change the cluster; send the request from a program")
+		return q, rules.Invalidf("web pages must not change the cluster; send the request from a program")
 	}
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return q, invalidf("the query is malformed: %v", err)
+		return q, rules.Invalidf("the query is malformed: %v", err)
 	}
 	for _, name := range route.parameters {
 		given := values[name]
 		delete(values, name)
 		if len(given) > 1 && (name != "node" || route.kind != core.RemoveNodes) {
-			return q, invalidf("the query parameter %s occurs %d times; use it once", name, len(given))
+			return q, rules.Invalidf("the query parameter %s occurs %d times; use it once", name, len(given))
 		}
 		for _, value := range given {
 			if err := q.parse(name, value); err != nil {
@@ -119,9 +105,9 @@ func parseChange(route changeRoute, r *http.Request) (changeQuery, error) {
 		}
 	}
 	for name := range values { // any of them may be reported
-		return q, invalidf("the query parameter %q is unknown; it must be %s", name, alternatives(route.parameters))
+		return q, rules.Invalidf("the query parameter %q is unknown; it must be %s", name, alternatives(route.parameters))
 	}
-	return q, CheckChange(&q.change)
+	return q, rules.CheckChange(&q.change)
 }
 
 // parse parses the value of one parameter.
@@ -140,7 +126,7 @@ func (q *changeQuery) parse(name, value string) (err error) {
 		c.Force, err = parseFlag(name, value)
 	case "replicas":
 		if strings.Contains(value, "=") {
-			c.Copies, err = ParseDatacentreCopies(value)
+			c.Copies, err = rules.ParseDatacentreCopies(value)
 		} else {
 			c.Replicas, err = parseCopies(name, value)
 		}
@@ -159,7 +145,7 @@ func (q *changeQuery) parse(name, value string) (err error) {
 func parseNode(name, value string) (id.Node, error) {
 	n, err := id.ParseNode(value)
 	if err != nil {
-		return n, invalidf("the query parameter %s is invalid: the %v", name, err)
+		return n, rules.Invalidf("the query parameter %s is invalid: the %v", name, err)
 	}
 	return n, nil
 }
@@ -167,26 +153,9 @@ func parseNode(name, value string) (id.Node, error) {
 func parseCopies(name, value string) (int, error) {
 	n, err := strconv.Atoi(value)
 	if err != nil || n < 1 || n > ring.MaxReplicas {
-		return 0, invalidf("%s is %q; it must be a number between 1 and %d", name, value, ring.MaxReplicas)
+		return 0, rules.Invalidf("%s is %q; it must be a number between 1 and %d", name, value, ring.MaxReplicas)
 	}
 	return n, nil
-}
-
-// ParseDatacentreCopies parses the number of copies in each datacentre, such as eu=3,us=3.
-func ParseDatacentreCopies(text string) (all []core.Copies, err error) {
-	for part := range strings.SplitSeq(text, ",") {
-		name, number, ok := strings.Cut(part, "=")
-		name = strings.TrimSpace(name)
-		n, err := strconv.Atoi(strings.TrimSpace(number))
-		if !ok || name == "" || err != nil || n < 1 || n > ring.MaxReplicas {
-			return nil, invalidf("%q is no number of copies in a datacentre; write for example eu=3,us=3, with numbers between 1 and %d", part, ring.MaxReplicas)
-		}
-		if slices.ContainsFunc(all, func(c core.Copies) bool { return c.Datacentre == name }) {
-			return nil, invalidf("datacentre %s is named twice", name)
-		}
-		all = append(all, core.Copies{Datacentre: name, Replicas: n})
-	}
-	return all, nil
 }
 
 // alternatives joins names with commas and a last "or".
@@ -196,45 +165,4 @@ func alternatives(names []string) string {
 		return names[0]
 	}
 	return strings.Join(names[:last], ", ") + " or " + names[last]
-}
-
-// CheckChange returns a *Refused if a change lacks something, or has numbers that are not allowed.
-func CheckChange(c *core.Change) error {
-	switch c.Kind {
-	case core.LeaveNode, core.RemoveNodes, core.ReplaceNode, core.StopNode:
-		if c.Datacentre != "" && len(c.Nodes) > 0 {
-			return invalidf("name either nodes or a datacentre, not both")
-		}
-		if len(c.Nodes) == 0 && c.Datacentre == "" {
-			return invalidf("no node is named; say which one is meant")
-		}
-	case core.SetReplicas:
-		if len(c.Copies) > 0 {
-			if c.Quorums != (ring.Quorums{}) {
-				return invalidf("r and w are more than half of the copies in each datacentre; leave them out")
-			}
-			break
-		}
-		if c.Replicas < 1 || c.Replicas > ring.MaxReplicas {
-			return invalidf("replicas is %d; it must be between 1 and %d", c.Replicas, ring.MaxReplicas)
-		}
-		for _, q := range [...]struct {
-			name  string
-			value int
-		}{{"r", c.Quorums.R}, {"w", c.Quorums.W}} {
-			if q.value < 0 || q.value > c.Replicas {
-				return invalidf("%s is %d; it must be between 1 and %d, the number of replicas", q.name, q.value, c.Replicas)
-			}
-		}
-	case core.CancelChange:
-	}
-	if c.Kind == core.ReplaceNode && c.Replacement == "" {
-		return invalidf("no node is named that takes the place of %s", c.Nodes[0])
-	}
-	if len(c.Nodes) > id.MaxMembers {
-		return invalidf("%d nodes are named; at most %d are allowed", len(c.Nodes), id.MaxMembers)
-	}
-	slices.Sort(c.Nodes)
-	c.Nodes = slices.Compact(c.Nodes)
-	return nil
 }

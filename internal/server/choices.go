@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"log/slog"
 	"net/http"
+
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // siblingsBuffer is the size of the write buffer for an answer with siblings, in bytes.
@@ -18,7 +20,7 @@ const siblingsBuffer = 64 << 10
 //
 // It writes the JSON directly, because the answer may be much larger than one value. No
 // character needs an escape.
-func (s *Server) writeSiblings(w http.ResponseWriter, shown []Shown) {
+func (s *Server) writeSiblings(w http.ResponseWriter, shown []rules.Shown) {
 	w.Header().Set("Content-Type", "application/json")
 	s.writeHeader(w, http.StatusMultipleChoices)
 	out := bufio.NewWriterSize(w, siblingsBuffer) // keeps its first error for Flush
@@ -36,7 +38,7 @@ func (s *Server) writeSiblings(w http.ResponseWriter, shown []Shown) {
 }
 
 // writeSibling writes one sibling.
-func writeSibling(out *bufio.Writer, v *Shown) {
+func writeSibling(out *bufio.Writer, v *rules.Shown) {
 	_, _ = out.WriteString(`{"data":"`)
 	data := base64.NewEncoder(base64.StdEncoding, out)
 	_, _ = data.Write(v.Data)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 const (
@@ -30,7 +31,7 @@ func (s *Server) admitPage(w http.ResponseWriter, r *http.Request, origin string
 		if !preflight {
 			return true // the browser shows the answer only to a page of the node's own origin
 		}
-		s.fail(w, r, refusal(core.OpPut, &Refused{
+		s.fail(w, r, refusal(core.OpPut, &rules.Refused{
 			Code: core.CodeForbidden, Message: "pages of this origin may not make this request; the setting cors-origins names those that may use the API",
 		}))
 		return false

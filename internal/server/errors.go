@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // The error codes of the HTTP API that are not the name of a core.Code.
@@ -40,7 +40,7 @@ type failure struct {
 // refusal returns the response to a request that was not executed.
 func refusal(op core.Op, err error) failure {
 	code, message, closes := core.CodeInvalidRequest, err.Error(), false
-	refused, ok := errors.AsType[*Refused](err)
+	refused, ok := errors.AsType[*rules.Refused](err)
 	switch {
 	case ok:
 		code, closes = refused.Code, refused.Code == core.CodeTooLarge
@@ -54,7 +54,7 @@ func refusal(op core.Op, err error) failure {
 	}
 	f := newFailure(code, message)
 	f.closes = closes
-	if IsWrite(op) {
+	if rules.IsWrite(op) {
 		f.Outcome = core.NotWritten.String()
 	}
 	return f
@@ -62,11 +62,11 @@ func refusal(op core.Op, err error) failure {
 
 // failed returns the response to a request that the backend did not complete.
 func failed(op core.Op, r core.Result) failure {
-	f := newFailure(r.Code, Explain(op, r))
+	f := newFailure(r.Code, rules.Explain(op, r))
 	if r.Code == core.CodeQuorum || r.Code == core.CodeTimeout {
 		f.Acknowledged, f.Required = &r.Acknowledged, &r.Required
 	}
-	if IsWrite(op) {
+	if rules.IsWrite(op) {
 		f.Outcome = r.Outcome.String()
 	}
 	return f
@@ -75,47 +75,6 @@ func failed(op core.Op, r core.Result) failure {
 func newFailure(c core.Code, message string) failure {
 	info := c.Info()
 	return failure{status: info.HTTPStatus, retry: info.RetryAfter, Code: info.Name, Message: message}
-}
-
-// IsWrite reports whether a request can change a key, so that its failure has an outcome.
-func IsWrite(op core.Op) bool {
-	return op == core.OpPut || op == core.OpDelete || op == core.OpRestore || op == core.OpUpdate
-}
-
-// Explain returns a sentence that says why a request failed and what the client can do.
-func Explain(op core.Op, r core.Result) string {
-	return ExplainTo(op, r, "read the key, or repeat the write with the same idempotency key")
-}
-
-// ExplainTo is Explain for a protocol with other advice for writes whose outcome is unknown.
-func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
-	message := r.Code.Info().Message
-	if !strings.Contains(message, "{") {
-		return message
-	}
-	verb := "answered"
-	if IsWrite(op) {
-		verb = "acknowledged"
-	}
-	replicas := fmt.Sprintf("%d of %d replicas %s", r.Acknowledged, r.Required, verb)
-	if r.Required == 0 { // it is not known how many have
-		replicas = "no result"
-	}
-	return strings.NewReplacer(
-		"{replicas}", replicas,
-		"{outcome}", outcomeText(op, r.Outcome, ifUnknown),
-	).Replace(message)
-}
-
-// outcomeText returns a text about the outcome of a failed write.
-func outcomeText(op core.Op, o core.Outcome, ifUnknown string) string {
-	switch {
-	case !IsWrite(op):
-		return ""
-	case o == core.NotWritten:
-		return "; nothing was written"
-	}
-	return "; the outcome is unknown: " + ifUnknown
 }
 
 // fail sends the error response f.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // parseTTL parses a duration in any letter case, such as 90s, 30m or 7d.
@@ -21,7 +22,7 @@ func parseTTL(value string) (time.Duration, error) {
 		err = kv.CheckTTL(d)
 	}
 	if err != nil {
-		return 0, invalidf("ttl is %q; it must be a time with a unit, such as 90s, 30m, 12h or 7d, above 0 and at most 100 years (36500d)", value)
+		return 0, rules.Invalidf("ttl is %q; it must be a time with a unit, such as 90s, 30m, 12h or 7d, above 0 and at most 100 years (36500d)", value)
 	}
 	return d, nil
 }
@@ -35,7 +36,7 @@ func parseExpires(value string) (time.Time, error) {
 		t, err = time.Unix(seconds, 0), nil
 	}
 	if err != nil || t.IsZero() { // the year 1
-		return t, invalidf("expires is %q; it must be a time in RFC 3339 format, such as 2030-01-31T10:00:00Z, or in Unix seconds", value)
+		return t, rules.Invalidf("expires is %q; it must be a time in RFC 3339 format, such as 2030-01-31T10:00:00Z, or in Unix seconds", value)
 	}
 	return t, nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -215,10 +216,10 @@ func parseAsk(rawQuery string, usual time.Duration) (own bool, timeout time.Dura
 			timeout, err = parseTimeout(value)
 		case "own":
 			if own = value == "true"; !own && value != "false" {
-				err = invalidf("own is %q; it must be true or false", value)
+				err = rules.Invalidf("own is %q; it must be true or false", value)
 			}
 		default:
-			err = invalidf("the query parameter %q is unknown; it must be own or timeout", name)
+			err = rules.Invalidf("the query parameter %q is unknown; it must be own or timeout", name)
 		}
 		return err
 	})
@@ -293,7 +294,7 @@ func (s *Server) askNodes(ctx context.Context, st *core.ClusterStatus, out *expl
 		asked.Go(func() {
 			var code core.Code
 			if held.Held, code = s.ownCopy(ctx, st, q.key, q.timeout); code != core.CodeOK {
-				held.Error = Explain(core.OpGet, core.Result{Code: code})
+				held.Error = rules.Explain(core.OpGet, core.Result{Code: code})
 			}
 		})
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -39,9 +40,9 @@ func (f *fake) Do(_ context.Context, q *core.Request, timeout time.Duration) cor
 
 func (f *fake) Status() core.ClusterStatus { return f.status }
 
-var testLimits = Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 10, Timeout: 2 * time.Second}
+var testLimits = rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 10, Timeout: 2 * time.Second}
 
-func newServer(b Backend) *Server {
+func newServer(b rules.Backend) *Server {
 	return New(Options{Backend: b, Limits: testLimits, IdleTimeout: time.Hour, Logger: slog.New(slog.DiscardHandler)})
 }
 
@@ -51,7 +52,7 @@ func call(t *testing.T, f *fake, method, target, body string, headers ...string)
 	return callBackend(t, f, method, target, body, headers...)
 }
 
-func callBackend(t *testing.T, b Backend, method, target, body string, headers ...string) *httptest.ResponseRecorder {
+func callBackend(t *testing.T, b rules.Backend, method, target, body string, headers ...string) *httptest.ResponseRecorder {
 	t.Helper()
 	r := httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body))
 	for i := 0; i < len(headers); i += 2 {

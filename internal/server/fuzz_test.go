@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // FuzzKey checks that a key survives percent-encoding in a path, and that no path gives an
@@ -34,7 +35,7 @@ func FuzzKey(f *testing.F) {
 // FuzzQuery checks that a query is refused or has only allowed values.
 func FuzzQuery(f *testing.F) {
 	f.Fuzz(func(t *testing.T, query string) {
-		p, err := testLimits.parseQuery(query)
+		p, err := newServer(nil).parseQuery(query)
 		if err != nil {
 			return
 		}
@@ -42,7 +43,7 @@ func FuzzQuery(f *testing.F) {
 		if err := testLimits.Check(&q); err != nil {
 			t.Fatalf("the query %q was accepted: %v", query, err)
 		}
-		if err := CheckTimeout(p.timeout); err != nil && p.timeout != 0 {
+		if err := rules.CheckTimeout(p.timeout); err != nil && p.timeout != 0 {
 			t.Fatalf("the query %q was accepted: %v", query, err)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // healthJSON is the body of /health.
@@ -90,7 +91,7 @@ func parsePeers(rawQuery string) (int, error) {
 	}
 	n, err := strconv.Atoi(values.Get("peers"))
 	if err != nil || n < 0 || n >= id.MaxMembers {
-		return 0, invalidf("peers is %q; it must be between 0 and %d, the number of other members that must be reachable", values.Get("peers"), id.MaxMembers-1)
+		return 0, rules.Invalidf("peers is %q; it must be between 0 and %d, the number of other members that must be reachable", values.Get("peers"), id.MaxMembers-1)
 	}
 	return n, nil
 }

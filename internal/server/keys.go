@@ -7,13 +7,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // keysPath is the path of the list of keys.
 const keysPath = "/v1/keys"
 
 // keysMemory is the memory of a page and of its JSON, in bytes.
-const keysMemory = 4 * maxPageBytes
+const keysMemory = 4 * rules.MaxPageBytes
 
 // keysJSON is the body of /v1/keys.
 type keysJSON struct {
@@ -32,7 +33,7 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 		s.notAllowed(w, r, "GET, HEAD")
 		return
 	}
-	q, err := s.limits.parseKeys(r.URL.RawQuery)
+	q, err := s.parseKeys(r.URL.RawQuery)
 	if err != nil {
 		s.fail(w, r, refusal(core.OpList, err))
 		return
@@ -44,7 +45,7 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
-	page, result, err := ListKeys(r.Context(), s.backend, q)
+	page, result, err := rules.ListKeys(r.Context(), s.backend, q)
 	switch {
 	case err != nil:
 		s.fail(w, r, refusal(core.OpList, err))
@@ -55,7 +56,7 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func keysOf(page KeysPage) keysJSON {
+func keysOf(page rules.KeysPage) keysJSON {
 	out := keysJSON{Keys: make([]keyJSON, len(page.Keys)), Cursor: page.Cursor}
 	for i, key := range page.Keys {
 		if utf8.Valid(key) {
@@ -68,8 +69,8 @@ func keysOf(page KeysPage) keysJSON {
 }
 
 // parseKeys parses the query of a list of keys.
-func (l Limits) parseKeys(rawQuery string) (q KeysQuery, err error) {
-	p := params{timeout: KeysTimeout}
+func (s *Server) parseKeys(rawQuery string) (q rules.KeysQuery, err error) {
+	p := params{timeout: rules.KeysTimeout}
 	err = eachParam(rawQuery, func(name, value string) (err error) {
 		switch name {
 		case "prefix":
@@ -78,12 +79,12 @@ func (l Limits) parseKeys(rawQuery string) (q KeysQuery, err error) {
 			q.Cursor = value
 		case "limit":
 			if q.Limit, err = strconv.Atoi(strings.TrimSpace(value)); err != nil || q.Limit < 1 {
-				err = invalidf("limit is %q; it must be a number of at least 1", value)
+				err = rules.Invalidf("limit is %q; it must be a number of at least 1", value)
 			}
 		case "r", "quorum", "timeout":
-			err = l.parseParam(&p, name, value)
+			err = s.parseParam(&p, name, value)
 		default:
-			err = invalidf("the query parameter %q is unknown; it must be prefix, limit, cursor, r, quorum or timeout", name)
+			err = rules.Invalidf("the query parameter %q is unknown; it must be prefix, limit, cursor, r, quorum or timeout", name)
 		}
 		return err
 	})

@@ -1,36 +1,25 @@
 package server
 
 import (
+	"bytes"
 	"context"
-	"encoding/base64"
-	"encoding/binary"
 	"encoding/json"
-	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// lister is a backend with some keys. It answers lists with pages of random sizes.
+// lister is a backend with some keys. It answers a list with all of them in its range, unless its result is set.
 type lister struct {
 	fake
-	mu     sync.Mutex
-	rng    *rand.Rand
-	items  []core.Item // in the order of the store
-	fails  int         // the number of the request that fails; 0: none
-	asked  int         // requests so far
-	widest int         // most keys that a page has
+	items []core.Item // in the order of the store
 }
 
 func newLister(t testing.TB, partitions int, keys ...string) *lister {
@@ -39,150 +28,27 @@ func newLister(t testing.TB, partitions int, keys ...string) *lister {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &lister{rng: rand.New(rand.NewPCG(1, 2)), widest: 20}
+	b := new(lister)
 	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 	for _, key := range keys {
 		b.items = append(b.items, core.Item{Key: core.NewKey(key), Set: siblings("v")})
 	}
-	b.sort()
+	slices.SortFunc(b.items, func(x, y core.Item) int { return x.Key.Compare(y.Key) })
 	return b
 }
 
-func (b *lister) sort() {
-	slices.SortFunc(b.items, func(x, y core.Item) int { return x.Key.Compare(y.Key) })
-}
-
 func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.asked++; b.asked == b.fails {
-		return core.Result{Code: core.CodeQuorum, Acknowledged: 1, Required: 2}
+	if b.result.Code != 0 {
+		return b.result
 	}
-	o := q.List.Bounded()
-	left := min(o.Limit.Keys, 1+b.rng.IntN(b.widest))
 	page := &core.Page{Done: true}
 	for _, it := range b.items {
 		at := it.Key.Position()
-		switch {
-		case at < q.Range.First || at > q.Range.Last || q.Range.After.Compare(it.Key) >= 0:
-			continue
-		case left == 0:
-			page.Done = false
-			return core.Result{Code: core.CodeOK, Page: page}
-		case strings.HasPrefix(it.Key.String(), string(o.Prefix)):
+		if at >= q.Range.First && at <= q.Range.Last && q.Range.After.Compare(it.Key) < 0 && bytes.HasPrefix(it.Key.Bytes(), q.List.Prefix) {
 			page.Items = append(page.Items, it)
 		}
-		page.Through = it.Key
-		left--
 	}
 	return core.Result{Code: core.CodeOK, Page: page}
-}
-
-// all lists all pages, and checks their limits.
-func (b *lister) all(t *testing.T, prefix string, limit func() int) (keys []string, pages int) {
-	t.Helper()
-	for cursor := ""; ; {
-		q := KeysQuery{Prefix: []byte(prefix), Limit: limit(), Cursor: cursor, Timeout: time.Minute}
-		page, result, err := ListKeys(t.Context(), b, q)
-		if result.Code == core.CodeQuorum && b.fails > 0 {
-			continue // the first request of the page has failed, which happens once
-		}
-		if err != nil || result.Code != core.CodeOK {
-			t.Fatal(result, err)
-		}
-		if q.Limit > 0 && len(page.Keys) > q.Limit {
-			t.Fatalf("%d keys with the limit %d", len(page.Keys), q.Limit)
-		}
-		for _, key := range page.Keys {
-			keys = append(keys, string(key))
-		}
-		pages++
-		if cursor = page.Cursor; cursor == "" {
-			slices.Sort(keys)
-			return keys, pages
-		}
-	}
-}
-
-func someKeys(n int) (keys []string) {
-	for i := range n {
-		keys = append(keys, fmt.Sprint([]string{"a/", "b/"}[i%2], i))
-	}
-	slices.Sort(keys)
-	return keys
-}
-
-func TestKeysAreListedOnce(t *testing.T) {
-	for partitions, n := range map[int]int{1: 500, 16: 1000, 1024: 100} {
-		keys := someKeys(n)
-		b := newLister(t, partitions, keys...)
-		for _, most := range []int{1, 10, 2 * n} {
-			got, _ := b.all(t, "", func() int { return 1 + b.rng.IntN(most) })
-			if !slices.Equal(got, keys) {
-				t.Errorf("%d partitions, limit up to %d: %d keys are listed, want each of %d once", partitions, most, len(got), n)
-			}
-		}
-		if got, _ := b.all(t, "b/", func() int { return 7 }); !slices.Equal(got, keys[n/2:]) {
-			t.Errorf("%d partitions: %d keys have the prefix; want %d", partitions, len(got), n/2)
-		}
-		if got, _ := b.all(t, "c", func() int { return 0 }); len(got) != 0 {
-			t.Errorf("%q have a prefix that no key has", got)
-		}
-		if got, pages := b.all(t, "", func() int { return 0 }); len(got) != n || pages != 1 {
-			t.Errorf("%d partitions: %d keys in %d pages; want one page", partitions, len(got), pages)
-		}
-	}
-}
-
-// A page has at most maxPageBytes, so that it fits into a message.
-func TestPagesOfLongKeys(t *testing.T) {
-	var keys []string
-	for i := range 3 * maxPageBytes / id.MaxKeyBytes {
-		keys = append(keys, fmt.Sprintf("%0*d", id.MaxKeyBytes, i))
-	}
-	b := newLister(t, 16, keys...)
-	b.widest = 500
-	got, pages := b.all(t, "", func() int { return 0 })
-	if !slices.Equal(got, keys) || pages < 3 || pages > 6 {
-		t.Errorf("%d of %d keys are listed in %d pages", len(got), len(keys), pages)
-	}
-}
-
-// Keys that are deleted or have ended are not listed.
-func TestListedKeysExist(t *testing.T) {
-	b := newLister(t, 4, "lives")
-	now := time.Now().UnixNano()
-	for key, w := range map[string]version.Write{
-		"deleted": {Tombstone: true}, "ended": {Data: []byte("v"), Expires: now}, "ends": {Data: []byte("v"), Expires: now + int64(time.Hour)},
-	} {
-		set, _ := version.Siblings{}.Put(version.Clock{}, actorOf("n1"), w)
-		b.items = append(b.items, core.Item{Key: core.NewKey(key), Set: set})
-	}
-	b.sort()
-	if got, _ := b.all(t, "", func() int { return 0 }); !slices.Equal(got, []string{"ends", "lives"}) {
-		t.Errorf("listed %q", got)
-	}
-}
-
-// A failure ends a page. Only one that nothing precedes is reported.
-func TestFailedLists(t *testing.T) {
-	keys := someKeys(300)
-	for fails := 2; fails < 40; fails++ {
-		b := newLister(t, 16, keys...)
-		b.fails = fails
-		if got, _ := b.all(t, "", func() int { return 150 }); !slices.Equal(got, keys) {
-			t.Errorf("request %d fails: %d keys are listed, want each of %d once", fails, len(got), len(keys))
-		}
-	}
-	b := newLister(t, 16, keys...)
-	b.fails = 1
-	if page, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != core.CodeQuorum || err != nil || len(page.Keys) != 0 {
-		t.Errorf("%+v %+v %v", page, result, err)
-	}
-	b.status = core.ClusterStatus{}
-	if _, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != core.CodeNotReady || err != nil {
-		t.Errorf("without a layout: %+v %v", result, err)
-	}
 }
 
 // ask sends a GET to a server with this backend.
@@ -236,67 +102,11 @@ func TestKeysOverHTTP(t *testing.T) {
 			t.Errorf("%.60s: %d %s; want %q", query, w.Code, w.Body, want)
 		}
 	}
-	b.fails, b.asked = 1, 0
+	b.result = core.Result{Code: core.CodeQuorum, Acknowledged: 1, Required: 2}
 	if w := b.ask(t, "/v1/keys"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "1 of 2 replicas answered") {
 		t.Errorf("without a quorum: %d %s", w.Code, w.Body)
 	}
 	if w := call(t, &b.fake, http.MethodPost, "/v1/keys", ""); w.Code != http.StatusMethodNotAllowed {
 		t.Errorf("POST: %d", w.Code)
 	}
-}
-
-// A cursor names the same place for ever, and is never taken for another one.
-func TestCursors(t *testing.T) {
-	l := newLister(t, 8).status.Layouts.Live[0]
-	first, _ := l.Range(5)
-	for cursor, want := range map[string]place{
-		"AaAAAAAAAAAAM5hcPg":     {partition: 5},
-		"AUR3YlYt4UM0a2V50b6dvw": {partition: l.Partition([]byte("key")), after: core.NewKey("key")},
-	} {
-		if got := want.cursor(l, []byte("k")); got != cursor {
-			t.Errorf("the cursor of %v is %s; want %s", want, got, cursor)
-		}
-		got, err := parseCursor(cursor, []byte("k"), l)
-		if err != nil || got.partition != want.partition || !got.after.Equal(want.after) {
-			t.Errorf("%s is %v, %v", cursor, got, err)
-		}
-		for i := range len(cursor) {
-			changed := cursor[:i] + string(cursor[i]^1) + cursor[i+1:]
-			if got, err := parseCursor(changed, []byte("k"), l); err == nil {
-				t.Errorf("%s, which was changed, is %v", changed, got)
-			}
-		}
-		if share := CursorShare(cursor); share < float64(first)/(1<<64)-0.5 || share >= 1 {
-			t.Errorf("%s is at %v", cursor, share)
-		}
-	}
-	if _, err := parseCursor("AaAAAAAAAAAAM5hcPg", []byte("k"), newLister(t, 2).status.Layouts.Live[0]); err == nil {
-		t.Error("a cursor of a cluster with more partitions is accepted")
-	}
-	elsewhere := binary.BigEndian.AppendUint64([]byte{cursorFormat}, uint64(first))
-	elsewhere = append(elsewhere, "key"...)
-	forged := base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(elsewhere, cursorSum(elsewhere, nil)))
-	if got, err := parseCursor(forged, nil, l); err == nil {
-		t.Errorf("a cursor with a key at another position is %v", got)
-	}
-	if CursorShare("") != 0 || CursorShare("x") != 0 {
-		t.Error("a text that is no cursor has a share")
-	}
-}
-
-// FuzzCursor checks that a cursor is refused, or names a place of the cluster that gives the same cursor.
-func FuzzCursor(f *testing.F) {
-	l := newLister(f, 8).status.Layouts.Live[0]
-	f.Add([]byte("\x01\xa0\x00\x00\x00\x00\x00\x00\x00"), "")
-	f.Add([]byte("\x01Dwb\x56-\xe1C4key"), "k")
-	f.Fuzz(func(t *testing.T, body []byte, prefix string) {
-		cursor := base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(body, cursorSum(body, []byte(prefix))))
-		p, err := parseCursor(cursor, []byte(prefix), l)
-		if err != nil {
-			return
-		}
-		if again := p.cursor(l, []byte(prefix)); int(p.partition) >= l.Partitions() || again != cursor {
-			t.Errorf("%s is %v, with the cursor %s", cursor, p, again)
-		}
-	})
 }

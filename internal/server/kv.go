@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -76,18 +77,18 @@ func (s *Server) parse(q *core.Request, r *http.Request) (p params, err error) {
 	if q.Key, err = parseKey(r.URL.EscapedPath()); err != nil {
 		return p, err
 	}
-	if p, err = s.limits.parseQuery(r.URL.RawQuery); err != nil {
+	if p, err = s.parseQuery(r.URL.RawQuery); err != nil {
 		return p, err
 	}
 	q.Options = p.options
 	if q.Options.Expires, err = p.lifetime.End(time.Now()); err != nil {
-		return p, invalidf("%v", err)
+		return p, rules.Invalidf("%v", err)
 	}
 	if err := parseHeaders(q, r.Header); err != nil {
 		return p, err
 	}
 	if (q.Op == core.OpPut || q.Op == core.OpUpdate) && r.ContentLength > int64(s.limits.MaxValueBytes) {
-		return p, s.limits.tooLarge()
+		return p, s.limits.TooLarge()
 	}
 	return p, nil
 }
@@ -111,8 +112,8 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, q *core.Request,
 
 // sendValues answers a read that has found versions.
 func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, q *core.Request, set version.Siblings, h *head) {
-	var few [2]Shown // most keys have one value
-	shown := Show(few[:0], set)
+	var few [2]rules.Shown // most keys have one value
+	shown := rules.Show(few[:0], set)
 	size := sizeOf(shown)
 	release, ok := s.bodies.reserve(size)
 	if !ok {
@@ -150,4 +151,12 @@ func (s *Server) sendValue(w http.ResponseWriter, r *http.Request, data []byte) 
 	if _, err := w.Write(data); err != nil {
 		s.logger.Debug("client disconnected before the response was sent", nameOf(w), slog.Any("error", err))
 	}
+}
+
+// sizeOf returns the number of bytes of all values.
+func sizeOf(shown []rules.Shown) (n int64) {
+	for i := range shown {
+		n += int64(len(shown[i].Data))
+	}
+	return n
 }

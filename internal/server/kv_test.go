@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -424,7 +425,7 @@ func TestFailures(t *testing.T) {
 
 func TestShowMergesEqualValues(t *testing.T) {
 	set := siblings("same", "other", "same")
-	shown := Show(nil, set)
+	shown := rules.Show(nil, set)
 	if len(shown) != 2 {
 		t.Fatalf("%d values shown, want 2", len(shown))
 	}
@@ -442,18 +443,18 @@ func TestShowMergesEqualValues(t *testing.T) {
 }
 
 func TestWriteIDFrom(t *testing.T) {
-	hashed, err := WriteIDFrom("order-17")
+	hashed, err := rules.WriteIDFrom("order-17")
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := WriteIDFrom("order-17")
+	again, err := rules.WriteIDFrom("order-17")
 	if err != nil || hashed != again {
 		t.Errorf("one key, two IDs: %v and %v (%v)", hashed, again, err)
 	}
-	if other, _ := WriteIDFrom("order-18"); other == hashed {
+	if other, _ := rules.WriteIDFrom("order-18"); other == hashed {
 		t.Error("two keys, one ID")
 	}
-	if upper, _ := WriteIDFrom("000102030405060708090A0B0C0D0E0F"); upper.String() != "000102030405060708090a0b0c0d0e0f" {
+	if upper, _ := rules.WriteIDFrom("000102030405060708090A0B0C0D0E0F"); upper.String() != "000102030405060708090a0b0c0d0e0f" {
 		t.Errorf("32 hexadecimal digits give the write ID %v", upper)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/backup"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -65,7 +66,7 @@ func (s *Server) listBehind(ctx context.Context, layout *ring.Layout, after core
 	result := s.backend.Do(ctx, &core.Request{
 		Op: core.OpList, Range: &span,
 		List: &core.ListOptions{Limit: core.Limit{Keys: min(maxLookup, listedPerGet*n)}},
-	}, KeysTimeout)
+	}, rules.KeysTimeout)
 	if result.Code != core.CodeOK {
 		return &core.Page{Through: after}
 	}

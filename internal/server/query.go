@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // The headers of the HTTP API.
@@ -38,12 +38,12 @@ func parseKey(escapedPath string) (core.Key, error) {
 func unescapeKey(escaped string) (core.Key, error) {
 	unescaped, err := url.PathUnescape(escaped)
 	if err != nil {
-		return core.Key{}, invalidf("the key in the path is not percent-encoded: %v; write each byte that is not a letter, "+
+		return core.Key{}, rules.Invalidf("the key in the path is not percent-encoded: %v; write each byte that is not a letter, "+
 			"digit or one of - . _ ~ as %%XX", err)
 	}
-	key, err := KeyOf(unescaped)
+	key, err := rules.KeyOf(unescaped)
 	if err != nil {
-		return key, invalidf("%v", err)
+		return key, rules.Invalidf("%v", err)
 	}
 	return key, nil
 }
@@ -57,14 +57,14 @@ type params struct {
 
 // parseQuery parses the query of a request. An unknown parameter is an error, because
 // ignoring a misspelled one could change the meaning of a write.
-func (l Limits) parseQuery(rawQuery string) (params, error) {
+func (s *Server) parseQuery(rawQuery string) (params, error) {
 	var p params
 	if rawQuery == "" {
 		return p, nil
 	}
 	values, err := url.ParseQuery(rawQuery)
 	if err != nil {
-		return p, invalidf("the query is malformed: %v", err)
+		return p, rules.Invalidf("the query is malformed: %v", err)
 	}
 	for _, name := range []string{"r", "w", "timeout", "quorum", "repair", "overwrite", "ttl", "expires"} {
 		given, ok := values[name]
@@ -73,14 +73,14 @@ func (l Limits) parseQuery(rawQuery string) (params, error) {
 		}
 		delete(values, name)
 		if len(given) > 1 {
-			return p, invalidf("the query parameter %s occurs %d times; use it once", name, len(given))
+			return p, rules.Invalidf("the query parameter %s occurs %d times; use it once", name, len(given))
 		}
-		if err := l.parseParam(&p, name, given[0]); err != nil {
+		if err := s.parseParam(&p, name, given[0]); err != nil {
 			return p, err
 		}
 	}
 	for name := range values { // any of them may be reported
-		return p, invalidf("the query parameter %q is unknown; it must be r, w, timeout, quorum, repair, overwrite, ttl or expires", name)
+		return p, rules.Invalidf("the query parameter %q is unknown; it must be r, w, timeout, quorum, repair, overwrite, ttl or expires", name)
 	}
 	return p, nil
 }
@@ -90,11 +90,11 @@ func (l Limits) parseQuery(rawQuery string) (params, error) {
 func eachParam(rawQuery string, f func(name, value string) error) error {
 	values, err := url.ParseQuery(rawQuery)
 	if err != nil {
-		return invalidf("the query is malformed: %v", err)
+		return rules.Invalidf("the query is malformed: %v", err)
 	}
 	for name, given := range values {
 		if len(given) > 1 {
-			return invalidf("the query parameter %s occurs %d times; use it once", name, len(given))
+			return rules.Invalidf("the query parameter %s occurs %d times; use it once", name, len(given))
 		}
 		if err := f(name, given[0]); err != nil {
 			return err
@@ -103,12 +103,12 @@ func eachParam(rawQuery string, f func(name, value string) error) error {
 	return nil
 }
 
-func (l Limits) parseParam(p *params, name, value string) (err error) {
+func (s *Server) parseParam(p *params, name, value string) (err error) {
 	switch name {
 	case "r":
-		p.options.R, err = l.parseReplicas(name, value)
+		p.options.R, err = s.parseReplicas(name, value)
 	case "w":
-		p.options.W, err = l.parseReplicas(name, value)
+		p.options.W, err = s.parseReplicas(name, value)
 	case "timeout":
 		p.timeout, err = parseTimeout(value)
 	case "quorum":
@@ -125,20 +125,20 @@ func (l Limits) parseParam(p *params, name, value string) (err error) {
 	return err
 }
 
-func (l Limits) parseReplicas(name, value string) (int, error) {
+func (s *Server) parseReplicas(name, value string) (int, error) {
 	n, err := strconv.Atoi(value)
 	if err != nil {
-		return 0, invalidf("%s is %q; it must be a number between 1 and %d", name, value, l.Replicas())
+		return 0, rules.Invalidf("%s is %q; it must be a number between 1 and %d", name, value, s.limits.Replicas())
 	}
-	return n, l.CheckReplicas(name, n)
+	return n, s.limits.CheckReplicas(name, n)
 }
 
 func parseTimeout(value string) (time.Duration, error) {
 	d, err := time.ParseDuration(value)
 	if err != nil {
-		return 0, invalidf("the timeout is %q; it must be a duration such as 500ms or 2s, between %v and %v", value, MinTimeout, MaxTimeout)
+		return 0, rules.Invalidf("the timeout is %q; it must be a duration such as 500ms or 2s, between %v and %v", value, rules.MinTimeout, rules.MaxTimeout)
 	}
-	return d, CheckTimeout(d)
+	return d, rules.CheckTimeout(d)
 }
 
 func parseQuorum(value string) (core.Quorum, error) {
@@ -152,7 +152,7 @@ func parseQuorum(value string) (core.Quorum, error) {
 	case "each":
 		return core.QuorumEach, nil
 	}
-	return 0, invalidf("quorum is %q; it must be sloppy, local, each or strict", value)
+	return 0, rules.Invalidf("quorum is %q; it must be sloppy, local, each or strict", value)
 }
 
 func parseRepair(value string) (core.Repair, error) {
@@ -162,7 +162,7 @@ func parseRepair(value string) (core.Repair, error) {
 	case "blocking":
 		return core.RepairBlocking, nil
 	}
-	return 0, invalidf("repair is %q; it must be background or blocking", value)
+	return 0, rules.Invalidf("repair is %q; it must be background or blocking", value)
 }
 
 // parseFlag parses a parameter that is true or false. Alone it means true, as in ?overwrite.
@@ -172,19 +172,9 @@ func parseFlag(name, value string) (bool, error) {
 	}
 	b, err := strconv.ParseBool(value)
 	if err != nil {
-		return false, invalidf("%s is %q; it must be true or false", name, value)
+		return false, rules.Invalidf("%s is %q; it must be true or false", name, value)
 	}
 	return b, nil
-}
-
-// WriteIDFrom returns the write ID of an idempotency key, or a *Refused. See
-// version.WriteIDFrom.
-func WriteIDFrom(key string) (version.WriteID, error) {
-	w, err := version.WriteIDFrom(key)
-	if err != nil {
-		return w, invalidf("%v", err)
-	}
-	return w, nil
 }
 
 // parseHeaders adds the values of the request's headers to q.
@@ -196,7 +186,7 @@ func parseHeaders(q *core.Request, h http.Header) error {
 		return err
 	}
 	if _, given := h[HeaderSeen]; given {
-		return invalidf("the header %s is only allowed for reads; use %s to say which versions the write replaces", HeaderSeen, HeaderContext)
+		return rules.Invalidf("the header %s is only allowed for reads; use %s to say which versions the write replaces", HeaderSeen, HeaderContext)
 	}
 	if err := refuseConditions(h); err != nil {
 		return err
@@ -208,7 +198,7 @@ func parseHeaders(q *core.Request, h http.Header) error {
 	if err != nil {
 		return err
 	}
-	q.Options.WriteID, err = WriteIDFrom(key)
+	q.Options.WriteID, err = rules.WriteIDFrom(key)
 	q.Options.Repeat = core.RepeatNamed
 	return err
 }
@@ -219,7 +209,7 @@ func parseContextHeader(q *core.Request, h http.Header, name string) error {
 	if err != nil || token == "" {
 		return err
 	}
-	q.Context, err = ParseContext(token, q.Key)
+	q.Context, err = rules.ParseContext(token, q.Key)
 	q.HasContext = err == nil
 	return err
 }
@@ -229,12 +219,12 @@ func parseContextHeader(q *core.Request, h http.Header, name string) error {
 func refuseConditions(h http.Header) error {
 	for _, name := range [...]string{"If-Match", "If-None-Match", "If-Unmodified-Since"} {
 		if _, given := h[name]; given {
-			return invalidf("the header %s is not supported, because writes are not serialized; "+
+			return rules.Invalidf("the header %s is not supported, because writes are not serialized; "+
 				"use %s to say which versions the write replaces", name, HeaderContext)
 		}
 	}
 	if _, given := h["Content-Range"]; given {
-		return invalidf("the header Content-Range is not supported; a write must have the whole value")
+		return rules.Invalidf("the header Content-Range is not supported; a write must have the whole value")
 	}
 	return nil
 }
@@ -244,7 +234,7 @@ func refuseConditions(h http.Header) error {
 func oneHeader(h http.Header, name string) (string, error) {
 	values := h[name]
 	if len(values) > 1 {
-		return "", invalidf("the header %s occurs %d times; send it once", name, len(values))
+		return "", rules.Invalidf("the header %s occurs %d times; send it once", name, len(values))
 	}
 	if len(values) == 0 {
 		return "", nil

@@ -5,22 +5,18 @@ import (
 	"encoding/hex"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"runtime/debug"
-	"strconv"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // HeaderRequestID has the ID of a request. It is in the response, in the body of an error
 // and in the node's log. The client may choose the ID.
 const HeaderRequestID = "Dynamo-Request-Id"
-
-// MaxLoggedPath limits the bytes of a path or a key in a log line.
-const MaxLoggedPath = 128
 
 // requestID returns the values of the request ID header: the ID from the client, or a new
 // one if that is missing or invalid.
@@ -28,13 +24,7 @@ func requestID(h http.Header) []string {
 	if given := h[HeaderRequestID]; len(given) == 1 && id.ValidRequestID(given[0]) {
 		return given
 	}
-	return []string{NewRequestID()}
-}
-
-// NewRequestID returns a random ID of 16 hexadecimal digits.
-func NewRequestID() string {
-	var b [16]byte
-	return string(strconv.AppendUint(b[:0], rand.Uint64()|1<<63, 16)) // setting the highest bit gives exactly 16 digits
+	return []string{rules.NewRequestID()}
 }
 
 // nameOf returns the request ID as a log attribute. w is the response.
@@ -54,7 +44,7 @@ func (s *Server) logFailure(w http.ResponseWriter, r *http.Request, f *failure) 
 	}
 	path := r.URL.EscapedPath()
 	s.logger.LogAttrs(r.Context(), level, "request failed", nameOf(w),
-		slog.String("method", r.Method), slog.String("path", path[:min(len(path), MaxLoggedPath)]),
+		slog.String("method", r.Method), slog.String("path", path[:min(len(path), rules.MaxLoggedPath)]),
 		slog.Int("status", f.status), slog.String("code", f.Code), slog.String("outcome", f.Outcome), slog.String("why", f.Message))
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 func TestRequestIDs(t *testing.T) {
@@ -32,7 +33,7 @@ func TestRequestIDs(t *testing.T) {
 
 // logged sends one request to a server whose log has this level. It returns the log lines
 // and the response.
-func logged(t *testing.T, level slog.Level, b Backend, method, target string) ([]map[string]any, *httptest.ResponseRecorder) {
+func logged(t *testing.T, level slog.Level, b rules.Backend, method, target string) ([]map[string]any, *httptest.ResponseRecorder) {
 	t.Helper()
 	var out bytes.Buffer
 	s := New(Options{Backend: b, Limits: testLimits, Logger: slog.New(slog.NewJSONHandler(&out, &slog.HandlerOptions{Level: level}))})
@@ -65,7 +66,7 @@ func TestFailuresAreLoggedWithTheirID(t *testing.T) {
 		t.Errorf("the fault of a client is logged with the level info: %v", lines)
 	}
 	lines, _ = logged(t, slog.LevelDebug, &fake{}, "PUT", "/v1/kv/"+strings.Repeat("k", 500)+"?r=no")
-	if len(lines) != 1 || lines[0]["request_id"] != "r7" || len(lines[0]["path"].(string)) != MaxLoggedPath {
+	if len(lines) != 1 || lines[0]["request_id"] != "r7" || len(lines[0]["path"].(string)) != rules.MaxLoggedPath {
 		t.Errorf("logged %v", lines)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/backup"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -79,7 +80,7 @@ func parseRestoration(query string) (q restoration, err error) {
 		case "dry_run":
 			q.dryRun, err = parseFlag(name, value)
 		default:
-			err = invalidf("the query parameter %q is unknown; it must be replace or dry_run", name)
+			err = rules.Invalidf("the query parameter %q is unknown; it must be replace or dry_run", name)
 		}
 		return err
 	})
@@ -146,7 +147,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 
 // restoreKey writes the values of a record if its key has none, or others that may be replaced. It replaces
 // only what was read.
-func (s *Server) restoreKey(ctx context.Context, q restoration, r target) (fate, *Refused) {
+func (s *Server) restoreKey(ctx context.Context, q restoration, r target) (fate, *rules.Refused) {
 	now := time.Now().UnixNano()
 	values := slices.DeleteFunc(slices.Clone(r.Values), func(v backup.Value) bool { return v.Expires != 0 && v.Expires <= now })
 	if len(values) == 0 {
@@ -161,7 +162,7 @@ func (s *Server) restoreKey(ctx context.Context, q restoration, r target) (fate,
 		get := &core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{R: s.backend.Status().Quorums.R, Typed: true}}
 		found := s.backend.Do(ctx, get, s.limits.DefaultTimeout(get))
 		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
-			return 0, &Refused{found.Code, Explain(core.OpGet, found)}
+			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGet, found)}
 		}
 		stored = &found.Set
 	}
@@ -173,7 +174,7 @@ func (s *Server) restoreKey(ctx context.Context, q restoration, r target) (fate,
 	}
 	siblings, err := siblingsOf(r.Record, values, stored.Clock)
 	if err != nil {
-		return 0, &Refused{core.CodeInvalidRequest, err.Error()}
+		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: err.Error()}
 	}
 	put := &core.Request{
 		Op: core.OpRestore, Key: r.Key, Value: core.EncodeWrites(siblings), Context: stored.Clock, HasContext: true,
@@ -187,7 +188,7 @@ func (s *Server) restoreKey(ctx context.Context, q restoration, r target) (fate,
 	if result.Outcome == core.Unknown {
 		f = unknown
 	}
-	return f, &Refused{result.Code, Explain(core.OpRestore, result)}
+	return f, &rules.Refused{Code: result.Code, Message: rules.Explain(core.OpRestore, result)}
 }
 
 // differs reports whether a key has versions, and others than those of the record.
@@ -197,13 +198,13 @@ func differs(r *backup.Record, stored *version.Siblings, now int64) bool {
 }
 
 // checkValues returns an error for values that clients could not write either.
-func (s *Server) checkValues(values []backup.Value) *Refused {
+func (s *Server) checkValues(values []backup.Value) *rules.Refused {
 	if len(values) > id.MaxSiblings {
-		return &Refused{core.CodeTooManySiblings, fmt.Sprintf("the key has %d siblings in the backup; at most %d are allowed", len(values), id.MaxSiblings)}
+		return &rules.Refused{Code: core.CodeTooManySiblings, Message: fmt.Sprintf("the key has %d siblings in the backup; at most %d are allowed", len(values), id.MaxSiblings)}
 	}
 	for i := range values {
 		if values[i].Type == types.None && len(values[i].Data) > s.limits.MaxValueBytes {
-			return &Refused{core.CodeTooLarge, fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", len(values[i].Data), s.limits.MaxValueBytes)}
+			return &rules.Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", len(values[i].Data), s.limits.MaxValueBytes)}
 		}
 	}
 	return nil

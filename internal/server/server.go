@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
@@ -27,17 +28,17 @@ const (
 	bodyTimeout   = 60 * time.Second // for the first progressBytes; see byProgress
 	// writeTimeout counts from the end of the header. It includes the body, the longest
 	// request, and 60 s for the response.
-	writeTimeout = bodyTimeout + MaxTimeout + 60*time.Second
+	writeTimeout = bodyTimeout + rules.MaxTimeout + 60*time.Second
 	// maxHeader is enough for the longest context and all other headers.
 	maxHeader = 2 * id.MaxContextBytes
 )
 
 // Options has the options of a Server.
 type Options struct {
-	Backend Backend
-	Limits  Limits
+	Backend rules.Backend
+	Limits  rules.Limits
 	// Tracer starts the traces of requests. nil means no traces.
-	Tracer Tracer
+	Tracer rules.Tracer
 	// Users says what clients may do. nil means that they may do everything.
 	Users *users.Guard
 	// Origins are those whose pages may use the API in a browser.
@@ -65,9 +66,9 @@ type Options struct {
 // Server answers HTTP requests. It is an http.Handler and safe for concurrent use. Serve
 // runs it on a listener.
 type Server struct {
-	backend  Backend
-	limits   Limits
-	tracer   Tracer // nil if requests are not traced
+	backend  rules.Backend
+	limits   rules.Limits
+	tracer   rules.Tracer // nil if requests are not traced
 	peers    *http.Client
 	changes  Changer
 	users    *users.Guard // nil if there are no users

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -90,11 +91,11 @@ func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) 
 	switch {
 	case err != nil:
 	case !s.allowsOrigin(r) && http.NewCrossOriginProtection().Check(r) != nil:
-		err = invalidf("web pages must not change keys, unless the setting cors-origins names their origin")
+		err = rules.Invalidf("web pages must not change keys, unless the setting cors-origins names their origin")
 	case q.HasContext || q.Options.Overwrite:
-		err = invalidf("a change of a counter, set or map merges with all others, so it needs no context and no overwrite")
+		err = rules.Invalidf("a change of a counter, set or map merges with all others, so it needs no context and no overwrite")
 	case q.Options.Expires != 0:
-		err = invalidf("ttl and expires are only allowed for PUT %s{key}", keyPrefix)
+		err = rules.Invalidf("ttl and expires are only allowed for PUT %s{key}", keyPrefix)
 	default:
 		err = s.limits.Check(q)
 	}

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -138,7 +139,7 @@ func parseUpdate(typ types.Type, body []byte) (types.Update, error) {
 		return c.Update, c.err
 	}
 	if err := c.Check(); err != nil {
-		return c.Update, invalidf("%v", err)
+		return c.Update, rules.Invalidf("%v", err)
 	}
 	return c.Update, nil
 }
@@ -146,7 +147,7 @@ func parseUpdate(typ types.Type, body []byte) (types.Update, error) {
 // parseBody parses JSON without unknown fields.
 func parseBody(body []byte, to any, example string) error {
 	if !utf8.Valid(body) { // the decoder would replace these bytes
-		return invalidf("the body is not UTF-8; send other bytes in base64, as in add_base64")
+		return rules.Invalidf("the body is not UTF-8; send other bytes in base64, as in add_base64")
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
@@ -160,7 +161,7 @@ func parseBody(body []byte, to any, example string) error {
 		err = fmt.Errorf("%s has a %s in a wrong place", cmp.Or(wrong.Field, "it"), wrong.Value)
 	}
 	if err != nil {
-		return invalidf("the body is no valid change: %v; it must be JSON such as %s", err, example)
+		return rules.Invalidf("the body is no valid change: %v; it must be JSON such as %s", err, example)
 	}
 	return nil
 }
@@ -182,7 +183,7 @@ func (c *changes) add(one types.Change) {
 		c.actions[string(one.Field)] = one.Action
 		c.Changes = append(c.Changes, one)
 	case before != one.Action || c.Type == types.Map && one.Action != types.Remove:
-		c.err = cmp.Or(c.err, invalidf("%q has two changes; send them in two requests", one.Field))
+		c.err = cmp.Or(c.err, rules.Invalidf("%q has two changes; send them in two requests", one.Field))
 	}
 }
 
@@ -215,7 +216,7 @@ func (c *changes) fields(in *mapChangeJSON) {
 func (c *changes) decode(name string) []byte {
 	field, err := base64.StdEncoding.DecodeString(name)
 	if err != nil {
-		c.err = cmp.Or(c.err, invalidf("the field %q is not in base64: %v", name, err))
+		c.err = cmp.Or(c.err, rules.Invalidf("the field %q is not in base64: %v", name, err))
 	}
 	return field
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
-	"github.com/dynamo-kv/dynamo/internal/server"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/tracing"
 )
@@ -32,7 +32,7 @@ type Options struct {
 	Runtime runtime.Options
 	Tracing tracing.Options
 
-	Limits      server.Limits // of requests; New sets Replicas
+	Limits      rules.Limits  // of requests; New sets Replicas
 	MaxClients  int           // limit of client connections; 0 means what the open files allow
 	IdleTimeout time.Duration // of HTTP connections
 	Origins     []string      // whose pages may use HTTP in a browser

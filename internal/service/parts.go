@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/metrics"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/server"
 	"github.com/dynamo-kv/dynamo/internal/server/grpckv"
@@ -177,7 +178,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	o := &s.options
 	p.client = s.peerClient()
 	p.Mux = mux.New(s.withTLS(listener), s.connectionLimits(), s.logger)
-	var tracer server.Tracer
+	var tracer rules.Tracer
 	if p.tracer != nil {
 		tracer = p.tracer
 	}

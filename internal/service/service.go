@@ -18,8 +18,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/metrics"
 	"github.com/dynamo-kv/dynamo/internal/replica"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
-	"github.com/dynamo-kv/dynamo/internal/server"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/users"
@@ -233,7 +233,7 @@ func (s *Service) Err() error {
 }
 
 // Limits returns the limits of requests.
-func (s *Service) Limits() server.Limits { return s.options.Limits }
+func (s *Service) Limits() rules.Limits { return s.options.Limits }
 
 // replicas returns the cluster's N, or the configured one before Start.
 func (s *Service) replicas() int {

@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/membership"
 	"github.com/dynamo-kv/dynamo/internal/metrics"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/space"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
@@ -94,9 +94,9 @@ func storing() []Setting {
 
 func requests() []Setting {
 	return []Setting{
-		setting("RequestTimeout", "request-timeout", 2*time.Second, between(server.MinTimeout, server.MaxTimeout),
+		setting("RequestTimeout", "request-timeout", 2*time.Second, between(rules.MinTimeout, rules.MaxTimeout),
 			"default timeout of requests, %s; writes of values above 64 KiB get 1s more for each MiB"),
-		setting("PeerTimeout", "peer-timeout", 300*time.Millisecond, atLeast(server.MinTimeout),
+		setting("PeerTimeout", "peer-timeout", 300*time.Millisecond, atLeast(rules.MinTimeout),
 			"time that a peer has to answer before the next one is asked, %s and at most RequestTimeout"),
 		setting("MaxValueBytes", "max-value-bytes", id.DefaultMaxValueBytes, between(1, id.MaxValueBytes),
 			"largest value, in bytes, %s"),

@@ -11,7 +11,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
@@ -65,16 +65,16 @@ func (s *service) admit(ctx context.Context, path string, message any) error {
 	return s.fail(ctx, &o, &q, refusal(q.Op, err))
 }
 
-// check returns a *server.Refused if a client may not make a call with this path.
+// check returns a *rules.Refused if a client may not make a call with this path.
 func (s *service) check(ctx context.Context, of *users.Session, path, keys string) error {
 	if of == nil {
 		return nil
 	}
 	need, ok := users.NeedOf(path)
 	if !ok {
-		return &server.Refused{Code: core.CodeForbidden, Message: "nobody may call " + path}
+		return &rules.Refused{Code: core.CodeForbidden, Message: "nobody may call " + path}
 	}
-	return server.Check(ctx, of, need, keys)
+	return rules.CheckAccess(ctx, of, need, keys)
 }
 
 // sessionOf returns a session for the client of a call.

@@ -5,7 +5,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -14,8 +14,8 @@ import (
 type encoder struct {
 	replies dynamov1.Replies
 	slots   []*slot
-	shown   []server.Shown // values of the latest read
-	scratch []byte         // memory for the contexts and clocks of the current message
+	shown   []rules.Shown // values of the latest read
+	scratch []byte        // memory for the contexts and clocks of the current message
 	// overloaded has the replies to rejected requests.
 	overloaded *refusals
 }
@@ -114,7 +114,7 @@ func (e *encoder) got(q *core.Request, r core.Result) *dynamov1.GetReply {
 }
 
 func (e *encoder) gotInto(s *slot, q *core.Request, r core.Result) {
-	e.shown = server.Show(e.shown[:0], r.Set)
+	e.shown = rules.Show(e.shown[:0], r.Set)
 	for i, v := range e.shown {
 		value := &s.value
 		if i > 0 {

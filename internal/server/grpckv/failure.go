@@ -10,7 +10,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // failure is a reply for a request that failed.
@@ -30,11 +30,11 @@ func newFailure(c core.Code, message string) *failure {
 // refusal returns the reply to a request that was not executed.
 func refusal(op core.Op, err error) *failure {
 	code := core.CodeInvalidRequest
-	if r, ok := errors.AsType[*server.Refused](err); ok {
+	if r, ok := errors.AsType[*rules.Refused](err); ok {
 		code = r.Code
 	}
 	f := newFailure(code, err.Error())
-	if server.IsWrite(op) {
+	if rules.IsWrite(op) {
 		f.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
 	}
 	return f
@@ -42,9 +42,9 @@ func refusal(op core.Op, err error) *failure {
 
 // failed returns the reply to a request that the backend did not complete.
 func failed(op core.Op, r core.Result) *failure {
-	f := newFailure(r.Code, server.Explain(op, r))
+	f := newFailure(r.Code, rules.Explain(op, r))
 	f.Replicas, f.Fallbacks, f.Required = uint32(r.Acknowledged), uint32(r.Fallbacks), uint32(r.Required)
-	if server.IsWrite(op) {
+	if rules.IsWrite(op) {
 		f.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
 		if r.Outcome == core.Unknown {
 			f.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_UNKNOWN

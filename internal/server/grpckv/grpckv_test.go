@@ -23,13 +23,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var testLimits = server.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 20, Timeout: 2 * time.Second}
+var testLimits = rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 20, Timeout: 2 * time.Second}
 
 // fake is a backend that returns a fixed result, or holds the requests of streams until
 // release.

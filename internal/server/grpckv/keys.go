@@ -7,7 +7,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // Keys handles a unary call.
@@ -31,12 +31,12 @@ func (s *service) Keys(ctx context.Context, m *dynamov1.KeysRequest) (*dynamov1.
 }
 
 // parseKeys returns a query that does not refer to the memory of the message.
-func (s *service) parseKeys(m *dynamov1.KeysRequest) (server.KeysQuery, error) {
+func (s *service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
 	quorum, err := quorumOf(m.Quorum)
 	if err != nil {
-		return server.KeysQuery{}, err
+		return rules.KeysQuery{}, err
 	}
-	q := server.KeysQuery{
+	q := rules.KeysQuery{
 		Prefix: bytes.Clone(m.Prefix), Limit: int(m.Limit), Cursor: string(m.Cursor),
 		Options: core.Options{R: int(m.R), Quorum: quorum}, Private: s.users != nil && len(m.Prefix) > 0,
 	}
@@ -44,7 +44,7 @@ func (s *service) parseKeys(m *dynamov1.KeysRequest) (server.KeysQuery, error) {
 }
 
 // listPage returns a page of keys, or a failure.
-func (s *service) listPage(ctx context.Context, q server.KeysQuery) (*dynamov1.KeysReply, core.Result, *failure) {
+func (s *service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.KeysReply, core.Result, *failure) {
 	if !s.lists.TryAcquire(1) {
 		r := overloaded()
 		return nil, r, failed(core.OpList, r)
@@ -88,7 +88,7 @@ func (t *session) beginKeys(ctx context.Context, r *dynamov1.Request, m *dynamov
 }
 
 // list executes a request for a page of keys.
-func (c *call) list(ctx context.Context, q server.KeysQuery) core.Flusher {
+func (c *call) list(ctx context.Context, q rules.KeysQuery) core.Flusher {
 	page, r, f := c.session.service.listPage(ctx, q)
 	c.endTrace(r)
 	if f != nil {
@@ -108,7 +108,7 @@ func (c *call) list(ctx context.Context, q server.KeysQuery) core.Flusher {
 // defaultTimeout returns the timeout of a request that sets none.
 func (s *service) defaultTimeout(q *core.Request) time.Duration {
 	if q.Op == core.OpList {
-		return server.KeysTimeout
+		return rules.KeysTimeout
 	}
 	return s.limits.DefaultTimeout(q)
 }

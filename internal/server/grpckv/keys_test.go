@@ -12,7 +12,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -58,14 +58,14 @@ func TestEndingValues(t *testing.T) {
 }
 
 // listed answers a query with its own fields as keys.
-func listed(_ context.Context, _ server.Backend, q server.KeysQuery) (server.KeysPage, core.Result, error) {
+func listed(_ context.Context, _ rules.Backend, q rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 	if q.Cursor == "bad" {
-		return server.KeysPage{}, core.Result{}, &server.Refused{Code: core.CodeInvalidRequest, Message: "the cursor is malformed"}
+		return rules.KeysPage{}, core.Result{}, &rules.Refused{Code: core.CodeInvalidRequest, Message: "the cursor is malformed"}
 	}
 	if q.Cursor == "down" {
-		return server.KeysPage{}, core.Result{Code: core.CodeQuorum, Required: 2}, nil
+		return rules.KeysPage{}, core.Result{Code: core.CodeQuorum, Required: 2}, nil
 	}
-	return server.KeysPage{Keys: [][]byte{q.Prefix, []byte(q.Timeout.String())}, Cursor: q.Cursor + "+"}, core.Result{Code: core.CodeOK}, nil
+	return rules.KeysPage{Keys: [][]byte{q.Prefix, []byte(q.Timeout.String())}, Cursor: q.Cursor + "+"}, core.Result{Code: core.CodeOK}, nil
 }
 
 func TestKeys(t *testing.T) {
@@ -94,7 +94,7 @@ func TestKeys(t *testing.T) {
 		page, err := kv.Keys(t.Context(), c.ask)
 		if c.reason == 0 {
 			for _, got := range []*dynamov1.KeysReply{page, streamed.GetKeys()} {
-				if err != nil || len(got.GetKeys()) != 2 || string(got.Keys[0]) != "p" || string(got.Keys[1]) != server.KeysTimeout.String() || string(got.Cursor) != "c+" {
+				if err != nil || len(got.GetKeys()) != 2 || string(got.Keys[0]) != "p" || string(got.Keys[1]) != rules.KeysTimeout.String() || string(got.Cursor) != "c+" {
 					t.Errorf("%s: %v, %v", name, got, err)
 				}
 			}
@@ -114,7 +114,7 @@ func TestKeys(t *testing.T) {
 func TestManyLists(t *testing.T) {
 	kv, s := start(t, &fake{result: found(dotted("v"))})
 	begun, release := make(chan struct{}), make(chan struct{})
-	s.list = func(ctx context.Context, b server.Backend, q server.KeysQuery) (server.KeysPage, core.Result, error) {
+	s.list = func(ctx context.Context, b rules.Backend, q rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 		begun <- struct{}{}
 		<-release
 		return listed(ctx, b, q)
@@ -158,10 +158,10 @@ func TestManyLists(t *testing.T) {
 func TestListsEndWithTheirSession(t *testing.T) {
 	s := newService(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	begun := make(chan struct{})
-	s.list = func(ctx context.Context, _ server.Backend, _ server.KeysQuery) (server.KeysPage, core.Result, error) {
+	s.list = func(ctx context.Context, _ rules.Backend, _ rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 		close(begun)
 		<-ctx.Done()
-		return server.KeysPage{}, core.Result{Code: core.CodeTimeout}, nil
+		return rules.KeysPage{}, core.Result{Code: core.CodeTimeout}, nil
 	}
 	session := unsent(s)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // The metadata of unary calls. A request in a stream has fields for both.
@@ -65,7 +65,7 @@ func incoming(ctx context.Context) (o requestInfo, traceparent string) {
 // name returns the request ID. It creates one if there is none.
 func (o *requestInfo) name() string {
 	if o.requestID == "" {
-		o.requestID = server.NewRequestID()
+		o.requestID = rules.NewRequestID()
 	}
 	return o.requestID
 }
@@ -112,7 +112,7 @@ func (s *service) logFailure(ctx context.Context, o *requestInfo, q *core.Reques
 		return
 	}
 	s.logger.LogAttrs(ctx, level, "request failed", o.attrs(q,
-		slog.String("key", string(q.Key.Bytes()[:min(q.Key.Len(), server.MaxLoggedPath)])),
+		slog.String("key", string(q.Key.Bytes()[:min(q.Key.Len(), rules.MaxLoggedPath)])),
 		slog.String("reason", f.Reason.String()), slog.String("outcome", f.Outcome.String()), slog.String("why", f.Message))...)
 }
 

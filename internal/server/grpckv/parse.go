@@ -1,14 +1,13 @@
 package grpckv
 
 import (
-	"fmt"
 	"math"
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -16,7 +15,7 @@ import (
 
 func (s *service) parseGet(q *core.Request, m *dynamov1.GetRequest) (err error) {
 	q.Op, q.Options.R = core.OpGet, int(m.R)
-	if q.Key, err = server.KeyOf(m.Key); err != nil {
+	if q.Key, err = rules.KeyOf(m.Key); err != nil {
 		return err
 	}
 	if m.BlockingRepair {
@@ -62,7 +61,7 @@ type write interface {
 
 func (s *service) parseWrite(q *core.Request, m write) (err error) {
 	q.Options.W, q.Options.Overwrite = int(m.GetW()), m.GetOverwrite()
-	if q.Key, err = server.KeyOf(m.GetKey()); err != nil {
+	if q.Key, err = rules.KeyOf(m.GetKey()); err != nil {
 		return err
 	}
 	if q.Options.Quorum, err = quorumOf(m.GetQuorum()); err != nil {
@@ -84,9 +83,9 @@ func parseContext(q *core.Request, token []byte) error {
 	}
 	c, err := version.DecodeContext(token)
 	if err != nil {
-		return &server.Refused{Code: core.CodeInvalidContext, Message: err.Error()}
+		return &rules.Refused{Code: core.CodeInvalidContext, Message: err.Error()}
 	}
-	q.Context, err = server.BindContext(c, q.Key)
+	q.Context, err = rules.BindContext(c, q.Key)
 	q.HasContext = err == nil
 	return err
 }
@@ -104,7 +103,7 @@ func quorumOf(k dynamov1.QuorumKind) (core.Quorum, error) {
 	case dynamov1.QuorumKind_QUORUM_KIND_STRICT:
 		return core.QuorumStrict, nil
 	}
-	return 0, invalidf("quorum is %d; it must be between 0 and %d: as configured, sloppy, strict, local or each", k, dynamov1.QuorumKind_QUORUM_KIND_EACH)
+	return 0, rules.Invalidf("quorum is %d; it must be between 0 and %d: as configured, sloppy, strict, local or each", k, dynamov1.QuorumKind_QUORUM_KIND_EACH)
 }
 
 func writeIDOf(b []byte) (w version.WriteID, err error) {
@@ -112,10 +111,10 @@ func writeIDOf(b []byte) (w version.WriteID, err error) {
 		return w, nil
 	}
 	if copy(w[:], b) != len(b) || len(b) != len(w) {
-		return version.WriteID{}, invalidf("the write ID has %d bytes; it must have %d or none", len(b), len(w))
+		return version.WriteID{}, rules.Invalidf("the write ID has %d bytes; it must have %d or none", len(b), len(w))
 	}
 	if w.IsZero() {
-		return w, invalidf("the write ID is all zeros, which means no write ID; use a random one")
+		return w, rules.Invalidf("the write ID is all zeros, which means no write ID; use a random one")
 	}
 	return w, nil
 }
@@ -126,10 +125,6 @@ func (s *service) timeoutOf(q *core.Request, ns uint64) (time.Duration, error) {
 	if ns == 0 {
 		return s.defaultTimeout(q), nil
 	}
-	d := time.Duration(min(ns, uint64(2*server.MaxTimeout))) // avoids an overflow; the limit is still too long
-	return d, server.CheckTimeout(d)
-}
-
-func invalidf(format string, args ...any) error {
-	return &server.Refused{Code: core.CodeInvalidRequest, Message: fmt.Sprintf(format, args...)}
+	d := time.Duration(min(ns, uint64(2*rules.MaxTimeout))) // avoids an overflow; the limit is still too long
+	return d, rules.CheckTimeout(d)
 }

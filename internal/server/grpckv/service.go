@@ -12,16 +12,16 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
 // Backend executes requests that the service has parsed and checked.
 type Backend interface {
-	// Do executes q, as described at server.Backend.
+	// Do executes q, as described at rules.Backend.
 	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
 	// Refuses returns the code with which the backend would refuse a request at the moment.
-	// See server.Backend.
+	// See rules.Backend.
 	Refuses(op core.Op, key core.Key) core.Code
 	// Status returns a snapshot that the caller may change.
 	Status() core.ClusterStatus
@@ -36,9 +36,9 @@ type Backend interface {
 // Options has the options of the service.
 type Options struct {
 	Backend Backend
-	Limits  server.Limits
+	Limits  rules.Limits
 	// Tracer starts the traces of requests. nil means no traces.
-	Tracer server.Tracer
+	Tracer rules.Tracer
 	// Users says what clients may do. nil means that they may do everything.
 	Users *users.Guard
 	// Stopping is closed some time before the node closes its connections. From then on
@@ -58,9 +58,9 @@ type service struct {
 	dynamov1.UnimplementedListsServer
 	dynamov1.UnimplementedTypesServer
 	backend Backend
-	limits  server.Limits
-	tracer  server.Tracer // nil if requests are not traced
-	users   *users.Guard  // nil if there are no users
+	limits  rules.Limits
+	tracer  rules.Tracer // nil if requests are not traced
+	users   *users.Guard // nil if there are no users
 	logger  *slog.Logger
 	memory  memory
 
@@ -68,7 +68,7 @@ type service struct {
 	connections Connections          // may be nil
 	clock       func() time.Duration // may be nil
 
-	list  server.Lister
+	list  rules.Lister
 	lists *semaphore.Weighted // limits concurrent calls of list
 
 	overloaded *refusals     // replies to rejected requests
@@ -106,7 +106,7 @@ func newService(o Options) *service {
 	s := &service{
 		backend: o.Backend, limits: o.Limits, tracer: o.Tracer, users: o.Users, logger: o.Logger, overloaded: newRefusals(),
 		stopping: o.Stopping, connections: o.Connections, clock: o.Clock, open: sessions{all: map[*session]struct{}{}},
-		list: server.ListKeys, lists: semaphore.NewWeighted(maxLists),
+		list: rules.ListKeys, lists: semaphore.NewWeighted(maxLists),
 	}
 	s.framed = frame.NewServer(s.serveFrames)
 	return s
@@ -201,7 +201,7 @@ func (s *service) callTimeout(ctx context.Context, q *core.Request) time.Duratio
 		margin = maxSeenMargin
 	}
 	left := time.Until(deadline)
-	return min(left-min(margin, left/10), server.MaxTimeout)
+	return min(left-min(margin, left/10), rules.MaxTimeout)
 }
 
 // overloaded returns the result of a request that is refused because of overload.

@@ -11,7 +11,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // idle returns a session that neither receives nor sends.
@@ -111,7 +111,7 @@ func TestMalformedMessagesDoNotWait(t *testing.T) {
 }
 
 // TestCallTimeout checks the timeout of a unary call: its deadline minus a margin, at most
-// server.MaxTimeout, or the default of the node.
+// rules.MaxTimeout, or the default of the node.
 func TestCallTimeout(t *testing.T) {
 	s := idle().service
 	small, large := &core.Request{Value: []byte("v")}, &core.Request{Value: make([]byte, 3<<20)}
@@ -122,7 +122,7 @@ func TestCallTimeout(t *testing.T) {
 		t.Errorf("without a deadline the timeout of a write of 3 MiB is %v", got)
 	}
 	for _, test := range []struct{ left, most time.Duration }{
-		{time.Hour, server.MaxTimeout},
+		{time.Hour, rules.MaxTimeout},
 		{10 * time.Second, 10*time.Second - maxMargin},
 		{10 * time.Millisecond, 9 * time.Millisecond},
 		{-time.Second, 0},

@@ -17,6 +17,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
@@ -267,7 +268,7 @@ func (s *service) read(q *core.Request, r *dynamov1.Request) (time.Duration, err
 		return 0, err
 	}
 	if r.Repeat < 0 || r.Repeat > dynamov1.RepeatKind_REPEAT_KIND_NAMED {
-		return 0, invalidf("repeat is %d; it must be between 0 and %d", r.Repeat, dynamov1.RepeatKind_REPEAT_KIND_NAMED)
+		return 0, rules.Invalidf("repeat is %d; it must be between 0 and %d", r.Repeat, dynamov1.RepeatKind_REPEAT_KIND_NAMED)
 	}
 	if !q.Options.WriteID.IsZero() {
 		q.Options.Repeat = core.Repeat(r.Repeat) // the numbers are the same
@@ -292,7 +293,7 @@ func (s *service) parse(q *core.Request, r *dynamov1.Request) error {
 		return s.parseUpdate(q, op.Update)
 	}
 	q.Op = core.OpGet // so that the failure has no outcome of a write
-	return invalidf("the request has no known operation; it must have get, put, delete, keys, fields or update")
+	return rules.Invalidf("the request has no known operation; it must have get, put, delete, keys, fields or update")
 }
 
 // Take implements core.ResultReceiver. It gets the result of the call.

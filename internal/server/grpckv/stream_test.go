@@ -21,7 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -378,7 +378,7 @@ func FuzzStream(f *testing.F) {
 				t.Fatalf("the backend got an invalid request: %v", err)
 			}
 		}
-		if err := server.CheckTimeout(b.timeout); len(b.asked) > 0 && err != nil {
+		if err := rules.CheckTimeout(b.timeout); len(b.asked) > 0 && err != nil {
 			t.Fatal(err)
 		}
 		if n := s.memory.held.Load(); n != 0 {

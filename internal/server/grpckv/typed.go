@@ -11,7 +11,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -37,7 +37,7 @@ func (s *service) Update(ctx context.Context, m *dynamov1.UpdateRequest) (*dynam
 
 func (s *service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) (err error) {
 	q.Op, q.Options.R, q.Options.Typed = core.OpGet, int(m.R), true
-	if q.Key, err = server.KeyOf(m.Key); err != nil {
+	if q.Key, err = rules.KeyOf(m.Key); err != nil {
 		return err
 	}
 	if q.Options.Quorum, err = quorumOf(m.Quorum); err != nil {
@@ -48,7 +48,7 @@ func (s *service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) (err e
 
 func (s *service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) (err error) {
 	q.Op, q.Options.W = core.OpUpdate, int(m.W)
-	if q.Key, err = server.KeyOf(m.Key); err != nil {
+	if q.Key, err = rules.KeyOf(m.Key); err != nil {
 		return err
 	}
 	if q.Options.Quorum, err = quorumOf(m.Quorum); err != nil {
@@ -62,7 +62,7 @@ func (s *service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) (err e
 		u.Changes[i] = types.Change{Action: actionOf(c.GetAction()), Field: c.GetField(), Value: c.GetValue(), Number: c.GetNumber()}
 	}
 	if err := u.Check(); err != nil {
-		return invalidf("%v", err)
+		return rules.Invalidf("%v", err)
 	}
 	q.Value = u.Encode()
 	return s.limits.Check(q)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -249,7 +249,7 @@ func (c *call) fail(line string) {
 // failRequest makes the failure of a request the reply.
 func (c *call) failRequest(op core.Op, r *core.Result) {
 	line := failureOf(op, *r)
-	if c.keys > 1 && server.IsWrite(op) {
+	if c.keys > 1 && rules.IsWrite(op) {
 		line += "; the other keys of the command may have been written"
 	}
 	c.fail(line)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/credentials"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
@@ -104,7 +104,7 @@ func (t *session) authenticate(name, secret string) string {
 		return errWrongPass
 	}
 	access := t.newAccess(credentials.Credentials{Name: name, Secret: secret}.Authorization())
-	if err := server.Check(t.ctx, access, t.server.needs.user, ""); err != nil {
+	if err := rules.CheckAccess(t.ctx, access, t.server.needs.user, ""); err != nil {
 		if line := refusalOf(err); line != errNoAuth {
 			return line
 		}

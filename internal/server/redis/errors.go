@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // Errors that clients recognize by their text.
@@ -25,8 +25,8 @@ const ifUnknown = "the command may still take effect; read the key before you re
 // failureOf returns the error line for a request that failed. Several clients repeat a command after an error with
 // LOADING, CLUSTERDOWN or TRYAGAIN, so only requests without an effect get these.
 func failureOf(op core.Op, r core.Result) string {
-	message := server.ExplainTo(op, r, ifUnknown)
-	if server.IsWrite(op) && r.Outcome == core.Unknown {
+	message := rules.ExplainTo(op, r, ifUnknown)
+	if rules.IsWrite(op) && r.Outcome == core.Unknown {
 		return "ERR " + r.Code.String() + ": " + message
 	}
 	switch r.Code {
@@ -47,7 +47,7 @@ func failureOf(op core.Op, r core.Result) string {
 
 // refusalOf returns the error line for a request that the node does not execute.
 func refusalOf(err error) string {
-	refused, ok := errors.AsType[*server.Refused](err)
+	refused, ok := errors.AsType[*rules.Refused](err)
 	if !ok {
 		return "ERR " + err.Error()
 	}

@@ -7,7 +7,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
@@ -50,7 +50,7 @@ func (t *session) check(c *call, args [][]byte) string {
 		return errInTransaction
 	}
 	for arg := range cmd.keysIn(args) {
-		key, err := server.KeyOf(arg)
+		key, err := rules.KeyOf(arg)
 		if err == nil && t.access != nil {
 			err = t.mayUse(cmd, key)
 		}
@@ -108,16 +108,16 @@ func newNeeds() needs {
 	}
 }
 
-// allows returns a *server.Refused if the client lacks a right for a key, or for all keys with a prefix.
+// allows returns a *rules.Refused if the client lacks a right for a key, or for all keys with a prefix.
 func (t *session) allows(need users.Need, keys string) error {
-	err := server.Check(t.ctx, t.access, need, keys)
-	if refused, ok := errors.AsType[*server.Refused](err); ok && refused.Code == core.CodeUnauthenticated {
+	err := rules.CheckAccess(t.ctx, t.access, need, keys)
+	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeUnauthenticated {
 		t.in.stranger = true // the user was removed
 	}
 	return err
 }
 
-// mayUse returns a *server.Refused if the client may not use a command with a key.
+// mayUse returns a *rules.Refused if the client may not use a command with a key.
 func (t *session) mayUse(cmd *command, key core.Key) error {
 	if cmd.flags&reads != 0 {
 		if err := t.allows(t.server.needs.read, key.String()); err != nil {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -69,11 +69,11 @@ func (c *call) list(pattern []byte, read func(*listing)) {
 }
 
 // page returns a page of keys that match. ok is false if that has failed.
-func (l *listing) page(q server.KeysQuery) (page server.KeysPage, ok bool) {
+func (l *listing) page(q rules.KeysQuery) (page rules.KeysPage, ok bool) {
 	t := l.call.session
-	q.Prefix, q.Timeout = l.prefix, server.KeysTimeout
+	q.Prefix, q.Timeout = l.prefix, rules.KeysTimeout
 	q.Private = t.access != nil && len(l.prefix) > 0
-	page, result, err := server.ListKeys(t.ctx, t.server.backend, q)
+	page, result, err := rules.ListKeys(t.ctx, t.server.backend, q)
 	switch {
 	case err != nil:
 		l.call.fail(refusalOf(err))
@@ -127,7 +127,7 @@ func scan(c *call, args [][]byte) {
 
 // scan replies with about count keys, and the cursor of the next ones. Keys are in the order of their positions.
 func (l *listing) scan(begin uint64, count int) {
-	q := server.KeysQuery{Limit: count + 1}
+	q := rules.KeysQuery{Limit: count + 1}
 	if q.After = l.call.session.server.bookmarks.find(begin); q.After.IsZero() && begin > 0 {
 		q.Limit = 0 // the partition is read again
 		st := l.call.session.server.backend.Status()
@@ -150,14 +150,14 @@ func (l *listing) scan(begin uint64, count int) {
 		if found, next = cut(found, count); next > 0 || page.Cursor == "" {
 			break
 		}
-		if at, inside := server.CursorPosition(page.Cursor); uint64(at>>cursorShift) > begin {
+		if at, inside := rules.CursorPosition(page.Cursor); uint64(at>>cursorShift) > begin {
 			next = uint64(at >> cursorShift)
 			if inside {
 				found = before(found, next)
 			}
 			break
 		}
-		q = server.KeysQuery{Cursor: page.Cursor, Limit: q.Limit}
+		q = rules.KeysQuery{Cursor: page.Cursor, Limit: q.Limit}
 	}
 	if len(found) > 0 && next > 0 {
 		l.call.session.server.bookmarks.add(next, found[len(found)-1])
@@ -243,7 +243,7 @@ func writeKeys(w *writer, keys [][]byte) {
 
 // all calls f with each page of the keys that match. It returns false if that has failed, or f has returned false.
 func (l *listing) all(f func([][]byte) bool) bool {
-	var q server.KeysQuery
+	var q rules.KeysQuery
 	for {
 		page, ok := l.page(q)
 		if !ok || !f(l.filter(page.Keys)) {
@@ -292,7 +292,7 @@ func randomKey(c *call, _ [][]byte) {
 	c.list(nil, func(l *listing) {
 		var found []byte
 		random := core.NewKey(strconv.FormatUint(rand.Uint64(), 36))
-		for _, q := range []server.KeysQuery{{After: random, Limit: 1}, {Limit: 1}} { // then from the beginning
+		for _, q := range []rules.KeysQuery{{After: random, Limit: 1}, {Limit: 1}} { // then from the beginning
 			for found == nil {
 				page, ok := l.page(q)
 				if !ok {
@@ -304,7 +304,7 @@ func randomKey(c *call, _ [][]byte) {
 				if page.Cursor == "" {
 					break
 				}
-				q = server.KeysQuery{Cursor: page.Cursor, Limit: 1}
+				q = rules.KeysQuery{Cursor: page.Cursor, Limit: 1}
 			}
 		}
 		c.reply = func(_ *call, w *writer) {

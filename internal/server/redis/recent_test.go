@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // recorder is a backend in which each key has a value. It notes the requests whose contexts do not cover the latest
 // write of their key.
 type recorder struct {
-	server.Backend
+	rules.Backend
 
 	mu       sync.Mutex // guards the fields below
 	stored   map[string]version.Siblings
@@ -79,7 +79,7 @@ func withRecorder(t *testing.T, test func(c *recorded)) {
 		b := &recorder{stored: map[string]version.Siblings{}}
 		s := New(Options{
 			Backend: b, Logger: slog.New(slog.DiscardHandler),
-			Limits: server.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
+			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 		})
 		here, there := net.Pipe()
 		var all sync.WaitGroup

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // busy is a backend that refuses some requests as overloaded.
 type busy struct {
-	server.Backend
+	rules.Backend
 	refusals atomic.Int32 // how many it still refuses
 }
 
@@ -39,7 +39,7 @@ func TestOverload(t *testing.T) {
 	b := &busy{}
 	s := New(Options{
 		Backend: b, Logger: slog.New(slog.DiscardHandler),
-		Limits: server.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
+		Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 	})
 	here, there := net.Pipe()
 	done := make(chan struct{})

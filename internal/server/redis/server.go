@@ -11,13 +11,13 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
 // Backend executes the requests of commands.
 type Backend interface {
-	server.Backend
+	rules.Backend
 	// Begin queues q, which Process executes like Do. It passes the reply to to, before it returns or later.
 	Begin(q *core.Request, timeout time.Duration, to core.ResultReceiver)
 	// Process executes what Begin has queued.
@@ -34,8 +34,8 @@ type Connections interface {
 // Options has the options of a Server.
 type Options struct {
 	Backend     Backend
-	Limits      server.Limits
-	Tracer      server.Tracer // nil: no traces
+	Limits      rules.Limits
+	Tracer      rules.Tracer  // nil: no traces
 	Users       *users.Guard  // nil: clients may do everything
 	Connections Connections   // may be nil
 	Version     string        // of the program
@@ -48,10 +48,10 @@ type Options struct {
 // Server serves clients of Redis. It is safe for concurrent use.
 type Server struct {
 	backend     Backend
-	limits      server.Limits
-	tracer      server.Tracer // nil if requests are not traced
-	users       *users.Guard  // nil if there are no users
-	connections Connections   // may be nil
+	limits      rules.Limits
+	tracer      rules.Tracer // nil if requests are not traced
+	users       *users.Guard // nil if there are no users
+	connections Connections  // may be nil
 	version     string
 	inMemory    bool
 	maxMemory   int64

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // stepper is a connection to a server whose requests wait until the test answers them.
 type stepper struct {
-	server.Backend
+	rules.Backend
 
 	t       *testing.T
 	server  *Server
@@ -47,7 +47,7 @@ func withStepper(t *testing.T, test func(b *stepper)) {
 		b := &stepper{t: t, conn: here, replies: bufio.NewReader(here), waiting: make(chan *core.Request, 2*maxKeysAtOnce)}
 		b.server = New(Options{
 			Backend: b, Logger: slog.New(slog.DiscardHandler),
-			Limits: server.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
+			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 		})
 		go b.server.serve(there, true)
 		test(b)

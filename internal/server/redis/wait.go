@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -71,9 +71,9 @@ func wait(c *call, args [][]byte) {
 	}
 	if needed := min(int(wanted)+1, replicas); needed > copies && w.count == 1 {
 		r := c.add(w.key)
-		r.optional, r.timeout = true, server.MaxTimeout
+		r.optional, r.timeout = true, rules.MaxTimeout
 		if timeout > 0 {
-			r.timeout = min(r.timeout, time.Duration(min(timeout, server.MaxTimeout.Milliseconds()))*time.Millisecond)
+			r.timeout = min(r.timeout, time.Duration(min(timeout, rules.MaxTimeout.Milliseconds()))*time.Millisecond)
 		}
 		r.Op, r.Context, r.HasContext = core.OpGet, w.context, true
 		r.Options.R, r.Options.Repair, r.Options.Typed = needed, core.RepairBlocking, true

@@ -19,7 +19,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/server"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -167,7 +167,7 @@ func redisShapes(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	b.status.Layouts = core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
-	s := redis.New(redis.Options{Backend: b, Limits: server.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 20, Timeout: time.Minute}, Logger: slog.New(slog.DiscardHandler)})
+	s := redis.New(redis.Options{Backend: b, Limits: rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 20, Timeout: time.Minute}, Logger: slog.New(slog.DiscardHandler)})
 	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -241,7 +241,7 @@ func (b *recorder) call(name string) {
 	b.name = name
 }
 
-// Do implements server.Backend.
+// Do implements rules.Backend.
 func (b *recorder) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -279,8 +279,8 @@ func (b *recorder) Begin(q *core.Request, timeout time.Duration, to core.ResultR
 // Process implements redis.Backend.
 func (b *recorder) Process() {}
 
-// Refuses implements server.Backend.
+// Refuses implements rules.Backend.
 func (b *recorder) Refuses(core.Op, core.Key) core.Code { return core.CodeOK }
 
-// Status implements server.Backend.
+// Status implements rules.Backend.
 func (b *recorder) Status() core.ClusterStatus { return b.status }

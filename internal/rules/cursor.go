@@ -1,4 +1,4 @@
-package server
+package rules
 
 import (
 	"encoding/base64"
@@ -63,7 +63,7 @@ func parseCursor(text string, prefix []byte, l *ring.Layout) (place, error) {
 	if text == "" {
 		return place{}, nil
 	}
-	damaged := invalidf("the cursor is damaged, or belongs to another prefix; use it as it was returned, with the same prefix")
+	damaged := Invalidf("the cursor is damaged, or belongs to another prefix; use it as it was returned, with the same prefix")
 	body, sum, ok := decodeCursor(text)
 	if !ok || cursorSum(body, prefix) != sum {
 		return place{}, damaged
@@ -77,7 +77,7 @@ func parseCursor(text string, prefix []byte, l *ring.Layout) (place, error) {
 		return p, nil
 	}
 	if first, _ := l.Range(p.partition); first != at {
-		return place{}, invalidf("the cursor belongs to another cluster, which has more partitions")
+		return place{}, Invalidf("the cursor belongs to another cluster, which has more partitions")
 	}
 	return p, nil
 }

@@ -1,4 +1,4 @@
-package server
+package rules
 
 import (
 	"bytes"
@@ -36,14 +36,6 @@ func Show(out []Shown, set version.Siblings) []Shown {
 		out = append(out, Shown{Data: v.Data, Clock: set.ClockOf(i), Timestamp: v.Timestamp, Expires: v.Expires})
 	}
 	return out
-}
-
-// sizeOf returns the number of bytes of all values.
-func sizeOf(shown []Shown) (n int64) {
-	for i := range shown {
-		n += int64(len(shown[i].Data))
-	}
-	return n
 }
 
 // find returns the value with these bytes, or nil if there is none.

@@ -1,4 +1,4 @@
-package server
+package rules
 
 import (
 	"fmt"
@@ -42,7 +42,8 @@ type Refused struct {
 // Error returns the message.
 func (r *Refused) Error() string { return r.Message }
 
-func invalidf(format string, args ...any) error {
+// Invalidf returns a *Refused for an invalid request.
+func Invalidf(format string, args ...any) error {
 	return &Refused{Code: core.CodeInvalidRequest, Message: fmt.Sprintf(format, args...)}
 }
 
@@ -51,7 +52,7 @@ func invalidf(format string, args ...any) error {
 // with CheckReplicas.
 func (l Limits) Check(q *core.Request) error {
 	if len(q.Value) > l.MaxValueBytes {
-		return l.tooLarge()
+		return l.TooLarge()
 	}
 	if q.Options.R != 0 {
 		if err := l.CheckReplicas("r", q.Options.R); err != nil {
@@ -73,7 +74,7 @@ func KeyOf[T string | []byte](given T) (core.Key, error) {
 	case err == nil:
 		return key, nil
 	case len(given) == 0:
-		return key, invalidf("the key is empty; it must have 1 to %d bytes", id.MaxKeyBytes)
+		return key, Invalidf("the key is empty; it must have 1 to %d bytes", id.MaxKeyBytes)
 	}
 	return key, &Refused{Code: core.CodeTooLarge, Message: err.Error()}
 }
@@ -81,7 +82,7 @@ func KeyOf[T string | []byte](given T) (core.Key, error) {
 // CheckReplicas returns an error if n is not allowed as r or w of a request.
 func (l Limits) CheckReplicas(name string, n int) error {
 	if most := l.Replicas(); n < 1 || n > most {
-		return invalidf("%s is %d; it must be between 1 and %d, the number of replicas of a key in this cluster", name, n, most)
+		return Invalidf("%s is %d; it must be between 1 and %d, the number of replicas of a key in this cluster", name, n, most)
 	}
 	return nil
 }
@@ -89,7 +90,7 @@ func (l Limits) CheckReplicas(name string, n int) error {
 // CheckTimeout returns an error if d is not allowed as the timeout of a request.
 func CheckTimeout(d time.Duration) error {
 	if d < MinTimeout || d > MaxTimeout {
-		return invalidf("the timeout is %v; it must be between %v and %v", d, MinTimeout, MaxTimeout)
+		return Invalidf("the timeout is %v; it must be between %v and %v", d, MinTimeout, MaxTimeout)
 	}
 	return nil
 }
@@ -117,27 +118,38 @@ func ParseContext(token string, key core.Key) (version.Clock, error) {
 func checkCausality(q *core.Request) error {
 	switch {
 	case !IsWrite(q.Op) && q.Options.Overwrite:
-		return invalidf("overwrite is only allowed for writes")
+		return Invalidf("overwrite is only allowed for writes")
 	case q.Op != core.OpPut && q.Op != core.OpUpdate && q.Options.Expires != 0:
-		return invalidf("ttl and expires are only allowed for puts")
+		return Invalidf("ttl and expires are only allowed for puts")
 	case q.Op == core.OpList && q.Options.Repair == core.RepairBlocking:
-		return invalidf("repair=blocking is only allowed for reads of a single key")
+		return Invalidf("repair=blocking is only allowed for reads of a single key")
 	case q.Op != core.OpGet && q.Options.Repair == core.RepairBlocking:
-		return invalidf("repair=blocking is only allowed for reads; W replicas have stored a write when it returns")
+		return Invalidf("repair=blocking is only allowed for reads; W replicas have stored a write when it returns")
 	case q.Options.Repair == core.RepairBlocking && q.Options.Quorum == core.QuorumSloppy:
-		return invalidf("repair=blocking and quorum=sloppy contradict each other: " +
+		return Invalidf("repair=blocking and quorum=sloppy contradict each other: " +
 			"only owners vote in a blocking read; use one of them")
 	case q.HasContext && q.Options.Overwrite:
-		return invalidf("a context and overwrite contradict each other: " +
+		return Invalidf("a context and overwrite contradict each other: " +
 			"a context replaces the versions that the client has read, and overwrite replaces all stored versions; use one of them")
 	case q.Op == core.OpDelete && !q.HasContext && !q.Options.Overwrite:
-		return invalidf("a delete needs a context, which deletes the versions that the client has read, " +
+		return Invalidf("a delete needs a context, which deletes the versions that the client has read, " +
 			"or overwrite, which deletes all stored versions")
 	}
 	return nil
 }
 
-func (l Limits) tooLarge() error {
+// TooLarge returns the *Refused for a value above the limit.
+func (l Limits) TooLarge() error {
 	return &Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("the value has more than %d bytes, "+
 		"the limit of this node (MaxValueBytes)", l.MaxValueBytes)}
+}
+
+// WriteIDFrom returns the write ID of an idempotency key, or a *Refused. See
+// version.WriteIDFrom.
+func WriteIDFrom(key string) (version.WriteID, error) {
+	w, err := version.WriteIDFrom(key)
+	if err != nil {
+		return w, Invalidf("%v", err)
+	}
+	return w, nil
 }

@@ -1,4 +1,4 @@
-package server
+package rules
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxPageKeys and maxPageBytes limit the keys of a page. gRPC clients accept messages of 4 MiB.
+	// maxPageKeys and MaxPageBytes limit the keys of a page. gRPC clients accept messages of 4 MiB.
 	maxPageKeys  = 1 << 15
-	maxPageBytes = 2 << 20
+	MaxPageBytes = 2 << 20
 
 	// pageTime is the time after which a page ends, even if it has few keys. Half of the query's timeout
 	// also ends it, so that the requests that are under way can end.
@@ -53,9 +53,9 @@ type Lister func(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Re
 func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Result, error) {
 	switch {
 	case len(q.Prefix) > id.MaxKeyBytes:
-		return KeysPage{}, core.Result{}, invalidf("the prefix has %d bytes; a key has at most %d", len(q.Prefix), id.MaxKeyBytes)
+		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; a key has at most %d", len(q.Prefix), id.MaxKeyBytes)
 	case q.Limit < 0:
-		return KeysPage{}, core.Result{}, invalidf("limit is %d; it must be at least 1", q.Limit)
+		return KeysPage{}, core.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
 	}
 	st := b.Status()
 	l := st.Layouts.Reading()
@@ -77,7 +77,7 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 	w := &walk{
 		backend: b, query: &q, layout: l, now: now.UnixNano(),
 		until: now.Add(min(pageTime, q.Timeout/2)), deadline: now.Add(q.Timeout),
-		room: room{keys: maxPageKeys, bytes: maxPageBytes},
+		room: room{keys: maxPageKeys, bytes: MaxPageBytes},
 	}
 	if q.Limit != 0 {
 		w.room.keys = min(q.Limit, maxPageKeys)

@@ -1,4 +1,4 @@
-package server
+package rules
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 )
 
-// Backend executes requests that the server has parsed and checked.
+// Backend executes requests that a server has parsed and checked.
 type Backend interface {
 	// Do executes q, which Limits.Check has accepted. It returns when timeout has passed or
 	// ctx has ended, or earlier. The code of the result says how the request ended. The

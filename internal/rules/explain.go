@@ -1,0 +1,49 @@
+package rules
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+)
+
+// IsWrite reports whether a request can change a key, so that its failure has an outcome.
+func IsWrite(op core.Op) bool {
+	return op == core.OpPut || op == core.OpDelete || op == core.OpRestore || op == core.OpUpdate
+}
+
+// Explain returns a sentence that says why a request failed and what the client can do.
+func Explain(op core.Op, r core.Result) string {
+	return ExplainTo(op, r, "read the key, or repeat the write with the same idempotency key")
+}
+
+// ExplainTo is Explain for a protocol with other advice for writes whose outcome is unknown.
+func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
+	message := r.Code.Info().Message
+	if !strings.Contains(message, "{") {
+		return message
+	}
+	verb := "answered"
+	if IsWrite(op) {
+		verb = "acknowledged"
+	}
+	replicas := fmt.Sprintf("%d of %d replicas %s", r.Acknowledged, r.Required, verb)
+	if r.Required == 0 { // it is not known how many have
+		replicas = "no result"
+	}
+	return strings.NewReplacer(
+		"{replicas}", replicas,
+		"{outcome}", outcomeText(op, r.Outcome, ifUnknown),
+	).Replace(message)
+}
+
+// outcomeText returns a text about the outcome of a failed write.
+func outcomeText(op core.Op, o core.Outcome, ifUnknown string) string {
+	switch {
+	case !IsWrite(op):
+		return ""
+	case o == core.NotWritten:
+		return "; nothing was written"
+	}
+	return "; the outcome is unknown: " + ifUnknown
+}
