@@ -26,6 +26,8 @@ func TestConformanceCompressed(t *testing.T) {
 
 func everyone(string) bool { return true }
 
+func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, &loopback{}) }
+
 // loopback creates transports that listen on the loopback interface.
 type loopback struct {
 	transporttest.Names

@@ -24,6 +24,8 @@ func TestConformance(t *testing.T) {
 	transporttest.Run(t, func(testing.TB) transporttest.Network { return &loopback{} })
 }
 
+func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, &loopback{}) }
+
 // loopback creates transports that listen on the loopback interface.
 type loopback struct{ transporttest.Names }
 

@@ -1,4 +1,4 @@
-package grpcstream
+package transporttest
 
 import (
 	"fmt"
@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // benchNode is one end of a benchmark. It answers requests, and passes replies to the
 // waiting caller.
 type benchNode struct {
-	t      *Transport
+	t      transport.Transport
 	peer   string // address of the other node
 	mono   func() time.Duration
 	failed atomic.Int64
@@ -28,45 +29,42 @@ func (n *benchNode) Deliver(e *core.Envelope) {
 	}
 	reply := core.Envelope{
 		From: e.To, To: e.From, Cluster: e.Cluster, Req: e.Req, Reply: true, Partition: e.Partition,
-		Deadline: n.mono() + time.Second, Msg: &core.Applied{},
+		Deadline: n.mono() + patience, Msg: &core.Applied{},
 	}
-	if !n.t.Send(n.peer, &reply) {
+	if !n.t.Queue(n.peer, &reply) {
 		n.failed.Add(1)
 	}
 }
 
-func (*benchNode) Process() {}
+func (n *benchNode) Process() { n.t.Flush(n.peer) }
 
 func (n *benchNode) SendFailed(*core.Envelope) { n.failed.Add(1) }
 
-func newBenchNode(b *testing.B, callers int) (*benchNode, string) {
+func newBenchNode(b *testing.B, network Network, callers int) (*benchNode, string) {
 	b.Helper()
 	began := time.Now()
 	n := &benchNode{mono: func() time.Duration { return time.Since(began) }}
 	for range callers {
 		n.wait = append(n.wait, make(chan struct{}, 1))
 	}
-	var err error
-	if n.t, err = New(Options{Self: "n1", Handler: n, Mono: n.mono}); err != nil {
-		b.Fatal(err)
-	}
+	var addr string
+	n.t, addr = network.Start(b, "", n, n.mono)
 	b.Cleanup(func() { _ = n.t.Close() })
-	return n, serve(b, n.t, "")
+	return n, addr
 }
 
-// BenchmarkRoundTrip measures an Apply to another node and its reply. Both nodes are in
-// this process and use the loopback interface.
-func BenchmarkRoundTrip(b *testing.B) {
+// RoundTrip measures an Apply to another node and its reply. Both nodes are in this process.
+func RoundTrip(b *testing.B, network Network) {
 	for _, size := range []int{100, 1024} {
 		for _, callers := range []int{1, 8, 64} {
-			b.Run(fmt.Sprintf("value=%d/callers=%d", size, callers), func(b *testing.B) { roundTrips(b, size, callers) })
+			b.Run(fmt.Sprintf("value=%d/callers=%d", size, callers), func(b *testing.B) { roundTrips(b, network, size, callers) })
 		}
 	}
 }
 
-func roundTrips(b *testing.B, size, callers int) {
-	near, nearAddr := newBenchNode(b, callers)
-	far, farAddr := newBenchNode(b, callers)
+func roundTrips(b *testing.B, network Network, size, callers int) {
+	near, nearAddr := newBenchNode(b, network, callers)
+	far, farAddr := newBenchNode(b, network, callers)
 	near.peer, far.peer = farAddr, nearAddr
 	actor := version.Actor{Node: "node-1", Epoch: version.Epoch{Start: 1 << 60, Seq: 12}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{
@@ -77,9 +75,10 @@ func roundTrips(b *testing.B, size, callers int) {
 	call := func(caller int) {
 		e := core.Envelope{
 			From: "n1", To: "n2", Cluster: 1 << 60, Req: core.ReqID(caller),
-			Deadline: near.mono() + time.Second, Msg: apply,
+			Deadline: near.mono() + patience, Msg: apply,
 		}
-		if near.t.Send(farAddr, &e) {
+		if near.t.Queue(farAddr, &e) {
+			near.t.Flush(farAddr)
 			<-near.wait[caller]
 		} else {
 			near.failed.Add(1)
