@@ -27,6 +27,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rpc"
 	"github.com/dynamo-kv/dynamo/internal/service"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
@@ -173,8 +174,8 @@ func TestClientsAreNoNodes(t *testing.T) {
 
 	hint := `{"original_node":"n2",` + forged[1:]
 	for path, body := range map[string]string{
-		httpjson.GetPath: `{"key":"k"}`, httpjson.PutPath: forged, httpjson.HintPath: hint, httpjson.GossipPath: `{"from_node":"alice","members":[]}`,
-		httpjson.SyncPath: `{}`, httpjson.HelloPath: "", httpjson.EnvelopesPath: `{"from":"n2"}`,
+		rpc.GetPath: `{"key":"k"}`, rpc.PutPath: forged, rpc.HintPath: hint, rpc.GossipPath: `{"from_node":"alice","members":[]}`,
+		rpc.SyncPath: `{}`, httpjson.HelloPath: "", httpjson.EnvelopesPath: `{"from":"n2"}`,
 	} {
 		if code, fault := alice.post(path, body); code != http.StatusForbidden || !strings.Contains(fault, "only nodes may use this path") {
 			t.Errorf("%s answers a client with %d %s", path, code, fault)
@@ -214,11 +215,11 @@ func TestNodesHaveOneName(t *testing.T) {
 		}
 	}
 	for from, want := range map[string]int{"n9": http.StatusOK, "n2": http.StatusForbidden} {
-		if code, fault := other.post(httpjson.GossipPath, fmt.Sprintf(`{"from_node":%q,"members":[]}`, from)); code != want {
+		if code, fault := other.post(rpc.GossipPath, fmt.Sprintf(`{"from_node":%q,"members":[]}`, from)); code != want {
 			t.Errorf("n9 gossips as %s: %d %s", from, code, fault)
 		}
 	}
-	if code, fault := other.post(httpjson.PutPath, forged); code != http.StatusOK {
+	if code, fault := other.post(rpc.PutPath, forged); code != http.StatusOK {
 		t.Errorf("a node stores a version: %d %s", code, fault)
 	}
 	if _, err := NewNode("n1", "127.0.0.1:0", withCertificate(memoryConfig(1), a.Node("n9"))); !errors.Is(err, ErrInvalidConfig) || !strings.Contains(err.Error(), "n9") {

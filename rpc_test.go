@@ -1,6 +1,8 @@
 package dynamo
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,36 +14,62 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dynamo-kv/dynamo/internal/rpc"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
-	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
 )
 
-// rpc sends requests of the JSON protocol between nodes, as people can.
-type rpc struct {
+// rpcClient sends requests to single nodes, as people can.
+type rpcClient struct {
 	t      *testing.T
-	client *httpjson.Client
+	client *http.Client
 }
 
-func newRPC(t *testing.T) *rpc {
+func newRPC(t *testing.T) *rpcClient {
 	t.Helper()
-	r := &rpc{t: t, client: httpjson.NewClient(nil)}
-	t.Cleanup(r.client.Close)
+	r := &rpcClient{t: t, client: &http.Client{Transport: new(http.Transport)}}
+	t.Cleanup(r.client.CloseIdleConnections)
 	return r
 }
 
-func (r *rpc) get(n *Node, key string) httpjson.GetReply {
+// statusError is the status of a response that is no success.
+type statusError int
+
+func (e statusError) Error() string { return fmt.Sprintf("status %d", int(e)) }
+
+// callRPC sends q and returns the reply, even that of a failure.
+func callRPC[Reply any](r *rpcClient, n *Node, path string, q any) (reply Reply, err error) {
+	body, err := json.Marshal(q)
+	if err != nil {
+		return reply, err
+	}
+	req, err := http.NewRequestWithContext(r.t.Context(), http.MethodPost, "http://"+n.Addr()+path, bytes.NewReader(body))
+	if err != nil {
+		return reply, err
+	}
+	res, err := r.client.Do(req)
+	if err != nil {
+		return reply, err
+	}
+	err = errors.Join(json.NewDecoder(res.Body).Decode(&reply), res.Body.Close())
+	if err == nil && res.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%w: %+v", statusError(res.StatusCode), reply)
+	}
+	return reply, err
+}
+
+func (r *rpcClient) get(n *Node, key string) rpc.GetReply {
 	r.t.Helper()
-	got, err := r.client.Get(r.t.Context(), n.Addr(), &httpjson.GetRequest{Key: httpjson.KeyOf([]byte(key))})
+	got, err := callRPC[rpc.GetReply](r, n, rpc.GetPath, &rpc.GetRequest{Key: rpc.KeyOf([]byte(key))})
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	return got
 }
 
-func (r *rpc) put(n *Node, key string, v httpjson.Version) error {
+func (r *rpcClient) put(n *Node, key string, v rpc.Version) error {
 	r.t.Helper()
-	got, err := r.client.Put(r.t.Context(), n.Addr(), &httpjson.PutRequest{
-		Key: httpjson.KeyOf([]byte(key)), Versions: httpjson.Versions{Value: &v},
+	got, err := callRPC[rpc.PutReply](r, n, rpc.PutPath, &rpc.PutRequest{
+		Key: rpc.KeyOf([]byte(key)), Versions: rpc.Versions{Value: &v},
 	})
 	if got.Success != (err == nil) || (got.Error == "") != (err == nil) {
 		r.t.Errorf("the put of %q is answered with %+v, %v", key, got, err)
@@ -49,20 +77,20 @@ func (r *rpc) put(n *Node, key string, v httpjson.Version) error {
 	return err
 }
 
-func (r *rpc) hint(n *Node, original, key string, v httpjson.Version) {
+func (r *rpcClient) hint(n *Node, original, key string, v rpc.Version) {
 	r.t.Helper()
-	got, err := r.client.Hint(r.t.Context(), n.Addr(), &httpjson.HintRequest{
-		OriginalNode: original, Key: httpjson.KeyOf([]byte(key)), Versions: httpjson.Versions{Value: &v},
+	got, err := callRPC[rpc.HintReply](r, n, rpc.HintPath, &rpc.HintRequest{
+		OriginalNode: original, Key: rpc.KeyOf([]byte(key)), Versions: rpc.Versions{Value: &v},
 	})
 	if err != nil || !got.Success {
 		r.t.Fatalf("the hint of %q for %s is answered with %+v, %v", key, original, got, err)
 	}
 }
 
-func (r *rpc) sync(n *Node, start, end, root string) httpjson.SyncReply {
+func (r *rpcClient) sync(n *Node, start, end, root string) rpc.SyncReply {
 	r.t.Helper()
-	got, err := r.client.Sync(r.t.Context(), n.Addr(), &httpjson.SyncRequest{
-		KeyRange: httpjson.KeyRange{Start: start, End: end}, TreeRoot: root,
+	got, err := callRPC[rpc.SyncReply](r, n, rpc.SyncPath, &rpc.SyncRequest{
+		KeyRange: rpc.KeyRange{Start: start, End: end}, TreeRoot: root,
 	})
 	if err != nil {
 		r.t.Fatal(err)
@@ -71,8 +99,8 @@ func (r *rpc) sync(n *Node, start, end, root string) httpjson.SyncReply {
 }
 
 // byHand returns a version as a person would write it, without a dot.
-func byHand(data string, seen map[string]uint64) httpjson.Version {
-	return httpjson.Version{Data: []byte(data), VectorClock: seen, Timestamp: httpjson.Time{Time: time.Date(2026, 11, 26, 10, 0, 0, 1, time.UTC)}}
+func byHand(data string, seen map[string]uint64) rpc.Version {
+	return rpc.Version{Data: []byte(data), VectorClock: seen, Timestamp: rpc.Time{Time: time.Date(2026, 11, 26, 10, 0, 0, 1, time.UTC)}}
 }
 
 func TestRPCPut(t *testing.T) {
@@ -104,8 +132,7 @@ func TestRPCPut(t *testing.T) {
 	wantValues(t, get(t, n, key), "milk", "bread")
 	other := first.Values[0]
 	other.Data = []byte("other bytes")
-	var refused *httpjson.StatusError
-	if err := r.put(n, key, other); !errors.As(err, &refused) || refused.Status != http.StatusConflict {
+	if err := r.put(n, key, other); !errors.Is(err, statusError(http.StatusConflict)) {
 		t.Errorf("the same dot with other data: %v", err)
 	}
 	if err := r.put(n, key, byHand("both", maps.Collect(maps.All(r.get(n, key).Clock.Vector)))); err != nil {
@@ -142,10 +169,10 @@ func TestRPCPutOfOneSibling(t *testing.T) {
 			t.Errorf("after %d puts of siblings there are %d", i+1, len(got.Values))
 		}
 	}
-	q := &httpjson.PutRequest{
-		Key: httpjson.KeyOf([]byte("whole")), Versions: httpjson.Versions{Versions: whole.Values, Clock: &whole.Clock},
+	q := &rpc.PutRequest{
+		Key: rpc.KeyOf([]byte("whole")), Versions: rpc.Versions{Versions: whole.Values, Clock: &whole.Clock},
 	}
-	if _, err := r.client.Put(t.Context(), empty.Addr(), q); err != nil {
+	if _, err := callRPC[rpc.PutReply](r, empty, rpc.PutPath, q); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(whole, r.get(empty, "whole")); diff != "" {
@@ -231,7 +258,7 @@ func TestRPCSync(t *testing.T) {
 
 // narrow halves the range of positions in which two nodes differ until it is small, and returns its
 // keys.
-func narrow(r *rpc, a, b *Node, first, last uint64) []string {
+func narrow(r *rpcClient, a, b *Node, first, last uint64) []string {
 	digits := func(n uint64) string { return fmt.Sprintf("%016x", n) }
 	for last-first > 1<<40 {
 		middle := first + (last-first)/2
@@ -247,15 +274,15 @@ func narrow(r *rpc, a, b *Node, first, last uint64) []string {
 
 func TestRPCGossip(t *testing.T) {
 	nodes, r := startCluster(t, 2, memoryConfig(2)), newRPC(t)
-	ask := func(q *httpjson.GossipRequest) httpjson.GossipReply {
+	ask := func(q *rpc.GossipRequest) rpc.GossipReply {
 		t.Helper()
-		got, err := r.client.Gossip(t.Context(), nodes[0].Addr(), q)
+		got, err := callRPC[rpc.GossipReply](r, nodes[0], rpc.GossipPath, q)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return got
 	}
-	got := ask(&httpjson.GossipRequest{FromNode: "a-stranger"})
+	got := ask(&rpc.GossipRequest{FromNode: "a-stranger"})
 	if len(got.Members) != 2 || got.Members[1].Address != nodes[1].Addr() || len(got.Members[0].Tokens) != 16 || got.Merged {
 		t.Fatalf("the reply to an unknown node is %+v", got)
 	}
@@ -263,13 +290,12 @@ func TestRPCGossip(t *testing.T) {
 	record := *third.Record
 	third.NodeID, third.Address, third.Record = "n3", "127.0.0.1:1", &record
 	record.State, record.Incarnation = "left", 1 // so that it gets no partitions
-	if merged := ask(&httpjson.GossipRequest{FromNode: "n3", Cluster: got.Cluster, Members: []httpjson.Member{third}}); !merged.Merged {
+	if merged := ask(&rpc.GossipRequest{FromNode: "n3", Cluster: got.Cluster, Members: []rpc.Member{third}}); !merged.Merged {
 		t.Errorf("a new record is ignored: %+v", merged)
 	}
 	eventually.Reaches(t, "the other node to know that n3 has left", nodes[1].Status, func(s Status) bool { return len(s.Members) == 3 && memberOf(s, "n3").State == "left" })
-	_, err := r.client.Gossip(t.Context(), nodes[0].Addr(), &httpjson.GossipRequest{FromNode: "n3", Cluster: "0000000000000007"})
-	var refused *httpjson.StatusError
-	if !errors.As(err, &refused) || refused.Status != http.StatusConflict {
+	_, err := callRPC[rpc.GossipReply](r, nodes[0], rpc.GossipPath, &rpc.GossipRequest{FromNode: "n3", Cluster: "0000000000000007"})
+	if !errors.Is(err, statusError(http.StatusConflict)) {
 		t.Errorf("gossip of another cluster: %v", err)
 	}
 }

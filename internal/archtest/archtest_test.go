@@ -43,7 +43,7 @@ func floors() [][]string {
 			"internal/storage/...", "internal/transport/...", "internal/runtime", "internal/server/...",
 			"internal/tracing", "internal/bench/...", "internal/self",
 		},
-		{"internal/metrics", "internal/enginebench", "internal/migrate", "internal/doctor"},
+		{"internal/metrics", "internal/rpc", "internal/enginebench", "internal/migrate", "internal/doctor"},
 		{"internal/settings", "internal/service"},
 		{"."},
 		{"cmd/dynamo"},

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dynamo-kv/dynamo/internal/metrics"
+	"github.com/dynamo-kv/dynamo/internal/rpc"
 	"github.com/dynamo-kv/dynamo/internal/server"
 	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
 	"github.com/dynamo-kv/dynamo/internal/transport/mux"
@@ -63,7 +64,7 @@ func (s *Service) monitorRoutes() map[string]http.Handler {
 // routes returns the HTTP routes besides those for clients.
 func (s *Service) routes(p *Parts) map[string]http.Handler {
 	routes := s.monitorRoutes()
-	peers := httpjson.NewHandler(p.Runtime, s.logger).Routes()
+	peers := rpc.NewHandler(p.Runtime, s.logger).Routes()
 	maps.Copy(peers, p.Peers.HTTP.Routes())
 	for _, path := range server.PeerPaths() {
 		peers[path] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.http.ServePeer(w, r) })

@@ -3,7 +3,7 @@
 //
 //	framed         one TCP connection to each peer; the default
 //	grpcstream     one gRPC stream to each peer, for nodes of the first release
-//	httpjson       batches of JSON over HTTP, and the peer protocol for people
+//	httpjson       batches of JSON over HTTP
 //	memnet         a network inside one process, with faults, for tests
 //	transporttest  the conformance tests that all transports pass
 //	assembly       joins the parts of large messages

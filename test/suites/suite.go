@@ -39,10 +39,10 @@ func suites() []suite {
 		{"race", []string{"*.go"}},
 		{"sim-bugs", append(machines(), "internal/testkit/sim/", "internal/testkit/audit/")},
 		{"transports", []string{"internal/transport/", "internal/testkit/memconn/"}},
-		{"tier3", append(machines(), "internal/transport/", "internal/runtime/", "internal/storage/", "internal/server/", "internal/testkit/audit/", "test/cluster/")},
+		{"tier3", append(machines(), "internal/transport/", "internal/rpc/", "internal/runtime/", "internal/storage/", "internal/server/", "internal/testkit/audit/", "test/cluster/")},
 		{"upgrade", []string{
 			"api/", "internal/core/", "internal/decision/", "internal/frame/", "internal/membership/", "internal/replica/", "internal/ring/",
-			"internal/storage/", "internal/transport/", "internal/types/", "internal/version/", "test/cluster/", "test/compat/",
+			"internal/rpc/", "internal/storage/", "internal/transport/", "internal/types/", "internal/version/", "test/cluster/", "test/compat/",
 		}},
 		{"install-test", []string{"*.go"}},
 		{"redis-check", []string{"internal/server/", "internal/types/", "internal/typed/", "test/redis/"}},

@@ -20,24 +20,34 @@ var errBodies = errors.New("too many bytes of requests in memory")
 // firstBytes is the initial size of a body's buffer. Most bodies fit.
 const firstBytes = 4 << 10
 
-// budget limits the memory of bodies and the time to read each of them. It is safe for
+// Bodies limits the memory of bodies and the time to read each of them. It is safe for
 // concurrent use.
-type budget struct {
+type Bodies struct {
 	bytes   *semaphore.Weighted
 	timeout time.Duration // for a small body
 	most    time.Duration // for a body of any size
 }
 
-func newBudget(most time.Duration) budget {
-	return budget{bytes: semaphore.NewWeighted(maxBodies), timeout: readTimeout, most: most}
+// NewBodies returns limits under which no body may take longer than most.
+func NewBodies(most time.Duration) Bodies {
+	return Bodies{bytes: semaphore.NewWeighted(maxBodies), timeout: readTimeout, most: most}
 }
 
-// read returns the body of r and a function that releases its memory. limit is the largest
-// size in bytes. The buffer grows as bytes arrive, so that a client cannot reserve memory
+// Read returns the body of r and a function that releases its memory. limit is the largest
+// size in bytes. If the body cannot be read, Read sends the response and returns false.
+func (b Bodies) Read(w http.ResponseWriter, r *http.Request, limit int64, fail Failer) (body []byte, release func(), ok bool) {
+	body, release, err := b.read(w, r, limit)
+	if err != nil {
+		refuseBody(w, err, fail)
+	}
+	return body, release, err == nil
+}
+
+// read reads a body. The buffer grows as bytes arrive, so that a client cannot reserve memory
 // with a length alone. The error is a *http.MaxBytesError, errBodies, or an error of the
 // connection. After an error the deadline remains, because net/http reads the rest of the
 // body before it closes the connection.
-func (b budget) read(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, release func(), err error) {
+func (b Bodies) read(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, release func(), err error) {
 	control, began := http.NewResponseController(w), time.Now()
 	in := http.MaxBytesReader(w, r.Body, limit)
 	held := int64(0)
@@ -67,11 +77,11 @@ func (b budget) read(w http.ResponseWriter, r *http.Request, limit int64) (body 
 }
 
 // allows returns the time limit for a body of this size.
-func (b budget) allows(bytes int) time.Duration { return min(b.timeout+forSize(bytes), b.most) }
+func (b Bodies) allows(bytes int) time.Duration { return min(b.timeout+forSize(bytes), b.most) }
 
 // readError returns the error for a body that could not be read. some is the number of
 // bytes that have arrived, and announced is the announced length, or -1.
-func (b budget) readError(err error, some int, announced int64) error {
+func (b Bodies) readError(err error, some int, announced int64) error {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return fmt.Errorf("the body could not be read: %w", err)
 	}
@@ -83,7 +93,7 @@ func (b budget) readError(err error, some int, announced int64) error {
 }
 
 // refuseBody sends the response to a request whose body could not be read.
-func refuseBody(w http.ResponseWriter, err error, fail failer) {
+func refuseBody(w http.ResponseWriter, err error, fail Failer) {
 	tooLarge := (*http.MaxBytesError)(nil)
 	switch {
 	case errors.As(err, &tooLarge):
@@ -97,11 +107,11 @@ func refuseBody(w http.ResponseWriter, err error, fail failer) {
 	}
 }
 
-// checkMethod reports whether the request has the right method. If not, it sends the
+// CheckMethod reports whether the request has the right method. If not, it sends the
 // response. It first drops the body within the usual time limit. Otherwise a client that is
 // still sending would miss the response, and net/http would wait for the body for longer
 // than the response may take.
-func checkMethod(w http.ResponseWriter, r *http.Request, method string, fail failer) bool {
+func CheckMethod(w http.ResponseWriter, r *http.Request, method string, fail Failer) bool {
 	if r.Method == method {
 		return true
 	}
@@ -114,16 +124,16 @@ func checkMethod(w http.ResponseWriter, r *http.Request, method string, fail fai
 	return false
 }
 
-// failer sends an error in the format of the path.
-type failer func(w http.ResponseWriter, status int, message string)
+// Failer sends an error in the format of the path.
+type Failer func(w http.ResponseWriter, status int, message string)
 
-// failAs returns a failer. shape converts a message to the JSON of the path's responses.
-func failAs(shape func(message string) any, logger *slog.Logger) failer {
-	return func(w http.ResponseWriter, status int, message string) { write(w, status, shape(message), logger) }
+// FailAs returns a Failer. shape converts a message to the JSON of the path's responses.
+func FailAs(shape func(message string) any, logger *slog.Logger) Failer {
+	return func(w http.ResponseWriter, status int, message string) { Write(w, status, shape(message), logger) }
 }
 
-// write sends v as JSON.
-func write(w http.ResponseWriter, status int, v any, logger *slog.Logger) {
+// Write sends v as JSON.
+func Write(w http.ResponseWriter, status int, v any, logger *slog.Logger) {
 	body, err := json.Marshal(v)
 	if err != nil {
 		panic(fmt.Sprintf("httpjson: encode response: %v", err)) // cannot happen for plain structs

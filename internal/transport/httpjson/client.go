@@ -91,53 +91,6 @@ func (c *Client) Close() {
 	c.pool.CloseIdleConnections()
 }
 
-// Get reads the replica of a key on the node at addr.
-func (c *Client) Get(ctx context.Context, addr string, q *GetRequest) (out GetReply, err error) {
-	err = c.call(ctx, addr, GetPath, q, &out)
-	return out, err
-}
-
-// Put merges versions into the replica of a key on the node at addr.
-func (c *Client) Put(ctx context.Context, addr string, q *PutRequest) (out PutReply, err error) {
-	err = c.call(ctx, addr, PutPath, q, &out)
-	return out, err
-}
-
-// Gossip sends member records to the node at addr and returns those that it knows.
-func (c *Client) Gossip(ctx context.Context, addr string, q *GossipRequest) (out GossipReply, err error) {
-	err = c.call(ctx, addr, GossipPath, q, &out)
-	return out, err
-}
-
-// Sync compares the data of the node at addr in a range.
-func (c *Client) Sync(ctx context.Context, addr string, q *SyncRequest) (out SyncReply, err error) {
-	err = c.call(ctx, addr, SyncPath, q, &out)
-	return out, err
-}
-
-// Hint stores versions on the node at addr as a hint for another node.
-func (c *Client) Hint(ctx context.Context, addr string, q *HintRequest) (out HintReply, err error) {
-	err = c.call(ctx, addr, HintPath, q, &out)
-	return out, err
-}
-
-// call sends q as JSON and decodes the response into out, even if it is an error. Such an
-// error is a *StatusError.
-func (c *Client) call(ctx context.Context, addr, path string, q, out any) error {
-	body, err := json.Marshal(q)
-	if err != nil {
-		return err
-	}
-	raw, status, err := c.post(ctx, addr, path, body, maxSetReply, func() {})
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(raw, out); err != nil {
-		return fmt.Errorf("decode the response of %s to %s with status %d: %w", addr, path, status, err)
-	}
-	return failure(status, raw)
-}
-
 // failure returns the error in a response, or nil.
 func failure(status int, raw []byte) error {
 	if status == http.StatusOK {

@@ -1,15 +1,4 @@
-// Package httpjson implements the peer protocol as JSON over HTTP. People, scripts and
-// tests use it to access a single node. It is also a transport for clusters whose nodes use
-// it for all messages. docs/protocol.md describes both with examples.
-//
-// # Requests to a single node
-//
-// A Handler answers get, put, hint, gossip and sync. It parses and checks a request and
-// passes it to the event loops of the node, which process it like a message of a peer. All
-// JSON types are in types.go. They are separate from those of packages version and core.
-// Converting a value to JSON and back does not change it.
-//
-// # A transport
+// Package httpjson sends messages between nodes as JSON over HTTP.
 //
 // A Transport has the same structure as that of grpcstream: a goroutine and an outbox for
 // each address, and batches that grow while the previous one is being sent. A batch is one

@@ -12,8 +12,8 @@ import (
 // sendersKey is the context key for the nodes that a request can be from.
 type sendersKey struct{}
 
-// sendersOf returns the nodes that a request can be from. nil means any.
-func sendersOf(ctx context.Context) certs.Nodes {
+// SendersOf returns the nodes that a request can be from. nil means any.
+func SendersOf(ctx context.Context) certs.Nodes {
 	senders, _ := ctx.Value(sendersKey{}).(certs.Nodes)
 	return senders
 }
@@ -25,7 +25,7 @@ func Guard(rule certs.Rule, routes map[string]http.Handler, logger *slog.Logger)
 		return routes
 	}
 	var refused transport.LogLimiter // limits the log lines
-	fail := failAs(func(message string) any {
+	fail := FailAs(func(message string) any {
 		return struct {
 			Error string `json:"error"`
 		}{message}

@@ -9,6 +9,27 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 
+// The paths for the messages between nodes.
+const (
+	HelloPath     = "/rpc/hello"
+	EnvelopesPath = "/rpc/envelopes"
+)
+
+// EnvelopesReply is the response to a batch. It has the numbers of delivered envelopes and
+// of those whose kinds only newer nodes know.
+type EnvelopesReply struct {
+	Delivered int    `json:"delivered"`
+	Unknown   int    `json:"unknown,omitempty"`
+	Part      string `json:"part,omitempty"` // PartTaken or PartRefused, for a part
+	Error     string `json:"error,omitempty"`
+}
+
+// The results for a part of a large message. If a part is refused, the message is dropped.
+const (
+	PartTaken   = "taken"
+	PartRefused = "refused"
+)
+
 // Routes returns the handlers for peers, by path.
 func (t *Transport) Routes() map[string]http.Handler {
 	return map[string]http.Handler{
@@ -19,15 +40,15 @@ func (t *Transport) Routes() map[string]http.Handler {
 
 // hello sends the hello to a new connection.
 func (t *Transport) hello(w http.ResponseWriter, r *http.Request) {
-	if !checkMethod(w, r, http.MethodGet, t.fail) {
+	if !CheckMethod(w, r, http.MethodGet, t.fail) {
 		return
 	}
-	write(w, http.StatusOK, Hello{Node: string(t.self), Protocol: protocol, Format: core.FormatNewest}, t.logger)
+	Write(w, http.StatusOK, Hello{Node: string(t.self), Protocol: protocol, Format: core.FormatNewest}, t.logger)
 }
 
 // envelopes receives a batch.
 func (t *Transport) envelopes(w http.ResponseWriter, r *http.Request) {
-	if !checkMethod(w, r, http.MethodPost, t.fail) {
+	if !CheckMethod(w, r, http.MethodPost, t.fail) {
 		return
 	}
 	if !t.beginBatch() {
@@ -35,9 +56,8 @@ func (t *Transport) envelopes(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer t.inbound.Done()
-	raw, release, err := t.bodies.read(w, r, wire.MaxJSONBytes)
-	if err != nil {
-		refuseBody(w, err, t.fail)
+	raw, release, ok := t.bodies.Read(w, r, wire.MaxJSONBytes, t.fail)
+	if !ok {
 		return
 	}
 	defer release()
@@ -46,7 +66,7 @@ func (t *Transport) envelopes(w http.ResponseWriter, r *http.Request) {
 		t.fail(w, http.StatusServiceUnavailable, fmt.Sprintf("node %s was suspended since you connected; connect again", t.self))
 		return
 	}
-	reply, err := t.receive(raw, sendersOf(r.Context()))
+	reply, err := t.receive(raw, SendersOf(r.Context()))
 	status := http.StatusOK
 	if err != nil {
 		if t.malformed.Due() {
@@ -54,7 +74,7 @@ func (t *Transport) envelopes(w http.ResponseWriter, r *http.Request) {
 		}
 		status, reply.Error = http.StatusBadRequest, err.Error()
 	}
-	write(w, status, reply, t.logger)
+	Write(w, status, reply, t.logger)
 }
 
 // receive delivers the envelopes of a batch, or processes a part. The batch must be from one of the

@@ -96,7 +96,7 @@ func (s *sender) Send(now time.Duration, envelopes []core.Envelope) {
 		s.peer.Fail(envelopes)
 		return
 	}
-	sent, _, err := s.post(min(timeFor(len(body)), latest(envelopes)-now), body, func() {
+	sent, _, err := s.post(min(TimeFor(len(body)), latest(envelopes)-now), body, func() {
 		s.t.count.Sent(len(envelopes), len(body))
 	})
 	if !sent {
@@ -126,7 +126,7 @@ func (s *sender) SendPart(p *wire.Part) outbox.Fate {
 		s.t.logger.Error("cannot encode message to peer", "addr", s.peer.Addr(), "error", err)
 		return outbox.Refused
 	}
-	sent, raw, err := s.post(timeFor(len(body)), body, func() { s.t.count.SentPart(p.Last(), len(body)) })
+	sent, raw, err := s.post(TimeFor(len(body)), body, func() { s.t.count.SentPart(p.Last(), len(body)) })
 	var reply EnvelopesReply
 	if err == nil {
 		err = json.Unmarshal(raw, &reply)

@@ -43,8 +43,8 @@ type Transport struct {
 	handler   transport.Handler
 	mono      func() time.Duration
 	logger    *slog.Logger
-	bodies    budget
-	fail      failer
+	bodies    Bodies
+	fail      Failer
 	count     transport.Counters
 	pauses    *pause.Counter
 	encoders  sync.Pool // of *wire.Encoder; concurrent senders need several
@@ -81,8 +81,8 @@ func New(o Options) (*Transport, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	t := &Transport{
 		self: o.Self, handler: o.Handler, mono: o.Mono, logger: o.Logger,
-		bodies:   newBudget(pause.Silence),
-		fail:     failAs(func(message string) any { return EnvelopesReply{Error: message} }, o.Logger),
+		bodies:   NewBodies(pause.Silence),
+		fail:     FailAs(func(message string) any { return EnvelopesReply{Error: message} }, o.Logger),
 		large:    assembly.NewAssembler(o.Parts),
 		pauses:   pause.New(o.Mono),
 		encoders: sync.Pool{New: func() any { return new(wire.Encoder) }},

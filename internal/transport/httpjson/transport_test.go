@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -464,7 +465,7 @@ func TestTimeForBodies(t *testing.T) {
 		{time.Hour, 10 << 20, readTimeout + 10*perMiB},
 		{pause.Silence, 10 << 20, pause.Silence},
 	} {
-		if got := newBudget(c.most).allows(c.size); got != c.want {
+		if got := NewBodies(c.most).allows(c.size); got != c.want {
 			t.Errorf("%d bytes have %s; want %s", c.size, got, c.want)
 		}
 	}
@@ -552,4 +553,45 @@ func FuzzFailure(f *testing.F) {
 			t.Errorf("status %d with %q is %v", status, body, err)
 		}
 	})
+}
+
+// Bodies share a memory limit. A request above it is refused and can be repeated.
+func TestBodiesAreBounded(t *testing.T) {
+	h := start(t)
+	if !h.bodies.bytes.TryAcquire(maxBodies) {
+		t.Fatal("the budget is in use at the start")
+	}
+	ask := func() *httptest.ResponseRecorder {
+		w := httptest.NewRecorder()
+		h.Routes()[EnvelopesPath].ServeHTTP(w, httptest.NewRequestWithContext(h.ConnContext(t.Context(), nil), http.MethodPost, EnvelopesPath, strings.NewReader(`{"from":"x"}`)))
+		return w
+	}
+	if w := ask(); w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {
+		t.Errorf("without memory for a body: status %d: %s", w.Code, w.Body)
+	}
+	h.bodies.bytes.Release(maxBodies)
+	for range 3 {
+		if w := ask(); w.Code != http.StatusOK {
+			t.Errorf("with memory for it: status %d: %s", w.Code, w.Body)
+		}
+	}
+	if !h.bodies.bytes.TryAcquire(maxBodies) {
+		t.Error("the memory of bodies is not released")
+	}
+}
+
+// requireCorpus fails the fuzz test unless its corpus is committed.
+func requireCorpus(f *testing.F) {
+	f.Helper()
+	if seeds, err := os.ReadDir("testdata/fuzz/" + f.Name()); err != nil || len(seeds) == 0 {
+		f.Fatalf("no committed corpus: %v", err)
+	}
+}
+
+// TestPool checks the documented limits for idle connections.
+func TestPool(t *testing.T) {
+	pool := NewClient(nil).pool
+	if pool.MaxIdleConns != 100 || pool.MaxIdleConnsPerHost != 10 || pool.IdleConnTimeout != 90*time.Second || pool.DisableKeepAlives {
+		t.Errorf("%d idle connections, %d to an address, for %v", pool.MaxIdleConns, pool.MaxIdleConnsPerHost, pool.IdleConnTimeout)
+	}
 }

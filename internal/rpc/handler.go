@@ -1,4 +1,4 @@
-package httpjson
+package rpc
 
 import (
 	"bytes"
@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -39,13 +40,13 @@ type Backend interface {
 // concurrent use.
 type Handler struct {
 	backend Backend
-	bodies  budget
+	bodies  httpjson.Bodies
 	logger  *slog.Logger
 }
 
 // NewHandler returns a handler for the paths in its Routes.
 func NewHandler(b Backend, logger *slog.Logger) *Handler {
-	return &Handler{backend: b, bodies: newBudget(timeFor(maxSetBody)), logger: logger}
+	return &Handler{backend: b, bodies: httpjson.NewBodies(httpjson.TimeFor(maxSetBody)), logger: logger}
 }
 
 // Routes returns the handlers by path.
@@ -77,14 +78,13 @@ func done(body any) answer { return answer{status: http.StatusOK, body: body} }
 func route[Q any](
 	h *Handler, limit int64, parse func([]byte) (Q, error), do func(context.Context, Q) answer, failing func(string) any,
 ) http.Handler {
-	fail := failAs(failing, h.logger)
+	fail := httpjson.FailAs(failing, h.logger)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !checkMethod(w, r, http.MethodPost, fail) {
+		if !httpjson.CheckMethod(w, r, http.MethodPost, fail) {
 			return
 		}
-		raw, release, err := h.bodies.read(w, r, limit)
-		if err != nil {
-			refuseBody(w, err, fail)
+		raw, release, ok := h.bodies.Read(w, r, limit, fail)
+		if !ok {
 			return
 		}
 		defer release()
@@ -96,7 +96,7 @@ func route[Q any](
 		a := do(r.Context(), q)
 		switch a.status {
 		case http.StatusOK:
-			write(w, a.status, a.body, h.logger)
+			httpjson.Write(w, a.status, a.body, h.logger)
 			return
 		case http.StatusServiceUnavailable:
 			w.Header().Set("Retry-After", "1")
@@ -297,7 +297,7 @@ func (q *GossipRequest) check() (out gossipUpdate, err error) {
 // request, like those from a peer, if all records are complete. An incomplete record would
 // describe a member that does not exist.
 func (h *Handler) gossip(ctx context.Context, q gossipUpdate) answer {
-	if senders := sendersOf(ctx); !senders.Include(q.from) {
+	if senders := httpjson.SendersOf(ctx); !senders.Include(q.from) {
 		return answer{status: http.StatusForbidden, message: fmt.Sprintf("from_node is %s, but the certificate names %s", q.from, senders)}
 	}
 	st := h.backend.Status()

@@ -1,4 +1,4 @@
-package httpjson
+package rpc
 
 import (
 	"encoding/base64"
@@ -11,18 +11,13 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 
-// The paths of the peer protocol.
+// The paths of the requests.
 const (
 	GetPath    = "/rpc/get"
 	PutPath    = "/rpc/put"
 	GossipPath = "/rpc/gossip"
 	SyncPath   = "/rpc/sync"
 	HintPath   = "/rpc/hint"
-
-	// HelloPath and EnvelopesPath are for the messages between nodes that use HTTP as their
-	// transport.
-	HelloPath     = "/rpc/hello"
-	EnvelopesPath = "/rpc/envelopes"
 )
 
 // Key is the key of a request, in one of the fields. key_base64 is for keys that are not
@@ -162,21 +157,6 @@ type SyncReply struct {
 	Next  string `json:"next,omitempty"`
 	Error string `json:"error,omitempty"`
 }
-
-// EnvelopesReply is the response to a batch. It has the numbers of delivered envelopes and
-// of those whose kinds only newer nodes know.
-type EnvelopesReply struct {
-	Delivered int    `json:"delivered"`
-	Unknown   int    `json:"unknown,omitempty"`
-	Part      string `json:"part,omitempty"` // PartTaken or PartRefused, for a part
-	Error     string `json:"error,omitempty"`
-}
-
-// The results for a part of a large message. If a part is refused, the message is dropped.
-const (
-	PartTaken   = "taken"
-	PartRefused = "refused"
-)
 
 // Version is one value or tombstone, with the writes that it has seen.
 type Version struct {

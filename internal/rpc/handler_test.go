@@ -1,4 +1,4 @@
-package httpjson
+package rpc
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
@@ -467,31 +468,6 @@ func TestFailedRequests(t *testing.T) {
 	}
 }
 
-// Bodies share a memory limit. A request above it is refused and can be repeated.
-func TestBodiesAreBounded(t *testing.T) {
-	h := NewHandler(&backend{result: core.Result{Code: core.CodeNotFound}}, slog.New(slog.DiscardHandler))
-	if !h.bodies.bytes.TryAcquire(maxBodies) {
-		t.Fatal("the budget is in use at the start")
-	}
-	ask := func() *httptest.ResponseRecorder {
-		w := httptest.NewRecorder()
-		h.Routes()[GetPath].ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, GetPath, strings.NewReader(`{"key":"a"}`)))
-		return w
-	}
-	if w := ask(); w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {
-		t.Errorf("without memory for a body: status %d: %s", w.Code, w.Body)
-	}
-	h.bodies.bytes.Release(maxBodies)
-	for range 3 {
-		if w := ask(); w.Code != http.StatusOK {
-			t.Errorf("with memory for it: status %d: %s", w.Code, w.Body)
-		}
-	}
-	if !h.bodies.bytes.TryAcquire(maxBodies) {
-		t.Error("the memory of bodies is not released")
-	}
-}
-
 // requireCorpus fails the fuzz test unless its corpus is committed.
 func requireCorpus(f *testing.F) {
 	f.Helper()
@@ -672,10 +648,4 @@ func TestSlowCallers(t *testing.T) {
 	}
 }
 
-// TestPool checks the documented limits for idle connections.
-func TestPool(t *testing.T) {
-	pool := NewClient(nil).pool
-	if pool.MaxIdleConns != 100 || pool.MaxIdleConnsPerHost != 10 || pool.IdleConnTimeout != 90*time.Second || pool.DisableKeepAlives {
-		t.Errorf("%d idle connections, %d to an address, for %v", pool.MaxIdleConns, pool.MaxIdleConnsPerHost, pool.IdleConnTimeout)
-	}
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
