@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -14,15 +15,24 @@ import (
 // A repeated write is recognized by the ID in its version. When that version is replaced, the ID goes with it. So a
 // replica remembers the IDs of replaced versions for as long as a request can last.
 
-// maxReplaced limits the IDs in one generation, to about 2 MiB. A shard that replaces more than 2,000 versions a second
+// maxReplaced limits the IDs in one generation, to about 1 MiB. A shard that replaces more than 2,000 versions a second
 // remembers them for less than a minute.
 const maxReplaced = 1 << 17
 
 // replacedWrites has hashes of the writes whose versions were replaced lately, in two generations.
 type replacedWrites struct {
-	newer, older map[uint64]struct{} // looked up by key only
-	turnAt       time.Duration       // Mono, when the older generation is dropped
+	newer, older hashLists
+	added        int           // the number of hashes in newer
+	turnAt       time.Duration // Mono, when the older generation is dropped
 }
+
+// hashLists is a set of hashes, in lists by their lowest bits. Most writes add a hash, and only repeated ones search.
+// So it appends to memory that is in the processor's cache, which a map would not, and a search takes a microsecond.
+type hashLists [64][]uint64
+
+func (l *hashLists) listOf(hash uint64) *[]uint64 { return &l[hash%uint64(len(l))] }
+
+func (l *hashLists) has(hash uint64) bool { return slices.Contains(*l.listOf(hash), hash) }
 
 // writeHash names a write of the key with this key in the store. Clients may use one ID for several keys.
 func writeHash(dataKey []byte, w version.WriteID) uint64 {
@@ -42,27 +52,29 @@ func (r *replacedWrites) add(dataKey []byte, before, after []version.Version) {
 		if len(after) > 0 && after[0].Dot == v.Dot || v.WriteID == last {
 			continue
 		}
-		if len(r.newer) >= maxReplaced {
+		if r.added >= maxReplaced {
 			r.turn()
 		}
-		if r.newer == nil {
-			r.newer = make(map[uint64]struct{})
-		}
 		last = v.WriteID
-		r.newer[writeHash(dataKey, last)] = struct{}{}
+		hash := writeHash(dataKey, last)
+		list := r.newer.listOf(hash)
+		*list = append(*list, hash)
+		r.added++
 	}
 }
 
 // turn drops the older generation, and uses its memory for a new one.
 func (r *replacedWrites) turn() {
-	clear(r.older)
-	r.newer, r.older = r.older, r.newer
+	for i := range r.older {
+		r.newer[i], r.older[i] = r.older[i][:0], r.newer[i]
+	}
+	r.added = 0
 }
 
 // ForgetReplaced forgets the writes that were replaced one to two minutes ago. It must be called regularly.
 func (r *Replica) ForgetReplaced(now core.Now) {
 	if w := &r.replaced; now.Mono >= w.turnAt {
-		w.newer, w.older, w.turnAt = nil, w.newer, now.Mono+id.MaxMessageAge
+		*w = replacedWrites{older: w.newer, turnAt: now.Mono + id.MaxMessageAge}
 	}
 }
 
@@ -71,10 +83,8 @@ func (r *Replica) WasReplaced(key core.Key, w version.WriteID) bool {
 	if w.IsZero() {
 		return false
 	}
-	h := writeHash(key.Data(), w)
-	_, newer := r.replaced.newer[h]
-	_, older := r.replaced.older[h]
-	return newer || older
+	hash := writeHash(key.Data(), w)
+	return r.replaced.newer.has(hash) || r.replaced.older.has(hash)
 }
 
 // findEarlier returns a record with what other owners know, if this shows that the write was executed before. minted
