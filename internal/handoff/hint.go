@@ -313,7 +313,7 @@ func (h *Handoff) address(now core.Now, hint *delivery, o core.HintOwner, known 
 			keepers = h.moreKeepers(now, hint.partition, hint.owner, known)
 		}
 	case o.Data && h.mustPassOn(hint.partition, hint.owner):
-		keepers = h.successor(now, hint.partition, hint.owner)
+		keepers = h.successors(now, hint.partition, hint.owner)
 	}
 	hint.peers, hint.passedOn = targetsOf(keepers), true
 	return len(keepers) > 0

@@ -23,19 +23,22 @@ func (h *Handoff) mustPassOn(p ring.Partition, owner id.Node) bool {
 	return h.isLeaving() && slices.ContainsFunc(peers, func(n id.Node) bool { return !h.isReachable(n) })
 }
 
-// successor returns the node that will keep the hints of a partition for an owner, or nothing if
-// there is none. Owners come last, because they may have the data already, and there would be one
-// copy less.
-func (h *Handoff) successor(now core.Now, p ring.Partition, owner id.Node) []id.Node {
-	if fallbacks := h.keepers(now, p, owner, 1); len(fallbacks) > 0 {
-		return fallbacks
-	}
+// successors returns the nodes that will keep the hints of a partition for an owner. Each of them may have
+// the write already, so it takes W of them to be sure that as many copies remain. It returns fewer if fewer
+// can be reached. Fallbacks come before owners, and a node that refuses hints is taken only if there is no other.
+func (h *Handoff) successors(now core.Now, p ring.Partition, owner id.Node) []id.Node {
+	want := h.view.ReadLayout().WriteQuorum(h.config.W)
+	nodes := h.keepers(now, p, owner, want)
 	for _, n := range h.liveOwners(p) {
 		if n != owner && h.view.Layouts.Newest().Has(n) && h.canCallNow(now, n) {
-			return []id.Node{n}
+			nodes = append(nodes, n)
 		}
 	}
-	return nil
+	if !slices.ContainsFunc(nodes, h.accepts) {
+		return nodes[:min(1, len(nodes))]
+	}
+	nodes = slices.DeleteFunc(nodes, func(n id.Node) bool { return !h.accepts(n) })
+	return nodes[:min(want, len(nodes))]
 }
 
 // isStored reports whether this node may remove an unowned key: all owners have stored it. A

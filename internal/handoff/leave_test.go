@@ -54,11 +54,11 @@ func (l *leaver) hint(key []byte, owner id.Node, size int) {
 }
 
 // TestLeavingNodePassesItsHintsOn checks that a node that leaves gives its hints for a dead
-// owner to the first node of the preference list that is alive and no owner itself, and that the
+// owner to the first W nodes of the preference list that are alive and no owners themselves, and that the
 // owner gets them from there. It has large and small ones.
 func TestLeavingNodePassesItsHintsOn(t *testing.T) {
 	l := newLeaver(t)
-	dead, next := l.list[0], l.list[3]
+	dead := l.list[0]
 	l.update(dead, l.list[1])
 	keys := keysIn(l.layout, 3, 30)
 	for i, key := range keys {
@@ -71,8 +71,10 @@ func TestLeavingNodePassesItsHintsOn(t *testing.T) {
 	}
 	l.run()
 	l.expectEmpty("with a dead owner")
-	if got := l.nodes[next].replica.Hints().Pending; len(got) != 1 || got[0] != (core.HintsPending{Target: dead, Keys: 30}) {
-		t.Fatalf("%s has hints for %v", next, got)
+	for _, next := range l.list[3:] {
+		if got := l.nodes[next].replica.Hints().Pending; len(got) != 1 || got[0] != (core.HintsPending{Target: dead, Keys: 30}) {
+			t.Fatalf("%s has hints for %v", next, got)
+		}
 	}
 	l.update()
 	l.run()
@@ -83,11 +85,27 @@ func TestLeavingNodePassesItsHintsOn(t *testing.T) {
 	}
 }
 
+// TestLeavingNodeKeepsTheNumberOfCopies has a write at one owner and in a hint of the node that leaves. Only
+// owners are alive, and the first of them has the write, so it must not be the only one that takes the hint.
+func TestLeavingNodeKeepsTheNumberOfCopies(t *testing.T) {
+	l := newLeaver(t)
+	l.update(l.list[0], l.list[3], l.list[4])
+	l.hint(l.key, l.list[0], 10)
+	l.run()
+	l.expectEmpty("without fallbacks")
+	for _, owner := range l.list[1:3] {
+		if l.nodes[owner].replica.Hints().Records != 1 {
+			t.Errorf("%s has not got the hint", owner)
+		}
+	}
+}
+
 // TestPassedHintRemainsUntilStored checks that a hint which is passed on is removed only when
 // the other node has stored exactly this set as a hint. A node that refuses it is followed by
 // the next one.
 func TestPassedHintRemainsUntilStored(t *testing.T) {
 	l := newLeaver(t)
+	l.f.config.W = 1
 	l.update(l.list[0])
 	l.hint(l.key, l.list[0], 10)
 	next := func() core.Envelope {

@@ -176,7 +176,9 @@ func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.No
 			(l.view.Leaving || q.hints.current[k.index].find(owner) != core.HintOwner{Node: owner})
 	}
 	if slices.ContainsFunc(w.nodes, passedOn) {
-		if l.view.Leaving { // an owner may have taken it; then there is one copy less, as after the loss of a disk
+		// If fewer than W nodes could take it, there are fewer copies, as after the loss of a disk.
+		others := slices.DeleteFunc(slices.Clone(w.nodes), func(q *process) bool { return !passedOn(q) || !q.keeps(k, kept) })
+		if l.view.Leaving && len(others) < l.view.ReadLayout().WriteQuorum(w.plan.W) {
 			mints, _ := k.CoveredBy(kept)
 			k.notRestored.AddAll(mints)
 			p.lostDisk.notRestored = true
@@ -193,6 +195,11 @@ func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.No
 		}
 	}
 	w.fail("hints", "%v removes its hint of %s with %v for %v, which does not have it durably", p.id, k.key, kept, owner)
+}
+
+// keeps reports whether a node has versions durably, in its replica or in a hint.
+func (p *process) keeps(k *keyHistory, versions version.Clock) bool {
+	return p.hints.durable[k.index].Clock.Dominates(versions) || p.durable[k.index].Clock.Dominates(versions)
 }
 
 // checkTallies compares the tallies of each node with its hint records.
