@@ -50,13 +50,6 @@ type BreakerStats struct {
 	Reopened                   uint64 // half-open breakers that opened again after a probe
 }
 
-func (s *BreakerStats) add(o *BreakerStats) {
-	s.Opened += o.Opened
-	s.HalfOpened += o.HalfOpened
-	s.Closed += o.Closed
-	s.Reopened += o.Reopened
-}
-
 // breakerTimeout returns how long the breaker for a healthy peer may stay open: until it is
 // half-open and its probes are answered. It allows for two more tries, because probes from
 // before the healing and other messages may be lost.

@@ -44,13 +44,6 @@ type SiteStats struct {
 	Moves   uint64 // of clients to the other datacentre
 }
 
-func (s *SiteStats) add(o *SiteStats) {
-	s.Divided += o.Divided
-	s.Lost += o.Lost
-	s.Relayed += o.Relayed
-	s.Moves += o.Moves
-}
-
 // String lists the counts.
 func (s *SiteStats) String() string {
 	return fmt.Sprintf("%d got their own copies, %d were lost and removed; %d writes stored by another datacentre, %d clients moved to the other one", s.Divided, s.Lost, s.Relayed, s.Moves)

@@ -16,11 +16,6 @@ const eachShare = 5
 // EachStats counts operations that had a quorum in each datacentre.
 type EachStats struct{ Reads, Writes uint64 }
 
-func (s *EachStats) add(o *EachStats) {
-	s.Reads += o.Reads
-	s.Writes += o.Writes
-}
-
 // drawEach decides whether an operation needs a quorum in each datacentre.
 func (w *world) drawEach(o *operation) {
 	if w.plan.Datacentres == nil || o.client.places.IntN(eachShare) > 0 {

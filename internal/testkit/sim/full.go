@@ -29,14 +29,6 @@ type SpaceStats struct {
 	Measured   uint64 // times that a shard got a measurement
 }
 
-func (s *SpaceStats) add(o *SpaceStats) {
-	s.Refused += o.Refused
-	s.NotWritten += o.NotWritten
-	s.Unknown += o.Unknown
-	s.Shrunk += o.Shrunk
-	s.Measured += o.Measured
-}
-
 // drawFull adds full disks to half of the runs with anti-entropy, which repairs what a full
 // node could not store. It has random numbers of its own, so that the other runs do not change.
 func (p *Plan) drawFull(rng *rand.Rand) {

@@ -52,18 +52,6 @@ type HintStats struct {
 	EqualByHints uint64 // keys that became equal at all owners by hints alone
 }
 
-func (s *HintStats) add(o *HintStats) {
-	s.Stored += o.Stored
-	s.Marked += o.Marked
-	s.Removed += o.Removed
-	s.Expired += o.Expired
-	s.Refused += o.Refused
-	s.Minted += o.Minted
-	s.Writes += o.Writes
-	s.Reads += o.Reads
-	s.EqualByHints += o.EqualByHints
-}
-
 // recoverHints reads the hint records on a disk after a crash.
 func (w *world) recoverHints(p *process) {
 	n := len(w.history.keys)

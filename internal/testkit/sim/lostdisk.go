@@ -59,18 +59,6 @@ type LostDiskStats struct {
 	VersionsGone    uint64 // acknowledged versions that all disks have lost
 }
 
-func (s *LostDiskStats) add(o *LostDiskStats) {
-	s.Wiped += o.Wiped
-	s.YoungCopies += o.YoungCopies
-	s.OldCopies += o.OldCopies
-	s.EarlierInstance += o.EarlierInstance
-	s.Checked += o.Checked
-	s.SetAside += o.SetAside
-	s.KeysKept += o.KeysKept
-	s.Versions += o.Versions
-	s.VersionsGone += o.VersionsGone
-}
-
 // drawLostDisks adds lost disks to two fifths of the runs that have anti-entropy and more than
 // one replica. It has random numbers of its own, so that the other runs do not change.
 func (p *Plan) drawLostDisks(rng, clocks *rand.Rand) {

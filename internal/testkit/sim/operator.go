@@ -66,14 +66,6 @@ type OperatorStats struct {
 	Left, Removed, Cancelled, Returned, Refused uint64
 }
 
-func (s *OperatorStats) add(o *OperatorStats) {
-	s.Left += o.Left
-	s.Removed += o.Removed
-	s.Cancelled += o.Cancelled
-	s.Returned += o.Returned
-	s.Refused += o.Refused
-}
-
 // String lists the counts.
 func (s *OperatorStats) String() string {
 	return fmt.Sprintf("%d nodes left, %d removed, %d returned; %d layout changes cancelled; %d changes refused", s.Left, s.Removed, s.Returned, s.Cancelled, s.Refused)

@@ -37,8 +37,30 @@ type Plan struct {
 	Seed   uint64
 	Length time.Duration // duration of the part with faults; settling and checking follow
 
-	// The cluster. Initial is the number of nodes at the beginning.
-	Initial    int
+	ClusterPlan
+	ClientPlan
+
+	// The network and the disks without faults. Latency is the typical time of a message.
+	Latency     time.Duration
+	Fsync       time.Duration // typical time of an fsync
+	RefuseShare float64       // share of messages to a stopped node that fail at once; others are lost
+	Noise       Fault         // lost and repeated messages during the whole run
+
+	// LimitBackground is set if Admission limits the background work.
+	LimitBackground bool
+	Admission       admission.SlotLimits
+
+	Faults []Fault // in order
+	// measuresSpace is set if nodes know the free space of their disks.
+	measuresSpace bool
+	kinds         uint32 // the kinds of faults to draw, as bits; nodes are added whatever it says
+	noIdleKeys    bool   // clients always use all keys
+	fewStops      bool   // processes are seldom stopped, so that long tasks can finish
+}
+
+// ClusterPlan has the nodes of a run and their settings.
+type ClusterPlan struct {
+	Initial    int // number of nodes at the beginning
 	Nodes      int // number of nodes at the end
 	Shards     int
 	Partitions int
@@ -65,14 +87,10 @@ type Plan struct {
 	Weights       []uint32      // by index
 	TTL           time.Duration // of tombstones
 	ReapInterval  time.Duration // interval in which each partition is searched for keys to forget
+}
 
-	// The network and the disks without faults. Latency is the typical time of a message.
-	Latency     time.Duration
-	Fsync       time.Duration // typical time of an fsync
-	RefuseShare float64       // share of messages to a stopped node that fail at once; others are lost
-	Noise       Fault         // lost and repeated messages during the whole run
-
-	// The clients.
+// ClientPlan says what the clients of a run do, and when.
+type ClientPlan struct {
 	Clients     int
 	Pipelined   int // number of clients that do not wait for each answer
 	Keys        int
@@ -92,17 +110,6 @@ type Plan struct {
 	// they begin after Warmup.
 	NoWarmup bool
 	Warmup   time.Duration
-
-	// LimitBackground is set if Admission limits the background work.
-	LimitBackground bool
-	Admission       admission.SlotLimits
-
-	Faults []Fault // in order
-	// measuresSpace is set if nodes know the free space of their disks.
-	measuresSpace bool
-	kinds         uint32 // the kinds of faults to draw, as bits; nodes are added whatever it says
-	noIdleKeys    bool   // clients always use all keys
-	fewStops      bool   // processes are seldom stopped, so that long tasks can finish
 }
 
 // Burst is a time in which all clients work. In a focused burst, half of the requests use one

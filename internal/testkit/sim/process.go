@@ -30,27 +30,23 @@ type process struct {
 	born time.Duration // time of the start, at which Mono is 0
 	skew time.Duration // error of the wall clock
 	view *core.View    // the newest view of this process
-	// falseStatuses has statuses of peers that a fault shows to the shards, by index; 0: none.
-	falseStatuses    [maxNodes]core.Status
-	breakerOpenSince [maxNodes]time.Duration // since when the breaker for a peer is not closed, by index; 0: it is closed
-	ctl              *loop
-	shards           []*loop
+	peerOpinions
+	ctl    *loop
+	shards []*loop
 
-	stalledUntil time.Duration // the event loops stand still until then
-	pausedUntil  time.Duration // what arrives waits in the sockets until then
-	resumed      time.Duration // see core.Now; it is set when the standstill begins
-	lastStallEnd time.Duration // requests may have missed their deadlines before then
-	slowDisk     time.Duration // maximum additional time of an fsync
-	syncing      bool
-	unsynced     []unsynced         // oldest first
-	durable      []version.Siblings // durable replicas, by index of the key
-	latest       []version.Siblings // latest replicas that this process has written, by index of the key
-	hints        hintState
-	starts       int
-	start        uint64 // random number of the latest process
-	joined       bool   // it belongs to the cluster
-	site         int    // index of the node's site
-	joinedAt     time.Duration
+	standstill
+
+	slowDisk time.Duration // maximum additional time of an fsync
+	syncing  bool
+	unsynced []unsynced         // oldest first
+	durable  []version.Siblings // durable replicas, by index of the key
+	latest   []version.Siblings // latest replicas that this process has written, by index of the key
+	hints    hintState
+	starts   int
+	start    uint64 // random number of the latest process
+	joined   bool   // it belongs to the cluster
+	site     int    // index of the node's site
+	joinedAt time.Duration
 	// outsider is set while the process runs on a disk that was removed from the cluster, and
 	// nextInstance is the instance of its next disk.
 	outsider     bool
@@ -59,6 +55,21 @@ type process struct {
 	lostDisk     lostDiskState
 	downBy       int // index of the fault that has ended the process
 	downSince    time.Duration
+}
+
+// standstill has the times of the latest stall or pause of a process.
+type standstill struct {
+	stalledUntil time.Duration // the event loops stand still until then
+	pausedUntil  time.Duration // what arrives waits in the sockets until then
+	resumed      time.Duration // see core.Now; it is set when the standstill begins
+	lastStallEnd time.Duration // requests may have missed their deadlines before then
+}
+
+// peerOpinions has what a process thinks of its peers, beside its view.
+type peerOpinions struct {
+	// falseStatuses has statuses of peers that a fault shows to the shards, by index; 0: none.
+	falseStatuses    [maxNodes]core.Status
+	breakerOpenSince [maxNodes]time.Duration // since when the breaker for a peer is not closed, by index; 0: it is closed
 }
 
 func (p *process) loop(index int) *loop {

@@ -9,11 +9,6 @@ import (
 // ReducedStats counts operations that succeeded with a reduced quorum.
 type ReducedStats struct{ Reads, Writes uint64 }
 
-func (s *ReducedStats) add(o *ReducedStats) {
-	s.Reads += o.Reads
-	s.Writes += o.Writes
-}
-
 // drawReduced lets quorums be reduced in a quarter of the runs.
 func (p *Plan) drawReduced(rng *rand.Rand) {
 	if rng.IntN(4) == 0 {

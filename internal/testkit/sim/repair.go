@@ -15,15 +15,6 @@ type RepairStats struct {
 	Checked                    uint64 // reads that had to find the result of an earlier blocking read
 }
 
-func (s *RepairStats) add(o *RepairStats) {
-	s.Sent += o.Sent
-	s.Own += o.Own
-	s.Dropped += o.Dropped
-	s.Waited += o.Waited
-	s.Blocking += o.Blocking
-	s.Checked += o.Checked
-}
-
 // drawRepair chooses the memory for read repairs: enough in most runs, little in some, and none
 // if other repairs are to be tested.
 func (p *Plan) drawRepair(rng *rand.Rand) {
@@ -38,7 +29,7 @@ func (p *Plan) drawRepair(rng *rand.Rand) {
 func (w *world) addRepairStats(p *process) {
 	for _, l := range p.shards {
 		r := l.shard.Repairs()
-		w.report.Stats.Repairs.add(&RepairStats{Sent: r.Sent, Own: r.Own, Dropped: r.Dropped, Waited: r.Waited})
+		add(&w.report.Stats.Repairs, &RepairStats{Sent: r.Sent, Own: r.Own, Dropped: r.Dropped, Waited: r.Waited})
 	}
 }
 

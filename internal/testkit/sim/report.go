@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
@@ -55,6 +56,8 @@ type Stats struct {
 	Runs    int
 	Virtual time.Duration // virtual time with faults, without the checks at the end
 	Steps   uint64
+	// WithEnds is the number of runs in which clients give keys an end.
+	WithEnds int
 
 	Operations  [core.Ops]uint64
 	Blind       uint64 // puts without context
@@ -69,35 +72,16 @@ type Stats struct {
 	Siblings    uint64 // gets that found more than one version
 	Judged      uint64 // times that the content of a mixed key was judged
 
-	RepliesLost        uint64
-	Minted             uint64
-	MintedTwice        uint64 // writes with more than one dot
-	Reaped             uint64 // removals of deleted keys, one for each owner
-	ReapedUnderFaults  uint64 // those of them that happened before healing
-	Pruned             uint64 // removed clock entries, one for each owner
-	PrunedInUse        uint64 // those of keys that were written between the two rounds
-	TombstonesReturned uint64 // reaped tombstones that an owner stored again
-	Recreated          uint64 // reaped keys that were written again
-	Cancelled          uint64 // cancelled rounds of forgetting
-	Spans              uint64 // of traced requests
-	SlotWaits          uint64 // times that background work waited for a slot
-	Throttled          uint64 // views with fewer slots than the maximum
+	RepliesLost uint64
+	Minted      uint64
+	MintedTwice uint64 // writes with more than one dot
+	Spans       uint64 // of traced requests
+	SlotWaits   uint64 // times that background work waited for a slot
+	Throttled   uint64 // views with fewer slots than the maximum
 
-	Faults               [faultKinds]uint64
-	FaultsInLayoutChange uint64
-	NodesAddedUnderFault uint64
-	Restarts             uint64
-	AddressChanges       uint64 // restarts with a new address
-	LayoutChanges        uint64
-	Joined               uint64
-	SettleTime           time.Duration // the longest time that a healed cluster needed to settle
-
-	// Changes of statuses in the views.
-	Suspected   uint64
-	DeadAndDown uint64 // dead peers that were down
-	DeadButUp   uint64 // dead peers that were up, but could not be reached or had stalled
-	AliveAgain  uint64
-	Detected    uint64 // checks that a node had noticed a long failure of another
+	ForgetStats
+	FaultStats
+	HealthStats
 
 	Reduced   ReducedStats
 	Each      EachStats
@@ -113,6 +97,38 @@ type Stats struct {
 	Disk      DiskStats
 	Trees     TreeStats
 	Repairs   RepairStats
+}
+
+// ForgetStats counts the removals of deleted keys and of clock entries.
+type ForgetStats struct {
+	Reaped             uint64 // removals of deleted keys, one for each owner
+	ReapedUnderFaults  uint64 // those of them that happened before healing
+	Pruned             uint64 // removed clock entries, one for each owner
+	PrunedInUse        uint64 // those of keys that were written between the two rounds
+	TombstonesReturned uint64 // reaped tombstones that an owner stored again
+	Recreated          uint64 // reaped keys that were written again
+	Cancelled          uint64 // cancelled rounds of forgetting
+}
+
+// FaultStats counts faults and changes of the cluster.
+type FaultStats struct {
+	Faults               [faultKinds]uint64
+	FaultsInLayoutChange uint64
+	NodesAddedUnderFault uint64
+	Restarts             uint64
+	AddressChanges       uint64 // restarts with a new address
+	LayoutChanges        uint64
+	Joined               uint64
+	SettleTime           time.Duration // the longest time that a healed cluster needed to settle
+}
+
+// HealthStats counts the changes of statuses in the views.
+type HealthStats struct {
+	Suspected   uint64
+	DeadAndDown uint64 // dead peers that were down
+	DeadButUp   uint64 // dead peers that were up, but could not be reached or had stalled
+	AliveAgain  uint64
+	Detected    uint64 // checks that a node had noticed a long failure of another
 }
 
 func (s *Stats) operation(o *operation) {
@@ -180,91 +196,38 @@ func (s *Stats) Hours() float64 { return s.Virtual.Hours() }
 
 // Add adds the counts of other runs.
 func (s *Stats) Add(o *Stats) {
-	s.Runs += o.Runs
-	s.Virtual += o.Virtual
-	s.Steps += o.Steps
-	for i := range s.Operations {
-		s.Operations[i] += o.Operations[i]
-	}
-	s.Blind += o.Blind
-	s.ByRead += o.ByRead
-	s.ByPut += o.ByPut
-	s.Overwrites += o.Overwrites
-	if s.Results == nil {
-		s.Results = make(map[string]uint64)
-	}
-	for k, n := range o.Results {
-		s.Results[k] += n
-	}
-	s.Retries += o.Retries
-	s.Judged += o.Judged
-	s.Ended += o.Ended
-	s.Dropped += o.Dropped
-	s.Undisturbed += o.Undisturbed
-	s.Siblings += o.Siblings
-	s.RepliesLost += o.RepliesLost
-	s.Minted += o.Minted
-	s.MintedTwice += o.MintedTwice
-	s.Spans += o.Spans
-	s.Reaped += o.Reaped
-	s.ReapedUnderFaults += o.ReapedUnderFaults
-	s.Pruned += o.Pruned
-	s.PrunedInUse += o.PrunedInUse
-	s.TombstonesReturned += o.TombstonesReturned
-	s.Recreated += o.Recreated
-	s.Cancelled += o.Cancelled
-	s.SlotWaits += o.SlotWaits
-	s.Throttled += o.Throttled
-	for i := range s.Faults {
-		s.Faults[i] += o.Faults[i]
-	}
-	s.FaultsInLayoutChange += o.FaultsInLayoutChange
-	s.NodesAddedUnderFault += o.NodesAddedUnderFault
-	s.Restarts += o.Restarts
-	s.AddressChanges += o.AddressChanges
-	s.LayoutChanges += o.LayoutChanges
-	s.Joined += o.Joined
-	s.SettleTime = max(s.SettleTime, o.SettleTime)
-	s.Suspected += o.Suspected
-	s.DeadAndDown += o.DeadAndDown
-	s.DeadButUp += o.DeadButUp
-	s.AliveAgain += o.AliveAgain
-	s.Detected += o.Detected
-	s.Reduced.add(&o.Reduced)
-	s.Each.add(&o.Each)
-	s.Sessions.add(&o.Sessions)
-	s.Types.add(&o.Types)
-	s.LostDisks.add(&o.LostDisks)
-	s.Operators.add(&o.Operators)
-	s.Sites.add(&o.Sites)
-	s.Breakers.add(&o.Breakers)
-	s.Hints.add(&o.Hints)
-	s.Space.add(&o.Space)
-	s.Network.add(&o.Network)
-	s.Disk.add(&o.Disk)
-	s.Trees.add(&o.Trees)
-	s.Repairs.add(&o.Repairs)
+	virtual := s.Virtual + o.Virtual
+	add(s, o)
+	s.Virtual = virtual
 }
 
-func (n *NetworkStats) add(o *NetworkStats) {
-	n.Sent += o.Sent
-	n.Delivered += o.Delivered
-	n.Lost += o.Lost
-	n.Cut += o.Cut
-	n.Duplicated += o.Duplicated
-	n.Delayed += o.Delayed
-	n.Refused += o.Refused
-	n.Expired += o.Expired
-	n.ToStopped += o.ToStopped
-}
+// add adds each number in more to the same one in sum. Of two durations it keeps the longer one.
+func add[T any](sum, more *T) { addCounts(reflect.ValueOf(sum).Elem(), reflect.ValueOf(more).Elem()) }
 
-func (d *DiskStats) add(o *DiskStats) {
-	d.Batches += o.Batches
-	d.Fsyncs += o.Fsyncs
-	d.Crashes += o.Crashes
-	d.Dropped += o.Dropped
-	d.Torn += o.Torn
-	d.Survived += o.Survived
+func addCounts(sum, more reflect.Value) {
+	switch {
+	case sum.Type() == reflect.TypeFor[time.Duration]():
+		sum.SetInt(max(sum.Int(), more.Int()))
+	case sum.CanInt():
+		sum.SetInt(sum.Int() + more.Int())
+	case sum.CanUint():
+		sum.SetUint(sum.Uint() + more.Uint())
+	case sum.Kind() == reflect.Array:
+		for i := range sum.Len() {
+			addCounts(sum.Index(i), more.Index(i))
+		}
+	case sum.Kind() == reflect.Map:
+		if sum.IsNil() {
+			sum.Set(reflect.MakeMap(sum.Type()))
+		}
+		for name, n := range more.Interface().(map[string]uint64) {
+			sum.Interface().(map[string]uint64)[name] += n
+		}
+	default:
+		for i := range sum.NumField() {
+			addCounts(sum.Field(i), more.Field(i))
+		}
+	}
 }
 
 // String lists the counts.
@@ -280,7 +243,7 @@ func (s *Stats) String() string {
 	line("outcomes", "%s", counts(s.Results))
 	line("versions", "%d minted, %d writes minted more than once, %d gets with siblings, %d replies lost", s.Minted, s.MintedTwice, s.Siblings, s.RepliesLost)
 	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries pruned, %d of them in use, %d rounds cancelled", s.Reaped, s.ReapedUnderFaults, s.TombstonesReturned, s.Recreated, s.Pruned, s.PrunedInUse, s.Cancelled)
-	line("expiry", "%d values were read after their end, %d records stored with dropped values", s.Ended, s.Dropped)
+	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithEnds, s.Ended, s.Dropped)
 	line("quorums", "%d reads and %d writes with a reduced quorum, %d and %d with one in each datacentre", s.Reduced.Reads, s.Reduced.Writes, s.Each.Reads, s.Each.Writes)
 	line("sessions", "%d gets covered what their client had seen, %d were stale", s.Sessions.Found, s.Sessions.Stale)
 	line("types", "%d increments acknowledged; at the end %d count and %d are removed; %d sets compared with the history", s.Types.Increments, s.Types.Counted, s.Types.Removed, s.Types.Checked)

@@ -40,17 +40,7 @@ type world struct {
 	layoutsChange bool          // nodes join while clients work, or a fault has changed the layout
 	movingNode    int           // index of the node that may change its address; there may be none
 
-	waitingFaults   []int             // indexes of faults that wait for their triggers
-	largeSkew       bool              // a wall clock has been ahead by more than maxHarmlessSkew
-	faultStarted    []bool            // by index of the fault
-	activeFaults    []int             // indexes of the faults that have begun and not ended
-	lastDisturbance time.Duration     // when a fault last began or ended
-	skewCount       int               // how often a wall clock has jumped
-	clocksMislead   bool              // see noteClock
-	healing         bool              // no new fault begins
-	diskCopies      map[int]*diskCopy // copies that faults will restore, by index of the fault
-	lossEvents      int               // grows when a disk is lost, and when a node has its old layout again
-	healedAt        time.Duration     // when healing began
+	faultState
 
 	operators   []*operator
 	nextLetJoin time.Duration // when letJoin may act again
@@ -64,6 +54,21 @@ type world struct {
 	finalReads    map[int]audit.Set // versions that the last reads returned, by index of the key
 }
 
+// faultState says which faults of the plan have happened, and what the checks must allow for.
+type faultState struct {
+	waitingFaults   []int             // indexes of faults that wait for their triggers
+	largeSkew       bool              // a wall clock has been ahead by more than maxHarmlessSkew
+	faultStarted    []bool            // by index of the fault
+	activeFaults    []int             // indexes of the faults that have begun and not ended
+	lastDisturbance time.Duration     // when a fault last began or ended
+	skewCount       int               // how often a wall clock has jumped
+	clocksMislead   bool              // see noteClock
+	healing         bool              // no new fault begins
+	diskCopies      map[int]*diskCopy // copies that faults will restore, by index of the fault
+	lossEvents      int               // grows when a disk is lost, and when a node has its old layout again
+	healedAt        time.Duration     // when healing began
+}
+
 // Run runs a plan and checks it. The same plan always gives the same report. If trace is not
 // nil, Run writes each event to it as text.
 func Run(plan *Plan, trace io.Writer) *Report {
@@ -72,6 +77,9 @@ func Run(plan *Plan, trace io.Writer) *Report {
 	r := w.report
 	r.TraceHash, r.Steps = w.trace.digest.Sum64(), w.trace.steps
 	w.collectStats()
+	if plan.ExpiryShare > 0 {
+		r.Stats.WithEnds = 1
+	}
 	if err := w.trace.flush(); err != nil {
 		w.fail("trace", "the trace cannot be written: %v", err)
 	}
@@ -83,8 +91,8 @@ func newWorld(plan *Plan, trace io.Writer) *world {
 		plan: plan, report: &Report{Plan: plan}, trace: newTracer(trace),
 		queue: eventQueue{seed: plan.Seed}, net: newNetwork(plan),
 		rng: core.Stream(plan.Seed, "sim/world"), clientRng: core.Stream(plan.Seed, "sim/replies"),
-		clients: newClients(plan), finalReads: make(map[int]audit.Set), diskCopies: make(map[int]*diskCopy),
-		faultStarted:  make([]bool, len(plan.Faults)),
+		clients: newClients(plan), finalReads: make(map[int]audit.Set),
+		faultState:    faultState{faultStarted: make([]bool, len(plan.Faults)), diskCopies: make(map[int]*diskCopy)},
 		layoutsChange: plan.NoWarmup || plan.Nodes > plan.Initial || plan.Datacentres != nil,
 		sites:         make([]siteState, 1),
 	}
@@ -316,7 +324,7 @@ func (w *world) collectStats() {
 	s.Runs, s.Virtual, s.Steps = 1, w.plan.Length, w.trace.steps
 	s.Network = w.net.stats
 	for _, p := range w.nodes {
-		s.Disk.add(&p.disk.stats)
+		add(&s.Disk, &p.disk.stats)
 		w.addTreeStats(p)
 		w.addRepairStats(p)
 		if p.joined {

@@ -13,11 +13,6 @@ type SessionStats struct {
 	Stale uint64
 }
 
-func (s *SessionStats) add(o *SessionStats) {
-	s.Found += o.Found
-	s.Stale += o.Stale
-}
-
 // drawSessions chooses how many gets must cover what their clients have seen.
 func (p *Plan) drawSessions(rng *rand.Rand) {
 	p.SeenShare = pick(rng, 0, 0, 0.3, 1)

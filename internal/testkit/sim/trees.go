@@ -20,23 +20,12 @@ type TreeStats struct {
 	ConvergeTime time.Duration
 }
 
-func (s *TreeStats) add(o *TreeStats) {
-	s.Exchanges += o.Exchanges
-	s.Differing += o.Differing
-	s.Repaired += o.Repaired
-	s.Built += o.Built
-	s.Loaded += o.Loaded
-	s.Saved += o.Saved
-	s.Diverged += o.Diverged
-	s.ConvergeTime = max(s.ConvergeTime, o.ConvergeTime)
-}
-
 // addTreeStats adds the counts of a process that ends, and reports hash trees that did not
 // match their data.
 func (w *world) addTreeStats(p *process) {
 	for _, l := range p.shards {
 		r := l.shard.Trees()
-		w.report.Stats.Trees.add(&TreeStats{
+		add(&w.report.Stats.Trees, &TreeStats{
 			Exchanges: r.Exchanges, Differing: r.Differing, Repaired: r.Repaired,
 			Built: r.Built, Loaded: r.Loaded,
 		})

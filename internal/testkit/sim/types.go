@@ -39,13 +39,6 @@ type TypeStats struct {
 	Checked    uint64 // sibling sets that were compared with the history
 }
 
-func (s *TypeStats) add(o *TypeStats) {
-	s.Increments += o.Increments
-	s.Removed += o.Removed
-	s.Counted += o.Counted
-	s.Checked += o.Checked
-}
-
 // drawTypes chooses how many operations use counters, sets and maps. It has random numbers of its own, so that runs
 // without them do not change.
 func (p *Plan) drawTypes(rng *rand.Rand) {
