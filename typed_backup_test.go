@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dynamo-kv/dynamo/internal/backup"
-	"github.com/dynamo-kv/dynamo/internal/credentials"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 )
 
@@ -45,7 +45,7 @@ func nodesOf(t *testing.T, n *Node) (*backup.Nodes, *nodestatus.Status) {
 	if err := json.Unmarshal(body, &st); err != nil {
 		t.Fatal(err)
 	}
-	nodes := backup.NewNodes(&st, n.Addr(), nil, credentials.Credentials{}, func(line string) { t.Log(line) })
+	nodes := backup.NewNodes(&st, n.Addr(), nodehttp.Options{}, func(line string) { t.Log(line) })
 	t.Cleanup(nodes.Close)
 	return nodes, &st
 }

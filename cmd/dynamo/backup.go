@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/internal/backup"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
@@ -190,7 +191,7 @@ func (q *request) nodes(ctx context.Context, p *sharedProgress) (*nodestatus.Sta
 	if err != nil {
 		return nil, nil, exitf(exitUsage, "%w", err)
 	}
-	return &st, backup.NewNodes(&st, q.addr, secure, user, p.say), nil
+	return &st, backup.NewNodes(&st, q.addr, nodehttp.Options{TLS: secure, User: user}, p.say), nil
 }
 
 // transferError returns the error of a backup or a restoration with its exit code.

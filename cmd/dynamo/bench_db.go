@@ -63,7 +63,7 @@ func (b *benchmark) connect(ctx context.Context) (database, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	if b.protocol == protocolHTTP {
-		db := httpkv.New(b.addrs, b.callers, b.timeout, b.user.Authorization())
+		db := httpkv.New(b.addrs, b.callers, b.timeout, b.user)
 		if err := db.Get(ctx, "user"); err != nil && !errors.Is(err, bench.ErrNotFound) {
 			db.Close()
 			return nil, err

@@ -9,13 +9,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bench"
 	"github.com/dynamo-kv/dynamo/internal/bench/plot"
 	"github.com/dynamo-kv/dynamo/internal/bench/usage"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/self"
 )
 
 // watch runs a phase and adds its result to the report, with the resources that the nodes
 // and this program have used. It asks the nodes at the end even if ctx has ended.
 func (b *benchmark) watch(ctx context.Context, report *bench.Report, run func() (*bench.Result, error)) (err error) {
-	nodes := usage.New(b.addrs, b.secure, b.user.Authorization())
+	nodes := usage.New(b.addrs, nodehttp.Options{TLS: b.secure, User: b.user})
 	nodes.Begin(ctx)
 	own := self.CPU()
 	if report.Result, err = run(); err != nil {

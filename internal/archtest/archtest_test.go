@@ -36,6 +36,7 @@ func floors() [][]string {
 		{"internal/node"}, // the last one without IO
 		{"internal/credentials", "internal/safefile", "internal/textfile", "internal/typed"},
 		{"api/...", "internal/certs", "internal/frame"},
+		{"internal/nodehttp"},
 		{"internal/backup"},
 		{"client", "internal/users"}, // so it depends on no node and no storage engine
 		{"internal/rules"},

@@ -16,8 +16,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/backup"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/credentials"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/rules"
@@ -65,7 +65,7 @@ func newCluster(t testing.TB, number uint64, partitions int) *cluster {
 		c.status.Members = append(c.status.Members, core.MemberStatus{Member: core.Member{ID: id.Node(fmt.Sprint("n", i+1)), Addr: addrs[i]}})
 	}
 	st := c.nodestatus()
-	c.nodes = backup.NewNodes(&st, addrs[0], nil, credentials.Credentials{}, func(line string) {
+	c.nodes = backup.NewNodes(&st, addrs[0], nodehttp.Options{}, func(line string) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.said = append(c.said, line)

@@ -1,9 +1,7 @@
 package backup
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,9 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/certs"
-	"github.com/dynamo-kv/dynamo/internal/credentials"
 	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 )
 
@@ -34,9 +31,7 @@ const (
 
 // Nodes are the nodes of a cluster that a command uses.
 type Nodes struct {
-	client *http.Client
-	scheme string
-	user   credentials.Credentials // empty if the cluster has no users
+	client *nodehttp.Client
 	all    []*node
 
 	mu  sync.Mutex // held while say runs
@@ -55,53 +50,25 @@ type node struct {
 }
 
 // NewNodes returns the nodes that one of them knows. addr is the address of that one, which may differ
-// from the one that it has in the cluster. secure is nil without TLS, and user is
-// empty if the cluster has no users. say gets lines for the user.
-func NewNodes(st *nodestatus.Status, addr string, secure *certs.Store, user credentials.Credentials, say func(string)) *Nodes {
-	n := &Nodes{scheme: "http", user: user, all: []*node{{addr: addr}}, say: say}
+// from the one that it has in the cluster. o has the TLS and the user of the client.
+// say gets lines for the user.
+func NewNodes(st *nodestatus.Status, addr string, o nodehttp.Options, say func(string)) *Nodes {
+	o.IdlePerNode, o.Silence = max(readersPerNode, writersPerNode), silence
+	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
+	}
+	n := &Nodes{client: nodehttp.New(o), all: []*node{{addr: addr}}, say: say}
 	for _, m := range st.Members {
 		// A node that is joining has no partitions yet, but will soon.
 		if m.ID != st.Node && m.Status != "dead" && m.State != "left" && m.State != "spare" && len(n.all) < maxNodes {
 			n.all = append(n.all, &node{addr: m.Address})
 		}
 	}
-	if secure != nil {
-		n.scheme = "https"
-	}
-	dialer := net.Dialer{Timeout: dialTimeout}
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		c, err := dialer.DialContext(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		return watchedConn{c}, nil
-	}
-	n.client = &http.Client{Transport: &http.Transport{ // without a proxy
-		MaxIdleConnsPerHost: max(readersPerNode, writersPerNode),
-		DialContext:         dial,
-		DialTLSContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			c, err := dial(ctx, network, addr)
-			if err != nil {
-				return nil, err
-			}
-			return secure.Client(ctx, c, addr)
-		},
-	}, CheckRedirect: func(*http.Request, []*http.Request) error {
-		return http.ErrUseLastResponse // nodes do not redirect, and nobody else may get the secret
-	}}
 	return n
 }
 
 // Close closes all connections.
-func (n *Nodes) Close() { n.client.CloseIdleConnections() }
-
-// watchedConn is a connection that fails if nothing arrives for some time.
-type watchedConn struct{ net.Conn }
-
-func (c watchedConn) Read(b []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(silence)) // fails only if the connection is closed
-	return c.Conn.Read(b)
-}
+func (n *Nodes) Close() { n.client.Close() }
 
 // answerError is the error that a node has answered with.
 type answerError struct{ addr, code, message string }
@@ -110,54 +77,29 @@ func (e *answerError) Error() string { return e.addr + ": " + e.message }
 
 // ask sends a request to a node. The caller closes the answer.
 func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, body []byte) (io.ReadCloser, error) {
-	method := http.MethodPost
-	if body == nil {
-		method = http.MethodGet
+	r := &nodehttp.Request{Addr: addr, Path: path, Query: query.Encode(), Header: map[string]string{FormatHeader: strconv.Itoa(formatTypes)}, Body: body}
+	if body != nil {
+		r.Method = http.MethodPost
 	}
-	u := url.URL{Scheme: n.scheme, Host: addr, Path: path, RawQuery: query.Encode()}
-	r, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(body))
+	resp, err := n.client.Open(ctx, r)
 	if err != nil {
-		return nil, err
-	}
-	r.Header.Set(FormatHeader, strconv.Itoa(formatTypes))
-	if n.user.Name != "" {
-		if err := n.user.CheckPath(addr, n.scheme == "https"); err != nil {
-			return nil, err
-		}
-		r.Header.Set("Authorization", n.user.Authorization())
-	}
-	answer, err := n.client.Do(r)
-	if err != nil {
-		if u, ok := errors.AsType[*url.Error](err); ok {
-			err = u.Err // without the URL, which may have a key
-		}
 		if o, ok := errors.AsType[*net.OpError](err); ok {
 			err = o.Err // without the addresses
 		}
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
-	if answer.StatusCode == http.StatusOK {
-		return answer.Body, nil
+	if resp.StatusCode == http.StatusOK {
+		return resp.Body, nil
 	}
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxError))
-	if err := errors.Join(err, answer.Body.Close()); err != nil {
+	a, err := nodehttp.Read(resp, maxError)
+	switch f := a.Failure(); {
+	case err != nil:
 		return nil, fmt.Errorf("%s: %w", addr, err)
-	}
-	return nil, failureIn(addr, answer.StatusCode, text)
-}
-
-// failureIn returns the error in an answer.
-func failureIn(addr string, status int, text []byte) error {
-	var body struct {
-		Error struct{ Code, Message string }
-	}
-	err := json.Unmarshal(text, &body)
-	switch e := body.Error; {
-	case err != nil || e.Code == "":
-		return &answerError{addr, "", fmt.Sprintf("the answer has the status %d and no reason", status)}
-	case e.Code == "no_such_path":
-		return &answerError{addr, kv.CodeUnsupported.String(), "the node runs a release without backups; upgrade all nodes"}
+	case f.Code == "":
+		return nil, &answerError{addr, "", fmt.Sprintf("the answer has the status %d and no reason", a.Status)}
+	case f.Code == "no_such_path":
+		return nil, &answerError{addr, kv.CodeUnsupported.String(), "the node runs a release without backups; upgrade all nodes"}
 	default:
-		return &answerError{addr, e.Code, e.Message}
+		return nil, &answerError{addr, f.Code, f.Message}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/bench"
+	"github.com/dynamo-kv/dynamo/internal/credentials"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -66,7 +67,7 @@ func (n *node) last(t *testing.T) request {
 
 func open(t *testing.T, addrs ...string) *DB {
 	t.Helper()
-	db := New(addrs, 2, time.Second, "")
+	db := New(addrs, 2, time.Second, credentials.Credentials{})
 	t.Cleanup(db.Close)
 	return db
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 )
 
 // maxAnswer is the largest size of an answer. A status with 1,000 members takes less than a
@@ -21,39 +21,16 @@ const maxAnswer = 16 << 20
 func (m *Meter) get(ctx context.Context, addr, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, fmt.Errorf("no answer within %v", requestTimeout))
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, m.scheme+"://"+addr+path, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	if m.user != "" {
-		req.Header.Set("Authorization", m.user)
-	}
-	resp, err := m.client.Do(req)
-	if err != nil {
-		return nil, requestError(ctx, err)
-	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	if err := errors.Join(err, resp.Body.Close()); err != nil {
-		return nil, requestError(ctx, err)
-	}
+	a, err := m.client.Do(ctx, &nodehttp.Request{Addr: addr, Path: path}, maxAnswer)
 	switch {
-	case resp.StatusCode == http.StatusNotFound && path == "/metrics":
+	case err != nil:
+		return nil, err
+	case a.Status == http.StatusNotFound && path == "/metrics":
 		return nil, errors.New("its metrics are off")
-	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("%s answers with status %d", path, resp.StatusCode)
+	case a.Status != http.StatusOK:
+		return nil, fmt.Errorf("%s answers with status %d", path, a.Status)
 	}
-	return body, nil
-}
-
-// requestError returns the reason for a failed request, on one line.
-func requestError(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		return e.Err
-	}
-	return err
+	return a.Body, nil
 }
 
 // figures are the metrics of a process.

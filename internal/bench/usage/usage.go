@@ -4,14 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/bench"
-	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 )
 
 // requestTimeout limits a request. An answer normally takes milliseconds, but a benchmark may
@@ -20,10 +18,8 @@ const requestTimeout = 5 * time.Second
 
 // Meter measures the nodes of a cluster between Begin and End.
 type Meter struct {
-	client *http.Client
-	scheme string
+	client *nodehttp.Client
 	addrs  []string
-	user   string // value of the header Authorization; empty if the cluster has no users
 
 	// Begin sets these fields.
 	members    []member
@@ -44,23 +40,9 @@ type reading struct {
 	err error
 }
 
-// New returns a meter for the cluster of the nodes at addrs. secure is nil if the cluster
-// does not use TLS. user is the value of the header Authorization, or empty.
-func New(addrs []string, secure *certs.Store, user string) *Meter {
-	m := &Meter{scheme: "http", addrs: addrs, user: user, client: &http.Client{
-		Transport: &http.Transport{
-			DisableKeepAlives:  true, // a connection would be idle during the run
-			DisableCompression: true, // compression costs a node more than it saves
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
-	if secure != nil {
-		m.scheme = "https"
-		m.client.Transport.(*http.Transport).DialTLSContext = func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return secure.Dial(ctx, addr)
-		}
-	}
-	return m
+// New returns a meter for the cluster of the nodes at addrs. o has the TLS and the user of the client.
+func New(addrs []string, o nodehttp.Options) *Meter {
+	return &Meter{client: nodehttp.New(o), addrs: addrs}
 }
 
 // Begin reads the metrics before the run.

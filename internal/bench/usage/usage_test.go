@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/bench"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -73,7 +74,7 @@ func (n *node) addr() string { return n.Listener.Addr().String() }
 // measure returns the usage of the cluster while f runs.
 func measure(t *testing.T, nodes []*node, f func()) []bench.NodeUsage {
 	t.Helper()
-	m := New([]string{nodes[0].addr()}, nil, "")
+	m := New([]string{nodes[0].addr()}, nodehttp.Options{})
 	m.Begin(t.Context())
 	f()
 	return m.End(t.Context())
@@ -171,11 +172,11 @@ func TestUnreachableAddresses(t *testing.T) {
 	unreachable := []string{gone.Listener.Addr().String(), notANode.Listener.Addr().String()}
 	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer hangs.Close()
-	m := New(append(unreachable, hangs.Listener.Addr().String(), nodes[0].addr()), nil, "")
+	m := New(append(unreachable, hangs.Listener.Addr().String(), nodes[0].addr()), nodehttp.Options{})
 	m.Begin(t.Context())
 	expect(t, m.End(t.Context()), []bench.NodeUsage{{ID: "n1", Used: &bench.Used{CPUSeconds: 1}}})
 
-	m = New(unreachable, nil, "")
+	m = New(unreachable, nodehttp.Options{})
 	m.Begin(t.Context())
 	got := m.End(t.Context())
 	if len(got) != 2 || got[0].ID != unreachable[0] || got[1].ID != unreachable[1] {
@@ -199,7 +200,7 @@ func TestRequestErrors(t *testing.T) {
 	defer hangs.Close()
 	elsewhere := httptest.NewServer(http.RedirectHandler("/", http.StatusFound))
 	defer elsewhere.Close()
-	m := New(nil, nil, "")
+	m := New(nil, nodehttp.Options{})
 	if _, err := m.get(ctx, hangs.Listener.Addr().String(), "/metrics"); !errors.Is(err, late) {
 		t.Errorf("the error is %v", err)
 	}
