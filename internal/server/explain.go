@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"net/http"
 	"net/url"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/types"
@@ -330,70 +330,42 @@ func (s *Server) ownCopy(ctx context.Context, st *core.ClusterStatus, key core.K
 
 // fetch asks another node for its own replica.
 func (s *Server) fetch(ctx context.Context, addr string, q nodeQuery) (*copyJSON, error) {
-	path := url.URL{Path: explainPrefix + q.key.String(), RawPath: explainPrefix + url.PathEscape(q.key.String())}
 	out := new(copyJSON)
-	if err := s.ask(ctx, addr, path, q, maxCopy, out); err != nil {
+	if err := s.ask(ctx, addr, explainPrefix, q.key.String(), q, maxCopy, out); err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-// ask gets the JSON of a path from another node, which answers only for itself. The answer may have
-// up to limit bytes.
-func (s *Server) ask(ctx context.Context, addr string, u url.URL, q nodeQuery, limit int64, to any) error {
+// ask gets the JSON of a path, which a key may follow, from another node, which answers only for
+// itself. The answer may have up to limit bytes.
+func (s *Server) ask(ctx context.Context, addr, path, key string, q nodeQuery, limit int64, to any) error {
 	if addr == "" {
 		return errors.New("the address of the node is unknown")
 	}
-	u.Scheme, u.Host = "http", addr
-	u.RawQuery = url.Values{"own": {"true"}, "timeout": {q.timeout.String()}}.Encode()
-	forPeers := u
-	forPeers.Path = peerPrefix + u.Path
-	if u.RawPath != "" {
-		forPeers.RawPath = peerPrefix + u.RawPath
+	r := &nodehttp.Request{
+		Addr: addr, Path: peerPrefix + path, Key: key, Header: map[string]string{HeaderRequestID: q.requestID},
+		Query: url.Values{"own": {"true"}, "timeout": {q.timeout.String()}}.Encode(),
 	}
-	status, body, err := s.fetchJSON(ctx, &forPeers, q, limit)
-	if err == nil && status == http.StatusNotFound { // a node of an older release has only the path for clients
-		status, body, err = s.fetchJSON(ctx, &u, q, limit)
+	a, err := s.peers.Do(ctx, r, limit)
+	if err == nil && a.Status == http.StatusNotFound { // a node of an older release has only the path for clients
+		r.Path = path
+		a, err = s.peers.Do(ctx, r, limit)
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("no answer within %v", q.timeout)
+	case errors.Is(err, nodehttp.ErrTooLarge):
+		return fmt.Errorf("the answer has more than %d bytes; for a key, it has too many siblings to explain", limit)
 	case err != nil:
-		if unusable, ok := errors.AsType[*url.Error](err); ok {
-			err = unusable.Err // removes the URL, which may contain a key
-		}
 		return err
-	case status != http.StatusOK:
-		var said struct{ Error failure }
-		if json.Unmarshal(body, &said) == nil && said.Error.Message != "" {
-			return errors.New(said.Error.Message)
-		}
-		return fmt.Errorf("status %d", status)
+	case a.Status != http.StatusOK:
+		return errors.New(cmp.Or(a.Failure().Message, fmt.Sprintf("status %d", a.Status)))
 	}
-	if err := json.Unmarshal(body, to); err != nil {
+	if err := json.Unmarshal(a.Body, to); err != nil {
 		return fmt.Errorf("the answer is malformed: %w", err)
 	}
 	return nil
-}
-
-// fetchJSON gets the answer of another node.
-func (s *Server) fetchJSON(ctx context.Context, u *url.URL, q nodeQuery, limit int64) (status int, body []byte, err error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+u.Host, http.NoBody)
-	if err != nil {
-		return 0, nil, err
-	}
-	r.Header.Set(HeaderRequestID, q.requestID)
-	r.URL = u // parsing the URL again would change some keys
-	resp, err := s.peers.Do(r)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer func() { _ = resp.Body.Close() }() // after reading only
-	body, err = io.ReadAll(io.LimitReader(resp.Body, limit+1))
-	if err == nil && int64(len(body)) > limit {
-		err = fmt.Errorf("the answer has more than %d bytes; for a key, it has too many siblings to explain", limit)
-	}
-	return resp.StatusCode, body, err
 }
 
 // equalOwners reports whether all owners have answered with the same set.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -76,7 +77,7 @@ func explainCluster(t *testing.T, n1, n2, n4 *holder) *Server {
 }
 
 func explainServer(h *holder) *Server {
-	return New(Options{Backend: h, Limits: testLimits, Peers: http.DefaultClient, Logger: slog.New(slog.DiscardHandler)})
+	return New(Options{Backend: h, Limits: testLimits, Peers: nodehttp.New(nodehttp.Options{}), Logger: slog.New(slog.DiscardHandler)})
 }
 
 // keyWithoutOwner returns a key that n does not own.

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -61,8 +60,7 @@ func (s *Server) askProgress(ctx context.Context, st *core.ClusterStatus, out *n
 			}
 			defer s.progressAsks.Release(1)
 			var said nodestatus.Progress
-			u := url.URL{Path: layoutPath}
-			if s.ask(ctx, st.Members[at].Addr, u, q, maxProgress, &said) == nil {
+			if s.ask(ctx, st.Members[at].Addr, layoutPath, "", q, maxProgress, &said) == nil {
 				addOwn(&out.Nodes[at], wait, &said)
 			}
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/backup"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
@@ -44,7 +45,7 @@ type Options struct {
 	// Origins are those whose pages may use the API in a browser.
 	Origins []string
 	// Peers is the client for requests to other nodes on behalf of a client.
-	Peers *http.Client
+	Peers *nodehttp.Client
 	// Change changes the cluster.
 	Change Changer
 	// TLS returns the state of the node's certificate. It may be nil.
@@ -69,7 +70,7 @@ type Server struct {
 	backend  rules.Backend
 	limits   rules.Limits
 	tracer   rules.Tracer // nil if requests are not traced
-	peers    *http.Client
+	peers    *nodehttp.Client
 	changes  Changer
 	users    *users.Guard // nil if there are no users
 	origins  []string

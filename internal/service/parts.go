@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"sync"
 	"syscall"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/metrics"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
@@ -58,7 +58,7 @@ type Parts struct {
 	http     *server.Server     // for clients
 	grpc     *grpckv.Service    // for clients, with gRPC and frames
 	redis    *redis.Server      // for clients of Redis
-	client   *http.Client       // asks other nodes
+	client   *nodehttp.Client   // asks other nodes
 	leaving  chan struct{}      // closed when clients must use other nodes
 	replaced chan struct{}      // closed when other parts have replaced these
 	failed   chan error         // the first failure outside of the runtime
@@ -289,7 +289,7 @@ func (p *Parts) stop() error {
 	p.cancel()
 	err = errors.Join(err, httpErr, p.Mux.Close())
 	p.routines.Wait()
-	p.client.CloseIdleConnections()
+	p.client.Close()
 	p.closeTracer()
 	return errors.Join(err, p.Engine.Close())
 }

@@ -5,11 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"net/http"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/transport/mux"
 	"github.com/dynamo-kv/dynamo/internal/transport/socket"
@@ -113,16 +113,8 @@ func (s *Service) dialPeer(ctx context.Context, addr string) (net.Conn, error) {
 
 // peerClient returns the HTTP client for requests to other nodes on behalf of a user. There are
 // few of these, so it keeps few connections.
-func (s *Service) peerClient() *http.Client {
-	return &http.Client{
-		Transport: &http.Transport{
-			MaxIdleConns: 16, IdleConnTimeout: time.Minute,
-			// URLs with http: use TLS, too.
-			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return s.dialPeer(ctx, addr) },
-		},
-		// A node answers only for itself.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+func (s *Service) peerClient() *nodehttp.Client {
+	return nodehttp.New(nodehttp.Options{Dial: s.dialPeer, IdlePerNode: 2, MaxIdle: 16})
 }
 
 // TLS returns what the node knows of its certificate, and of connections without TLS.
