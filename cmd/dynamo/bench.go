@@ -255,7 +255,7 @@ func (b *benchmark) run(cmd *cobra.Command) (err error) {
 			return interruptedOr(ctx, exitNode, err)
 		}
 		defer func() {
-			if closeErr := b.self.cluster.Close(); err == nil && closeErr != nil {
+			if closeErr := b.self.cluster.Remove(); err == nil && closeErr != nil {
 				err = exitf(exitNode, "%w", closeErr)
 			}
 		}()

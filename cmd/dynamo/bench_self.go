@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dynamo-kv/dynamo/internal/bench"
-	"github.com/dynamo-kv/dynamo/internal/bench/procs"
+	"github.com/dynamo-kv/dynamo/internal/procs"
 )
 
 // selfCluster is the cluster that dynamo bench --self starts.
@@ -22,7 +22,7 @@ type selfCluster struct {
 	settings nodeSettings   // checks the settings that are passed to the nodes
 	passed   *pflag.FlagSet // the flags of dynamo serve that are passed to the nodes
 	args     []string
-	cluster  *procs.Cluster
+	cluster  *procs.Temporary
 }
 
 // ownSettings returns the settings of dynamo serve that are not passed to the nodes,
@@ -81,7 +81,7 @@ func (s *selfCluster) start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("find the path of this program, to start nodes: %w", err)
 	}
-	s.cluster, err = procs.Start(ctx, procs.Config{Program: program, Name: os.Args[0], Nodes: s.nodes, Args: s.args})
+	s.cluster, err = procs.StartTemporary(ctx, procs.Config{Program: program, Name: os.Args[0], Nodes: s.nodes, Args: s.args})
 	return err
 }
 
@@ -144,35 +144,35 @@ func (s *faults) check(f *pflag.FlagSet, b *benchmark) error {
 }
 
 // events returns the faults as events of a run.
-func (s *faults) events(c *procs.Cluster) []bench.Event {
+func (s *faults) events(c *procs.Temporary) []bench.Event {
 	if c == nil {
 		return nil
 	}
-	i := slices.IndexFunc(c.Nodes(), func(n *procs.Node) bool { return n.ID() == s.node })
-	n := c.Nodes()[max(i, 0)]
+	i := slices.IndexFunc(c.Cluster, func(n *procs.Node) bool { return n.ID == s.node })
+	n := c.Cluster[max(i, 0)]
 	simple := func(what string, do func() error) func(context.Context, func(string)) error {
 		return func(_ context.Context, mark func(string)) error {
-			mark(n.ID() + " " + what)
+			mark(n.ID + " " + what)
 			return do()
 		}
 	}
 	restart := func(ctx context.Context, mark func(string)) error {
-		mark(n.ID() + " started")
+		mark(n.ID + " started")
 		if err := n.Restart(ctx); err != nil {
 			return err
 		}
 		if err := n.Serves(ctx); err != nil {
 			return err
 		}
-		mark(n.ID() + " serves")
+		mark(n.ID + " serves")
 		return nil
 	}
 	var events []bench.Event
 	for _, e := range []bench.Event{
 		{At: s.kill, Do: simple("killed", n.Kill)},
 		{At: s.restart, Do: restart},
-		{At: s.stop, Do: simple("stopped", n.Stop)},
-		{At: s.resume, Do: simple("resumed", n.Continue)},
+		{At: s.stop, Do: simple("stopped", n.Suspend)},
+		{At: s.resume, Do: simple("resumed", n.Resume)},
 	} {
 		if e.At > 0 {
 			events = append(events, e)

@@ -42,7 +42,7 @@ func floors() [][]string {
 		{"internal/rules"},
 		{
 			"internal/storage/...", "internal/transport/...", "internal/runtime", "internal/server/...",
-			"internal/tracing", "internal/bench/...", "internal/self",
+			"internal/tracing", "internal/bench/...", "internal/procs", "internal/self",
 		},
 		{"internal/metrics", "internal/rpc", "internal/enginebench", "internal/migrate", "internal/doctor"},
 		{"internal/settings", "internal/service"},

@@ -1,20 +1,23 @@
 package procs
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 )
 
 // nodeEnv makes this test program run as a fake node.
@@ -81,14 +84,14 @@ func directories(t *testing.T) []string {
 	return found
 }
 
-func start(t *testing.T) *Cluster {
+func start(t *testing.T) *Temporary {
 	t.Helper()
-	c, err := Start(t.Context(), config(t))
+	c, err := StartTemporary(t.Context(), config(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
+		if err := c.Remove(); err != nil {
 			t.Error(err)
 		}
 		if found := directories(t); len(found) > 0 {
@@ -103,10 +106,10 @@ func start(t *testing.T) *Cluster {
 
 func TestCluster(t *testing.T) {
 	c := start(t)
-	if len(c.Addrs()) != 2 || c.Addrs()[0] == c.Addrs()[1] || c.Nodes()[1].ID() != "n2" {
+	if len(c.Addrs()) != 2 || c.Addrs()[0] == c.Addrs()[1] || c.Cluster[1].ID != "n2" {
 		t.Errorf("the nodes listen on %q", c.Addrs())
 	}
-	if args := strings.Join(c.Nodes()[1].args, " "); !strings.Contains(args, "--join "+c.Addrs()[0]) {
+	if args := strings.Join(c.Cluster[1].Args, " "); !strings.Contains(args, "--join "+c.Addrs()[0]) {
 		t.Errorf("the arguments of the second node are %s", args)
 	}
 	if len(directories(t)) != 1 {
@@ -116,8 +119,8 @@ func TestCluster(t *testing.T) {
 
 func TestRestart(t *testing.T) {
 	c := start(t)
-	n := c.Nodes()[1]
-	addr, first := n.Addr(), n.current()
+	n := c.Cluster[1]
+	addr, first := n.Addr, n.Process()
 	if err := n.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -131,8 +134,8 @@ func TestRestart(t *testing.T) {
 	if err := n.Serves(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if n.Addr() != addr || n.current() == first {
-		t.Errorf("the address is %s after the restart, want %s", n.Addr(), addr)
+	if n.Addr != addr || n.Process() == first {
+		t.Errorf("the address is %s after the restart, want %s", n.Addr, addr)
 	}
 }
 
@@ -142,7 +145,7 @@ func awaitSuspended(t *testing.T, n *Node) {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.current().cmd.Process.Pid))
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.Process().PID()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -157,10 +160,10 @@ func awaitSuspended(t *testing.T, n *Node) {
 	}
 }
 
-func TestStopAndContinue(t *testing.T) {
+func TestSuspendAndResume(t *testing.T) {
 	c := start(t)
-	n := c.Nodes()[0]
-	if err := n.Stop(); err != nil {
+	n := c.Cluster[0]
+	if err := n.Suspend(); err != nil {
 		t.Fatal(err)
 	}
 	awaitSuspended(t, n)
@@ -169,19 +172,19 @@ func TestStopAndContinue(t *testing.T) {
 	if s, err := n.status(ctx); err == nil {
 		t.Errorf("a suspended node answers %+v", s)
 	}
-	if err := n.Continue(); err != nil {
+	if err := n.Resume(); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Ready(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if err := n.Stop(); err != nil { // Close must also stop a suspended node
+	if err := n.Suspend(); err != nil { // Remove must also stop a suspended node
 		t.Fatal(err)
 	}
 }
 
 func TestStartErrors(t *testing.T) {
-	_, err := Start(t.Context(), config(t, "--engine", "none"))
+	_, err := StartTemporary(t.Context(), config(t, "--engine", "none"))
 	if err == nil || !strings.Contains(err.Error(), "node n1 has exited: there is no such engine") {
 		t.Errorf("the error is %v", err)
 	}
@@ -190,7 +193,7 @@ func TestStartErrors(t *testing.T) {
 	}
 	c := config(t)
 	c.Program = filepath.Join(t.TempDir(), "none")
-	if _, err := Start(t.Context(), c); err == nil || !strings.Contains(err.Error(), "start node n1") {
+	if _, err := StartTemporary(t.Context(), c); err == nil || !strings.Contains(err.Error(), "start node n1") {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -205,33 +208,81 @@ func TestReadyIsCancelled(t *testing.T) {
 }
 
 func TestNotReady(t *testing.T) {
-	var s status
+	var s nodestatus.Status
 	s.WaitsFor = "the others"
 	for _, step := range []struct {
 		want   string
 		change func()
 	}{
 		{"it waits for the others", func() { s.Serving = true }},
-		{"0 of 1 nodes own partitions", func() { s.Members = append(s.Members, member{Partitions: 1}) }},
+		{"0 of 1 nodes own partitions", func() { s.Members = append(s.Members, nodestatus.Member{Partitions: 1}) }},
 		{"nodes are still copying partitions", func() { s.Layout.Phase = "stable" }},
 		{"", func() {}},
 	} {
-		if got := s.notReady(1); got != step.want {
+		if got := notReady(&s, 1); got != step.want {
 			t.Errorf("the reason is %q, want %q", got, step.want)
 		}
 		step.change()
 	}
 }
 
-func TestLimited(t *testing.T) {
-	var l limited
-	w := bufio.NewWriterSize(&l, 16)
-	for range maxStderr {
-		if _, err := w.WriteString("abc"); err != nil {
+// script starts a shell.
+func script(t *testing.T, commands string) *Process {
+	t.Helper()
+	p, err := Start("the shell", exec.CommandContext(t.Context(), "sh", "-c", commands), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Close)
+	return p
+}
+
+func TestOutputOfExitedProcess(t *testing.T) {
+	p := script(t, `printf 'port 1\nhalf a line'; echo fault >&2; exit 3`)
+	if code := p.Wait(); code != 3 {
+		t.Errorf("the exit code is %d", code)
+	}
+	if rest, err := p.Await(t.Context(), "port "); rest != "1" || err != nil {
+		t.Errorf("the rest of the line is %q, %v", rest, err)
+	}
+	if _, err := p.Await(t.Context(), "half"); err == nil || err.Error() != "the shell has exited: fault" {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestStop(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for trap, want := range map[string]string{
+		"exit 0":                 "<nil>",
+		"echo fault >&2; exit 3": "the shell ended with exit status 3: fault",
+		"":                       "the shell ended with signal: killed: ",
+	} {
+		p, ctx := script(t, "trap '"+trap+"' TERM; echo ready; while :; do :; done"), t.Context()
+		if _, err := p.Await(ctx, "ready"); err != nil || p.Err() != nil {
+			t.Fatal(err, p.Err())
+		}
+		if trap == "" {
+			ctx = ended
+		}
+		if got := fmt.Sprint(p.Stop(ctx, syscall.SIGTERM)); got != want {
+			t.Errorf("with the trap %q the error is %q, want %q", trap, got, want)
+		}
+	}
+}
+
+func TestOutputIsLimited(t *testing.T) {
+	p := &Process{exited: make(chan struct{})}
+	close(p.exited)
+	for range 3 {
+		if _, err := p.stderr.Write([]byte(strings.Repeat("abc", maxOutput/4))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := l.String(); len(got) != maxStderr || !strings.HasPrefix(got, "abcabc") {
+	if got := p.Stderr(); len(got) != maxOutput || !strings.HasPrefix(got, "abcabc") {
 		t.Errorf("%d bytes are kept: %.20s", len(got), got)
+	}
+	if got := len(p.Err().Error()); got != len(" has exited: ")+maxInError {
+		t.Errorf("the error has %d bytes", got)
 	}
 }
