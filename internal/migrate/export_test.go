@@ -1,14 +1,16 @@
 package migrate
 
-// Small returns the options with such low limits that small stores need many chunks,
-// batches and syncs.
+import "github.com/dynamo-kv/dynamo/internal/core"
+
+// Small returns the options with such low limits that small stores need many batches
+// and syncs.
 func (o Options) Small() Options {
-	o.limits = limits{chunkKeys: 16, chunkBytes: 8 << 10, batchKeys: 12, batchBytes: 6 << 10, syncBytes: 20 << 10, progressKeys: 5}
+	o.limits = limits{batch: core.Limit{Keys: 12, Bytes: 6 << 10}, syncBytes: 20 << 10, progressKeys: 5}
 	return o
 }
 
 // BatchBytes returns the default limit of a batch in bytes.
-func BatchBytes() int { return defaultLimits().batchBytes }
+func BatchBytes() int { return defaultLimits().batch.Bytes }
 
 // BatchKeys returns the default limit of a batch in keys.
-func BatchKeys() int { return defaultLimits().batchKeys }
+func BatchKeys() int { return defaultLimits().batch.Keys }

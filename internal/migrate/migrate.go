@@ -1,8 +1,8 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -66,17 +66,7 @@ const (
 )
 
 // String returns the phase's name.
-func (p Phase) String() string {
-	switch p {
-	case Counting:
-		return "counting"
-	case Copying:
-		return "copying"
-	case Verifying:
-		return "verifying"
-	}
-	return "unknown"
-}
+func (p Phase) String() string { return [...]string{"counting", "copying", "verifying"}[p] }
 
 // Progress is the progress of a phase.
 type Progress struct {
@@ -104,41 +94,42 @@ type Result struct {
 
 // migration is a running migration.
 type migration struct {
-	o        Options
-	limits   limits
+	o        Options // with their defaults
 	drivers  []storage.Driver
 	dir      *storage.Offline
 	from, to string
+	old      storage.Engine // open during the steps before the rename
+	total    digest         // of the old engine; zero until it is counted
+	result   Result
 }
 
 // Run moves the data of a directory to another engine. It can be interrupted by ctx, an
 // error or a crash. Then one of the two engines has all the data, and another call of
 // Run does the rest. Abort is only needed after ErrDiffers.
-func Run(ctx context.Context, o Options, drivers ...storage.Driver) (Result, error) {
-	r := &migration{o: o, limits: o.limits, drivers: drivers, to: o.To}
+func Run(ctx context.Context, o Options, drivers ...storage.Driver) (_ Result, err error) {
+	o.limits = cmp.Or(o.limits, defaultLimits())
+	if o.Progress == nil {
+		o.Progress = func(Progress) {}
+	}
+	r := &migration{o: o, drivers: drivers, to: o.To}
 	if o.KeyFile != "" && !o.Decrypt {
 		r.to = storage.EncryptedName(o.To)
-	}
-	if r.limits == (limits{}) {
-		r.limits = defaultLimits()
 	}
 	if err := r.validate(); err != nil {
 		return Result{}, err
 	}
-	hold, err := storage.HoldOffline(storage.Options{Dir: o.Dir, KeyFile: o.KeyFile, FS: o.FS, Logger: o.Logger}, drivers...)
-	if err != nil {
+	if r.dir, err = storage.HoldOffline(storage.Options{Dir: o.Dir, KeyFile: o.KeyFile, FS: o.FS, Logger: o.Logger}, drivers...); err != nil {
 		return Result{}, err
 	}
-	r.dir, r.from = hold, hold.Identity().Engine
-	result, err := r.runPhases(ctx)
-	if closeErr := hold.Close(); err == nil {
-		err = closeErr
+	r.from = r.dir.Identity().Engine
+	switch err := cmp.Or(r.run(ctx), r.dir.Close()); {
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return Result{}, fmt.Errorf("%[1]s: %[2]w; make room on the disk and run the same command again, or remove the copy with dynamo migrate %[1]s --abort", r.dir.Path(), err)
+	case err != nil:
+		return Result{}, fmt.Errorf("%s: %w", r.dir.Path(), err)
 	}
-	if err != nil {
-		return Result{}, fmt.Errorf("%s: %w", hold.Path(), r.adviseIfFull(err))
-	}
-	result.Identity = hold.Identity()
-	return result, nil
+	r.result.Identity = r.dir.Identity()
+	return r.result, nil
 }
 
 // validate checks the options without reading the directory.
@@ -173,32 +164,34 @@ func (r *migration) checkEngine(name string) error {
 	return fmt.Errorf("%w: the engine %q is not known; there are: %s", ErrInvalid, name, strings.Join(names, ", "))
 }
 
-// runPhases runs the phases that are left.
-func (r *migration) runPhases(ctx context.Context) (Result, error) {
+// run runs the steps that are left, and fills the result.
+func (r *migration) run(ctx context.Context) (err error) {
 	if err := r.dir.Unlock(); err != nil {
-		return Result{}, err
+		return err
 	}
-	ended, err := r.dir.Resume()
-	if err != nil {
-		return Result{}, err
+	m := r.dir.Migration()
+	switched := m != nil && m.To == r.from // an earlier run was interrupted after its rename
+	if switched {
+		if err := r.dir.End(); err != nil {
+			return err
+		}
 	}
-	if r.from == r.to {
-		return Result{From: r.o.From, Nothing: !ended}, nil
+	switch from, _ := storage.PlainName(r.from); {
+	case r.from == r.to:
+		r.result = Result{From: r.o.From, Nothing: !switched}
+		return nil
+	case r.o.From != "" && r.o.From != from:
+		return fmt.Errorf("%w: the directory belongs to the engine %q, not to %q", ErrInvalid, from, r.o.From)
+	case m != nil && !switched && m.To != r.to:
+		return fmt.Errorf("%w: to the engine %q; complete that one with dynamo migrate %s %s, or give it up with dynamo migrate %s --abort",
+			ErrOther, m.To, r.dir.Path(), flags(m), r.dir.Path())
 	}
-	if from, _ := storage.PlainName(r.from); r.o.From != "" && r.o.From != from {
-		return Result{}, fmt.Errorf("%w: the directory belongs to the engine %q, not to %q", ErrInvalid, from, r.o.From)
+	if err := r.copyAndVerify(ctx); err != nil {
+		return err
 	}
-	if m, ok := r.dir.Migration(); ok && (m.From != r.from || m.To != r.to) {
-		return Result{}, fmt.Errorf("%w: to the engine %q; complete that one with dynamo migrate %s %s, or give it up with dynamo migrate %s --abort",
-			ErrOther, m.To, r.dir.Path(), flags(&m), r.dir.Path())
-	}
-	result, err := r.copyAndVerify(ctx)
-	if err != nil {
-		return Result{}, err
-	}
-	result.From = r.from
-	result.Kept, err = r.dir.Switch()
-	return result, err
+	r.result.From, r.result.Keys, r.result.Bytes, r.result.Hash = r.from, r.total.keys, r.total.bytes, r.total.sum
+	r.result.Kept, err = r.dir.Switch()
+	return err
 }
 
 // flags returns the flags of dynamo migrate for a migration.
@@ -214,83 +207,6 @@ func flags(m *storage.Migration) string {
 	return "--to " + to
 }
 
-// copyAndVerify copies the data and compares the copy with the original.
-func (r *migration) copyAndVerify(ctx context.Context) (result Result, err error) {
-	old, err := r.dir.Open()
-	if err != nil {
-		return Result{}, r.readError(r.from, err)
-	}
-	defer func() { err = closeEngine(err, old) }()
-	total, err := r.count(ctx, old)
-	if err != nil {
-		return Result{}, err
-	}
-	w, err := r.fillCopy(ctx, old, total)
-	if err != nil {
-		return Result{}, err
-	}
-	copied, err := r.dir.OpenCopy()
-	if err != nil {
-		return Result{}, r.readError(r.to, err)
-	}
-	defer func() { err = closeEngine(err, copied) }()
-	if err := r.verify(ctx, old, copied, total); err != nil {
-		if errors.Is(err, ErrDiffers) {
-			err = fmt.Errorf("%w; the engine %q still has the data: %s", err, r.from, r.abortAdvice())
-		}
-		return Result{}, err
-	}
-	return Result{
-		Keys: total.keys, Bytes: total.bytes, Hash: hex.EncodeToString(total.sum[:]),
-		Written: w.written, Deleted: w.deleted,
-	}, nil
-}
-
-// fillCopy creates or opens the copy, and writes everything that it lacks.
-func (r *migration) fillCopy(ctx context.Context, old storage.Engine, total digest) (w *writer, err error) {
-	m, resumed := r.dir.Migration()
-	if resumed = resumed && m.Made; !resumed {
-		if err := r.checkSpace(total, 0); err != nil { // before any file is created
-			return nil, err
-		}
-	}
-	copied, err := r.dir.Begin(r.to, r.o.Keep)
-	if err != nil {
-		return nil, r.writeError(err)
-	}
-	// Close the copy, so that the next phase verifies what a start would read.
-	defer func() { err = closeEngine(err, copied) }()
-	if resumed {
-		if err := r.checkSpace(total, copied.Stats().DiskBytes); err != nil {
-			return nil, err
-		}
-	}
-	return r.copy(ctx, old, copied, total)
-}
-
-// closeEngine closes an engine. It returns err, or the error of the engine if err is
-// nil.
-func closeEngine(err error, e storage.Engine) error {
-	if closeErr := e.Close(); err == nil {
-		return closeErr
-	}
-	return err
-}
-
-// abortAdvice returns how to create the copy again.
-func (r *migration) abortAdvice() string {
-	return fmt.Sprintf("remove the copy with dynamo migrate %s --abort, and start again", r.dir.Path())
-}
-
-// adviseIfFull adds advice to the error of a full disk.
-func (r *migration) adviseIfFull(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("%w; make room on the disk and run the same command again, or remove the copy with dynamo migrate %s --abort",
-			err, r.dir.Path())
-	}
-	return err
-}
-
 // Abort ends a migration before its switch, removes the copy, and returns the
 // migration. The old engine keeps the data.
 func Abort(o Options, drivers ...storage.Driver) (m storage.Migration, err error) {
@@ -303,16 +219,13 @@ func Abort(o Options, drivers ...storage.Driver) (m storage.Migration, err error
 			err = fmt.Errorf("%s: %w", hold.Path(), err)
 		}
 	}()
-	m, found := hold.Migration()
-	if !found {
-		return m, fmt.Errorf("%w: no migration of it is under way; its data is with the engine %q", ErrInvalid, hold.Identity().Engine)
+	engine := hold.Identity().Engine
+	if hold.Migration() == nil {
+		return m, fmt.Errorf("%w: no migration of it is under way; its data is with the engine %q", ErrInvalid, engine)
 	}
-	ended, err := hold.Resume()
-	switch {
-	case err != nil:
+	m = *hold.Migration()
+	if err := hold.End(); err != nil || engine == m.From {
 		return m, err
-	case ended:
-		return m, fmt.Errorf("%w: the engine %q already has the data; to go back, migrate to %q", ErrInvalid, m.To, m.From)
 	}
-	return m, hold.Abandon()
+	return m, fmt.Errorf("%w: the engine %q already has the data; to go back, migrate to %q", ErrInvalid, m.To, m.From)
 }

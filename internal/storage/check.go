@@ -68,30 +68,26 @@ func Check(o Options, x Examiner, drivers ...Driver) (Directory, error) {
 		return Directory{}, err
 	}
 	own := o.FS == nil
-	if own {
-		o.FS = vfs.OS()
-		var err error
-		if o.Dir, err = realPath(o.Dir); err != nil {
-			return Directory{}, err
-		}
+	d, err := o.directory(drivers)
+	if err != nil {
+		return Directory{}, err
 	}
-	d := directory{fs: o.FS, path: o.Dir}
-	found, err := d.check(own, o, x, drivers)
+	found, err := d.check(own, o, x)
 	if err != nil {
 		return found, fmt.Errorf("%s: %w", o.Dir, err)
 	}
 	return found, nil
 }
 
-func (d directory) check(own bool, o Options, x Examiner, drivers []Driver) (found Directory, err error) {
-	driver, found, err := d.identify(drivers)
+func (d directory) check(own bool, o Options, x Examiner) (found Directory, err error) {
+	driver, found, err := d.identify()
 	if err != nil {
 		return found, err
 	}
 	if err := found.Identity.checkKeyFile(o); err != nil {
 		return found, err
 	}
-	found.Migration, err = d.openMigration(found.Identity)
+	found.Migration, err = d.readMigration(found.Identity)
 	switch {
 	case errors.Is(err, ErrDamaged):
 		x.Fault(Fault{Offset: -1, Cost: CostStore, What: fmt.Sprintf("%v; the engine %q has the data, and the node starts if the file is removed", err, driver.Name)})
@@ -111,7 +107,7 @@ func (d directory) check(own bool, o Options, x Examiner, drivers []Driver) (fou
 }
 
 // identify reads the identity of the directory, and returns the driver of its engine.
-func (d directory) identify(drivers []Driver) (Driver, Directory, error) {
+func (d directory) identify() (Driver, Directory, error) {
 	const advice = "name the directory that the node was started with"
 	info, err := d.fs.Stat(d.path)
 	if err != nil {
@@ -137,7 +133,7 @@ func (d directory) identify(drivers []Driver) (Driver, Directory, error) {
 	if found.Identity, err = d.read(identityName); err != nil {
 		return Driver{}, found, err
 	}
-	driver, err := findDriver(found.Identity.Engine, drivers)
+	driver, err := FindDriver(found.Identity.Engine, d.drivers)
 	switch {
 	case err != nil:
 		return Driver{}, found, fmt.Errorf("%w: %w; use the program that wrote it", ErrForeign, err)

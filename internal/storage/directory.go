@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -27,8 +28,20 @@ const maxIdentityBytes = 4 << 10
 
 // directory is a data directory.
 type directory struct {
-	fs   vfs.FS
-	path string
+	fs      vfs.FS
+	path    string
+	drivers []Driver // the engines that may have a folder in it
+}
+
+// directory returns the data directory of the options. If they have no file system, it sets
+// that of the operating system, and resolves the path: within a process, locks are compared
+// by path, so each directory must have only one.
+func (o *Options) directory(drivers []Driver) (d directory, err error) {
+	if o.FS == nil {
+		o.FS = vfs.OS()
+		o.Dir, err = realPath(o.Dir)
+	}
+	return directory{fs: o.FS, path: o.Dir, drivers: drivers}, err
 }
 
 // contents is what inspect finds in a data directory.
@@ -45,6 +58,12 @@ type contents struct {
 }
 
 func (d directory) join(name string) string { return d.fs.PathJoin(d.path, name) }
+
+// lacks reports whether the directory certainly has no file or folder with this name.
+func (d directory) lacks(name string) bool {
+	_, err := d.fs.Stat(d.join(name))
+	return errors.Is(err, fs.ErrNotExist)
+}
 
 // make creates the directory and missing parents, and makes them durable.
 func (d directory) make() error {
@@ -81,13 +100,13 @@ func (d directory) make() error {
 
 // inspect returns the contents of the directory. It returns ErrForeign if there are
 // unknown files, and ErrDamaged if the identity is missing or unreadable.
-func (d directory) inspect(drivers []Driver) (contents, error) {
+func (d directory) inspect() (contents, error) {
 	names, err := d.fs.List(d.path)
 	if err != nil {
 		return contents{}, fmt.Errorf("data directory: %w", err)
 	}
 	found := contents{folders: make(map[string]bool)}
-	var unfinished, migrating bool
+	var unfinished bool
 	var other, aside []string
 	for _, name := range names {
 		switch {
@@ -95,12 +114,10 @@ func (d directory) inspect(drivers []Driver) (contents, error) {
 			found.complete = true
 		case name == unfinishedIdentityName:
 			unfinished = true
-		case name == migrationName:
-			migrating = true
 		case name == lockName, name == lostName, name == unfinishedMigrationName:
 		case strings.HasPrefix(name, asidePrefix):
 			aside = append(aside, name)
-		case isEngine(name, drivers):
+		case isEngine(name, d.drivers):
 			found.folders[name] = true
 		default:
 			other = append(other, name)
@@ -108,13 +125,10 @@ func (d directory) inspect(drivers []Driver) (contents, error) {
 	}
 	if found.complete {
 		found.identity, err = d.read(identityName)
-		if err == nil && migrating {
-			found.migration, err = d.readMigration()
+		if err == nil && slices.Contains(other, migrationName) {
+			found.migration, err = d.readMigration(found.identity)
 		}
 		return found, err
-	}
-	if migrating {
-		other = append(other, migrationName)
 	}
 	if len(other) > 0 {
 		return contents{}, fmt.Errorf("%w: it has no %s and is not empty: it holds %q; give the node an empty directory, or one that does not exist", ErrForeign, identityName, other[0])
@@ -136,8 +150,25 @@ func (d directory) isUnfinishedStart(folders map[string]bool) bool {
 }
 
 func isEngine(name string, drivers []Driver) bool {
-	_, err := findDriver(name, drivers)
+	_, err := FindDriver(name, drivers)
 	return err == nil
+}
+
+// acquire locks the directory, and returns what inspect finds under the lock. It also calls
+// inspect before, so that no lock file is created in a foreign directory.
+func (d directory) acquire(inspect func() (contents, error)) (contents, io.Closer, error) {
+	if _, err := inspect(); err != nil {
+		return contents{}, nil, err
+	}
+	lock, err := d.lock()
+	if err != nil {
+		return contents{}, nil, err
+	}
+	found, err := inspect()
+	if err != nil {
+		return contents{}, nil, errors.Join(err, lock.Close())
+	}
+	return found, lock, nil
 }
 
 // lock locks the directory.
@@ -187,10 +218,7 @@ func (d directory) markUnfinished(found contents, i Identity) error {
 			return err
 		}
 	}
-	if err := d.write(unfinishedIdentityName, i.encode()); err != nil {
-		return err
-	}
-	return d.sync(d.path)
+	return d.write(unfinishedIdentityName, i)
 }
 
 // complete gives the directory its identity. It syncs the directory first, because
@@ -206,36 +234,25 @@ func (d directory) complete() error {
 	return d.sync(d.path)
 }
 
-// write writes a file and syncs its content. The caller must sync the directory.
-func (d directory) write(name string, b []byte) error {
-	f, err := d.fs.Create(d.join(name), "")
-	if err != nil {
+// write writes an identity to the file with this name, and makes it durable.
+func (d directory) write(name string, i Identity) error {
+	if err := vfs.WriteFile(d.fs, d.join(name), i.encode()); err != nil {
 		return fmt.Errorf("data directory cannot be written to: %w", err)
 	}
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
+	return d.sync(d.path)
+}
+
+// remove removes a file, and makes this durable.
+func (d directory) remove(name string) error {
+	if err := d.fs.Remove(d.join(name)); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
 	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		return fmt.Errorf("identity of the data directory: %w", err)
-	}
-	return nil
+	return d.sync(d.path)
 }
 
 // sync makes the entries of the directory path durable.
 func (d directory) sync(path string) error {
-	f, err := d.fs.OpenDir(path)
-	if err != nil {
-		return fmt.Errorf("data directory: %w", err)
-	}
-	err = f.Sync()
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
+	if err := vfs.SyncDir(d.fs, path); err != nil {
 		return fmt.Errorf("data directory: sync %s: %w", path, err)
 	}
 	return nil

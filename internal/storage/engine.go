@@ -82,6 +82,13 @@ type Engine interface {
 	Close() error
 }
 
+// Commit commits a batch to an engine, and waits for its completion.
+func Commit(e Engine, d core.Durability, batch ...core.Write) error {
+	done := make(chan error, 1)
+	e.Commit(batch, d, func(err error) { done <- err })
+	return <-done
+}
+
 // Streamer is an engine whose Scan reads all pairs up to its limit before it calls f.
 type Streamer interface {
 	// Stream calls f for the pairs in [from, to) while it reads them, as they were at one

@@ -80,45 +80,47 @@ func newIdentity(d *Driver, node id.Node) Identity {
 }
 
 func (i Identity) encode() []byte {
-	f := identityFile{
-		Format:   i.Format,
-		Engine:   i.Engine,
-		Node:     string(i.Node),
-		Instance: fmt.Sprintf("%016x", i.Instance),
-	}
-	b, err := json.MarshalIndent(f, "", "  ")
+	return encodeJSON(identityFile{Format: i.Format, Engine: i.Engine, Node: string(i.Node), Instance: fmt.Sprintf("%016x", i.Instance)})
+}
+
+// encodeJSON returns the content of a file of the data directory.
+func encodeJSON(file any) []byte {
+	b, err := json.MarshalIndent(file, "", "  ")
 	if err != nil {
 		panic(err) // all fields can be encoded
 	}
 	return append(b, '\n')
 }
 
-// decodeIdentity decodes an identity. If it has a newer format, the error is ErrForeign
-// whatever else it contains.
-func decodeIdentity(b []byte) (Identity, error) {
+// decodeJSON decodes a file of the data directory, which errors call name. If its format is
+// above newest, it returns only that format, whatever else the file contains.
+func decodeJSON(b []byte, name string, newest int, file any) (format int, err error) {
 	var version struct {
 		Format int `json:"format"`
 	}
 	if err := json.Unmarshal(b, &version); err != nil {
-		return Identity{}, fmt.Errorf("%w: its identity is not JSON: %w", ErrDamaged, err)
+		return 0, fmt.Errorf("%w: its %s is not JSON: %w", ErrDamaged, name, err)
 	}
-	if version.Format > Format {
-		return Identity{}, fmt.Errorf("%w: it has format %d, and this program knows up to %d; use the newer program that wrote it, or another directory", ErrForeign, version.Format, Format)
-	}
-	var f identityFile
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&f); err != nil {
-		return Identity{}, fmt.Errorf("%w: its identity: %w", ErrDamaged, err)
+	if err := d.Decode(file); err != nil && version.Format <= newest {
+		return 0, fmt.Errorf("%w: its %s: %w", ErrDamaged, name, err)
 	}
-	return f.check()
+	return version.Format, nil
 }
 
-func (f identityFile) check() (Identity, error) {
-	if f.Format < 1 {
-		return Identity{}, fmt.Errorf("%w: its identity has format %d; the first is 1", ErrDamaged, f.Format)
-	}
-	if f.Engine == "" {
+// decodeIdentity decodes an identity. If it has a newer format, the error is ErrForeign
+// whatever else it contains.
+func decodeIdentity(b []byte) (Identity, error) {
+	var f identityFile
+	switch format, err := decodeJSON(b, "identity", Format, &f); {
+	case err != nil:
+		return Identity{}, err
+	case format > Format:
+		return Identity{}, fmt.Errorf("%w: it has format %d, and this program knows up to %d; use the newer program that wrote it, or another directory", ErrForeign, format, Format)
+	case format < 1:
+		return Identity{}, fmt.Errorf("%w: its identity has format %d; the first is 1", ErrDamaged, format)
+	case f.Engine == "":
 		return Identity{}, fmt.Errorf("%w: its identity names no engine", ErrDamaged)
 	}
 	node, err := id.ParseNode(f.Node)

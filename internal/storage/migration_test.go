@@ -59,7 +59,7 @@ func TestOffline(t *testing.T) {
 		t.Errorf("the identity is %+v and the path %s, want %+v in data", h.Identity(), h.Path(), identity)
 	}
 	for range 2 { // the engine can be opened again under the same lock
-		e, err := h.Open()
+		e, err := h.Open("red")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -163,15 +163,8 @@ func TestStrayMigration(t *testing.T) {
 	if _, err := setAside(o); !errors.Is(err, storage.ErrDamaged) {
 		t.Errorf("SetAside: %v, want ErrDamaged", err)
 	}
-	h := hold(t, o)
-	if _, err := h.Resume(); !errors.Is(err, storage.ErrDamaged) {
-		t.Errorf("Resume: %v, want ErrDamaged", err)
-	}
-	if _, err := h.Begin("red", false); !errors.Is(err, storage.ErrDamaged) {
-		t.Errorf("Begin: %v, want ErrDamaged", err)
-	}
-	if err := h.Close(); err != nil {
-		t.Fatal(err)
+	if _, err := storage.HoldOffline(o, drivers()...); !errors.Is(err, storage.ErrDamaged) {
+		t.Errorf("HoldOffline: %v, want ErrDamaged", err)
 	}
 }
 
@@ -188,7 +181,7 @@ func TestMigrationFailures(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			return errors.Join(h.Abandon(), h.Close())
+			return errors.Join(h.End(), h.Close())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -295,7 +288,7 @@ func TestLostIdentityAfterFailedSwitch(t *testing.T) {
 	if _, err := h.Switch(); !errors.Is(err, vfs.ErrInjected) {
 		t.Fatalf("Switch: %v, want the error of the rename", err)
 	}
-	if err := errors.Join(h.Abandon(), h.Close()); err != nil {
+	if err := errors.Join(h.End(), h.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if err := o.FS.Remove("data/identity.json"); err != nil {

@@ -1,22 +1,22 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
 // Offline is the locked data directory of a stopped node. No node can start from it
 // until Close. Only one goroutine at a time may call its methods.
+//
+// A migration calls Begin, fills and verifies the copy, and calls Switch. End gives it up.
 type Offline struct {
-	dir     directory
-	o       Options
-	drivers []Driver
-	found   contents
-	lock    io.Closer
+	dir   directory
+	o     Options
+	found contents
+	lock  io.Closer
 }
 
 // HoldOffline locks the data directory o.Dir. It takes the engine and the node from the
@@ -27,64 +27,40 @@ func HoldOffline(o Options, drivers ...Driver) (*Offline, error) {
 	if o.Dir == "" {
 		return nil, errors.New("no data directory is named")
 	}
-	if o.FS == nil {
-		o.FS = vfs.OS()
-		var err error
-		if o.Dir, err = realPath(o.Dir); err != nil {
-			return nil, err
-		}
-	}
-	if err := o.readKeys(); err != nil {
+	d, err := o.directory(drivers)
+	if err = cmp.Or(err, o.readKeys()); err != nil {
 		return nil, err
 	}
-	h := &Offline{dir: directory{fs: o.FS, path: o.Dir}, o: o, drivers: drivers}
-	if err := h.acquire(); err != nil {
+	found, lock, err := d.acquire(d.inspectComplete)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w%s", o.Dir, err, advice(err))
 	}
-	return h, nil
+	return &Offline{dir: d, o: o, found: found, lock: lock}, nil
 }
 
-// acquire inspects the directory before it locks it, so that no lock file is created in
-// a foreign directory. It inspects it again under the lock.
-func (h *Offline) acquire() error {
-	if err := h.inspect(); err != nil {
-		return err
-	}
-	lock, err := h.dir.lock()
-	if err != nil {
-		return err
-	}
-	if err := h.inspect(); err != nil {
-		return errors.Join(err, lock.Close())
-	}
-	h.lock = lock
-	return nil
-}
-
-func (h *Offline) inspect() error {
-	info, err := h.dir.fs.Stat(h.dir.path)
-	switch {
+// inspectComplete is like inspect, but the directory must have the data of a known engine.
+func (d directory) inspectComplete() (found contents, err error) {
+	switch info, err := d.fs.Stat(d.path); {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("there is no such data directory: %w", err)
+		return found, fmt.Errorf("there is no such data directory: %w", err)
 	case err != nil:
-		return fmt.Errorf("data directory: %w", err)
+		return found, fmt.Errorf("data directory: %w", err)
 	case !info.IsDir():
-		return fmt.Errorf("%w: it is not a directory", ErrForeign)
+		return found, fmt.Errorf("%w: it is not a directory", ErrForeign)
 	}
-	if h.found, err = h.dir.inspect(h.drivers); err != nil {
-		return err
+	if found, err = d.inspect(); err != nil {
+		return found, err
 	}
-	if !h.found.complete {
-		return fmt.Errorf("%w: it has no %s: no node has started from it, or its data was set aside; start the node once", ErrForeign, identityName)
+	name := found.identity.Engine
+	switch driver, err := FindDriver(name, d.drivers); {
+	case !found.complete:
+		return found, fmt.Errorf("%w: it has no %s: no node has started from it, or its data was set aside; start the node once", ErrForeign, identityName)
+	case err != nil || !driver.Durable:
+		return found, fmt.Errorf("%w: it was written by the engine %q, which this program does not know; use the program that wrote it", ErrForeign, name)
+	case !found.folders[name]:
+		return found, fmt.Errorf("%w: the engine's folder %q is missing", ErrDamaged, name)
 	}
-	name := h.found.identity.Engine
-	if driver, err := findDriver(name, h.drivers); err != nil || !driver.Durable {
-		return fmt.Errorf("%w: it was written by the engine %q, which this program does not know; use the program that wrote it", ErrForeign, name)
-	}
-	if !h.found.folders[name] {
-		return fmt.Errorf("%w: the engine's folder %q is missing", ErrDamaged, name)
-	}
-	return nil
+	return found, nil
 }
 
 // Identity returns the identity of the directory.
@@ -103,20 +79,20 @@ func (h *Offline) Unlock() error {
 	if err := i.checkKeyFile(h.o); err != nil {
 		return err
 	}
-	driver, err := findDriver(i.Engine, h.drivers)
+	driver, err := FindDriver(i.Engine, h.dir.drivers)
 	if err != nil {
 		return err
 	}
 	return h.dir.unlock(driver, h.o)
 }
 
-// Open opens the engine that has the data. The caller must close it before the
-// directory.
-func (h *Offline) Open() (Engine, error) { return h.open(h.found.identity.Engine, false) }
+// Open opens the engine that has the data, or the copy that Begin has created. The caller
+// must close it before the directory.
+func (h *Offline) Open(engine string) (Engine, error) { return h.open(engine, false) }
 
 // open opens or creates the folder of an engine.
 func (h *Offline) open(name string, create bool) (Engine, error) {
-	driver, err := findDriver(name, h.drivers)
+	driver, err := FindDriver(name, h.dir.drivers)
 	if err != nil {
 		return nil, err
 	}
@@ -126,6 +102,89 @@ func (h *Offline) open(name string, create bool) (Engine, error) {
 	o.Compress = name != h.found.identity.Engine || h.found.identity.Format >= FormatLayered
 	return driver.Open(h.dir.join(name), create, o)
 }
+
+// Migration returns the unfinished migration, or nil. The caller must not change it.
+func (h *Offline) Migration() *Migration { return h.found.migration }
+
+// Begin begins or continues the migration to the engine to, and returns that engine. It is
+// empty, or has the data that an earlier attempt copied. An unfinished migration to another
+// engine must be ended first.
+func (h *Offline) Begin(to string, keep bool) (Engine, error) {
+	m := &Migration{From: h.found.identity.Engine, To: to, Keep: keep}
+	switch found := h.found.migration; {
+	case found != nil && (found.From != m.From || found.To != to):
+		panic("storage: another migration is unfinished")
+	case found != nil:
+		m.Made = found.Made
+	case h.found.folders[to]:
+		return nil, fmt.Errorf("%w: there is a folder %q that no migration has created; move it away or remove it", ErrForeign, to)
+	}
+	if kept := migratedFolder(h.found.identity, m.From); keep && !h.dir.lacks(kept) {
+		return nil, fmt.Errorf("%w: an earlier migration has kept %q; move it away or remove it, or do not keep the files this time", ErrForeign, kept)
+	}
+	h.found.migration = m
+	if !m.Made {
+		return h.createCopy(m)
+	}
+	if err := h.dir.saveMigration(m); err != nil { // Keep may have changed
+		return nil, err
+	}
+	e, err := h.Open(to)
+	if err == nil || errors.Is(err, ErrInUse) || advice(err) != "" {
+		return e, err
+	}
+	h.o.Logger.Warn("cannot open the copy of an earlier migration; creating it again", "engine", to, "error", err)
+	return h.createCopy(m)
+}
+
+// createCopy creates the new engine's folder, after removing that of an earlier attempt.
+func (h *Offline) createCopy(m *Migration) (Engine, error) {
+	if err := h.dir.removeCopy(m); err != nil {
+		return nil, err
+	}
+	e, err := h.open(m.To, true)
+	if err != nil {
+		return nil, err
+	}
+	if err = h.dir.sync(h.dir.path); err == nil {
+		m.Made = true
+		err = h.dir.saveMigration(m)
+	}
+	if err != nil {
+		return nil, errors.Join(err, e.Close())
+	}
+	return e, nil
+}
+
+// Switch gives the data to the new engine, by one rename of the identity file. Then it ends
+// the migration. Both engines must be closed. If the files of the old engine are kept,
+// Switch returns their path.
+//
+// After an error, the identity file names the engine that has the data. If that is the new
+// one, the next start ends the migration.
+func (h *Offline) Switch() (kept string, err error) {
+	m, i := h.found.migration, h.found.identity
+	driver, err := FindDriver(m.To, h.dir.drivers)
+	if err != nil {
+		return "", err
+	}
+	i.Engine, i.Format = m.To, driver.format()
+	if err := h.dir.write(unfinishedIdentityName, i); err != nil {
+		return "", err
+	}
+	if err := h.dir.complete(); err != nil {
+		return "", err
+	}
+	h.found.identity = i
+	if m.Keep {
+		kept = h.dir.join(migratedFolder(i, m.From))
+	}
+	return kept, h.End()
+}
+
+// End ends the unfinished migration. Before its switch it removes the copy, and afterwards
+// the files of the old engine.
+func (h *Offline) End() error { return h.dir.endMigration(&h.found) }
 
 // Available returns the free disk space in bytes. ok is false if the system does not
 // report it.

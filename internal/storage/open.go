@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -8,8 +9,6 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
-
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
 // Open opens the engine that the options name. drivers are the known engines. If Open
@@ -30,16 +29,11 @@ func Open(o Options, drivers ...Driver) (Engine, Identity, error) {
 	if err := o.readKeys(); err != nil {
 		return nil, Identity{}, err
 	}
-	if o.FS == nil {
-		o.FS = vfs.OS()
-		// Within a process, locks are compared by path. So each directory must have only
-		// one path.
-		if o.Dir, err = realPath(o.Dir); err != nil {
-			return nil, Identity{}, err
-		}
+	dir, err := o.directory(drivers)
+	if err != nil {
+		return nil, Identity{}, err
 	}
-	dir := directory{fs: o.FS, path: o.Dir}
-	engine, identity, err := dir.open(driver, drivers, o)
+	engine, identity, err := dir.open(driver, o)
 	if err != nil {
 		return nil, Identity{}, fmt.Errorf("%s: %w%s", o.Dir, err, advice(err))
 	}
@@ -78,16 +72,11 @@ func realPath(path string) (string, error) {
 }
 
 // open locks the directory, and opens or creates its engine.
-func (d directory) open(driver Driver, drivers []Driver, o Options) (engine Engine, identity Identity, err error) {
+func (d directory) open(driver Driver, o Options) (engine Engine, identity Identity, err error) {
 	if err := d.make(); err != nil {
 		return nil, Identity{}, err
 	}
-	// Inspect the directory before locking it, so that no lock file is created in a
-	// foreign directory. Inspect it again under the lock.
-	if _, err := d.inspect(drivers); err != nil {
-		return nil, Identity{}, err
-	}
-	lock, err := d.lock()
+	found, lock, err := d.acquire(d.inspect)
 	if err != nil {
 		return nil, Identity{}, err
 	}
@@ -96,14 +85,13 @@ func (d directory) open(driver Driver, drivers []Driver, o Options) (engine Engi
 			_ = lock.Close()
 		}
 	}()
-	found, err := d.inspect(drivers)
-	if err == nil && found.interrupted != nil {
-		if err = d.renameAside(*found.interrupted); err == nil {
-			found, err = d.inspect(drivers)
+	if i := found.interrupted; i != nil {
+		if err := d.renameAside(*i); err != nil {
+			return nil, Identity{}, err
 		}
-	}
-	if err != nil {
-		return nil, Identity{}, err
+		if found, err = d.inspect(); err != nil {
+			return nil, Identity{}, err
+		}
 	}
 	if found.complete {
 		engine, err = d.reopen(found, driver, o)
@@ -193,13 +181,7 @@ type lockedEngine struct {
 }
 
 func newLockedEngine(e Engine, lock io.Closer) Engine {
-	return &lockedEngine{Engine: e, close: sync.OnceValue(func() error {
-		err := e.Close()
-		if lockErr := lock.Close(); err == nil {
-			err = lockErr
-		}
-		return err
-	})}
+	return &lockedEngine{Engine: e, close: sync.OnceValue(func() error { return cmp.Or(e.Close(), lock.Close()) })}
 }
 
 // Close closes the engine, and then unlocks the directory.

@@ -145,7 +145,7 @@ func (o Options) validate(drivers []Driver) (Driver, error) {
 // driver returns the driver of the configured engine, which is the encrypted one if there
 // is a key file.
 func (o Options) driver(drivers []Driver) (Driver, error) {
-	d, err := findDriver(o.Engine, drivers)
+	d, err := FindDriver(o.Engine, drivers)
 	switch {
 	case err != nil || !d.Durable || o.KeyFile == "":
 		return d, err
@@ -163,8 +163,8 @@ func (o *Options) readKeys() (err error) {
 	return err
 }
 
-// findDriver returns the driver with this name, which may be that of an encrypted engine.
-func findDriver(name string, drivers []Driver) (Driver, error) {
+// FindDriver returns the driver with this name, which may be that of an encrypted engine.
+func FindDriver(name string, drivers []Driver) (Driver, error) {
 	names := make([]string, 0, len(drivers))
 	for _, d := range drivers {
 		if d.Name == name {

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -35,15 +34,11 @@ func SetAside(o Options, drivers ...Driver) (folder string, err error) {
 	if err != nil || !driver.Durable {
 		return "", err // an engine that is not durable starts empty anyway
 	}
-	if o.FS == nil {
-		o.FS = vfs.OS()
-		if o.Dir, err = realPath(o.Dir); err != nil {
-			return "", err
-		}
-	}
-	d := directory{fs: o.FS, path: o.Dir}
-	folder, err = d.setAside(drivers)
+	d, err := o.directory(drivers)
 	if err != nil {
+		return "", err
+	}
+	if folder, err = d.setAside(); err != nil {
 		return "", fmt.Errorf("%s: setting the data aside: %w", o.Dir, err)
 	}
 	return folder, nil
@@ -65,48 +60,28 @@ func OpenAside(o Options, folder string, drivers ...Driver) (Engine, error) {
 	return driver.Open(folder, false, o)
 }
 
-func (d directory) setAside(drivers []Driver) (folder string, err error) {
-	lock, err := d.lock()
+func (d directory) setAside() (folder string, err error) {
+	found, lock, err := d.acquire(d.inspect)
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	found, err := d.inspect(drivers)
-	if err != nil || !found.complete {
-		return "", err
+	if !found.complete {
+		return "", nil
 	}
-	if err := d.endMigration(found); err != nil {
+	// A migration is only valid together with the identity, so it must end first.
+	if err := d.endMigration(&found); err != nil {
 		return "", err
 	}
 	// First copy the identity to its new name, and then remove the old one. From then on, the
 	// engine's folder is no longer in use.
-	if err := d.write(asideIdentity(found.identity.Instance), found.identity.encode()); err != nil {
+	if err := d.write(asideIdentity(found.identity.Instance), found.identity); err != nil {
 		return "", err
 	}
-	if err := d.sync(d.path); err != nil {
-		return "", err
-	}
-	if err := d.fs.Remove(d.join(identityName)); err != nil {
-		return "", err
-	}
-	if err := d.sync(d.path); err != nil {
+	if err := d.remove(identityName); err != nil {
 		return "", err
 	}
 	return d.join(asideFolder(found.identity)), d.renameAside(found.identity)
-}
-
-// endMigration finishes or abandons a migration. It must not outlive the identity,
-// because it is only valid together with that.
-func (d directory) endMigration(found contents) error {
-	switch m := found.migration; {
-	case m == nil:
-		return nil
-	case found.identity.Engine == m.From:
-		return d.abandonMigration(*m)
-	case found.identity.Engine == m.To:
-		return d.finishMigration(found.identity, *m)
-	}
-	return d.strayError(found)
 }
 
 // renameAside renames the folder of an engine whose identity was already set aside.
@@ -125,11 +100,7 @@ func (d directory) interruptedSetAside(names []string, folders map[string]bool) 
 		if !strings.HasSuffix(name, asideSuffix) {
 			continue
 		}
-		i, err := d.read(name)
-		if err != nil || !folders[i.Engine] {
-			continue
-		}
-		if _, err := d.fs.Stat(d.join(asideFolder(i))); errors.Is(err, fs.ErrNotExist) {
+		if i, err := d.read(name); err == nil && folders[i.Engine] && d.lacks(asideFolder(i)) {
 			return &i
 		}
 	}

@@ -10,7 +10,7 @@
 //   - Watch and SplitWrites, with which a test observes each operation, makes it fail,
 //     or tears a write (fault.go);
 //   - PageCache, which simulates the page cache of an operating system (pagecache.go);
-//   - ReplaceFile, SyncDir and ReadFile, for small files (files.go);
+//   - WriteFile, ReplaceFile, SyncDir and ReadFile, for small files (files.go);
 //   - FailStop, which every engine uses in production: after the first failed operation
 //     nothing more is written (failstop.go);
 //   - ReadOnly, which refuses all changes, for checks of a store that is not open

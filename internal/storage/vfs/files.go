@@ -1,21 +1,30 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 )
 
-// ReplaceFile replaces a file of a folder atomically: after a power cut it has the old or
-// the new content.
-func ReplaceFile(fs FS, dir, name string, b []byte) error {
-	path := fs.PathJoin(dir, name)
-	f, err := fs.Create(path+".tmp", "")
+// WriteFile writes a file and syncs its content. The caller must sync the folder.
+func WriteFile(fs FS, path string, b []byte) error {
+	f, err := fs.Create(path, "")
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(b)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if err == nil {
+		err = f.Sync()
+	}
+	return cmp.Or(err, f.Close())
+}
+
+// ReplaceFile replaces a file of a folder atomically: after a power cut it has the old or
+// the new content.
+func ReplaceFile(fs FS, dir, name string, b []byte) error {
+	path := fs.PathJoin(dir, name)
+	if err := WriteFile(fs, path+".tmp", b); err != nil {
 		return err
 	}
 	if err := fs.Rename(path+".tmp", path); err != nil {
