@@ -45,8 +45,8 @@ const (
 
 // Local is this node's replicas. Package replica implements it.
 type Local interface {
-	Read(key core.Key, out *core.Out) (set version.Siblings, flush uint64)
-	Apply(key core.Key, set version.Siblings, out *core.Out) (flush uint64, why core.Refusal)
+	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
+	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
 	// HasSpace reports whether this node stores new data.
 	HasSpace() bool
 	// Conflict counts two versions with the same dot and different data.

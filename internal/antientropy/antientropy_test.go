@@ -372,7 +372,7 @@ func TestListForFormerOwnerIsDurable(t *testing.T) {
 		s.out.Reset()
 		s.Serve(c.time(), &core.Envelope{From: from, Stamp: tt.stamp, Partition: c.layout.Partition([]byte("key-1")), Msg: &core.BucketAsk{Leaves: []uint32{0}}}, &s.out)
 		if len(s.out.SendsHeld) != held || len(s.out.Sends) != 1-held {
-			t.Errorf("%s gets %d answers at once and %d when the flush is durable", from, len(s.out.Sends), len(s.out.SendsHeld))
+			t.Errorf("%s gets %d answers at once and %d when the batch is durable", from, len(s.out.Sends), len(s.out.SendsHeld))
 		}
 	}
 }

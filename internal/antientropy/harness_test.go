@@ -119,7 +119,7 @@ func (c *cluster) setView(h *host) {
 	for _, s := range h.shards {
 		s.replica.SetView(v)
 		s.SetView(c.time(), v, &s.out)
-		c.flush(h, s)
+		c.commit(h, s)
 	}
 }
 
@@ -136,8 +136,8 @@ func (c *cluster) host(n id.Node) *host {
 	return c.nodes[i]
 }
 
-// flush executes the effects of a step. Writes are durable at once.
-func (c *cluster) flush(h *host, s *shard) {
+// batch executes the effects of a step. Writes are durable at once.
+func (c *cluster) commit(h *host, s *shard) {
 	if s.out.Failed != nil {
 		c.tb.Fatal(s.out.Failed)
 	}
@@ -146,7 +146,7 @@ func (c *cluster) flush(h *host, s *shard) {
 			c.onReport(r)
 		}
 	}
-	n := s.replica.Flush()
+	n := s.replica.EndBatch()
 	h.store.Commit(s.out.Writes, core.NoSync, func(error) {})
 	s.replica.Durable(n)
 	for _, e := range slices.Concat(s.out.Sends, s.out.SendsHeld) {
@@ -179,7 +179,7 @@ func (c *cluster) deliver() {
 	if e.Reply {
 		s := h.shards[e.Req.Shard()]
 		s.Deliver(c.time(), &e, &s.out)
-		c.flush(h, s)
+		c.commit(h, s)
 		return
 	}
 	s := h.shards[int(e.Partition)%len(h.shards)]
@@ -199,7 +199,7 @@ func (c *cluster) deliver() {
 	default:
 		s.Serve(c.time(), &e, &s.out)
 	}
-	c.flush(h, s)
+	c.commit(h, s)
 }
 
 // run advances the virtual time by d.
@@ -233,7 +233,7 @@ func (c *cluster) run(d time.Duration) {
 					if _, changed := s.Report(c.time()); changed && s.lastReport.Pairs < 0 {
 						c.tb.Fatalf("report %+v", s.lastReport)
 					}
-					c.flush(h, s)
+					c.commit(h, s)
 				}
 			}
 		}
@@ -245,14 +245,14 @@ func (c *cluster) put(n int, key, value string) {
 	h := c.nodes[n]
 	s := c.shardOf(h, []byte(key))
 	s.replica.Write(core.LocalWrite{Key: core.NewKey(key), Write: version.Write{Data: []byte(value)}}, &s.out)
-	c.flush(h, s)
+	c.commit(h, s)
 }
 
 func (c *cluster) apply(n int, key string, set version.Siblings) {
 	h := c.nodes[n]
 	s := c.shardOf(h, []byte(key))
 	s.replica.Apply(core.NewKey(key), set, &s.out)
-	c.flush(h, s)
+	c.commit(h, s)
 }
 
 func (c *cluster) shardOf(h *host, key []byte) *shard {

@@ -101,7 +101,7 @@ func TestForwardBecomesAWriteOfTheNewOwner(t *testing.T) {
 		t.Fatalf("the write is stored here or sent to %[2]v while %[1]s may still execute it", forward.To, b.targets())
 	}
 	b.answer(forward, &core.Refused{Why: core.RefusedStale})
-	b.flush()
+	b.commit()
 	for _, n := range b.peers(r.Key.Bytes()) {
 		b.answer(b.take(n), &core.Applied{})
 	}
@@ -277,7 +277,7 @@ func TestHintIsKeptForNewOwners(t *testing.T) {
 	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != len(owners) {
 		t.Fatalf("hints for %+v; want %v", kept, owners)
 	}
-	b.flush()
+	b.commit()
 	b.view(b.Coordinator.view.ReadLayout(), next)
 	b.pass(3 * time.Second)
 	kept := b.hintOwners(r.Key.Bytes())

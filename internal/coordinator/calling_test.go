@@ -46,7 +46,7 @@ func TestOwnerWithOpenBreakerIsReplacedAtOnce(t *testing.T) {
 		t.Errorf("asked %v; want a fallback for %s instead of the owner", b.targets(), owners[0])
 	}
 	b.answer(b.take(hinted), &core.Hinted{})
-	b.flush()
+	b.commit()
 	if r := b.result(); r.Code != core.CodeOK || r.Fallbacks != 1 {
 		t.Errorf("%+v", r)
 	}
@@ -61,7 +61,7 @@ func TestOpenBreakerInAStrictQuorum(t *testing.T) {
 	put.Options.Quorum = core.QuorumStrict
 	b.submit(put)
 	b.answer(b.take("c"), &core.Applied{})
-	b.flush()
+	b.commit()
 	if r := b.result(); r.Code != core.CodeOK || len(b.sent) != 0 {
 		t.Errorf("%+v; sent to %v", r, b.targets())
 	}
@@ -73,7 +73,7 @@ func TestOpenBreakerInAStrictQuorum(t *testing.T) {
 	b.submit(put)
 	b.answer(b.take("c"), &core.Applied{})
 	b.answer(b.take("b"), &core.Applied{}) // there is no other owner to ask
-	b.flush()
+	b.commit()
 	if r := b.result(); r.Code != core.CodeOK {
 		t.Errorf("%+v", r)
 	}
@@ -94,7 +94,7 @@ func TestOwnersAreSkippedWithoutFallbacks(t *testing.T) {
 				t.Errorf("asked %v; want c", got)
 			}
 			b.answer(b.take("c"), &core.Applied{})
-			b.flush()
+			b.commit()
 			if r := b.result(); r.Code != core.CodeOK || len(b.sent) != 0 || b.Active() != 0 {
 				t.Errorf("%+v; sent to %v, %d requests under way", r, b.targets(), b.Active())
 			}
@@ -102,7 +102,7 @@ func TestOwnersAreSkippedWithoutFallbacks(t *testing.T) {
 				t.Errorf("pending hints: %+v", p)
 			}
 			b.submit(b.put(true))
-			b.flush()
+			b.commit()
 			b.refuse(b.take("c"))
 			b.answer(b.take("b"), &core.Applied{}) // asked at once, because c has failed
 			if r := b.result(); r.Code != core.CodeOK {
@@ -120,7 +120,7 @@ func TestOwnersWithOpenBreakersAreAskedLast(t *testing.T) {
 		put.Options.Quorum = quorum
 		b.submit(put)
 		b.answer(b.take("b"), &core.Applied{})
-		b.flush()
+		b.commit()
 		if r := b.result(); r.Code != core.CodeOK {
 			t.Errorf("%v: a put: %+v", quorum, r)
 		}
@@ -181,7 +181,7 @@ func TestHedgeWithoutAnotherOwnerIsTriedOnce(t *testing.T) {
 func TestNoRetryWhenTheBreakerOpens(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	b.result()
 	b.refuse(b.take("c"))
@@ -223,7 +223,7 @@ func TestOwnerWithOpenBreakerIsAskedOnceMore(t *testing.T) {
 		b := newBench(t, "a", 3)
 		r := core.Request{Op: op, Key: core.NewKey(b.key(true)), Deadline: b.now.Mono + 10*time.Second, Options: core.Options{R: 3, W: 3, WriteID: version.WriteID{1}}}
 		b.submit(r)
-		b.flush()
+		b.commit()
 		b.refuse(b.take("b"))
 		b.open("b")
 		asked := 1
@@ -281,7 +281,7 @@ func (b *bench) failures(n id.Node) (calls, attempts uint32) {
 func TestEachCallIsReportedOnce(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	b.pass(b.config.PeerTimeout * 10)
 	if calls, attempts := b.failures("c"); calls != 1 || attempts != 4 {
@@ -494,7 +494,7 @@ func TestLargeWritesAreNotSentAgainTooSoon(t *testing.T) {
 		r := b.put(true)
 		r.Value, r.Deadline = make([]byte, size), b.now.Mono+10*time.Second
 		b.submit(r)
-		b.flush()
+		b.commit()
 		b.pass(b.config.PeerTimeout * 3)
 		if len(b.sent) < want || size > 100 && len(b.sent) > want {
 			t.Errorf("%d bytes were sent %d times to two owners", size, len(b.sent))
@@ -513,7 +513,7 @@ func TestPeersGetTheirRoundTripBesideTheTimeout(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.setTrips(324 * ms)
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	b.pass(623 * ms)
 	if len(b.reports) > 0 {
 		t.Errorf("before their time is over, the peers are reported with %+v", b.reports)
@@ -535,7 +535,7 @@ func TestIsolatedNodeRefusesSoon(t *testing.T) {
 				r := b.put(nodes == 3)
 				r.Op, r.Value, r.Options.Quorum, r.Options.Overwrite = op, increment(1).Encode(), quorum, op != core.OpGet
 				b.submit(r)
-				b.flush()
+				b.commit()
 				b.pass(100 * ms)
 				if len(b.replies) != 1 || b.replies[0].Result.Code != core.CodeQuorum || len(b.sent) == 0 {
 					t.Errorf("%d nodes, quorum %d, %v: it has asked %v, and answered %+v", nodes, quorum, op, b.targets(), b.replies)

@@ -33,21 +33,21 @@ const (
 	fastShare = 10
 )
 
-// Local is this node's own replica. Read returns the flush after which the set is durable, 0 if
+// Local is this node's own replica. Read returns the batch after which the set is durable, 0 if
 // it is.
 type Local interface {
-	Read(key core.Key, out *core.Out) (set version.Siblings, flush uint64)
+	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
 	Write(w core.LocalWrite, out *core.Out) core.LocalResult
-	// Apply merges a set into the replica, which is durable after the flush, or says why not.
-	Apply(key core.Key, set version.Siblings, out *core.Out) (flush uint64, why core.Refusal)
+	// Apply merges a set into the replica, which is durable after the batch, or says why not.
+	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
 	// WasReplaced reports whether a version of a write was replaced here lately.
 	WasReplaced(key core.Key, write version.WriteID) bool
 	// HasSpace reports whether this node accepts what takes disk space.
 	HasSpace() bool
 	// Conflict counts a peer's answer that breaks an invariant.
 	Conflict()
-	// List reads a part of the replicas at these positions, or of the hints. The flush makes it durable.
-	List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, flush uint64)
+	// List reads a part of the replicas at these positions, or of the hints. The batch makes it durable.
+	List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64)
 	// Content identifies the replicas of a partition. Nodes with equal roots store the same ones.
 	Content(p ring.Partition) (root core.TreeHash, built uint64)
 	Hints
@@ -55,13 +55,13 @@ type Local interface {
 
 // Hints is what this node keeps for owners that cannot be reached.
 type Hints interface {
-	ReadHint(key core.Key, out *core.Out) (set version.Siblings, flush uint64)
+	ReadHint(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
 	// HasHintSpace reports whether a hint of about so many bytes would be accepted.
 	HasHintSpace(bytes int) bool
 	// HintsFor reports whether there may be a hint or marker of the key for n.
 	HintsFor(key core.Key, n id.Node) bool
-	// Hint stores a set for an owner, durably after the flush that it returns.
-	Hint(now core.Now, m *core.Hint, owned bool, out *core.Out) (flush uint64, why core.Refusal)
+	// Hint stores a set for an owner, durably after the batch that it returns.
+	Hint(now core.Now, m *core.Hint, owned bool, out *core.Out) (batch uint64, why core.Refusal)
 	// Mark stores a marker for owners that missed a write which this node has.
 	Mark(now core.Now, key core.Key, owners []id.Node, out *core.Out)
 	// RemoveHint removes the hint or marker for an owner that durably has exactly set, if that is
@@ -114,7 +114,7 @@ type Coordinator struct {
 	background int        // requests that are answered and still running
 	searches   int        // see searching
 	timers     timers
-	flushes    []flushWait // in the order of their flushes
+	batches    []batchWait // in the order of their batches
 	limiter    *admission.RequestLimiter
 	queue      queue
 	unagreed   queue // see refuseUnsupported
@@ -130,9 +130,9 @@ type Coordinator struct {
 	counters   core.Counters
 }
 
-// flushWait is a request that waits until this node's own replica is durable.
-type flushWait struct {
-	flush uint64
+// batchWait is a request that waits until this node's own replica is durable.
+type batchWait struct {
+	batch uint64
 	id    core.ReqID
 }
 
@@ -176,21 +176,21 @@ func (c *Coordinator) SendFailed(now core.Now, e *core.Envelope, out *core.Out) 
 	}
 }
 
-// Durable continues the requests that wait for flush n of this shard or an earlier one.
+// Durable continues the requests that wait for batch n of this shard or an earlier one.
 func (c *Coordinator) Durable(now core.Now, n uint64, out *core.Out) {
 	ready := 0
-	for ready < len(c.flushes) && c.flushes[ready].flush <= n {
+	for ready < len(c.batches) && c.batches[ready].batch <= n {
 		ready++
 	}
-	for i := range ready { // these may add others, for later flushes
-		if r := c.find(c.flushes[i].id); r != nil && r.local == asked && r.localFlush == c.flushes[i].flush {
+	for i := range ready { // these may add others, for later batches
+		if r := c.find(c.batches[i].id); r != nil && r.local == asked && r.localBatch == c.batches[i].batch {
 			r.local = done
 			r.traceDurable(now, out)
 			r.read.mergeOwn()
 			r.advance(now, out)
 		}
 	}
-	c.flushes = slices.Delete(c.flushes, 0, ready)
+	c.batches = slices.Delete(c.batches, 0, ready)
 	c.beginQueued(now, out)
 }
 

@@ -35,7 +35,7 @@ type bench struct {
 	now     core.Now
 	out     core.Out
 	sent    []core.Envelope // taken from out, oldest first
-	held    []core.Envelope // that wait for the next flush
+	held    []core.Envelope // that wait for the next batch
 	replies []core.Reply
 	reports []core.PeerReport
 	traced  []core.Span
@@ -133,9 +133,9 @@ func (b *bench) submit(r core.Request) {
 // peerClock returns the Mono of all peers, which have started an hour earlier.
 func (b *bench) peerClock() time.Duration { return b.now.Mono + time.Hour }
 
-// flush makes this node's own writes durable.
-func (b *bench) flush() {
-	n := b.replica.Flush()
+// batch makes this node's own writes durable.
+func (b *bench) commit() {
+	n := b.replica.EndBatch()
 	b.store.Commit(b.out.Writes)
 	b.out.Reset()
 	b.replica.Durable(n)
@@ -221,7 +221,7 @@ func TestPutAnswersWhenWNodesAreDurable(t *testing.T) {
 	b.answer(first, &core.Applied{})
 	b.answer(first, &core.Applied{}) // a duplicate counts once
 	b.silent()
-	b.flush()
+	b.commit()
 	r := b.result()
 	if r.Code != core.CodeOK || r.Outcome != core.Written || r.Acknowledged != 2 || r.Required != 2 {
 		t.Errorf("%+v", r)
@@ -258,7 +258,7 @@ func TestPutSendsTheWholeSet(t *testing.T) {
 func TestPutWithoutPeersIsNeverASuccess(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	for range 4 { // the first try and three retries
 		b.refuse(b.take("b"))
 		b.refuse(b.take("c"))
@@ -275,7 +275,7 @@ func TestSilentPeersAreTriedAgainUntilTheDeadline(t *testing.T) {
 	r := b.put(true)
 	r.Deadline = b.now.Mono + 700*ms
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.pass(650 * ms)
 	b.silent()
 	b.take("b")
@@ -316,32 +316,32 @@ func TestGetMergesRAnswersAndNotFoundCounts(t *testing.T) {
 	}
 }
 
-func TestGetOfUnflushedKeyWaits(t *testing.T) {
+func TestGetOfUnsyncedKeyWaits(t *testing.T) {
 	b := newBench(t, "a", 3)
 	put := b.put(true)
 	b.submit(put)
 	b.sent = nil
 	b.submit(core.Request{Op: core.OpGet, Key: put.Key, Options: core.Options{R: 1}})
 	b.silent()
-	b.flush()
+	b.commit()
 	if r := b.result(); r.Code != core.CodeOK || len(r.Set.Versions) != 1 {
 		t.Errorf("%+v", r)
 	}
 }
 
-// A read waits for the flush of its own key, but not for later flushes.
-func TestGetWaitsForTheFlushOfItsKeyAlone(t *testing.T) {
+// A read waits for the batch of its own key, but not for later batches.
+func TestGetWaitsForTheBatchOfItsKeyAlone(t *testing.T) {
 	b := newBench(t, "a", 3)
 	first := b.put(true)
 	b.submit(first)
-	flush := b.replica.Flush() // not durable yet
+	batch := b.replica.EndBatch() // not durable yet
 	next := b.put(true)
 	next.Key = core.NewKey(first.Key.String() + "+")
 	b.submit(next)
 	b.submit(core.Request{Op: core.OpGet, Key: first.Key, Options: core.Options{R: 1}})
 	b.silent()
-	b.replica.Durable(flush)
-	b.Durable(b.now, flush, &b.out)
+	b.replica.Durable(batch)
+	b.Durable(b.now, batch, &b.out)
 	b.collect()
 	if r := b.result(); r.Code != core.CodeOK || len(r.Set.Versions) != 1 {
 		t.Errorf("%+v", r)
@@ -397,7 +397,7 @@ func TestConflictingAnswerDoesNotCount(t *testing.T) {
 	b := newBench(t, "a", 3)
 	put := b.put(true)
 	b.submit(put)
-	b.flush()
+	b.commit()
 	b.sent = nil
 	set, _ := b.replica.Read(put.Key, &b.out)
 	forged := version.Siblings{Clock: set.Clock, Versions: slices.Clone(set.Versions)}
@@ -462,7 +462,7 @@ func TestWritesMeetWInEachLiveLayout(t *testing.T) {
 	r := b.put(true)
 	r.Key = core.NewKey(key)
 	b.submit(r)
-	b.flush()
+	b.commit()
 	p := old.Partition(key)
 	for _, owner := range old.Owners(p) {
 		if owner != "a" {
@@ -493,7 +493,7 @@ func TestWritesMeetWInEachLiveLayout(t *testing.T) {
 func TestStaleRefusalWaitsForTheNextView(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	e := b.take("b")
 	b.Deliver(b.now, &core.Envelope{
 		From: "b", Req: e.Req, Reply: true, Msg: &core.Refused{Why: core.RefusedStale},

@@ -47,7 +47,7 @@ func TestRequestsAndQuorumsAreCountedOnce(t *testing.T) {
 	b := newBench(t, "a", 3)
 	put := b.put(true)
 	b.submit(put)
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	b.answer(b.take("c"), &core.Applied{}) // beyond W
 	b.get(put.Key.Bytes(), core.Options{})
@@ -103,7 +103,7 @@ func TestForwardsAreCountedOnBothSides(t *testing.T) {
 	other := newBench(t, "a", 3)
 	other.forward(other.forwardOf(), 1)
 	other.forward(other.forwardOf(), 1) // a copy
-	other.flush()
+	other.commit()
 	other.answer(other.take("b"), &core.Applied{})
 	other.wantCounts(nil, map[core.QuorumKind]map[core.QuorumResult]uint64{core.QuorumWrite: {core.QuorumMet: 1}})
 	if c := other.counters(); c.Forwarded != 0 || c.Executed != 1 {
@@ -141,7 +141,7 @@ func TestFallbacksInAQuorumAreCounted(t *testing.T) {
 	b.believe(core.Dead, dead)
 	b.submit(put)
 	b.answer(b.take(fallbacks[0]), &core.Hinted{})
-	b.flush()
+	b.commit()
 	b.result()
 	if c := b.counters(); c.Fallbacks[core.QuorumWrite] != 1 || c.Quorums[core.QuorumWrite][core.QuorumMet] != 1 {
 		t.Errorf("fallbacks %v, quorums %v", c.Fallbacks, c.Quorums)
@@ -182,7 +182,7 @@ func TestLimitsAreCounted(t *testing.T) {
 	for i := range id.MaxSiblings + 1 {
 		put.Options.WriteID = version.WriteID{1, byte(i)}
 		b.submit(put)
-		b.flush()
+		b.commit()
 	}
 	want(core.LimitSiblings, 1)
 	b = newBench(t, "a", 3)
@@ -214,7 +214,7 @@ func TestLimitsAreCounted(t *testing.T) {
 		b.submit(many)
 		b.answer(b.take("b"), &core.Applied{})
 		b.answer(b.take("c"), &core.Refused{Why: core.RefusedStale})
-		b.flush()
+		b.commit()
 	}
 	want(core.LimitStragglers, 1)
 	b = newBench(t, "a", 3)

@@ -75,7 +75,7 @@ func deleteWhileCounting(t *testing.T) string {
 	hundred := countAt(t, ninety, "b", 10)
 	r := b.put(true)
 	b.replica.Apply(r.Key, ninety, &b.out)
-	b.flush()
+	b.commit()
 	r.Op, r.Value, r.Options.Overwrite = core.OpDelete, nil, true
 	b.submit(r)
 	read := b.take(b.sent[0].To)

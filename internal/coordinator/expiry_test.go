@@ -126,7 +126,7 @@ func TestGetAfterTheEnd(t *testing.T) {
 	b.expiryView(core.ClockRight)
 	put := b.ending(time.Minute)
 	b.submit(put)
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	b.result()
 	get := func() core.Result {
@@ -155,7 +155,7 @@ func TestRestoreWritesAllSiblings(t *testing.T) {
 	r.Op, r.Value = core.OpRestore, core.EncodeWrites(saved)
 	again := r
 	b.submit(r)
-	b.flush()
+	b.commit()
 	set := b.take("b").Msg.(*core.Apply).Set
 	if len(set.Versions) != 3 {
 		t.Fatalf("%d siblings are written", len(set.Versions))

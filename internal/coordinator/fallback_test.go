@@ -68,7 +68,7 @@ func TestDeadOwnerIsReplacedAtOnce(t *testing.T) {
 	}
 	b.answer(hint, &core.Hinted{})
 	b.silent()
-	b.flush()
+	b.commit()
 	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 2 || got.Fallbacks != 1 {
 		t.Errorf("%+v", got)
 	}
@@ -86,7 +86,7 @@ func TestSuspectedOwnerAndAFallbackAreAsked(t *testing.T) {
 	b.submit(r)
 	b.take(owners[0])
 	b.answer(b.take(fallbacks[0]), &core.Hinted{})
-	b.flush()
+	b.commit()
 	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 1 {
 		t.Errorf("%+v", got)
 	}
@@ -97,7 +97,7 @@ func TestFailingOwnersAreReplacedOneByOne(t *testing.T) {
 	r := b.put(true)
 	owners, fallbacks := b.preference(r.Key.Bytes())
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.refuse(b.take(owners[0]))
 	first := b.take(fallbacks[0])
 	b.answer(first, &core.Refused{Why: core.RefusedHintsFull})
@@ -117,7 +117,7 @@ func TestFallbackVotesForItsOwnerOnly(t *testing.T) {
 	r.Options.W = 3
 	owners, fallbacks := b.preference(r.Key.Bytes())
 	b.submit(r)
-	b.flush()
+	b.commit()
 	late, other := b.take(owners[0]), b.take(owners[1])
 	b.refuse(late)
 	b.answer(b.take(fallbacks[0]), &core.Hinted{})
@@ -135,7 +135,7 @@ func TestSilentOwnerIsReplacedAfterItsTimeout(t *testing.T) {
 	r := b.put(true)
 	owners, fallbacks := b.preference(r.Key.Bytes())
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.pass(300 * ms)
 	if m := b.take(fallbacks[0]).Msg.(*core.Hint); m.Owner != owners[0] {
 		t.Errorf("the first fallback acts for %s", m.Owner)
@@ -151,7 +151,7 @@ func TestSlowOwnerIsNotReplacedBeforeItsTimeout(t *testing.T) {
 	r.Options.W = 3
 	owners, fallbacks := b.preference(r.Key.Bytes())
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.pass(299 * ms)
 	for _, n := range fallbacks {
 		if slices.Contains(b.targets(), n) {
@@ -169,7 +169,7 @@ func TestStrictWriteCountsOwnersOnlyAndStoresMarkers(t *testing.T) {
 	owners, fallbacks := b.preference(r.Key.Bytes())
 	b.believe(core.Dead, owners[0])
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.answer(b.take(owners[1]), &core.Applied{})
 	b.pass(2 * time.Second)
 	if got := b.result(); got.Code != core.CodeQuorum || got.Acknowledged != 2 || got.Fallbacks != 0 {
@@ -212,7 +212,7 @@ func TestOwnerThatMissedAWriteAfterWIsMarked(t *testing.T) {
 	r := b.put(true)
 	owners, _ := b.preference(r.Key.Bytes())
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.answer(b.take(owners[0]), &core.Applied{})
 	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 0 {
 		t.Errorf("%+v", got)
@@ -227,7 +227,7 @@ func TestOwnerThatMissedAWriteAfterWIsMarked(t *testing.T) {
 	again.Options.WriteID = version.WriteID{99}
 	b.sent = nil
 	b.submit(again)
-	b.flush()
+	b.commit()
 	b.answer(b.take(owners[0]), &core.Applied{})
 	b.answer(b.take(owners[1]), &core.Applied{})
 	if kept := b.hintOwners(r.Key.Bytes()); kept != nil {
@@ -294,7 +294,7 @@ func TestFallbackMintsWhenNoOwnerCanBeReached(t *testing.T) {
 		t.Errorf("hints for %+v", kept)
 	}
 	b.silent()
-	b.flush()
+	b.commit()
 	b.pass(300 * ms)
 	b.answer(b.take(fallbacks[0]), &core.Hinted{})
 	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 2 || got.Fallbacks != 2 {
@@ -310,7 +310,7 @@ func TestFallbackRemovesHintsThatOwnersHaveStored(t *testing.T) {
 	b.submit(r)
 	b.refuse(b.take(b.sent[0].To))
 	b.refuse(b.take(b.sent[0].To))
-	b.flush()
+	b.commit()
 	b.answer(b.take(owners[1]), &core.Applied{})
 	b.answer(b.take(owners[2]), &core.Applied{})
 	b.pass(3 * time.Second)
@@ -330,7 +330,7 @@ func TestUnansweredForwardLeavesTheOutcomeUnknown(t *testing.T) {
 	b.submit(r)
 	b.take(owners[0])
 	b.pass(300 * ms)
-	b.flush()
+	b.commit()
 	b.pass(2 * time.Second)
 	if got := b.result(); got.Outcome != core.Unknown {
 		t.Errorf("%+v", got)
@@ -448,7 +448,7 @@ func TestOneNodeIsAskedAsOwnerAndAsFallback(t *testing.T) {
 	}
 	b.believe(core.Dead, "b", "c")
 	b.submit(core.Request{Op: core.OpPut, Key: core.NewKey(key), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{1}}})
-	b.flush()
+	b.commit()
 	apply, hint := b.take("d"), b.take("d")
 	if _, ok := apply.Msg.(*core.Apply); !ok {
 		t.Fatalf("sent %T first", apply.Msg)
@@ -470,7 +470,7 @@ func doubleCountedFallback(t *testing.T) string {
 	owners, fallbacks := b.preference(r.Key.Bytes())
 	b.believe(core.Dead, owners...)
 	b.submit(r)
-	b.flush()
+	b.commit()
 	for slices.Contains(b.targets(), fallbacks[0]) {
 		b.answer(b.take(fallbacks[0]), &core.Hinted{})
 	}

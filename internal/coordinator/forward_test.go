@@ -215,7 +215,7 @@ func TestForwardIsExecutedOnce(t *testing.T) {
 	b.forward(m, 1)
 	b.forward(m, 1) // a duplicate while the write is running
 	b.forward(m, 2)
-	b.flush()
+	b.commit()
 	apply := b.take("b")
 	if n := len(apply.Msg.(*core.Apply).Set.Versions); n != 1 {
 		t.Fatalf("minted %d times", n)
@@ -246,11 +246,11 @@ func forwardTwice(t *testing.T) string {
 	b := newBench(t, "a", 3)
 	m := b.forwardOf()
 	b.forward(m, 1)
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	seen := b.take("e").Msg.(*core.Forwarded).Result.Context
 	b.submit(core.Request{Op: core.OpDelete, Key: m.Key, Context: seen, HasContext: true, Options: core.Options{WriteID: version.WriteID{99}}})
-	b.flush()
+	b.commit()
 	b.forward(m, 1)
 	if set, _ := b.replica.Read(m.Key, &b.out); len(set.Live()) != 0 {
 		return "the copy of the forward brought the value back"
@@ -311,7 +311,7 @@ func TestForwardIsRememberedUntilItsLatestLimit(t *testing.T) {
 	b.now.Mono = m.BeginBy + rememberFor - ms
 	m.BeginBy = b.now.Mono + 300*ms
 	b.forward(m, 2)
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	b.take("e")
 	b.now.Mono += 2 * ms // the first attempt alone would be forgotten
@@ -335,7 +335,7 @@ func TestFailedForwardIsNotExecutedAgain(t *testing.T) {
 	m := b.forwardOf()
 	m.Options.Quorum = core.QuorumStrict
 	b.forward(m, 1)
-	b.flush()
+	b.commit()
 	b.pass(m.Timeout)
 	b.sent = slices.DeleteFunc(b.sent, func(e core.Envelope) bool { return e.To != "e" })
 	for attempt := range uint32(3) {

@@ -23,7 +23,7 @@ func (b *bench) longClock(entries int, restarted, writer id.Node) version.Siblin
 	if _, why := b.replica.Apply(core.NewKey(b.key(true)), set, &b.out); why != 0 {
 		b.t.Fatal(why)
 	}
-	b.flush()
+	b.commit()
 	return set
 }
 
@@ -93,7 +93,7 @@ func TestNodeWritesItselfIfTheForwardFails(t *testing.T) {
 				t.Errorf("%d versions are sent; want only the new one", len(m.Set.Versions))
 			}
 			b.answer(e, &core.Applied{})
-			b.flush()
+			b.commit()
 			if got := b.result(); got.Outcome != core.Written {
 				t.Errorf("%+v", got)
 			}

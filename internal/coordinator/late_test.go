@@ -128,7 +128,7 @@ func repeatAfter(t *testing.T, answer func(executed version.Siblings) *core.Read
 		b.answer(e, reply)
 		e = b.take("b")
 	}
-	b.flush()
+	b.commit()
 	b.silent() // until W nodes have it
 	b.answer(e, &core.Applied{})
 	if got := b.result(); got.Outcome != core.Written {
@@ -165,7 +165,7 @@ func TestRepeatNeedsOnlyWNodes(t *testing.T) {
 	r.Options.Repeat, r.Options.W, r.Options.Quorum, r.BeginBy = core.RepeatNamed, 1, core.QuorumStrict, b.now.Mono+200*ms
 	b.submit(r)
 	b.pass(100 * ms)
-	b.flush()
+	b.commit()
 	if got := b.result(); got.Outcome != core.Written {
 		t.Errorf("%+v", got)
 	}

@@ -109,7 +109,7 @@ func TestLeavingNodeStoresNoMarkers(t *testing.T) {
 	b := newBench(t, "a", 3)
 	r := b.put(true)
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	if got := b.result(); got.Outcome != core.Written {
 		t.Fatalf("%+v", got)

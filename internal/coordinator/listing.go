@@ -189,9 +189,9 @@ func (l *listing) message(_ core.Now, p *peer) (core.Message, int) {
 // readHere reads this node's replicas, or its hints if it is a fallback.
 func (l *listing) readHere(hints bool, out *core.Out) {
 	first, last := l.c.view.ReadLayout().Range(l.partition)
-	page, flush := l.c.local.List(first, last, l.question(hints), out)
+	page, batch := l.c.local.List(first, last, l.question(hints), out)
 	l.own = &page
-	l.awaitLocal(flush)
+	l.awaitLocal(batch)
 }
 
 func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out) {

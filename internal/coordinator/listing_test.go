@@ -68,7 +68,7 @@ func (b *bench) hold(keys ...core.Key) {
 	for _, key := range keys {
 		b.replica.Apply(key, value(key.String()), &b.out)
 	}
-	b.flush()
+	b.commit()
 }
 
 // listed returns an answer with these keys. It covers the keys through the last one, or all if done.
@@ -156,7 +156,7 @@ func TestListShowsOwnHints(t *testing.T) {
 	b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
 	b.answer(b.take(owners[2]), listed(true, k[2]))
 	b.silent() // the hints are not durable yet
-	b.flush()
+	b.commit()
 	b.wantPage(true, core.Key{}, k...)
 }
 
@@ -365,7 +365,7 @@ func TestListsHaveEachKeyOnce(t *testing.T) {
 			}
 		}
 	}
-	b.flush()
+	b.commit()
 	for range 20 {
 		var found []core.Key
 		for after, done := (core.Key{}), false; !done; {

@@ -46,7 +46,7 @@ func (b *bench) applyAt(e core.Envelope, had version.Siblings) version.Siblings 
 // settleAt lets the owner b answer until the client has its result, and returns that owner's set.
 func (b *bench) settleAt(had version.Siblings) (version.Siblings, core.Result) {
 	b.t.Helper()
-	for b.flush(); len(b.replies) == 0; b.flush() {
+	for b.commit(); len(b.replies) == 0; b.commit() {
 		had = b.applyAt(b.take("b"), had)
 	}
 	return had, b.result()
@@ -57,7 +57,7 @@ func TestOverwriteThatMissesNothingHasOneRoundTrip(t *testing.T) {
 	r := b.overwrite()
 	b.replica.Apply(r.Key, setOf("old"), &b.out)
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.applyAt(b.take("b"), setOf("old"))
 	if got := b.result(); got.Outcome != core.Written || len(b.sent) != 1 {
 		t.Errorf("%+v; open are %v", got, b.targets())
@@ -176,7 +176,7 @@ func TestOverwriteOfAKnownCounterReadsFirst(t *testing.T) {
 	r := b.overwrite()
 	known := incremented(t, version.Siblings{}, b.now.Wall)
 	b.replica.Apply(r.Key, known, &b.out)
-	b.flush()
+	b.commit()
 	b.submit(r)
 	b.answer(b.take("b"), &core.ReadReply{Set: incremented(t, known, b.now.Wall)})
 	m := b.take("b").Msg.(*core.Apply)
@@ -191,11 +191,11 @@ func TestOverwriteWaitsForROwnersWhileTheyMayAnswer(t *testing.T) {
 		r := b.overwrite()
 		r.Options.W = 1
 		b.submit(r)
-		b.flush()
+		b.commit()
 		b.silent()
 		if reached {
 			b.applyAt(b.take("b"), setOf("old"))
-			b.flush()
+			b.commit()
 		} else {
 			b.pass(300 * ms)
 		}

@@ -38,7 +38,7 @@ func (b *bench) started() (keys string) {
 // finish answers put number n.
 func (b *bench) finish(n int) {
 	b.t.Helper()
-	b.flush()
+	b.commit()
 	for i, e := range b.sent {
 		if m, ok := e.Msg.(*core.Apply); ok && e.To == "c" && m.Key.String() == fmt.Sprintf("key-%d", n) {
 			b.sent = append(b.sent[:i:i], b.sent[i+1:]...)

@@ -74,8 +74,8 @@ func (r *reading) listOwners(now core.Now, out *core.Out) {
 	}
 	r.c.rank(r.peers)
 	if r.ownsRead() {
-		set, flush := r.c.local.Read(r.Key, out)
-		r.answeredHere(now, set, flush, out)
+		set, batch := r.c.local.Read(r.Key, out)
+		r.answeredHere(now, set, batch, out)
 	}
 }
 
@@ -103,9 +103,9 @@ func (r *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 }
 
 // answeredHere takes the answer of this node: its replica, or its hints.
-func (r *reading) answeredHere(now core.Now, set version.Siblings, flush uint64, out *core.Out) {
+func (r *reading) answeredHere(now core.Now, set version.Siblings, batch uint64, out *core.Out) {
 	r.own = set
-	r.awaitLocal(flush)
+	r.awaitLocal(batch)
 	r.traceLocal(now, "read", out)
 	r.mergeOwn()
 }
@@ -338,8 +338,8 @@ func (r *reading) askFallback(now core.Now, owner, n id.Node, out *core.Out) {
 			r.list.readHere(true, out)
 			return
 		}
-		set, flush := r.c.local.ReadHint(r.Key, out)
-		r.answeredHere(now, set, flush, out)
+		set, batch := r.c.local.ReadHint(r.Key, out)
+		r.answeredHere(now, set, batch, out)
 		return
 	}
 	r.ask(now, r.add(peer{node: n, owner: owner}), out)

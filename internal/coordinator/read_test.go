@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// pendingCopy is a local replica whose set waits for flush 1.
+// pendingCopy is a local replica whose set waits for batch 1.
 type pendingCopy struct {
 	Local
 	set version.Siblings

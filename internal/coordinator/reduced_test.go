@@ -34,7 +34,7 @@ func TestReducedWriteAsksNoDeadNode(t *testing.T) {
 	r := b.put(true)
 	b.submit(r)
 	b.silent() // this node's own copy is not durable yet
-	b.flush()
+	b.commit()
 	if got := b.wantReduced(1, 0); got.Outcome != core.Written {
 		t.Errorf("the outcome is %v", got.Outcome)
 	}
@@ -50,7 +50,7 @@ func TestReducedWriteAfterOneTimeout(t *testing.T) {
 	b := newReducingBench(t, "a", 3)
 	r := b.put(true)
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.pass(299 * ms)
 	b.silent()
 	b.pass(ms)
@@ -66,7 +66,7 @@ func TestReducedWriteAsksAllFallbacks(t *testing.T) {
 	owners, fallbacks := b.preference(r.Key.Bytes())
 	b.believe(core.Dead, owners...)
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.refuse(b.take(fallbacks[0]))
 	b.silent()
 	b.answer(b.take(fallbacks[1]), &core.Refused{Why: core.RefusedHintsFull})
@@ -79,7 +79,7 @@ func TestFallbackWritesAlone(t *testing.T) {
 	owners, fallbacks := b.preference(r.Key.Bytes())
 	b.believe(core.Dead, append(owners, fallbacks...)...)
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.wantReduced(1, 1)
 	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != 3 || !kept[0].Data {
 		t.Errorf("hints for %+v, want all owners", kept)
@@ -91,7 +91,7 @@ func TestForwardedWriteIsReduced(t *testing.T) {
 	b.config.Strict = true // as configured, not as the client wants it
 	b.believe(core.Dead, "b", "c")
 	b.forward(b.forwardOf(), 1)
-	b.flush()
+	b.commit()
 	if m, ok := b.take("e").Msg.(*core.Forwarded); !ok || m.Result.Outcome != core.Written || m.Result.Acknowledged != 1 || m.Result.Required != 2 {
 		t.Errorf("answered %+v", m)
 	}
@@ -108,7 +108,7 @@ func TestChosenQuorumsAreNotReduced(t *testing.T) {
 			r := b.put(true)
 			r.Op, r.Options = op, o
 			b.submit(r)
-			b.flush()
+			b.commit()
 			b.pass(2 * time.Second)
 			if got := b.result(); got.Code != core.CodeQuorum && got.Code != core.CodeTimeout {
 				t.Errorf("%v with %s: %+v", op, name, got)
@@ -122,7 +122,7 @@ func TestMinimumIsNotMet(t *testing.T) {
 	b.config.MinW = 2
 	b.believe(core.Dead, "b", "c")
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	b.silent()
 	b.answer(b.take("c"), &core.Applied{}) // it is asked all the same, and may be alive
 	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 2 {
@@ -134,7 +134,7 @@ func TestMinimumIsNotMet(t *testing.T) {
 func TestFullOwnersDoNotReduceAQuorum(t *testing.T) {
 	b := newReducingBench(t, "a", 3)
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	b.refuseFull(b.take("b"))
 	b.refuseFull(b.take("c"))
 	if got := b.result(); got.Code != core.CodeStorageFull {
@@ -187,7 +187,7 @@ func TestReducedOverwritingDelete(t *testing.T) {
 	b := newReducingBench(t, "a", 3)
 	b.believe(core.Dead, "b", "c")
 	b.submit(core.Request{Op: core.OpDelete, Key: core.NewKey(b.key(true)), Options: core.Options{Overwrite: true, WriteID: version.WriteID{8}}})
-	b.flush()
+	b.commit()
 	b.wantReduced(1, 0)
 }
 
@@ -196,7 +196,7 @@ func reducedTooEarly(t *testing.T) string {
 	b := newReducingBench(t, "a", 3)
 	b.believe(core.Dead, "b")
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	if len(b.replies) > 0 {
 		return fmt.Sprintf("a write is acknowledged with %d copy, although C would have stored it too", b.replies[0].Result.Acknowledged)
 	}
@@ -211,7 +211,7 @@ func reducedUnmarked(t *testing.T) string {
 	b.believe(core.Dead, "b", "c")
 	r := b.put(true)
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.wantReduced(1, 0)
 	kept := b.hintOwners(r.Key.Bytes())
 	for _, n := range []id.Node{"b", "c"} {

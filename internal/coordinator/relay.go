@@ -134,7 +134,7 @@ func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
 		c.refuse(now, e, core.RefusedOverloaded, out)
 		return
 	}
-	flush, why := c.local.Apply(m.Key, m.Set, out)
+	batch, why := c.local.Apply(m.Key, m.Set, out)
 	if why != 0 {
 		c.free = append(c.free, r.id.Slot())
 		c.refuse(now, e, why, out)
@@ -144,7 +144,7 @@ func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
 	r.spread.set = m.Set
 	r.Request = &core.Request{Op: core.OpPut, Key: m.Key, Deadline: min(e.Deadline, now.Mono+id.MaxMessageAge)}
 	c.background++
-	r.awaitLocal(flush)
+	r.awaitLocal(batch)
 	r.spread.relayout(now, out)
 	r.advance(now, out)
 }

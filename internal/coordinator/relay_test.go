@@ -64,7 +64,7 @@ func TestWriteGoesToTheOtherSiteOnce(t *testing.T) {
 		t.Fatalf("after %s has failed, the write was sent to %v", sent[0].To, again)
 	}
 	b.answer(again[0], &core.Relayed{})
-	b.flush()
+	b.commit()
 	if kept := b.hintOwners(r.Key.Bytes()); len(b.relays()) > 0 || slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.SiteOwner("us") }) {
 		t.Errorf("the other site has the write, and there is still a marker for it: %v", kept)
 	}
@@ -96,7 +96,7 @@ func relayLost(t *testing.T) string {
 	b.Spread(b.now, &e, &b.out)
 	b.collect()
 	apply := b.take("b")
-	b.flush()
+	b.commit()
 	if len(b.held) > 0 {
 		return "A acknowledges a write that B does not have"
 	}
@@ -133,7 +133,7 @@ func eachLayout(t *testing.T) string {
 	r := b.put(true)
 	r.Options.Quorum = core.QuorumEach
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	for _, n := range []id.Node{"x", "y"} { // they have the new layout already, and w has copied the key from them
 		e := b.take(n)

@@ -223,7 +223,7 @@ func (r *repairing) sendSets(now core.Now, out *core.Out) {
 
 // apply merges what the read has found into this node's own replica.
 func (r *repairing) apply(out *core.Out) {
-	flush, why := r.c.local.Apply(r.Key, r.read.merged, out)
+	batch, why := r.c.local.Apply(r.Key, r.read.merged, out)
 	if why != 0 {
 		r.local = failed
 		r.c.repairs.counts.Failed++
@@ -232,16 +232,16 @@ func (r *repairing) apply(out *core.Out) {
 	if !r.read.own.Covers(r.read.merged) {
 		r.c.repairs.counts.Own++
 	}
-	r.awaitLocal(flush)
+	r.awaitLocal(batch)
 }
 
 // beginBlocking begins what a blocking read does before its answer. Owners that answered with all of
 // the set have it already; the others are sent it.
 func (r *repairing) beginBlocking(now core.Now, out *core.Out) {
 	r.task, r.read.hedge = r, core.Never
-	flushing := r.local == asked && r.ownsRead()
+	syncing := r.local == asked && r.ownsRead()
 	r.sendSets(now, out)
-	if flushing { // its answer is not merged, but may have all of it soon
+	if syncing { // its answer is not merged, but may have all of it soon
 		r.apply(out)
 	}
 	r.sent = true

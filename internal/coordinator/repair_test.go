@@ -122,10 +122,10 @@ func TestReadRepairsTheOwnCopy(t *testing.T) {
 	b.get(key, core.Options{})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	b.result()
-	if own, flush := b.replica.Read(core.NewKey(key), &b.out); !own.Equal(set) || flush == 0 {
-		t.Errorf("this node's copy is %v, and waits for flush %d", own, flush)
+	if own, batch := b.replica.Read(core.NewKey(key), &b.out); !own.Equal(set) || batch == 0 {
+		t.Errorf("this node's copy is %v, and waits for batch %d", own, batch)
 	}
-	if b.flush(); b.Active() != 0 {
+	if b.commit(); b.Active() != 0 {
 		t.Error("the slot is still open after the repair is durable")
 	}
 	b.counted(core.RepairReport{Own: 1})
@@ -345,7 +345,7 @@ func TestBlockingReadWaitsForItsOwnDisk(t *testing.T) {
 	b.get(key, core.Options{Repair: core.RepairBlocking})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	b.silent()
-	b.flush()
+	b.commit()
 	if r := b.result(); r.Code != core.CodeOK || r.Acknowledged != 2 {
 		t.Errorf("%+v", r)
 	}

@@ -58,7 +58,7 @@ type request struct {
 	peers      []peer
 	fallbacks  fallbacks
 	local      state  // of this node's own replica: asked once it has the request, done once that is durable
-	localFlush uint64 // after which it is
+	localBatch uint64 // after which it is
 
 	full bool // a node had no disk space for the write, this one perhaps
 	// executors are the nodes that may have executed the write as its coordinators.
@@ -210,20 +210,20 @@ func (r *request) ownsRead() bool {
 	return r.c.view.ReadLayout().Owns(r.c.config.Self, r.partition)
 }
 
-// awaitLocal notes the flush after which this node's own replica is durable: nearly always the
+// awaitLocal notes the batch after which this node's own replica is durable: nearly always the
 // latest, and an earlier one where a read finds a key that is being written.
-func (r *request) awaitLocal(flush uint64) {
-	if flush == 0 {
+func (r *request) awaitLocal(batch uint64) {
+	if batch == 0 {
 		r.local = done
 		return
 	}
-	r.local, r.localFlush = asked, flush
-	waits := r.c.flushes
+	r.local, r.localBatch = asked, batch
+	waits := r.c.batches
 	at := len(waits)
-	for at > 0 && waits[at-1].flush > flush {
+	for at > 0 && waits[at-1].batch > batch {
 		at--
 	}
-	r.c.flushes = slices.Insert(waits, at, flushWait{flush: flush, id: r.id})
+	r.c.batches = slices.Insert(waits, at, batchWait{batch: batch, id: r.id})
 }
 
 // advance lets the task settle, and has the request woken when it is due.

@@ -79,8 +79,8 @@ func (s *searching) askMembers(now core.Now, out *core.Out) {
 	if s.asksForHints() {
 		read = s.c.local.ReadHint
 	}
-	set, flush := read(s.Key, out)
-	s.read.answeredHere(now, set, flush, out)
+	set, batch := read(s.Key, out)
+	s.read.answeredHere(now, set, batch, out)
 	for i := range s.c.view.Peers {
 		n := s.c.view.Peers[i].ID
 		if s.c.status(n) == core.Dead {

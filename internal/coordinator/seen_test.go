@@ -170,7 +170,7 @@ func TestBlockingReadRepairsWhatItsClientHasSeen(t *testing.T) {
 		}
 	}
 	b.silent()
-	b.flush()
+	b.commit()
 	b.wantSeen(x)
 }
 
@@ -336,7 +336,7 @@ func changeUnseen(t *testing.T) string {
 		r.Op, r.Context, r.Options.Overwrite, r.Options.Previous = op, five.Clock, op == core.OpPut, op == core.OpPut
 		b.submit(r)
 		at.serveReads(b)
-		b.flush()
+		b.commit()
 		b.answer(b.take(b.sent[0].To), &core.Applied{})
 		switch got := b.result(); {
 		case got.Code != core.CodeOK:

@@ -123,7 +123,7 @@ func TestFullReplicaIsReplacedByAFallback(t *testing.T) {
 	r := b.put(true)
 	owners, fallbacks := b.preference(r.Key.Bytes())
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.refuseFull(b.take(owners[0]))
 	hint := b.take(fallbacks[0])
 	if m := hint.Msg.(*core.Hint); m.Owner != owners[0] {
@@ -154,14 +154,14 @@ func TestFullReplicaIsReplacedByAFallback(t *testing.T) {
 func TestWriteIsNotStartedIfTooManyNodesAreFull(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	b.refuseFull(b.take("b"))
 	b.silent()
 	b.refuseFull(b.take("c"))
 	if got := b.result(); got.Code != core.CodeStorageFull || got.Outcome != core.Unknown {
 		t.Errorf("the first write, which this node has stored: %+v", got)
 	}
-	b.flush()
+	b.commit()
 	b.submit(b.put(true))
 	if got := b.result(); got.Code != core.CodeStorageFull || got.Outcome != core.NotWritten || len(b.sent)+len(b.out.Writes) > 0 {
 		t.Errorf("the second: %+v, sent to %v, %d records", got, b.targets(), len(b.out.Writes))
@@ -169,13 +169,13 @@ func TestWriteIsNotStartedIfTooManyNodesAreFull(t *testing.T) {
 	one := b.put(true)
 	one.Options.W = 1
 	b.submit(one)
-	b.flush()
+	b.commit()
 	if got := b.result(); got.Outcome != core.Written {
 		t.Errorf("a write with W=1: %+v", got)
 	}
 	b.pass(fullFor)
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	if got := b.result(); got.Outcome != core.Written {
 		t.Errorf("after the nodes have free space again: %+v", got)
@@ -187,13 +187,13 @@ func TestDeleteGoesToFullNodes(t *testing.T) {
 	b := newBench(t, "a", 3)
 	r := b.put(true)
 	b.submit(r)
-	b.flush()
+	b.commit()
 	b.refuseFull(b.take("b"))
 	b.refuseFull(b.take("c"))
 	context := b.result().Context
 	b.fill(true)
 	b.submit(core.Request{Op: core.OpDelete, Key: r.Key, Context: context, HasContext: true})
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	if got := b.result(); got.Outcome != core.Written {
 		t.Errorf("%+v", got)

@@ -18,7 +18,7 @@ func TestNoTimerAfterTheLastRequest(t *testing.T) {
 	if _, ok := b.Next(); !ok {
 		t.Fatal("a request under way has no time limit")
 	}
-	b.flush()
+	b.commit()
 	b.answer(b.take(b.targets()[0]), &core.ReadReply{})
 	b.result()
 	if b.Active() != 0 {
@@ -29,7 +29,7 @@ func TestNoTimerAfterTheLastRequest(t *testing.T) {
 	}
 
 	b.submit(b.put(true))
-	b.flush()
+	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	b.answer(b.take("c"), &core.Applied{})
 	b.result()

@@ -14,7 +14,7 @@ type trace struct {
 	began    time.Duration
 	children uint64 // spans below own
 
-	// The wait for this node's own flush.
+	// The wait for this node's own batch.
 	local      string // what waits; empty: nothing does
 	localSince time.Duration
 }
@@ -75,7 +75,7 @@ func (r *request) traceAnswered(now core.Now, p *peer, why string, out *core.Out
 	p.trace = nil
 }
 
-// traceLocal begins the span of this node's own replica, which ends at once or when its flush is durable.
+// traceLocal begins the span of this node's own replica, which ends at once or when its batch is durable.
 func (r *request) traceLocal(now core.Now, name string, out *core.Out) {
 	if r.trace == nil {
 		return

@@ -30,7 +30,7 @@ func TestUpdateCountsWhatAQuorumHas(t *testing.T) {
 	b.submit(r)
 	read := b.take(b.sent[0].To)
 	b.answer(read, &core.ReadReply{Set: stored.Set})
-	b.flush()
+	b.commit()
 	for _, to := range []string{"b", "c"} {
 		written := b.take(b.sent[0].To)
 		if shown, _ := types.AsValues(written.Msg.(*core.Apply).Set, 2); len(shown.Versions) != 1 || string(shown.Versions[0].Data) != "10" {

@@ -131,7 +131,7 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) {
 		w.Value = nil // it is in the set
 	}
 	w.release(out)
-	w.awaitLocal(res.Flush)
+	w.awaitLocal(res.Batch)
 	w.traceLocal(now, "write", out)
 	w.relayout(now, out)
 	w.relay(now, out)

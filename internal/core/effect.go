@@ -83,7 +83,7 @@ type Write struct {
 // slices, but not the memory that they point to.
 //
 // The shell carries out the effects in this order: it commits Writes as one atomic batch, the
-// flush. It sends Sends and Replies at once, and SendsHeld and RepliesHeld when this flush and
+// batch. It sends Sends and Replies at once, and SendsHeld and RepliesHeld when this batch and
 // all earlier ones are durable.
 type Out struct {
 	Writes      []Write
@@ -103,7 +103,7 @@ type Out struct {
 	// transport closes its connections to them, so that the next message resolves their names
 	// again.
 	Redial []string
-	// Spans belong to traced requests. Those of SpansHeld end when this flush and all earlier
+	// Spans belong to traced requests. Those of SpansHeld end when this batch and all earlier
 	// ones are durable.
 	Spans, SpansHeld []Span
 	// Failed is set if the store has failed or has an unreadable record. The node must stop,
@@ -143,9 +143,9 @@ func (o *Out) Reset() {
 	o.Failed = nil
 }
 
-// SendAfter sends a message when a flush is durable, or at once if flush is 0.
-func (o *Out) SendAfter(flush uint64, e *Envelope) {
-	if flush != 0 {
+// SendAfter sends a message when a batch is durable, or at once if batch is 0.
+func (o *Out) SendAfter(batch uint64, e *Envelope) {
+	if batch != 0 {
 		o.SendsHeld = append(o.SendsHeld, *e)
 	} else {
 		o.Sends = append(o.Sends, *e)

@@ -73,8 +73,8 @@ type LocalResult struct {
 	Previous version.Siblings
 	// Context covers the versions that the client has seen after the write.
 	Context version.Clock
-	// Flush is the flush that makes the set durable, or 0 if it is durable already.
-	Flush uint64
+	// Batch is the batch that makes the set durable, or 0 if it is durable already.
+	Batch uint64
 	// Repeated is set if nothing was minted, because the write was executed before.
 	Repeated bool
 }

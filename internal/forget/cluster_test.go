@@ -144,7 +144,7 @@ func (c *cluster) collect(m *member) {
 			c.t.Errorf("%s sends a message with a deadline in %v; the maximum age is %v", m.id, d, id.MaxMessageAge)
 		}
 	}
-	n := m.replica.Flush()
+	n := m.replica.EndBatch()
 	m.store.Commit(m.out.Writes)
 	m.held = append(m.held, m.out.SendsHeld...)
 	m.out.Reset()

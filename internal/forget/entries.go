@@ -16,7 +16,7 @@ import (
 type entryToken struct {
 	removal uint64 // its number
 	ended   uint64 // digest of the ended actors with a version
-	flush   uint64 // the token can be confirmed when this flush is durable
+	batch   uint64 // the token can be confirmed when this batch is durable
 }
 
 // ended reports whether an actor mints no more versions, because its process has ended. All members

@@ -22,20 +22,20 @@ import (
 )
 
 // Local is this node's replicas, hints and markers. Package replica implements it, and reports each
-// change to Tokens. A returned flush is the one after which the result is durable, or 0 if it is
+// change to Tokens. A returned batch is the one after which the result is durable, or 0 if it is
 // durable already.
 type Local interface {
-	Read(key core.Key, out *core.Out) (set version.Siblings, flush uint64)
+	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
 	// DueItems returns the keys of a partition that the due index has for some times, after an earlier
 	// entry. next is nil at the end.
 	DueItems(p ring.Partition, kind core.DueKind, first, last int64, after []byte, limit core.Limit, out *core.Out) (items []core.Item, next []byte)
 	// Holds reports whether there is a replica of any key in a range.
-	Holds(first, last ring.Position, out *core.Out) (held bool, flush uint64)
+	Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64)
 	// HoldsHint reports whether there is a hint or marker for a key, and HoldsHints whether there is
 	// one for any key in a range.
-	HoldsHint(key core.Key, out *core.Out) (held bool, flush uint64)
-	ReadHint(key core.Key, out *core.Out) (set version.Siblings, flush uint64)
-	HoldsHints(first, last ring.Position, out *core.Out) (held bool, flush uint64)
+	HoldsHint(key core.Key, out *core.Out) (held bool, batch uint64)
+	ReadHint(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
+	HoldsHints(first, last ring.Position, out *core.Out) (held bool, batch uint64)
 	// Remove removes a key, and Prune removes the clock entries without a version, if the set is
 	// unchanged.
 	Remove(key core.Key, set version.Siblings, out *core.Out) bool
@@ -79,7 +79,7 @@ type Forget struct {
 	waitingBytes int                 // memory that they take
 	number       uint64              // of the latest removal
 	generation   uint32              // of the active removal's step; answers to earlier steps are ignored
-	durable      uint64              // the latest durable flush
+	durable      uint64              // the latest durable batch
 
 	ended      int64         // see endedBy
 	blockers   []blocker     // oldest first
@@ -192,11 +192,11 @@ func (f *Forget) Next() (time.Duration, bool) {
 	return at, at != core.Never
 }
 
-// Durable notes that flush n and all earlier ones are durable.
+// Durable notes that batch n and all earlier ones are durable.
 func (f *Forget) Durable(now core.Now, n uint64, out *core.Out) {
 	f.durable = n
-	if f.active != nil && f.active.flush != 0 && f.active.flush <= n {
-		f.active.flush = 0
+	if f.active != nil && f.active.batch != 0 && f.active.batch <= n {
+		f.active.batch = 0
 		f.advance(now, out)
 		f.afterStep(now)
 	}

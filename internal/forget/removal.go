@@ -68,8 +68,8 @@ type removal struct {
 	participants []participant // members that must answer the current step
 	dueAt        time.Duration // Mono, when the next step begins, while the removal waits
 	retryUntil   time.Duration // Mono, after which a failed step is not repeated
-	// flush is the one that this node's own answer waits for, or 0 if it is durable.
-	flush uint64
+	// batch is the one that this node's own answer waits for, or 0 if it is durable.
+	batch uint64
 }
 
 // participant is a member that must answer the current step of a removal.
@@ -136,7 +136,7 @@ func (f *Forget) begin(now core.Now, r *removal, s step, out *core.Out) {
 	switch s {
 	case confirming, reconfirming:
 		var except []uint32
-		except, r.flush = f.confirm(now, r.partition, r.number, s == reconfirming, r.keys, out)
+		except, r.batch = f.confirm(now, r.partition, r.number, s == reconfirming, r.keys, out)
 		r.markUnconfirmed(except)
 		f.dropUnconfirmed(r)
 	case removing: // keys that this node has lost may still exist at other owners
@@ -315,7 +315,7 @@ func (f *Forget) awaited(req core.ReqID, n id.Node) *participant {
 // advance begins the next step when all participants have answered.
 func (f *Forget) advance(now core.Now, out *core.Out) {
 	r := f.active
-	if r.flush != 0 || slices.ContainsFunc(r.participants, func(a participant) bool { return !a.answered }) {
+	if r.batch != 0 || slices.ContainsFunc(r.participants, func(a participant) bool { return !a.answered }) {
 		return
 	}
 	if r.step == removing {

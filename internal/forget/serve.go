@@ -11,7 +11,7 @@ import (
 // and that the stamp is not older than this node's.
 func (f *Forget) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	var answer core.Message
-	flush := uint64(0)
+	batch := uint64(0)
 	switch m := e.Msg.(type) {
 	case *core.Confirm:
 		if why := f.refuse(e, m.Members, m.Keys); why != 0 {
@@ -19,7 +19,7 @@ func (f *Forget) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 			break
 		}
 		confirmed := &core.Confirmed{}
-		confirmed.Except, flush = f.confirm(now, e.Partition, m.Round, m.Again, m.Keys, out)
+		confirmed.Except, batch = f.confirm(now, e.Partition, m.Round, m.Again, m.Keys, out)
 		answer = confirmed
 	case *core.Forget:
 		if why := f.refuse(e, m.Members, m.Keys); why != 0 {
@@ -30,7 +30,7 @@ func (f *Forget) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 	reply := f.view.Answer(e, now.Mono+answerTimeout, answer)
 	if out.Failed == nil {
-		out.SendAfter(flush, &reply)
+		out.SendAfter(batch, &reply)
 	}
 }
 
@@ -60,9 +60,9 @@ func (f *Forget) refuse(e *core.Envelope, members uint64, keys []core.KeyDigest)
 	return 0
 }
 
-// confirm returns the indexes of the keys that this node does not confirm, and the flush that its answer
+// confirm returns the indexes of the keys that this node does not confirm, and the batch that its answer
 // must wait for.
-func (f *Forget) confirm(now core.Now, p ring.Partition, removal uint64, again bool, keys []core.KeyDigest, out *core.Out) (except []uint32, flush uint64) {
+func (f *Forget) confirm(now core.Now, p ring.Partition, removal uint64, again bool, keys []core.KeyDigest, out *core.Out) (except []uint32, batch uint64) {
 	if !again && f.tokens.begin(now.Mono, p, removal, maxGaps*f.gap()) {
 		f.grantTokens(now, p, removal, keys, out)
 	}
@@ -70,11 +70,11 @@ func (f *Forget) confirm(now core.Now, p ring.Partition, removal uint64, again b
 		at := keys[i].Key.Position()
 		if !f.tokens.valid(p, at, removal) {
 			except = append(except, uint32(i))
-		} else if token, ok := f.tokens.entries.get(at); ok && token.removal == removal && token.flush > f.durable {
-			flush = max(flush, token.flush)
+		} else if token, ok := f.tokens.entries.get(at); ok && token.removal == removal && token.batch > f.durable {
+			batch = max(batch, token.batch)
 		}
 	}
-	return except, flush
+	return except, batch
 }
 
 // grantTokens stores a token for each key that this node confirms.
@@ -96,37 +96,37 @@ func (f *Forget) grantTokens(now core.Now, p ring.Partition, removal uint64, key
 
 // grantToken stores a token for one key, if this node confirms it. An owner must have the same set, and
 // another member must have nothing. State that is not durable is not confirmed, because a crash could undo it
-// (scenario reap-volatile). A token for clock entries of a key in use waits for its flush instead, because
+// (scenario reap-volatile). A token for clock entries of a key in use waits for its batch instead, because
 // such a key always has new changes.
 func (f *Forget) grantToken(now core.Now, p ring.Partition, removal uint64, owner bool, k core.KeyDigest, out *core.Out) bool {
 	at := k.Key.Position()
 	if !owner && f.tokens.valid(p, at, removal) { // the partition was empty, and the key has not changed since
 		return k.Digest != digestOfActors(nil) || f.tokens.entries.put(at, entryToken{removal: removal, ended: k.Digest})
 	}
-	set, flush := f.local.Read(k.Key, out)
-	hinted, hintFlush := f.local.HoldsHint(k.Key, out)
+	set, batch := f.local.Read(k.Key, out)
+	hinted, hintBatch := f.local.HoldsHint(k.Key, out)
 	var hint version.Siblings
 	if hinted {
 		hint, _ = f.local.ReadHint(k.Key, out)
 	}
-	if flush = max(flush, hintFlush); bug.On(bug.ReapVolatile) {
-		flush = 0
+	if batch = max(batch, hintBatch); bug.On(bug.ReapVolatile) {
+		batch = 0
 	}
 	if f.tokens.confirmsEntries(k.Digest, owner, set, hint) {
-		return f.tokens.entries.put(at, entryToken{removal: removal, ended: k.Digest, flush: flush})
+		return f.tokens.entries.put(at, entryToken{removal: removal, ended: k.Digest, batch: batch})
 	}
 	same := owner && digestOf(set) == k.Digest && forgettable(set, f.endedBy(now)) || !owner && set.IsEmpty()
-	return same && !hinted && flush == 0 && f.tokens.unchanged.put(at, removal)
+	return same && !hinted && batch == 0 && f.tokens.unchanged.put(at, removal)
 }
 
 // holdsNothing reports whether this node durably has no data, hint or marker for any key of a partition.
 func (f *Forget) holdsNothing(p ring.Partition, out *core.Out) bool {
 	first, last := f.layout.Range(p)
-	if held, flush := f.local.HoldsHints(first, last, out); held || flush != 0 {
+	if held, batch := f.local.HoldsHints(first, last, out); held || batch != 0 {
 		return false
 	}
-	held, flush := f.local.Holds(first, last, out)
-	return !held && flush == 0
+	held, batch := f.local.Holds(first, last, out)
+	return !held && batch == 0
 }
 
 // forget removes or prunes the keys whose tokens are valid, and returns the indexes of the others.
@@ -164,8 +164,8 @@ func (f *Forget) forgetEntries(now core.Now, k core.KeyDigest, out *core.Out) bo
 
 // forgetKey removes or prunes a key, if its set is unchanged and durable.
 func (f *Forget) forgetKey(now core.Now, k core.KeyDigest, out *core.Out) bool {
-	set, flush := f.local.Read(k.Key, out)
-	if flush != 0 || digestOf(set) != k.Digest {
+	set, batch := f.local.Read(k.Key, out)
+	if batch != 0 || digestOf(set) != k.Digest {
 		return false
 	}
 	if set.IsGone(f.endedBy(now)) {

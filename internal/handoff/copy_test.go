@@ -177,7 +177,7 @@ func TestKnownKeysAreDurable(t *testing.T) {
 	b.SetView(b.now, &core.View{Self: "d", Cluster: 1, Layouts: core.LayoutState{Live: []*ring.Layout{old, next}, Phase: core.PhaseCopy}}, &b.out)
 	early := slices.ContainsFunc(b.out.Sends, func(e core.Envelope) bool { return e.Partition == p })
 	if early || len(b.out.SendsHeld) != 1 || len(b.out.SendsHeld[0].Msg.(*core.Pull).Known) != 1 {
-		t.Errorf("sent at once: %v; after the flush: %+v", early, b.out.SendsHeld)
+		t.Errorf("sent at once: %v; after the batch: %+v", early, b.out.SendsHeld)
 	}
 }
 

@@ -44,21 +44,21 @@ const (
 	pushReqSlot = id.MaxPartitions
 )
 
-// Local is this node's own data, which the replica machine keeps. A flush that is not 0 is the
+// Local is this node's own data, which the replica machine keeps. A batch that is not 0 is the
 // one after which the data is durable.
 type Local interface {
 	// Apply merges a set into this node's replica, or returns why it refuses it.
-	Apply(key core.Key, set version.Siblings, out *core.Out) (flush uint64, why core.Refusal)
+	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
 	// HasSpace reports whether this node accepts data that needs disk space.
 	HasSpace() bool
-	Read(key core.Key, out *core.Out) (set version.Siblings, flush uint64)
+	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
 	// Hash returns the hash of a key and its set. Equal sets have the same hash on all nodes.
 	Hash(key core.Key, set version.Siblings) core.TreeHash
 	// Chunk returns the next replicas of a range of positions. done means that there are no
 	// others. Otherwise there is at least one item.
-	Chunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, flush uint64)
+	Chunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, batch uint64)
 	// Holds reports whether there are keys in a range of positions.
-	Holds(first, last ring.Position, out *core.Out) (held bool, flush uint64)
+	Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64)
 	// Remove removes a key if its set is still the same, and reports whether it did.
 	Remove(key core.Key, set version.Siblings, out *core.Out) bool
 	Alarms() core.Alarms
@@ -215,7 +215,7 @@ func (h *Handoff) reqID(slot, generation uint32) core.ReqID {
 	return core.NewReqID(h.config.Shard, core.MachineHandoff, slot, generation)
 }
 
-// Durable is called when flush n of this shard and all earlier ones are durable.
+// Durable is called when batch n of this shard and all earlier ones are durable.
 func (h *Handoff) Durable(now core.Now, n uint64, out *core.Out) {
 	h.pullsDurable(now, n, out)
 }

@@ -68,7 +68,7 @@ func (b *bench) collect() {
 		b.sent = append(b.sent, b.out.Sends...)
 		b.sent = append(b.sent, b.out.SendsHeld...)
 		b.reports = append(b.reports, b.out.Shards...)
-		n := b.replica.Flush()
+		n := b.replica.EndBatch()
 		b.store.Commit(b.out.Writes)
 		b.out.Reset()
 		b.replica.Durable(n)

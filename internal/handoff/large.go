@@ -303,11 +303,11 @@ func (h *Handoff) sendLarge(now core.Now, k *largeKey, t *target, out *core.Out)
 // the list if there is nothing to send.
 func (h *Handoff) readLarge(now core.Now, k *largeKey, out *core.Out) (set version.Siblings, ok bool) {
 	if !k.isHint() {
-		set, flush := h.local.Read(k.key, out)
+		set, batch := h.local.Read(k.key, out)
 		switch {
 		case set.IsEmpty():
 			h.endLarge(now, k)
-		case flush != 0: // a key is pushed only when it is durable here
+		case batch != 0: // a key is pushed only when it is durable here
 			for i := range k.peers {
 				k.peers[i].due = max(k.peers[i].due, now.Mono+retryPause)
 			}

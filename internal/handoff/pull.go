@@ -20,7 +20,7 @@ type pull struct {
 	state     pullState
 	call      peercall.Call   // for the requested chunk
 	timeouts  int             // chunks without an answer in time, minus later answers
-	flush     uint64          // after which the latest chunk is durable
+	batch     uint64          // after which the latest chunk is durable
 	due       time.Duration   // when to request the next chunk, or to give up the requested one
 	slot      *admission.Slot // background slot; nil: none is held or requested
 }
@@ -38,7 +38,7 @@ type pullState uint8
 const (
 	waiting   pullState = iota // the next chunk is requested at due
 	requested                  // a chunk is requested, and given up at due
-	flushing                   // the chunk becomes durable
+	syncing                    // the chunk becomes durable
 )
 
 // planPulls lists the partitions that this shard copies in a layout change. After PhaseCopy
@@ -119,7 +119,7 @@ func (h *Handoff) skipRemoved(now core.Now, out *core.Out) {
 func (h *Handoff) endPulls(now core.Now) {
 	before := len(h.pulls)
 	h.pulls = slices.DeleteFunc(h.pulls, func(p *pull) bool {
-		done := p.state != flushing && h.isCopied(p)
+		done := p.state != syncing && h.isCopied(p)
 		if done {
 			h.releaseSlot(now, p)
 		}
@@ -216,7 +216,7 @@ func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 	}
 	from := &p.sources[0]
 	m := &core.Pull{Layout: h.view.Stamp().Layout, After: from.after}
-	flush := h.addKnown(p.partition, from.equal, m, out)
+	batch := h.addKnown(p.partition, from.equal, m, out)
 	if out.Failed != nil {
 		return
 	}
@@ -224,7 +224,7 @@ func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 	h.caller.Try(&p.call, from.node)
 	p.state, p.due = requested, now.Mono+chunkTime(p.timeouts)
 	request := h.envelope(from.node, p.partition, uint32(p.partition), h.pullGeneration, p.due, m)
-	out.SendAfter(flush, &request)
+	out.SendAfter(batch, &request)
 	if p.timeouts > 0 { // the chunk may take long; it is charged when it arrives
 		h.releaseSlot(now, p)
 	}
@@ -236,13 +236,13 @@ const maxEqual = 3
 
 // addKnown adds to a request what this node has of the next keys, so that the source does not
 // send it again. After an answer with few keys, the next request covers twice as many. The
-// request must wait for the flush, because these keys count as copied.
-func (h *Handoff) addKnown(p ring.Partition, equal int, m *core.Pull, out *core.Out) (flush uint64) {
+// request must wait for the batch, because these keys count as copied.
+func (h *Handoff) addKnown(p ring.Partition, equal int, m *core.Pull, out *core.Out) (batch uint64) {
 	first, last := h.view.ReadLayout().Range(p)
 	m.Until = m.After
 	for range 1 << equal {
 		items, done, f := h.local.Chunk(first, last, m.Until, core.Limit{Keys: chunkKeys, Bytes: chunkBytes}, out)
-		flush = max(flush, f)
+		batch = max(batch, f)
 		for _, item := range items {
 			m.Known = append(m.Known, h.local.Hash(item.Key, item.Set)[0])
 			m.Until = item.Key
@@ -252,7 +252,7 @@ func (h *Handoff) addKnown(p ring.Partition, equal int, m *core.Pull, out *core.
 			break
 		}
 	}
-	return flush
+	return batch
 }
 
 // freeSlot returns a slot that no pull uses. There are as many as pulls at once. It may still
@@ -347,7 +347,7 @@ func lastCovered(m *core.PullReply) core.Key {
 
 // storeChunk merges a chunk into the local replicas. Its source becomes the current one.
 func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply, out *core.Out) {
-	flush := uint64(0)
+	batch := uint64(0)
 	cost := admission.MessageCost
 	for _, item := range m.Items {
 		cost += admission.ItemCost + item.Key.Len() + item.Set.Size()
@@ -360,7 +360,7 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 			h.tryNextSource(now, p)
 			return
 		}
-		flush = max(flush, f)
+		batch = max(batch, f)
 		h.moved += uint64(item.Key.Len() + item.Set.Size())
 	}
 	h.chargePull(now, p, cost)
@@ -375,8 +375,8 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 		s.equal = 0
 	}
 	p.sources[0], p.sources[from] = p.sources[from], p.sources[0]
-	p.state, p.flush = flushing, max(p.flush, flush)
-	if p.flush == 0 {
+	p.state, p.batch = syncing, max(p.batch, batch)
+	if p.batch == 0 {
 		h.chunkDurable(now, p, out)
 	}
 }
@@ -393,7 +393,7 @@ func (h *Handoff) chargePull(now core.Now, p *pull, cost int) {
 
 // pullsDurable continues the pulls whose chunks are durable now.
 func (h *Handoff) pullsDurable(now core.Now, n uint64, out *core.Out) {
-	durable := func(p *pull) bool { return p.state == flushing && p.flush <= n }
+	durable := func(p *pull) bool { return p.state == syncing && p.batch <= n }
 	for i := slices.IndexFunc(h.pulls, durable); i >= 0; i = slices.IndexFunc(h.pulls, durable) {
 		h.chunkDurable(now, h.pulls[i], out)
 	}
@@ -403,7 +403,7 @@ func (h *Handoff) pullsDurable(now core.Now, n uint64, out *core.Out) {
 // chunkDurable continues a pull whose chunk is durable: with the next chunk, with the next
 // source, or not at all, if it is complete.
 func (h *Handoff) chunkDurable(now core.Now, p *pull, out *core.Out) {
-	p.state, p.due, p.flush = waiting, now.Mono, 0
+	p.state, p.due, p.batch = waiting, now.Mono, 0
 	left := slices.DeleteFunc(p.sources, func(s oldOwner) bool { return s.done })
 	p.needed -= len(p.sources) - len(left)
 	p.sources = left

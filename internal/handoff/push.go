@@ -248,8 +248,8 @@ func (h *Handoff) fillPushWindow(now core.Now, out *core.Out) {
 	}
 	partition := q.partitions[0]
 	first, last := h.view.ReadLayout().Range(partition)
-	items, done, flush := h.local.Chunk(first, last, q.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
-	if flush != 0 {
+	items, done, batch := h.local.Chunk(first, last, q.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
+	if batch != 0 {
 		q.due = now.Mono + retryPause // a key is pushed only when it is durable here
 		h.pool.Release(now.Mono, &h.pushSlot)
 		return

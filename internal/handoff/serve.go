@@ -18,12 +18,12 @@ func (h *Handoff) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 		out.Sends = append(out.Sends, reply)
 		return
 	}
-	chunk, flush := h.chunkFor(e.Partition, m, out)
+	chunk, batch := h.chunkFor(e.Partition, m, out)
 	if out.Failed != nil {
 		return
 	}
 	reply.Msg = chunk
-	out.SendAfter(flush, &reply)
+	out.SendAfter(batch, &reply)
 }
 
 // hasAdopted reports whether this node has adopted the layout in which a member becomes an owner. If the member belongs
@@ -37,19 +37,19 @@ func (h *Handoff) hasAdopted(n id.Node, layout ring.Name) bool {
 }
 
 // chunkFor returns the next chunk of a partition, without the sets that the new owner has. The
-// flush makes it durable. If the new owner has most of the keys, one chunk covers many of them.
-func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, flush uint64) {
+// batch makes it durable. If the new owner has most of the keys, one chunk covers many of them.
+func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, batch uint64) {
 	first, last := h.view.ReadLayout().Range(p)
 	known := slices.Sorted(slices.Values(m.Known))
 	chunk = &core.PullReply{Through: m.After}
 	left := core.Limit{Keys: chunkKeys, Bytes: chunkBytes}
 	for range 1 << maxEqual {
 		items, done, f := h.local.Chunk(first, last, chunk.Through, left, out)
-		flush = max(flush, f)
+		batch = max(batch, f)
 		for _, item := range items {
 			if !m.Until.IsZero() && m.Until.Compare(item.Key) < 0 {
 				chunk.Through = m.Until
-				return chunk, flush
+				return chunk, batch
 			}
 			chunk.Through = item.Key
 			if _, has := slices.BinarySearch(known, h.local.Hash(item.Key, item.Set)[0]); !has {
@@ -63,5 +63,5 @@ func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk
 			break
 		}
 	}
-	return chunk, flush
+	return chunk, batch
 }

@@ -164,7 +164,7 @@ func (h *Handoff) continueSweep(now core.Now, out *core.Out) {
 
 // fillHintWindow reads the next hints of the sweep and sends those whose owners can take them.
 // A window has hints of one or several partitions, of about chunkBytes in total. They need not
-// be durable here first, as in a write, whose coordinator also sends while it flushes.
+// be durable here first, as in a write, whose coordinator also sends while its own batch becomes durable.
 func (h *Handoff) fillHintWindow(now core.Now, out *core.Out) {
 	d := &h.hints
 	d.due = now.Mono

@@ -106,7 +106,7 @@ func (c *Control) Damaged(now core.Now, d core.Damage, out *core.Out) {
 	}
 }
 
-// Durable notes that flush n and all earlier ones are durable.
+// Durable notes that batch n and all earlier ones are durable.
 func (c *Control) Durable(now core.Now, n uint64, out *core.Out) { c.membership.Durable(now, n, out) }
 
 // Tick does the work that is due.
@@ -124,8 +124,8 @@ func (c *Control) Next() (mono time.Duration, ok bool) {
 	return at, at != core.Never
 }
 
-// Flush ends a drain and returns the number of its flush.
-func (c *Control) Flush() uint64 { return c.membership.Flush() }
+// EndBatch ends a drain and returns the number of its batch.
+func (c *Control) EndBatch() uint64 { return c.membership.Flush() }
 
 // View returns a new view for the shards if something has changed since the last call, otherwise nil. A
 // view contains only durable state.

@@ -26,10 +26,10 @@ func drain(c *node.Control, d *coretest.Store, input func(core.Now, *core.Out)) 
 	now := core.Now{Mono: time.Second}
 	var out, later core.Out
 	input(now, &out)
-	flush := c.Flush()
+	batch := c.EndBatch()
 	if len(out.Writes) > 0 {
 		d.Commit(out.Writes)
-		c.Durable(now, flush, &later)
+		c.Durable(now, batch, &later)
 	}
 }
 

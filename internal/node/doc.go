@@ -10,10 +10,10 @@
 //
 //  1. It calls the methods of its machine for up to MaxDrain inputs. The machine appends its
 //     effects to a core.Out.
-//  2. It calls Flush, which returns the number of this flush.
+//  2. It calls EndBatch, which returns the number of this batch.
 //  3. It executes the effects, in the order that core.Out defines.
 //
-// When a flush and all earlier ones are durable, the loop sends the effects that wait for it,
+// When a batch and all earlier ones are durable, the loop sends the effects that wait for it,
 // and calls Durable. The storage engine need not return writes that are not durable yet. The
 // replica keeps them in memory until then.
 package node

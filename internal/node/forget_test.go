@@ -23,7 +23,7 @@ func (b *testShard) forget(t *testing.T, key []byte) {
 		Req: 1, Op: core.OpDelete, Key: core.NewKey(key), Deadline: b.now.Mono + time.Second,
 		Options: core.Options{Overwrite: true, WriteID: version.WriteID{1}},
 	}, &b.out)
-	b.flush()
+	b.commit()
 	if b.store.Len() != 2 {
 		t.Fatalf("%d records after a delete; want the tombstone and its entry in the due index", b.store.Len())
 	}
@@ -36,7 +36,7 @@ func (b *testShard) forget(t *testing.T, key []byte) {
 		b.now.Mono += passed
 		b.now.Wall += passed
 		b.Tick(b.now, &b.out)
-		b.flush()
+		b.commit()
 	}
 }
 
@@ -66,13 +66,13 @@ func reapOldMessage(t *testing.T) string {
 	late := *s.request("n2", key, &core.Apply{Key: core.NewKey(key), Set: versionOf("n2", []byte("v"))})
 	first := late
 	s.Deliver(s.now, &first, &s.out)
-	s.flush()
+	s.commit()
 	if s.store.Len() != 1 {
 		t.Fatal("the first copy of the message was not stored")
 	}
 	s.forget(t, key)
 	s.Deliver(s.now, &late, &s.out)
-	s.flush()
+	s.commit()
 	if s.store.Len() > 0 {
 		return "a late copy of the message has restored the deleted value"
 	}

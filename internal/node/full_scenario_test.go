@@ -149,7 +149,7 @@ func (p *fullNode) settle() {
 			fmt.Fprintf(&p.output, "%d records written\n", writes)
 		}
 		p.store.Commit(p.out.Writes)
-		n := p.Flush()
+		n := p.EndBatch()
 		p.out.Reset()
 		if writes == 0 {
 			return

@@ -48,7 +48,7 @@ type testShard struct {
 	layout     *ring.Layout
 	now        core.Now
 	out        core.Out
-	lastReport core.ShardReport // the latest report to Control, before the latest flush
+	lastReport core.ShardReport // the latest report to Control, before the latest batch
 }
 
 func newTestShard(o node.Options, l *ring.Layout) *testShard {
@@ -62,15 +62,15 @@ func newTestShard(o node.Options, l *ring.Layout) *testShard {
 func (b *testShard) start() {
 	b.Shard = node.NewShard(b.options, 0, b.store)
 	b.SetView(b.now, stableView(b.options.Self, b.layout), &b.out)
-	b.flush()
+	b.commit()
 }
 
-// flush executes the effects so far and makes them durable.
-func (b *testShard) flush() {
+// batch executes the effects so far and makes them durable.
+func (b *testShard) commit() {
 	for _, r := range b.out.Shards {
 		b.lastReport = r
 	}
-	n := b.Flush()
+	n := b.EndBatch()
 	b.store.Commit(b.out.Writes)
 	b.out.Reset()
 	b.Durable(b.now, n, &b.out)

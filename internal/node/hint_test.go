@@ -19,7 +19,7 @@ func newFallback(t *testing.T, hintBytes uint64) *testShard {
 }
 
 // ask delivers a peer's request. It returns the answers that are sent at once, and those that wait for
-// the flush.
+// the batch.
 func (b *testShard) ask(key string, m core.Message) (sent, held []core.Envelope) {
 	b.out.Reset()
 	b.deliver("a", []byte(key), m)
@@ -33,7 +33,7 @@ func TestHintIsAcknowledgedWhenDurable(t *testing.T) {
 	hint := &core.Hint{Key: core.NewKey("k"), Set: someSet("v"), Owner: "b"}
 	sent, held := s.ask("k", hint)
 	if len(sent) != 0 || len(held) != 1 {
-		t.Fatalf("%d answers are sent at once, %d wait for the flush; want 0 and 1", len(sent), len(held))
+		t.Fatalf("%d answers are sent at once, %d wait for the batch; want 0 and 1", len(sent), len(held))
 	}
 	if _, ok := held[0].Msg.(*core.Hinted); !ok || held[0].Req != 7 || !held[0].Reply {
 		t.Errorf("answered %+v; want Hinted", held[0])
@@ -51,7 +51,7 @@ func TestHintAboveLimitIsRefused(t *testing.T) {
 	s := newFallback(t, 10)
 	sent, held := s.ask("k", &core.Hint{Key: core.NewKey("k"), Set: someSet("v"), Owner: "b"})
 	if len(sent) != 1 || len(held) != 0 || len(s.out.Writes) != 0 {
-		t.Fatalf("%d answers are sent at once, %d wait for the flush, %d writes; want 1, 0 and 0", len(sent), len(held), len(s.out.Writes))
+		t.Fatalf("%d answers are sent at once, %d wait for the batch, %d writes; want 1, 0 and 0", len(sent), len(held), len(s.out.Writes))
 	}
 	if r, ok := sent[0].Msg.(*core.Refused); !ok || r.Why != core.RefusedHintsFull {
 		t.Errorf("answered %+v; want RefusedHintsFull", sent[0].Msg)
@@ -83,7 +83,7 @@ func TestInspectHint(t *testing.T) {
 	s.ask("k", &core.Hint{Key: core.NewKey("k"), Set: someSet("w"), Owner: "b"})
 	now, held := inspect("k")
 	if len(now) != 0 || len(held) != 1 || held[0].Request.Req != 1 {
-		t.Fatalf("%d answers are sent at once, %d wait for the flush; want 0 and 1", len(now), len(held))
+		t.Fatalf("%d answers are sent at once, %d wait for the batch; want 0 and 1", len(now), len(held))
 	}
 	if h := held[0].Result.Hint; h == nil || len(h.Owners) != 1 || h.Owners[0].Node != "b" || !h.Owners[0].Data || !h.Set.Equal(someSet("w")) {
 		t.Errorf("answered with hint %+v", h)

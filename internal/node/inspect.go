@@ -4,12 +4,12 @@ import "github.com/dynamo-kv/dynamo/internal/core"
 
 // inspect answers with this node's sibling set of a key, when it is durable.
 func (s *Shard) inspect(r *core.Request, out *core.Out) {
-	set, flush := s.replica.Read(r.Key, out)
+	set, batch := s.replica.Read(r.Key, out)
 	result := core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}
 	if set.IsEmpty() {
 		result.Code = core.CodeNotFound
 	}
-	inspected(r, result, flush, out)
+	inspected(r, result, batch, out)
 }
 
 // inspectHint answers with this node's hint or marker for a key, when it is durable.
@@ -18,21 +18,21 @@ func (s *Shard) inspectHint(r *core.Request, out *core.Out) {
 		inspected(r, core.Result{Code: core.CodeNotReady}, 0, out)
 		return
 	}
-	hint, flush := s.replica.InspectHint(r.Key, out)
+	hint, batch := s.replica.InspectHint(r.Key, out)
 	result := core.Result{Code: core.CodeOK, Hint: hint}
 	if hint == nil {
 		result.Code = core.CodeNotFound
 	}
-	inspected(r, result, flush, out)
+	inspected(r, result, batch, out)
 }
 
-// inspected sends the answer, or holds it until the flush is durable.
-func inspected(r *core.Request, result core.Result, flush uint64, out *core.Out) {
+// inspected sends the answer, or holds it until the batch is durable.
+func inspected(r *core.Request, result core.Result, batch uint64, out *core.Out) {
 	if out.Failed != nil {
 		return
 	}
 	reply := core.Reply{Request: r, Result: result}
-	if flush != 0 {
+	if batch != 0 {
 		out.RepliesHeld = append(out.RepliesHeld, reply)
 	} else {
 		out.Replies = append(out.Replies, reply)

@@ -10,12 +10,12 @@ func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out
 		return
 	}
 	if root, _ := s.replica.Content(e.Partition); !m.Hints && root == m.Root && root != (core.TreeHash{}) {
-		s.reply(now, e, &core.Listed{Same: true}, s.replica.NextFlush(), out) // a part of this may not be durable yet
+		s.reply(now, e, &core.Listed{Same: true}, s.replica.NextBatch(), out) // a part of this may not be durable yet
 		return
 	}
 	first, last := l.Range(e.Partition)
-	page, flush := s.replica.List(first, last, m, out)
+	page, batch := s.replica.List(first, last, m, out)
 	if out.Failed == nil {
-		s.reply(now, e, &core.Listed{Page: page}, flush, out)
+		s.reply(now, e, &core.Listed{Page: page}, batch, out)
 	}
 }

@@ -19,21 +19,21 @@ func TestListIsAnsweredWhenDurable(t *testing.T) {
 	s.deliver("a", []byte("k"), list)
 	held := s.out.SendsHeld
 	if len(s.out.Sends) != 0 || len(held) != 2 {
-		t.Fatalf("%d answers are sent at once, %d wait for the flush; want 0 and 2", len(s.out.Sends), len(held))
+		t.Fatalf("%d answers are sent at once, %d wait for the batch; want 0 and 2", len(s.out.Sends), len(held))
 	}
 	if m := held[1].Msg.(*core.Listed); len(m.Items) != 1 || m.Items[0].Key.String() != "k" || !m.Done {
 		t.Errorf("answered %+v", m)
 	}
-	s.flush()
+	s.commit()
 	if sent, _ := s.ask("k", list); len(sent) != 1 || len(sent[0].Msg.(*core.Listed).Items) != 1 {
-		t.Errorf("answered %+v after the flush", sent)
+		t.Errorf("answered %+v after the batch", sent)
 	}
 
 	root, ok := s.Root(s.layout.Partition([]byte("k")))
 	for i := 0; i < 100 && !ok; i++ { // until the hash tree is built
 		s.now.Mono += time.Second
 		s.Tick(s.now, &s.out)
-		s.flush()
+		s.commit()
 		root, ok = s.Root(s.layout.Partition([]byte("k")))
 	}
 	same := &core.List{Root: root, ListOptions: list.ListOptions}

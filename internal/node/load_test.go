@@ -150,7 +150,7 @@ func buildTrees(t *testing.T, budget *core.Budget) (took time.Duration, held int
 	for i := range keys {
 		key := fmt.Append(nil, i)
 		s.deliver("n2", key, &core.Apply{Key: core.NewKey(key), Set: versionOf("n2", make([]byte, 100))})
-		s.flush()
+		s.commit()
 	}
 	s.Shard = node.NewShard(s.options, 0, s.store) // there are no saved trees
 	v := stableView(s.options.Self, s.layout)
@@ -162,7 +162,7 @@ func buildTrees(t *testing.T, budget *core.Budget) (took time.Duration, held int
 		for _, r := range s.out.Loads {
 			held = max(held, r.Held)
 		}
-		s.flush()
+		s.commit()
 		built = true
 		for p := range s.layout.Partitions() {
 			_, ok := s.Root(ring.Partition(p))

@@ -23,7 +23,7 @@ func removedStranger(t *testing.T) string {
 	v := stableView("n1", b.layout)
 	v.MembersOnly, v.Peers[0].Instance = true, 5
 	b.SetView(b.now, v, &b.out)
-	b.flush()
+	b.commit()
 	set := versionOf("n9", []byte("deleted long ago"))
 	for _, m := range []core.Message{
 		&core.Relay{Key: core.NewKey(key), Set: set}, &core.Apply{Key: core.NewKey(key), Set: set}, &core.Hint{Key: core.NewKey(key), Set: set, Owner: "n3"},
@@ -33,7 +33,7 @@ func removedStranger(t *testing.T) string {
 			e.Instance = sender.Instance
 			e.Stamp.Layout.Number += 10 // the layouts of a datacentre have numbers of their own
 			b.Deliver(b.now, e, &b.out)
-			if b.flush(); b.store.Len() > 0 {
+			if b.commit(); b.store.Len() > 0 {
 				return fmt.Sprintf("a %T of the removed disk of %s is stored", m, sender.From)
 			}
 		}
@@ -41,7 +41,7 @@ func removedStranger(t *testing.T) string {
 	e := b.request("n2", key, &core.Apply{Key: core.NewKey(key), Set: set})
 	e.Instance = 5
 	b.Deliver(b.now, e, &b.out)
-	if b.flush(); b.store.Len() == 0 {
+	if b.commit(); b.store.Len() == 0 {
 		t.Error("the set of a member is not stored")
 	}
 	return ""
@@ -67,7 +67,7 @@ func readGapDivision(t *testing.T) string {
 	v.Site = "us"
 	v.Sites = []core.Site{core.NewSite("", core.LayoutState{Live: []*ring.Layout{home}, Phase: core.PhaseDone})}
 	b.SetView(b.now, v, &b.out)
-	b.flush()
+	b.commit()
 	for _, l := range []*ring.Layout{undivided, home} {
 		e := b.request("n2", []byte("k"), &core.Read{Key: core.NewKey([]byte("k"))})
 		e.Stamp.Layout = l.Name()

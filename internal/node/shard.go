@@ -165,9 +165,9 @@ func (s *Shard) read(now core.Now, e *core.Envelope, m *core.Read, out *core.Out
 	if m.Hints {
 		read = s.replica.ReadHint
 	}
-	set, flush := read(m.Key, out)
+	set, batch := read(m.Key, out)
 	if out.Failed == nil {
-		s.reply(now, e, &core.ReadReply{Set: set, Replaced: s.replica.WasReplaced(m.Key, m.Write)}, flush, out)
+		s.reply(now, e, &core.ReadReply{Set: set, Replaced: s.replica.WasReplaced(m.Key, m.Write)}, batch, out)
 	}
 }
 
@@ -179,13 +179,13 @@ func (s *Shard) hint(now core.Now, e *core.Envelope, m *core.Hint, out *core.Out
 		return
 	}
 	owned := s.handoff.Owns(e.Partition)
-	flush, why := s.replica.Hint(now, m, owned, out)
+	batch, why := s.replica.Hint(now, m, owned, out)
 	switch {
 	case out.Failed != nil:
 	case why != 0:
 		s.reply(now, e, &core.Refused{Why: why}, 0, out)
 	default:
-		s.reply(now, e, &core.Hinted{}, flush, out)
+		s.reply(now, e, &core.Hinted{}, batch, out)
 	}
 }
 
@@ -196,7 +196,7 @@ func (s *Shard) apply(now core.Now, e *core.Envelope, m *core.Apply, out *core.O
 		s.reply(now, e, &core.Refused{Why: core.RefusedNotOwner}, 0, out)
 		return
 	}
-	had, flush, why := s.replica.Merge(m.Key, m.Set, out)
+	had, batch, why := s.replica.Merge(m.Key, m.Set, out)
 	switch {
 	case out.Failed != nil:
 	case why != 0:
@@ -207,15 +207,15 @@ func (s *Shard) apply(now core.Now, e *core.Envelope, m *core.Apply, out *core.O
 		if m.Compare && !m.Set.Covers(had) {
 			answer = &core.ReadReply{Set: had}
 		}
-		s.reply(now, e, answer, flush, out)
+		s.reply(now, e, answer, batch, out)
 	}
 }
 
-// reply answers e, when flush is durable. 0 means that all data in the answer is durable already.
-func (s *Shard) reply(now core.Now, e *core.Envelope, m core.Message, flush uint64, out *core.Out) {
+// reply answers e, when batch is durable. 0 means that all data in the answer is durable already.
+func (s *Shard) reply(now core.Now, e *core.Envelope, m core.Message, batch uint64, out *core.Out) {
 	answer := s.view.Answer(e, now.Mono+id.MaxMessageAge, m)
-	traceServed(now, e, m, flush, out)
-	out.SendAfter(flush, &answer)
+	traceServed(now, e, m, batch, out)
+	out.SendAfter(batch, &answer)
 }
 
 // SendFailed handles an envelope of this shard that was not sent.
@@ -234,7 +234,7 @@ func (s *Shard) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 	s.report(now, out)
 }
 
-// Durable notes that flush n and all earlier ones are durable.
+// Durable notes that batch n and all earlier ones are durable.
 func (s *Shard) Durable(now core.Now, n uint64, out *core.Out) {
 	s.replica.Durable(n)
 	s.coordinator.Durable(now, n, out)
@@ -310,7 +310,7 @@ func (s *Shard) report(now core.Now, out *core.Out) {
 }
 
 // Stop saves the hash trees at a clean shutdown, so that the next start need not build them. more means
-// that Stop must be called again after the next flush. A full disk gets no trees, because nothing is
+// that Stop must be called again after the next batch. A full disk gets no trees, because nothing is
 // lost without them.
 func (s *Shard) Stop(out *core.Out) (more bool) {
 	return s.replica.HasSpace() && s.replica.SaveTrees(out)
@@ -375,5 +375,5 @@ func (s *Shard) Next() (time.Duration, bool) {
 	return at, at != core.Never
 }
 
-// Flush ends a drain and returns the number of its flush.
-func (s *Shard) Flush() uint64 { return s.replica.Flush() }
+// EndBatch ends a drain and returns the number of its batch.
+func (s *Shard) EndBatch() uint64 { return s.replica.EndBatch() }

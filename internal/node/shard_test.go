@@ -24,7 +24,7 @@ func startPut(t *testing.T, start uint64, w int) (*testShard, []core.Envelope) {
 		Options: core.Options{W: w, WriteID: version.WriteID{1}},
 	}, &b.out)
 	sent := slices.Clone(b.out.Sends)
-	b.flush()
+	b.commit()
 	if len(b.out.Replies)+len(b.out.RepliesHeld) > 0 {
 		t.Fatalf("a put with W=%d is answered after one copy: %+v", w, b.out.Replies)
 	}
@@ -126,7 +126,7 @@ func TestInspectWaitsUntilDurable(t *testing.T) {
 	}
 	b.Submit(b.now, &core.Request{Req: 5, Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second}, &b.out)
 	if now, held := inspect(); len(now) != 0 || len(held) != 1 || len(held[0].Result.Set.Versions) != 1 {
-		t.Errorf("before the flush a key is answered with %+v, held %+v; want one held answer", now, held)
+		t.Errorf("before the batch a key is answered with %+v, held %+v; want one held answer", now, held)
 	}
 }
 
@@ -161,12 +161,12 @@ func TestWaitingRequestIsReported(t *testing.T) {
 	v := stableView("n1", l)
 	v.Possible = core.FormatNewest
 	b.SetView(b.now, v, &b.out)
-	b.flush()
+	b.commit()
 	b.Submit(b.now, &core.Request{
 		Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second,
 		Options: core.Options{Expires: int64(time.Hour)},
 	}, &b.out)
-	b.flush()
+	b.commit()
 	if f := b.lastReport.NeedsFormat; f != core.FormatExpiry {
 		t.Errorf("the request waits for the format %d; want %d", f, core.FormatExpiry)
 	}

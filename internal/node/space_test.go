@@ -76,7 +76,7 @@ func TestFullNode(t *testing.T) {
 		t.Helper()
 		sent, held := s.ask("k", m)
 		answer := append(sent, held...)[0].Msg
-		s.flush()
+		s.commit()
 		return answer
 	}
 	setSpace := func(measurement uint64, r core.Space) {

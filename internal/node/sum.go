@@ -16,7 +16,7 @@ const (
 
 // sum computes a hash over the keys of a range, which is a partition or a part of one. It returns the
 // root of the partition's hash tree if that is possible, and otherwise reads the keys. The answer waits
-// for the next flush, because the data may not be durable yet.
+// for the next batch, because the data may not be durable yet.
 func (s *Shard) sum(r *core.Request, out *core.Out) {
 	answer := new(core.RangeSum)
 	reply := core.Reply{Request: r, Result: core.Result{Code: core.CodeOK}, Sum: answer}

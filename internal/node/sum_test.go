@@ -18,7 +18,7 @@ func (b *testShard) applyKeys(keys int) {
 		key := fmt.Append(nil, "key-", i)
 		b.deliver("n2", key, &core.Apply{Key: core.NewKey(key), Set: versionOf("n2", key)})
 	}
-	b.flush()
+	b.commit()
 }
 
 // sum requests the sum of a range until it is complete, and returns how many requests this took.
@@ -60,7 +60,7 @@ func TestSumIsTheRootOfTheTree(t *testing.T) {
 		}
 		s.now.Mono += time.Second
 		s.Tick(s.now, &s.out)
-		s.flush()
+		s.commit()
 	}
 	root, _ := s.Root(3)
 	after, steps := s.sum(t, whole)

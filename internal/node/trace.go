@@ -3,8 +3,8 @@ package node
 import "github.com/dynamo-kv/dynamo/internal/core"
 
 // traceServed adds two spans to the trace of a peer's request: one for the answer, and one for the
-// storage engine, which reads or waits for the flush.
-func traceServed(now core.Now, e *core.Envelope, answer core.Message, flush uint64, out *core.Out) {
+// storage engine, which reads or waits for the batch.
+func traceServed(now core.Now, e *core.Envelope, answer core.Message, batch uint64, out *core.Out) {
 	if e.Trace == nil {
 		return
 	}
@@ -30,7 +30,7 @@ func traceServed(now core.Now, e *core.Envelope, answer core.Message, flush uint
 		out.Spans = append(out.Spans, serve)
 		return
 	}
-	if flush != 0 {
+	if batch != 0 {
 		out.SpansHeld = append(out.SpansHeld, serve, engine)
 	} else {
 		out.Spans = append(out.Spans, serve, engine)

@@ -3,7 +3,7 @@ package replica
 import "github.com/dynamo-kv/dynamo/internal/core"
 
 // cache keeps records in memory, so that a key in use is neither read from the engine
-// nor decoded each time. It has all pending records, whose flush is not complete, and
+// nor decoded each time. It has all pending records, whose batch is not complete, and
 // durable ones up to its limit. All writes to its keys pass through the overlay, which
 // updates the cache. So it never differs from the engine. Pending and durable records
 // share one table, because a write to a key in use needs both: the old record, and the
@@ -31,7 +31,7 @@ type cacheEntry struct {
 	key        string // store key of the data or hint record
 	value      []byte // the encoded record
 	record     record // decoded from value, shares its memory
-	flush      uint64 // the flush that makes it durable, or 0 if it is
+	batch      uint64 // the batch that makes it durable, or 0 if it is
 	deleted    bool   // the pending write removes the record
 	referenced bool   // read since the hand passed
 }
@@ -60,7 +60,7 @@ func (c *cache) get(key []byte) *cacheEntry {
 	switch {
 	case e == nil:
 		c.misses++
-	case e.flush == 0:
+	case e.batch == 0:
 		c.hits++
 		e.referenced = true
 	}
@@ -75,10 +75,10 @@ func (c *cache) find(key []byte) *cacheEntry {
 	return nil
 }
 
-// flushOf returns the flush that makes the key's state durable, or 0 if it is.
-func (c *cache) flushOf(key []byte) uint64 {
+// batchOf returns the batch that makes the key's state durable, or 0 if it is.
+func (c *cache) batchOf(key []byte) uint64 {
 	if e := c.find(key); e != nil {
-		return e.flush
+		return e.batch
 	}
 	return 0
 }
@@ -102,7 +102,7 @@ func (c *cache) markDurable(i int) {
 		c.release(i)
 		return
 	}
-	e.flush = 0
+	e.batch = 0
 	c.size += cost
 	c.evict(i)
 }
@@ -123,7 +123,7 @@ func (c *cache) addDurable(key, value []byte, r record) {
 // replace the content of the entry, whose size is no longer counted.
 func (c *cache) indexFor(key []byte) int {
 	if i, ok := c.index[string(key)]; ok {
-		if e := &c.entries[i]; e.flush == 0 {
+		if e := &c.entries[i]; e.batch == 0 {
 			c.size -= costOf(e.key, e.value)
 		}
 		return i
@@ -168,7 +168,7 @@ func (c *cache) allocate() int {
 func (c *cache) evict(except int) {
 	for c.size > c.limit {
 		switch e := &c.entries[c.hand]; {
-		case e.key == "" || e.flush != 0 || c.hand == except:
+		case e.key == "" || e.batch != 0 || c.hand == except:
 		case e.referenced:
 			e.referenced = false
 		default:

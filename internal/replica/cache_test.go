@@ -23,7 +23,7 @@ func TestCachedReads(t *testing.T) {
 	h := newHarness(t)
 	h.Replica = New(Config{Self: "a", Start: 1, Shard: 0, Shards: 4, CacheBytes: 1 << 20}, h.store)
 	first := h.put("k", "1", version.Clock{})
-	h.flush()
+	h.commit()
 	h.store.Broken = errors.New("the store is read")
 	if got := h.read(); len(got.Versions) != 1 || string(got.Versions[0].Data) != "1" {
 		t.Errorf("the durable record reads as %v", got.Versions)
@@ -33,13 +33,13 @@ func TestCachedReads(t *testing.T) {
 		if got := h.read(); len(got.Versions) != 1 || string(got.Versions[0].Data) != "2" {
 			t.Errorf("the second write, which is %s, reads as %v", when, got.Versions)
 		}
-		h.flush()
+		h.commit()
 	}
 	set, _ := h.Read(core.NewKey("k"), &h.out)
 	if !h.Remove(core.NewKey("k"), set, &h.out) {
 		t.Error("the key is not removed")
 	}
-	h.flush()
+	h.commit()
 	h.store.Broken = nil
 	if got := h.read(); !got.Clock.IsEmpty() {
 		t.Errorf("the removed key reads as %v", got)
@@ -54,7 +54,7 @@ func TestCachedReads(t *testing.T) {
 func TestReadsFillTheCache(t *testing.T) {
 	h := newHarness(t)
 	h.put("k", "1", version.Clock{})
-	h.flush() // this replica has no cache
+	h.commit() // this replica has no cache
 	for _, c := range []struct {
 		bytes int
 		hits  uint64
@@ -73,7 +73,7 @@ func TestReadsFillTheCache(t *testing.T) {
 
 // addDurable adds a record that is durable at once.
 func addDurable(c *cache, key string, value []byte) {
-	c.markDurable(c.setPending([]byte(key), cacheEntry{value: value, flush: 1}))
+	c.markDurable(c.setPending([]byte(key), cacheEntry{value: value, batch: 1}))
 }
 
 // has reports whether the key is in the cache, and counts as a read.
@@ -91,7 +91,7 @@ func TestCacheKeepsItsLimit(t *testing.T) {
 		at, isPending := pending[key]
 		switch rng.IntN(5) {
 		case 0:
-			pending[key] = c.setPending([]byte(key), cacheEntry{deleted: true, flush: 1})
+			pending[key] = c.setPending([]byte(key), cacheEntry{deleted: true, batch: 1})
 			newest[key] = ""
 		case 1:
 			if has(&c, key) && !isPending && newest[key] == "" {
@@ -104,7 +104,7 @@ func TestCacheKeepsItsLimit(t *testing.T) {
 			}
 		default:
 			value := encodedRecord(rng.IntN(12 << 10))
-			pending[key] = c.setPending([]byte(key), cacheEntry{value: value, flush: 1})
+			pending[key] = c.setPending([]byte(key), cacheEntry{value: value, batch: 1})
 			newest[key] = string(value)
 		}
 		size := 0
@@ -113,7 +113,7 @@ func TestCacheKeepsItsLimit(t *testing.T) {
 			if e.key != key || string(e.value) != newest[key] {
 				t.Fatalf("step %d: wrong entry for %s", i, key)
 			}
-			if e.flush == 0 {
+			if e.batch == 0 {
 				size += costOf(e.key, e.value)
 			}
 		}
@@ -122,7 +122,7 @@ func TestCacheKeepsItsLimit(t *testing.T) {
 				i, c.size, size, c.limit, len(c.index), len(c.free), len(c.entries))
 		}
 		for key, at := range pending {
-			if e := &c.entries[at]; e.key != key || e.flush != 1 {
+			if e := &c.entries[at]; e.key != key || e.batch != 1 {
 				t.Fatalf("step %d: the pending record of %s was evicted", i, key)
 			}
 		}

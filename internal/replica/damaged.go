@@ -46,7 +46,7 @@ func (r *Replica) rewriteCached(key []byte, out *core.Out) bool {
 	if core.IsDataKey(key) {
 		r.rebuildTree(r.trees.partitionAt(core.DataPosition(key))) // a scan for the tree may have skipped the record
 	}
-	if cached.flush != 0 {
+	if cached.batch != 0 {
 		return true
 	}
 	if _, err := r.store.base.Get(key); !errors.Is(err, core.ErrDamaged) {
@@ -79,13 +79,13 @@ func (r *Replica) checkEverything(out *core.Out) {
 // write takes a new epoch, and the other owners still have the data. The hash tree
 // still counts the lost record, so it is rebuilt. Otherwise anti-entropy would find no
 // difference.
-func (r *Replica) getRecord(dataKey []byte) (rec record, found bool, flush uint64, err error) {
-	rec, found, flush, err = r.store.get(dataKey)
+func (r *Replica) getRecord(dataKey []byte) (rec record, found bool, batch uint64, err error) {
+	rec, found, batch, err = r.store.get(dataKey)
 	if errors.Is(err, core.ErrDamaged) {
 		r.noteLost(dataKey)
 		return record{}, false, 0, nil
 	}
-	return rec, found, flush, err
+	return rec, found, batch, err
 }
 
 // maxLost limits the keys that are remembered as lost. A key is remembered so that
@@ -110,10 +110,10 @@ func (r *Replica) noteLost(dataKey []byte) {
 // the write from each other, or from other fallbacks. The record is removed, so that it
 // does not come back if the disk can read it again, and the hints of its partition are
 // counted.
-func (r *Replica) loadHint(hintKey []byte, out *core.Out) (rec record, found bool, flush uint64, err error) {
-	rec, found, flush, err = r.store.get(hintKey)
+func (r *Replica) loadHint(hintKey []byte, out *core.Out) (rec record, found bool, batch uint64, err error) {
+	rec, found, batch, err = r.store.get(hintKey)
 	if !errors.Is(err, core.ErrDamaged) {
-		return rec, found, flush, err
+		return rec, found, batch, err
 	}
 	r.hints.report.Lost++
 	r.store.remove(hintKey, out)

@@ -18,7 +18,7 @@ import (
 func TestLostRecordGetsNewEpoch(t *testing.T) {
 	h := newHarness(t)
 	before := h.put("k", "one", version.Clock{})
-	h.flush()
+	h.commit()
 	h.store.Damage(core.NewKey("k").Data())
 	if set := h.read(); !set.IsEmpty() {
 		t.Fatalf("the lost record reads as %v", set)
@@ -30,7 +30,7 @@ func TestLostRecordGetsNewEpoch(t *testing.T) {
 	if _, why := h.Apply(core.NewKey("k"), before.Set, &h.out); why != 0 {
 		t.Fatal("the set of another owner is refused")
 	}
-	h.flush()
+	h.commit()
 	if set := h.read(); len(set.Versions) != 2 {
 		t.Errorf("merged with the set of another owner, the key reads as %v", set.Versions)
 	}
@@ -133,7 +133,7 @@ func TestLostSavedTreeIsRebuilt(t *testing.T) {
 		h.store.base = damagedStore{h.log, treeKey}
 		if written {
 			h.put(t, key)
-			h.flush(true)
+			h.commit(true)
 			if _, ok := h.log.pairs[treeKey]; ok {
 				t.Error("a write to the partition has not removed the lost tree")
 			}
@@ -201,7 +201,7 @@ func TestRecordIsLostTwice(t *testing.T) {
 			t.Fatalf("%d trees were built, want 1", h.Trees().Built-built)
 		}
 		h.put(t, key)
-		h.flush(true)
+		h.commit(true)
 		h.store.base = h.log
 	}
 	built := h.Trees().Built
@@ -228,10 +228,10 @@ func TestCachedCopyIsNotDurable(t *testing.T) {
 		}
 		h.SetView(&core.View{Self: "a", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseCopy}})
 		set := h.put("k", "1", version.Clock{}).Set
-		h.flush()
+		h.commit()
 		h.store.Damage(core.NewKey("k").Data())
 		h.Damaged(d, &h.out)
-		if flush, why := h.Apply(core.NewKey("k"), set, &h.out); flush == 0 || why != 0 || h.out.Failed != nil {
+		if batch, why := h.Apply(core.NewKey("k"), set, &h.out); batch == 0 || why != 0 || h.out.Failed != nil {
 			t.Errorf("%+v: a set that is not on the disk is reported as durable (refusal %v, error %v)", d, why, h.out.Failed)
 		}
 	}
@@ -251,7 +251,7 @@ func TestCachedCopyIsWrittenAgain(t *testing.T) {
 		if _, why := h.Hint(core.Now{Wall: 5}, &core.Hint{Key: core.NewKey(key), Set: setOf("c", "hinted"), Owner: "b"}, false, &h.out); why != 0 {
 			t.Fatal(why)
 		}
-		h.flush(true)
+		h.commit(true)
 		h.build(t)
 		p := h.layout.Partition([]byte(key))
 		for _, storeKey := range [][]byte{core.NewKey(key).Data(), core.NewKey(key).Hint()} {
@@ -263,7 +263,7 @@ func TestCachedCopyIsWrittenAgain(t *testing.T) {
 				h.BuildTrees(core.Limit{Keys: 1, Bytes: 1}, &h.out)
 			}
 			h.Damaged(core.Damage{Keys: [][]byte{storeKey}}, &h.out)
-			h.flush(true)
+			h.commit(true)
 			h.store.base = h.log
 			if got := h.log.pairs[string(storeKey)]; !bytes.Equal(got, was) || h.out.Failed != nil {
 				t.Errorf("building %v: the lost record %q is now %q, error %v", building, storeKey, got, h.out.Failed)
@@ -312,14 +312,14 @@ func TestLostHintIsRemoved(t *testing.T) {
 			other := otherKeyOfPartition("k")
 			h.mustHint("k", set, "b")
 			h.mustHint(other, setOf("c", "for d"), "d")
-			h.flush()
+			h.commit()
 			h.store.Damage(core.NewKey("k").Hint())
 			call(h)
-			held, flush := h.HoldsHint(core.NewKey("k"), &h.out)
-			if h.out.Failed != nil || held || flush == 0 {
-				t.Fatalf("error %v, hint exists %v, flush %d; want no error, no hint, and a flush for its removal", h.out.Failed, held, flush)
+			held, batch := h.HoldsHint(core.NewKey("k"), &h.out)
+			if h.out.Failed != nil || held || batch == 0 {
+				t.Fatalf("error %v, hint exists %v, batch %d; want no error, no hint, and a batch for its removal", h.out.Failed, held, batch)
 			}
-			h.flush()
+			h.commit()
 			report := h.Hints()
 			want := core.HintReport{Records: 1, Lost: 1, Stored: 2, Limit: largeLimit, Bytes: report.Bytes, Pending: []core.HintsPending{{Target: "d", Keys: 1}}}
 			if diff := cmp.Diff(want, report); diff != "" {
@@ -361,7 +361,7 @@ func otherKeyOfPartition(key string) string {
 func TestLostHintMakesPartitionDirty(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	h.mustHint("k", setOf("c", "1"), "b")
-	h.flush()
+	h.commit()
 	h.store.Damage(core.NewKey("k").Hint())
 	h.ReadHint(core.NewKey("k"), &h.out)
 	if p, ok := h.TakeDirty(); !ok || p != ring.Partition(ring.Hash([]byte("k"))>>60) {
@@ -377,12 +377,12 @@ func TestLostTallyKeepsHints(t *testing.T) {
 		h := newHintHarness(t, largeLimit)
 		h.mustHint("k", setOf("c", "1"), "b")
 		h.mustHint("k", setOf("c", "1"), "d")
-		h.flush()
+		h.commit()
 		before := h.Hints()
 		h.store.Damage(core.HintTallyKey(p))
 		if running {
 			h.Damaged(core.Damage{Keys: [][]byte{core.HintTallyKey(p)}}, &h.out)
-			h.flush()
+			h.commit()
 		}
 		h.restartHints(2, largeLimit)
 		after := h.Hints()
@@ -391,7 +391,7 @@ func TestLostTallyKeepsHints(t *testing.T) {
 			t.Fatalf("running %v: the totals have changed: %s", running, diff)
 		}
 		h.mustHint("k", setOf("e", "2"), "b")
-		h.flush()
+		h.commit()
 		if item := h.onlyHint(); len(item.Owners) != 2 || len(item.Set.Versions) != 2 {
 			t.Errorf("running %v: the old hint was overwritten: %+v", running, item)
 		}

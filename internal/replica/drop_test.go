@@ -37,7 +37,7 @@ func TestDroppedEntriesDoNotReturn(t *testing.T) {
 		t.Errorf("clock %v, want one entry left", h.read().Clock)
 	}
 	watch.clock = old.Clock
-	if flush, why := h.Apply(core.NewKey(key), set, &h.out); why != 0 || flush == 0 || h.read().Clock.Len() != 1 {
+	if batch, why := h.Apply(core.NewKey(key), set, &h.out); why != 0 || batch == 0 || h.read().Clock.Len() != 1 {
 		t.Errorf("after the set of a peer the clock is %v", h.read().Clock)
 	}
 	if write(); h.read().Clock.Len() != 1 {

@@ -24,7 +24,7 @@ type dueIndex struct {
 	// Partition p is at index p/Shards.
 	ends []int64
 	next int64 // the minimum of ends
-	// written has the earliest entries that the current flush adds, by index in ends. Scans do not
+	// written has the earliest entries that the current batch adds, by index in ends. Scans do not
 	// find them yet.
 	written map[int]int64
 
@@ -135,7 +135,7 @@ func (r *Replica) addDue(p ring.Partition, storeKey []byte, d, old due, out *cor
 	}
 }
 
-// addEnd notes that the current flush adds an entry of the kind DueEnd.
+// addEnd notes that the current batch adds an entry of the kind DueEnd.
 func (x *dueIndex) addEnd(i int, at int64) {
 	at = max(1, at)
 	if first, ok := x.written[i]; !ok || at < first {
@@ -229,7 +229,7 @@ func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int
 		return 0
 	}
 	if !found || max(0, dueOf(storeKey, rec.set).end) != at {
-		// The record was changed in this flush, or the disk has lost it.
+		// The record was changed in this batch, or the disk has lost it.
 		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
 		return rec.set.Size()
 	}

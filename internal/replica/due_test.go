@@ -38,7 +38,7 @@ func ending(at int64) version.Siblings {
 
 func (h *harness) drop(until int64) {
 	h.DropEnded(until, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
-	h.flush()
+	h.commit()
 }
 
 // A drops the data of a value that has ended. Then another owner, whose clock is behind, sends its whole
@@ -47,7 +47,7 @@ func droppedCopy(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
 	set := ending(50)
 	h.Apply(core.NewKey("k"), set, &h.out)
-	h.flush()
+	h.commit()
 	h.drop(60)
 	if live := h.read().Live(); len(live) > 0 {
 		return fmt.Sprintf("a dropped value reads as %q", live[0].Data)
@@ -95,7 +95,7 @@ func endedHint(t *testing.T) string {
 	a := version.Actor{Node: "c", Epoch: version.Epoch{Start: 9, Seq: 1}}
 	set, _ := old.Put(old.Clock, a, version.Write{Data: []byte("v"), Expires: 50})
 	h.mustHint("k", set, "a")
-	h.flush()
+	h.commit()
 	size := h.Hints().Bytes
 	h.drop(60)
 	hint, _ := h.ReadHint(core.NewKey("k"), &h.out)
@@ -156,12 +156,12 @@ func TestDueIndex(t *testing.T) {
 			case 6:
 				h.DropEnded(now, core.Limit{Keys: rapid.IntRange(1, 4).Draw(t, "limit"), Bytes: 1 << 20}, &h.out)
 			case 7:
-				h.flush()
+				h.commit()
 			case 8:
-				h.flush()
+				h.commit()
 				restart(since)
 			case 9: // an older release has used the disk: it does not know the index
-				h.flush()
+				h.commit()
 				from, to := core.DueRange(0, 0, 0, 0)
 				from, to = from[:1], []byte{to[0] + 1}
 				_, _ = h.store.Scan(from, to, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, _ []byte) bool {
@@ -170,17 +170,17 @@ func TestDueIndex(t *testing.T) {
 					}
 					return true
 				})
-				h.flush()
+				h.commit()
 				restart(since + 1)
 			}
 		}
 		for h.BuildsDue() {
 			h.BuildDue(core.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
-			h.flush()
+			h.commit()
 		}
 		for h.NextEnd() <= now {
 			h.DropEnded(now, core.Limit{Keys: 3, Bytes: 1 << 20}, &h.out)
-			h.flush()
+			h.commit()
 		}
 		h.requireIndexed(t, keys, now)
 	})
@@ -219,7 +219,7 @@ func TestLostDueEntries(t *testing.T) {
 		"known": func(h *harness, entry []byte) { h.Damaged(core.Damage{Keys: [][]byte{entry}}, &h.out) },
 		"unknown": func(h *harness, _ []byte) {
 			h.Damaged(core.Damage{More: true}, &h.out)
-			h.flush()
+			h.commit()
 			for h.BuildsDue() {
 				h.BuildDue(core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
 			}
@@ -229,11 +229,11 @@ func TestLostDueEntries(t *testing.T) {
 		h.due.since = 1
 		key := core.NewKey("k")
 		h.Apply(key, ending(50), &h.out)
-		h.flush()
+		h.commit()
 		entry := core.DueKey(h.hints.partitionOf(key), core.DueEnd, 50, key.Data())
 		h.store.Commit([]core.Write{{Key: entry, Delete: true}})
 		damage(h, entry)
-		h.flush()
+		h.commit()
 		h.drop(60)
 		if set := h.read(); len(set.Live()) > 0 {
 			t.Errorf("%s loss: the value is still there", name)
@@ -245,7 +245,7 @@ func TestLostDueEntries(t *testing.T) {
 func TestDropFreesSpace(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	h.Apply(core.NewKey("k"), ending(50), &h.out)
-	h.flush()
+	h.commit()
 	h.DropEnded(60, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
 	frees := 0
 	for _, w := range h.out.Writes {
@@ -274,13 +274,13 @@ func TestDropEndedSkipsRemovedEntries(t *testing.T) {
 	for i := range int64(5) {
 		h.Apply(core.NewKey(fmt.Sprint("k", i)), ending(50+i), &h.out)
 	}
-	h.flush()
+	h.commit()
 	h.drop(1) // finds out what there is
 	s := &scans{Store: h.Replica.store.base}
 	h.Replica.store.base = s
 	for h.NextEnd() <= 60 {
 		h.DropEnded(60, core.Limit{Keys: 1, Bytes: 1}, &h.out)
-		h.flush()
+		h.commit()
 		if _, _, at, _, _ := core.ParseDueKey(s.from); at < 50 {
 			t.Errorf("a step begins at %d; the first value ends at 50", at)
 		}

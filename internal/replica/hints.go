@@ -137,17 +137,17 @@ func (r *Replica) TakeDirty() (ring.Partition, bool) {
 
 // getHint returns the hint record of a key. It reads the store only if the key's
 // partition has hints. ok is false if the store fails.
-func (r *Replica) getHint(key core.Key, out *core.Out) (rec record, flush uint64, ok bool) {
+func (r *Replica) getHint(key core.Key, out *core.Out) (rec record, batch uint64, ok bool) {
 	if !r.hints.mayHave(key) {
 		// The removal of a hint may still be pending, but nobody needs to wait for it.
 		return record{}, 0, true
 	}
-	rec, _, flush, err := r.loadHint(key.Hint(), out)
+	rec, _, batch, err := r.loadHint(key.Hint(), out)
 	if err != nil {
 		r.fail(key.Bytes(), err, out)
 		return record{}, 0, false
 	}
-	return rec, flush, true
+	return rec, batch, true
 }
 
 // putHint replaces the hint record of a key and updates the tally. If after has no
@@ -261,18 +261,18 @@ func (h *hints) countStored() {
 	h.revision++
 }
 
-// Hint stores a set for an owner that the sender cannot reach, and returns the flush
+// Hint stores a set for an owner that the sender cannot reach, and returns the batch
 // that makes it durable. It may be repeated. If it refuses the hint, it returns the
 // reason and changes nothing. If owned is true, this node owns the key in a live
 // layout. Then it merges the set into its own replica, and stores only a marker for the
 // other owner.
-func (r *Replica) Hint(now core.Now, m *core.Hint, owned bool, out *core.Out) (flush uint64, why core.Refusal) {
-	before, flush, ok := r.getHint(m.Key, out)
+func (r *Replica) Hint(now core.Now, m *core.Hint, owned bool, out *core.Out) (batch uint64, why core.Refusal) {
+	before, batch, ok := r.getHint(m.Key, out)
 	if !ok {
 		return 0, 0
 	}
 	if owned {
-		return r.hintAtOwner(now, m, before, flush, out)
+		return r.hintAtOwner(now, m, before, batch, out)
 	}
 	merged, err := version.Merge(before.set, m.Set)
 	if err != nil {
@@ -282,7 +282,7 @@ func (r *Replica) Hint(now core.Now, m *core.Hint, owned bool, out *core.Out) (f
 	after := before
 	lost := r.detectLostData(before, m.Set.Clock)
 	if i, known := findOwner(before.owners, m.Owner); !lost && known && before.owners[i].Data && before.set.Covers(m.Set) {
-		return flush, 0
+		return batch, 0
 	}
 	if lost {
 		after.epoch = version.Epoch{}
@@ -296,11 +296,11 @@ func (r *Replica) Hint(now core.Now, m *core.Hint, owned bool, out *core.Out) (f
 		return 0, why
 	}
 	r.hints.countStored()
-	return r.pendingFlush(), 0
+	return r.pendingBatch(), 0
 }
 
 // hintAtOwner does what Hint does on an owner of the key.
-func (r *Replica) hintAtOwner(now core.Now, m *core.Hint, before record, flush uint64, out *core.Out) (uint64, core.Refusal) {
+func (r *Replica) hintAtOwner(now core.Now, m *core.Hint, before record, batch uint64, out *core.Out) (uint64, core.Refusal) {
 	replica, _, _, err := r.getRecord(m.Key.Data())
 	if err != nil {
 		r.fail(m.Key.Bytes(), err, out)
@@ -317,11 +317,11 @@ func (r *Replica) hintAtOwner(now core.Now, m *core.Hint, before record, flush u
 			return 0, why
 		}
 		r.hints.countStored()
-		flush = r.pendingFlush()
+		batch = r.pendingBatch()
 	}
 	// If the set is refused, the marker stays. Then the current replica is delivered.
 	applied, why := r.Apply(m.Key, m.Set, out)
-	return max(flush, applied), why
+	return max(batch, applied), why
 }
 
 // setMarker returns a change for withOwner that adds a marker with this time, unless there
@@ -371,30 +371,30 @@ func (r *Replica) Mark(now core.Now, key core.Key, owners []id.Node, out *core.O
 	}
 }
 
-// ReadHint returns the siblings of the key's hint, and the flush that makes them
+// ReadHint returns the siblings of the key's hint, and the batch that makes them
 // durable.
-func (r *Replica) ReadHint(key core.Key, out *core.Out) (set version.Siblings, flush uint64) {
-	rec, flush, _ := r.getHint(key, out)
-	return rec.set, flush
+func (r *Replica) ReadHint(key core.Key, out *core.Out) (set version.Siblings, batch uint64) {
+	rec, batch, _ := r.getHint(key, out)
+	return rec.set, batch
 }
 
-// HoldsHint reports whether there is a hint or marker for the key. flush makes this
+// HoldsHint reports whether there is a hint or marker for the key. batch makes this
 // answer durable.
-func (r *Replica) HoldsHint(key core.Key, out *core.Out) (held bool, flush uint64) {
+func (r *Replica) HoldsHint(key core.Key, out *core.Out) (held bool, batch uint64) {
 	hintKey := key.Hint()
 	if !r.hints.mayHave(key) {
-		return false, r.store.cache.flushOf(hintKey) // the hint may have just been removed
+		return false, r.store.cache.batchOf(hintKey) // the hint may have just been removed
 	}
-	_, held, flush, err := r.loadHint(hintKey, out)
+	_, held, batch, err := r.loadHint(hintKey, out)
 	if err != nil {
 		r.fail(key.Bytes(), err, out)
 	}
-	return held, flush
+	return held, batch
 }
 
 // HoldsHints reports whether there are hints or markers at the positions first to last.
-// flush makes this answer durable.
-func (r *Replica) HoldsHints(first, last ring.Position, out *core.Out) (held bool, flush uint64) {
+// batch makes this answer durable.
+func (r *Replica) HoldsHints(first, last ring.Position, out *core.Out) (held bool, batch uint64) {
 	from, to := core.HintRange(first, last)
 	return r.holds(from, to, out)
 }
@@ -513,12 +513,12 @@ func (r *Replica) reduceHint(key core.Key, before record, n id.Node, change func
 
 // writeHint mints a version in the hint of a key, because no owner can be reached.
 func (r *Replica) writeHint(w core.LocalWrite, out *core.Out) core.LocalResult {
-	before, flush, ok := r.getHint(w.Key, out)
+	before, batch, ok := r.getHint(w.Key, out)
 	if !ok {
 		return core.LocalResult{Code: core.CodeStopped}
 	}
 	if after, minted, ok := r.findEarlier(before, &w); ok {
-		return r.repeatHintWrite(w, before, after, minted, flush, out)
+		return r.repeatHintWrite(w, before, after, minted, batch, out)
 	}
 	after, result := r.applyWrite(before, w)
 	if result.Code != core.CodeOK {
@@ -532,7 +532,7 @@ func (r *Replica) writeHint(w core.LocalWrite, out *core.Out) core.LocalResult {
 		return core.LocalResult{Code: hintRefusalCode(why)}
 	}
 	r.hints.countStored()
-	result.Set, result.Flush = after.set, r.pendingFlush()
+	result.Set, result.Batch = after.set, r.pendingBatch()
 	return result
 }
 
@@ -547,16 +547,16 @@ func hintRefusalCode(why core.Refusal) core.Code {
 // repeatHintWrite handles a write that was executed before. The request may
 // name further owners. This node votes for each of them, so the hint must be for them
 // too.
-func (r *Replica) repeatHintWrite(w core.LocalWrite, before, after record, minted version.Clock, flush uint64, out *core.Out) core.LocalResult {
+func (r *Replica) repeatHintWrite(w core.LocalWrite, before, after record, minted version.Clock, batch uint64, out *core.Out) core.LocalResult {
 	after.owners = addHints(after.owners, &w)
 	if !slices.Equal(after.owners, before.owners) || !after.set.Equal(before.set) {
 		if why := r.putHint(w.Key, before, after, out); why != 0 {
 			return core.LocalResult{Code: hintRefusalCode(why)}
 		}
 		r.hints.countStored()
-		flush = r.pendingFlush()
+		batch = r.pendingBatch()
 	}
-	return repeated(&w, after.set, minted, flush)
+	return repeated(&w, after.set, minted, batch)
 }
 
 // HintChunk returns the hints at the positions first to last, up to the limit,

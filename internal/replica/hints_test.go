@@ -84,25 +84,25 @@ func (h *harness) allHints() []core.HintItem {
 	return items
 }
 
-func TestHintReturnsItsFlush(t *testing.T) {
+func TestHintReturnsItsBatch(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	set := setOf("a", "1")
 	first, why := h.hint("k", set, "b")
 	if first == 0 || why != 0 {
-		t.Fatalf("flush %d, refusal %v", first, why)
+		t.Fatalf("batch %d, refusal %v", first, why)
 	}
 	if again, _ := h.hint("k", set, "b"); again != first {
-		t.Errorf("the repeated hint has flush %d, the first one %d", again, first)
+		t.Errorf("the repeated hint has batch %d, the first one %d", again, first)
 	}
-	if _, flush := h.ReadHint(core.NewKey("k"), &h.out); flush != first {
-		t.Errorf("a read of the hint has flush %d", flush)
+	if _, batch := h.ReadHint(core.NewKey("k"), &h.out); batch != first {
+		t.Errorf("a read of the hint has batch %d", batch)
 	}
-	h.flush()
+	h.commit()
 	if again, _ := h.hint("k", set, "b"); again != 0 {
-		t.Errorf("the durable hint has flush %d", again)
+		t.Errorf("the durable hint has batch %d", again)
 	}
-	if got, flush := h.ReadHint(core.NewKey("k"), &h.out); !got.Equal(set) || flush != 0 {
-		t.Errorf("read %v, flush %d", got, flush)
+	if got, batch := h.ReadHint(core.NewKey("k"), &h.out); !got.Equal(set) || batch != 0 {
+		t.Errorf("read %v, batch %d", got, batch)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestRemoveHint(t *testing.T) {
 	if r := h.Hints(); r.Bytes != 0 || r.Records != 0 || len(r.Pending) != 0 || r.Delivered != 2 || r.Stored != 2 {
 		t.Errorf("totals without hints: %+v", r)
 	}
-	h.flush()
+	h.commit()
 	if n := h.store.Len(); n != 0 {
 		t.Errorf("%d keys are left in the store", n)
 	}
@@ -177,7 +177,7 @@ func TestMarkerOfRemovedKey(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	first := h.put("k", "1", version.Clock{})
 	h.Mark(core.Now{Wall: 7}, core.NewKey("k"), []id.Node{"b"}, &h.out)
-	h.flush()
+	h.commit()
 	h.Remove(core.NewKey("k"), first.Set, &h.out)
 	if item := h.onlyHint(); !item.Set.IsEmpty() || !h.RemoveHint(item.Key, "b", item.Set, &h.out) {
 		t.Errorf("%+v", item)
@@ -242,9 +242,9 @@ func TestHintAtOwnerBecomesMarker(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	set := setOf("a", "1")
 	m := &core.Hint{Key: core.NewKey("k"), Set: set, Owner: "b"}
-	flush, why := h.Hint(core.Now{Wall: 5}, m, true, &h.out)
-	if flush == 0 || why != 0 {
-		t.Fatalf("flush %d, refusal %v", flush, why)
+	batch, why := h.Hint(core.Now{Wall: 5}, m, true, &h.out)
+	if batch == 0 || why != 0 {
+		t.Fatalf("batch %d, refusal %v", batch, why)
 	}
 	if !h.read().Equal(set) {
 		t.Errorf("the replica is %v", h.read())
@@ -295,7 +295,7 @@ func TestHintTotalsAfterRestart(t *testing.T) {
 	}
 	h.RemoveHint(core.NewKey("key-3"), "c", setOf("a", "3"), &h.out)
 	before := h.Hints()
-	h.flush()
+	h.commit()
 	h.restartHints(2, largeLimit)
 	after := h.Hints()
 	if after.Bytes != before.Bytes || after.Records != 39 || !slices.Equal(after.Pending, before.Pending) {
@@ -309,7 +309,7 @@ func TestHintTotalsAfterRestart(t *testing.T) {
 func TestFallbackMintsVersions(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	first := h.fallbackPut("k", "1", "b", "a", "c")
-	if first.Code != core.CodeOK || first.Flush == 0 || len(first.Set.Versions) != 1 {
+	if first.Code != core.CodeOK || first.Batch == 0 || len(first.Set.Versions) != 1 {
 		t.Fatalf("%+v", first)
 	}
 	again := h.Write(core.LocalWrite{Key: core.NewKey("k"), For: []id.Node{"a"}, Write: version.Write{ID: version.WriteID{1}, Data: []byte("1")}}, &h.out)
@@ -358,9 +358,9 @@ func TestTalliesEqualModel(t *testing.T) {
 				}
 				delete(model[k], o)
 			case 2:
-				h.flush()
+				h.commit()
 			case 3:
-				h.flush()
+				h.commit()
 				h.restartHints(2, largeLimit)
 			}
 		}
@@ -424,7 +424,7 @@ func TestHintChunksSkipRemovedHints(t *testing.T) {
 	for i := range 20 {
 		h.mustHint(fmt.Sprintf("key-%d", i), setOf("a", "1"), "b")
 	}
-	h.flush()
+	h.commit()
 	keys := h.allHints()
 	for _, item := range keys[:15] {
 		h.RemoveHint(item.Key, "b", item.Set, &h.out)
@@ -486,10 +486,10 @@ func TestWatcherSeesHints(t *testing.T) {
 		if want := []ring.Position{ring.Hash(key)}; !slices.Equal(seen, want) {
 			t.Errorf("%s: the watcher got %v, want %v", what, seen, want)
 		}
-		one, flush := h.HoldsHint(core.NewKey(key), &h.out)
-		all, flushAll := h.HoldsHints(0, ^ring.Position(0), &h.out)
-		if one != held || all != held || flush == 0 || flush != flushAll {
-			t.Errorf("%s: HoldsHint returns %v and flush %d, HoldsHints %v and flush %d", what, one, flush, all, flushAll)
+		one, batch := h.HoldsHint(core.NewKey(key), &h.out)
+		all, commitAll := h.HoldsHints(0, ^ring.Position(0), &h.out)
+		if one != held || all != held || batch == 0 || batch != commitAll {
+			t.Errorf("%s: HoldsHint returns %v and batch %d, HoldsHints %v and batch %d", what, one, batch, all, commitAll)
 		}
 	}
 	step("hint", true, func() { h.mustHint("k", set, "b") })
@@ -497,12 +497,12 @@ func TestWatcherSeesHints(t *testing.T) {
 	step("removed for one owner", true, func() { h.RemoveHint(core.NewKey(key), "b", set, &h.out) })
 	step("removed for all owners", false, func() { h.RemoveHint(core.NewKey(key), "c", version.Siblings{}, &h.out) })
 	step("minted hint", true, func() { h.fallbackPut("k", "w", "b") })
-	h.flush()
-	if held, flush := h.HoldsHint(core.NewKey(key), &h.out); !held || flush != 0 {
-		t.Errorf("after the flush: HoldsHint returns %v and flush %d", held, flush)
+	h.commit()
+	if held, batch := h.HoldsHint(core.NewKey(key), &h.out); !held || batch != 0 {
+		t.Errorf("after the batch: HoldsHint returns %v and batch %d", held, batch)
 	}
-	if held, flush := h.HoldsHint(core.NewKey("other"), &h.out); held || flush != 0 {
-		t.Errorf("another key: HoldsHint returns %v and flush %d", held, flush)
+	if held, batch := h.HoldsHint(core.NewKey("other"), &h.out); held || batch != 0 {
+		t.Errorf("another key: HoldsHint returns %v and batch %d", held, batch)
 	}
 }
 
@@ -512,13 +512,13 @@ func TestRepeatedFallbackWriteAddsOwners(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	w := core.LocalWrite{Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{7}, Data: []byte("v")}, For: []id.Node{"a"}}
 	h.Write(w, &h.out)
-	h.flush()
+	h.commit()
 	w.For = []id.Node{"a", "b"}
 	again := h.Write(w, &h.out)
-	if again.Code != core.CodeOK || again.Flush == 0 || len(again.Set.Versions) != 1 {
+	if again.Code != core.CodeOK || again.Batch == 0 || len(again.Set.Versions) != 1 {
 		t.Errorf("%+v", again)
 	}
-	h.flush()
+	h.commit()
 	h.RemoveHint(core.NewKey("k"), "a", again.Set, &h.out)
 	if set, _ := h.ReadHint(core.NewKey("k"), &h.out); !set.Equal(again.Set) {
 		t.Error("the hint was removed with its first owner")

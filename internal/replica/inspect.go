@@ -42,13 +42,13 @@ func StoredTally(value []byte) (records, bytes uint64, err error) {
 	return t.records, t.bytes, err
 }
 
-// InspectHint returns the hint record of a key for status output, or nil, and the flush
+// InspectHint returns the hint record of a key for status output, or nil, and the batch
 // that makes it durable. Unlike the set of HintChunk, its set does not include this
 // node's replica.
-func (r *Replica) InspectHint(key core.Key, out *core.Out) (hint *core.HintItem, flush uint64) {
-	rec, flush, ok := r.getHint(key, out)
+func (r *Replica) InspectHint(key core.Key, out *core.Out) (hint *core.HintItem, batch uint64) {
+	rec, batch, ok := r.getHint(key, out)
 	if !ok || len(rec.owners) == 0 {
-		return nil, flush
+		return nil, batch
 	}
-	return &core.HintItem{Key: key, Owners: rec.owners, Set: rec.set}, flush
+	return &core.HintItem{Key: key, Owners: rec.owners, Set: rec.set}, batch
 }

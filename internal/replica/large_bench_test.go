@@ -193,7 +193,7 @@ func largeReplica(b *testing.B, self id.Node, stored record, cold bool) *Replica
 		store.Commit([]core.Write{{Key: key, Value: value}})
 	default:
 		r.put(key, record{}, stored, out)
-		r.Durable(r.Flush())
+		r.Durable(r.EndBatch())
 	}
 	return r
 }

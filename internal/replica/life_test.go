@@ -56,7 +56,7 @@ func (o *owner) do(w core.LocalWrite) version.Siblings {
 	if res.Code != core.CodeOK {
 		o.t.Fatal(res.Code)
 	}
-	o.flush()
+	o.commit()
 	return res.Set
 }
 
@@ -93,8 +93,8 @@ func (o *owner) del() { o.do(core.LocalWrite{Overwrite: true, Write: version.Wri
 func (o *owner) exchange(other *owner) {
 	o.apply(other.read())
 	other.apply(o.read())
-	o.flush()
-	other.flush()
+	o.commit()
+	other.commit()
 }
 
 // differs says how the key differs at a time from want: its values or members, and its end unless it has none.

@@ -35,7 +35,7 @@ func newMapOwners(t *testing.T) mapOwners {
 func (o mapOwners) send(set version.Siblings) {
 	for _, h := range o {
 		h.apply(set)
-		h.flush()
+		h.commit()
 	}
 }
 
@@ -198,14 +198,14 @@ func TestRemnantsOfEarlierStarts(t *testing.T) {
 	for start := range 3 * id.PruneClockEntries {
 		h.update(types.Map, fieldChanges(types.Add, start*batch, (start+1)*batch)...)
 		h.update(types.Map, fieldChanges(types.Remove, start*batch, (start+1)*batch)...)
-		h.flush()
+		h.commit()
 		set := h.read()
 		if n := len(set.Versions); n > (id.PruneClockEntries+2)*batch {
 			t.Fatalf("start %d: %d versions remain", start, n)
 		}
 		if set.Clock.Len() > id.PruneClockEntries {
 			h.Prune(core.NewKey("k"), set, &h.out)
-			h.flush()
+			h.commit()
 		}
 		h.restart(uint64(start + 2))
 	}

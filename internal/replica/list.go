@@ -9,8 +9,8 @@ import (
 )
 
 // List returns the next replicas at the positions first to last, or the next hints, up to the limit of m.
-// The flush makes them durable.
-func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, flush uint64) {
+// The batch makes them durable.
+func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64) {
 	from, to := core.DataRange(first, last)
 	storeKey := core.Key.Data
 	if m.Hints {
@@ -33,10 +33,10 @@ func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (
 		if len(found) > 0 {
 			page.Items, page.Through = listed(found, &m.ListOptions), core.KeyAt(found[len(found)-1].key)
 		}
-		flush, from = max(flush, f), next
+		batch, from = max(batch, f), next
 	}
 	page.Done = from == nil
-	return page, flush
+	return page, batch
 }
 
 // listed returns the records that a list asks for.
@@ -66,5 +66,5 @@ func (r *Replica) Content(p ring.Partition) (root core.TreeHash, built uint64) {
 	return root, r.trees.counts.Built
 }
 
-// NextFlush returns the flush that makes everything durable that was written so far.
-func (r *Replica) NextFlush() uint64 { return r.store.flush }
+// NextBatch returns the batch that makes everything durable that was written so far.
+func (r *Replica) NextBatch() uint64 { return r.store.batch }

@@ -13,7 +13,7 @@ import (
 )
 
 // listed lists a partition in pages of this many keys.
-func (h *harness) listed(p ring.Partition, keys int, m core.List) (items []core.Item, flush uint64) {
+func (h *harness) listed(p ring.Partition, keys int, m core.List) (items []core.Item, batch uint64) {
 	h.t.Helper()
 	m.Limit = core.Limit{Keys: keys, Bytes: core.MaxListBytes}
 	first, last := h.hints.span(p)
@@ -22,9 +22,9 @@ func (h *harness) listed(p ring.Partition, keys int, m core.List) (items []core.
 		if len(page.Items) > keys || h.out.Failed != nil || !page.Done && page.Through.Compare(m.After) <= 0 {
 			h.t.Fatalf("after %s: %+v %v", m.After, page, h.out.Failed)
 		}
-		items, flush = append(items, page.Items...), max(flush, f)
+		items, batch = append(items, page.Items...), max(batch, f)
 		if page.Done {
-			return items, flush
+			return items, batch
 		}
 		m.After = page.Through
 	}
@@ -50,10 +50,10 @@ func TestList(t *testing.T) {
 	}
 	slices.SortFunc(replicas, core.Key.Compare)
 	slices.SortFunc(hints, core.Key.Compare)
-	if _, flush := h.listed(p, 10, core.List{}); flush == 0 {
+	if _, batch := h.listed(p, 10, core.List{}); batch == 0 {
 		t.Error("writes that are not durable are listed at once")
 	}
-	h.flush()
+	h.commit()
 	for _, gone := range replicas[3:9] { // the first page has only keys whose removal is pending
 		h.Remove(gone, setOf("n", "value"), &h.out)
 	}

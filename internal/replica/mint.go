@@ -11,7 +11,7 @@ import (
 )
 
 // applyWrite returns the record after a write, without checking any limit, and the
-// result for the coordinator. It has no flush yet, and only the changed part of the set.
+// result for the coordinator. It has no batch yet, and only the changed part of the set.
 func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalResult) {
 	context := w.Context
 	if w.Overwrite {

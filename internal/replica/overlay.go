@@ -8,33 +8,33 @@ import (
 )
 
 // overlay shows the store with all pending writes, which are not durable yet. For each
-// key it knows the flush that makes the newest state durable.
+// key it knows the batch that makes the newest state durable.
 type overlay struct {
 	base  core.Store
 	watch Watcher // may be nil
-	// flush is the number of the flush that will contain the next write.
-	flush   uint64
+	// batch is the number of the batch that will contain the next write.
+	batch   uint64
 	cache   cache
-	pending []pendingWrite // writes, in the order of their flushes
+	pending []pendingWrite // writes, in the order of their batches
 }
 
 // pendingWrite is a write to the record at an index of the cache.
 type pendingWrite struct {
-	flush uint64
+	batch uint64
 	index int
 	// before is the clock of the replica that the write replaces. It is empty for removals and hints.
 	before version.Clock
 }
 
 func newOverlay(base core.Store, watch Watcher, cacheBytes int) overlay {
-	return overlay{base: base, watch: watch, flush: 1, cache: newCache(cacheBytes)}
+	return overlay{base: base, watch: watch, batch: 1, cache: newCache(cacheBytes)}
 }
 
-// get returns the record of a store key, and the flush that makes this state durable,
+// get returns the record of a store key, and the batch that makes this state durable,
 // or 0 if it is. found is false if the key has no record.
-func (o *overlay) get(key []byte) (r record, found bool, flush uint64, err error) {
+func (o *overlay) get(key []byte) (r record, found bool, batch uint64, err error) {
 	if e := o.cache.get(key); e != nil {
-		return e.record, !e.deleted, e.flush, nil
+		return e.record, !e.deleted, e.batch, nil
 	}
 	b, err := o.base.Get(key)
 	if err == core.ErrNotFound { //nolint:errorlint // the port's contract: engines return it as it is, and this is the hot path
@@ -60,12 +60,12 @@ func (o *overlay) put(key []byte, r record, out *core.Out) {
 // of record.encode.
 func (o *overlay) putEncoded(key []byte, r record, value []byte, out *core.Out) {
 	out.Writes = append(out.Writes, core.Write{Key: key, Value: value})
-	o.track(key, cacheEntry{record: r, value: value, flush: o.flush})
+	o.track(key, cacheEntry{record: r, value: value, batch: o.batch})
 }
 
 func (o *overlay) remove(key []byte, out *core.Out) {
 	out.Writes = append(out.Writes, core.Write{Key: key, Delete: true})
-	o.track(key, cacheEntry{deleted: true, flush: o.flush})
+	o.track(key, cacheEntry{deleted: true, batch: o.batch})
 }
 
 // track adds a write to the cache and to the pending ones, and notifies the watcher.
@@ -73,7 +73,7 @@ func (o *overlay) track(key []byte, w cacheEntry) {
 	if o.watch != nil {
 		o.watch.Changed(core.DataPosition(key), w.record.set)
 	}
-	o.pending = append(o.pending, pendingWrite{flush: w.flush, index: o.cache.setPending(key, w)})
+	o.pending = append(o.pending, pendingWrite{batch: w.batch, index: o.cache.setPending(key, w)})
 }
 
 // replaces notes the clock of the replica that the latest write has replaced.
@@ -89,14 +89,14 @@ func (o *overlay) durableClock(key []byte, newest version.Clock) version.Clock {
 	return newest
 }
 
-// durable is called when flush n is durable, and with it all before it.
+// durable is called when batch n is durable, and with it all before it.
 func (o *overlay) durable(n uint64) {
 	done := 0
 	for _, c := range o.pending {
-		if c.flush > n {
+		if c.batch > n {
 			break
 		}
-		if o.cache.entries[c.index].flush == c.flush { // otherwise a later write has replaced it
+		if o.cache.entries[c.index].batch == c.batch { // otherwise a later write has replaced it
 			o.cache.markDurable(c.index)
 		}
 		done++
@@ -111,9 +111,9 @@ type keyedRecord struct {
 }
 
 // scan returns the records of [from, to) in key order, including pending writes. next
-// is the key at which to continue, or nil at the end. flush is the flush that makes all
+// is the key at which to continue, or nil at the end. batch is the batch that makes all
 // of this durable.
-func (o *overlay) scan(from, to []byte, limit core.Limit) (found []keyedRecord, next []byte, flush uint64, err error) {
+func (o *overlay) scan(from, to []byte, limit core.Limit) (found []keyedRecord, next []byte, batch uint64, err error) {
 	var stored []core.Write
 	next, err = o.base.Scan(from, to, limit, func(k, v []byte) bool {
 		stored = append(stored, core.Write{Key: k, Value: v})
@@ -134,15 +134,15 @@ func (o *overlay) scan(from, to []byte, limit core.Limit) (found []keyedRecord, 
 			return nil, nil, 0, err
 		}
 		if len(found) > 0 && (len(found) >= limit.Keys || size >= limit.Bytes) {
-			return found, e.key, flush, nil
+			return found, e.key, batch, nil
 		}
-		flush = max(flush, f)
+		batch = max(batch, f)
 		if ok {
 			found = append(found, e)
 			size += len(e.key) + e.record.set.Size()
 		}
 	}
-	return found, next, flush, nil
+	return found, next, batch, nil
 }
 
 // pendingKeys returns the keys in [from, to) that have pending writes, sorted and
@@ -168,9 +168,9 @@ type scanMerger struct {
 
 func (w *scanMerger) more() bool { return len(w.stored) > 0 || len(w.pending) > 0 }
 
-// next returns the next record, and the flush that makes this state durable. ok is
+// next returns the next record, and the batch that makes this state durable. ok is
 // false if the record was removed.
-func (w *scanMerger) next() (e keyedRecord, ok bool, flush uint64, err error) {
+func (w *scanMerger) next() (e keyedRecord, ok bool, batch uint64, err error) {
 	if len(w.pending) > 0 && (len(w.stored) == 0 || w.pending[0] <= string(w.stored[0].Key)) {
 		key := w.pending[0]
 		w.pending = w.pending[1:]
@@ -179,7 +179,7 @@ func (w *scanMerger) next() (e keyedRecord, ok bool, flush uint64, err error) {
 		}
 		c := &w.overlay.cache
 		p := &c.entries[c.index[key]]
-		return keyedRecord{key: []byte(key), record: p.record}, !p.deleted, p.flush, nil
+		return keyedRecord{key: []byte(key), record: p.record}, !p.deleted, p.batch, nil
 	}
 	s := w.stored[0]
 	w.stored = w.stored[1:]

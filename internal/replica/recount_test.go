@@ -27,7 +27,7 @@ func TestHintChunkDetectsLostHint(t *testing.T) {
 	keys := h.keysOfOnePartition(2)
 	h.mustHint(keys[0], setOf("a", "1"), "b")
 	h.mustHint(keys[1], setOf("a", "2"), "d")
-	h.flush()
+	h.commit()
 	h.store.Damage(core.NewKey(keys[0]).Hint())
 	first, last := h.hints.span(h.hints.partitionOf(core.NewKey(keys[0])))
 	items, next := h.HintChunk(first, last, core.Key{}, core.Limit{Keys: 64, Bytes: 1 << 16}, &h.out)
@@ -38,7 +38,7 @@ func TestHintChunkDetectsLostHint(t *testing.T) {
 		t.Error("the partition is not dirty")
 	}
 	h.requireCounts(t, 1, "d")
-	h.flush()
+	h.commit()
 	h.restartHints(2, largeLimit)
 	h.requireCounts(t, 1, "d")
 	h.mustHint(keys[0], setOf("a", "3"), "b")
@@ -46,7 +46,7 @@ func TestHintChunkDetectsLostHint(t *testing.T) {
 	h.requireCounts(t, 1, "b")
 	h.RemoveHint(core.NewKey(keys[0]), "b", setOf("a", "3"), &h.out)
 	h.requireCounts(t, 0)
-	h.flush()
+	h.commit()
 	if n := h.store.Len(); n != 0 {
 		t.Errorf("%d keys are left in the store", n)
 	}
@@ -71,10 +71,10 @@ func TestLostHintIsHandledOnce(t *testing.T) {
 	keys := h.keysOfOnePartition(2)
 	h.mustHint(keys[0], setOf("a", "1"), "b")
 	h.mustHint(keys[1], setOf("a", "2"), "b")
-	h.flush()
+	h.commit()
 	h.store.Damage(core.NewKey(keys[0]).Hint())
 	h.ReadHint(core.NewKey(keys[0]), &h.out)
-	h.flush()
+	h.commit()
 	h.ReadHint(core.NewKey(keys[0]), &h.out)
 	if n := len(h.out.Writes); n > 0 {
 		t.Errorf("the second read writes %d records", n)
@@ -89,7 +89,7 @@ func TestHintsWithoutTallyAreCounted(t *testing.T) {
 	for i := range 40 {
 		h.mustHint(fmt.Sprint("key-", i), setOf("a", "1"), "b")
 	}
-	h.flush()
+	h.commit()
 	before := h.Hints()
 	lost := h.hints.tallies
 	for _, i := range []int{0, len(lost) / 2, len(lost) - 1} {
@@ -99,7 +99,7 @@ func TestHintsWithoutTallyAreCounted(t *testing.T) {
 	if after := h.Hints(); after.Bytes != before.Bytes || after.Records != 40 || !slices.Equal(after.Pending, before.Pending) {
 		t.Errorf("totals %+v, after the loss %+v", before, after)
 	}
-	h.flush()
+	h.commit()
 	for _, tally := range lost {
 		if _, err := h.store.Get(core.HintTallyKey(tally.partition)); err != nil {
 			t.Errorf("the tally of partition %d: %v", tally.partition, err)
@@ -114,7 +114,7 @@ func TestShardsCountTheirOwnHints(t *testing.T) {
 	for i := range 40 {
 		h.mustHint(fmt.Sprint("key-", i), setOf("a", "1"), "b")
 	}
-	h.flush()
+	h.commit()
 	var records uint64
 	for _, tally := range h.hints.tallies {
 		h.store.Damage(core.HintTallyKey(tally.partition))
@@ -122,7 +122,7 @@ func TestShardsCountTheirOwnHints(t *testing.T) {
 	for shard := range 2 {
 		h.Replica = New(Config{Self: "f", Start: 2, Shard: shard, Shards: 2, MaxHintBytes: largeLimit}, h.store)
 		h.OpenHints(hintPartitions, &h.out)
-		h.flush()
+		h.commit()
 		if n := h.Hints().Records; n == 0 || n == 40 {
 			t.Errorf("shard %d counts %d hints", shard, n)
 		} else {
@@ -155,7 +155,7 @@ func TestForgedOwnersAreLimited(t *testing.T) {
 			if _, why := h.hint(keys[1], set, "n0"); why != 0 {
 				t.Errorf("a known owner: %v", why)
 			}
-			h.flush()
+			h.commit()
 			h.restartHints(2, largeLimit)
 			if set, _ := h.ReadHint(core.NewKey(keys[0]), &h.out); set.IsEmpty() || h.out.Failed != nil {
 				t.Errorf("after a restart the hint is %v, error %v", set, h.out.Failed)

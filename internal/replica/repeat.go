@@ -113,15 +113,15 @@ func (r *Replica) findEarlier(rec record, w *core.LocalWrite) (_ record, minted 
 
 // repeatWrite handles a write that was executed before. It stores what other owners know of the key, so that this node
 // can vote for the write.
-func (r *Replica) repeatWrite(w *core.LocalWrite, before, after record, minted version.Clock, flush uint64, out *core.Out) core.LocalResult {
+func (r *Replica) repeatWrite(w *core.LocalWrite, before, after record, minted version.Clock, batch uint64, out *core.Out) core.LocalResult {
 	if !after.set.Equal(before.set) {
 		if !r.space.reserve(w.Key, before.set, after.set) {
 			return core.LocalResult{Code: core.CodeStorageFull}
 		}
 		r.put(w.Key.Data(), before, after, out)
-		flush = r.pendingFlush()
+		batch = r.pendingBatch()
 	}
-	return repeated(w, after.set, minted, flush)
+	return repeated(w, after.set, minted, batch)
 }
 
 // findWrites returns the dots of the versions that a write has minted earlier. If a part of them was
@@ -135,8 +135,8 @@ func findWrites(set version.Siblings, w *core.LocalWrite) (minted version.Clock,
 }
 
 // repeated returns the result of a repeated write. minted has its versions in set, which are none if they were replaced.
-func repeated(w *core.LocalWrite, set version.Siblings, minted version.Clock, flush uint64) core.LocalResult {
-	r := core.LocalResult{Code: core.CodeOK, Set: set, Context: repeatedContext(*w, set, minted), Flush: flush, Repeated: true}
+func repeated(w *core.LocalWrite, set version.Siblings, minted version.Clock, batch uint64) core.LocalResult {
+	r := core.LocalResult{Code: core.CodeOK, Set: set, Context: repeatedContext(*w, set, minted), Batch: batch, Repeated: true}
 	if w.Update != nil {
 		r.Number = w.Update.Repeated(set, w.Write.ID, w.Wall)
 	}

@@ -71,22 +71,22 @@ func (r *Replica) Cache() core.CacheCounters { return r.store.cache.counters() }
 // data.
 func (r *Replica) Conflict() { r.alarms.Conflicts++ }
 
-// Flush ends the current flush and returns its number. The flush contains all writes
+// EndBatch ends the current batch and returns its number. The batch contains all writes
 // since the previous call.
-func (r *Replica) Flush() uint64 {
+func (r *Replica) EndBatch() uint64 {
 	clear(r.due.written)
-	n := r.store.flush
-	r.store.flush++
+	n := r.store.batch
+	r.store.batch++
 	return n
 }
 
-// Durable must be called when flush n is durable, and with it all before it.
+// Durable must be called when batch n is durable, and with it all before it.
 func (r *Replica) Durable(n uint64) { r.store.durable(n) }
 
-// Read returns the siblings of a key, and the flush that makes them durable. The set is
+// Read returns the siblings of a key, and the batch that makes them durable. The set is
 // empty if the key is missing. If the store fails, it sets out.Failed.
-func (r *Replica) Read(key core.Key, out *core.Out) (set version.Siblings, flush uint64) {
-	rec, _, flush, err := r.getRecord(key.Data())
+func (r *Replica) Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64) {
+	rec, _, batch, err := r.getRecord(key.Data())
 	if err != nil {
 		r.fail(key.Bytes(), err, out)
 		return version.Siblings{}, 0
@@ -94,7 +94,7 @@ func (r *Replica) Read(key core.Key, out *core.Out) (set version.Siblings, flush
 	if bug.On(bug.ReadUndurable) {
 		return rec.set, 0
 	}
-	return rec.set, flush
+	return rec.set, batch
 }
 
 // dropped returns the clock entries that the replica of a key must ignore.
@@ -105,20 +105,20 @@ func (r *Replica) dropped(key core.Key) version.Clock {
 	return r.config.Watch.Dropped(key)
 }
 
-// Apply merges a set from another node into the replica, and returns the flush that
+// Apply merges a set from another node into the replica, and returns the batch that
 // makes the result durable. It may be repeated. It refuses the set, and changes
 // nothing, if the set breaks an invariant or the node has no space for it. If the store
 // fails, it sets out.Failed and refuses nothing.
-func (r *Replica) Apply(key core.Key, set version.Siblings, out *core.Out) (flush uint64, why core.Refusal) {
-	_, flush, why = r.Merge(key, set, out)
-	return flush, why
+func (r *Replica) Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal) {
+	_, batch, why = r.Merge(key, set, out)
+	return batch, why
 }
 
 // Merge is Apply, and also returns the set that the replica had.
-func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had version.Siblings, flush uint64, why core.Refusal) {
+func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had version.Siblings, batch uint64, why core.Refusal) {
 	set = set.Without(r.dropped(key))
 	dataKey := key.Data()
-	rec, _, flush, err := r.getRecord(dataKey)
+	rec, _, batch, err := r.getRecord(dataKey)
 	if err != nil {
 		r.fail(key.Bytes(), err, out)
 		return had, 0, 0
@@ -134,7 +134,7 @@ func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had 
 		if bug.On(bug.NoopAtOnce) {
 			return had, 0, 0
 		}
-		return had, flush, 0
+		return had, batch, 0
 	}
 	if !r.space.reserve(key, rec.set, merged) {
 		return had, 0, core.RefusedStorageFull
@@ -153,7 +153,7 @@ func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had 
 	} else {
 		r.put(dataKey, before, rec, out)
 	}
-	return had, r.pendingFlush(), 0
+	return had, r.pendingBatch(), 0
 }
 
 // epochIn returns an epoch of this start from a clock. Only bug.EpochFromMerge uses it.
@@ -166,12 +166,12 @@ func (r *Replica) epochIn(c version.Clock) (e version.Epoch) {
 	return e
 }
 
-// pendingFlush returns the flush that makes the latest writes durable.
-func (r *Replica) pendingFlush() uint64 {
+// pendingBatch returns the batch that makes the latest writes durable.
+func (r *Replica) pendingBatch() uint64 {
 	if bug.On(bug.SkipFsyncWait) {
 		return 0
 	}
-	return r.store.flush
+	return r.store.batch
 }
 
 // Write mints a version. In one step it removes the siblings that the context covers,
@@ -183,13 +183,13 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 	}
 	w.Context = w.Context.Without(r.dropped(w.Key))
 	dataKey := w.Key.Data()
-	rec, _, flush, err := r.getRecord(dataKey)
+	rec, _, batch, err := r.getRecord(dataKey)
 	if err != nil {
 		r.fail(w.Key.Bytes(), err, out)
 		return core.LocalResult{Code: core.CodeStopped}
 	}
 	if after, minted, ok := r.findEarlier(rec, &w); ok {
-		return r.repeatWrite(&w, rec, after, minted, flush, out)
+		return r.repeatWrite(&w, rec, after, minted, batch, out)
 	}
 	if w.RefuseParts && rec.set.CountParts() > rec.set.CountEnds() {
 		return core.LocalResult{Code: core.CodeWrongType}
@@ -203,7 +203,7 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 		return result
 	}
 	if w.Update != nil && rec.set.Equal(before.set) { // it had no effect, which is durable when the state that it has found is
-		result.Set, result.Flush = before.set, flush
+		result.Set, result.Batch = before.set, batch
 		return result
 	}
 	value, rec := rec.encode() // before the checks, which need its length
@@ -214,7 +214,7 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 		return core.LocalResult{Code: core.CodeStorageFull}
 	}
 	r.putEncoded(dataKey, before, rec, value, out)
-	result.Flush = r.pendingFlush()
+	result.Batch = r.pendingBatch()
 	// Other owners may miss what an update without an effect has found.
 	if w.Update == nil || result.Set.IsEmpty() || rec.set.Size() <= WholeSetBytes {
 		result.Set = rec.set
@@ -260,13 +260,13 @@ func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
 // entry is removed, the record loses its actor too (scenario pruned-own-entry).
 func (r *Replica) Prune(key core.Key, set version.Siblings, out *core.Out) int {
 	dataKey := key.Data()
-	rec, found, flush, err := r.getRecord(dataKey)
+	rec, found, batch, err := r.getRecord(dataKey)
 	if err != nil {
 		r.fail(key.Bytes(), err, out)
 		return 0
 	}
 	unused := rec.set.Unused()
-	if !found || flush != 0 || unused == 0 || !rec.set.Equal(set) {
+	if !found || batch != 0 || unused == 0 || !rec.set.Equal(set) {
 		return 0
 	}
 	r.putPruned(dataKey, rec, rec.set.WithoutUnused(), out)
@@ -308,7 +308,7 @@ func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
 // durably stored the set.
 func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool {
 	dataKey := key.Data()
-	rec, found, flush, err := r.getRecord(dataKey)
+	rec, found, batch, err := r.getRecord(dataKey)
 	if err != nil {
 		r.fail(key.Bytes(), err, out)
 		return false
@@ -316,7 +316,7 @@ func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool
 	if !found {
 		return true
 	}
-	if flush != 0 || !rec.set.Equal(set) {
+	if batch != 0 || !rec.set.Equal(set) {
 		return false
 	}
 	r.updateTree(dataKey, rec, record{}, out)
@@ -327,8 +327,8 @@ func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool
 
 // Chunk returns the replicas at the positions first to last, up to the limit. It starts
 // behind the key after, or at first if after is zero. done is true if there are no
-// more; otherwise there is at least one item. flush makes the items durable.
-func (r *Replica) Chunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, flush uint64) {
+// more; otherwise there is at least one item. batch makes the items durable.
+func (r *Replica) Chunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
 	from, to := core.DataRange(first, last)
 	if !after.IsZero() {
 		from = append(slices.Clip(after.Data()), 0)
@@ -343,20 +343,20 @@ func (r *Replica) Chunk(first, last ring.Position, after core.Key, limit core.Li
 		for _, e := range found {
 			items = append(items, core.Item{Key: core.KeyAt(e.key), Set: e.record.set})
 		}
-		flush, from = max(flush, f), next
+		batch, from = max(batch, f), next
 	}
-	return items, from == nil, flush
+	return items, from == nil, batch
 }
 
-// Holds reports whether there is a replica at the positions first to last. flush makes
+// Holds reports whether there is a replica at the positions first to last. batch makes
 // this answer durable.
-func (r *Replica) Holds(first, last ring.Position, out *core.Out) (held bool, flush uint64) {
+func (r *Replica) Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64) {
 	from, to := core.DataRange(first, last)
 	return r.holds(from, to, out)
 }
 
 // holds reports whether there is a record in [from, to).
-func (r *Replica) holds(from, to []byte, out *core.Out) (held bool, flush uint64) {
+func (r *Replica) holds(from, to []byte, out *core.Out) (held bool, batch uint64) {
 	for from != nil && !held {
 		// A scan may find only a key whose removal is pending. Then continue behind it.
 		found, next, f, err := r.store.scan(from, to, core.Limit{Keys: 1, Bytes: 1})
@@ -364,9 +364,9 @@ func (r *Replica) holds(from, to []byte, out *core.Out) (held bool, flush uint64
 			r.fail(core.ClientKey(from), err, out)
 			return false, 0
 		}
-		held, flush, from = len(found) > 0, max(flush, f), next
+		held, batch, from = len(found) > 0, max(batch, f), next
 	}
-	return held, flush
+	return held, batch
 }
 
 // fail adds an error of the store to out.Failed, which stops the node.

@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// harness is a replica with a store in memory. The test decides when a flush is
+// harness is a replica with a store in memory. The test decides when a batch is
 // complete.
 type harness struct {
 	*Replica
@@ -35,9 +35,9 @@ func (h *harness) restart(start uint64) {
 	h.Replica = New(Config{Self: "a", Start: start, Shard: 0, Shards: 4}, h.store)
 }
 
-// flush makes all writes durable.
-func (h *harness) flush() {
-	n := h.Flush()
+// batch makes all writes durable.
+func (h *harness) commit() {
+	n := h.EndBatch()
 	h.store.Commit(h.out.Writes)
 	h.out.Reset()
 	h.Durable(n)
@@ -77,7 +77,7 @@ func actorOf(t *testing.T, set version.Siblings, value string) version.Actor {
 func TestRecordKeepsItsActor(t *testing.T) {
 	h := newHarness(t)
 	first := h.put("k", "1", version.Clock{})
-	h.flush()
+	h.commit()
 	second := h.put("k", "2", first.Context)
 	if a, b := actorOf(t, first.Set, "1"), actorOf(t, second.Set, "2"); a != b {
 		t.Errorf("the actor changed from %v to %v without a reason", a, b)
@@ -110,37 +110,37 @@ func TestReasonsForNewEpoch(t *testing.T) {
 			if !h.Remove(core.NewKey("k"), set, &h.out) {
 				t.Fatal("Remove kept an unchanged key")
 			}
-			h.flush()
+			h.commit()
 			h.Apply(core.NewKey("k"), foreign(a, 1, "1"), &h.out)
-			h.flush()
+			h.commit()
 		}},
 		{"own entry pruned", func(h *harness, a version.Actor, ctx version.Clock) {
 			// A version of another node replaces this node's, whose clock entry is then
 			// pruned.
 			set, _ := version.Siblings{Clock: ctx}.Put(ctx, other, version.Write{ID: version.WriteID{50}, Data: []byte("b")})
 			h.Apply(core.NewKey("k"), set, &h.out)
-			h.flush()
+			h.commit()
 			if n := h.Prune(core.NewKey("k"), set, &h.out); n != 1 || h.read().Clock.Max(a) != 0 {
 				t.Fatalf("Prune removed %d entries and left %v", n, h.read().Clock)
 			}
-			h.flush()
+			h.commit()
 		}},
 		{"higher counter in a set", func(h *harness, a version.Actor, _ version.Clock) {
 			h.Apply(core.NewKey("k"), foreign(a, 5, "from the future"), &h.out)
-			h.flush()
+			h.commit()
 			if h.Alarms().LostData != 1 {
 				t.Errorf("LostData = %d, want 1", h.Alarms().LostData)
 			}
 		}},
 		{"higher counter in a context", func(h *harness, a version.Actor, _ version.Clock) {
 			h.put("k", "without context", version.DotClock(version.Dot{Actor: a, Counter: 9}))
-			h.flush()
+			h.commit()
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := newHarness(t)
 			res := h.put("k", "1", version.Clock{})
-			h.flush()
+			h.commit()
 			first := actorOf(t, res.Set, "1")
 			c.cause(h, first, res.Context)
 			again := h.put("k", "2", version.Clock{})
@@ -185,7 +185,7 @@ func TestForgedEpochsAreSkipped(t *testing.T) {
 func TestPruneKeepsEntriesOfVersions(t *testing.T) {
 	h := newHarness(t)
 	set := h.put("k", "1", version.Clock{}).Set
-	h.flush()
+	h.commit()
 	if n := h.Prune(core.NewKey("k"), set, &h.out); n != 0 || !h.read().Equal(set) {
 		t.Error("pruned the entry of an existing version")
 	}
@@ -196,25 +196,25 @@ func TestDuplicateWaitsForDurability(t *testing.T) {
 	h := newHarness(t)
 	set, _ := version.Siblings{}.Put(version.Clock{}, version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}, version.Write{ID: version.WriteID{1}, Data: []byte("v")})
 	first, _ := h.Apply(core.NewKey("k"), set, &h.out)
-	n := h.Flush()
+	n := h.EndBatch()
 	h.store.Commit(h.out.Writes)
 	h.out.Reset()
 	second, why := h.Apply(core.NewKey("k"), set, &h.out)
 	if why != 0 || first != n || second != n {
-		t.Errorf("the sets have flushes %d and %d, want %d", first, second, n)
+		t.Errorf("the sets have batches %d and %d, want %d", first, second, n)
 	}
 	if len(h.out.Writes) != 0 {
 		t.Errorf("a duplicate wrote %d records", len(h.out.Writes))
 	}
-	if _, flush := h.Read(core.NewKey("k"), &h.out); flush != n {
-		t.Errorf("a read has flush %d, want %d", flush, n)
+	if _, batch := h.Read(core.NewKey("k"), &h.out); batch != n {
+		t.Errorf("a read has batch %d, want %d", batch, n)
 	}
 	h.Durable(n)
-	if flush, _ := h.Apply(core.NewKey("k"), set, &h.out); flush != 0 {
-		t.Errorf("a duplicate of durable data has flush %d", flush)
+	if batch, _ := h.Apply(core.NewKey("k"), set, &h.out); batch != 0 {
+		t.Errorf("a duplicate of durable data has batch %d", batch)
 	}
-	if _, flush := h.Read(core.NewKey("k"), &h.out); flush != 0 {
-		t.Errorf("a read of durable data has flush %d", flush)
+	if _, batch := h.Read(core.NewKey("k"), &h.out); batch != 0 {
+		t.Errorf("a read of durable data has batch %d", batch)
 	}
 }
 
@@ -224,7 +224,7 @@ func TestVersionArrivesAfterItsDelete(t *testing.T) {
 	b := version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}
 	set, dot := version.Siblings{}.Put(version.Clock{}, b, version.Write{ID: version.WriteID{1}, Data: []byte("v")})
 	h.Write(core.LocalWrite{Key: core.NewKey("k"), Context: version.DotClock(dot), Write: version.Write{ID: version.WriteID{2}, Tombstone: true}}, &h.out)
-	h.flush()
+	h.commit()
 	h.Apply(core.NewKey("k"), set, &h.out)
 	if live := h.read().Live(); len(live) != 0 {
 		t.Errorf("%q is visible after its delete", live[0].Data)
@@ -236,7 +236,7 @@ func TestVersionArrivesAfterItsDelete(t *testing.T) {
 func TestContextsAreExact(t *testing.T) {
 	h := newHarness(t)
 	first := h.put("k", "1", version.Clock{})
-	h.flush()
+	h.commit()
 	second := h.put("k", "2", version.Clock{})
 	if second.Context.Dominates(first.Context) {
 		t.Error("the context of a put without a context covers a sibling that the writer has not read")
@@ -259,7 +259,7 @@ func TestWriteIDIsMintedOnce(t *testing.T) {
 	w := core.LocalWrite{Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{5}, Data: []byte("v")}}
 	first := h.Write(w, &h.out)
 	second := h.Write(w, &h.out)
-	if len(second.Set.Versions) != 1 || !second.Context.Equal(first.Context) || second.Flush != first.Flush {
+	if len(second.Set.Versions) != 1 || !second.Context.Equal(first.Context) || second.Batch != first.Batch {
 		t.Errorf("after a repeated write there are %d versions; context %v, first context %v", len(second.Set.Versions), second.Context, first.Context)
 	}
 }
@@ -328,9 +328,9 @@ func TestRemoveKeepsChangedKeys(t *testing.T) {
 	if h.Remove(core.NewKey("k"), res.Set, &h.out) {
 		t.Error("removed a key that is not durable")
 	}
-	h.flush()
+	h.commit()
 	h.put("k", "2", version.Clock{})
-	h.flush()
+	h.commit()
 	if h.Remove(core.NewKey("k"), res.Set, &h.out) {
 		t.Error("removed a key that has changed")
 	}
@@ -340,7 +340,7 @@ func TestRemoveKeepsChangedKeys(t *testing.T) {
 	if !h.read().IsEmpty() {
 		t.Error("the removed key is still visible")
 	}
-	h.flush()
+	h.commit()
 	if h.store.Len() != 0 {
 		t.Error("the removed key is still stored")
 	}
@@ -354,7 +354,7 @@ func TestChunksIncludePendingWrites(t *testing.T) {
 		want[key] = true
 		h.put(key, "v", version.Clock{})
 		if i%3 == 0 {
-			h.flush()
+			h.commit()
 		}
 	}
 	var after core.Key
@@ -381,7 +381,7 @@ func TestChunksSkipPendingRemovals(t *testing.T) {
 	for i := range 10 {
 		h.put(fmt.Sprintf("key-%d", i), "v", version.Clock{})
 	}
-	h.flush()
+	h.commit()
 	all, _, _ := h.Chunk(0, ^ring.Position(0), core.Key{}, core.Limit{Keys: 10, Bytes: 1 << 20}, &h.out)
 	for _, item := range all[:9] {
 		if !h.Remove(item.Key, item.Set, &h.out) {
@@ -412,13 +412,13 @@ func TestBrokenStoreStopsTheNode(t *testing.T) {
 func TestHoldsSkipsPendingRemovals(t *testing.T) {
 	h := newHarness(t)
 	first, last := ring.Position(0), ^ring.Position(0)
-	if held, flush := h.Holds(first, last, &h.out); held || flush != 0 {
-		t.Errorf("empty store: Holds returns %v and flush %d", held, flush)
+	if held, batch := h.Holds(first, last, &h.out); held || batch != 0 {
+		t.Errorf("empty store: Holds returns %v and batch %d", held, batch)
 	}
 	for i := range 5 {
 		h.put(fmt.Sprint(i), "v", version.Clock{})
 	}
-	h.flush()
+	h.commit()
 	items, _, _ := h.Chunk(first, last, core.Key{}, core.Limit{Keys: 5, Bytes: 1 << 20}, &h.out)
 	for i, item := range items {
 		if held, _ := h.Holds(first, last, &h.out); !held {
@@ -428,12 +428,12 @@ func TestHoldsSkipsPendingRemovals(t *testing.T) {
 			t.Fatal("Remove kept an unchanged key")
 		}
 	}
-	if held, flush := h.Holds(first, last, &h.out); held || flush == 0 {
-		t.Errorf("all keys are removed, but not durably: Holds returns %v and flush %d", held, flush)
+	if held, batch := h.Holds(first, last, &h.out); held || batch == 0 {
+		t.Errorf("all keys are removed, but not durably: Holds returns %v and batch %d", held, batch)
 	}
-	h.flush()
-	if held, flush := h.Holds(first, last, &h.out); held || flush != 0 {
-		t.Errorf("all keys are removed: Holds returns %v and flush %d", held, flush)
+	h.commit()
+	if held, batch := h.Holds(first, last, &h.out); held || batch != 0 {
+		t.Errorf("all keys are removed: Holds returns %v and batch %d", held, batch)
 	}
 }
 
@@ -453,17 +453,17 @@ func TestWatcherSeesChanges(t *testing.T) {
 	}
 	set := h.put("k", "v", version.Clock{}).Set
 	expect("a put", true)
-	h.flush()
+	h.commit()
 	h.Apply(core.NewKey("k"), set, &h.out)
 	h.read()
 	expect("an apply that changes nothing, and a read", false)
 	other, _ := set.Put(set.Clock, version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}, version.Write{ID: version.WriteID{9}})
 	h.Apply(core.NewKey("k"), other, &h.out)
 	expect("an apply", true)
-	h.flush()
+	h.commit()
 	h.Prune(core.NewKey("k"), other, &h.out)
 	expect("pruning", true)
-	h.flush()
+	h.commit()
 	if !h.Remove(core.NewKey("k"), h.read(), &h.out) {
 		t.Error("Remove kept an unchanged key")
 	}

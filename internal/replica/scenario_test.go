@@ -46,11 +46,11 @@ func epochFromHint(t *testing.T) string {
 	h := newHarness(t)
 	old := h.put("k", "1", version.Clock{})
 	both := h.put("k", "2", old.Context)
-	h.flush()
+	h.commit()
 	if !h.Remove(core.NewKey("k"), both.Set, &h.out) {
 		t.Fatal("the replica is not removed")
 	}
-	h.flush()
+	h.commit()
 	h.Apply(core.NewKey("k"), old.Set, &h.out)
 	again := h.put("k", "3", version.Clock{})
 	return sameDots(both.Set, again.Set)
@@ -60,7 +60,7 @@ func epochFromHint(t *testing.T) string {
 func expiredHint(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
 	res := h.fallbackPut("k", "1", "a", "b")
-	h.flush()
+	h.commit()
 	h.ExpireMarkers(core.Now{Wall: 1 << 62}, 0, core.NewKey("k"), &h.out)
 	if set, _ := h.ReadHint(core.NewKey("k"), &h.out); !set.Equal(res.Set) {
 		return "the only copy of a write has expired"
@@ -88,10 +88,10 @@ func staleHintAck(t *testing.T) string {
 func restoredDiskMints(t *testing.T) string {
 	h := newHarness(t)
 	h.put("k", "0", version.Clock{})
-	h.flush()
+	h.commit()
 	old := h.store.Clone()
 	after := h.put("k", "1", version.Clock{})
-	h.flush()
+	h.commit()
 	h.store = old
 	h.restart(2)
 	again := h.put("k", "2", version.Clock{})
@@ -103,15 +103,15 @@ func restoredDiskMints(t *testing.T) string {
 func prunedOwnEntry(t *testing.T) string {
 	h := newHarness(t)
 	first := h.put("k", "1", version.Clock{})
-	h.flush()
+	h.commit()
 	b := version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}
 	newer, _ := first.Set.Put(first.Context, b, version.Write{ID: version.WriteID{50}, Data: []byte("b")})
 	h.Apply(core.NewKey("k"), newer, &h.out)
-	h.flush()
+	h.commit()
 	if h.Prune(core.NewKey("k"), newer, &h.out) != 1 {
 		t.Fatal("the clock entry is not pruned")
 	}
-	h.flush()
+	h.commit()
 	again := h.put("k", "2", version.Clock{})
 	return sameDots(first.Set, again.Set)
 }
@@ -134,7 +134,7 @@ func contextNotJoined(t *testing.T) string {
 	h := newHarness(t)
 	deleted := setOf("b", "1")
 	h.Write(core.LocalWrite{Key: core.NewKey("k"), Context: deleted.Clock, Write: version.Write{ID: version.WriteID{2}, Tombstone: true}}, &h.out)
-	h.flush()
+	h.commit()
 	h.Apply(core.NewKey("k"), deleted, &h.out)
 	if len(h.read().Live()) > 0 {
 		return "a version is visible after its delete"
@@ -162,8 +162,8 @@ func overwriteContext(t *testing.T) string {
 func lostObservedRead(t *testing.T) string {
 	h := newHarness(t)
 	h.put("k", "1", version.Clock{})
-	if _, flush := h.Read(core.NewKey("k"), &h.out); flush != 0 {
-		return "" // the answer waits for the flush
+	if _, batch := h.Read(core.NewKey("k"), &h.out); batch != 0 {
+		return "" // the answer waits for the batch
 	}
 	h.restart(2)
 	if h.read().IsEmpty() {

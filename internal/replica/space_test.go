@@ -30,7 +30,7 @@ func (h *harness) write(value string, ctx version.Clock, tombstone bool) core.Co
 func TestFullReplica(t *testing.T) {
 	h := newHarness(t)
 	first := h.put("k", strings.Repeat("v", 100), version.Clock{})
-	h.flush()
+	h.commit()
 	h.setMeasurement(core.SpaceFull, 0)
 	if h.HasSpace() {
 		t.Error("HasSpace is true on a full node")
@@ -54,7 +54,7 @@ func TestFullReplica(t *testing.T) {
 	if code := h.write("", first.Context, true); code != core.CodeOK {
 		t.Errorf("a delete: %v", code)
 	}
-	h.flush()
+	h.commit()
 	tombstone := h.read()
 	if !h.Remove(core.NewKey("k"), tombstone, &h.out) {
 		t.Error("the tombstone is not removed")
@@ -74,7 +74,7 @@ func TestFullReplicaRefusesHints(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	set := setOf("c", "one")
 	h.mustHint("k", set, "a")
-	h.flush()
+	h.commit()
 	h.setMeasurement(core.SpaceFull, 0)
 	if _, why := h.hint("k", set, "a"); why != 0 {
 		t.Errorf("a hint that is already stored: %v", why)

@@ -379,7 +379,7 @@ func (r *Replica) rebuildTree(p ring.Partition) {
 const maxSaveBytes = 4 << 20
 
 // SaveTrees saves the complete trees for the next start. more is true if it must be
-// called again after a flush. It is meant for a clean shutdown, but has no effect on
+// called again after a batch. It is meant for a clean shutdown, but has no effect on
 // later operation. It does not save empty trees, and removes saved trees that are
 // invalid.
 func (r *Replica) SaveTrees(out *core.Out) (more bool) {

@@ -48,7 +48,7 @@ func newUniformStore(b *testing.B, h *treeHarness, n int) *uniformStore {
 	if r := h.Write(w, &h.out); r.Code != core.CodeOK {
 		b.Fatal(r.Code)
 	}
-	h.flush(true)
+	h.commit(true)
 	a := &uniformStore{record: h.log.pairs[string(core.NewKey(key).Data())]}
 	if len(a.record) == 0 {
 		b.Fatal("the record is missing")

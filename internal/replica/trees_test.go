@@ -104,9 +104,9 @@ func (h *treeHarness) setLayouts(live ...*ring.Layout) {
 	h.SetView(&core.View{Self: "a", Layouts: core.LayoutState{Live: live, Phase: core.PhaseCopy}})
 }
 
-// flush commits the writes. They stay pending unless durable is true.
-func (h *treeHarness) flush(durable bool) {
-	n := h.Flush()
+// batch commits the writes. They stay pending unless durable is true.
+func (h *treeHarness) commit(durable bool) {
+	n := h.EndBatch()
 	if len(h.out.Writes) > 0 {
 		h.log.commit(h.out.Writes)
 	}
@@ -221,7 +221,7 @@ func (h *treeHarness) randomStep(t *rapid.T, keys []string) {
 	case 7:
 		h.Prune(core.NewKey(key), set, &h.out)
 	case 8:
-		h.flush(rapid.Bool().Draw(t, "durable"))
+		h.commit(rapid.Bool().Draw(t, "durable"))
 	default:
 		h.BuildTrees(core.Limit{Keys: rapid.IntRange(1, 5).Draw(t, "build"), Bytes: 1 << 20}, &h.out)
 	}
@@ -238,10 +238,10 @@ func TestTreesMatchTheData(t *testing.T) {
 				h.randomStep(t, keys)
 				h.requireCorrect(t)
 			}
-			h.flush(false)
+			h.commit(false)
 			if rapid.Bool().Draw(t, "clean shutdown") {
 				h.SaveTrees(&h.out)
-				h.flush(false)
+				h.commit(false)
 			}
 			h.log = h.log.afterCrash(rapid.IntRange(max(0, len(h.log.batches)-5), len(h.log.batches)).Draw(t, "batches"))
 			requireSavedCorrect(t, h.log, h.layout)
@@ -281,16 +281,16 @@ func (h *treeHarness) putAndBuild(tb testing.TB, keys ...string) {
 	for _, k := range keys {
 		h.put(tb, k)
 	}
-	h.flush(true)
+	h.commit(true)
 	h.build(tb)
 }
 
 // shutdown saves the trees, as a clean shutdown does.
 func (h *treeHarness) shutdown() {
 	for h.SaveTrees(&h.out) {
-		h.flush(true)
+		h.commit(true)
 	}
-	h.flush(true)
+	h.commit(true)
 }
 
 func TestTreesAreSavedAndLoaded(t *testing.T) {
@@ -325,7 +325,7 @@ func TestTreesAreSavedAndLoaded(t *testing.T) {
 	if n := len(h.out.Writes); n != 3 {
 		t.Errorf("%d writes after a second put, want 3", n)
 	}
-	h.flush(true)
+	h.commit(true)
 	if n := requireSavedCorrect(t, h.log, h.layout); n != saved-1 {
 		t.Errorf("%d saved trees are left, there were %d", n, saved)
 	}

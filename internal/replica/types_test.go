@@ -56,7 +56,7 @@ func lostShare(t *testing.T) string {
 	var disk *coretest.Store
 	for n := range 10 {
 		if n == 9 {
-			a.flush()
+			a.commit()
 			disk = a.store.Clone()
 		}
 		b.apply(a.update(types.Value, one))

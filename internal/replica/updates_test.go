@@ -26,7 +26,7 @@ func members(from, to int) (changes []types.Change) {
 func TestLargeSetsSendChanges(t *testing.T) {
 	h := newHarness(t)
 	all := h.change(types.Set, members(0, 1000)...)
-	h.flush()
+	h.commit()
 	others := all.Set
 	for i := range 3 {
 		r := h.change(types.Set, members(1000+i, 1001+i)...)
@@ -76,7 +76,7 @@ func TestUpdateWithoutEffect(t *testing.T) {
 	first := h.change(types.Set, members(0, 1)...)
 	written := len(h.out.Writes)
 	r := h.change(types.Set, types.Change{Action: types.Remove, Field: []byte("none")})
-	if r.Code != core.CodeOK || r.Number != 0 || r.Flush != first.Flush || len(h.out.Writes) != written || !r.Set.Equal(first.Set) {
+	if r.Code != core.CodeOK || r.Number != 0 || r.Batch != first.Batch || len(h.out.Writes) != written || !r.Set.Equal(first.Set) {
 		t.Errorf("%+v after %+v, %d writes", r, first, len(h.out.Writes)-written)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // BenchmarkWrite measures a put at its coordinator, with a store that costs nothing.
 // There are 10,000 keys in use, with the clock entries of three nodes, and eight writes
-// in a flush.
+// in a batch.
 func BenchmarkWrite(b *testing.B) {
 	for _, size := range []int{100, 1 << 10} {
 		b.Run(fmt.Sprintf("bytes=%d", size), func(b *testing.B) { benchmarkWrite(b, size) })
@@ -21,7 +21,7 @@ func BenchmarkWrite(b *testing.B) {
 }
 
 func benchmarkWrite(b *testing.B, size int) {
-	const keys, perFlush = 10_000, 8
+	const keys, perBatch = 10_000, 8
 	l, err := ring.Form(64, 1, []ring.Member{{ID: "a", Weight: 1}})
 	if err != nil {
 		b.Fatal(err)
@@ -33,9 +33,9 @@ func benchmarkWrite(b *testing.B, size int) {
 	for i := range 3 {
 		set, _ = set.Put(set.Clock, peerActor(id.Node(fmt.Sprint("node-", i)), 1<<60), version.Write{Data: make([]byte, size)})
 	}
-	flush := func() {
+	batch := func() {
 		out.Reset()
-		r.Durable(r.Flush())
+		r.Durable(r.EndBatch())
 	}
 	names := make([][]byte, keys)
 	for i := range names {
@@ -43,7 +43,7 @@ func benchmarkWrite(b *testing.B, size int) {
 		if _, why := r.Apply(core.NewKey(names[i]), set, &out); why != 0 {
 			b.Fatal(why)
 		}
-		flush()
+		commit()
 	}
 	for r.BuildTrees(core.Limit{Keys: 1000, Bytes: 1 << 20}, &out) > 0 {
 	}
@@ -54,8 +54,8 @@ func benchmarkWrite(b *testing.B, size int) {
 		if res := r.Write(w, &out); res.Code != core.CodeOK {
 			b.Fatal(res.Code)
 		}
-		if n%perFlush == 0 {
-			flush()
+		if n%perBatch == 0 {
+			commit()
 		}
 	}
 }

@@ -4,10 +4,10 @@
 //
 // # A loop
 //
-// A loop repeats a drain: it steps its machine with at most node.MaxDrain queued inputs, then flushes
-// once, with one batch to the engine followed by the messages. Under load many requests share a batch, a
+// A loop repeats a drain: it steps its machine with at most node.MaxDrain queued inputs, commits one batch
+// to the engine, and then flushes the messages to the network. Under load many requests share a batch, a
 // message and an fsync. Effects that promise durability are held until the engine has completed their
-// flush and all earlier ones.
+// batch and all earlier ones.
 //
 // The goroutine that reads a connection adds the requests and messages that have arrived together. Then it steps
 // the loops itself, unless there is much to do: see Process. Waking another goroutine costs more than most steps.

@@ -17,15 +17,15 @@ type machine interface {
 	Deliver(now core.Now, e *core.Envelope, out *core.Out)
 	SendFailed(now core.Now, e *core.Envelope, out *core.Out)
 	Damaged(now core.Now, d core.Damage, out *core.Out)
-	Durable(now core.Now, flush uint64, out *core.Out)
+	Durable(now core.Now, batch uint64, out *core.Out)
 	Tick(now core.Now, out *core.Out)
 	Next() (time.Duration, bool)
-	Flush() uint64
+	EndBatch() uint64
 	Count(to *core.Counters)
 	// Capacity returns how many client requests may wait in the queue.
 	Capacity() int
 	// Stop writes state for the next start. more reports that it must be called again after a
-	// flush.
+	// batch.
 	Stop(out *core.Out) (more bool)
 	// Abandon answers all waiting clients.
 	Abandon(out *core.Out)
@@ -54,8 +54,8 @@ type loop struct {
 	outbound *outbound     // of the goroutine that steps the loop
 	drained  chan struct{} // closed when all client requests are answered; nil: Drain was not called
 
-	flushed   uint64 // the machine knows that this flush and all earlier ones are durable
-	committed uint64 // the latest flush with a batch
+	synced    uint64 // the machine knows that this batch and all earlier ones are durable
+	committed uint64 // the latest batch with writes
 	held      []heldEffect
 	heldSpans []heldSpan
 
@@ -84,9 +84,9 @@ func (l lock) tryLock() bool {
 	}
 }
 
-// heldEffect is an effect that waits until its flush is durable.
+// heldEffect is an effect that waits until its batch is durable.
 type heldEffect struct {
-	flush uint64
+	batch uint64
 	send  core.Envelope
 	reply core.Reply // used instead of send if it has a request
 }
@@ -111,7 +111,7 @@ func (l *loop) run() {
 	if l == l.runtime.control {
 		l.runtime.machine.Begin(l.runtime.clock.now(), &l.out)
 	}
-	l.check(l.flush(&l.out))
+	l.check(l.carryOut(&l.out))
 	own.flush(l.runtime.transport)
 	for l.wait() {
 		l.drain(own)
@@ -151,7 +151,7 @@ func (l *loop) wake() {
 	}
 }
 
-// durable records that flush n and all earlier ones are durable, or that the commit has failed.
+// durable records that batch n and all earlier ones are durable, or that the commit has failed.
 func (l *loop) durable(n uint64, err error) {
 	l.queue.durable(n, err)
 	l.wake()
@@ -201,7 +201,7 @@ func (l *loop) drain(to *outbound) {
 		return
 	}
 	l.outbound = to
-	flushed, err := l.queue.take(&l.left, &l.spare)
+	synced, err := l.queue.take(&l.left, &l.spare)
 	if err != nil {
 		l.check(err)
 		return
@@ -211,20 +211,20 @@ func (l *loop) drain(to *outbound) {
 	now := l.runtime.clock.now()
 	out := &l.out
 	out.Reset()
-	if flushed > l.flushed {
-		l.flushed = flushed
+	if synced > l.synced {
+		l.synced = synced
 		if l.store != nil {
-			l.store.durable.Store(flushed)
+			l.store.durable.Store(synced)
 		}
 		l.release()
-		l.machine.Durable(now, flushed, out)
+		l.machine.Durable(now, synced, out)
 	}
 	n := l.step(now, out)
 	if at, ok := l.machine.Next(); ok && at <= now.Mono {
 		l.machine.Tick(now, out)
 	}
 	l.queue.stepped(n, l.machine.Capacity())
-	l.check(l.flush(out))
+	l.check(l.carryOut(out))
 	if l.drained != nil && l.clients == 0 && l.queue.length().clients == 0 {
 		close(l.drained)
 		l.drained = nil
@@ -265,9 +265,9 @@ func (l *loop) step(now core.Now, out *core.Out) (n inputs) {
 	return n
 }
 
-// flush carries out the effects of a drain, in the order that core.Out documents.
-func (l *loop) flush(out *core.Out) error {
-	n := l.machine.Flush()
+// carryOut carries out the effects of a drain, in the order that core.Out documents.
+func (l *loop) carryOut(out *core.Out) error {
+	n := l.machine.EndBatch()
 	if out.Failed != nil {
 		return out.Failed
 	}
@@ -299,10 +299,10 @@ func (l *loop) flush(out *core.Out) error {
 		}
 	}
 	for i := range out.SendsHeld {
-		l.held = append(l.held, heldEffect{flush: l.committed, send: out.SendsHeld[i]})
+		l.held = append(l.held, heldEffect{batch: l.committed, send: out.SendsHeld[i]})
 	}
 	for i := range out.RepliesHeld {
-		l.held = append(l.held, heldEffect{flush: l.committed, reply: out.RepliesHeld[i]})
+		l.held = append(l.held, heldEffect{batch: l.committed, reply: out.RepliesHeld[i]})
 	}
 	l.trace(out)
 	l.release()
@@ -319,14 +319,14 @@ func (l *loop) save() {
 	for more := true; more; {
 		l.out.Reset()
 		more = l.machine.Stop(&l.out)
-		_ = l.flush(&l.out)
+		_ = l.carryOut(&l.out)
 	}
 }
 
-// release carries out the held effects whose flush is durable.
+// release carries out the held effects whose batch is durable.
 func (l *loop) release() {
 	n := 0
-	for n < len(l.held) && l.held[n].flush <= l.flushed {
+	for n < len(l.held) && l.held[n].batch <= l.synced {
 		if h := &l.held[n]; h.reply.Request != nil {
 			l.reply(l.runtime.clock.lap(), &h.reply)
 		} else {

@@ -96,10 +96,10 @@ const (
 // other reads, so that the prefetcher notices when they become slow.
 type shardStore struct {
 	*prefetcher
-	durable atomic.Uint64 // the engine has this flush of the shard and all earlier ones
+	durable atomic.Uint64 // the engine has this batch of the shard and all earlier ones
 	records [recordSlots]atomic.Pointer[record]
-	// written has the latest flush that wrote a key of each slot. While reads are fast it is not
-	// kept, and unknown is the latest such flush. Only the shard's loop uses both.
+	// written has the latest batch that wrote a key of each slot. While reads are fast it is not
+	// kept, and unknown is the latest such batch. Only the shard's loop uses both.
 	written [recordSlots]uint64
 	unknown uint64
 }
@@ -139,14 +139,14 @@ func (s *shardStore) Get(key []byte) ([]byte, error) {
 	return s.read(key)
 }
 
-// committing records the keys of a flush, whose prefetched records are outdated.
-func (s *shardStore) committing(flush uint64, writes []core.Write) {
+// committing records the keys of a batch, whose prefetched records are outdated.
+func (s *shardStore) committing(batch uint64, writes []core.Write) {
 	if !s.slow() {
-		s.unknown = flush
+		s.unknown = batch
 		return
 	}
 	for i := range writes {
-		s.written[slotOf(writes[i].Key)] = flush
+		s.written[slotOf(writes[i].Key)] = batch
 	}
 }
 

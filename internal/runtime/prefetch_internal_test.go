@@ -19,7 +19,7 @@ func (e *oneKey) Get([]byte) ([]byte, error) { return []byte(e.value), nil }
 func TestPrefetchedRecords(t *testing.T) {
 	key := core.NewKey("k")
 	for name, test := range map[string]struct {
-		before, written uint64 // flushes that are durable at the prefetch, and that write the key
+		before, written uint64 // batches that are durable at the prefetch, and that write the key
 		fast            bool   // reads are fast when the key is written
 		want            string
 	}{

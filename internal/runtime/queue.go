@@ -39,8 +39,8 @@ type queue struct {
 	clients  []*core.Request
 	limit    int    // client requests that may wait, at most maxClients
 	waiting  inputs // added and not stepped yet
-	flushed  uint64 // the latest durable flush
-	taken    uint64 // the latest durable flush that the loop has taken
+	synced   uint64 // the latest durable batch
+	taken    uint64 // the latest durable batch that the loop has taken
 	failure  error  // the error of a commit
 	draining bool   // client requests are refused because the node is shutting down
 	closed   bool   // nothing is accepted, because the loop has ended
@@ -99,16 +99,16 @@ func (q *queue) refuseClients() {
 func (q *queue) hasWork() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.waiting.all > 0 || q.flushed > q.taken || q.failure != nil
+	return q.waiting.all > 0 || q.synced > q.taken || q.failure != nil
 }
 
-// durable records that flush n and all earlier ones are durable, or that a commit has failed.
+// durable records that batch n and all earlier ones are durable, or that a commit has failed.
 func (q *queue) durable(n uint64, err error) {
 	q.mu.Lock()
 	if err != nil {
 		q.failure = err
 	} else {
-		q.flushed = max(q.flushed, n)
+		q.synced = max(q.synced, n)
 	}
 	q.mu.Unlock()
 }
@@ -128,9 +128,9 @@ type lists struct {
 }
 
 // take moves the queue's inputs to left, and gives the queue spare memory for new ones. It skips
-// a list of which the loop still has inputs left. It returns the latest durable flush and the
+// a list of which the loop still has inputs left. It returns the latest durable batch and the
 // error of a failed commit.
-func (q *queue) take(left, spare *lists) (flushed uint64, err error) {
+func (q *queue) take(left, spare *lists) (synced uint64, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(left.inputs) == 0 {
@@ -141,9 +141,9 @@ func (q *queue) take(left, spare *lists) (flushed uint64, err error) {
 		left.clients, q.clients = q.clients, spare.clients[:0]
 		spare.clients = left.clients
 	}
-	q.taken = q.flushed
+	q.taken = q.synced
 	q.fresh.Store(false)
-	return q.flushed, q.failure
+	return q.synced, q.failure
 }
 
 // stepped removes n inputs from the counts. capacity is the number of client requests that may

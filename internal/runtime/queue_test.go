@@ -197,7 +197,7 @@ func TestRedialFollowsTheMessages(t *testing.T) {
 	to := &sink{redialed: map[string]int{}}
 	l.runtime.transport = to
 	out := core.Out{Sends: []core.Envelope{{To: "n2", Addr: "seed:1", Msg: &core.Gossip{}}}, Redial: []string{"seed:1"}}
-	if err := l.flush(&out); err != nil || to.redialed["seed:1"] != 1 {
+	if err := l.carryOut(&out); err != nil || to.redialed["seed:1"] != 1 {
 		t.Errorf("%v; dialed again: %v, want seed:1 after one message", err, to.redialed)
 	}
 }

@@ -13,9 +13,9 @@ type Tracer interface {
 	Spans(now time.Duration, spans []core.Span)
 }
 
-// heldSpan is a span that ends when its flush is durable.
+// heldSpan is a span that ends when its batch is durable.
 type heldSpan struct {
-	flush uint64
+	batch uint64
 	span  core.Span
 }
 
@@ -33,18 +33,18 @@ func (l *loop) trace(out *core.Out) {
 	}
 	tracer.Spans(now, out.Spans)
 	for i := range out.SpansHeld {
-		l.heldSpans = append(l.heldSpans, heldSpan{flush: l.committed, span: out.SpansHeld[i]})
+		l.heldSpans = append(l.heldSpans, heldSpan{batch: l.committed, span: out.SpansHeld[i]})
 	}
 }
 
-// releaseSpans ends the held spans whose flush is durable.
+// releaseSpans ends the held spans whose batch is durable.
 func (l *loop) releaseSpans() {
 	if len(l.heldSpans) == 0 {
 		return
 	}
 	now := l.runtime.clock.lap()
 	n := 0
-	for n < len(l.heldSpans) && l.heldSpans[n].flush <= l.flushed {
+	for n < len(l.heldSpans) && l.heldSpans[n].batch <= l.synced {
 		s := &l.heldSpans[n].span
 		s.End = now
 		l.runtime.tracer.Spans(now, []core.Span{*s})

@@ -15,10 +15,10 @@ import (
 type machine interface {
 	Deliver(now core.Now, e *core.Envelope, out *core.Out)
 	SendFailed(now core.Now, e *core.Envelope, out *core.Out)
-	Durable(now core.Now, flush uint64, out *core.Out)
+	Durable(now core.Now, batch uint64, out *core.Out)
 	Tick(now core.Now, out *core.Out)
 	Next() (mono time.Duration, ok bool)
-	Flush() uint64
+	EndBatch() uint64
 }
 
 // inputKind is the kind of an input.
@@ -59,7 +59,7 @@ type input struct {
 	shard  core.ShardReport
 	load   core.LoadReport
 	space  core.SpaceReport
-	flush  uint64
+	batch  uint64
 }
 
 // loop models an event loop of a process.
@@ -75,20 +75,20 @@ type loop struct {
 	timerAt        time.Duration // time of the next evTimer; core.Never: none
 	out            core.Out
 
-	// pending has the flushes that are not yet durable, oldest first.
-	pending []pendingFlush
-	batch   uint64 // the disk's number of the newest batch of this loop
+	// pending has the batches that are not yet durable, oldest first.
+	pending   []pendingBatch
+	diskBatch uint64 // the disk's number of the newest batch of this loop
 
 	cancelledRounds uint64 // of forgetting, in the latest report
 	slotWaits       uint64 // in the latest report
 }
 
-// pendingFlush is a flush that is not yet durable, with the messages and replies that wait for
+// pendingBatch is a batch that is not yet durable, with the messages and replies that wait for
 // it.
-type pendingFlush struct {
-	flush     uint64
-	batch     uint64 // the flush is durable when the disk has synced this batch
-	hasWrites bool   // the machine must be told when the flush is durable
+type pendingBatch struct {
+	batch     uint64
+	diskBatch uint64 // the batch is durable when the disk has synced this one of its own batches
+	hasWrites bool   // the machine must be told when the batch is durable
 	sends     []core.Envelope
 	replies   []core.Reply
 }
@@ -149,7 +149,7 @@ func (w *world) drain(p *process, l *loop) {
 		w.step(p, l, now, &input{kind: inTick})
 	}
 	gen := p.gen
-	w.flush(p, l)
+	w.carryOut(p, l)
 	if w.aborted || p.gen != gen {
 		return
 	}
@@ -186,8 +186,8 @@ func (w *world) step(p *process, l *loop, now core.Now, in *input) {
 	case inSendFailed:
 		l.machine.SendFailed(now, in.env, out)
 	case inDurable:
-		w.releaseFlushes(p, l, in.flush)
-		l.machine.Durable(now, in.flush, out)
+		w.releaseBatches(p, l, in.batch)
+		l.machine.Durable(now, in.batch, out)
 	case inTick:
 		l.machine.Tick(now, out)
 	case inSubmit, inView:
@@ -295,11 +295,11 @@ func (w *world) checkEnvelope(p *process, now core.Now, e *core.Envelope) {
 	}
 }
 
-// flush commits the writes and carries out the other effects, in the order that core.Out
+// carryOut commits the writes and carries out the other effects, in the order that core.Out
 // requires.
-func (w *world) flush(p *process, l *loop) {
+func (w *world) carryOut(p *process, l *loop) {
 	out := &l.out
-	n := l.machine.Flush()
+	n := l.machine.EndBatch()
 	if errors.Is(out.Failed, core.ErrOldDisk) {
 		w.setDiskAside(p)
 		return
@@ -359,27 +359,27 @@ func (w *world) commit(p *process, l *loop, n uint64) {
 		if err != nil {
 			panic(fmt.Sprintf("sim: cannot write to the disk of a running process: %v", err))
 		}
-		l.batch = batch
+		l.diskBatch = batch
 		w.fireTrigger(onCommit, p, 2*w.plan.Fsync+p.slowDisk) // before, in or after the fsync
 	}
 	if len(out.Writes)+len(out.SendsHeld)+len(out.RepliesHeld) == 0 {
 		return
 	}
-	f := pendingFlush{flush: n, batch: l.batch, hasWrites: len(out.Writes) > 0}
+	f := pendingBatch{batch: n, diskBatch: l.diskBatch, hasWrites: len(out.Writes) > 0}
 	f.sends = append(f.sends, out.SendsHeld...)
 	f.replies = append(f.replies, out.RepliesHeld...)
 	l.pending = append(l.pending, f)
-	if l.batch <= p.disk.Synced() {
-		w.input(p, l.index, input{kind: inDurable, flush: n})
+	if l.diskBatch <= p.disk.Synced() {
+		w.input(p, l.index, input{kind: inDurable, batch: n})
 		return
 	}
 	w.startFsync(p)
 }
 
-// releaseFlushes sends the messages and replies that waited for flush n or an earlier one.
-func (w *world) releaseFlushes(p *process, l *loop, n uint64) {
+// releaseBatches sends the messages and replies that waited for batch n or an earlier one.
+func (w *world) releaseBatches(p *process, l *loop, n uint64) {
 	done := 0
-	for done < len(l.pending) && l.pending[done].flush <= n {
+	for done < len(l.pending) && l.pending[done].batch <= n {
 		f := &l.pending[done]
 		for i := range f.sends {
 			w.send(p, l, &f.sends[i])
@@ -387,7 +387,7 @@ func (w *world) releaseFlushes(p *process, l *loop, n uint64) {
 		for i := range f.replies {
 			w.handleReply(p, &f.replies[i])
 		}
-		l.pending[done] = pendingFlush{}
+		l.pending[done] = pendingBatch{}
 		done++
 	}
 	l.pending = l.pending[done:]
@@ -416,7 +416,7 @@ func (w *world) fsyncTime(p *process) time.Duration {
 	return d
 }
 
-// fsyncDone completes an fsync, and tells the loops which of their flushes are durable.
+// fsyncDone completes an fsync, and tells the loops which of their batches are durable.
 func (w *world) fsyncDone(p *process, number uint64) {
 	p.syncing = false
 	p.disk.Sync(number)
@@ -429,13 +429,13 @@ func (w *world) fsyncDone(p *process, number uint64) {
 		l := p.loop(index)
 		latest := uint64(0)
 		for _, f := range l.pending {
-			if f.batch > p.disk.Synced() {
+			if f.diskBatch > p.disk.Synced() {
 				break
 			}
-			latest = f.flush
+			latest = f.batch
 		}
 		if latest > 0 {
-			w.input(p, index, input{kind: inDurable, flush: latest})
+			w.input(p, index, input{kind: inDurable, batch: latest})
 		}
 	}
 	w.startFsync(p)

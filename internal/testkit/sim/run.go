@@ -359,7 +359,7 @@ func (w *world) printInput(p *process, l *loop, in *input) {
 		what = fmt.Sprintf("%v %s req %d context %v overwrite %v R=%d W=%d id %v blocking %v",
 			r.Op, r.Key, uint64(r.Req), r.Context, r.Options.Overwrite, r.Options.R, r.Options.W, r.Options.WriteID, r.Options.Repair == core.RepairBlocking)
 	case inDurable:
-		what = fmt.Sprint(in.flush)
+		what = fmt.Sprint(in.batch)
 	case inView:
 		what = fmt.Sprintf("%v %v", in.view.Stamp(), in.view.Budget)
 		if in.view.Space != nil {

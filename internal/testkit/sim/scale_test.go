@@ -169,7 +169,7 @@ func (s *swarm) step(n *swarmer, input func(core.Now)) {
 	}
 	n.out.Reset()
 	input(s.time(n))
-	flush := n.machine.Flush()
+	batch := n.machine.EndBatch()
 	sends, held := slices.Clone(n.out.Sends), slices.Clone(n.out.SendsHeld)
 	statuses := slices.Clone(n.out.Statuses)
 	if len(n.out.Writes) > 0 {
@@ -180,7 +180,7 @@ func (s *swarm) step(n *swarmer, input func(core.Now)) {
 			for i := range held {
 				s.send(n, &held[i])
 			}
-			n.machine.Durable(now, flush, &n.out)
+			n.machine.Durable(now, batch, &n.out)
 		})
 	}
 	if v := n.machine.View(); v != nil { // the answer of a shard that has nothing to copy

@@ -82,7 +82,7 @@ func (t *tracer) input(in *input) {
 		t.bytes(r.Key.Bytes())
 		t.bytes(r.Value)
 	case inDurable:
-		t.numbers(in.flush)
+		t.numbers(in.batch)
 	case inView:
 		stamp := in.view.Stamp()
 		t.numbers(stamp.Layout.Number, stamp.Layout.Digest, uint64(stamp.Phase), uint64(len(in.view.Peers)))

@@ -41,7 +41,7 @@ func (w *world) saveTrees(p *process) {
 		for more := true; more; {
 			l.out.Reset()
 			more = l.shard.Stop(&l.out)
-			l.machine.Flush()
+			l.machine.EndBatch()
 			if len(l.out.Writes) == 0 {
 				continue
 			}
