@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/backoff"
 	"github.com/dynamo-kv/dynamo/internal/breaker"
 	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/latency"
@@ -44,11 +45,10 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) service.Options
 	if n.Shards == 0 {
 		n.Shards = min(max(2, runtime.GOMAXPROCS(0)), core.MaxShards-1)
 	}
-	n.Partitions, n.N, n.R, n.W = c.Partitions, c.N, c.R, c.W
-	n.MinR, n.MinW, n.Each = c.MinR, c.MinW, c.Quorum == QuorumEach
-	n.Strict, n.MaxHintBytes = c.Quorum == QuorumStrict, uint64(c.MaxHintBytes)
-	n.RecordCacheBytes, n.RepairBytes = int(c.RecordCacheBytes), core.DefaultRepairBytes
-	n.PeerTimeout, n.GossipInterval = c.PeerTimeout, c.GossipInterval
+	n.Coordinator = c.coordinatorConfig()
+	n.Partitions, n.N = c.Partitions, c.N
+	n.MaxHintBytes, n.RecordCacheBytes = uint64(c.MaxHintBytes), int(c.RecordCacheBytes)
+	n.GossipInterval = c.GossipInterval
 	n.SuspectPhi, n.DeadPhi = c.SuspectPhi, c.DeadPhi
 	n.AntiEntropyInterval = c.AntiEntropyInterval
 	n.LayoutAuto, n.LayoutDelay, n.ForceServe, n.Spare = c.LayoutAuto, c.LayoutDelay, c.ForceServe, c.Spare
@@ -60,12 +60,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) service.Options
 			Failures: b.FailureThreshold, Reset: b.ResetTimeout, Probes: b.HalfOpenMaxRequests, Successes: b.SuccessThreshold,
 		}
 	}
-	if r := &c.Retry; r.Enabled {
-		n.Retry = backoff.Policy{Retries: r.MaxRetries, Base: r.InitialDelay, Factor: r.Multiplier, Max: r.MaxDelay, Jitter: r.Jitter}
-	}
-	s := &c.CoordinatorSelection
-	n.Select, n.ProbeShare, n.Latency = s.Enabled, s.ProbeShare, latency.Config{Size: s.Window, MaxAge: s.MaxAge}
-	n.ReadAll, n.ReadHedge = c.Read.Fanout == FanoutAll, c.Read.Hedge
+	n.Latency = latency.Config{Size: c.CoordinatorSelection.Window, MaxAge: c.CoordinatorSelection.MaxAge}
 	a := &c.Admission
 	n.Admit, n.Admission = a.Enabled, admission.SlotLimits{
 		Target: a.LatencyThreshold, MinSlots: a.MinSlots, MaxSlots: a.MaxSlots, Window: a.Window, BytesPerSecond: a.BytesPerSecond,
@@ -75,6 +70,19 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) service.Options
 		Full: space.Threshold{Bytes: uint64(c.Room.FullBytes), Share: c.Room.FullShare},
 	}
 	return o
+}
+
+// coordinatorConfig returns the settings of requests.
+func (c *Config) coordinatorConfig() coordinator.Config {
+	out := coordinator.Config{
+		R: c.R, W: c.W, MinR: c.MinR, MinW: c.MinW, Strict: c.Quorum == QuorumStrict, Each: c.Quorum == QuorumEach,
+		PeerTimeout: c.PeerTimeout, ReadAll: c.Read.Fanout == FanoutAll, ReadHedge: c.Read.Hedge,
+		Select: c.CoordinatorSelection.Enabled, ProbeShare: c.CoordinatorSelection.ProbeShare, RepairBytes: core.DefaultRepairBytes,
+	}
+	if r := &c.Retry; r.Enabled {
+		out.Retry = backoff.Policy{Retries: r.MaxRetries, Base: r.InitialDelay, Factor: r.Multiplier, Max: r.MaxDelay, Jitter: r.Jitter}
+	}
+	return out
 }
 
 // storageOptions returns the options of the node's storage.

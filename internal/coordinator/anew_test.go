@@ -14,7 +14,7 @@ import (
 
 // move gives the coordinator a view with these live layouts in this phase.
 func (b *bench) move(phase core.Phase, live ...*ring.Layout) {
-	b.setView(&core.View{Self: b.config.Self, Cluster: 1, Layouts: core.LayoutState{Live: live, Phase: phase}})
+	b.setView(&core.View{Self: b.shard.Self, Cluster: 1, Layouts: core.LayoutState{Live: live, Phase: phase}})
 }
 
 // A fallback answers a read with its hints only. After it has become an owner, it must be asked
@@ -69,7 +69,7 @@ func (b *bench) gained(n id.Node) (key core.Key, replaced id.Node, next *ring.La
 		key := core.NewKey(fmt.Append(nil, i))
 		p := old.At(key.Position())
 		for _, owner := range old.Owners(p) {
-			if next := without(b.t, old, owner); !old.Owns(b.config.Self, p) && !old.Owns(n, p) && next.Owns(n, p) {
+			if next := without(b.t, old, owner); !old.Owns(b.shard.Self, p) && !old.Owns(n, p) && next.Owns(n, p) {
 				return key, owner, next
 			}
 		}
@@ -183,7 +183,7 @@ func TestForwardKeepsItsStartAfterALayoutChange(t *testing.T) {
 // restart gives the coordinator a view with another layout in which all other nodes have
 // restarted. One of them is the fastest.
 func (b *bench) restart(next *ring.Layout, fastest id.Node) {
-	v := &core.View{Self: b.config.Self, Cluster: 1, Layouts: core.LayoutState{Live: []*ring.Layout{next}, Phase: core.PhaseDone}}
+	v := &core.View{Self: b.shard.Self, Cluster: 1, Layouts: core.LayoutState{Live: []*ring.Layout{next}, Phase: core.PhaseDone}}
 	for _, m := range next.Members() {
 		p := core.Peer{ID: m.ID, Addr: string(m.ID), Start: 2, Status: core.Alive, P99: 9 * ms}
 		if m.ID == fastest {
@@ -199,7 +199,7 @@ func (b *bench) restart(next *ring.Layout, fastest id.Node) {
 func (b *bench) overwriteDelete() (r core.Request, replaced id.Node, next *ring.Layout) {
 	b.t.Helper()
 	r = core.Request{Op: core.OpDelete, Options: core.Options{Overwrite: true, WriteID: version.WriteID{1}}}
-	r.Key, replaced, next = b.gained(b.config.Self)
+	r.Key, replaced, next = b.gained(b.shard.Self)
 	return r, replaced, next
 }
 

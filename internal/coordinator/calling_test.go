@@ -27,7 +27,7 @@ func (b *bench) open(nodes ...id.Node) {
 // peers returns the owners of a key except this node.
 func (b *bench) peers(key []byte) []id.Node {
 	l := b.Coordinator.view.ReadLayout()
-	return slices.DeleteFunc(slices.Clone(l.Owners(l.Partition(key))), func(n id.Node) bool { return n == b.config.Self })
+	return slices.DeleteFunc(slices.Clone(l.Owners(l.Partition(key))), func(n id.Node) bool { return n == b.shard.Self })
 }
 
 func TestOwnerWithOpenBreakerIsReplacedAtOnce(t *testing.T) {
@@ -200,7 +200,7 @@ func TestNoRetryWhenTheBreakerOpens(t *testing.T) {
 func TestReadAsksOwnersWithOpenBreakersLast(t *testing.T) {
 	for _, quorum := range []core.Quorum{core.QuorumSloppy, core.QuorumStrict} {
 		b := newBench(t, "a", 3)
-		b.configure(func(c *Config) { c.Reads.All = true })
+		b.configure(func(c *Config) { c.ReadAll = true })
 		b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true)), Options: core.Options{Quorum: quorum}})
 		b.refuse(b.take("b"))
 		b.refuse(b.take("c"))
@@ -356,14 +356,14 @@ func TestRetryOff(t *testing.T) {
 func (b *bench) configure(change func(*Config)) {
 	view, config := b.Coordinator.view, b.config
 	change(&config)
-	b.Coordinator = New(config, b.replica)
+	b.Coordinator = New(config, b.shard, b.replica)
 	b.SetView(b.now, view, &b.out)
 	b.collect()
 }
 
 func TestReadFromAllOwners(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.configure(func(c *Config) { c.Reads.All = true })
+	b.configure(func(c *Config) { c.ReadAll = true })
 	key := b.key(true)
 	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
 	if got := b.targets(); len(got) != 2 {
@@ -383,7 +383,7 @@ func TestReadFromAllOwners(t *testing.T) {
 
 func TestHedgingOff(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.configure(func(c *Config) { c.Reads.Hedge = false })
+	b.configure(func(c *Config) { c.ReadHedge = false })
 	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
 	b.pass(b.config.PeerTimeout - ms)
 	if got := b.targets(); len(got) != 1 {
@@ -473,13 +473,13 @@ func TestUnknownLatenciesAreProbedMoreOften(t *testing.T) {
 
 func TestNoProbeWithoutAnUnaskedOwner(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.configure(func(c *Config) { c.ProbeShare, c.Reads.All = 1, true })
+	b.configure(func(c *Config) { c.ProbeShare, c.ReadAll = 1, true })
 	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
 	if len(b.sent) != 2 {
 		t.Errorf("asked %v; want no probe, because the read asks all owners", b.targets())
 	}
 	b.sent = nil
-	b.configure(func(c *Config) { c.Select, c.Reads.All = false, false })
+	b.configure(func(c *Config) { c.Select, c.ReadAll = false, false })
 	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
 	if len(b.sent) != 1 {
 		t.Errorf("asked %v; want no probe without selection by latency", b.targets())

@@ -69,42 +69,41 @@ type Hints interface {
 	RemoveHint(key core.Key, n id.Node, set version.Siblings, out *core.Out) bool
 }
 
-// Config of a Coordinator. Every field is needed.
+// Config has the settings of requests. They are the same for all shards of a node.
 type Config struct {
-	Self   id.Node
-	Start  uint64 // the random number of this start of the process
-	Shard  int
-	R, W   int  // as configured; lowered to the number of owners
-	Strict bool // as configured: only owners have votes
-	Each   bool // as configured: a quorum is needed in each datacentre
+	R, W   int  // lowered to the number of owners
+	Strict bool // the default of requests: only owners have votes
+	Each   bool // the default of requests: they need a strict quorum in each datacentre
 	// MinR and MinW are the votes with which a request succeeds if no more nodes can be reached; 0: it needs
 	// R or W. They do not apply to requests that choose their own quorum.
 	MinR, MinW  int
 	PeerTimeout time.Duration
-	Retry       backoff.Policy
-	Reads       Reads
+	Retry       backoff.Policy // of calls to peers; the zero value does not retry
+	ReadAll     bool           // a read asks all owners at once, where R of them would do
+	ReadHedge   bool           // a read asks one more owner when the others are slower than usual
 	// Select has the fastest known owner execute forwarded writes and answer reads. Without it
 	// the first of the preference list that is alive does.
 	Select bool
 	// ProbeShare is the share of requests beside which an owner that was not asked is read from
 	// as well, so that this node learns when it has become faster.
 	ProbeShare float64
-	Seed       uint64
-	// RepairBytes is the memory that read repair may use after the answers; 0: there is none.
+	// RepairBytes is the memory that read repair may use after the answers, in all shards together; 0: there is none.
 	RepairBytes uint64
-	// Slots has the background slots of the shard, for lists; nil: there is no limit.
-	Slots *admission.SlotPool
 }
 
-// Reads says which owners a read asks.
-type Reads struct {
-	All   bool // all at once, where R of them would do
-	Hedge bool // one more when the others are slower than usual
+// Shard says which shard a Coordinator belongs to.
+type Shard struct {
+	Self         id.Node
+	Start        uint64 // the random number of this start of the process
+	Seed         uint64
+	Index, Count int                 // of the shards of the node
+	Slots        *admission.SlotPool // for lists, which are background work; nil: there is no limit
 }
 
 // Coordinator runs the requests of one shard.
 type Coordinator struct {
 	config     Config
+	shard      Shard
 	local      Local
 	rng        *rand.Rand
 	caller     *peercall.Caller
@@ -137,21 +136,22 @@ type batchWait struct {
 }
 
 // New returns a coordinator without requests and without a view.
-func New(c Config, local Local) *Coordinator {
-	rng := core.Stream(c.Seed, "coordinator/"+strconv.Itoa(c.Shard))
+func New(c Config, s Shard, local Local) *Coordinator {
+	rng := core.Stream(s.Seed, "coordinator/"+strconv.Itoa(s.Index))
 	return &Coordinator{
 		config:   c,
+		shard:    s,
 		local:    local,
 		rng:      rng,
-		probes:   newProbes(&c),
+		probes:   probes{rng: core.Stream(s.Seed, "coordinator/probes/"+strconv.Itoa(s.Index))},
 		caller:   peercall.New(c.Retry, rng),
-		view:     &core.View{Self: c.Self},
+		view:     &core.View{Self: s.Self},
 		executed: newExecutions(),
 		clocks:   make(peerClocks),
 		queue:    newQueue(),
 		unagreed: newQueue(),
 		clock:    newOwnClock(),
-		lists:    newLists(c.Slots),
+		lists:    newLists(s.Slots),
 		limiter:  admission.NewRequestLimiter(c.PeerTimeout/fastShare, maxRequests+1),
 	}
 }
@@ -261,7 +261,7 @@ func (c *Coordinator) newRequest() *request {
 }
 
 func (c *Coordinator) reqID(i, generation uint32) core.ReqID {
-	return core.NewReqID(c.config.Shard, core.MachineCoordinator, i, generation)
+	return core.NewReqID(c.shard.Index, core.MachineCoordinator, i, generation)
 }
 
 // find returns the running request with this ID, or nil.
@@ -278,7 +278,7 @@ func (c *Coordinator) find(req core.ReqID) *request {
 // suspected.
 func (c *Coordinator) status(n id.Node) core.Status {
 	switch {
-	case n == c.config.Self:
+	case n == c.shard.Self:
 		return core.Alive
 	case c.caller.Open(n):
 		return core.Dead

@@ -52,9 +52,8 @@ func newBench(t *testing.T, self id.Node, nodes int) *bench {
 	b.replica = replica.New(replica.Config{Self: self, Start: 1, Shard: 0, Shards: 1, MaxHintBytes: benchHints}, b.store)
 	b.replica.OpenHints(benchPartitions, &b.out)
 	b.Coordinator = New(Config{
-		Self: self, Start: 1, R: 2, W: 2, PeerTimeout: 300 * ms, Retry: backoff.Default(),
-		Reads: Reads{Hedge: true}, Select: true, Seed: 1,
-	}, b.replica)
+		R: 2, W: 2, PeerTimeout: 300 * ms, Retry: backoff.Default(), ReadHedge: true, Select: true,
+	}, Shard{Self: self, Start: 1, Seed: 1, Count: 1}, b.replica)
 	b.now = core.Now{Mono: time.Second, Wall: time.Hour}
 	b.view(layout(t, nodes))
 	return b
@@ -74,7 +73,7 @@ func layout(t *testing.T, nodes int) *ring.Layout {
 }
 
 func (b *bench) view(live ...*ring.Layout) {
-	v := &core.View{Self: b.config.Self, Cluster: 1, Layouts: core.LayoutState{Live: live, Phase: core.PhaseDone}}
+	v := &core.View{Self: b.shard.Self, Cluster: 1, Layouts: core.LayoutState{Live: live, Phase: core.PhaseDone}}
 	if len(live) > 1 {
 		v.Layouts.Phase = core.PhaseCopy
 	}
@@ -83,7 +82,7 @@ func (b *bench) view(live ...*ring.Layout) {
 
 func (b *bench) setView(v *core.View) {
 	for _, m := range v.Layouts.Live[len(v.Layouts.Live)-1].Members() {
-		if m.ID != b.config.Self {
+		if m.ID != b.shard.Self {
 			v.Peers = append(v.Peers, core.Peer{ID: m.ID, Addr: string(m.ID), Start: 1, Status: core.Alive})
 		}
 	}
@@ -96,7 +95,7 @@ func (b *bench) key(owned bool) []byte {
 	l := b.Coordinator.view.ReadLayout()
 	for i := range 1000 {
 		key := fmt.Appendf(nil, "key-%d", i)
-		if l.Owns(b.config.Self, l.Partition(key)) == owned {
+		if l.Owns(b.shard.Self, l.Partition(key)) == owned {
 			return key
 		}
 	}
@@ -521,7 +520,7 @@ func TestStaleRefusalWaitsForTheNextView(t *testing.T) {
 func TestNotReadyWithoutALayout(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key := b.key(true)
-	c := New(b.config, b.replica)
+	c := New(b.config, b.shard, b.replica)
 	c.Submit(b.now, &core.Request{Op: core.OpGet, Key: core.NewKey(key)}, &b.out)
 	b.collect()
 	if r := b.result(); r.Code != core.CodeNotReady {

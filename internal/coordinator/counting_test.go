@@ -15,7 +15,7 @@ import (
 // typesView installs a view in which all members know counters, sets and maps.
 func (b *bench) typesView(l *ring.Layout) {
 	b.setView(&core.View{
-		Self: b.config.Self, Cluster: 1, Agreed: core.FormatTypes,
+		Self: b.shard.Self, Cluster: 1, Agreed: core.FormatTypes,
 		Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone},
 	})
 }

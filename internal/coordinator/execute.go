@@ -110,7 +110,7 @@ func (e *executions) refuse(k executionKey, attempt uint32) {
 func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *core.Out) {
 	m := e.Msg.(*core.Forward)
 	c.executed.expire(now)
-	if m.Start != c.config.Start {
+	if m.Start != c.shard.Start {
 		c.refuse(now, e, core.RefusedStart, out)
 		return
 	}
@@ -148,7 +148,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, s
 	case l == nil:
 		return core.RefusedNotOwner
 	}
-	standsIn := !l.Owns(c.config.Self, l.At(m.Key.Position()))
+	standsIn := !l.Owns(c.shard.Self, l.At(m.Key.Position()))
 	switch {
 	case standsIn && (!m.Fallback || c.quorumKind(m.Options.Quorum) != core.QuorumSloppy):
 		return core.RefusedNotOwner

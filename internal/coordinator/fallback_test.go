@@ -29,7 +29,7 @@ func (b *bench) preference(key []byte) (owners, fallbacks []id.Node) {
 	p := l.Partition(key)
 	for _, n := range l.AppendPreference(nil, p, -1) {
 		switch {
-		case n == b.config.Self:
+		case n == b.shard.Self:
 		case l.Owns(n, p):
 			owners = append(owners, n)
 		default:

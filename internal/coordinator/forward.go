@@ -64,7 +64,7 @@ type try struct {
 func (f *forwarding) begin(now core.Now, out *core.Out) {
 	f.turn(out)
 	for _, owner := range f.c.view.ReadLayout().Owners(f.partition) {
-		if owner == f.c.config.Self {
+		if owner == f.c.shard.Self {
 			continue // it has no disk space
 		}
 		p := f.add(peer{node: owner})
@@ -318,7 +318,7 @@ func (f *forwarding) relayout(core.Now, *core.Out) {}
 // itself, unless it is no member of the layout, leaves the cluster or lacks space. An overwrite goes to
 // the first fallback that is alive, so that overwrites in sequence meet there as well.
 func (f *forwarding) askFallback(now core.Now, out *core.Out) bool {
-	self := f.c.config.Self
+	self := f.c.shard.Self
 	l := f.c.view.ReadLayout()
 	here := l.Has(self) && !l.Owns(self, f.partition) && f.c.mayHint(f.Key, f.Value)
 	if f.Options.Overwrite || !here {
@@ -383,7 +383,7 @@ func (r *request) handOver(now core.Now, stored version.Clock, out *core.Out) {
 // first. If there are none, it returns the one with the fewest entries, fewer than this node has.
 func (r *request) steadier(clock version.Clock) []peer {
 	var add, none []peer
-	least, _ := entriesOf(clock, r.c.config.Self, 0)
+	least, _ := entriesOf(clock, r.c.shard.Self, 0)
 	for _, owner := range r.c.view.ReadLayout().Owners(r.partition) {
 		p, known := r.c.view.Peer(owner)
 		if !known || r.c.status(owner) != core.Alive || r.lacksRoom(owner) {

@@ -19,7 +19,7 @@ func (b *bench) forwardStale(m core.Forward, attempt uint32, stale bool) {
 	m.Attempt = attempt
 	l := b.Coordinator.view.ReadLayout()
 	b.Forward(b.now, &core.Envelope{
-		From: "e", To: b.config.Self, Req: 42, Partition: l.Partition(m.Key.Bytes()),
+		From: "e", To: b.shard.Self, Req: 42, Partition: l.Partition(m.Key.Bytes()),
 		Stamp: b.Coordinator.view.Stamp(), Deadline: b.now.Mono + 300*ms, Msg: &m,
 	}, stale, &b.out)
 	b.collect()

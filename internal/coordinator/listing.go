@@ -157,7 +157,7 @@ func (l *listing) begin(now core.Now, out *core.Out) {
 		return
 	}
 	for _, owner := range at.Owners(l.partition) {
-		if owner != c.config.Self {
+		if owner != c.shard.Self {
 			l.add(peer{node: owner})
 		}
 	}

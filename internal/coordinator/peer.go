@@ -105,7 +105,7 @@ func (r *request) partOf(n id.Node, m core.Message) *peer {
 
 // stateOf returns how far the part of an owner is, this node included.
 func (r *request) stateOf(n id.Node) state {
-	if n == r.c.config.Self {
+	if n == r.c.shard.Self {
 		return r.local
 	}
 	if p := r.owner(n); p != nil {
@@ -152,7 +152,7 @@ func (r *request) ask(now core.Now, p *peer, out *core.Out) {
 	p.state, p.sent = asked, now.Mono
 	p.due = r.answerDue(now, p, bytes)
 	e := core.Envelope{
-		From: c.config.Self, To: p.node, Cluster: c.view.Cluster, Req: r.id, Start: c.config.Start,
+		From: c.shard.Self, To: p.node, Cluster: c.view.Cluster, Req: r.id, Start: c.shard.Start,
 		Partition: r.partition, Stamp: c.view.Stamp(), Deadline: r.Deadline, Trace: r.traceAsk(p, m), Msg: m,
 	}
 	if _, ok := m.(*core.Forward); ok {

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"math/rand/v2"
-	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
@@ -24,26 +23,21 @@ type probing struct{ *request }
 
 // probes decides when an owner is probed.
 type probes struct {
-	share float64
-	rng   *rand.Rand // of its own, so that other draws do not depend on it
-	open  int
-}
-
-func newProbes(c *Config) probes {
-	return probes{share: c.ProbeShare, rng: core.Stream(c.Seed, "coordinator/probes/"+strconv.Itoa(c.Shard))}
+	rng  *rand.Rand // of its own, so that other draws do not depend on it
+	open int
 }
 
 // probeBeside probes an owner that a request has not asked, in a share of the requests.
 func (c *Coordinator) probeBeside(now core.Now, r *request, out *core.Out) {
-	p := &c.probes
-	if !c.config.Select || p.share <= 0 || p.open >= maxProbes {
+	p, share := &c.probes, c.config.ProbeShare
+	if !c.config.Select || share <= 0 || p.open >= maxProbes {
 		return
 	}
 	draw := p.rng.Float64()
-	if draw >= max(p.share, unknownShare) {
+	if draw >= max(share, unknownShare) {
 		return
 	}
-	node, ok := r.drawProbed(draw >= p.share)
+	node, ok := r.drawProbed(draw >= share)
 	if !ok {
 		return
 	}

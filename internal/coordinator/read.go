@@ -45,7 +45,7 @@ func (r *reading) begin(now core.Now, out *core.Out) {
 	r.task, r.repeats, r.quorum, r.reads = r, true, r.Options.R, true
 	r.by = r.layouts()
 	r.listOwners(now, out)
-	if r.c.config.Reads.All || r.each || r.giveUp != core.Never {
+	if r.c.config.ReadAll || r.each || r.giveUp != core.Never {
 		r.askAll(now, out)
 	}
 	r.askMissing(now, out)
@@ -67,7 +67,7 @@ func (r *reading) listOwners(now core.Now, out *core.Out) {
 	r.release(out)
 	for _, l := range r.layouts() {
 		for _, owner := range l.Owners(r.partition) {
-			if owner != r.c.config.Self {
+			if owner != r.c.shard.Self {
 				r.add(peer{node: owner})
 			}
 		}
@@ -333,7 +333,7 @@ func (r *reading) nextOwner() *peer {
 
 // askFallback asks a fallback for its hints, which may be this node.
 func (r *reading) askFallback(now core.Now, owner, n id.Node, out *core.Out) {
-	if n == r.c.config.Self {
+	if n == r.c.shard.Self {
 		if r.list != nil {
 			r.list.readHere(true, out)
 			return
@@ -348,7 +348,7 @@ func (r *reading) askFallback(now core.Now, owner, n id.Node, out *core.Out) {
 // planHedge sets when one more owner is asked.
 func (r *reading) planHedge(now core.Now) {
 	r.hedge = core.Never
-	if r.nextIdle() == nil || !r.c.config.Reads.Hedge {
+	if r.nextIdle() == nil || !r.c.config.ReadHedge {
 		return
 	}
 	delay := minHedge

@@ -125,7 +125,7 @@ func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
 	m := e.Msg.(*core.Relay)
 	l := c.view.Layouts.Newest()
 	partition := l.At(m.Key.Position())
-	if !l.Owns(c.config.Self, partition) {
+	if !l.Owns(c.shard.Self, partition) {
 		c.refuse(now, e, core.RefusedNotOwner, out)
 		return
 	}
@@ -157,7 +157,7 @@ func (s *spreading) relayout(now core.Now, out *core.Out) {
 	}
 	for _, l := range live {
 		for _, owner := range l.Owners(s.partition) {
-			if owner == s.c.config.Self || s.owner(owner) != nil {
+			if owner == s.c.shard.Self || s.owner(owner) != nil {
 				continue
 			}
 			p := s.add(peer{node: owner})

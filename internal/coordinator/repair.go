@@ -96,12 +96,13 @@ func (r *repairing) begin(now core.Now, out *core.Out) {
 // owner. One read always may, however large its set is. Anti-entropy repairs the others.
 func (r *repairing) fits() bool {
 	c := r.c
-	if c.config.RepairBytes == 0 {
+	limit := c.config.RepairBytes / uint64(c.shard.Count)
+	if limit == 0 {
 		return false
 	}
 	need := uint64(len(r.peers)+1) * uint64(r.Key.Len()+r.read.merged.Size())
 	if c.repairs.open >= maxRepairs || c.background > maxBackground ||
-		c.repairs.held > 0 && c.repairs.held+need > c.config.RepairBytes {
+		c.repairs.held > 0 && c.repairs.held+need > limit {
 		c.counters.Limits[core.LimitRepairs]++
 		return false
 	}

@@ -137,7 +137,7 @@ func (r *request) begin(now core.Now, out *core.Out) {
 	r.c.full.expire(now.Mono)
 	l := r.c.view.ReadLayout()
 	r.partition = l.At(r.Key.Position())
-	owned := l.Owns(r.c.config.Self, r.partition)
+	owned := l.Owns(r.c.shard.Self, r.partition)
 	r.standsIn = r.standsIn && !owned
 	r.fallbacks.reset()
 	r.read.hedge, r.read.giveUp, r.read.ended = core.Never, core.Never, quorum.Pending
@@ -207,7 +207,7 @@ func (r *request) need(l *ring.Layout) int {
 
 // ownsRead reports whether this node owns the key in the layout that reads go by.
 func (r *request) ownsRead() bool {
-	return r.c.view.ReadLayout().Owns(r.c.config.Self, r.partition)
+	return r.c.view.ReadLayout().Owns(r.c.shard.Self, r.partition)
 }
 
 // awaitLocal notes the batch after which this node's own replica is durable: nearly always the

@@ -48,7 +48,7 @@ func TestSpansOfAPut(t *testing.T) {
 	if left[0].Trace.Span != first.Trace.Span || left[0].End-left[0].Begin != time.Millisecond {
 		t.Errorf("the span of the peer is %+v; its message had the span %x", left[0], first.Trace.Span)
 	}
-	left = b.spans(b.batch)
+	left = b.spans(b.commit)
 	if len(left) != 2 {
 		t.Fatalf("%d spans when the own copy is durable: %+v", len(left), left)
 	}
@@ -83,7 +83,7 @@ func TestSpansOfAPutWithASlowDisk(t *testing.T) {
 	if disk.End-disk.Begin != time.Millisecond {
 		t.Errorf("the span of the disk is %+v", disk)
 	}
-	if more := b.spans(b.batch); len(more) != 0 {
+	if more := b.spans(b.commit); len(more) != 0 {
 		t.Errorf("spans after the end: %+v", more)
 	}
 }

@@ -114,7 +114,7 @@ func (r *request) votedFor(l *ring.Layout, owner id.Node) state {
 // votesHere reports whether this node votes for an owner in l without being one: it has written
 // into its hints, or reads them, or has the key by another layout.
 func (r *request) votesHere(l *ring.Layout) bool {
-	return (r.local == done || r.local == asked) && !l.Owns(r.c.config.Self, r.partition)
+	return (r.local == done || r.local == asked) && !l.Owns(r.c.shard.Self, r.partition)
 }
 
 // mayVote returns how many fallbacks, up to most, may still vote in l.
@@ -195,7 +195,7 @@ func (r *request) votes() (verdict quorum.Verdict, worst quorum.Tally, byFallbac
 
 // mayStandIn reports whether a node can vote for an owner in a layout, and was not asked to.
 func (r *request) mayStandIn(live []*ring.Layout, n id.Node) bool {
-	if r.task == &r.write && n == r.c.config.Self {
+	if r.task == &r.write && n == r.c.shard.Self {
 		return false // it has the write
 	}
 	foreign := slices.ContainsFunc(live, func(l *ring.Layout) bool { return !l.Owns(n, r.partition) })

@@ -142,7 +142,7 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) {
 func (w *writing) relayout(now core.Now, out *core.Out) {
 	for _, l := range w.layouts() {
 		for _, owner := range l.Owners(w.partition) {
-			if owner == w.c.config.Self || w.owner(owner) != nil {
+			if owner == w.c.shard.Self || w.owner(owner) != nil {
 				continue
 			}
 			p := w.add(peer{node: owner})
@@ -280,7 +280,7 @@ func (w *writing) end(now core.Now, result core.Result, out *core.Out) {
 	for i, l := range live {
 		for _, owner := range l.Owners(w.partition) {
 			switch {
-			case owner == w.c.config.Self, i > 0 && live[0].Owns(owner, w.partition):
+			case owner == w.c.shard.Self, i > 0 && live[0].Owns(owner, w.partition):
 			case w.stateOf(owner) == done:
 				if w.c.local.HintsFor(w.Key, owner) {
 					w.c.local.RemoveHint(w.Key, owner, w.set, out)
@@ -292,7 +292,7 @@ func (w *writing) end(now core.Now, result core.Result, out *core.Out) {
 	}
 	switch {
 	case len(missed) == 0, bug.On(bug.NoMarkers):
-	case w.c.view.Leaving && !w.c.view.Layouts.Owns(w.c.config.Self, w.partition):
+	case w.c.view.Leaving && !w.c.view.Layouts.Owns(w.c.shard.Self, w.partition):
 		// This node gives its copy to all owners. It must not store anything else, because it may be stopped.
 	case !w.standsIn:
 		w.c.local.Mark(now, w.Key, missed, out)

@@ -82,8 +82,8 @@ type Write struct {
 // Out collects the effects of one batch of inputs. The event loop that owns it reuses its
 // slices, but not the memory that they point to.
 //
-// The shell carries out the effects in this order: it commits Writes as one atomic batch, the
-// batch. It sends Sends and Replies at once, and SendsHeld and RepliesHeld when this batch and
+// The shell carries out the effects in this order: it commits Writes as one atomic batch.
+// It sends Sends and Replies at once, and SendsHeld and RepliesHeld when this batch and
 // all earlier ones are durable.
 type Out struct {
 	Writes      []Write

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/node"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -13,11 +14,12 @@ import (
 func controlOptions(addr string, seeds ...string) node.Options {
 	return node.Options{
 		Self: "n1", Start: 7, Instance: 1, Addr: addr, Weight: 1, Seed: 3, Shards: 2,
-		Partitions: 8, N: 3, R: 2, W: 2,
-		PeerTimeout: 300 * time.Millisecond, GossipInterval: time.Second,
-		TombstoneTTL: time.Hour, TombstoneInterval: time.Minute,
+		Partitions: 8, N: 3,
+		GossipInterval: time.Second,
+		TombstoneTTL:   time.Hour, TombstoneInterval: time.Minute,
 		LayoutDelay: time.Second, LayoutAuto: true, Seeds: seeds,
 		Admit: true, Admission: admission.DefaultLimits(),
+		Coordinator: coordinator.Config{R: 2, W: 2, PeerTimeout: 300 * time.Millisecond},
 	}
 }
 

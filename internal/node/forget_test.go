@@ -12,7 +12,7 @@ import (
 func newSingleNode(t *testing.T) *testShard {
 	t.Helper()
 	o := controlOptions("a:1")
-	o.N, o.R, o.W = 1, 1, 1
+	o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1
 	return newTestShard(o, newLayout(t, "n1"))
 }
 

@@ -48,7 +48,7 @@ type fullNode struct {
 func newFullNode(t *testing.T) *fullNode {
 	t.Helper()
 	o := controlOptions("a:1")
-	o.Self, o.Shards, o.W, o.MaxHintBytes = "a", 1, 1, 1<<20
+	o.Self, o.Shards, o.Coordinator.W, o.MaxHintBytes = "a", 1, 1, 1<<20
 	setThresholds(&o)
 	p := &fullNode{testShard: newTestShard(o, newLayout(t, "a", "b", "c")), asked: make(map[id.Node]core.Envelope)}
 	var err error

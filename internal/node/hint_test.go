@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/node"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
@@ -14,7 +15,8 @@ import (
 func newFallback(t *testing.T, hintBytes uint64) *testShard {
 	t.Helper()
 	return newTestShard(node.Options{
-		Self: "f", Start: 1, N: 3, R: 2, W: 2, PeerTimeout: time.Second, MaxHintBytes: hintBytes,
+		Self: "f", Start: 1, N: 3, MaxHintBytes: hintBytes,
+		Coordinator: coordinator.Config{R: 2, W: 2, PeerTimeout: time.Second},
 	}, newLayout(t, "a", "b", "c"))
 }
 
@@ -91,7 +93,7 @@ func TestInspectHint(t *testing.T) {
 }
 
 func TestInspectHintWithoutLayout(t *testing.T) {
-	s := node.NewShard(node.Options{Self: "f", Start: 1, Shards: 1, N: 3, R: 2, W: 2}, 0, coretest.NewStore())
+	s := node.NewShard(node.Options{Self: "f", Start: 1, Shards: 1, N: 3, Coordinator: coordinator.Config{R: 2, W: 2}}, 0, coretest.NewStore())
 	var out core.Out
 	s.Submit(core.Now{}, &core.Request{Req: 1, Op: core.OpInspectHint, Key: core.NewKey("k")}, &out)
 	if len(out.Replies) != 1 || out.Replies[0].Result.Code != core.CodeNotReady {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/node"
 )
@@ -11,8 +12,9 @@ import (
 // A node answers a list when its keys are durable, and only for the envelope's partition and layout.
 func TestListIsAnsweredWhenDurable(t *testing.T) {
 	s := newTestShard(node.Options{
-		Self: "b", Start: 1, N: 3, R: 2, W: 2, PeerTimeout: time.Second, AntiEntropyInterval: time.Minute,
+		Self: "b", Start: 1, N: 3, AntiEntropyInterval: time.Minute,
 		TombstoneTTL: time.Hour, TombstoneInterval: time.Minute,
+		Coordinator: coordinator.Config{R: 2, W: 2, PeerTimeout: time.Second},
 	}, newLayout(t, "a", "b", "c"))
 	list := &core.List{ListOptions: core.ListOptions{}.Bounded()}
 	s.deliver("a", []byte("k"), &core.Apply{Key: core.NewKey("k"), Set: someSet("v")})

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
-	"github.com/dynamo-kv/dynamo/internal/backoff"
 	"github.com/dynamo-kv/dynamo/internal/breaker"
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/latency"
@@ -28,18 +28,13 @@ type Options struct {
 	Seed       uint64 // of all random numbers
 	Shards     int    // at least 1 and at most core.MaxShards−1; Control has the last number
 
-	Partitions       int // used when this node forms a cluster
-	N, R, W          int
-	Strict           bool   // the default of requests; a strict quorum counts only owners
-	Each             bool   // the default of requests; they need a strict quorum in each datacentre
-	MinR, MinW       int    // votes that are enough if no more nodes can be reached; 0: R and W
+	// Coordinator has the settings of requests. The other machines use its R, W and Retry too.
+	Coordinator coordinator.Config
+
+	Partitions, N    int    // used when this node forms a cluster
 	MaxHintBytes     uint64 // limit of stored hints, for all shards together
 	RecordCacheBytes int    // size of the record cache, for all shards together; 0: no cache
-	// RepairBytes limits the memory for read repairs that follow an answer, for all shards together. If
-	// it is 0, there are none.
-	RepairBytes uint64
 
-	PeerTimeout    time.Duration
 	GossipInterval time.Duration
 	SuspectPhi     float64       // 0: the default
 	DeadPhi        float64       // 0: the default
@@ -56,15 +51,7 @@ type Options struct {
 	Buckets []time.Duration // bounds of the histograms of durations; empty: no histograms
 
 	Breaker breaker.Config // of each peer; the zero value never opens
-	Retry   backoff.Policy // of calls to peers; the zero value does not retry
 	Latency latency.Config // of the latencies that are kept for each peer; the zero value is the default
-	// Select chooses the owners with the lowest latency for reads and forwards. ProbeShare is the share of
-	// requests that also read from another owner, to measure its latency.
-	Select     bool
-	ProbeShare float64
-	// ReadAll asks all owners of a key at the same time. ReadHedge asks one more if the first ones are
-	// slow.
-	ReadAll, ReadHedge bool
 
 	TombstoneTTL      time.Duration // minimum time between the two rounds before a tombstone is removed
 	TombstoneInterval time.Duration // between two searches of a partition for tombstones

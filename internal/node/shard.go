@@ -40,19 +40,15 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 	}, store)
 	s := &Shard{start: o.Start, view: &core.View{Self: o.Self}, replica: r, load: load{shard: index, reportedAt: -loadInterval}}
 	pool := &s.load.pool
-	s.coordinator = coordinator.New(coordinator.Config{
-		Self: o.Self, Start: o.Start, Shard: index, R: o.R, W: o.W, Strict: o.Strict, Each: o.Each, MinR: o.MinR, MinW: o.MinW,
-		PeerTimeout: o.PeerTimeout, Retry: o.Retry, Seed: o.Seed,
-		Reads:  coordinator.Reads{All: o.ReadAll, Hedge: o.ReadHedge},
-		Select: o.Select, ProbeShare: o.ProbeShare,
-		RepairBytes: o.RepairBytes / uint64(o.Shards), Slots: pool,
+	s.coordinator = coordinator.New(o.Coordinator, coordinator.Shard{
+		Self: o.Self, Start: o.Start, Seed: o.Seed, Index: index, Count: o.Shards, Slots: pool,
 	}, r)
 	s.handoff = handoff.New(handoff.Config{
-		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, R: o.R, W: o.W, Seed: o.Seed,
+		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, R: o.Coordinator.R, W: o.Coordinator.W, Seed: o.Seed,
 	}, r, pool)
 	s.antientropy = antientropy.New(antientropy.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Interval: o.AntiEntropyInterval,
-		Retry: o.Retry, Seed: o.Seed, Buckets: o.Buckets,
+		Retry: o.Coordinator.Retry, Seed: o.Seed, Buckets: o.Buckets,
 	}, r, pool)
 	s.forget = forget.New(forget.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards,

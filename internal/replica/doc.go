@@ -41,7 +41,7 @@
 //
 // # Durability
 //
-// Most methods that return or change data also return a batch: the number of the batch
+// Most methods that return or change data also return the number of the batch
 // after which this data is durable, or 0 if it already is. An acknowledgement that
 // promises durability must wait for it, and so must a read. Even an Apply that changes
 // nothing may have found data that a crash would still remove (scenarios

@@ -33,7 +33,7 @@ func benchmarkWrite(b *testing.B, size int) {
 	for i := range 3 {
 		set, _ = set.Put(set.Clock, peerActor(id.Node(fmt.Sprint("node-", i)), 1<<60), version.Write{Data: make([]byte, size)})
 	}
-	batch := func() {
+	commit := func() {
 		out.Reset()
 		r.Durable(r.EndBatch())
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/node"
@@ -118,9 +119,10 @@ func alone(b *testing.B) *runtime.Runtime {
 			return memnet.New(1).Transport(string(name(0)), h, mono)
 		},
 		Node: node.Options{
-			Self: name(0), Start: 1, Instance: 1, Addr: string(name(0)), Weight: 1, Shards: 1, Partitions: 1, N: 1, R: 1, W: 1,
-			MaxHintBytes: 1 << 20, PeerTimeout: time.Second, GossipInterval: time.Minute, LayoutAuto: true,
+			Self: name(0), Start: 1, Instance: 1, Addr: string(name(0)), Weight: 1, Shards: 1, Partitions: 1, N: 1,
+			MaxHintBytes: 1 << 20, GossipInterval: time.Minute, LayoutAuto: true,
 			TombstoneTTL: id.MinTombstoneTTL, TombstoneInterval: time.Minute,
+			Coordinator: coordinator.Config{R: 1, W: 1, PeerTimeout: time.Second},
 		},
 	})
 	if err != nil {

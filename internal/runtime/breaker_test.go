@@ -21,7 +21,7 @@ func TestBreakerSkipsASilentPeer(t *testing.T) {
 	for _, on := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			c := tunedCluster(t, 3, nil, func(o *node.Options) {
-				if o.Select = false; !on {
+				if o.Coordinator.Select = false; !on {
 					o.Breaker = breaker.Config{}
 				}
 			})

@@ -143,22 +143,24 @@ func TestFiguresOfSlowNode(t *testing.T) {
 	}
 	const ms = time.Millisecond
 	for _, c := range []strategy{
-		{"in the order of the preference list", func(o *node.Options) { o.Select, o.ReadHedge = false, false }, 50 * ms, 0},
-		{"the same, hedged", func(o *node.Options) { o.Select = false }, 8 * ms, 0},
-		{"all owners at once", func(o *node.Options) { o.Select, o.ReadHedge, o.ReadAll = false, false, true }, 0, 8 * ms},
-		{"the fastest first", func(o *node.Options) { o.ReadHedge, o.ProbeShare = false, 0.01 }, 0, 8 * ms},
-		{"the fastest first, hedged", func(o *node.Options) { o.ProbeShare = 0.01 }, 0, 8 * ms},
+		{"in the order of the preference list", func(o *node.Options) { o.Coordinator.Select, o.Coordinator.ReadHedge = false, false }, 50 * ms, 0},
+		{"the same, hedged", func(o *node.Options) { o.Coordinator.Select = false }, 8 * ms, 0},
+		{"all owners at once", func(o *node.Options) {
+			o.Coordinator.Select, o.Coordinator.ReadHedge, o.Coordinator.ReadAll = false, false, true
+		}, 0, 8 * ms},
+		{"the fastest first", func(o *node.Options) { o.Coordinator.ReadHedge, o.Coordinator.ProbeShare = false, 0.01 }, 0, 8 * ms},
+		{"the fastest first, hedged", func(o *node.Options) { o.Coordinator.ProbeShare = 0.01 }, 0, 8 * ms},
 	} {
 		c.gets(t, "get, one node 50 ms away", 2, late)
 	}
 	for _, c := range []strategy{
-		{"in the order of the preference list", func(o *node.Options) { o.Select = false }, 50 * ms, 0},
-		{"the fastest first", func(o *node.Options) { o.ProbeShare = 0.01 }, 0, 12 * ms},
+		{"in the order of the preference list", func(o *node.Options) { o.Coordinator.Select = false }, 50 * ms, 0},
+		{"the fastest first", func(o *node.Options) { o.Coordinator.ProbeShare = 0.01 }, 0, 12 * ms},
 	} {
 		tune := c.tune
 		c.tune = func(o *node.Options) {
 			tune(o)
-			o.N, o.R, o.W = 2, 1, 1
+			o.N, o.Coordinator.R, o.Coordinator.W = 2, 1, 1
 		}
 		c.inCluster(t, late, func(cl *cluster) {
 			put := func(i int) {
@@ -198,9 +200,9 @@ func TestFiguresOfPauses(t *testing.T) {
 	}
 	const ms = time.Millisecond
 	for _, c := range []strategy{
-		{"the fastest first", func(o *node.Options) { o.ReadHedge = false }, 15 * ms, 0},
+		{"the fastest first", func(o *node.Options) { o.Coordinator.ReadHedge = false }, 15 * ms, 0},
 		{"the fastest first, hedged", func(*node.Options) {}, 0, 10 * ms},
-		{"all owners at once", func(o *node.Options) { o.ReadAll = true }, 0, 5 * ms},
+		{"all owners at once", func(o *node.Options) { o.Coordinator.ReadAll = true }, 0, 5 * ms},
 	} {
 		c.gets(t, "get, two nodes pause", 1, extra)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/node"
@@ -57,9 +58,10 @@ func TestDamageReachesItsShard(t *testing.T) {
 			},
 			Node: node.Options{
 				Self: "n1", Start: 1, Instance: 1, Addr: "n1", Weight: 1,
-				Shards: 4, Partitions: 32, N: 1, R: 1, W: 1, MaxHintBytes: 1 << 20, PeerTimeout: time.Second,
+				Shards: 4, Partitions: 32, N: 1, MaxHintBytes: 1 << 20,
 				GossipInterval: time.Second, LayoutDelay: time.Second, LayoutAuto: true,
 				TombstoneTTL: id.MinTombstoneTTL, TombstoneInterval: time.Minute,
+				Coordinator: coordinator.Config{R: 1, W: 1, PeerTimeout: time.Second},
 			},
 		})
 		if err != nil {

@@ -20,7 +20,7 @@ func TestDrain(t *testing.T) {
 			slow.Engine = e.(*memory.Engine)
 			return slow
 		}
-		c := tunedCluster(t, 1, wrap, func(o *node.Options) { o.N, o.R, o.W = 1, 1, 1 })
+		c := tunedCluster(t, 1, wrap, func(o *node.Options) { o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1 })
 		n := c.nodes[0]
 		put := &core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}
 		slow.hold()

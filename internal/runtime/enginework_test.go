@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/backoff"
 	"github.com/dynamo-kv/dynamo/internal/breaker"
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/node"
@@ -35,13 +36,14 @@ func engineWork(t *testing.T, w *runtime.EngineWork, admit bool) *runtime.Runtim
 		},
 		Node: node.Options{
 			Self: "n1", Start: 1, Instance: 1, Addr: "n1", Weight: 1,
-			Shards: 4, Partitions: 32, N: 1, R: 1, W: 1, MaxHintBytes: 1 << 20, PeerTimeout: time.Second,
+			Shards: 4, Partitions: 32, N: 1, MaxHintBytes: 1 << 20,
 			GossipInterval: time.Second, LayoutDelay: time.Second, LayoutAuto: true,
 			TombstoneTTL: id.MinTombstoneTTL, TombstoneInterval: time.Minute,
 			Admit: admit, Admission: admission.SlotLimits{
 				Target: 100 * time.Millisecond, MinSlots: 1, MaxSlots: 8, Window: 100, BytesPerSecond: 8 << 20,
 			},
-			Breaker: breaker.Default(), Retry: backoff.Default(),
+			Breaker:     breaker.Default(),
+			Coordinator: coordinator.Config{R: 1, W: 1, PeerTimeout: time.Second, Retry: backoff.Default()},
 		},
 	})
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/backoff"
 	"github.com/dynamo-kv/dynamo/internal/breaker"
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/metrics"
@@ -135,13 +136,15 @@ func (w *watched) start(i int, seed string) {
 			return filter{n.transport, w.lost}, err
 		},
 		Node: node.Options{
-			Admit: true, Admission: admission.DefaultLimits(), Breaker: breakers, Retry: backoff.Default(),
-			Select: true, ProbeShare: 1, ReadHedge: true,
+			Admit: true, Admission: admission.DefaultLimits(), Breaker: breakers,
 			Self: name(i), Start: n.starts<<8 + uint64(i+1), Instance: n.disks<<8 + uint64(i+1), Addr: string(name(i)), Weight: 1, Seed: n.starts,
-			Shards: 2, Partitions: 32, N: 3, R: 2, W: 2, MaxHintBytes: 1 << 20, RecordCacheBytes: 1 << 20, PeerTimeout: 300 * time.Millisecond,
-			RepairBytes:    2, // one byte for each shard, so that only one read at a time can repair
+			Shards: 2, Partitions: 32, N: 3, MaxHintBytes: 1 << 20, RecordCacheBytes: 1 << 20,
 			GossipInterval: time.Second, LayoutDelay: time.Second, LayoutAuto: true, AntiEntropyInterval: compareEach,
 			TombstoneTTL: id.MinTombstoneTTL, TombstoneInterval: time.Minute, Buckets: metrics.DefaultBuckets(),
+			Coordinator: coordinator.Config{
+				Retry: backoff.Default(), Select: true, ProbeShare: 1, ReadHedge: true, R: 2, W: 2, PeerTimeout: 300 * time.Millisecond,
+				RepairBytes: 2, // one byte for each shard, so that only one read at a time can repair
+			},
 		},
 	}
 	if name(i) != id.Node(seed) {

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/backoff"
 	"github.com/dynamo-kv/dynamo/internal/breaker"
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/node"
@@ -113,12 +114,15 @@ func (c *cluster) add(i int, wrap func(runtime.Engine) runtime.Engine) {
 		},
 		Node: node.Options{
 			Self: name(i), Start: uint64(i + 1), Instance: uint64(i + 1), Addr: string(name(i)), Weight: 1, Seed: uint64(i),
-			Shards: 4, Partitions: 32, N: 3, R: 2, W: 2, MaxHintBytes: 1 << 20, PeerTimeout: 300 * time.Millisecond,
+			Shards: 4, Partitions: 32, N: 3, MaxHintBytes: 1 << 20,
 			GossipInterval: time.Second, LayoutDelay: time.Second, LayoutAuto: true,
 			TombstoneTTL: id.MinTombstoneTTL, TombstoneInterval: time.Minute,
 			Buckets: c.buckets,
 			Admit:   true, Admission: admission.DefaultLimits(),
-			Breaker: breaker.Default(), Retry: backoff.Default(), Select: true, ReadHedge: true,
+			Breaker: breaker.Default(),
+			Coordinator: coordinator.Config{
+				R: 2, W: 2, PeerTimeout: 300 * time.Millisecond, Retry: backoff.Default(), Select: true, ReadHedge: true,
+			},
 		},
 	}
 	if i == 0 {

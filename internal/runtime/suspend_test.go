@@ -40,7 +40,7 @@ func newClocked(t *testing.T, nodes int, engine func(runtime.Engine) runtime.Eng
 	machine := &machineClocks{began: time.Now()}
 	c := &cluster{t: t, network: memnet.New(1), machine: machine}
 	if nodes == 1 {
-		c.tune = func(o *node.Options) { o.N, o.R, o.W = 1, 1, 1 }
+		c.tune = func(o *node.Options) { o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1 }
 	}
 	c.form(nodes, engine)
 	return c, machine

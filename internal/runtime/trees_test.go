@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/node"
@@ -55,10 +56,11 @@ func (m *member) start(t *testing.T, network *memnet.Network, i int) {
 		},
 		Node: node.Options{
 			Self: name(i), Start: m.starts<<8 + uint64(i), Instance: m.wiped<<8 + uint64(i+1), Addr: string(name(i)), Weight: 1, Seed: m.starts,
-			Shards: 4, Partitions: 32, N: 3, R: 2, W: 2, PeerTimeout: 300 * time.Millisecond,
+			Shards: 4, Partitions: 32, N: 3,
 			GossipInterval: time.Second, LayoutDelay: time.Second, LayoutAuto: true, AntiEntropyInterval: compareEach,
 			TombstoneTTL: id.MinTombstoneTTL, TombstoneInterval: time.Hour,
 			Admit: true, Admission: admission.DefaultLimits(),
+			Coordinator: coordinator.Config{R: 2, W: 2, PeerTimeout: 300 * time.Millisecond},
 		},
 	}
 	if i > 0 {

@@ -39,9 +39,9 @@ func (p *Plan) drawCalls(rng *rand.Rand) {
 
 // apply sets the options of a node.
 func (c *CallOptions) apply(o *node.Options) {
-	o.Breaker, o.Retry = c.Breaker, c.Retry
-	o.Select, o.ProbeShare = c.Select, c.ProbeShare
-	o.ReadAll, o.ReadHedge = c.ReadAll, c.ReadHedge
+	o.Breaker, o.Coordinator.Retry = c.Breaker, c.Retry
+	o.Coordinator.Select, o.Coordinator.ProbeShare = c.Select, c.ProbeShare
+	o.Coordinator.ReadAll, o.Coordinator.ReadHedge = c.ReadAll, c.ReadHedge
 }
 
 // BreakerStats counts the changes of breakers.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/node"
@@ -179,15 +180,18 @@ func (w *world) options(p *process) node.Options {
 	o := node.Options{
 		Self: p.id, Start: rng.Uint64() | 1, Instance: p.instance, Addr: p.addr,
 		Zone: w.plan.Zones[p.index], Datacentre: w.plan.datacentreOf(p.index), Weight: p.weight, Seed: rng.Uint64(), Shards: w.plan.Shards,
-		Partitions: w.plan.Partitions, N: w.plan.N, R: w.plan.R, W: w.plan.W,
-		MinR: w.plan.MinR, MinW: w.plan.MinW,
-		Strict: w.plan.Strict, MaxHintBytes: w.plan.HintBytes, RepairBytes: w.plan.RepairBytes,
+		Partitions: w.plan.Partitions, N: w.plan.N,
+		MaxHintBytes:     w.plan.HintBytes,
 		RecordCacheBytes: recordCache * w.plan.Shards,
-		PeerTimeout:      w.plan.PeerTimeout, GossipInterval: w.plan.Gossip,
-		LayoutDelay: w.plan.LayoutDelay, LayoutAuto: true,
+		GossipInterval:   w.plan.Gossip,
+		LayoutDelay:      w.plan.LayoutDelay, LayoutAuto: true,
 		AntiEntropyInterval: w.plan.AntiEntropy,
 		TombstoneTTL:        w.plan.TTL, TombstoneInterval: w.plan.ReapInterval,
 		Admit: w.plan.LimitBackground, Admission: w.plan.Admission,
+		Coordinator: coordinator.Config{
+			R: w.plan.R, W: w.plan.W, MinR: w.plan.MinR, MinW: w.plan.MinW, Strict: w.plan.Strict, RepairBytes: w.plan.RepairBytes,
+			PeerTimeout: w.plan.PeerTimeout,
+		},
 	}
 	w.plan.Calls.apply(&o)
 	if p.index > 0 && w.plan.Seeds[p.index] == joinBySeeds {
