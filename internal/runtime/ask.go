@@ -98,7 +98,7 @@ func (r *Runtime) askOnce(ctx context.Context, from id.Node, key core.Key, m cor
 	if !key.IsZero() {
 		e.Partition = l.At(key.Position())
 	}
-	if !r.loop(e).put(e) {
+	if !r.loop(e).deliver(e) {
 		return nil, r.whyRefused()
 	}
 	select {

@@ -25,7 +25,7 @@ func TestDrain(t *testing.T) {
 		put := &core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}
 		slow.hold()
 		result := make(resultChannel, 1)
-		n.Begin(put, time.Minute, result)
+		n.Enqueue(put, time.Minute, result)
 		go n.Process()
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -130,16 +130,26 @@ func (l *loop) check(err error) {
 	}
 }
 
-// do queues f, which the loop calls between two steps. It reports whether it did.
-func (l *loop) do(f func(now core.Now, out *core.Out)) bool { return l.put(f) }
+// do queues f, which the loop calls between two steps, and wakes the loop. It reports whether it did.
+func (l *loop) do(f func(now core.Now, out *core.Out)) bool { return l.wakeIf(l.queue.addCall(f)) }
 
-// put queues an input and wakes the loop. It reports whether the queue has accepted the input.
-func (l *loop) put(in any) bool {
-	ok := l.queue.put(in)
-	if ok {
+// submit is do for a client's request.
+func (l *loop) submit(q *core.Request) bool { return l.wakeIf(l.queue.addRequest(q)) }
+
+// deliver is do for a peer's message.
+func (l *loop) deliver(e *core.Envelope) bool { return l.wakeIf(l.queue.addMessage(e)) }
+
+// sendFailed returns a request that was not sent to the machine.
+func (l *loop) sendFailed(e core.Envelope) {
+	l.do(func(now core.Now, out *core.Out) { l.machine.SendFailed(now, &e, out) })
+}
+
+// wakeIf wakes the loop if the queue has accepted an input, and returns accepted.
+func (l *loop) wakeIf(accepted bool) bool {
+	if accepted {
 		l.wake()
 	}
-	return ok
+	return accepted
 }
 
 // wake wakes the loop's goroutine. It does nothing while a goroutine steps the loop, because
@@ -240,18 +250,15 @@ func (l *loop) step(now core.Now, out *core.Out) (n inputs) {
 	limit := node.MaxDrain - min(len(l.left.clients), minClients)
 	n.all = min(len(l.left.inputs), limit)
 	for i, in := range l.left.inputs[:n.all] {
-		l.left.inputs[i] = nil
-		switch in := in.(type) {
-		case *core.Envelope:
-			if !in.Reply {
-				n.peers++
-			}
-			l.machine.Deliver(now, in, out)
-		case *unsent:
-			l.machine.SendFailed(now, &in.Envelope, out)
-		case func(core.Now, *core.Out):
-			in(now, out)
+		l.left.inputs[i] = input{}
+		if in.message == nil {
+			in.call(now, out)
+			continue
 		}
+		if !in.message.Reply {
+			n.peers++
+		}
+		l.machine.Deliver(now, in.message, out)
 	}
 	l.left.inputs = l.left.inputs[n.all:]
 	n.clients = min(len(l.left.clients), limit-n.all+minClients)
@@ -338,15 +345,15 @@ func (l *loop) release() {
 	l.releaseSpans()
 }
 
-// send passes an envelope to the transport. A request that the transport does not accept comes
-// back as an unsent input.
+// send passes an envelope to the transport. A request that the transport does not accept returns
+// to the machine.
 func (l *loop) send(e *core.Envelope) {
 	to, ok := l.runtime.send(e)
 	if to != "" {
 		l.outbound.addPeer(to)
 	}
 	if !ok && !e.Reply {
-		l.put(&unsent{*e})
+		l.sendFailed(*e)
 	}
 }
 

@@ -23,17 +23,17 @@ func (r *Runtime) Deliver(e *core.Envelope) {
 	l := r.loop(e)
 	switch {
 	case l == r.control: // it runs on its own goroutine, because it may write to the log
-		r.deliver(e, l.put)
-	case !e.Reply && l.store.slow() && l.store.prefetch(core.KeyOf(e.Msg), func() { r.deliver(e, l.put) }):
+		r.deliver(e, l.deliver)
+	case !e.Reply && l.store.slow() && l.store.prefetch(core.KeyOf(e.Msg), func() { r.deliver(e, l.deliver) }):
 	default:
-		r.deliver(e, l.queue.put)
+		r.deliver(e, l.queue.addMessage)
 	}
 }
 
-// deliver passes an envelope to put, which adds it to the queue of its loop. It refuses a
+// deliver passes an envelope to add, which adds it to the queue of its loop. It refuses a
 // request that the queue does not accept.
-func (r *Runtime) deliver(e *core.Envelope, put func(any) bool) {
-	if !put(e) && !e.Reply {
+func (r *Runtime) deliver(e *core.Envelope, add func(*core.Envelope) bool) {
+	if !add(e) && !e.Reply {
 		r.refused.peers.Add(1)
 		r.refuse(e)
 	}
@@ -59,10 +59,10 @@ func (r *Runtime) refuse(e *core.Envelope) {
 func (r *Runtime) SendFailed(e *core.Envelope) {
 	switch e.Msg.(type) {
 	case *core.Gossip, *core.GossipReply, *core.Vote, *core.Voted:
-		r.control.put(&unsent{*e})
+		r.control.sendFailed(*e)
 	default:
 		if i := e.Req.Shard(); i < len(r.shards) {
-			r.shards[i].put(&unsent{*e})
+			r.shards[i].sendFailed(*e)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func (r *Runtime) send(e *core.Envelope) (to string, ok bool) {
 	}
 	if e.To == r.self {
 		own := *e
-		r.deliver(&own, r.loop(&own).put)
+		r.deliver(&own, r.loop(&own).deliver)
 		return "", true
 	}
 	e.Instance = r.instance

@@ -21,7 +21,7 @@ const (
 	slowDrain = 2 * time.Millisecond
 )
 
-// Process executes what Begin and Deliver have queued. Call it after one or more of them, even if the connection has
+// Process executes what Enqueue and Deliver have queued. Call it after one or more of them, even if the connection has
 // ended meanwhile. What has arrived together then shares a drain, a storage batch and the messages.
 //
 // The loops run on the caller's goroutine, as long as there is little to do. This saves waking others, which would be

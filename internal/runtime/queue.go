@@ -26,16 +26,13 @@ const (
 
 // queue has the inputs of a loop. Any goroutine may add inputs. The goroutine that steps the
 // loop takes them.
-//
-// An input is a *core.Request of a client, a *core.Envelope of a peer, an *unsent of this node,
-// or a func(core.Now, *core.Out), which the loop calls.
 type queue struct {
 	wake  chan struct{} // capacity 1; has an element if there may be inputs
 	fresh atomic.Bool   // inputs were added since the latest take; written with mu locked
 	full  atomic.Bool   // client requests are refused because too many wait; written with mu locked
 
 	mu       sync.Mutex // guards the fields below
-	inputs   []any      // all except client requests
+	inputs   []input    // all except client requests
 	clients  []*core.Request
 	limit    int    // client requests that may wait, at most maxClients
 	waiting  inputs // added and not stepped yet
@@ -49,46 +46,63 @@ type queue struct {
 // inputs counts inputs: all of them, client requests, and requests of peers.
 type inputs struct{ all, clients, peers int }
 
-// unsent is a request to a peer that was not sent.
-type unsent struct{ core.Envelope }
+// input is what a loop steps its machine with, except for client requests: a message, or else a call.
+type input struct {
+	message *core.Envelope
+	call    func(core.Now, *core.Out)
+}
 
 func newQueue() *queue { return &queue{wake: make(chan struct{}, 1), limit: maxClients} }
 
-// put adds an input. It returns false if the limit for this kind of input is reached, or if the
-// loop has ended.
-func (q *queue) put(in any) bool {
+// addRequest adds a client's request. It returns false if too many wait, or if the node stops.
+func (q *queue) addRequest(r *core.Request) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed || q.draining || q.waiting.clients >= q.limit {
+		return false
+	}
+	q.clients = append(q.clients, r)
+	if q.waiting.clients++; q.waiting.clients >= q.limit {
+		q.full.Store(true)
+	}
+	q.added()
+	return true
+}
+
+// addMessage adds a peer's message. It returns false if that is a request and too many wait, or if the loop has ended.
+func (q *queue) addMessage(e *core.Envelope) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed || !e.Reply && q.waiting.peers >= maxPeers {
+		return false
+	}
+	if !e.Reply {
+		q.waiting.peers++
+	}
+	q.inputs = append(q.inputs, input{message: e})
+	q.added()
+	return true
+}
+
+// addCall adds a function that the loop calls between two steps. It returns false if the loop has ended.
+func (q *queue) addCall(f func(core.Now, *core.Out)) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
 		return false
 	}
-	switch in := in.(type) {
-	case *core.Request:
-		if q.draining || q.waiting.clients >= q.limit {
-			return false
-		}
-		q.clients = append(q.clients, in)
-		q.waiting.clients++
-		if q.waiting.clients >= q.limit {
-			q.full.Store(true)
-		}
-	case *core.Envelope:
-		if !in.Reply {
-			if q.waiting.peers >= maxPeers {
-				return false
-			}
-			q.waiting.peers++
-		}
-		q.inputs = append(q.inputs, in)
-	default:
-		q.inputs = append(q.inputs, in)
-	}
-	q.waiting.all++
-	q.fresh.Store(true)
+	q.inputs = append(q.inputs, input{call: f})
+	q.added()
 	return true
 }
 
-// refuseClients makes put refuse client requests from now on.
+// added counts a new input. The caller holds q.mu.
+func (q *queue) added() {
+	q.waiting.all++
+	q.fresh.Store(true)
+}
+
+// refuseClients makes the queue refuse client requests from now on.
 func (q *queue) refuseClients() {
 	q.mu.Lock()
 	q.draining = true
@@ -123,7 +137,7 @@ func (q *queue) signal() {
 
 // lists has inputs that the loop has taken, or memory for new ones.
 type lists struct {
-	inputs  []any
+	inputs  []input
 	clients []*core.Request
 }
 
@@ -167,7 +181,7 @@ func (q *queue) length() inputs {
 	return q.waiting
 }
 
-// close makes put refuse everything. It returns the client requests that are still in the queue.
+// close makes the queue refuse everything. It returns the client requests that are still in the queue.
 func (q *queue) close() []*core.Request {
 	q.mu.Lock()
 	defer q.mu.Unlock()

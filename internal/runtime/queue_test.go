@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -27,8 +28,12 @@ func (r *recorder) Deliver(_ core.Now, e *core.Envelope, _ *core.Out) {
 		r.steps = append(r.steps, "peer")
 	}
 }
+
+func (r *recorder) SendFailed(_ core.Now, e *core.Envelope, _ *core.Out) {
+	r.steps = append(r.steps, fmt.Sprintf("unsent %d to %s", uint64(e.Req), e.To))
+}
 func (r *recorder) Next() (time.Duration, bool) { return 0, false }
-func (r *recorder) Flush() uint64               { return 0 }
+func (r *recorder) EndBatch() uint64            { return 0 }
 func (r *recorder) Capacity() int               { return r.capacity }
 
 // clients returns the number of client requests.
@@ -50,15 +55,15 @@ func newRecorder(capacity int) (*loop, *recorder) {
 func (l *loop) fill(t *testing.T, clients, requests, replies int) {
 	t.Helper()
 	for range clients {
-		if !l.queue.put(&core.Request{}) {
+		if !l.queue.addRequest(&core.Request{}) {
 			t.Fatal("a client's request is refused")
 		}
 	}
 	for range requests {
-		l.queue.put(&core.Envelope{})
+		l.queue.addMessage(&core.Envelope{})
 	}
 	for range replies {
-		l.queue.put(&core.Envelope{Reply: true})
+		l.queue.addMessage(&core.Envelope{Reply: true})
 	}
 }
 
@@ -92,7 +97,7 @@ func TestPeersGoBeforeClients(t *testing.T) {
 func TestQueuesAreBounded(t *testing.T) {
 	l, _ := newRecorder(10)
 	l.fill(t, maxClients, 0, 0)
-	if l.queue.put(&core.Request{}) {
+	if l.queue.addRequest(&core.Request{}) {
 		t.Error("more client requests wait than maxClients")
 	}
 	if !l.queue.full.Load() {
@@ -105,10 +110,10 @@ func TestQueuesAreBounded(t *testing.T) {
 		t.Error("the queue is empty and still shows that it is full")
 	}
 	l.fill(t, 10, maxPeers, 3*maxPeers)
-	if l.queue.put(&core.Request{}) {
+	if l.queue.addRequest(&core.Request{}) {
 		t.Error("more client requests wait than the machine has capacity for")
 	}
-	if l.queue.put(&core.Envelope{}) {
+	if l.queue.addMessage(&core.Envelope{}) {
 		t.Error("more requests of peers wait than maxPeers")
 	}
 }
@@ -205,17 +210,15 @@ func TestRedialFollowsTheMessages(t *testing.T) {
 // TestUnsentRequestsReturnToTheirLoop checks that a request returns to its loop if the transport
 // is full or the address of the node is unknown. A reply is dropped.
 func TestUnsentRequestsReturnToTheirLoop(t *testing.T) {
-	l, _ := newRecorder(maxClients)
+	l, r := newRecorder(maxClients)
 	l.runtime.transport = &sink{full: true}
 	l.runtime.view.Store(&core.View{Self: "n1", Peers: []core.Peer{{ID: "n2", Addr: "n2:1"}}})
 	for i, to := range []id.Node{"n2", "nobody"} {
 		l.send(&core.Envelope{From: "n1", To: to, Req: 7, Msg: &core.Read{}})
 		l.send(&core.Envelope{From: "n1", To: to, Req: 8, Reply: true, Msg: &core.ReadReply{}})
-		if len(l.queue.inputs) != i+1 {
-			t.Fatalf("%d inputs wait after messages to %s were not sent; want one for each request", len(l.queue.inputs), to)
-		}
-		if e, ok := l.queue.inputs[i].(*unsent); !ok || e.Req != 7 || e.To != to {
-			t.Errorf("%+v returns to the loop", l.queue.inputs[i])
+		l.drain(new(outbound))
+		if want := fmt.Sprint("unsent 7 to ", to); len(r.steps) != i+1 || r.steps[i] != want {
+			t.Fatalf("the steps are %q; want one for each request, the last one %q", r.steps, want)
 		}
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
-// Begin queues a client's request. The caller must call Process afterwards, and must not modify q any more. The
-// receiver gets the reply then or later, or before Begin returns if the request is refused.
-func (r *Runtime) Begin(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
+// Enqueue queues a client's request. The caller must call Process afterwards, and must not modify q any more. The
+// receiver gets the reply then or later, or before Enqueue returns if the request is refused.
+func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
 	q.To, q.Arrived = to, r.clock.mono()
 	q.Deadline = q.Arrived + timeout
 	if timeout <= 0 {
@@ -24,11 +24,11 @@ func (r *Runtime) Begin(q *core.Request, timeout time.Duration, to core.ResultRe
 	case code != core.CodeOK:
 		r.refuseRequest(q, code)
 	case shard.store.slow() && shard.store.prefetch(q.Key, func() {
-		if !shard.put(q) {
+		if !shard.submit(q) {
 			r.refuseRequest(q, r.whyRefused())
 		}
 	}):
-	case !shard.queue.put(q):
+	case !shard.queue.addRequest(q):
 		r.refuseRequest(q, r.whyRefused())
 	}
 }
@@ -96,7 +96,7 @@ func (r *Runtime) do(ctx context.Context, q *core.Request, timeout time.Duration
 	}
 	w := r.waiters.get()
 	q.Client = w
-	r.Begin(q, timeout, w)
+	r.Enqueue(q, timeout, w)
 	r.Process()
 	return r.await(ctx, w, q.Op)
 }
@@ -135,7 +135,7 @@ func (r *Runtime) Change(ctx context.Context, c *core.Change, timeout time.Durat
 func (r *Runtime) askControl(ctx context.Context, q *core.Request, timeout time.Duration) core.Reply {
 	w, now := r.waiters.get(), r.clock.mono()
 	q.To, q.Arrived, q.Deadline = w, now, now+timeout
-	if !r.control.put(q) {
+	if !r.control.submit(q) {
 		return core.Reply{Result: core.Result{Code: r.whyRefused()}}
 	}
 	select {

@@ -208,7 +208,7 @@ func (r *Runtime) report(out *core.Out) {
 		if slices.ContainsFunc(reports, isUrgent) {
 			r.control.do(in)
 		} else {
-			r.control.queue.put(in) // not urgent: Control processes it the next time it wakes
+			r.control.queue.addCall(in) // not urgent: Control processes it the next time it wakes
 		}
 	}
 	for i := range out.Shards {

@@ -63,7 +63,7 @@ func TestMessageFromBeforeASuspension(t *testing.T) {
 				n := c.nodes[0]
 				disk.hold() // this also blocks the loop of the key
 				put := make(resultChannel, 1)
-				n.Begin(&core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}, time.Minute, put)
+				n.Enqueue(&core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}, time.Minute, put)
 				go n.Process()
 				synctest.Wait()
 				answered := make(chan core.Code)
@@ -94,7 +94,7 @@ func TestRequestExpiresAfterASuspension(t *testing.T) {
 		c.network.Isolate("n1")
 		began := time.Now()
 		result := make(resultChannel, 1)
-		c.nodes[0].Begin(&core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true, W: 3}}, 50*time.Second, result)
+		c.nodes[0].Enqueue(&core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true, W: 3}}, 50*time.Second, result)
 		c.nodes[0].Process()
 		synctest.Wait()
 		machine.suspended.Add(int64(time.Hour))

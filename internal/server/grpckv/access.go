@@ -59,7 +59,7 @@ func (s *service) admit(ctx context.Context, path string, message any) error {
 	if err == nil {
 		return nil
 	}
-	s.end(s.begin(ctx)) // marks the connection as one of a client
+	s.markIdle(s.markBusy(ctx)) // marks the connection as one of a client
 	o, _ := incoming(ctx)
 	q := core.Request{Op: opOf(message)}
 	return s.fail(ctx, &o, &q, refusal(q.Op, err))

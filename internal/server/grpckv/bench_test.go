@@ -18,7 +18,9 @@ type instant struct {
 	reply core.Reply
 }
 
-func (f *instant) Begin(_ *core.Request, _ time.Duration, to core.ResultReceiver) { to.Take(&f.reply) }
+func (f *instant) Enqueue(_ *core.Request, _ time.Duration, to core.ResultReceiver) {
+	to.Take(&f.reply)
+}
 
 // nowhere is a connection that drops all messages. It reuses its memory.
 type nowhere struct{ out []byte }
@@ -58,7 +60,7 @@ func received(tb testing.TB, op core.Op, size int) (once func()) {
 	var d decoder
 	to := new(nowhere)
 	return func() {
-		if err := s.beginAll(s.ctx, &d, message); err != nil {
+		if err := s.acceptAll(s.ctx, &d, message); err != nil {
 			tb.Fatal(err)
 		}
 		if s.Next(to.Alloc, true) != frame.Written {

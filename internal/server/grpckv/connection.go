@@ -18,9 +18,9 @@ type Connections interface {
 	EndRequest(from net.Addr)
 }
 
-// begin reports that a request has started on the connection of a call. It returns the
-// argument for end.
-func (s *service) begin(ctx context.Context) net.Addr {
+// markBusy reports that a request has started on the connection of a call. It returns the
+// argument for markIdle.
+func (s *service) markBusy(ctx context.Context) net.Addr {
 	from, ok := peer.FromContext(ctx)
 	if s.connections == nil || !ok {
 		return nil
@@ -29,8 +29,8 @@ func (s *service) begin(ctx context.Context) net.Addr {
 	return from.Addr
 }
 
-// end reports that the request has ended.
-func (s *service) end(from net.Addr) {
+// markIdle reports that the request has ended.
+func (s *service) markIdle(from net.Addr) {
 	if from != nil {
 		s.connections.EndRequest(from)
 	}

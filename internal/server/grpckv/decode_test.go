@@ -136,7 +136,7 @@ func TestRequestsOutliveTheirMessage(t *testing.T) {
 	refused.GetPut().Quorum = 99
 	message := encoded(t, &dynamov1.Requests{Requests: []*dynamov1.Request{one, refused, get(3, "key"), put(4, large)}})
 	var d decoder
-	if err := session.beginAll(t.Context(), &d, message); err != nil {
+	if err := session.acceptAll(t.Context(), &d, message); err != nil {
 		t.Fatal(err)
 	}
 	for i := range message {

@@ -51,7 +51,7 @@ func (s *service) serveFrames(conn net.Conn) {
 	t := s.newSession(ctx, maxFramedReply, over.Conn, s.sessionOn(conn))
 	if s.connections != nil {
 		t.from = conn.RemoteAddr()
-		s.end(t.from) // the listener has counted a request, which was only the preface
+		s.markIdle(t.from) // the listener has counted a request, which was only the preface
 	}
 	s.open.add(t)
 	err := t.receive(ctx, over)

@@ -74,7 +74,7 @@ func (f *fake) Do(_ context.Context, q *core.Request, timeout time.Duration) cor
 
 func (f *fake) Process() {}
 
-func (f *fake) Begin(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
+func (f *fake) Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
 	f.mu.Lock()
 	r := f.take(q, timeout)
 	hold := f.holds

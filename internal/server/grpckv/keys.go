@@ -12,7 +12,7 @@ import (
 
 // Keys handles a unary call.
 func (s *service) Keys(ctx context.Context, m *dynamov1.KeysRequest) (*dynamov1.KeysReply, error) {
-	defer s.end(s.begin(ctx))
+	defer s.markIdle(s.markBusy(ctx))
 	o, traceparent := incoming(ctx)
 	q := core.Request{Op: core.OpList}
 	query, err := s.parseKeys(m)
@@ -61,9 +61,9 @@ func (s *service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.Ke
 	return &dynamov1.KeysReply{Keys: page.Keys, Cursor: []byte(page.Cursor)}, r, nil
 }
 
-// beginKeys starts a request for a page of keys in a goroutine of its own, which ends with ctx. Other
+// acceptKeys starts a request for a page of keys in a goroutine of its own, which ends with ctx. Other
 // requests need none, but they are much shorter.
-func (t *session) beginKeys(ctx context.Context, r *dynamov1.Request, m *dynamov1.KeysRequest) {
+func (t *session) acceptKeys(ctx context.Context, r *dynamov1.Request, m *dynamov1.KeysRequest) {
 	c := &call{session: t, id: r.Id, request: core.Request{Op: core.OpList}, requestInfo: infoOf(r.RequestId)}
 	q, err := t.service.parseKeys(m)
 	if err == nil {

@@ -167,7 +167,7 @@ func TestListsEndWithTheirSession(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var d decoder
 	message := requestsOf(t, &dynamov1.Request{Id: 1, Op: &dynamov1.Request_Keys{Keys: &dynamov1.KeysRequest{}}})
-	if err := session.beginAll(ctx, &d, message); err != nil {
+	if err := session.acceptAll(ctx, &d, message); err != nil {
 		t.Fatal(err)
 	}
 	<-begun

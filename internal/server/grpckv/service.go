@@ -25,9 +25,9 @@ type Backend interface {
 	Refuses(op core.Op, key core.Key) core.Code
 	// Status returns a snapshot that the caller may change.
 	Status() core.ClusterStatus
-	// Begin queues q, which Process executes like Do. It passes the reply to to, before it returns or later.
-	Begin(q *core.Request, timeout time.Duration, to core.ResultReceiver)
-	// Process executes what Begin has queued.
+	// Enqueue queues q, which Process executes like Do. It passes the reply to to, before it returns or later.
+	Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver)
+	// Process executes what Enqueue has queued.
 	Process()
 	// Changed returns a channel that is closed when the status may have changed.
 	Changed() <-chan struct{}
@@ -155,7 +155,7 @@ func (s *service) now() int64 {
 
 // do executes the request of a unary call. refused is the error of its parser, or nil.
 func (s *service) do(ctx context.Context, q *core.Request, refused error) (core.Result, error) {
-	defer s.end(s.begin(ctx))
+	defer s.markIdle(s.markBusy(ctx))
 	o, traceparent := incoming(ctx)
 	if refused != nil {
 		return core.Result{}, s.fail(ctx, &o, q, refusal(q.Op, refused))

@@ -94,8 +94,8 @@ func (s *service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dyna
 	defer cancel()
 	over := frame.NewStreamed(stream, cancel)
 	t := s.newSession(ctx, maxReply(ctx), over, s.sessionOf(ctx))
-	from := s.begin(ctx)
-	s.end(from) // from now on running decides whether the connection has a request
+	from := s.markBusy(ctx)
+	s.markIdle(from) // from now on running decides whether the connection has a request
 	t.from = from
 	err := t.receive(ctx, over)
 	if errors.Is(err, io.EOF) {
@@ -115,7 +115,7 @@ func (t *session) receive(ctx context.Context, over carrier) error {
 		if err != nil {
 			return err
 		}
-		err = t.beginAll(ctx, &d, message)
+		err = t.acceptAll(ctx, &d, message)
 		if err != nil || !over.More() {
 			t.service.backend.Process()
 		}
@@ -142,8 +142,8 @@ func (t *session) awaitAll(ctx context.Context) {
 	}
 }
 
-// beginAll starts the requests of one message.
-func (t *session) beginAll(ctx context.Context, d *decoder, message []byte) error {
+// acceptAll starts the requests of one message.
+func (t *session) acceptAll(ctx context.Context, d *decoder, message []byte) error {
 	defer d.clear()
 	requests, err := d.decode(message)
 	if err != nil {
@@ -160,7 +160,7 @@ func (t *session) beginAll(ctx context.Context, d *decoder, message []byte) erro
 		if !t.admit(ctx) {
 			return status.FromContextError(ctx.Err()).Err()
 		}
-		t.begin(ctx, r)
+		t.accept(ctx, r)
 	}
 	t.sender.Flush() // sends the replies to rejected requests
 	return nil
@@ -209,11 +209,11 @@ func (t *session) count(change int) {
 	}
 }
 
-// begin checks and starts one request. It does not keep references to the memory of the
+// accept checks and starts one request. It does not keep references to the memory of the
 // message.
-func (t *session) begin(ctx context.Context, r *dynamov1.Request) {
+func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	if op, ok := r.Op.(*dynamov1.Request_Keys); ok {
-		t.beginKeys(ctx, r, op.Keys)
+		t.acceptKeys(ctx, r, op.Keys)
 		return
 	}
 	var q core.Request
@@ -248,7 +248,7 @@ func (t *session) begin(ctx context.Context, r *dynamov1.Request) {
 	default:
 		c.request.Value = bytes.Clone(q.Value)
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
-		t.service.backend.Begin(&c.request, timeout, c)
+		t.service.backend.Enqueue(&c.request, timeout, c)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 
 // Topology handles a unary call.
 func (s *service) Topology(ctx context.Context, _ *dynamov1.TopologyRequest) (*dynamov1.TopologyReply, error) {
-	defer s.end(s.begin(ctx))
+	defer s.markIdle(s.markBusy(ctx))
 	st := s.backend.Status()
 	if st.Layouts.Reading() == nil {
 		return nil, status.Error(codes.Unavailable, "the node is not ready; it waits for "+st.WaitsFor)
@@ -29,7 +29,7 @@ func (s *service) Topology(ctx context.Context, _ *dynamov1.TopologyRequest) (*d
 // Watch sends the topology as soon as there is one, and again after each change, until the
 // client or the node ends the call.
 func (s *service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreamingServer[dynamov1.TopologyReply]) error {
-	s.end(s.begin(stream.Context())) // marks the connection as one of a client, without a request
+	s.markIdle(s.markBusy(stream.Context())) // marks the connection as one of a client, without a request
 	var sent []byte
 	var sentStatus core.ClusterStatus // the status that sent was made from
 	access := s.sessionOf(stream.Context())

@@ -64,7 +64,7 @@ func TestRejectedRequestsCount(t *testing.T) {
 	for n := range uint64(maxRequests) {
 		all = append(all, get(n, "k"))
 	}
-	if err := session.beginAll(t.Context(), new(decoder), requestsOf(t, all...)); err != nil {
+	if err := session.acceptAll(t.Context(), new(decoder), requestsOf(t, all...)); err != nil {
 		t.Fatal(err)
 	}
 	if len(session.rejections) != maxRequests || session.running != maxRunning {
@@ -98,7 +98,7 @@ func BenchmarkReject(b *testing.B) {
 			var d decoder
 			b.ReportAllocs()
 			for i := 0; i < b.N; i += each {
-				if err := session.beginAll(b.Context(), &d, message); err != nil {
+				if err := session.acceptAll(b.Context(), &d, message); err != nil {
 					b.Fatal(err)
 				}
 				for session.Next(to.Alloc, false) == frame.Written {
@@ -122,6 +122,6 @@ func (f *rejecting) Refuses(core.Op, core.Key) core.Code {
 	return core.CodeOK
 }
 
-func (f *rejecting) Begin(_ *core.Request, _ time.Duration, to core.ResultReceiver) {
+func (f *rejecting) Enqueue(_ *core.Request, _ time.Duration, to core.ResultReceiver) {
 	give(to, f.result)
 }

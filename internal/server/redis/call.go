@@ -156,7 +156,7 @@ func (r *request) begin(q *core.Request) {
 			to = &traced{r, end}
 		}
 	}
-	s.backend.Begin(q, cmp.Or(r.timeout, s.limits.DefaultTimeout(q)), to)
+	s.backend.Enqueue(q, cmp.Or(r.timeout, s.limits.DefaultTimeout(q)), to)
 	s.backend.Process()
 }
 

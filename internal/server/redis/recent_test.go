@@ -33,7 +33,7 @@ func (*recorder) Process() {}
 
 func (*recorder) Status() core.ClusterStatus { return core.ClusterStatus{} }
 
-func (b *recorder) Begin(q *core.Request, _ time.Duration, to core.ResultReceiver) {
+func (b *recorder) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
 	r := b.execute(q)
 	go func() {
 		if f := to.Take(&core.Reply{Request: q, Result: r}); f != nil {

@@ -21,7 +21,7 @@ type busy struct {
 
 func (*busy) Process() {}
 
-func (b *busy) Begin(q *core.Request, _ time.Duration, to core.ResultReceiver) {
+func (b *busy) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
 	r := core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 1, Required: 1}
 	if b.refusals.Add(-1) >= 0 {
 		r = core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten}

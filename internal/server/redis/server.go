@@ -18,9 +18,9 @@ import (
 // Backend executes the requests of commands.
 type Backend interface {
 	rules.Backend
-	// Begin queues q, which Process executes like Do. It passes the reply to to, before it returns or later.
-	Begin(q *core.Request, timeout time.Duration, to core.ResultReceiver)
-	// Process executes what Begin has queued.
+	// Enqueue queues q, which Process executes like Do. It passes the reply to to, before it returns or later.
+	Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver)
+	// Process executes what Enqueue has queued.
 	Process()
 }
 

@@ -35,7 +35,7 @@ func (*stepper) Status() (s core.ClusterStatus) {
 	return s
 }
 
-func (b *stepper) Begin(q *core.Request, _ time.Duration, to core.ResultReceiver) {
+func (b *stepper) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
 	q.To = to
 	b.waiting <- q
 }

@@ -270,7 +270,7 @@ func recordedKey(key string) version.Siblings {
 }
 
 // Begin implements redis.Backend.
-func (b *recorder) Begin(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
+func (b *recorder) Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
 	if f := to.Take(&core.Reply{Request: q, Result: b.Do(context.Background(), q, timeout)}); f != nil {
 		f.Flush()
 	}

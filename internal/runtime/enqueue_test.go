@@ -27,14 +27,14 @@ func (t resultChannel) Take(r *core.Reply) core.Flusher {
 	return nil
 }
 
-// TestBegin checks that each request gets exactly one result, even if the node stops before it
+// TestEnqueue checks that each request gets exactly one result, even if the node stops before it
 // is finished or has stopped before it starts.
-func TestBegin(t *testing.T) {
+func TestEnqueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		results := make(chan core.Result, 100)
 		begin := func(op core.Op, i int) {
-			c.nodes[0].Begin(&core.Request{
+			c.nodes[0].Enqueue(&core.Request{
 				Op: op, Key: core.NewKey(fmt.Append(nil, i)), Value: fmt.Append(nil, i), Options: core.Options{Overwrite: op == core.OpPut},
 			}, 2*time.Second, resultChannel(results))
 			c.nodes[0].Process()
@@ -85,7 +85,7 @@ func TestBegin(t *testing.T) {
 	})
 }
 
-// BenchmarkRequest reads a node's own copy, with Do and with Begin.
+// BenchmarkRequest reads a node's own copy, with Do and with Enqueue.
 func BenchmarkRequest(b *testing.B) {
 	r := alone(b)
 	key := []byte("k")
@@ -95,11 +95,11 @@ func BenchmarkRequest(b *testing.B) {
 			r.Do(context.Background(), &core.Request{Op: core.OpInspect, Key: core.NewKey(key)}, time.Second)
 		}
 	})
-	b.Run("begin", func(b *testing.B) {
+	b.Run("enqueue", func(b *testing.B) {
 		results := make(resultChannel, 1)
 		b.ReportAllocs()
 		for b.Loop() {
-			r.Begin(&core.Request{Op: core.OpInspect, Key: core.NewKey(key)}, time.Second, results)
+			r.Enqueue(&core.Request{Op: core.OpInspect, Key: core.NewKey(key)}, time.Second, results)
 			r.Process()
 			<-results
 		}
