@@ -59,19 +59,6 @@ type Stats struct {
 	// WithEnds is the number of runs in which clients give keys an end.
 	WithEnds int
 
-	Operations  [core.Ops]uint64
-	Blind       uint64 // puts without context
-	ByRead      uint64 // writes with the context of a read
-	ByPut       uint64 // writes with the context of a write, whose clock has a single dot
-	Overwrites  uint64
-	Results     map[string]uint64 // by operation and outcome
-	Retries     uint64
-	Ended       uint64 // values that gets have found ended
-	Dropped     uint64 // records that were stored with a dropped value
-	Undisturbed uint64 // answers without a recent fault, which must be successful
-	Siblings    uint64 // gets that found more than one version
-	Judged      uint64 // times that the content of a mixed key was judged
-
 	RepliesLost uint64
 	Minted      uint64
 	MintedTwice uint64 // writes with more than one dot
@@ -79,6 +66,7 @@ type Stats struct {
 	SlotWaits   uint64 // times that background work waited for a slot
 	Throttled   uint64 // views with fewer slots than the maximum
 
+	ClientStats
 	ForgetStats
 	FaultStats
 	HealthStats
@@ -97,6 +85,22 @@ type Stats struct {
 	Disk      DiskStats
 	Trees     TreeStats
 	Repairs   RepairStats
+}
+
+// ClientStats counts the operations of clients and their results.
+type ClientStats struct {
+	Operations  [core.Ops]uint64
+	Blind       uint64 // puts without context
+	ByRead      uint64 // writes with the context of a read
+	ByPut       uint64 // writes with the context of a write, whose clock has a single dot
+	Overwrites  uint64
+	Results     map[string]uint64 // by operation and outcome
+	Retries     uint64
+	Ended       uint64 // values that gets have found ended
+	Dropped     uint64 // records that were stored with a dropped value
+	Undisturbed uint64 // answers without a recent fault, which must be successful
+	Siblings    uint64 // gets that found more than one version
+	Judged      uint64 // times that the content of a mixed key was judged
 }
 
 // ForgetStats counts the removals of deleted keys and of clock entries.
