@@ -83,7 +83,8 @@ func (c *Client) Open(ctx context.Context, r *Request) (*http.Response, error) {
 	if err := c.options.User.CheckPath(r.Addr, c.options.TLS != nil); err != nil {
 		return nil, InvalidError{err}
 	}
-	req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+r.Addr, bytes.NewReader(r.Body))
+	node := url.URL{Scheme: "http", Host: r.Addr} // escapes the zone of an IPv6 address
+	req, err := http.NewRequestWithContext(ctx, r.Method, node.String(), bytes.NewReader(r.Body))
 	if err != nil {
 		return nil, InvalidError{fmt.Errorf("the address %q is invalid: %w", r.Addr, err)}
 	}

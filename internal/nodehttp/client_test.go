@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -86,6 +87,19 @@ func TestSecret(t *testing.T) {
 	}
 	if _, err := c.Do(t.Context(), &Request{Addr: addr}, 100); !errors.Is(DialError(err), refused) {
 		t.Errorf("a refused connection: %v", err)
+	}
+}
+
+func TestAddresses(t *testing.T) {
+	dialled := errors.New("dialled")
+	c := New(Options{Dial: func(_ context.Context, addr string) (net.Conn, error) { return nil, fmt.Errorf("%w %s", dialled, addr) }})
+	for _, addr := range []string{"node:1", "[::1]:1", "[fe80::1%eth0]:1"} {
+		if _, err := c.Do(t.Context(), &Request{Addr: addr}, 100); !errors.Is(err, dialled) || !strings.HasSuffix(err.Error(), " "+addr) {
+			t.Errorf("%s: %v", addr, err)
+		}
+	}
+	if _, err := c.Do(t.Context(), &Request{Addr: "a b:1"}, 100); !errors.As(err, &InvalidError{}) {
+		t.Errorf("a malformed address: %v", err)
 	}
 }
 
