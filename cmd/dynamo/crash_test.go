@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 )
 
 // TestCrash checks that systemd restarts a node after each kind of crash, and not after wrong settings.
@@ -60,7 +62,7 @@ func crash(how string) {
 	cobra.OnInitialize(func() {
 		var limit syscall.Rlimit
 		if err := syscall.Getrlimit(syscall.RLIMIT_CORE, &limit); err != nil || limit.Cur != 0 {
-			os.Exit(exitOK) // a crash would leave a core dump
+			os.Exit(cli.ExitOK) // a crash would leave a core dump
 		}
 		switch how {
 		case "panic":

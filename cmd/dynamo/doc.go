@@ -3,8 +3,15 @@
 // delete, status and others are clients. leave, remove, replace and layout change the
 // cluster. docs/cli.md describes all commands.
 //
-// Each subcommand has a file. Shared code is in settings.go (configuration from flags,
-// environment and file), client.go (HTTP), wait.go (waiting for
-// the end of a change), exit.go (errors and exit codes), terminal.go
-// (logs and colours) and output.go (output of servers, which never blocks them).
+// This package has the root command and the help. Its tests run the whole program. The other commands
+// are in the packages below internal:
+//
+//	serve       serve, dev
+//	keys        put, get, delete, keys, explain
+//	cluster     status, layout, leave, remove, replace
+//	data        backup, restore, doctor, migrate
+//	access      cert, user
+//	benchmark   bench, bench engines
+//
+// They share package cli, for exit codes and output, and package remote, for requests to a node.
 package main

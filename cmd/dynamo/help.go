@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 )
 
 const (
@@ -143,7 +145,7 @@ func wrap(text string, width int) string {
 func refuseUnknownShells(root *cobra.Command) {
 	for _, cmd := range root.Commands() {
 		if cmd.Name() == "completion" {
-			cmd.Args = arguments(0, 0)
+			cmd.Args = cli.Arguments(0, 0)
 			cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		}
 	}
@@ -157,9 +159,17 @@ func newHelp() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			found, rest, err := cmd.Root().Find(args)
 			if err != nil || len(rest) > 0 && found.HasSubCommands() {
-				return usagef(cmd.Root(), "there is no command %q", strings.Join(args, " "))
+				return cli.Usagef(cmd.Root(), "there is no command %q", strings.Join(args, " "))
 			}
 			return found.Help()
 		},
+	}
+}
+
+func newExitCodes() *cobra.Command {
+	return &cobra.Command{
+		Use:   "exit-codes",
+		Short: "The exit codes of all commands",
+		Long:  "The exit codes of all commands:\n\n" + cli.ExitCodes,
 	}
 }

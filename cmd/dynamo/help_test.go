@@ -2,9 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
-	"errors"
-	"io"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -71,20 +68,5 @@ func TestWrapped(t *testing.T) {
 		if got := wrap(text, 7); got != want {
 			t.Errorf("%q is wrapped to %q, want %q", text, got, want)
 		}
-	}
-}
-
-// An interrupt ends a put that waits for its value. Nothing is stored.
-func TestPutIsInterrupted(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	in, typing := io.Pipe()
-	defer func() { _ = typing.Close() }()
-	cmd := newRoot()
-	cmd.SetArgs([]string{"put", "key"})
-	cmd.SetIn(in)
-	cancel()
-	err := cmd.ExecuteContext(ctx)
-	if e, ok := errors.AsType[*exitError](err); !ok || e.code != exitNotDone || !strings.Contains(e.Error(), "nothing was stored") {
-		t.Errorf("the put ends with %v", err)
 	}
 }

@@ -4,10 +4,18 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/access"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/benchmark"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cluster"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/data"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/keys"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/serve"
 	"github.com/dynamo-kv/dynamo/internal/self"
 )
 
@@ -24,13 +32,10 @@ func run() int {
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	cmd, err := newRoot().ExecuteContextC(ctx)
-	code := report(cmd.ErrOrStderr(), err)
-	flushOutputs(cmd)
+	code := cli.Report(cmd.ErrOrStderr(), err)
+	cli.FlushOutputs(cmd)
 	return code
 }
-
-// exitOnSignal makes the first interrupt or termination signal end the process at once.
-func exitOnSignal() { signal.Reset(os.Interrupt, syscall.SIGTERM) }
 
 // newRoot returns the command dynamo with all subcommands.
 func newRoot() *cobra.Command {
@@ -44,16 +49,18 @@ Start with a cluster on this machine:
 
   dynamo dev`,
 		Version:       versionLine(),
-		SilenceErrors: true, // report prints them
+		SilenceErrors: true, // cli.Report prints them
 		SilenceUsage:  true,
 	}
 	root.Flags().Bool("version", false, "print the version of this program") // cobra would also take -v
 	root.SetVersionTemplate("{{.Version}}")
-	root.SetFlagErrorFunc(flagError)
+	root.SetFlagErrorFunc(cli.FlagError)
 	root.SetUsageFunc(showUsage)
 	root.SetHelpCommand(newHelp())
-	root.AddCommand(newServe(), newDev(), newPut(), newGet(), newDelete(), newKeys(), newStatus(), newExplain(),
-		newLeave(), newRemove(), newReplace(), newLayout(), newBackup(), newRestore(), newUser(), newBench(), newDoctor(), newMigrate(), newCert(), newVersion(), newExitCodes())
+	root.AddCommand(newVersion(), newExitCodes())
+	root.AddCommand(slices.Concat(
+		serve.Commands(), keys.Commands(), cluster.Commands(), data.Commands(), access.Commands(), benchmark.Commands(),
+	)...)
 	root.InitDefaultCompletionCmd()
 	refuseUnknownShells(root)
 	return root

@@ -101,8 +101,11 @@ func flagsOf(cmd *cobra.Command) map[string]bool {
 
 // TestManualKeys runs the manual's commands for keys with a new cluster, and again with what they have left.
 func TestManualKeys(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS != "linux" {
-		t.Skip("the commands need bash and the xargs of GNU")
+	if runtime.GOOS != "linux" {
+		t.Skip("the commands need the xargs of GNU")
+	}
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Fatalf("the commands need bash; install it: %v", err)
 	}
 	t.Parallel()
 	addr := startThree(t)

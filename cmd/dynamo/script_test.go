@@ -303,3 +303,21 @@ func cmdListener(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Defer(srv.Close)
 	ts.Setenv(args[0], srv.Listener.Addr().String())
 }
+
+// cmdUnread runs dynamo ARGS. The other ends of its output pipes are closed.
+func cmdUnread(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) < 2 {
+		ts.Fatalf("usage: unread NAME ARGS...")
+	}
+	p := newProcess(ts, args[1:])
+	r, w, err := os.Pipe()
+	ts.Check(err)
+	ts.Check(r.Close())
+	p.cmd.Stdout, p.cmd.Stderr = w, w
+	alive, inherited, err := os.Pipe() // closes when the process ends
+	ts.Check(err)
+	p.cmd.ExtraFiles = []*os.File{inherited}
+	ts.Check(p.cmd.Start())
+	ts.Check(errors.Join(w.Close(), inherited.Close()))
+	p.collect(ts, args[0], alive)
+}

@@ -47,6 +47,9 @@ func floors() [][]string {
 		{"internal/metrics", "internal/rpc", "internal/enginebench", "internal/migrate", "internal/doctor"},
 		{"internal/settings", "internal/service"},
 		{"."},
+		{"cmd/dynamo/internal/cli"},
+		{"cmd/dynamo/internal/remote", "cmd/dynamo/internal/serve", "cmd/dynamo/internal/access"},
+		{"cmd/dynamo/internal/keys", "cmd/dynamo/internal/cluster", "cmd/dynamo/internal/data", "cmd/dynamo/internal/benchmark"},
 		{"cmd/dynamo"},
 		{"internal/testkit/..."}, // so nothing that ships imports it
 		{"test/...", "examples/...", "internal/archtest"},

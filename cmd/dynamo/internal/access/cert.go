@@ -1,0 +1,231 @@
+package access
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/id"
+)
+
+const (
+	certFolder    = "certs" // default of --dir
+	authorityName = "ca"    // the files of the authority are ca.pem and ca-key.pem
+	maxDays       = 100 * 365
+)
+
+// Commands returns the commands of this package.
+func Commands() []*cobra.Command { return []*cobra.Command{newCert(), newUser()} }
+
+// certificate has the flags of the commands that make certificates.
+type certificate struct {
+	dir       string
+	days      int
+	overwrite bool
+}
+
+// newCert returns the command dynamo cert with its subcommands.
+func newCert() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "cert",
+		Short: "Make the certificates of a cluster",
+		Long: `Make the certificates that a cluster needs for TLS: first an authority, then one
+certificate for each node and client. All are files in one folder.
+
+You can also use another authority. docs/security.md says what its certificates
+must have.`,
+		Example: `  dynamo cert authority
+  dynamo cert node n1 10.0.0.1
+  dynamo cert client alice`,
+		Args: cli.Arguments(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newCertAuthority(), newCertNode(), newCertClient())
+	return cmd
+}
+
+// register adds the flags and their check.
+func (c *certificate) register(cmd *cobra.Command, days int) {
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&c.dir, "dir", certFolder, "folder for the files of all certificates")
+	f.IntVar(&c.days, "days", days, "days until the certificate ends")
+	f.BoolVar(&c.overwrite, "overwrite", false, "replace the certificate and its key if they exist")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		return cli.Usage(cmd, cmp.Or(cli.Between("days", c.days, 1, maxDays), cli.Require(c.dir != "", "dir is empty; it must be the name of a folder")))
+	}
+}
+
+// newCertAuthority returns the command dynamo cert authority.
+func newCertAuthority() *cobra.Command {
+	var c certificate
+	cmd := &cobra.Command{
+		Use:   "authority",
+		Short: "Make an authority, which certifies nodes and clients",
+		Long: `Make an authority, which certifies nodes and clients: its certificate, ca.pem,
+and its private key, ca-key.pem. Nodes and clients trust whoever has the key, so
+keep it secret. Only the commands that make certificates need it.`,
+		Example: `  dynamo cert authority
+  dynamo cert authority --dir /secure/certs --days 1000`,
+		Args: cli.Arguments(0, 0),
+	}
+	c.register(cmd, 10*365)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		made, err := certs.NewAuthority(time.Now(), c.lifetime())
+		if err != nil {
+			return err
+		}
+		return c.save(cmd, made, authorityName, "the authority", "Make a certificate for each node, with the host of its address:\n  dynamo cert node n1 10.0.0.1"+c.folderFlag())
+	}
+	return cmd
+}
+
+// newCertNode returns the command dynamo cert node.
+func newCertNode() *cobra.Command {
+	var c certificate
+	const maxHosts = 100
+	cmd := &cobra.Command{
+		Use:   "node ID [HOST...]",
+		Short: "Make the certificate of a node",
+		Long: `Make the certificate of the node with this ID: ID.pem, and its private key
+ID-key.pem. Name all hosts at which other nodes and clients reach the node, as
+names or IP addresses, without ports. Without a host, the certificate is for a
+node that only this machine reaches.
+
+To renew a certificate, repeat the command with --overwrite, and replace the
+files of the node. It reads them again without a restart.`,
+		Example: `  dynamo cert node n1 10.0.0.1 n1.example.com
+  dynamo cert node n1 10.0.0.1 n1.example.com --overwrite`,
+		Args: cli.Arguments(1, 1+maxHosts),
+	}
+	c.register(cmd, 365)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		node, err := id.ParseNode(args[0])
+		if err != nil {
+			return cli.Usage(cmd, err)
+		}
+		hosts := args[1:]
+		if len(hosts) == 0 {
+			hosts = []string{"127.0.0.1", "localhost", "::1"}
+		}
+		made, err := c.issue(cmd, args[0], func(a *certs.Authority) (*certs.Issued, error) {
+			return a.Node(node, hosts, time.Now(), c.lifetime())
+		})
+		if err != nil {
+			return err
+		}
+		return c.save(cmd, made, args[0], fmt.Sprintf("the node %s at %s", node, strings.Join(hosts, ", ")), fmt.Sprintf(
+			"Copy both files and %s to the node, and start it with them:\n  dynamo serve --id %s --listen %s %s --node-certificates\n"+
+				"Add --join HOST:PORT, with the address of a running node, unless this is the first node of its cluster.",
+			c.path(authorityName+".pem"), node, shellWord(bracketed(hosts[0])+":7171"), c.tlsFlags(args[0])))
+	}
+	return cmd
+}
+
+// newCertClient returns the command dynamo cert client.
+func newCertClient() *cobra.Command {
+	var c certificate
+	cmd := &cobra.Command{
+		Use:   "client NAME",
+		Short: "Make the certificate of a client",
+		Long: `Make the certificate of a client: NAME.pem, and its private key, NAME-key.pem.
+The name says who the client is. It has 1 to 64 characters of A-Z a-z 0-9 . _ -`,
+		Example: `  dynamo cert client alice
+  dynamo cert client billing --days 90`,
+		Args: cli.Arguments(1, 1),
+	}
+	c.register(cmd, 365)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if _, err := id.ParseNode(args[0]); err != nil { // names of clients have the same characters
+			return cli.Usagef(cmd, "the name is %q; it must have 1 to %d characters of A-Z a-z 0-9 . _ -", args[0], id.MaxNodeBytes)
+		}
+		made, err := c.issue(cmd, args[0], func(a *certs.Authority) (*certs.Issued, error) {
+			return a.Client(args[0], time.Now(), c.lifetime())
+		})
+		if err != nil {
+			return err
+		}
+		return c.save(cmd, made, args[0], "the client "+args[0],
+			"Give the client both files and "+c.path(authorityName+".pem")+":\n  dynamo status --addr 10.0.0.1:7171 "+c.tlsFlags(args[0]))
+	}
+	return cmd
+}
+
+func (c *certificate) lifetime() time.Duration { return time.Duration(c.days) * 24 * time.Hour }
+
+// issue lets the authority in the folder issue a certificate with this name.
+func (c *certificate) issue(cmd *cobra.Command, name string, by func(*certs.Authority) (*certs.Issued, error)) (*certs.Issued, error) {
+	if name == authorityName || name == authorityName+"-key" {
+		return nil, cli.Usagef(cmd, "%s is the name of the authority's files; use another one", name)
+	}
+	a, err := certs.OpenAuthority(filepath.Join(c.dir, authorityName+".pem"), filepath.Join(c.dir, authorityName+"-key.pem"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, &cli.Error{
+			Code: cli.ExitUsage, Err: fmt.Errorf("the folder %s has no authority: %w", c.dir, err),
+			Hint: "Make one with 'dynamo cert authority', or name the folder that has one with --dir.",
+		}
+	}
+	if err != nil {
+		return nil, cli.Exit(cli.ExitUsage, err)
+	}
+	made, err := by(a)
+	return made, cli.Usage(cmd, err)
+}
+
+// save writes the files, and prints what they are and the next step.
+func (c *certificate) save(cmd *cobra.Command, made *certs.Issued, name, of, next string) error {
+	cert, key, err := made.Save(c.dir, name, c.overwrite)
+	if errors.Is(err, fs.ErrExist) {
+		return cli.Exitf(cli.ExitUsage, "%w; --overwrite replaces the certificate and its key", err)
+	}
+	if err != nil {
+		return cli.Exit(cli.ExitNotDone, err)
+	}
+	return cli.Printf(cmd, "%s: certificate of %s, until %s\n%s: its private key, which must stay secret\n\n%s\n",
+		shellWord(cert), of, made.Until.Format(time.DateOnly), shellWord(key), next)
+}
+
+// tlsFlags returns the flags for a node or client with the certificate of this name.
+func (c *certificate) tlsFlags(name string) string {
+	return fmt.Sprintf("--tls-cert %s --tls-key %s --tls-ca %s", c.path(name+".pem"), c.path(name+"-key.pem"), c.path(authorityName+".pem"))
+}
+
+// path returns the path of a file for a command line.
+func (c *certificate) path(file string) string { return shellWord(filepath.Join(c.dir, file)) }
+
+// folderFlag returns the flag for the folder, unless it is the default.
+func (c *certificate) folderFlag() string {
+	if c.dir == certFolder {
+		return ""
+	}
+	return " --dir " + shellWord(c.dir)
+}
+
+// shellWord returns a text as one word of a command line, without characters that disturb a terminal.
+func shellWord(s string) string {
+	if regexp.MustCompile(`^[\w@%+=:,./-]+$`).MatchString(s) {
+		return s
+	}
+	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return fmt.Sprintf("%q", s)
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// bracketed returns a host as it is written before a port.
+func bracketed(host string) string {
+	if strings.Contains(host, ":") && !strings.HasPrefix(host, "[") {
+		return "[" + host + "]"
+	}
+	return host
+}

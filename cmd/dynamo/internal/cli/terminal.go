@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/internal/self"
+)
+
+// IsTerminal reports whether a stream is a terminal.
+func IsTerminal(stream any) bool {
+	if o, ok := stream.(*output); ok {
+		stream = o.to
+	}
+	f, ok := stream.(*os.File)
+	return ok && self.IsTerminal(f)
+}
+
+// Colours reports whether to print colours on a stream: on a terminal, unless NO_COLOR is
+// set (https://no-color.org).
+func Colours(w io.Writer) bool { return IsTerminal(w) && os.Getenv("NO_COLOR") == "" }
+
+// Printf prints to a command's standard output.
+func Printf(cmd *cobra.Command, format string, args ...any) error {
+	return Write(cmd, fmt.Appendf(nil, format, args...))
+}
+
+// Write prints text or bytes to a command's standard output.
+func Write[T string | []byte](cmd *cobra.Command, b T) error {
+	if _, err := cmd.OutOrStdout().Write([]byte(b)); err != nil {
+		return Exitf(ExitUsage, "standard output: %w", err)
+	}
+	return nil
+}
+
+// PrintJSON prints v as one line of JSON.
+func PrintJSON(cmd *cobra.Command, v any) error {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(fmt.Sprintf("encode the output: %v", err)) // cannot happen for plain structs
+	}
+	return Write(cmd, append(b, '\n'))
+}

@@ -1,0 +1,177 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
+)
+
+const layoutPath = "/v1/layout"
+
+// newLayout returns the command dynamo layout with its subcommands.
+func newLayout() *cobra.Command {
+	var o operation
+	cmd := &cobra.Command{
+		Use:   "layout",
+		Short: "Show and change how partitions are spread over the nodes",
+		Long: `Show how many partitions each node has. While the layout changes, the table also
+shows how many the node will have (NEXT), and how many of those that it gets it
+has copied (COPIED). Above the table are the nodes that the change waits for,
+with the reason.
+
+STATE is 'joining', 'active', 'leaving', 'left' (the node may be stopped) or
+'spare' (it has no partitions until it replaces another node).`,
+		Example: `  dynamo layout
+  dynamo layout --json | jq -r '.waits_for[]?.node'`,
+		Args: cli.Arguments(0, 0),
+	}
+	o.Register(cmd, "print the answer of the node as JSON")
+	o.wait.register(cmd, "wait until the layout is stable")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return o.showLayout(cmd) }
+	cmd.AddCommand(newLayoutSet(), newLayoutCancel())
+	return cmd
+}
+
+// showLayout prints the layout, with --wait as soon as it is stable.
+func (o *operation) showLayout(cmd *cobra.Command) error {
+	if err := o.wait.check(cmd); err != nil {
+		return err
+	}
+	var l layoutAnswer
+	if !o.wait.on {
+		return o.Show(cmd, &nodehttp.Request{Path: layoutPath}, &l, l.text)
+	}
+	l, a, err := o.awaitLayout(cmd, &goal{stable: true}, 0)
+	if err != nil {
+		return err
+	}
+	return o.Print(cmd, a, l.text)
+}
+
+// layout returns the layout, and the answer of the node with it.
+func (o *operation) layout(ctx context.Context) (l layoutAnswer, a nodehttp.Answer, err error) {
+	a, err = o.Fetch(ctx, &nodehttp.Request{Path: layoutPath}, &l)
+	return l, a, err
+}
+
+// newLayoutSet returns the command dynamo layout set.
+func newLayoutSet() *cobra.Command {
+	var o operation
+	var replicas string
+	cmd := &cobra.Command{
+		Use:   "set --replicas N [--r N] [--w N]",
+		Short: "Change the number of replicas of each key",
+		Long: `Change the number of replicas of each key, and how many of them a request needs.
+The nodes copy what they lack, and clients continue meanwhile. R and W then hold
+for all nodes, whatever their own settings are. Requests can still choose their
+own R and W.
+
+With a number for each datacentre, each gets its own copies of every key, and
+serves its clients alone; docs/datacentres.md has more.`,
+		Example: `  dynamo layout set --replicas 5 --dry-run
+  dynamo layout set --replicas 5 --wait
+  dynamo layout set --replicas 3 --r 1 --w 3
+  dynamo layout set --replicas eu=3,us=3 --wait`,
+		Args: cli.Arguments(0, 0),
+	}
+	o.register(cmd, "the layout is stable")
+	f := cmd.Flags()
+	f.StringVar(&replicas, "replicas", "", fmt.Sprintf("replicas of each key, between 1 and %d, or of each datacentre (required)", ring.MaxReplicas))
+	f.Int("r", 0, "replicas that must answer a read, at least 1 and at most replicas (default: more than half)")
+	f.Int("w", 0, "replicas that must store a write, at least 1 and at most replicas (default: more than half)")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		c, err := setReplicas(cmd, replicas)
+		if err != nil {
+			return err
+		}
+		return o.run(cmd, c)
+	}
+	return cmd
+}
+
+// setReplicas returns the change for the flags of dynamo layout set.
+func setReplicas(cmd *cobra.Command, text string) (*change, error) {
+	if !cmd.Flags().Changed("replicas") {
+		return nil, cli.Usagef(cmd, "set the number of replicas, such as --replicas 3")
+	}
+	if strings.Contains(text, "=") {
+		return setCopies(cmd, text)
+	}
+	replicas, err := strconv.Atoi(strings.TrimSpace(text))
+	if err != nil || replicas < 1 || replicas > ring.MaxReplicas {
+		return nil, cli.Usagef(cmd, "replicas is %s; it must be between 1 and %d, or a number for each datacentre, such as eu=3,us=3", text, ring.MaxReplicas)
+	}
+	query := url.Values{"replicas": {strconv.Itoa(replicas)}}
+	quorums := ring.Majority(replicas)
+	for i, quorum := range []*int{&quorums.R, &quorums.W} {
+		name := []string{"r", "w"}[i]
+		if !cmd.Flags().Changed(name) {
+			continue
+		}
+		*quorum, _ = cmd.Flags().GetInt(name) // fails only for an unknown flag
+		if *quorum < 1 || *quorum > replicas {
+			return nil, cli.Usagef(cmd, "%s is %d; it must be at least 1 and at most replicas, which is %d", name, *quorum, replicas)
+		}
+		query.Set(name, strconv.Itoa(*quorum))
+	}
+	text = fmt.Sprintf("%s of each key, R = %d, W = %d", cli.Plural(replicas, "replica"), quorums.R, quorums.W)
+	return &change{
+		path: layoutPath, query: query,
+		goal:  goal{stable: true, replicas: replicas, quorums: quorums},
+		begun: "the layout changes to " + text + "; 'dynamo layout' shows the progress",
+		done:  "the layout is stable: " + text,
+	}, nil
+}
+
+// setCopies returns the change that gives each datacentre its own copies.
+func setCopies(cmd *cobra.Command, text string) (*change, error) {
+	copies, err := rules.ParseDatacentreCopies(text)
+	switch {
+	case err != nil:
+		return nil, cli.Usage(cmd, err)
+	case cmd.Flags().Changed("r") || cmd.Flags().Changed("w"):
+		return nil, cli.Usagef(cmd, "R and W are more than half of the copies in each datacentre; leave out --r and --w")
+	}
+	return &change{
+		path: layoutPath, query: url.Values{"replicas": {text}},
+		goal:  goal{stable: true, copies: copies},
+		begun: "each datacentre gets its own copies; 'dynamo layout' shows the progress",
+		done:  "each datacentre has its own copies: " + text,
+	}, nil
+}
+
+// newLayoutCancel returns the command dynamo layout cancel.
+func newLayoutCancel() *cobra.Command {
+	var o operation
+	cmd := &cobra.Command{
+		Use:   "cancel",
+		Short: "Go back to the layout before the current change",
+		Long: `Cancel the current layout change. Nodes that are leaving stay, and the number of
+replicas is the one from before. While the phase is 'copying', this takes effect
+at once. Later the partitions are copied back.
+
+A removal cannot be cancelled.`,
+		Example: `  dynamo layout cancel
+  dynamo layout cancel --wait`,
+		Args: cli.Arguments(0, 0),
+	}
+	o.register(cmd, "the layout is stable")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return o.run(cmd, &change{
+			path: "/v1/layout/cancel", query: url.Values{},
+			goal:  goal{stable: true},
+			begun: "'dynamo layout' shows when the layout is stable again",
+			done:  "the layout is stable",
+		})
+	}
+	return cmd
+}

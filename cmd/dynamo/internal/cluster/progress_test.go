@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+)
+
+// shownBy returns the output of a progress, as a bar or as lines, in virtual time.
+func shownBy(t *testing.T, bar bool, work func(*cli.Progress)) string {
+	t.Helper()
+	var out strings.Builder
+	synctest.Test(t, func(*testing.T) {
+		p := cli.NewProgress(&out)
+		p.Bar = bar
+		work(p)
+		p.End()
+	})
+	return out.String()
+}
+
+// simulateChange simulates the copying of 400 partitions in 12 seconds, of which another command has
+// seen the first 100, and then the move of the reads.
+func simulateChange(p *cli.Progress) {
+	show := ofChange(p, 20*time.Second)
+	for i := range 31 {
+		show("copying partitions", 100+max(0, i-20)*30, 400)
+		<-time.After(300 * time.Millisecond)
+	}
+	for range 30 {
+		show("moving reads to the new owners", 0, 0)
+		<-time.After(300 * time.Millisecond)
+	}
+}
+
+func TestProgress(t *testing.T) {
+	const want = `copying partitions: 25 %, 100 of 400 partitions, 15s left
+moving reads to the new owners
+`
+	if got := shownBy(t, false, simulateChange); got != want {
+		t.Errorf("it says\n%s\nwant\n%s", got, want)
+	}
+	bar := shownBy(t, true, simulateChange)
+	if n := strings.Count(bar, "\r"); n != 62 || strings.Contains(bar, "\n") {
+		t.Errorf("the bar is drawn %d times: %q", n, bar)
+	}
+	for _, want := range []string{
+		"copying partitions", "[#############...........] copying partitions: 55 %, 220 of 400 partitions, 11s left", "moving reads to the new owners",
+	} {
+		if !strings.Contains(bar, "\x1b[?7l"+want+"\x1b[K") {
+			t.Errorf("%q is not drawn: %q", want, bar)
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
+	"github.com/dynamo-kv/dynamo/internal/backup"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+)
+
+// Commands returns the commands of this package.
+func Commands() []*cobra.Command {
+	return []*cobra.Command{newBackup(), newRestore(), newDoctor(), newMigrate()}
+}
+
+// stdStream is the name of standard input and output in place of a file.
+const stdStream = "-"
+
+// files is the value of a flag that can be repeated. Unlike a list it keeps commas in names.
+type files []string
+
+func (f *files) String() string { return strings.Join(*f, " ") }
+
+func (f *files) Set(name string) error {
+	*f = append(*f, name)
+	return nil
+}
+
+// Type returns the name of the type in the help.
+func (f *files) Type() string { return "file" }
+
+// newBackup returns the command dynamo backup.
+func newBackup() *cobra.Command {
+	var q remote.Node
+	var since files
+	var check bool
+	cmd := &cobra.Command{
+		Use:   "backup FILE|- | --check FILE...",
+		Short: "Copy all data of the cluster into a file",
+		Long: `Copy all data of the cluster into a file, while clients continue. Each key is
+read from a quorum, with all siblings and their times. With - the backup goes to
+standard output.
+
+If the command is interrupted, run it again to continue.
+
+With --since the backup has only what has changed since an earlier one. Name
+that one, and all that it is based on, in the order in which they were made.
+
+--check reads backups completely, without a cluster, and checks that each is
+based on the one before.`,
+		Example: `  dynamo backup full.bak --addr 10.0.0.1:7171
+  dynamo backup monday.bak --since full.bak
+  dynamo backup tuesday.bak --since full.bak --since monday.bak
+  dynamo backup --check full.bak monday.bak tuesday.bak
+  dynamo backup - | ssh store 'umask 077; cat > full.bak'`,
+		Args: cli.Arguments(1, backup.MaxFiles),
+	}
+	q.Register(cmd, "print a description of the backup as JSON")
+	cmd.Flags().Var(&since, "since", "earlier backup; can be repeated")
+	cmd.Flags().BoolVar(&check, "check", false, "check files")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case slices.Contains(slices.Concat(args, since), ""):
+			return cli.Usagef(cmd, "the name of a file is empty")
+		case check && len(since) > 0:
+			return cli.Usagef(cmd, "--check and --since cannot be used together; name all files after --check")
+		case check:
+			return checkBackups(cmd, args, q.JSON)
+		case len(args) > 1:
+			return cli.Usagef(cmd, "there are %d files; name one for the backup, and earlier ones with --since", len(args))
+		case args[0] == stdStream && cli.IsTerminal(cmd.OutOrStdout()):
+			return cli.Usagef(cmd, "standard output is a terminal; name a file, or redirect the output")
+		}
+		return takeBackup(cmd, &q, args[0], since)
+	}
+	return cmd
+}
+
+// takeBackup makes a backup.
+func takeBackup(cmd *cobra.Command, q *remote.Node, path string, since []string) error {
+	p := cli.NewProgress(cmd.ErrOrStderr())
+	defer p.End()
+	st, nodes, err := nodesOf(cmd.Context(), q, p)
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	o := &backup.TakeOptions{Nodes: nodes, Status: st, Path: path, Since: since, Progress: func(now backup.Progress) { ofBackup(p, now) }}
+	var info backup.Info
+	take := func() (err error) {
+		info, err = backup.Take(cmd.Context(), o)
+		return err
+	}
+	if path == stdStream {
+		o.Path, o.Out = "", cmd.OutOrStdout()
+		err = cli.PrintSecret(cmd, take)
+	} else {
+		err = take()
+	}
+	p.End()
+	if err != nil {
+		return transferError(err, "run the same command again to continue")
+	}
+	if path == stdStream { // which has the backup
+		cmd.SetOut(cmd.ErrOrStderr())
+		info.File = "standard output"
+	}
+	if q.JSON {
+		return cli.PrintJSON(cmd, &info)
+	}
+	return cli.Printf(cmd, "%s\n", infoText(&info))
+}
+
+// infoText describes a complete backup.
+func infoText(i *backup.Info) string {
+	keys, id := cli.Plural(i.Keys, "key"), i.ID
+	if i.Since != "" {
+		keys = fmt.Sprintf("%s changed, %d gone", keys, i.Gone)
+		id += ", based on " + i.Since
+	}
+	return fmt.Sprintf("%s: %s, %s, read from %s to %s\n  cluster %s, backup %s", i.File, keys, storage.Size(uint64(i.Bytes)),
+		i.Began.Format(time.RFC3339), i.Ended.Format(time.RFC3339), i.Cluster, id)
+}
+
+// checkBackups checks files.
+func checkBackups(cmd *cobra.Command, paths []string, asJSON bool) error {
+	p := cli.NewProgress(cmd.ErrOrStderr())
+	p.Begin("checking")
+	report, err := backup.Check(cmd.Context(), paths, func(done, total int64) {
+		if p.Due() {
+			p.Show(cli.ShareOf(done, total), fmt.Sprintf("checking: %s of %s", storage.Size(uint64(done)), storage.Size(uint64(total))))
+		}
+	})
+	p.End()
+	switch {
+	case errors.Is(err, context.Canceled):
+		return cli.Exitf(cli.ExitNotDone, "interrupted")
+	case errors.Is(err, os.ErrNotExist), errors.Is(err, os.ErrPermission):
+		return cli.Exit(cli.ExitUsage, err)
+	case err != nil:
+		return cli.Exit(cli.ExitDamaged, err)
+	case asJSON:
+		err = cli.PrintJSON(cmd, report)
+	default:
+		var b cli.Page
+		for i := range report.Files {
+			b.Linef("%s", infoText(&report.Files[i]))
+		}
+		listDamage(&b, &report.Damages)
+		err = cli.Write(cmd, b.String())
+	}
+	if n := len(report.Damage) + report.MoreDamage; err == nil && n > 0 {
+		return cli.Exitf(cli.ExitDamaged, "%s damaged", cli.Plural(n, "part"))
+	}
+	return err
+}
+
+// listSome adds a line for each of the first items. more is the number of further ones, and most is the limit
+// of the items in JSON.
+func listSome[T any](b *cli.Page, items []T, more, most int, add func(*T)) {
+	for i := range items[:min(len(items), maxShown)] {
+		add(&items[i])
+	}
+	if more += len(items) - maxShown; more > 0 {
+		b.Linef("and %d more; --json lists up to %d", more, most)
+	}
+}
+
+// listDamage adds a line for each damaged part.
+func listDamage(b *cli.Page, s *backup.Damages) {
+	listSome(b, s.Damage, s.MoreDamage, backup.MaxDamage, func(d *backup.Damage) {
+		b.Linef("%s: %s at %d: %s", d.File, storage.Size(uint64(d.Bytes)), d.Offset, d.Why)
+	})
+}
+
+// nodesOf asks a node for the others.
+func nodesOf(ctx context.Context, q *remote.Node, p *cli.Progress) (*nodestatus.Status, *backup.Nodes, error) {
+	var st nodestatus.Status
+	if _, err := q.Fetch(ctx, &nodehttp.Request{Path: "/v1/status"}, &st); err != nil {
+		return nil, nil, err
+	}
+	o, err := q.Access.Options()
+	if err != nil {
+		return nil, nil, cli.Exit(cli.ExitUsage, err)
+	}
+	return &st, backup.NewNodes(&st, q.Addr, o, p.Say), nil
+}
+
+// transferError returns the error of a backup or a restoration with its exit code.
+func transferError(err error, hint string) error {
+	switch {
+	case errors.Is(err, backup.ErrInvalid):
+		return cli.Exit(cli.ExitUsage, err)
+	case errors.Is(err, context.Canceled):
+		return cli.Exitf(cli.ExitNotDone, "interrupted; %s", hint)
+	}
+	return cli.Exitf(cli.ExitNotDone, "%w; %s", err, hint)
+}
+
+// ofBackup shows the progress of a backup. It is called often.
+func ofBackup(p *cli.Progress, q backup.Progress) {
+	part := "reading"
+	if q.Resuming {
+		part = "checking the interrupted backup"
+	}
+	p.Update(part, cli.ShareOf(q.Partitions, q.TotalPartitions), func() string {
+		return fmt.Sprintf("%d of %d partitions, %s, %s", q.Partitions, q.TotalPartitions, cli.Plural(q.Keys, "key"), storage.Size(uint64(q.Bytes)))
+	})
+}

@@ -1,0 +1,135 @@
+package data
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
+	"github.com/dynamo-kv/dynamo/internal/backup"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+)
+
+// restoration has the flags of dynamo restore.
+type restoration struct {
+	remote.Node
+	prefix          string
+	replace, dryRun bool
+}
+
+// newRestore returns the command dynamo restore.
+func newRestore() *cobra.Command {
+	var r restoration
+	cmd := &cobra.Command{
+		Use:   "restore FILE...|-",
+		Short: "Write the data of a backup into a cluster",
+		Long: `Write the data of a backup into a cluster, while clients continue. The cluster
+may have another size, other nodes and another storage engine than the one of
+the backup. Name a backup and the later ones that are based on it, in the order
+in which they were made. With - the backup is read from standard input.
+
+Only keys that do not exist are written. With --replace, keys whose values
+differ from the backup get its values. Keys that are not in the backup stay, and
+values that have ended since then are left out.
+
+If the command is interrupted, run it again to continue.`,
+		Example: `  dynamo restore full.bak --addr 10.0.0.1:7171
+  dynamo restore full.bak monday.bak --prefix cart/ --dry-run
+  dynamo restore full.bak --replace`,
+		Args: cli.Arguments(1, backup.MaxFiles),
+	}
+	r.Register(cmd, "print the result as JSON")
+	cmd.Flags().StringVar(&r.prefix, "prefix", "", "restore only keys that begin with this text")
+	cmd.Flags().BoolVar(&r.replace, "replace", false, "also replace the values of keys that differ from the backup")
+	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only count the keys, and change nothing")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case slices.Contains(args, ""):
+			return cli.Usagef(cmd, "the name of a file is empty")
+		case len(args) > 1 && slices.Contains(args, stdStream):
+			return cli.Usagef(cmd, "- reads one backup from standard input; name no other files")
+		case args[0] == stdStream && cli.IsTerminal(cmd.InOrStdin()):
+			return cli.Usagef(cmd, "standard input is a terminal; name a file, or redirect the input")
+		}
+		return r.run(cmd, args)
+	}
+	return cmd
+}
+
+// run restores files and prints the result.
+func (r *restoration) run(cmd *cobra.Command, paths []string) error {
+	p := cli.NewProgress(cmd.ErrOrStderr())
+	defer p.End()
+	_, nodes, err := nodesOf(cmd.Context(), &r.Node, p)
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	o := &backup.RestoreOptions{
+		Nodes: nodes, Paths: paths, Prefix: []byte(r.prefix), Replace: r.replace, DryRun: r.dryRun, Progress: ofRestoration(p, r.dryRun),
+	}
+	if paths[0] == stdStream {
+		o.Paths, o.In = nil, cmd.InOrStdin()
+	}
+	result, err := backup.Restore(cmd.Context(), o)
+	p.End()
+	if errors.Is(err, backup.ErrInvalid) {
+		return transferError(err, "")
+	}
+	if r.JSON {
+		err = errors.Join(err, cli.PrintJSON(cmd, result))
+	} else {
+		err = errors.Join(err, cli.Write(cmd, r.text(result)))
+	}
+	switch damaged, failed := len(result.Damage)+result.MoreDamage, len(result.Failed)+result.MoreFailed; {
+	case err != nil:
+		return transferError(err, "run the same command again to continue")
+	case damaged > 0:
+		return cli.Exitf(cli.ExitDamaged, "%s of the backup damaged; the keys there are missing", cli.Plural(damaged, "part"))
+	case failed > 0:
+		return cli.Exitf(cli.ExitNotDone, "%s not restored", cli.Plural(failed, "key"))
+	case r.prefix != "" && !r.JSON && result.Written+result.Present+result.Ended == 0:
+		return cli.Printf(cmd, "the backup has no keys that begin with %q\n", r.prefix)
+	}
+	return nil
+}
+
+// ofRestoration returns the function that shows the progress of a restoration. It is called often.
+func ofRestoration(p *cli.Progress, dryRun bool) func(keys uint64, read, total int64) {
+	part := "restoring"
+	if dryRun {
+		part = "comparing"
+	}
+	return func(keys uint64, read, total int64) {
+		p.Update(part, cli.ShareOf(read, total), func() string {
+			return fmt.Sprintf("%s, %s read", cli.Plural(keys, "key"), storage.Size(uint64(read)))
+		})
+	}
+}
+
+// text returns the result as text.
+func (r *restoration) text(result *backup.Restoration) string {
+	var b cli.Page
+	verb := "written"
+	if r.dryRun {
+		verb = "would be written"
+	}
+	line := func(n uint64, what string) {
+		if n > 0 {
+			b.Linef("%s %s", cli.Plural(n, "key"), what)
+		}
+	}
+	b.Linef("%s %s", cli.Plural(result.Written, "key"), verb)
+	if r.replace {
+		line(result.Present, "not changed: same values as in the backup")
+	} else {
+		line(result.Present, "not changed: exists already; --replace replaces values that differ")
+	}
+	line(result.Ended, "left out: all values have ended since the backup")
+	listSome(&b, result.Failed, result.MoreFailed, backup.MaxFailed, func(f *backup.FailedKey) { b.Linef("%q: %s", f.Name(), f.Message) })
+	listDamage(&b, &result.Damages)
+	return b.String()
+}

@@ -1,0 +1,2 @@
+// Package keys has the commands for keys: put, get, delete, keys and explain.
+package keys

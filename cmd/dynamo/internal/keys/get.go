@@ -1,0 +1,131 @@
+package keys
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+)
+
+// newGet returns the command dynamo get.
+func newGet() *cobra.Command {
+	var q request
+	cmd := &cobra.Command{
+		Use:   "get KEY",
+		Short: "Print the value of a key",
+		Long: `Print the value of a key without changes. On a terminal, add a line break if the
+value does not end with one.
+
+If clients have written a key without seeing each other's values, the key has
+several siblings. They are printed as JSON, as with --json, and the exit code is
+3. To replace them by one value, use 'dynamo put' with the printed context. If
+the key is not found, the exit code is 1.
+
+With --seen, the answer has at least what an earlier command has printed or
+written. If no node has it within the timeout, the exit code is 4.`,
+		Example: `  dynamo get greeting
+  seen=$(dynamo put greeting hi --json | jq -r .context)
+  dynamo get greeting --seen "$seen"
+  dynamo get greeting --json | jq -r '.siblings[].data | @base64d'`,
+		Args: cli.Arguments(1, 1),
+	}
+	q.register(cmd, `print {"context","siblings":[{"data","timestamp","expires"}]}, with the data in base64; expires is missing if the value never ends`)
+	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
+	cmd.Flags().StringVar(&q.seen, "seen", "", "context of an earlier get or put of the key, which the answer must cover")
+	cmd.Flags().String("repair", "", "read repair: background (unless set), or blocking, so that later blocking reads never return an older state")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return q.get(cmd, args[0]) }
+	return cmd
+}
+
+// get reads a key and prints the result.
+func (q *request) get(cmd *cobra.Command, key string) error {
+	a, failure := q.send(cmd, http.MethodGet, key, queryOf(cmd), nil)
+	var e *cli.Error
+	missing := errors.As(failure, &e) && e.Code == cli.ExitNotFound
+	if missing {
+		e.Err = fmt.Errorf("the key %q is not found", key)
+	}
+	if a.Status == http.StatusConflict && errors.As(failure, &e) {
+		at := func(path string) *url.URL { return (&nodehttp.Request{Addr: q.Addr, Path: path, Key: key}).URL() }
+		e.Err = fmt.Errorf("the key %q is a set or a map, and not a value", key)
+		e.Hint = fmt.Sprintf("Read it with curl, at %s or %s.", at("/v1/sets/"), at("/v1/maps/"))
+	}
+	if failure != nil && (!missing || !q.JSON) {
+		return failure
+	}
+	f, err := foundIn(a)
+	if err != nil {
+		return err
+	}
+	if q.JSON || len(f.Siblings) > 1 {
+		if err := cli.PrintJSON(cmd, f); err != nil {
+			return err
+		}
+	}
+	switch {
+	case missing:
+		return failure
+	case len(f.Siblings) > 1:
+		return siblingsError(key, len(f.Siblings))
+	case q.JSON:
+		return nil
+	}
+	return printValue(cmd, a.Body)
+}
+
+// siblingsError returns the error for a key with several siblings.
+func siblingsError(key string, n int) error {
+	name := "KEY"
+	if oneLine(key) {
+		name = key
+	}
+	return &cli.Error{
+		Code: cli.ExitSiblings, Err: fmt.Errorf("the key %q has %d siblings, which were written concurrently", key, n),
+		Hint: fmt.Sprintf("To replace them by one value: dynamo put %s VALUE --context CONTEXT, with the printed context.", name),
+	}
+}
+
+// printValue prints a value without changes. On a terminal it adds a missing line break, so
+// that the prompt is on a line of its own.
+func printValue(cmd *cobra.Command, value []byte) error {
+	if cli.IsTerminal(cmd.OutOrStdout()) && len(value) > 0 && !bytes.HasSuffix(value, []byte("\n")) {
+		value = append(value, '\n')
+	}
+	return cli.Write(cmd, value)
+}
+
+// sibling is one of several values of a key, as JSON.
+type sibling struct {
+	Data      string `json:"data"` // base64
+	Timestamp string `json:"timestamp"`
+	Expires   string `json:"expires,omitempty"`
+}
+
+// found is the result of a get, as JSON. A node sends several siblings in this form, and
+// --json prints it.
+type found struct {
+	Context  string    `json:"context"`
+	Siblings []sibling `json:"siblings"`
+}
+
+// foundIn returns the result in a response to a get.
+func foundIn(a nodehttp.Answer) (found, error) {
+	f := found{Context: a.Header.Get("Dynamo-Context"), Siblings: []sibling{}}
+	switch a.Status {
+	case http.StatusOK:
+		f.Siblings = append(f.Siblings, sibling{base64.StdEncoding.EncodeToString(a.Body), a.Header.Get("Dynamo-Timestamp"), a.Header.Get("Dynamo-Expires")})
+	case http.StatusMultipleChoices:
+		if err := json.Unmarshal(a.Body, &f); err != nil {
+			return f, cli.Exitf(cli.ExitUnreachable, "the answer of the node is malformed: %w", err)
+		}
+	}
+	return f, nil
+}

@@ -1,0 +1,249 @@
+package keys
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/rules"
+)
+
+// keyList is a run of dynamo keys.
+type keyList struct {
+	request
+	prefix string
+	limit  int    // of all keys together; 0: none
+	cursor string // of the first page that is not printed yet; empty: the beginning
+	count  bool
+	found  int     // keys so far
+	from   float64 // share of all keys before the first page
+	shown  *cli.Progress
+}
+
+// newKeys returns the command dynamo keys.
+func newKeys() *cobra.Command {
+	var k keyList
+	cmd := &cobra.Command{
+		Use:   "keys [PREFIX]",
+		Short: "List or count the keys",
+		Long: `Print the keys that begin with PREFIX, or all keys, one on each line and in no
+order. It may or may not have the keys that are written or deleted meanwhile.
+
+A key that is no plain text, such as one with a line break, is printed in double
+quotes and with escapes, as in Go or JSON. So is one that begins with a quote.
+
+If the list is interrupted, the exit code is not 0, and the message says how to
+go on. The list does not slow down other requests, so it may take a while.`,
+		Example: `  dynamo keys cart/
+  dynamo keys --count
+  dynamo keys session/ | xargs -d '\n' -n 1 dynamo delete
+  dynamo keys --json | jq -r '.key // (.key_base64 | @base64d)'`,
+		Args: cli.Arguments(0, 1),
+	}
+	k.register(cmd, `print {"key"} or, if a key is not UTF-8, {"key_base64"} on each line; with --count {"count"}`)
+	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
+	cmd.Flags().IntVar(&k.limit, "limit", 0, "most keys to print (default: all)")
+	cmd.Flags().StringVar(&k.cursor, "cursor", "", "where to go on, from the message of an earlier list with the same prefix")
+	cmd.Flags().BoolVar(&k.count, "count", false, "print only the number of keys")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case k.limit < 0 || k.limit == 0 && cmd.Flags().Changed("limit"):
+			return cli.Usagef(cmd, "limit is %d; it must be at least 1", k.limit)
+		case k.limit > 0 && k.count:
+			return cli.Usagef(cmd, "--limit and --count exclude each other")
+		}
+		if len(args) > 0 {
+			k.prefix = args[0]
+		}
+		return k.run(cmd)
+	}
+	return cmd
+}
+
+// keysPage is the answer of /v1/keys.
+type keysPage struct {
+	Keys   []listedKey
+	Cursor string
+}
+
+// listedKey is a key. Only one of the fields is set.
+type listedKey struct {
+	Key       string `json:"key,omitempty"`
+	KeyBase64 []byte `json:"key_base64,omitempty"`
+}
+
+// fetched is an answer with a page, or why there is none.
+type fetched struct {
+	answer nodehttp.Answer
+	err    error
+}
+
+// run prints or counts the keys. It fetches the next page while it decodes and prints one.
+func (k *keyList) run(cmd *cobra.Command) error {
+	k.shown = cli.FlaggedProgress(cmd.ErrOrStderr(), "auto")
+	k.shown.Off = k.shown.Off || !k.count && cli.IsTerminal(cmd.OutOrStdout()) // where the keys are
+	k.shown.Begin("keys")
+	k.from = rules.CursorShare(k.cursor)
+	defer k.shown.End()
+	for next := k.fetch(cmd, k.cursor); ; {
+		got := <-next
+		if got.err != nil {
+			return k.stopped(got.err)
+		}
+		early := ""
+		if k.limit == 0 { // otherwise the number of keys in this page matters
+			early = lastCursor(got.answer.Body)
+		}
+		if early != "" {
+			next = k.fetch(cmd, early)
+		}
+		var page keysPage
+		if err := k.Decode(got.answer, &page); err != nil {
+			return k.stopped(err)
+		}
+		if err := k.take(cmd, &page); err != nil {
+			return err
+		}
+		switch {
+		case page.Cursor == "" || k.limit > 0 && k.found >= k.limit:
+			return k.finish(cmd)
+		case page.Cursor != early:
+			next = k.fetch(cmd, page.Cursor)
+		}
+		k.showProgress()
+	}
+}
+
+// take prints or counts the keys of a page.
+func (k *keyList) take(cmd *cobra.Command, page *keysPage) error {
+	if !k.count {
+		if err := cli.Write(cmd, k.text(page.Keys)); err != nil {
+			return err
+		}
+	}
+	k.found += len(page.Keys)
+	k.cursor = page.Cursor
+	return nil
+}
+
+// lastCursor returns the cursor at the end of an answer before the answer is decoded, or nothing if it is not
+// there. Quotes in keys are escaped, so it cannot be a part of a key.
+func lastCursor(body []byte) string {
+	_, cursor, _ := strings.Cut(string(body[max(0, len(body)-maxCursor):]), `],"cursor":"`)
+	cursor, _, _ = strings.Cut(cursor, `"`)
+	return cursor
+}
+
+// maxCursor is the size of the longest cursor in an answer, with some space around it.
+const maxCursor = 4 << 10
+
+// fetch asks for a page, and returns a channel that receives the answer.
+func (k *keyList) fetch(cmd *cobra.Command, cursor string) <-chan fetched {
+	query := queryOf(cmd)
+	if k.prefix != "" {
+		query.Set("prefix", k.prefix)
+	}
+	if cursor != "" {
+		query.Set("cursor", cursor)
+	}
+	if k.limit > 0 {
+		query.Set("limit", strconv.Itoa(k.limit-k.found))
+	}
+	out := make(chan fetched, 1)
+	go func() {
+		a, err := k.Do(cmd.Context(), &nodehttp.Request{Path: "/v1/keys", Query: query.Encode()})
+		out <- fetched{a, err}
+	}()
+	return out
+}
+
+// text returns the lines for some keys.
+func (k *keyList) text(keys []listedKey) []byte {
+	var b bytes.Buffer
+	lines := json.NewEncoder(&b)
+	for i := range keys {
+		switch key := &keys[i]; {
+		case k.JSON:
+			_ = lines.Encode(key) // cannot fail for a plain struct
+		case key.Key != "":
+			b.WriteString(keyText(key.Key) + "\n")
+		default:
+			b.WriteString(keyText(string(key.KeyBase64)) + "\n")
+		}
+	}
+	return b.Bytes()
+}
+
+// keyText returns a key as one line that does not disturb a terminal. A line that begins with a quote is a
+// key in quotes.
+func keyText(key string) string {
+	special := func(r rune) bool { return !unicode.IsPrint(r) }
+	if !utf8.ValidString(key) || strings.HasPrefix(key, `"`) || strings.ContainsFunc(key, special) {
+		return strconv.Quote(key)
+	}
+	return key
+}
+
+// showProgress shows how far the list is. Cursors tell it, because keys are spread evenly.
+func (k *keyList) showProgress() {
+	if !k.shown.Due() {
+		return
+	}
+	share, text := rules.CursorShare(k.cursor), fmt.Sprintf("%d keys", k.found)
+	if share > k.from {
+		text += fmt.Sprintf(", %.0f %%, %v left", 100*share, k.shown.Left(k.from, share))
+	}
+	k.shown.Show(share, text)
+}
+
+// finish prints the count, or how to go on if the limit was reached.
+func (k *keyList) finish(cmd *cobra.Command) error {
+	k.shown.End()
+	switch {
+	case k.count && k.JSON:
+		return cli.PrintJSON(cmd, map[string]int{"count": k.found})
+	case k.count:
+		return cli.Printf(cmd, "%d\n", k.found)
+	case k.cursor != "":
+		k.shown.Say("There may be more keys: " + k.rest())
+	}
+	return nil
+}
+
+// stopped returns the error of a list that has not come to its end, with the command for the rest.
+func (k *keyList) stopped(err error) error {
+	e, ok := errors.AsType[*cli.Error](err)
+	if !ok || k.cursor == "" {
+		return err
+	}
+	done := "printed"
+	if k.count {
+		done = "counted"
+	}
+	e.Hint = strings.TrimSpace(fmt.Sprintf("%s\n%s %s. To go on: %s", e.Hint, cli.Plural(k.found, "key"), done, k.rest()))
+	return e
+}
+
+// rest returns the command for the keys that are not printed yet.
+func (k *keyList) rest() string {
+	text := "dynamo keys"
+	switch {
+	case k.prefix != "" && oneLine(k.prefix):
+		text += " " + k.prefix
+	case k.prefix != "":
+		text += " PREFIX"
+	}
+	if k.count {
+		text += " --count"
+	}
+	return text + " --cursor " + k.cursor
+}

@@ -1,0 +1,91 @@
+package keys
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+)
+
+func TestKeysAsLines(t *testing.T) {
+	for key, want := range map[string]string{
+		"cart/7 ü":         "cart/7 ü",
+		`a\b"c`:            `a\b"c`,
+		`"quoted"`:         `"\"quoted\""`,
+		"two\nlines":       `"two\nlines"`,
+		"\x1b[31mred":      `"\x1b[31mred"`,
+		"\xff":             `"\xff"`,
+		"right\u202eto":    `"right\u202eto"`,
+		"replaced \ufffd!": "replaced \ufffd!",
+	} {
+		if got := keyText(key); got != want {
+			t.Errorf("%q is printed as %s; want %s", key, got, want)
+		}
+	}
+}
+
+// keysOf runs dynamo keys against a server that answers each cursor with a page, and others with an error.
+func keysOf(t *testing.T, pages map[string]string, args ...string) (stdout, stderr string, code int) {
+	t.Helper()
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		page, ok := pages[r.URL.Query().Get("cursor")]
+		if !ok {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			page = `{"error":{"code":"quorum","message":"too few replicas"}}`
+		}
+		if _, err := io.WriteString(w, page); err != nil {
+			t.Error(err)
+		}
+	}))
+	defer srv.Close()
+	var out, errs bytes.Buffer
+	cmd := newRoot()
+	cmd.SetArgs(append([]string{"keys", "--addr", strings.TrimPrefix(srv.URL, "http://")}, args...))
+	cmd.SetOut(&out)
+	cmd.SetErr(&errs)
+	code = cli.Report(&errs, cmd.ExecuteContext(t.Context()))
+	return out.String(), errs.String(), code
+}
+
+// A list that ends too early says how to go on, behind the last page that was printed.
+func TestInterruptedKeys(t *testing.T) {
+	pages := map[string]string{
+		"":   `{"keys":[{"key":"a"},{"key_base64":"/w=="}],"cursor":"c1"}`,
+		"c1": `{"keys":[],"cursor":"c2"}`,
+		"c2": `{"keys":[{"key":"b"}],"cursor":"c3"}`,
+	}
+	out, errs, code := keysOf(t, pages, "pre")
+	if out != "a\n\"\\xff\"\nb\n" || code != cli.ExitNotDone || !strings.Contains(errs, "too few replicas\n3 keys printed. To go on: dynamo keys pre --cursor c3\n") {
+		t.Errorf("exit code %d, output %q, errors %s", code, out, errs)
+	}
+	out, errs, code = keysOf(t, pages, "--count", "--cursor", "c2")
+	if out != "" || code != cli.ExitNotDone || !strings.Contains(errs, "1 key counted. To go on: dynamo keys --count --cursor c3\n") {
+		t.Errorf("a count: exit code %d, output %q, errors %s", code, out, errs)
+	}
+	if _, errs, code = keysOf(t, nil); code != cli.ExitNotDone || strings.Contains(errs, "To go on") {
+		t.Errorf("without any page: exit code %d, errors %s", code, errs)
+	}
+	pages["c3"] = `{"keys":[{"key":"c"}]}`
+	for args, want := range map[string]string{
+		"--json":          `{"key":"a"}|{"key_base64":"/w=="}|{"key":"b"}|{"key":"c"}|`,
+		"--count":         "4|",
+		"--count --json":  `{"count":4}|`,
+		"--limit 2":       `a|"\xff"|`,
+		"--cursor c3":     "c|",
+		"--limit 4 --r 1": `a|"\xff"|b|c|`,
+	} {
+		out, errs, code := keysOf(t, pages, strings.Fields(args)...)
+		if got := strings.ReplaceAll(out, "\n", "|"); got != want || code != cli.ExitOK {
+			t.Errorf("%s: exit code %d, output %s, errors %s", args, code, got, errs)
+		}
+		more := fmt.Sprintf("There may be more keys: dynamo keys --cursor %s\n", "c1")
+		if (args == "--limit 2") != (errs == more) {
+			t.Errorf("%s: errors %q", args, errs)
+		}
+	}
+}

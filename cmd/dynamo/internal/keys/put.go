@@ -1,0 +1,100 @@
+package keys
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+)
+
+// maxStdin limits the bytes of a value that the command reads. It is one more than the
+// limit of any node, so that the node reports the error.
+const maxStdin = 16<<20 + 1
+
+// newPut returns the command dynamo put.
+func newPut() *cobra.Command {
+	var q request
+	var file string
+	cmd := &cobra.Command{
+		Use:   "put KEY [VALUE|-]",
+		Short: "Store a value under a key",
+		Long: `Store a value under a key. Without VALUE, or with -, read the value from
+standard input. With --file, read it from a file.
+
+The value replaces all stored values. With --context it replaces only the values
+that the context covers. Use this to resolve siblings from 'dynamo get'.
+
+With --ttl or --expires the value ends. Then the key reads as deleted.`,
+		Example: `  dynamo put greeting hello
+  date | dynamo put now -
+  dynamo put session/7 token --ttl 30m
+  context=$(dynamo get greeting --json | jq -r .context)
+  dynamo put greeting hi --context "$context"`,
+		Args: cli.Arguments(1, 2),
+	}
+	q.register(cmd, "print the context that covers the new value, as JSON")
+	q.registerWrite(cmd, "replace only the values that this context covers")
+	cmd.Flags().String("ttl", "", "the value ends after this time, such as 90s, 30m, 12h or 7d")
+	cmd.Flags().String("expires", "", "the value ends at this time: RFC 3339, such as 2030-01-31T10:00:00Z, or Unix seconds")
+	cmd.Flags().StringVar(&file, "file", "", "read the value from this file")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		value, err := valueFrom(cmd, args[1:], file)
+		if err != nil {
+			return err
+		}
+		return q.write(cmd, http.MethodPut, args[0], value)
+	}
+	return cmd
+}
+
+// valueFrom returns the value from the arguments, a file or standard input.
+func valueFrom(cmd *cobra.Command, args []string, file string) ([]byte, error) {
+	switch {
+	case file != "" && len(args) > 0:
+		return nil, cli.Usagef(cmd, "VALUE and --file exclude each other; use one of them")
+	case file != "":
+		return readValueFile(cmd, file)
+	case len(args) > 0 && args[0] != "-":
+		return []byte(args[0]), nil
+	}
+	return readInput(cmd)
+}
+
+// readInput reads the value from standard input. On a terminal it says that it waits.
+func readInput(cmd *cobra.Command) ([]byte, error) {
+	if cli.IsTerminal(cmd.InOrStdin()) {
+		cmd.PrintErrln("Type the value, and then Ctrl-D on a new line. Ctrl-C stores nothing.")
+	}
+	value, err := cli.AwaitInput(cmd, readValue)
+	switch {
+	case cmd.Context().Err() != nil:
+		return nil, cli.Exitf(cli.ExitNotDone, "interrupted; nothing was stored")
+	case err != nil:
+		return nil, cli.Usagef(cmd, "standard input: %v", err)
+	}
+	return value, nil
+}
+
+// readValueFile reads the value from a file.
+func readValueFile(cmd *cobra.Command, path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, cli.Usage(cmd, err)
+	}
+	defer func() { _ = f.Close() }() // after reading only
+	value, err := readValue(f)
+	return value, cli.Usage(cmd, err)
+}
+
+// readValue reads a value of up to maxStdin bytes.
+func readValue(r io.Reader) ([]byte, error) {
+	value, err := io.ReadAll(io.LimitReader(r, maxStdin))
+	if err != nil {
+		return nil, fmt.Errorf("read the value: %w", err)
+	}
+	return value, nil
+}

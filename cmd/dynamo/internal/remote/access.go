@@ -1,0 +1,102 @@
+package remote
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/credentials"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/users"
+)
+
+// Access has the flags of a client for TLS and for its user. Credentials are never an argument, because
+// other users of the machine can see those.
+type Access struct {
+	cert, key, ca   string // names of PEM files
+	credentialsFile string
+}
+
+// Register adds the flags. The environment has their defaults.
+func (s *Access) Register(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&s.ca, "tls-ca", os.Getenv(cli.EnvPrefix+"TLS_CA"),
+		"file with the certificate authorities of the nodes; turns TLS on; DYNAMO_TLS_CA sets the default")
+	f.StringVar(&s.cert, "tls-cert", os.Getenv(cli.EnvPrefix+"TLS_CERT"),
+		"file with a client certificate, if the nodes require one; DYNAMO_TLS_CERT sets the default")
+	f.StringVar(&s.key, "tls-key", os.Getenv(cli.EnvPrefix+"TLS_KEY"),
+		"file with the private key of the certificate; DYNAMO_TLS_KEY sets the default")
+	f.StringVar(&s.credentialsFile, "credentials-file", os.Getenv(cli.EnvPrefix+"CREDENTIALS_FILE"),
+		"file with NAME:SECRET, if the cluster has users; DYNAMO_CREDENTIALS_FILE sets the default, and DYNAMO_CREDENTIALS can have the text itself")
+}
+
+// HasTLS reports whether a file for TLS is named.
+func (s *Access) HasTLS() bool { return s.cert != "" || s.key != "" || s.ca != "" }
+
+// Options reads the certificates and the credentials.
+func (s *Access) Options() (o nodehttp.Options, err error) {
+	if o.TLS, err = s.certificates(); err == nil {
+		o.User, err = s.credentials()
+	}
+	return o, err
+}
+
+// certificates returns the certificates of a client, or nil if TLS is off.
+func (s *Access) certificates() (*certs.Store, error) {
+	switch {
+	case !s.HasTLS():
+		return nil, nil //nolint:nilnil // without TLS there are none
+	case s.ca == "":
+		return nil, errors.New("a client certificate needs the certificate authorities of the nodes; set --tls-ca")
+	case (s.cert == "") != (s.key == ""):
+		return nil, errors.New("--tls-cert and --tls-key must be used together; set both")
+	}
+	return certs.Open(certs.Options{Files: certs.Files{Cert: s.cert, Key: s.key, CA: s.ca}})
+}
+
+// credentials returns those in the file, or else those in the environment. There may be none.
+func (s *Access) credentials() (c credentials.Credentials, err error) {
+	source := "--credentials-file"
+	if s.credentialsFile != "" {
+		c, err = users.ReadCredentials(s.credentialsFile)
+	} else if text := os.Getenv(cli.EnvPrefix + "CREDENTIALS"); text != "" {
+		source = "DYNAMO_CREDENTIALS"
+		c, err = credentials.Parse(text)
+	}
+	if err != nil {
+		return c, fmt.Errorf("%s: %w", source, err)
+	}
+	return c, nil
+}
+
+// ParseAddr returns the host and port of a node. The text may also be a URL, as dynamo dev
+// prints it. The TLS files decide about TLS, so a URL with https needs them.
+func (s *Access) ParseAddr(text string) (string, error) {
+	addr := text
+	scheme, rest, isURL := strings.Cut(text, "://")
+	if isURL && (scheme == "http" || scheme == "https") {
+		addr = strings.TrimSuffix(rest, "/")
+	}
+	host, port, err := net.SplitHostPort(addr)
+	if err == nil {
+		_, err = strconv.ParseUint(port, 10, 16)
+	}
+	switch {
+	case err != nil || strings.ContainsAny(host, "/@"):
+		return "", fmt.Errorf("addr is %q; it must be host:port or http://host:port, such as %s", text, cli.DefaultAddr)
+	case isURL && scheme == "https" && !s.HasTLS():
+		return "", fmt.Errorf("addr is %q, which needs TLS; set --tls-ca to the certificate authority of the nodes", text)
+	}
+	return addr, nil
+}
+
+// AddrFromEnv returns the default address of a node.
+func AddrFromEnv() string { return cmp.Or(os.Getenv(cli.EnvPrefix+"ADDR"), cli.DefaultAddr) }

@@ -1,0 +1,71 @@
+package serve
+
+import (
+	"log/slog"
+	"math"
+	"os"
+	"runtime/debug"
+	"slices"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+const (
+	// The caches use one eighth and one 32nd of the memory. Together that is about a sixth.
+	// The garbage collector needs as much again, and other programs may run on the machine.
+	cacheShare  = 8
+	recordShare = 32
+	// With little memory the caches keep their default sizes, because the memory tables of pebble are part of its
+	// cache. But they never use more than a quarter and an eighth.
+	maxCacheShare  = 4
+	maxRecordShare = 8
+	// minCacheBytes is the lowest value of both settings.
+	minCacheBytes = 1 << 20
+)
+
+// memoryBytes returns the memory that the machine, the container and GOMEMLIMIT allow, or 0 if it is not known.
+func memoryBytes() int64 {
+	container, _ := memlimit.FromCgroup() // 0 with an error
+	machine, _ := memlimit.FromSystem()
+	return lowestLimit(container, machine, uint64(debug.SetMemoryLimit(-1)))
+}
+
+// lowestLimit returns the lowest of some limits, or 0 if there is none. 0 and numbers from math.MaxInt64 on are no
+// limits.
+func lowestLimit(limits ...uint64) int64 {
+	limits = slices.DeleteFunc(limits, func(n uint64) bool { return n == 0 || n >= math.MaxInt64 })
+	if len(limits) == 0 {
+		return 0
+	}
+	return int64(slices.Min(limits))
+}
+
+// sizeCaches sets the cache sizes to their shares of the memory. Sizes that were set remain.
+func (s *nodeSettings) sizeCaches(memory int64) {
+	if memory == 0 || s.config.StorageEngine == "memory" { // this engine has all data in memory
+		return
+	}
+	if !s.given["cache-bytes"] {
+		s.config.CacheBytes = max(minCacheBytes, min(s.config.CacheBytes, memory/maxCacheShare), memory/cacheShare)
+	}
+	if !s.given["record-cache-bytes"] {
+		s.config.RecordCacheBytes = max(minCacheBytes, min(s.config.RecordCacheBytes, memory/maxRecordShare), memory/recordShare)
+	}
+}
+
+// checkCaches warns if sizes that were set leave the garbage collector too little memory.
+func (s *nodeSettings) checkCaches(memory int64, logger *slog.Logger) {
+	caches := s.config.CacheBytes + s.config.RecordCacheBytes
+	if memory > 0 && caches > memory/2 && s.config.StorageEngine != "memory" {
+		logger.Warn("the caches take more than half of the memory that the machine, the container and GOMEMLIMIT allow; "+
+			"lower cache-bytes and record-cache-bytes", "cache_bytes", caches, "memory_bytes", memory)
+	}
+}
+
+// limitMemory makes the garbage collector run more often above nine tenths of the memory,
+// unless GOMEMLIMIT is set.
+func limitMemory(memory int64) {
+	if os.Getenv("GOMEMLIMIT") == "" && memory > 0 {
+		debug.SetMemoryLimit(memory / 10 * 9)
+	}
+}

@@ -1,0 +1,72 @@
+package serve
+
+import (
+	"log/slog"
+	"math"
+	"runtime/debug"
+	"strings"
+	"testing"
+)
+
+// The caches grow with the memory, unless their size is set or the engine has all data in
+// memory.
+func TestCachesGrowWithTheMemory(t *testing.T) {
+	const mib = 1 << 20
+	for name, c := range map[string]struct {
+		args           []string
+		memory         int64
+		blocks, record int64
+	}{
+		"much":             {nil, 64 << 30, 8 << 30, 2 << 30},
+		"little":           {nil, 256 * mib, 64 * mib, 32 * mib},
+		"less":             {nil, 128 * mib, 32 * mib, 16 * mib},
+		"hardly any":       {nil, 4 * mib, mib, mib},
+		"nobody knows":     {nil, 0, 64 * mib, 32 * mib},
+		"one is set":       {[]string{"--cache-bytes", "2097152"}, 16 << 30, 2 * mib, 512 * mib},
+		"the other is off": {[]string{"--config", writeConfig(t, "record-cache-bytes: 0")}, 16 << 30, 2 << 30, 0},
+		"all in memory":    {[]string{"--engine", "Memory"}, 16 << 30, 64 * mib, 32 * mib},
+	} {
+		s, _, err := loaded(t, c.args...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.sizeCaches(c.memory)
+		if s.config.CacheBytes != c.blocks || s.config.RecordCacheBytes != c.record {
+			t.Errorf("%s: the caches have %d and %d bytes; want %d and %d", name, s.config.CacheBytes, s.config.RecordCacheBytes, c.blocks, c.record)
+		}
+	}
+	if memoryBytes() <= 0 {
+		t.Error("the memory of this machine is unknown")
+	}
+}
+
+// The lowest limit counts, whether it is that of the machine, of the container or of Go.
+func TestLowestLimitOfMemory(t *testing.T) {
+	for limits, want := range map[[3]uint64]int64{
+		{8, 4, math.MaxInt64}: 4, {0, 4, 2}: 2, {2, 4, 8}: 2, {math.MaxUint64, 0, math.MaxInt64}: 0,
+	} {
+		if got := lowestLimit(limits[:]...); got != want {
+			t.Errorf("the lowest of %v is %d; want %d", limits, got, want)
+		}
+	}
+	limit := memoryBytes() - 1
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(limit)) // as GOMEMLIMIT does
+	if got := memoryBytes(); got != limit {
+		t.Errorf("the memory is %d bytes, and Go's limit %d", got, limit)
+	}
+}
+
+func TestWarningAboutLargeCaches(t *testing.T) {
+	for flag, warns := range map[string]bool{"--n=3": false, "--cache-bytes=100000000": true, "--engine=memory": false} {
+		s, _, err := loaded(t, flag)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var log strings.Builder
+		s.sizeCaches(128 << 20)
+		s.checkCaches(128<<20, slog.New(slog.NewTextHandler(&log, nil)))
+		if strings.Contains(log.String(), "lower cache-bytes") != warns {
+			t.Errorf("%s: the log has %q", flag, log.String())
+		}
+	}
+}
