@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/membership"
+	"github.com/dynamo-kv/dynamo/internal/membership/operator"
 )
 
 // LayoutProgress says how far a layout change is.
@@ -55,7 +55,7 @@ func progressOf(st *core.ClusterStatus) LayoutProgress {
 	if newest := st.Layouts.Newest(); newest != nil {
 		p.Version = newest.Name().Number
 	}
-	for _, w := range membership.Waits(st) {
+	for _, w := range operator.Waits(st) {
 		p.WaitsFor = append(p.WaitsFor, LayoutWait{string(w.Node), w.Why})
 	}
 	return p

@@ -140,7 +140,10 @@ func (c *checker) compareHints() {
 		h.Pending = append(h.Pending, *p)
 	}
 	slices.SortFunc(h.Pending, func(a, b Pending) int { return cmp.Compare(a.Target, b.Target) })
-	st := core.ClusterStatus{Sites: c.stored.Sites}
+	var st core.ClusterStatus
+	for i := range c.stored.Sites {
+		st.Sites = append(st.Sites, c.stored.Sites[i].View())
+	}
 	for _, m := range c.stored.Members {
 		st.Members = append(st.Members, core.MemberStatus{Member: m})
 	}

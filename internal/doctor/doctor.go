@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/membership"
+	"github.com/dynamo-kv/dynamo/internal/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/merkle"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -54,7 +54,7 @@ type checker struct {
 	progress func(Progress)
 	status   Progress
 
-	stored         membership.Stored
+	stored         stored.State
 	controlRecords map[string]bool // names of the control records that exist
 	damage         []finding       // findings until the layout is known
 	slots          [slots]slot

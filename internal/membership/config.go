@@ -5,67 +5,37 @@ import (
 	"errors"
 	"fmt"
 	"time"
-	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/breaker"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/latency"
+	"github.com/dynamo-kv/dynamo/internal/membership/gossip"
+	"github.com/dynamo-kv/dynamo/internal/membership/health"
+	"github.com/dynamo-kv/dynamo/internal/membership/roster"
 )
 
 const (
-	// fanout is the number of random members to which a node gossips in each round. A
-	// change reaches all members after about log3(members) rounds.
-	fanout = 3
+	// MaxSeeds limits the number of seeds of a node.
+	MaxSeeds = gossip.MaxSeeds
 
-	// minRoundGap is the minimum time between two rounds that a change causes, and
-	// between two extra messages to one peer. A layout change consists of a few changes
-	// in sequence, and one message can carry them all.
-	minRoundGap = 50 * time.Millisecond
+	// StopTimeout is how long a stopping process waits for the answers of its peers.
+	StopTimeout = 200 * time.Millisecond
 
-	// silenceIntervals is the number of gossip intervals after which a silent instance no
-	// longer holds its node ID, so that another instance may use it.
-	silenceIntervals = 5
+	// DefaultSuspectPhi and DefaultDeadPhi are the default thresholds. They are wrong one
+	// time in a hundred thousand and in a hundred million.
+	DefaultSuspectPhi = 5
+	DefaultDeadPhi    = 8
 
-	// seedRounds is the number of rounds between two messages to a seed. Through the
-	// seeds, two halves of a cluster find each other again after they have lost each
-	// other's addresses.
-	seedRounds = 10
+	// MaxPhi is the highest threshold. At 100 a peer must be silent for about twenty
+	// standard deviations.
+	MaxPhi = 100
 
-	// minMessageTimeout is the minimum timeout of a gossip message. With a short gossip
-	// interval, slow disks or networks would otherwise make all messages expire.
-	minMessageTimeout = 500 * time.Millisecond
-
-	// jitter is the random variation of an interval, as a share of it. It prevents nodes
-	// that started together from sending at the same moments.
-	jitter = 0.2
-
-	// MaxSeeds limits the number of seeds of a node. People write these lists by hand.
-	MaxSeeds = 256
-
-	// maxJoins limits the number of Join requests that wait at the same time.
-	maxJoins = 16
-
-	// maxAddrBytes limits an address: the longest host name, a colon and a port.
-	maxAddrBytes = 255 + 1 + 5
-
-	// maxNameBytes limits the names of zones and datacentres. It equals
-	// ring.MaxZoneBytes.
-	maxNameBytes = 64
-
-	// maxLead is how far a received layout number, incarnation or heartbeat may be above
-	// the highest known one. These numbers only grow, and at a thousand steps per second
-	// they need 34 years to grow by maxLead. A higher number is damaged, and would
-	// outrank all valid ones.
-	maxLead = 1 << 40
-
-	// minLatencyChange is the relative change of a peer's latency percentile that is
-	// worth a new view for the shards.
-	minLatencyChange = 0.2
+	// MaxMessageBytes is the maximum size of a gossip message without its layouts. It
+	// covers the records, the versions and the digest, even if all members are in one
+	// bucket.
+	MaxMessageBytes = 64 << 10
 )
-
-// ErrDamaged is wrapped by all errors about unreadable records in the store.
-var ErrDamaged = errors.New("damaged membership record")
 
 // Config has the settings of a Machine. The root package validates the settings of users.
 type Config struct {
@@ -132,7 +102,7 @@ func (c *Config) validate() error {
 			faults = append(faults, fmt.Errorf(format, args...))
 		}
 	}
-	if err := checkMember(initialRecord(c)); err != nil {
+	if err := roster.Check(initialRecord(c)); err != nil {
 		faults = append(faults, err)
 	}
 	require(c.Shards >= 1 && c.Shards <= core.MaxShards, "%d shards; 1 to %d are allowed", c.Shards, core.MaxShards)
@@ -151,15 +121,9 @@ func (c *Config) validate() error {
 	return errors.Join(faults...)
 }
 
-func (c *Config) latency() latency.Config {
-	if c.Latency == (latency.Config{}) {
-		return latency.Default()
-	}
-	return c.Latency
-}
-
 func (c *Config) suspectPhi() float64 { return cmp.Or(c.SuspectPhi, DefaultSuspectPhi) }
-func (c *Config) deadPhi() float64    { return cmp.Or(c.DeadPhi, DefaultDeadPhi) }
+
+func (c *Config) deadPhi() float64 { return cmp.Or(c.DeadPhi, DefaultDeadPhi) }
 
 // initialRecord returns this node's member record before it has joined a cluster.
 func initialRecord(c *Config) core.Member {
@@ -175,25 +139,10 @@ func initialRecord(c *Config) core.Member {
 	}
 }
 
-// checkMember returns an error if no valid node can have this record.
-func checkMember(m core.Member) error {
-	if _, err := id.ParseNode(string(m.ID)); err != nil {
-		return err
+// health returns the settings of failure detection, with their defaults.
+func (c *Config) health() health.Config {
+	return health.Config{
+		GossipInterval: c.GossipInterval, SuspectPhi: c.suspectPhi(), DeadPhi: c.deadPhi(),
+		Breaker: c.Breaker, Latency: cmp.Or(c.Latency, latency.Default()),
 	}
-	if m.Addr == "" || len(m.Addr) > maxAddrBytes {
-		return fmt.Errorf("the address of %s has %d bytes; 1 to %d are allowed", m.ID, len(m.Addr), maxAddrBytes)
-	}
-	if len(m.Zone) > maxNameBytes || len(m.Datacentre) > maxNameBytes {
-		return fmt.Errorf("the zone or datacentre of %s is too long; at most %d bytes are allowed", m.ID, maxNameBytes)
-	}
-	if !utf8.ValidString(m.Zone) || !utf8.ValidString(m.Datacentre) || !utf8.ValidString(m.Addr) {
-		return fmt.Errorf("the address, zone or datacentre of %s is not valid UTF-8", m.ID)
-	}
-	if m.Weight == 0 {
-		return fmt.Errorf("the weight of %s is 0; at least 1 is needed", m.ID)
-	}
-	if m.State < core.Joining || m.State > core.Left {
-		return fmt.Errorf("the state of %s is %d; %d to %d are allowed", m.ID, m.State, core.Joining, core.Left)
-	}
-	return nil
 }

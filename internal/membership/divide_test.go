@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/membership"
+	"github.com/dynamo-kv/dynamo/internal/membership/stored"
 )
 
 // All nodes must be able to read the names of datacentres in decisions.
@@ -38,7 +38,7 @@ func TestStoredSites(t *testing.T) {
 	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
 	w.run(30 * time.Second)
 	for other, n := range map[string]*node{"us": eu[1], "eu": us[1]} {
-		var s membership.Stored
+		var s stored.State
 		for key, value := range n.store.saved {
 			if name, ok := core.ControlName([]byte(key)); ok {
 				if err := s.Take(name, value); err != nil {
@@ -46,7 +46,7 @@ func TestStoredSites(t *testing.T) {
 				}
 			}
 		}
-		if len(s.Sites) != 1 || s.Sites[0].Datacentre() != other || s.Sites[0].Layouts.Newest() == nil {
+		if len(s.Sites) != 1 || s.Sites[0].Decisions.Home != other || s.Sites[0].Layouts.Newest() == nil {
 			t.Errorf("%s has stored the sites %+v; want %q", n.cfg.Self, s.Sites, other)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/membership"
+	"github.com/dynamo-kv/dynamo/internal/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -282,7 +283,7 @@ func TestNewRefusesDamagedStore(t *testing.T) {
 		"no members": without("members"), "no layouts": without("layouts"),
 		"keys without a cluster": keysOnly,
 	} {
-		if _, err := membership.New(n.cfg, s); !errors.Is(err, membership.ErrDamaged) {
+		if _, err := membership.New(n.cfg, s); !errors.Is(err, stored.ErrDamaged) {
 			t.Errorf("%s: error %v; want ErrDamaged", name, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/membership"
+	"github.com/dynamo-kv/dynamo/internal/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
@@ -145,10 +145,10 @@ func cancelAfterReads(t *testing.T) string {
 		st.Members = append(st.Members, core.MemberStatus{Member: record(string(m.ID)), Status: core.Alive})
 	}
 	cancel := &core.Change{Kind: core.CancelChange}
-	if after, _, refusal := membership.Apply(st, 0, cancel, decision.State{Number: 1}); after.Cancelled != next.Name() {
+	if after, _, refusal := operator.Apply(st, 0, cancel, decision.State{Number: 1}); after.Cancelled != next.Name() {
 		t.Fatalf("a change that copies is not cancelled: %q", refusal)
 	}
-	if after, _, _ := membership.Apply(st, 0, cancel, decision.State{Number: 1, Moved: next.Name()}); after.Cancelled == next.Name() {
+	if after, _, _ := operator.Apply(st, 0, cancel, decision.State{Number: 1, Moved: next.Name()}); after.Cancelled == next.Name() {
 		return "the change is cancelled although reads have moved"
 	}
 	return ""

@@ -10,7 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/membership"
+	"github.com/dynamo-kv/dynamo/internal/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -96,7 +96,7 @@ func fillMoved(t *testing.T) string {
 		return fmt.Sprintf("eu goes on to %v, and its former owners may remove what us has not copied", got.Stamp())
 	}
 	st := eu[0].machine.Status()
-	if waits := membership.Waits(&st); len(waits) < 2 || waits[0].Node != "n4" || !strings.Contains(waits[0].Why, "has not copied its first data") {
+	if waits := operator.Waits(&st); len(waits) < 2 || waits[0].Node != "n4" || !strings.Contains(waits[0].Why, "has not copied its first data") {
 		t.Errorf("eu waits for %v; want the nodes of us", waits)
 	}
 	cutBetween(w, eu, us, false)

@@ -69,8 +69,8 @@ type Stop struct {
 	Until time.Time `json:"until"`
 }
 
-// ProgressOf returns the progress as one node knows it. waits is the result of membership.Waits, and
-// stop that of membership.Stopping.
+// ProgressOf returns the progress as one node knows it. waits is the result of operator.Waits, and
+// stop that of operator.Stopping.
 func ProgressOf(st *core.ClusterStatus, waits []core.Wait, stop decision.Stop, at *time.Location) Progress {
 	out := Progress{
 		Phase: st.Layouts.Phase.String(), Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W,

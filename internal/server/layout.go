@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/membership"
+	"github.com/dynamo-kv/dynamo/internal/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 )
 
@@ -35,7 +35,7 @@ func (s *Server) layout(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	st := s.backend.Status()
-	out := nodestatus.ProgressOf(&st, membership.Waits(&st), membership.Stopping(&st, time.Duration(time.Now().UnixNano())), time.UTC)
+	out := nodestatus.ProgressOf(&st, operator.Waits(&st), operator.Stopping(&st, time.Duration(time.Now().UnixNano())), time.UTC)
 	if !own {
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/membership"
+	"github.com/dynamo-kv/dynamo/internal/membership/operator"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 )
 
@@ -42,7 +42,7 @@ func (s *Service) change(ctx context.Context, p *Parts, c *core.Change, dryRun b
 
 // preview returns what a change would move, and the reply that it would get.
 func (p *Parts) preview(st *core.ClusterStatus, c *core.Change) (nodestatus.Plan, core.Reply) {
-	next, notes, refusal := membership.Preview(st, time.Duration(time.Now().UnixNano()), c)
+	next, notes, refusal := operator.Preview(st, time.Duration(time.Now().UnixNano()), c)
 	if refusal != "" {
 		return nodestatus.Plan{}, core.Reply{Result: core.Result{Code: core.CodeRefused}, Detail: refusal}
 	}

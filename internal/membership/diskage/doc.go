@@ -1,0 +1,23 @@
+// Package diskage detects that this node's disk is an old copy.
+//
+// A disk that was restored from a backup may have values whose tombstones are gone. So each
+// node writes a growing number, the disk stamp, once a minute, and its peers remember the
+// newest one. A starting node serves its data when enough peers have confirmed the disk: they
+// remember no stamp that is much newer than the one on it. docs/design.md, "Old disks", has
+// the protocol. The scenarios reap-then-restore and set-aside-too-much show why it is needed.
+//
+// # Further rules
+//
+//   - Each message has the sender's disk stamp and the newest stamp that the sender
+//     remembers of the receiver's disk.
+//   - While a node's disk is unconfirmed, its View has no address of peers that have
+//     not confirmed it. So the node sends them no data.
+//   - A node sends its newest stamp to a peer only after this peer has confirmed the
+//     disk. Otherwise it would overwrite the peer's proof that the disk is old.
+//   - A peer that has confirmed the disk gets only stamps that this process has made.
+//     If it remembers a newer one, the machine was reset to an earlier snapshot
+//     together with its memory. The node then fails with core.ErrReverted, and for
+//     an old disk also with core.ErrOldDisk.
+//   - If a new data directory replaces that of a lost node, its stamps start above
+//     those that the peers remember.
+package diskage

@@ -1,0 +1,35 @@
+// Package layouts decides who owns what: it plans the next layout, and ends the phases of a
+// layout change.
+//
+// A Planner compares the members (package roster) with the layouts and decisions (package
+// topology). When the members' records allow the next step, it gives the topology new layouts.
+// It also puts the progress of this node's shards into this node's record, where the other
+// members see it. Its results are in the topology and the roster, whose revisions show them.
+//
+// # Rules
+//
+// There is no leader. Any node may create the next state, and all adopt the newest one:
+//
+//   - A node plans the next layout when the members differ from those of the current
+//     layout, and have not changed for some time. This time is LayoutDelay × (1 + the
+//     node's rank in the layout), so that usually one node plans. Equal inputs give
+//     equal layouts. If two nodes plan different layouts, the higher name wins, and
+//     the next plan includes the missing members.
+//   - A node plans only if it hears from more than half of the layout's members, and
+//     none of these has a newer layout. Otherwise a node with an old layout could
+//     replace the current one, because its plan would have a higher number.
+//   - PhaseCopy ends when each member of the new layout has reported the new layout's
+//     name as Synced, and the voters have decided that its owners answer reads.
+//   - PhaseMoved ends when N-R+1 old owners of each partition refuse reads by the old
+//     layout. N is the old layout's number of owners. R is the configured one, but at
+//     most N.
+//
+// A dead new owner blocks the end of PhaseCopy. More than R-1 dead old owners of a
+// partition block the end of PhaseMoved. Both layouts stay live until the members return
+// or are removed, and the status names these members. Failure detection never changes a
+// layout, because the data of a dead member would be lost with it.
+//
+// All nodes need the same R, unless the layout has its own. A read with a smaller R may
+// miss a write during a layout change. The number of partitions is fixed when the cluster
+// is formed. A node that is configured with another one, or another N, uses the cluster's.
+package layouts

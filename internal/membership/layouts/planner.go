@@ -1,0 +1,186 @@
+package layouts
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/membership/health"
+	"github.com/dynamo-kv/dynamo/internal/membership/revision"
+	"github.com/dynamo-kv/dynamo/internal/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/membership/topology"
+	"github.com/dynamo-kv/dynamo/internal/ring"
+)
+
+// Config has the settings of a Planner, as in membership.Config.
+type Config struct {
+	Shards, R         int
+	LayoutDelay       time.Duration
+	LayoutAuto, Spare bool
+}
+
+// Planner creates the next layouts of this node's site. Only its methods change the fields.
+type Planner struct {
+	Reports []core.ShardReport // the latest one of each shard
+	// HasLeft says that this node has left the cluster: it is leaving, and has delivered all its
+	// data. The disk knows it too, so that the node joins again as an empty one when it is started
+	// again.
+	HasLeft bool
+	PlanAt  time.Duration // when to plan a layout; core.Never: not needed
+
+	cfg      Config
+	topology *topology.Topology
+	health   *health.Monitor
+	roster   *roster.Roster
+	counters *core.GossipCounters
+
+	wanted      []ring.Member // members of the next layout, sorted by ID
+	satisfied   bool          // the current layout has the wanted members and copies
+	wantedSince time.Duration // time of the latest change of wanted or of the published layouts
+
+	wantedInputs revision.Seen // of wanted and satisfied
+	published    revision.Seen // the layouts of wantedSince
+	phaseInputs  revision.Seen // of the latest check whether the phase can end
+}
+
+// New returns a Planner. hasLeft is what the store says.
+func New(cfg Config, hasLeft bool, t *topology.Topology, h *health.Monitor, r *roster.Roster, counters *core.GossipCounters) *Planner {
+	return &Planner{
+		Reports: make([]core.ShardReport, cfg.Shards), HasLeft: hasLeft, PlanAt: core.Never,
+		cfg: cfg, topology: t, health: h, roster: r, counters: counters,
+	}
+}
+
+// ForgetReports forgets the reports of the shards, because this node has another cluster.
+func (pl *Planner) ForgetReports() { clear(pl.Reports) }
+
+// Plan plans the next layout when it is due. A node whose disk is not confirmed plans none.
+func (pl *Planner) Plan(now core.Now, diskConfirmed bool) {
+	t := pl.topology
+	if pl.published.Update(t.Revision.Published) {
+		pl.wantedSince = now.Mono
+	}
+	if pl.wantedInputs.Update(pl.roster.Revision.Members, t.Revision.Layouts, t.Revision.Decisions) {
+		if wanted := wantedMembers(pl.roster.All(), t.Site, &t.Decisions, t.Layouts.Newest(), pl.cfg.LayoutAuto); !slices.Equal(wanted, pl.wanted) {
+			pl.wanted, pl.wantedSince = wanted, now.Mono
+		}
+		pl.satisfied = len(t.Layouts.Live) == 0 || IsWanted(t.Layouts.Live[0], pl.wanted, &t.Decisions)
+	}
+	if pl.PlanAt = pl.planTime(now, diskConfirmed); now.Mono < pl.PlanAt {
+		return
+	}
+	pl.PlanAt = core.Never
+	current := t.Layouts.Live[0]
+	next, err := Next(current, t.MaxNumber+1, &t.Decisions, pl.wanted)
+	if err != nil {
+		pl.counters.Failed++
+		pl.wantedSince = now.Mono // try again after LayoutDelay
+		return
+	}
+	pl.counters.Plans++
+	t.SetLayouts(core.LayoutState{Live: []*ring.Layout{current, next}, Phase: core.PhaseCopy})
+}
+
+// planTime returns when this node plans the next layout. It returns core.Never if no new
+// layout is needed or this node must not plan.
+func (pl *Planner) planTime(now core.Now, diskConfirmed bool) time.Duration {
+	if !diskConfirmed || !pl.roster.IsDurable() || pl.topology.Layouts.Phase != core.PhaseDone || pl.topology.MaxNumber == math.MaxUint64 || pl.topology.Forming() {
+		return core.Never
+	}
+	current := pl.topology.Layouts.Live[0]
+	if pl.satisfied || len(pl.wanted) == 0 || pl.topology.FillsSite(current, &pl.topology.Decisions) {
+		return core.Never
+	}
+	rank := slices.IndexFunc(current.Members(), func(r ring.Member) bool { return r.ID == pl.roster.Self.ID })
+	if rank < 0 || !pl.canPlan(now, current) {
+		return core.Never
+	}
+	return pl.wantedSince + pl.cfg.LayoutDelay*time.Duration(1+rank)
+}
+
+// canPlan reports whether this node knows enough to plan a layout. It must know each
+// member of the current layout and hear from more than half of them, and none of these
+// may have a newer layout or newer decisions. Removed members do not count.
+//
+// A node that has just joined may have the layout before it has all members' records, and
+// its plan would remove the unknown members. A node that was disconnected may have an old
+// layout. Its plan would have a higher number, and would return partitions to owners that
+// have missed writes.
+func (pl *Planner) canPlan(now core.Now, current *ring.Layout) bool {
+	heard, members := 0, 0
+	for _, member := range current.Members() {
+		if pl.roster.IsGone(member.ID, current) {
+			continue
+		}
+		members++
+		if member.ID == pl.roster.Self.ID {
+			heard++
+			continue
+		}
+		p, ok := pl.roster.Peer(member.ID)
+		if !ok {
+			return false
+		}
+		if !p.Health.EverHeard || now.Mono-p.Health.LastHeard > pl.health.SilenceTimeout() {
+			continue
+		}
+		if pl.topology.Layouts.Stamp().Older(p.Stamp) || p.Decided > pl.topology.Decisions.Number {
+			return false
+		}
+		heard++
+	}
+	return 2*heard > members
+}
+
+// UpdateSelf updates this node's own record from the shards' reports.
+func (pl *Planner) UpdateSelf() {
+	newest := pl.topology.Published.Newest()
+	if newest == nil || !pl.roster.IsPublished() {
+		return
+	}
+	stamp, self := pl.topology.Published.Stamp(), pl.roster.Self
+	all := func(has func(core.ShardReport) bool) bool {
+		return !slices.ContainsFunc(pl.Reports, func(r core.ShardReport) bool { return !has(r) })
+	}
+	if all(func(r core.ShardReport) bool { return r.Stamp == stamp }) {
+		self.Stamp = stamp
+	}
+	if all(func(r core.ShardReport) bool { return r.Synced == newest.Name() }) {
+		self.Synced = newest.Name()
+	}
+	self.Delivered = all(func(r core.ShardReport) bool {
+		return r.Stamp == stamp && r.UnownedPartitions == 0 && r.Hints.Records == 0
+	})
+	pl.HasLeft = pl.finishedLeaving(self.Delivered)
+	self.State = pl.ownState(self.Stamp)
+	pl.roster.SetSelf(self)
+}
+
+// finishedLeaving reports whether this node was told to leave, and has no data any more. This does not end
+// while its shards adopt a further layout, because the node may be stopped at any time.
+func (pl *Planner) finishedLeaving(delivered bool) bool {
+	if pl.topology.Published.HasPartitions(pl.roster.Self.ID) || !pl.topology.Decisions.IsLeaving(pl.roster.Self.Disk()) {
+		return false
+	}
+	if pl.HasLeft {
+		return !slices.ContainsFunc(pl.Reports, func(r core.ShardReport) bool { return r.UnownedPartitions+int(r.Hints.Records) > 0 })
+	}
+	return delivered && pl.topology.Published.Phase == core.PhaseDone
+}
+
+// ownState returns this node's state in the cluster. It is active when all shards use a
+// layout in which the node answers reads.
+func (pl *Planner) ownState(adopted core.Stamp) core.State {
+	switch {
+	case pl.HasLeft:
+		return core.Left
+	case pl.topology.Decisions.IsLeaving(pl.roster.Self.Disk()):
+		return core.Leaving
+	case !adopted.IsZero() && pl.topology.Published.Reading().Has(pl.roster.Self.ID):
+		return core.Active
+	case pl.cfg.Spare && !pl.topology.Published.Newest().Has(pl.roster.Self.ID):
+		return core.Leaving // as nodes of older releases call a member that wants no partitions
+	}
+	return core.Joining
+}

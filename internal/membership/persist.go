@@ -1,0 +1,109 @@
+package membership
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/membership/revision"
+	"github.com/dynamo-kv/dynamo/internal/membership/stored"
+)
+
+// written tells which state is in the store, or on its way there.
+type written struct {
+	identity, members, layouts, sites, decisions, votes, ownVotes revision.Seen
+
+	left    bool
+	indexed stored.Indexed // of this start
+}
+
+// flushes has the number of the latest flush, and those of the flushes that parts wait for. 0: a
+// part waits for none.
+type flushes struct{ latest, identity, stamp, layouts, ownVote uint64 }
+
+// persist adds the changed records to the current flush.
+func (m *Machine) persist(now core.Now, out *core.Out) {
+	w, t, flush := &m.written, m.topology, m.flushes.latest+1
+	inCluster := m.roster.Cluster != 0
+	m.persistIdentity(out)
+	if m.disk.WriteStamp(now, out) {
+		m.flushes.stamp = flush
+	}
+	members := w.members.Update(m.roster.Revision.Stored)
+	if members && inCluster {
+		stored.Write(out, stored.MembersRecord, stored.EncodeMembers(m.roster.All()))
+	}
+	if w.layouts.Update(t.Revision.Layouts) {
+		m.flushes.layouts = flush
+		stored.Write(out, stored.LayoutsRecord, stored.EncodeLayouts(t.Layouts))
+	}
+	if w.sites.Update(t.Revision.Others) || members && t.IsDivided() {
+		stored.Write(out, stored.SitesRecord, stored.EncodeSites(t.Site, t.Others, m.roster.Peers))
+	}
+	if w.decisions.Update(t.Revision.Decisions) && inCluster {
+		stored.Write(out, stored.DecisionsRecord, t.Decisions.AppendBinary(nil))
+	}
+	if w.left != m.planner.HasLeft {
+		w.left = m.planner.HasLeft
+		stored.WriteLeft(out, w.left)
+	}
+	if w.votes.Update(m.voting.Revision) && inCluster {
+		stored.Write(out, stored.VotesRecord, m.voting.Votes.AppendBinary(nil))
+	}
+	if w.ownVotes.Update(m.voting.OwnVotes) {
+		m.flushes.ownVote = flush
+	}
+}
+
+func (m *Machine) persistIdentity(out *core.Out) {
+	if r, w := m.roster, &m.written; w.identity.Update(r.Revision.Identity) {
+		m.flushes.identity, w.indexed.Latest = m.flushes.latest+1, r.Self.Incarnation
+		stored.Write(out, stored.IdentityRecord, stored.EncodeIdentity(stored.Identity{Cluster: r.Cluster, Incarnation: r.Self.Incarnation}))
+		stored.Write(out, stored.IndexedRecord, stored.EncodeIndexed(w.indexed))
+	}
+}
+
+// Flush ends a step of the event loop and returns its number. Each call returns the next
+// number.
+func (m *Machine) Flush() uint64 {
+	m.flushes.latest++
+	return m.flushes.latest
+}
+
+// Durable tells the machine that this flush and all earlier ones are durable.
+func (m *Machine) Durable(now core.Now, flush uint64, out *core.Out) {
+	m.gossip.DetectStall(now)
+	ends := func(awaited *uint64) bool {
+		if *awaited == 0 || *awaited > flush {
+			return false
+		}
+		*awaited = 0
+		return true
+	}
+	if ends(&m.flushes.identity) {
+		m.roster.IdentityDurable()
+	}
+	if ends(&m.flushes.stamp) {
+		m.disk.StampDurable()
+	}
+	if ends(&m.flushes.layouts) {
+		m.topology.Publish()
+	}
+	if ends(&m.flushes.ownVote) {
+		m.voting.OwnVoteDurable(now, out)
+	}
+	m.finishStep(now, out)
+}
+
+// Restore writes all records again. The event loop calls it when the disk has lost some
+// of them. The identity and the layouts count as new, so that nothing relies on them until
+// they are durable again.
+func (m *Machine) Restore(now core.Now, out *core.Out) {
+	if m.roster.Cluster != 0 {
+		m.roster.SetCluster(m.roster.Cluster)
+		m.topology.SetLayouts(m.topology.Layouts)
+		m.disk.StampSoon(now)
+		m.written.decisions.Forget()
+		if m.voting.Votes.Number != 0 {
+			m.written.votes.Forget()
+		}
+	}
+	m.finishStep(now, out)
+}

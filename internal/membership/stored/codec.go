@@ -1,0 +1,316 @@
+package stored
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/decision"
+	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/membership/topology"
+	"github.com/dynamo-kv/dynamo/internal/ring"
+)
+
+const formatVersion = 1
+
+// Identity is the record of the node's cluster and incarnation.
+type Identity struct {
+	Cluster     uint64 // 0: the node has joined none yet
+	Incarnation uint64 // highest incarnation that the node has used
+}
+
+// EncodeIdentity encodes IdentityRecord.
+func EncodeIdentity(i Identity) []byte { return encodeNumbers(i.Cluster, i.Incarnation) }
+
+func decodeIdentity(b []byte) (Identity, error) {
+	d := newDecoder(b, IdentityRecord)
+	i := Identity{Cluster: d.uvarint(math.MaxUint64), Incarnation: d.uvarint(math.MaxUint64)}
+	return i, d.end()
+}
+
+// Indexed is the record about the index of records that need attention. Each program that keeps the index
+// writes it together with the identity. So if their incarnations differ, an older program has used the disk,
+// and has changed records without the index.
+type Indexed struct {
+	Base   uint64 // as core.View.Indexed
+	Latest uint64 // the incarnation in the identity record
+}
+
+// Begin returns the record of a start. before is the incarnation in the identity record, which the start
+// raises by one.
+func (i Indexed) Begin(before uint64) Indexed {
+	if i.Latest != before || i.Base == 0 {
+		i.Base = before + 1
+	}
+	return i
+}
+
+// EncodeIndexed encodes IndexedRecord.
+func EncodeIndexed(i Indexed) []byte { return encodeNumbers(i.Base, i.Latest) }
+
+func decodeIndexed(b []byte) (Indexed, error) {
+	d := newDecoder(b, IndexedRecord)
+	i := Indexed{Base: d.uvarint(math.MaxUint64), Latest: d.uvarint(math.MaxUint64)}
+	return i, d.end()
+}
+
+// EncodeMembers encodes the members without the fields that a restart does not need:
+// heartbeat, stamp and synced.
+func EncodeMembers(members []core.Member) []byte {
+	b := encodeNumbers(uint64(len(members)))
+	for _, m := range members {
+		b = appendString(b, string(m.ID))
+		b = appendString(b, m.Addr)
+		b = appendString(b, m.Zone)
+		b = appendString(b, m.Datacentre)
+		b = binary.AppendUvarint(b, uint64(m.Weight))
+		b = binary.AppendUvarint(b, m.Instance)
+		b = binary.AppendUvarint(b, m.Start)
+		b = binary.AppendUvarint(b, m.Incarnation)
+		b = append(b, byte(m.State))
+	}
+	return b
+}
+
+func appendString(b []byte, s string) []byte {
+	b = binary.AppendUvarint(b, uint64(len(s)))
+	return append(b, s...)
+}
+
+// decodeMembers returns valid records that are sorted by ID.
+func decodeMembers(b []byte) ([]core.Member, error) {
+	d := newDecoder(b, MembersRecord)
+	count := d.uvarint(id.MaxMembers)
+	var members []core.Member
+	for range count {
+		m := core.Member{
+			ID:          id.Node(d.bytes(id.MaxNodeBytes)),
+			Addr:        string(d.bytes(roster.MaxAddrBytes)),
+			Zone:        string(d.bytes(roster.MaxNameBytes)),
+			Datacentre:  string(d.bytes(roster.MaxNameBytes)),
+			Weight:      uint32(d.uvarint(math.MaxUint32)),
+			Instance:    d.uvarint(math.MaxUint64),
+			Start:       d.uvarint(math.MaxUint64),
+			Incarnation: d.uvarint(math.MaxUint64),
+			State:       core.State(d.byte()),
+		}
+		if d.err != nil {
+			break
+		}
+		if err := roster.Check(m); err != nil {
+			d.fail("%w", err)
+			break
+		}
+		if n := len(members); n > 0 && members[n-1].ID >= m.ID {
+			d.fail("member %s must not follow %s", m.ID, members[n-1].ID)
+			break
+		}
+		members = append(members, m)
+	}
+	if err := d.end(); err != nil {
+		return nil, err
+	}
+	return members, nil
+}
+
+// EncodeLayouts encodes LayoutsRecord.
+func EncodeLayouts(l core.LayoutState) []byte {
+	b := []byte{formatVersion, byte(l.Phase), byte(len(l.Live))}
+	for _, layout := range l.Live {
+		b = appendString(b, string(layout.AppendBinary(nil)))
+	}
+	return b
+}
+
+// decodeLayouts returns a state for which topology.CheckLayouts has returned no error.
+func decodeLayouts(b []byte) (core.LayoutState, error) {
+	d := newDecoder(b, LayoutsRecord)
+	l := core.LayoutState{Phase: core.Phase(d.byte())}
+	for range d.byte() {
+		encoded := d.bytes(len(b))
+		if d.err != nil {
+			break
+		}
+		layout, err := ring.DecodeLayout(encoded)
+		if err != nil {
+			d.fail("%w", err)
+			break
+		}
+		l.Live = append(l.Live, layout)
+	}
+	if err := d.end(); err != nil {
+		return core.LayoutState{}, err
+	}
+	if err := topology.CheckLayouts(l); err != nil {
+		return core.LayoutState{}, fmt.Errorf("%w %q: %w", ErrDamaged, LayoutsRecord, err)
+	}
+	return l, nil
+}
+
+// encodeNumbers returns a record that begins with some numbers.
+func encodeNumbers(numbers ...uint64) []byte {
+	b := []byte{formatVersion}
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
+
+// Stamps has this node's disk stamp and those that it remembers of its peers.
+type Stamps struct {
+	Own   uint64
+	Peers map[id.Node]uint64
+}
+
+// EncodeStamps encodes StampsRecord. The peers are sorted by ID.
+func EncodeStamps(s Stamps) []byte {
+	b := encodeNumbers(s.Own, uint64(len(s.Peers)))
+	for _, n := range slices.Sorted(maps.Keys(s.Peers)) {
+		b = binary.AppendUvarint(appendString(b, string(n)), s.Peers[n])
+	}
+	return b
+}
+
+func decodeStamps(b []byte) (Stamps, error) {
+	d := newDecoder(b, StampsRecord)
+	s := Stamps{Own: d.uvarint(math.MaxUint64), Peers: map[id.Node]uint64{}}
+	var last id.Node
+	for i := range d.uvarint(id.MaxMembers) {
+		n, stamp := id.Node(d.bytes(id.MaxNodeBytes)), d.uvarint(math.MaxUint64)
+		if i > 0 && last >= n {
+			d.fail("member %q must not follow %q", n, last)
+		}
+		if d.err != nil {
+			return Stamps{}, d.err
+		}
+		s.Peers[n], last = stamp, n
+	}
+	return s, d.end()
+}
+
+// EncodeHeard encodes HeardRecord.
+func EncodeHeard(stamp uint64) []byte { return encodeNumbers(stamp) }
+
+func decodeHeard(b []byte) (uint64, error) {
+	d := newDecoder(b, HeardRecord)
+	stamp := d.uvarint(math.MaxUint64)
+	return stamp, d.end()
+}
+
+// EncodeSites encodes this node's site, the other ones, and the peers that belong to one.
+func EncodeSites(own string, others []topology.Site, peers []*roster.Peer) []byte {
+	b := appendString([]byte{formatVersion}, own)
+	b = binary.AppendUvarint(b, uint64(len(others)))
+	for i := range others {
+		s := &others[i]
+		b = appendString(b, s.Name)
+		b = appendString(b, string(EncodeLayouts(s.Layouts)))
+		b = appendString(b, string(s.Decisions.AppendBinary(nil)))
+	}
+	peers = slices.DeleteFunc(slices.Clone(peers), func(p *roster.Peer) bool { return p.Record.Site == "" })
+	b = binary.AppendUvarint(b, uint64(len(peers)))
+	for _, p := range peers {
+		b = appendString(appendString(b, string(p.Record.ID)), p.Record.Site)
+	}
+	return b
+}
+
+// takeSites decodes SitesRecord into s.
+func (s *State) takeSites(b []byte) error {
+	d := newDecoder(b, SitesRecord)
+	s.Site, s.Sites, s.memberSites = string(d.bytes(roster.MaxNameBytes)), nil, map[id.Node]string{}
+	for range d.uvarint(decision.MaxSites) {
+		o := topology.Site{Name: string(d.bytes(roster.MaxNameBytes))}
+		layouts, decided := d.bytes(len(b)), d.bytes(len(b))
+		if d.err != nil {
+			break
+		}
+		var err error
+		if o.Layouts, err = decodeLayouts(layouts); err == nil {
+			o.Decisions, err = decision.DecodeState(decided)
+		}
+		if err != nil {
+			d.fail("site %q: %w", o.Name, err)
+			break
+		}
+		s.Sites = append(s.Sites, o)
+	}
+	for range d.uvarint(id.MaxMembers) {
+		node, name := id.Node(d.bytes(id.MaxNodeBytes)), string(d.bytes(roster.MaxNameBytes))
+		if d.err != nil {
+			break
+		}
+		s.memberSites[node] = name
+	}
+	return d.end()
+}
+
+// decoder reads the parts of a record in sequence. After an error it returns zeros, and
+// end returns the error.
+type decoder struct {
+	record string
+	b      []byte
+	err    error
+}
+
+func newDecoder(b []byte, record string) *decoder {
+	d := &decoder{record: record, b: b}
+	if v := d.byte(); d.err == nil && v != formatVersion {
+		d.fail("format version is %d; this program reads only %d", v, formatVersion)
+	}
+	return d
+}
+
+func (d *decoder) fail(format string, args ...any) {
+	if d.err == nil {
+		d.err = fmt.Errorf("%w %q: %w", ErrDamaged, d.record, fmt.Errorf(format, args...))
+	}
+	d.b = nil
+}
+
+func (d *decoder) byte() byte {
+	if len(d.b) == 0 {
+		d.fail("the record is too short")
+		return 0
+	}
+	v := d.b[0]
+	d.b = d.b[1:]
+	return v
+}
+
+func (d *decoder) uvarint(limit uint64) uint64 {
+	v, n := binary.Uvarint(d.b)
+	if n <= 0 {
+		d.fail("it ends within a number, or the number is too long")
+		return 0
+	}
+	if v > limit {
+		d.fail("a number is %d; at most %d is allowed", v, limit)
+		return 0
+	}
+	d.b = d.b[n:]
+	return v
+}
+
+// bytes returns a part of the record without a copy.
+func (d *decoder) bytes(limit int) []byte {
+	n := d.uvarint(uint64(limit))
+	if uint64(len(d.b)) < n {
+		d.fail("the record is too short")
+		return nil
+	}
+	v := d.b[:n]
+	d.b = d.b[n:]
+	return v
+}
+
+func (d *decoder) end() error {
+	if d.err == nil && len(d.b) > 0 {
+		d.fail("%d extra bytes at the end", len(d.b))
+	}
+	return d.err
+}

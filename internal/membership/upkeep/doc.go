@@ -1,0 +1,14 @@
+// Package upkeep finds the decision that the cluster needs without an operator.
+//
+// Examples are the move of reads to a layout whose members have all copied their partitions,
+// and the removal of a node that has left. An Upkeep computes the most urgent such change
+// whenever the revision of one of its inputs has grown, and package voting proposes it.
+// Usually one voter does so: the first one that is alive. The others wait, in case it fails.
+//
+// # Formats
+//
+// The members decide which format each of them must read. From then on, programs that cannot
+// read it are refused. A new cluster begins with the newest format of its founder. An upgraded
+// cluster decides on a newer one when all members read it, dead ones included: after
+// trialPeriod, or with the first request that needs it.
+package upkeep

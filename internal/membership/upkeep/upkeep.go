@@ -1,0 +1,231 @@
+package upkeep
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/decision"
+	"github.com/dynamo-kv/dynamo/internal/membership/diskage"
+	"github.com/dynamo-kv/dynamo/internal/membership/health"
+	"github.com/dynamo-kv/dynamo/internal/membership/layouts"
+	"github.com/dynamo-kv/dynamo/internal/membership/revision"
+	"github.com/dynamo-kv/dynamo/internal/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/membership/topology"
+	"github.com/dynamo-kv/dynamo/internal/membership/voting"
+	"github.com/dynamo-kv/dynamo/internal/ring"
+)
+
+const (
+	// unfinishedAfter is how long an accepted value may stay undecided. Then its proposer has
+	// probably stopped, and a voter completes the decision.
+	unfinishedAfter = 3 * time.Second
+)
+
+// Upkeep has the change that is needed. Only its methods change the fields.
+type Upkeep struct {
+	Wanted voting.Wanted
+
+	topology *topology.Topology
+	health   *health.Monitor
+	roster   *roster.Roster
+	disk     *diskage.Disk
+	planner  *layouts.Planner
+	voting   *voting.Voting
+
+	kind         kind          // of Wanted
+	formatNeeded uint64        // revision: counts the occasions to agree on a format
+	inputs       revision.Seen // of Wanted
+}
+
+// kind is the kind of a change.
+type kind uint8
+
+const (
+	nothing        kind = iota
+	completeValue       // a value was accepted, and its proposer has stopped
+	moveReads           // all members have copied the new layout, so its owners may answer reads
+	updateVoters        // the voters are not the members of the layout
+	removeFinished      // a node without partitions has stopped
+	foundSite           // a datacentre has enough nodes for a site of its own
+	agreeOnFormat       // a request waits until each member must read its format
+	endUpgrade          // all members run this program, and have not agreed on its format
+)
+
+// New returns an Upkeep that wants nothing yet.
+func New(t *topology.Topology, h *health.Monitor, r *roster.Roster, d *diskage.Disk, pl *layouts.Planner, v *voting.Voting) *Upkeep {
+	return &Upkeep{topology: t, health: h, roster: r, disk: d, planner: pl, voting: v}
+}
+
+// Reset forgets the change, because this node has another cluster or site.
+func (u *Upkeep) Reset() { u.kind, u.Wanted = nothing, voting.Wanted{} }
+
+// Advance computes which change is needed, and when this node proposes it. While the cluster is
+// forming it does so each time, because heartbeats decide when it is complete.
+func (u *Upkeep) Advance(now core.Now) {
+	t := &u.topology.Revision
+	changed := u.inputs.Update(t.Layouts, t.Published, t.Decisions, t.Others, u.health.Revision, u.roster.Revision.Records, u.disk.Revision, u.formatNeeded)
+	if !changed && now.Mono < u.Next() && !u.topology.Forming() {
+		return
+	}
+	kind, apply := u.neededChange(now)
+	switch kind {
+	case nothing:
+		u.Reset()
+		return
+	case u.kind:
+	case agreeOnFormat:
+		u.Wanted.At = now.Mono // perhaps only this node knows of the request
+	default:
+		u.Wanted.At = now.Mono + time.Duration(u.rank())*voting.Timeout
+	}
+	u.kind = kind
+	u.Wanted.Apply = func(s decision.State) (decision.State, []string, string) { return apply(s), nil, "" }
+}
+
+// Next returns when Advance is due: when this node completes a value that it has accepted.
+func (u *Upkeep) Next() time.Duration {
+	if !u.voting.HasAccepted() || u.kind == completeValue || !u.mayPropose() {
+		return core.Never
+	}
+	return u.voting.AcceptedAt + unfinishedAfter
+}
+
+// rank returns how many voters that are alive come before this node. A node that does not
+// vote comes last.
+func (u *Upkeep) rank() int {
+	voters := u.topology.Decisions.Voters
+	if len(voters) == 0 {
+		voters = u.roster.DisksOf(u.topology.Published.Newest())
+	}
+	before := 0
+	for _, v := range voters {
+		if v == u.roster.Self.Disk() {
+			return before
+		}
+		if v.Node != u.roster.Self.ID && u.roster.IsAlive(v.Node) {
+			before++
+		}
+	}
+	return len(voters)
+}
+
+// mayPropose reports whether this node may propose changes by itself.
+func (u *Upkeep) mayPropose() bool {
+	return u.roster.IsDurable() && u.topology.Published.Newest() != nil && u.disk.Serving && (!u.topology.Forming() || u.mayComplete())
+}
+
+// mayComplete reports whether this node may decide that the cluster has all its first members.
+func (u *Upkeep) mayComplete() bool {
+	return u.topology.Founder() == u.roster.Self.Disk() && (u.voting.HasAccepted() || len(u.roster.Missing()) == 0)
+}
+
+// neededChange returns the most urgent change that is needed.
+func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision.State) {
+	if !u.mayPropose() {
+		return nothing, nil
+	}
+	newest := u.topology.Published.Newest()
+	switch {
+	case u.kind == completeValue && u.voting.Votes.Number == u.topology.Decisions.Number+1, now.Mono >= u.Next():
+		return completeValue, func(s decision.State) decision.State { return s }
+	case u.topology.Decisions.Number == 0 && (u.topology.Layouts.Phase != core.PhaseDone || u.health.Format() < core.FormatDecisions):
+		return nothing, nil // nodes of older releases cannot vote
+	case u.topology.Layouts.Phase == core.PhaseCopy && u.topology.Decisions.Moved != newest.Name() && u.topology.Decisions.Cancelled != newest.Name() && u.planner.AllSynced(newest) && !u.topology.FillsSite(u.topology.Layouts.Live[0], &u.topology.Decisions):
+		return moveReads, u.moveFrom(u.topology.Layouts.Live[0], newest)
+	case u.topology.Layouts.Phase == core.PhaseDone && (!u.votersAreMembers(newest) || !u.topology.Decisions.HasTakenOver(newest)):
+		return updateVoters, u.moveTo(newest)
+	}
+	if site, ok := u.planner.SiteToFound(newest); ok {
+		before, _ := u.topology.Decisions.FindSite(site.Datacentre)
+		return foundSite, func(s decision.State) decision.State {
+			if known, ok := s.FindSite(site.Datacentre); !ok || known.Name() != before.Name() {
+				return s // the operator or another node was faster
+			}
+			return s.WithSite(site)
+		}
+	}
+	if disk, ok := u.finished(); ok {
+		return removeFinished, func(s decision.State) decision.State {
+			return s.WithoutLeaving(disk.Node).WithRemoved(decision.Removal{Disk: disk}).WithTakenOver(newest)
+		}
+	}
+	if f := u.neededFormat(); u.topology.Agreed() < f && u.health.Format() >= f {
+		return agreeOnFormat, requireFormat(f)
+	}
+	if u.upgradeComplete(now) {
+		return endUpgrade, requireFormat(core.FormatNewest)
+	}
+	return nothing, nil
+}
+
+// moveFrom returns the change by which the owners in the next layout may answer reads, unless a new site copies from the old ones.
+func (u *Upkeep) moveFrom(old, next *ring.Layout) func(decision.State) decision.State {
+	move := u.moveTo(next)
+	return func(s decision.State) decision.State {
+		if u.topology.FillsSite(old, &s) {
+			return s
+		}
+		return move(s)
+	}
+}
+
+// moveTo returns the change by which a layout's owners may answer reads, and its members
+// vote. It also forgets lost nodes whose partitions others have taken over.
+func (u *Upkeep) moveTo(l *ring.Layout) func(decision.State) decision.State {
+	voters := u.roster.DisksOf(l)
+	return func(s decision.State) decision.State {
+		if s.Cancelled == l.Name() {
+			return s
+		}
+		s.Moved = l.Name()
+		for _, leaving := range s.Leaving {
+			if _, removed := s.FindRemoved(leaving.Disk); removed && !l.Has(leaving.Node) {
+				s = s.WithoutLeaving(leaving.Node)
+			}
+		}
+		return s.WithTakenOver(l).WithVoters(slices.Clone(voters))
+	}
+}
+
+// votersAreMembers reports whether the voters are the disks of a layout's members.
+func (u *Upkeep) votersAreMembers(l *ring.Layout) bool {
+	voters := u.topology.Decisions.Voters
+	i := 0
+	for _, member := range l.Members() {
+		rec, ok := u.roster.Record(member.ID)
+		if !ok && u.roster.IsGone(member.ID, l) {
+			continue
+		}
+		if !ok || i == len(voters) || voters[i] != rec.Disk() {
+			return !ok // an unknown record arrives soon
+		}
+		i++
+	}
+	return i == len(voters)
+}
+
+// finished returns the disk of a member that has no data and has ended: one that has left, or
+// a spare node. A member that has left may also have returned with an empty disk.
+func (u *Upkeep) finished() (decision.Disk, bool) {
+	if u.topology.Layouts.Phase != core.PhaseDone {
+		return decision.Disk{}, false
+	}
+	for _, l := range u.topology.Decisions.Leaving {
+		if rec, ok := u.roster.Record(l.Node); ok && rec.Instance != l.Instance {
+			return l.Disk, true
+		}
+	}
+	for _, p := range u.roster.Peers {
+		rec := &p.Record
+		if rec.Site != u.roster.Self.Site {
+			continue
+		}
+		left := rec.State == core.Left && p.Health.Status == core.Dead
+		spare := rec.State == core.Leaving && rec.Delivered && rec.Stopped && !u.topology.Decisions.IsLeaving(rec.Disk())
+		if (left || spare) && !u.topology.Layouts.Live[0].Has(rec.ID) {
+			return rec.Disk(), true
+		}
+	}
+	return decision.Disk{}, false
+}
