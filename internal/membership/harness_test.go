@@ -63,7 +63,7 @@ type node struct {
 	machine   *membership.Machine // nil: the process is down
 	began     time.Duration
 	start     int // number of the current process; events of earlier ones are ignored
-	pending   []flush
+	pending   []batch
 	view      *core.View
 	reached   []string // addresses at which the transport was told to retry at once
 	redials   []string // addresses for which the transport was told to open a new connection
@@ -83,7 +83,7 @@ type node struct {
 	highest core.Stamp // newest stamp in that cluster, over all starts
 }
 
-type flush struct {
+type batch struct {
 	number uint64
 	writes []core.Write
 	held   []core.Reply
@@ -215,7 +215,7 @@ func (n *node) begin() error {
 	return nil
 }
 
-// crash ends the process. Of the flushes that are not durable, a random number of the
+// crash ends the process. Of the batches that are not durable, a random number of the
 // first ones survives.
 func (n *node) crash() {
 	n.machine = nil
@@ -253,7 +253,7 @@ func (n *node) now() core.Now {
 	return core.Now{Mono: mono, Wall: n.world.now + n.ahead}
 }
 
-// step calls the machine as an event loop does: one input, then one flush.
+// step calls the machine as an event loop does: one input, then one batch.
 func (n *node) step(input func(core.Now, *core.Out)) {
 	if left := n.stalled - n.world.now; left > 0 {
 		n.in(left, func() { n.step(input) })
@@ -270,7 +270,7 @@ func (n *node) step(input func(core.Now, *core.Out)) {
 	if out.Failed != nil {
 		n.world.addFault("%s: %v", n.cfg.Self, out.Failed)
 	}
-	number := n.machine.Flush()
+	number := n.machine.EndBatch()
 	n.reached = append(n.reached, out.Reached...)
 	n.older = append(n.older, out.Older...)
 	for _, addr := range out.Redial {
@@ -291,7 +291,7 @@ func (n *node) step(input func(core.Now, *core.Out)) {
 	}
 	if len(out.Writes) > 0 || len(out.RepliesHeld)+len(out.SendsHeld) > 0 {
 		n.store.apply(out.Writes)
-		n.pending = append(n.pending, flush{number: number, writes: slices.Clone(out.Writes), held: out.RepliesHeld, sends: out.SendsHeld})
+		n.pending = append(n.pending, batch{number: number, writes: slices.Clone(out.Writes), held: out.RepliesHeld, sends: out.SendsHeld})
 		n.in(n.world.disk(), func() { n.synced(number) })
 	}
 	if v := n.machine.View(); v != nil {
@@ -315,7 +315,7 @@ func (n *node) tick() {
 	}
 }
 
-// synced completes a flush and all earlier ones.
+// synced completes a batch and all earlier ones.
 func (n *node) synced(number uint64) {
 	var held []core.Reply
 	var sends []core.Envelope

@@ -42,7 +42,7 @@ type Machine struct {
 	started bool
 	now     time.Duration // time of the latest step
 	written written
-	flushes flushes
+	batches batches
 
 	viewInputs   revision.Seen       // of the latest View
 	statuses     []core.MemberStatus // the members as Status returns them

@@ -14,24 +14,24 @@ type written struct {
 	indexed stored.Indexed // of this start
 }
 
-// flushes has the number of the latest flush, and those of the flushes that parts wait for. 0: a
+// batches has the number of the latest batch, and those of the batches that parts wait for. 0: a
 // part waits for none.
-type flushes struct{ latest, identity, stamp, layouts, ownVote uint64 }
+type batches struct{ latest, identity, stamp, layouts, ownVote uint64 }
 
-// persist adds the changed records to the current flush.
+// persist adds the changed records to the current batch.
 func (m *Machine) persist(now core.Now, out *core.Out) {
-	w, t, flush := &m.written, m.topology, m.flushes.latest+1
+	w, t, batch := &m.written, m.topology, m.batches.latest+1
 	inCluster := m.roster.Cluster != 0
 	m.persistIdentity(out)
 	if m.disk.WriteStamp(now, out) {
-		m.flushes.stamp = flush
+		m.batches.stamp = batch
 	}
 	members := w.members.Update(m.roster.Revision.Stored)
 	if members && inCluster {
 		stored.Write(out, stored.MembersRecord, stored.EncodeMembers(m.roster.All()))
 	}
 	if w.layouts.Update(t.Revision.Layouts) {
-		m.flushes.layouts = flush
+		m.batches.layouts = batch
 		stored.Write(out, stored.LayoutsRecord, stored.EncodeLayouts(t.Layouts))
 	}
 	if w.sites.Update(t.Revision.Others) || members && t.IsDivided() {
@@ -48,45 +48,45 @@ func (m *Machine) persist(now core.Now, out *core.Out) {
 		stored.Write(out, stored.VotesRecord, m.voting.Votes.AppendBinary(nil))
 	}
 	if w.ownVotes.Update(m.voting.OwnVotes) {
-		m.flushes.ownVote = flush
+		m.batches.ownVote = batch
 	}
 }
 
 func (m *Machine) persistIdentity(out *core.Out) {
 	if r, w := m.roster, &m.written; w.identity.Update(r.Revision.Identity) {
-		m.flushes.identity, w.indexed.Latest = m.flushes.latest+1, r.Self.Incarnation
+		m.batches.identity, w.indexed.Latest = m.batches.latest+1, r.Self.Incarnation
 		stored.Write(out, stored.IdentityRecord, stored.EncodeIdentity(stored.Identity{Cluster: r.Cluster, Incarnation: r.Self.Incarnation}))
 		stored.Write(out, stored.IndexedRecord, stored.EncodeIndexed(w.indexed))
 	}
 }
 
-// Flush ends a step of the event loop and returns its number. Each call returns the next
+// EndBatch ends a step of the event loop and returns its number. Each call returns the next
 // number.
-func (m *Machine) Flush() uint64 {
-	m.flushes.latest++
-	return m.flushes.latest
+func (m *Machine) EndBatch() uint64 {
+	m.batches.latest++
+	return m.batches.latest
 }
 
-// Durable tells the machine that this flush and all earlier ones are durable.
-func (m *Machine) Durable(now core.Now, flush uint64, out *core.Out) {
+// Durable tells the machine that this batch and all earlier ones are durable.
+func (m *Machine) Durable(now core.Now, batch uint64, out *core.Out) {
 	m.gossip.DetectStall(now)
 	ends := func(awaited *uint64) bool {
-		if *awaited == 0 || *awaited > flush {
+		if *awaited == 0 || *awaited > batch {
 			return false
 		}
 		*awaited = 0
 		return true
 	}
-	if ends(&m.flushes.identity) {
+	if ends(&m.batches.identity) {
 		m.roster.IdentityDurable()
 	}
-	if ends(&m.flushes.stamp) {
+	if ends(&m.batches.stamp) {
 		m.disk.StampDurable()
 	}
-	if ends(&m.flushes.layouts) {
+	if ends(&m.batches.layouts) {
 		m.topology.Publish()
 	}
-	if ends(&m.flushes.ownVote) {
+	if ends(&m.batches.ownVote) {
 		m.voting.OwnVoteDurable(now, out)
 	}
 	m.finishStep(now, out)

@@ -9,9 +9,11 @@ import (
 )
 
 // Control has the state that a node has only once: the members, the layouts, the background slots and
-// the free disk space. It sends them to the shards as views.
+// the free disk space. It sends them to the shards as views. Inputs that concern only membership go
+// straight to its Machine.
 type Control struct {
-	membership *membership.Machine
+	*membership.Machine
+
 	background background
 	space      gauge
 	view       *core.View // the latest one of membership; nil: none yet
@@ -54,43 +56,16 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Control{membership: m, background: newBackground(&o), space: newGauge(&o)}, nil
+	return &Control{Machine: m, background: newBackground(&o), space: newGauge(&o)}, nil
 }
-
-// Begin starts the machine. Call it once, before the other methods. The node continues in the cluster
-// that it knows, or forms one, or starts to ask its seeds.
-func (c *Control) Begin(now core.Now, out *core.Out) { c.membership.Begin(now, out) }
 
 // Submit starts a request to join a cluster or to change it.
 func (c *Control) Submit(now core.Now, q *core.Request, out *core.Out) {
 	if q.Op == core.OpChange {
-		c.membership.Change(now, q, out)
+		c.Change(now, q, out)
 		return
 	}
-	c.membership.Join(now, q, out)
-}
-
-// AnnounceStop tells the peers that this process stops.
-func (c *Control) AnnounceStop(now core.Now, out *core.Out) { c.membership.AnnounceStop(now, out) }
-
-// Deliver handles a peer's gossip, or a vote.
-func (c *Control) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	c.membership.Deliver(now, e, out)
-}
-
-// SendFailed handles an envelope of Control that was not sent.
-func (c *Control) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	c.membership.SendFailed(now, e, out)
-}
-
-// Report handles a shard's reports about calls to peers.
-func (c *Control) Report(now core.Now, r []core.PeerReport, out *core.Out) {
-	c.membership.Report(now, r, out)
-}
-
-// Shard handles a shard's report about its progress.
-func (c *Control) Shard(now core.Now, r core.ShardReport, out *core.Out) {
-	c.membership.Shard(now, r, out)
+	c.Join(now, q, out)
 }
 
 // Load handles a load report of a shard or of the storage engine.
@@ -102,35 +77,29 @@ func (c *Control) MeasuredSpace(_ core.Now, m core.SpaceReport) { c.space.measur
 // Damaged handles records that the disk has lost. It writes those of Control again.
 func (c *Control) Damaged(now core.Now, d core.Damage, out *core.Out) {
 	if d.More || slices.ContainsFunc(d.Keys, core.IsControlKey) {
-		c.membership.Restore(now, out)
+		c.Restore(now, out)
 	}
 }
 
-// Durable notes that batch n and all earlier ones are durable.
-func (c *Control) Durable(now core.Now, n uint64, out *core.Out) { c.membership.Durable(now, n, out) }
-
 // Tick does the work that is due.
 func (c *Control) Tick(now core.Now, out *core.Out) {
-	c.membership.Tick(now, out)
+	c.Machine.Tick(now, out)
 	c.background.tick(now)
 }
 
 // Next returns when Tick is due, and false if it is not needed.
 func (c *Control) Next() (mono time.Duration, ok bool) {
 	at := c.background.limiter.Next()
-	if due, ok := c.membership.Next(); ok {
+	if due, ok := c.Machine.Next(); ok {
 		at = min(at, due)
 	}
 	return at, at != core.Never
 }
 
-// EndBatch ends a drain and returns the number of its batch.
-func (c *Control) EndBatch() uint64 { return c.membership.Flush() }
-
 // View returns a new view for the shards if something has changed since the last call, otherwise nil. A
 // view contains only durable state.
 func (c *Control) View() *core.View {
-	if v := c.membership.View(); v != nil {
+	if v := c.Machine.View(); v != nil {
 		c.view = v
 		c.revision++
 	} else if c.view == nil || !c.background.changed && !c.space.changed {
@@ -146,7 +115,7 @@ func (c *Control) View() *core.View {
 // Status returns the state for people, health checks and metrics. Do not modify the result: it shares
 // unchanged parts with later ones.
 func (c *Control) Status() core.ClusterStatus {
-	s := c.membership.Status()
+	s := c.Machine.Status()
 	s.Background = c.background.status()
 	s.Space = c.space.status()
 	return s
@@ -160,9 +129,3 @@ func (*Control) Stop(*core.Out) (more bool) { return false }
 
 // Abandon does nothing. The runtime answers clients that wait to join a cluster.
 func (*Control) Abandon(*core.Out) {}
-
-// Count adds the counters since the start.
-func (c *Control) Count(to *core.Counters) { c.membership.Count(to) }
-
-// Counters returns the counters of membership.
-func (c *Control) Counters() membership.Counters { return c.membership.Counters() }

@@ -97,7 +97,7 @@ func (g *Gossip) SendVote(now core.Now, to *core.Member, q *core.Vote, out *core
 	out.Sends = g.appendMessage(out.Sends, now, e, g.roster.Cluster)
 }
 
-// ReplyVoted answers a proposer's question when the current flush is durable.
+// ReplyVoted answers a proposer's question when the current batch is durable.
 func (g *Gossip) ReplyVoted(now core.Now, e *core.Envelope, addr string, a *core.Voted, out *core.Out) {
 	r := core.Envelope{To: e.From, Addr: addr, Req: e.Req, Reply: true, Msg: a}
 	out.SendsHeld = g.appendMessage(out.SendsHeld, now, r, g.roster.Cluster)

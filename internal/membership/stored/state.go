@@ -137,7 +137,7 @@ func HasData(store core.Store) (found bool, err error) {
 	return found, nil
 }
 
-// Write adds a record to the current flush.
+// Write adds a record to the current batch.
 func Write(out *core.Out, name string, value []byte) {
 	out.Writes = append(out.Writes, core.Write{Key: core.ControlKey(name), Value: value})
 }

@@ -32,7 +32,7 @@ type Voting struct {
 	Votes      decision.Votes // what this node has promised; it must be stored
 	AcceptedAt time.Duration  // when this node has accepted Votes.Value, or 0 since its start
 	// Revision counts the changes of Votes. OwnVotes counts this node's answers to its own
-	// proposals. After each, call OwnVoteDurable when the current flush is durable.
+	// proposals. After each, call OwnVoteDurable when the current batch is durable.
 	Revision, OwnVotes uint64
 
 	topology *topology.Topology

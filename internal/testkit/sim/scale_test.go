@@ -169,7 +169,7 @@ func (s *swarm) step(n *swarmer, input func(core.Now)) {
 	}
 	n.out.Reset()
 	input(s.time(n))
-	batch := n.machine.Flush()
+	batch := n.machine.EndBatch()
 	sends, held := slices.Clone(n.out.Sends), slices.Clone(n.out.SendsHeld)
 	statuses := slices.Clone(n.out.Statuses)
 	if len(n.out.Writes) > 0 {
