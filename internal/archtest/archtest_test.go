@@ -23,7 +23,7 @@ func floors() [][]string {
 		{"internal/id", "internal/bug"},
 		{
 			"internal/version", "internal/ring", "internal/merkle", "internal/phi", "internal/breaker", "internal/backoff",
-			"internal/admission", "internal/latency", "internal/quorum", "internal/histogram", "internal/space", "internal/remoteclock",
+			"internal/admission", "internal/latency", "internal/histogram", "internal/space", "internal/remoteclock",
 		},
 		{"internal/kv", "internal/decision"},
 		{"internal/types"},

@@ -21,8 +21,6 @@ type ownClock struct {
 	origin       time.Duration // of the clock by which their ends were computed, as in core.Clock
 }
 
-func newOwnClock() ownClock { return ownClock{unknownSince: core.Never, uncompared: newQueue()} }
-
 // clockCode returns why this node must not act on ends, or CodeOK.
 func (c *Coordinator) clockCode(now core.Now) core.Code {
 	state := c.view.Clock.At(now)
@@ -82,14 +80,14 @@ func (c *Coordinator) awaitClock(now core.Now, q *core.Request, out *core.Out) {
 	c.clock.uncompared.add(q)
 }
 
-// beginCompared submits the requests that wait for the clock again, if it was compared. It refuses them if the clock was
+// submitCompared submits the requests that wait for the clock again, if it was compared. It refuses them if the clock was
 // set meanwhile, because the comparison says nothing about the time from which their ends were computed.
-func (c *Coordinator) beginCompared(now core.Now, out *core.Out) {
+func (c *Coordinator) submitCompared(now core.Now, out *core.Out) {
 	if c.clockCode(now) == core.CodeNotReady {
 		return
 	}
 	waiting := c.clock.uncompared.waiting
-	c.clock.uncompared = newQueue()
+	c.clock.uncompared = queue{}
 	for _, q := range waiting {
 		if (now.Wall - now.Mono - c.clock.origin).Abs() > core.NormalClockError {
 			c.refuseRequest(q, core.CodeNotReady, out)

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
+	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -50,11 +50,8 @@ type Local interface {
 	List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64)
 	// Content identifies the replicas of a partition. Nodes with equal roots store the same ones.
 	Content(p ring.Partition) (root core.TreeHash, built uint64)
-	Hints
-}
 
-// Hints is what this node keeps for owners that cannot be reached.
-type Hints interface {
+	// ReadHint reads what this node keeps for owners that cannot be reached.
 	ReadHint(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
 	// HasHintSpace reports whether a hint of about so many bytes would be accepted.
 	HasHintSpace(bytes int) bool
@@ -120,8 +117,8 @@ type Coordinator struct {
 	clock      ownClock
 	executed   executions
 	attempts   uint32 // the number of the latest try of a forward, over all requests
-	clocks     peerClocks
-	full       fullPeers
+	clocks     remoteclock.Peers
+	full       map[id.Node]time.Duration // Mono until which a peer that lacks disk space gets no puts
 	repairs    repairs
 	probes     probes
 	lists      lists
@@ -147,10 +144,9 @@ func New(c Config, s Shard, local Local) *Coordinator {
 		caller:   peercall.New(c.Retry, rng),
 		view:     &core.View{Self: s.Self},
 		executed: newExecutions(),
-		clocks:   make(peerClocks),
-		queue:    newQueue(),
-		unagreed: newQueue(),
-		clock:    newOwnClock(),
+		clocks:   make(remoteclock.Peers),
+		full:     make(map[id.Node]time.Duration),
+		clock:    ownClock{unknownSince: core.Never},
 		lists:    newLists(s.Slots),
 		limiter:  admission.NewRequestLimiter(c.PeerTimeout/fastShare, maxRequests+1),
 	}
@@ -165,14 +161,14 @@ func (c *Coordinator) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	if r := c.find(e.Req); r != nil {
 		r.deliver(now, e, out)
 	}
-	c.beginQueued(now, out)
+	c.admitQueued(now, out)
 }
 
 // SendFailed handles a message to a peer that was not sent.
 func (c *Coordinator) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 	if r := c.find(e.Req); r != nil && !e.Reply {
 		r.sendFailed(now, e, out)
-		c.beginQueued(now, out)
+		c.admitQueued(now, out)
 	}
 }
 
@@ -191,15 +187,12 @@ func (c *Coordinator) Durable(now core.Now, n uint64, out *core.Out) {
 		}
 	}
 	c.batches = slices.Delete(c.batches, 0, ready)
-	c.beginQueued(now, out)
+	c.admitQueued(now, out)
 }
 
 // Next returns when Tick is due.
 func (c *Coordinator) Next() (time.Duration, bool) {
-	at := min(c.queue.lateAt, c.unagreed.lateAt, c.clock.uncompared.lateAt, c.lists.due())
-	if due, ok := c.timers.next(); ok {
-		at = min(at, due)
-	}
+	at := min(c.queue.due(), c.unagreed.due(), c.clock.uncompared.due(), c.lists.due(), c.timers.due())
 	return at, at != core.Never
 }
 
@@ -209,7 +202,7 @@ func (c *Coordinator) Tick(now core.Now, out *core.Out) {
 	for r := c.timers.pop(now.Mono); r != nil; r = c.timers.pop(now.Mono) {
 		r.wake(now, out)
 	}
-	c.beginQueued(now, out)
+	c.admitQueued(now, out)
 	c.beginList(now, out)
 }
 
@@ -218,12 +211,12 @@ func (c *Coordinator) SetView(now core.Now, v *core.View, out *core.Out) {
 	before := c.view
 	c.view = v
 	c.caller.SetView(v)
-	c.beginCompared(now, out)
-	c.beginAgreed(now, out)
+	c.submitCompared(now, out)
+	c.submitAgreed(now, out)
 	if before.Stamp() == v.Stamp() && before.HasSameSites(v) {
 		return
 	}
-	maps.DeleteFunc(c.clocks, func(n id.Node, _ peerClock) bool { _, member := v.Peer(n); return !member })
+	c.clocks.Keep(func(n id.Node) bool { _, member := v.Peer(n); return member })
 	for _, r := range c.slots {
 		if r.task == nil {
 			continue
@@ -237,7 +230,7 @@ func (c *Coordinator) SetView(now core.Now, v *core.View, out *core.Out) {
 		}
 		r.advance(now, out)
 	}
-	c.beginQueued(now, out)
+	c.admitQueued(now, out)
 }
 
 // newRequest returns a free request, or nil if maxRequests are running.

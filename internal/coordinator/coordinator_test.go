@@ -122,7 +122,7 @@ func (b *bench) submit(r core.Request) {
 	r.Arrived = b.now.Mono
 	if !b.asksClocks {
 		for _, p := range b.Coordinator.view.Peers {
-			b.clocks.add(p.ID, p.Start, remoteclock.Reading{At: b.now.Mono, Remote: b.peerClock()})
+			b.clocks.Add(p.ID, p.Start, remoteclock.Reading{At: b.now.Mono, Remote: b.peerClock()})
 		}
 	}
 	b.Submit(b.now, &r, &b.out)

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 )
 
 // Count adds what this coordinator has counted since the start.
@@ -27,22 +26,21 @@ func (c *Coordinator) countAnswer(op core.Op, code core.Code) {
 	}
 }
 
-// countQuorum counts how a quorum has ended, pending at its deadline. Of one that was met it also counts the
+// countQuorum counts how a quorum has ended, undecided at its deadline. Of one that was met it also counts the
 // votes of fallbacks, and whether votes were missing.
-func (c *Coordinator) countQuorum(kind core.QuorumKind, verdict quorum.Verdict, byFallbacks, missing int) {
-	result := core.QuorumExpired
-	switch verdict {
-	case quorum.Won:
-		result = core.QuorumMet
-		c.counters.Fallbacks[kind] += uint64(byFallbacks)
-		if missing > 0 {
+func (c *Coordinator) countQuorum(kind core.QuorumKind, v verdict, t tally) {
+	switch v {
+	case won:
+		c.counters.Quorums[kind][core.QuorumMet]++
+		c.counters.Fallbacks[kind] += uint64(t.fallbacks)
+		if t.missing() > 0 {
 			c.counters.Reduced[kind]++
 		}
-	case quorum.Lost:
-		result = core.QuorumLost
-	case quorum.Pending:
+	case lost:
+		c.counters.Quorums[kind][core.QuorumLost]++
+	case undecided:
+		c.counters.Quorums[kind][core.QuorumExpired]++
 	}
-	c.counters.Quorums[kind][result]++
 }
 
 // latencies are those of the latest core.MaxLatencies requests that were answered since they were taken

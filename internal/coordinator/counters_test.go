@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -229,7 +228,7 @@ func TestLimitsAreCounted(t *testing.T) {
 
 // countOne does the counting of one request.
 func countOne(c *Coordinator) {
-	c.countQuorum(core.QuorumWrite, quorum.Won, 0, 0)
+	c.countQuorum(core.QuorumWrite, won, tally{})
 	c.countAnswer(core.OpPut, core.CodeOK)
 }
 

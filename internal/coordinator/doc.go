@@ -4,7 +4,7 @@
 //
 // # Where to read
 //
-// A request begins in queue.go and request.go, which choose its first task. Each task is a type of its
+// queue.go admits a request, and request.go chooses its first task. Each task is a type of its
 // own, and one follows another:
 //
 //	file         task        what it does                              what may follow
@@ -16,12 +16,12 @@
 //	probe.go     probing     reads only to learn an owner's latency
 //	listing.go   listing     reads a part of a partition from R owners, as background work
 //
-// The tasks share the calls to peers (peer.go), the votes of owners and fallbacks (votes.go, reduced.go) and
-// the timers (timers.go). execute.go has the receiving end of forwarded writes, late.go says until when a write
-// may begin, and overwrite.go how an overwrite learns what it has missed.
+// The tasks share the calls to peers (peer.go), the votes of owners and fallbacks (votes.go, fallbacks.go,
+// reduced.go) and the timers (timers.go). execute.go has the receiving end of forwarded writes, late.go says until
+// when a write may begin, and overwrite.go how an overwrite learns what it has missed.
 //
-// With all owners alive and one layout a put is: request.begin, writing.begin, writing.replicate,
-// request.ask for each other owner; then writing.answered and writing.settle until W have it.
+// With all owners alive and one layout a put is: Coordinator.admit, request.chooseTask, writing.mint,
+// writing.askOwners; then writing.answered and writing.settle until W have it.
 //
 // # Layout changes
 //

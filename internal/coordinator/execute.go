@@ -166,7 +166,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, s
 	}
 	c.counters.Executed++
 	r.from, r.standsIn = e, standsIn
-	r.begin(now, out)
+	r.chooseTask(now, out)
 	return 0
 }
 

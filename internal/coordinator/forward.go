@@ -28,11 +28,14 @@ const (
 // a fallback writes into its hints, which may be this node.
 type forwarding struct {
 	*request
+	untimed
 	layout     ring.Name // whose owners are asked
 	overloaded bool      // an owner refused the write because of its load
 	longClock  bool      // an owner refused it because the clock of the key is too long
 	// result is the answer of an owner, while another one may still begin the write; nil: there is none.
-	result *core.Result
+	result    *core.Result
+	executors []executor // nodes that may have executed the write as its coordinators
+	handover  handover
 }
 
 // executor is a node that may have executed the write, with the start and the limits of the first
@@ -59,9 +62,9 @@ type try struct {
 	refused bool
 }
 
-// begin looks for the owners: the fastest one first. An overwrite goes to the first one that is alive,
+// chooseOwner asks the owners in turn, the fastest one first. An overwrite goes to the first one that is alive,
 // so that overwrites in sequence meet at one node and need no second version.
-func (f *forwarding) begin(now core.Now, out *core.Out) {
+func (f *forwarding) chooseOwner(now core.Now, out *core.Out) {
 	f.turn(out)
 	for _, owner := range f.c.view.ReadLayout().Owners(f.partition) {
 		if owner == f.c.shard.Self {
@@ -82,7 +85,7 @@ func (f *forwarding) begin(now core.Now, out *core.Out) {
 
 // turn makes forwarding the task, without peers.
 func (f *forwarding) turn(out *core.Out) {
-	f.task, f.repeats, f.quorum, f.reads = f, false, f.Options.W, false
+	f.task, f.repeats, f.reads = f, false, false
 	f.layout = f.c.view.ReadLayout().Name()
 	f.release(out)
 }
@@ -116,7 +119,7 @@ func (f *forwarding) executorFor(now core.Now, p *peer) *executor {
 	}
 	known, _ := f.c.view.Peer(p.node)
 	p.forward.start = known.Start
-	clock, ok := f.c.clocks.current(now, p.node, known.Start)
+	clock, ok := f.c.clocks.Current(now.Mono, p.node, known.Start)
 	if !ok {
 		return nil
 	}
@@ -161,21 +164,21 @@ func (f *forwarding) noteRefusal(now core.Now, p *peer, m *core.Refused) (failed
 
 // readClock notes the time in a node's answer.
 func (f *forwarding) readClock(now core.Now, p *peer, clock time.Duration) {
-	f.c.clocks.add(p.node, p.forward.start, remoteclock.Reading{At: now.Mono, Remote: clock})
+	f.c.clocks.Add(p.node, p.forward.start, remoteclock.Reading{At: now.Mono, Remote: clock})
 }
 
-func (r *request) executor(n id.Node) int {
-	return slices.IndexFunc(r.executors, func(e executor) bool { return e.node == n })
+func (f *forwarding) executor(n id.Node) int {
+	return slices.IndexFunc(f.executors, func(e executor) bool { return e.node == n })
 }
 
 // notExecuted notes that a node has not executed one of the forwards that it was sent, and never will.
-func (r *request) notExecuted(n id.Node) {
-	i := r.executor(n)
+func (f *forwarding) notExecuted(n id.Node) {
+	i := f.executor(n)
 	if i < 0 {
 		return // it says so twice
 	}
-	if r.executors[i].sent--; r.executors[i].sent == 0 {
-		r.executors = slices.Delete(r.executors, i, i+1)
+	if f.executors[i].sent--; f.executors[i].sent == 0 {
+		f.executors = slices.Delete(f.executors, i, i+1)
 	}
 }
 
@@ -233,7 +236,7 @@ func (f *forwarding) settle(now core.Now, out *core.Out) {
 		return
 	}
 	if len(f.executors) > 0 && f.counts() { // also when the layout has changed: this node may be an owner now
-		if !slices.ContainsFunc(f.peers, func(p peer) bool { return p.state == asked }) {
+		if f.inState(asked) == nil {
 			f.fail(now, out)
 		}
 		return
@@ -246,7 +249,7 @@ func (f *forwarding) settle(now core.Now, out *core.Out) {
 		f.restart(now, out)
 		return
 	}
-	if next := f.nextIdle(); next != nil {
+	if next := f.inState(idle); next != nil {
 		f.ask(now, next, out)
 		if !next.forward.asksClock {
 			f.c.probeBeside(now, f.request, out)
@@ -265,8 +268,8 @@ func (f *forwarding) settle(now core.Now, out *core.Out) {
 	if f.open() {
 		return
 	}
-	if i := slices.IndexFunc(f.peers, func(p peer) bool { return p.state == skipped }); i >= 0 {
-		f.ask(now, &f.peers[i], out) // there is no other node to ask, and this one may be alive
+	if p := f.inState(skipped); p != nil {
+		f.ask(now, p, out) // there is no other node to ask, and this one may be alive
 		return
 	}
 	f.fail(now, out)
@@ -284,14 +287,12 @@ func (f *forwarding) counts() bool {
 
 // awaits reports whether any node is awaited or will be asked again.
 func (f *forwarding) awaits() bool {
-	return slices.ContainsFunc(f.peers, func(p peer) bool {
-		return p.state == waiting || p.state == stale || p.state == idle || p.state == asked && p.due < core.Never
-	})
+	return f.mayBegin() || f.inState(waiting, stale, idle) != nil
 }
 
 // fail ends a write that no node takes.
 func (f *forwarding) fail(now core.Now, out *core.Out) {
-	result := core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: f.need(f.c.view.ReadLayout())}
+	result := f.withoutVotes(core.CodeQuorum)
 	switch {
 	case f.overloaded:
 		result.Code = core.CodeOverloaded
@@ -308,7 +309,7 @@ func (f *forwarding) expire(now core.Now, out *core.Out) {
 		f.finish(now, *f.result, out)
 		return
 	}
-	f.finish(now, core.Result{Code: core.CodeTimeout, Outcome: core.NotWritten, Required: f.need(f.c.view.ReadLayout())}, out)
+	f.finish(now, f.withoutVotes(core.CodeTimeout), out)
 }
 
 // relayout does nothing: the next owner that is asked is one of the newest layout.
@@ -357,36 +358,36 @@ const (
 
 // mayHandOver reports whether this node may hand the write to another owner: a client's write, and once.
 // A forwarded one is executed here, since its sender asks the next owner when this one is slow.
-func (r *request) mayHandOver() bool {
-	return r.handover == notHandedOver && !r.standsIn && r.from == nil
+func (f *forwarding) mayHandOver() bool {
+	return f.handover == notHandedOver && !f.standsIn && f.from == nil
 }
 
 // handOver has another owner execute a write that would add an entry to a long clock here. If none is
 // any better, this node does it.
-func (r *request) handOver(now core.Now, stored version.Clock, out *core.Out) {
-	r.handover = takenBack
-	to := r.steadier(stored.Join(r.Context))
+func (f *forwarding) handOver(now core.Now, stored version.Clock, out *core.Out) {
+	f.handover = takenBack
+	to := f.steadier(stored.Join(f.Context))
 	if len(to) == 0 {
-		r.write.begin(now, out)
+		f.write.mint(now, out)
 		return
 	}
-	if r.Options.Overwrite {
-		r.Context = r.Context.Join(stored) // it replaces what this node has stored, as it would here
+	if f.Options.Overwrite {
+		f.Context = f.Context.Join(stored) // it replaces what this node has stored, as it would here
 	}
-	r.forward.turn(out)
-	r.handover, r.local = handedOver, idle
-	r.peers = append(r.peers, to...)
-	r.advance(now, out)
+	f.turn(out)
+	f.handover, f.local = handedOver, idle
+	f.peers = append(f.peers, to...)
+	f.advance(now, out)
 }
 
 // steadier returns the other owners that are alive and would add no entry to a key's clock, the fastest
 // first. If there are none, it returns the one with the fewest entries, fewer than this node has.
-func (r *request) steadier(clock version.Clock) []peer {
+func (f *forwarding) steadier(clock version.Clock) []peer {
 	var add, none []peer
-	least, _ := entriesOf(clock, r.c.shard.Self, 0)
-	for _, owner := range r.c.view.ReadLayout().Owners(r.partition) {
-		p, known := r.c.view.Peer(owner)
-		if !known || r.c.status(owner) != core.Alive || r.lacksRoom(owner) {
+	least, _ := entriesOf(clock, f.c.shard.Self, 0)
+	for _, owner := range f.c.view.ReadLayout().Owners(f.partition) {
+		p, known := f.c.view.Peer(owner)
+		if !known || f.c.status(owner) != core.Alive || f.lacksRoom(owner) {
 			continue
 		}
 		switch n, current := entriesOf(clock, owner, p.Start); {
@@ -397,7 +398,7 @@ func (r *request) steadier(clock version.Clock) []peer {
 		}
 	}
 	if len(none) > 0 {
-		r.c.rank(none)
+		f.c.rank(none)
 		return none
 	}
 	return add

@@ -5,8 +5,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 )
 
 // No write begins late. A sender that gets no answer repeats its write at another node, and its client goes on to
@@ -33,27 +31,4 @@ func (r *request) limit() time.Duration {
 		return min(r.BeginBy, r.Deadline)
 	}
 	return r.Deadline
-}
-
-// peerClocks has what the answers to forwards have shown of the clocks of peers. It is looked up by key only.
-type peerClocks map[id.Node]peerClock
-
-// peerClock is a reading of the clock of one start of a peer.
-type peerClock struct {
-	start uint64
-	remoteclock.Reading
-}
-
-// current returns the reading of a peer's clock, unless it is too old or of another start.
-func (c peerClocks) current(now core.Now, n id.Node, start uint64) (r remoteclock.Reading, ok bool) {
-	known, ok := c[n]
-	return known.Reading, ok && known.start == start && now.Mono-known.At <= remoteclock.MaxAge
-}
-
-// add adds a reading.
-func (c peerClocks) add(n id.Node, start uint64, r remoteclock.Reading) {
-	if known := c[n]; known.start == start {
-		r = known.Or(r)
-	}
-	c[n] = peerClock{start, r}
 }

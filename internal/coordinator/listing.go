@@ -8,9 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 const (
@@ -124,14 +122,15 @@ func (c *Coordinator) startList(now core.Now, q *core.Request, s *listSlot, out 
 	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
 	r.sloppy = c.quorumKind(r.Options.Quorum) == core.QuorumSloppy
 	r.partition = c.view.ReadLayout().At(q.Range.First)
-	r.list = &listing{request: r, slot: s, options: q.List.Bounded()}
-	r.list.begin(now, out)
+	list := &listing{request: r, slot: s, options: q.List.Bounded()}
+	list.askOwners(now, out)
 }
 
 // listing reads a page of a partition from R owners. It is the task of lists. It asks like a get, and shows
 // what gets of the keys would find.
 type listing struct {
 	*request
+	untimed
 	slot    *listSlot
 	options core.ListOptions
 	layout  ring.Name  // by which votes are counted
@@ -144,11 +143,11 @@ type listing struct {
 	built uint64
 }
 
-// begin asks R owners, this node among them if it is one.
-func (l *listing) begin(now core.Now, out *core.Out) {
+// askOwners asks R owners, this node among them if it is one.
+func (l *listing) askOwners(now core.Now, out *core.Out) {
 	c := l.c
 	at := c.view.ReadLayout()
-	l.task, l.repeats, l.quorum, l.reads = l, true, l.Options.R, true
+	l.task, l.repeats, l.reads = l, true, true
 	l.layout, l.local, l.own, l.merged, l.root = at.Name(), idle, nil, nil, core.TreeHash{}
 	l.fallbacks.reset()
 	l.release(out)
@@ -202,7 +201,7 @@ func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 	valid := false
 	switch root, built := l.c.local.Content(l.partition); {
 	case !reply.Same:
-		valid = l.isValid(&reply.Page) && l.merge(&reply.Page)
+		valid = reply.Continues(l.c.view.ReadLayout(), l.partition, l.Range.After) && l.merge(&reply.Page)
 	case root == l.root && built == l.built && root != (core.TreeHash{}):
 		valid = l.mergeOwn()
 	default: // this node may have lost a part of what it had, or has more
@@ -226,26 +225,13 @@ func (l *listing) mergeOwn() bool {
 	return own == nil || l.merge(own)
 }
 
-// isValid reports whether an answer is about the partition, and goes on from where the page begins.
-func (l *listing) isValid(p *core.Page) bool {
-	at, last := l.c.view.ReadLayout(), l.Range.After
-	for i := range p.Items {
-		key := p.Items[i].Key
-		if last.Compare(key) >= 0 || at.At(key.Position()) != l.partition {
-			return false
-		}
-		last = key
-	}
-	return p.Done || p.Through.Compare(l.Range.After) > 0 && p.Through.Compare(last) >= 0 && at.At(p.Through.Position()) == l.partition
-}
-
 // merge adds an answer. It reports whether the answer is consistent with the others.
 func (l *listing) merge(p *core.Page) bool {
 	if l.merged == nil {
 		l.merged = p
 		return true
 	}
-	merged, err := mergePages(l.merged, p)
+	merged, err := core.MergePages(l.merged, p)
 	if err != nil {
 		l.c.local.Conflict()
 		return false
@@ -254,63 +240,20 @@ func (l *listing) merge(p *core.Page) bool {
 	return true
 }
 
-// mergePages merges two answers. The result covers only the keys that both cover. If one of them lacks a
-// key there, its node does not store the key.
-func mergePages(a, b *core.Page) (*core.Page, error) {
-	out := &core.Page{Through: a.Through, Done: a.Done && b.Done}
-	if a.Done || !b.Done && b.Through.Compare(a.Through) < 0 {
-		out.Through = b.Through
-	}
-	x, y := a.Items, b.Items
-	if !out.Done {
-		x, y = upTo(x, out.Through), upTo(y, out.Through)
-	}
-	out.Items = make([]core.Item, 0, max(len(x), len(y)))
-	for len(x) > 0 && len(y) > 0 {
-		switch order := x[0].Key.Compare(y[0].Key); {
-		case order < 0:
-			out.Items, x = append(out.Items, x[0]), x[1:]
-		case order > 0:
-			out.Items, y = append(out.Items, y[0]), y[1:]
-		default:
-			set, err := version.Merge(x[0].Set, y[0].Set)
-			if err != nil {
-				return nil, err
-			}
-			out.Items = append(out.Items, core.Item{Key: x[0].Key, Set: set})
-			x, y = x[1:], y[1:]
-		}
-	}
-	out.Items = append(append(out.Items, x...), y...)
-	return out, nil
-}
-
-// upTo returns the items whose keys are not after last.
-func upTo(items []core.Item, last core.Key) []core.Item {
-	n, found := slices.BinarySearchFunc(items, last, func(it core.Item, key core.Key) int { return it.Key.Compare(key) })
-	if found {
-		n++
-	}
-	return items[:n]
-}
-
 // settle answers once R owners have answered, or cannot any more.
 func (l *listing) settle(now core.Now, out *core.Out) {
 	for {
 		if l.local == done && !l.mergeOwn() {
 			l.local = failed
 		}
-		t, byFallbacks := l.tally(l.c.view.ReadLayout())
-		result := core.Result{Code: core.CodeOK, Acknowledged: t.Yes, Fallbacks: byFallbacks, Required: t.Need, Page: l.merged}
-		switch t.Verdict() {
-		case quorum.Won:
-			l.end(now, result, out)
+		switch t := l.count(l.c.view.ReadLayout()); t.verdict() {
+		case won:
+			l.end(now, t.result(core.CodeOK, 0), out)
 			return
-		case quorum.Lost:
-			result.Code, result.Page = core.CodeQuorum, nil
-			l.end(now, result, out)
+		case lost:
+			l.end(now, t.result(core.CodeQuorum, 0), out)
 			return
-		case quorum.Pending:
+		case undecided:
 		}
 		l.read.askMissing(now, out)
 		if l.own == nil || l.local != done {
@@ -320,15 +263,14 @@ func (l *listing) settle(now core.Now, out *core.Out) {
 }
 
 func (l *listing) expire(now core.Now, out *core.Out) {
-	t, byFallbacks := l.tally(l.c.view.ReadLayout())
-	l.end(now, core.Result{Code: core.CodeTimeout, Acknowledged: t.Yes, Fallbacks: byFallbacks, Required: t.Need}, out)
+	l.end(now, l.count(l.c.view.ReadLayout()).result(core.CodeTimeout, 0), out)
 }
 
 // relayout starts the page over if the owners may be others.
 func (l *listing) relayout(now core.Now, out *core.Out) {
 	if l.c.view.ReadLayout().Name() != l.layout {
 		l.renew()
-		l.begin(now, out)
+		l.askOwners(now, out)
 	}
 }
 
@@ -336,6 +278,9 @@ func (l *listing) relayout(now core.Now, out *core.Out) {
 // background work gets fewer slots when those grow.
 func (l *listing) end(now core.Now, result core.Result, out *core.Out) {
 	c, s := l.c, l.slot
+	if result.Code == core.CodeOK {
+		result.Page = l.merged
+	}
 	c.counters.Requests[core.OpList][result.Code]++
 	out.Replies = append(out.Replies, core.Reply{Request: l.Request, Result: result})
 	c.lists.pool.Charge(now.Mono, &s.Slot, l.cost(result.Page))

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -24,12 +23,12 @@ type comparison struct {
 
 // mayMiss reports whether the write is a put that must replace everything, and has not read a quorum.
 func (w *writing) mayMiss() bool {
-	return w.Op == core.OpPut && w.Options.Overwrite && w.read.ended != quorum.Won && !bug.On(bug.OverwriteOwnCopy)
+	return w.Op == core.OpPut && w.Options.Overwrite && w.read.ended != won && !bug.On(bug.OverwriteOwnCopy)
 }
 
-// beginComparison has the owners say what the write has missed, if that is needed. A repeated write also completes the
+// openComparison has the owners say what the write has missed, if that is needed. A repeated write also completes the
 // work of its first coordinator, which may have stopped before the second version.
-func (w *writing) beginComparison(res core.LocalResult) {
+func (w *writing) openComparison(res core.LocalResult) {
 	completes := res.Repeated && w.Op == core.OpPut && w.Options.Overwrite && !w.mustRead()
 	w.compared = comparison{open: w.mayMiss() || completes, known: res.Set}
 	w.compared.followed = res.Repeated && w.isFollowedIn(res.Set)
@@ -41,13 +40,9 @@ func (w *writing) compare(had version.Siblings) bool {
 	if !c.open {
 		return true
 	}
-	known, err := version.Merge(c.known, had)
-	if err != nil {
-		w.c.local.Conflict()
-		return false
-	}
-	c.known, c.followed = known, c.followed || w.isFollowedIn(had)
-	return true
+	ok := w.c.merge(&c.known, had)
+	c.followed = c.followed || ok && w.isFollowedIn(had)
+	return ok
 }
 
 // isFollowedIn reports whether a set has the version of the write, and a newer one that must stay. A change of a counter,
@@ -64,7 +59,7 @@ func (w *writing) isFollowedIn(set version.Siblings) bool {
 
 // isCompared reports whether R owners have answered. If fewer can be reached, the write is complete without them as soon
 // as it has its votes.
-func (w *writing) isCompared(verdict quorum.Verdict) bool {
+func (w *writing) isCompared(v verdict) bool {
 	for _, l := range w.layouts() {
 		answered, awaited := 0, false
 		for _, owner := range l.Owners(w.partition) {
@@ -75,7 +70,7 @@ func (w *writing) isCompared(verdict quorum.Verdict) bool {
 				awaited = true
 			}
 		}
-		if answered < l.ReadQuorum(w.c.config.R) && (awaited || verdict != quorum.Won) {
+		if answered < l.ReadQuorum(w.c.config.R) && (awaited || v != won) {
 			return false
 		}
 	}
@@ -91,11 +86,7 @@ func (w *writing) endComparison(now core.Now, out *core.Out) (unchanged bool) {
 	if !missed || c.followed {
 		return true
 	}
-	read := w.c.local.Read
-	if w.standsIn {
-		read = w.c.local.ReadHint
-	}
-	here, _ := read(w.Key, out)
+	here, _ := w.c.readLocal(w.Key, w.standsIn, out)
 	first, stands := c.known.Find(id)
 	if _, standsHere := here.Find(id); (!stands || !standsHere) && !bug.On(bug.OverwriteReplaced) {
 		return true

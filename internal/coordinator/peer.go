@@ -62,23 +62,29 @@ type peer struct {
 	question string      // its name in the trace
 }
 
-// owner returns the part of node n as an owner, nil where it has none.
-func (r *request) owner(n id.Node) *peer {
+// first returns the first peer for which f is true, or nil.
+func (r *request) first(f func(*peer) bool) *peer {
 	for i := range r.peers {
-		if r.peers[i].node == n && r.peers[i].owner == "" {
+		if f(&r.peers[i]) {
 			return &r.peers[i]
 		}
 	}
 	return nil
 }
 
+// inState returns the first peer in one of the states, or nil.
+func (r *request) inState(states ...state) *peer {
+	return r.first(func(p *peer) bool { return slices.Contains(states, p.state) })
+}
+
+// owner returns the part of node n as an owner, nil where it has none.
+func (r *request) owner(n id.Node) *peer {
+	return r.first(func(p *peer) bool { return p.node == n && p.owner == "" })
+}
+
 // fallback returns the part of node n as a fallback, nil where it has none.
 func (r *request) fallback(n id.Node) *peer {
-	i := slices.IndexFunc(r.peers, func(p peer) bool { return p.node == n && p.owner != "" })
-	if i < 0 {
-		return nil
-	}
-	return &r.peers[i]
+	return r.first(func(p *peer) bool { return p.node == n && p.owner != "" })
 }
 
 // partOf returns the part of node n that a message of that kind is about. Where the message does
@@ -114,27 +120,11 @@ func (r *request) stateOf(n id.Node) state {
 	return idle
 }
 
-// nextIdle returns the first peer that has not been asked, nil where there is none.
-func (r *request) nextIdle() *peer {
-	for i := range r.peers {
-		if r.peers[i].state == idle {
-			return &r.peers[i]
-		}
-	}
-	return nil
-}
-
 // open reports whether any peer may still answer or be asked.
-func (r *request) open() bool {
-	for i := range r.peers {
-		switch r.peers[i].state {
-		case idle, asked, waiting, stale:
-			return true
-		case done, failed, skipped:
-		}
-	}
-	return false
-}
+func (r *request) open() bool { return r.inState(idle, asked, waiting, stale) != nil }
+
+// awaitsAnswer reports whether a node that was asked may still answer, this one included.
+func (r *request) awaitsAnswer() bool { return r.local == asked || r.inState(asked) != nil }
 
 // add gives another node a part in the request, and returns it.
 func (r *request) add(p peer) *peer {
@@ -242,7 +232,8 @@ func (r *request) refused(now core.Now, p *peer, why core.Refusal, stamp core.St
 		return
 	case core.RefusedStorageFull:
 		r.full = true
-		r.c.full.add(now.Mono, p.node)
+		r.c.expireFull(now)
+		r.c.full[p.node] = now.Mono + fullFor
 	default:
 		// RefusedStart and RefusedExpired: a node remembers the forwards of its present start, and
 		// only up to their limit. So it may already have executed a copy of this one, and must not
@@ -268,7 +259,7 @@ func (r *request) failed(now core.Now, p *peer, why peercall.Reason, out *core.O
 // sendFailed notes that a question was never sent.
 func (r *request) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 	if m, ok := e.Msg.(*core.Forward); ok && m.Limit != 0 { // otherwise it asks only for the clock
-		r.notExecuted(e.To)
+		r.forward.notExecuted(e.To)
 	}
 	p := r.partOf(e.To, e.Msg)
 	if p == nil || p.state != asked {
@@ -310,7 +301,7 @@ func (r *request) timedOut(now core.Now, p *peer, out *core.Out) {
 		p.due = core.Never // it may still answer, and another owner is asked
 		r.c.caller.Failed(&p.call, why, out)
 		return
-	case r.task == &r.probe:
+	case r.task == (probing{request: r}):
 		peercall.ReportSlow(p.node, now.Mono-p.sent, out)
 	}
 	r.failed(now, p, why, out)

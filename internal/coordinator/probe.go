@@ -19,7 +19,10 @@ const (
 // probing reads from an owner only to measure its latency. Slow owners are not selected, so
 // without probes this node would not notice when they are fast again. A probe runs beside a
 // request, which does not wait for it.
-type probing struct{ *request }
+type probing struct {
+	untimed
+	*request
+}
 
 // probes decides when an owner is probed.
 type probes struct {
@@ -45,10 +48,8 @@ func (c *Coordinator) probeBeside(now core.Now, r *request, out *core.Out) {
 	if beside == nil {
 		return
 	}
-	beside.task, beside.replied = &beside.probe, true
+	beside.inBackground(now, probing{request: beside}, r.partition)
 	beside.Request = &core.Request{Op: core.OpGet, Key: r.Key, Deadline: now.Mono + 2*c.timeoutOf(node)} // it ends by its timeout
-	beside.began, beside.partition = now.Mono, r.partition
-	c.background++
 	c.counters.Calls.Probes++
 	p.open++
 	beside.ask(now, beside.add(peer{node: node}), out)
@@ -76,23 +77,23 @@ func (r *request) drawProbed(unknown bool) (found id.Node, ok bool) {
 	return found, n > 0
 }
 
-func (p *probing) message(core.Now, *peer) (core.Message, int) { return &core.Read{Key: p.Key}, 0 }
+func (p probing) message(core.Now, *peer) (core.Message, int) { return &core.Read{Key: p.Key}, 0 }
 
-func (p *probing) answered(now core.Now, from *peer, m core.Message, out *core.Out) {
+func (p probing) answered(now core.Now, from *peer, m core.Message, out *core.Out) {
 	if _, ok := m.(*core.ReadReply); ok {
 		p.succeeded(now, from, out)
 	}
 }
 
-func (p *probing) settle(now core.Now, out *core.Out) {
+func (p probing) settle(now core.Now, out *core.Out) {
 	if !p.open() {
 		p.expire(now, out)
 	}
 }
 
-func (p *probing) expire(now core.Now, out *core.Out) {
+func (p probing) expire(now core.Now, out *core.Out) {
 	p.c.probes.open--
 	p.finish(now, core.Result{}, out)
 }
 
-func (p *probing) relayout(core.Now, *core.Out) {}
+func (p probing) relayout(core.Now, *core.Out) {}

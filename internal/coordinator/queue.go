@@ -12,28 +12,27 @@ import (
 // them is done, and only their clients know of them.
 type queue struct {
 	waiting []*core.Request
-	lateAt  time.Duration // Mono, when one of them may be late; core.Never where none waits
+	lateAt  time.Duration // Mono, when one of them may be late
 }
-
-func newQueue() queue { return queue{lateAt: core.Never} }
 
 func (q *queue) add(r *core.Request) {
+	q.lateAt = min(q.due(), admission.LateAt(r.Arrived, r.Deadline))
 	q.waiting = append(q.waiting, r)
-	q.lateAt = min(q.lateAt, admission.LateAt(r.Arrived, r.Deadline))
 }
 
-// take removes the first n requests, which have been begun or refused.
-func (q *queue) take(n int) {
-	if q.waiting = slices.Delete(q.waiting, 0, n); len(q.waiting) == 0 {
-		q.lateAt = core.Never
+// due returns when a request may be late.
+func (q *queue) due() time.Duration {
+	if len(q.waiting) == 0 {
+		return core.Never
 	}
+	return q.lateAt
 }
 
 // Submit takes a client's request: it begins, waits or is refused.
 func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
 	switch c.limiter.Admit(now.Mono, c.running(), len(c.queue.waiting)) {
 	case admission.Begin:
-		c.begin(now, q, out)
+		c.admit(now, q, out)
 	case admission.Wait:
 		c.queue.add(q)
 	case admission.Refuse:
@@ -42,8 +41,8 @@ func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
 	}
 }
 
-// begin begins a client's request, if it is not late by now.
-func (c *Coordinator) begin(now core.Now, q *core.Request, out *core.Out) {
+// admit gives a client's request a slot and starts it, unless it is late by now or must wait for the cluster.
+func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 	may := c.mayBegin(now, q)
 	switch {
 	case c.view.ReadLayout() == nil:
@@ -59,12 +58,10 @@ func (c *Coordinator) begin(now core.Now, q *core.Request, out *core.Out) {
 		c.refuseRequest(q, may, out)
 	case q.Client != nil && !q.Client.Begins():
 		// The client has given up. The reply lets its receiver forget the request.
-		out.Replies = append(out.Replies, core.Reply{
-			Request: q, Result: core.Result{Code: core.CodeTimeout, Outcome: core.NotWritten},
-		})
+		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(core.CodeTimeout)})
 	default:
 		if r := c.prepare(now, q); r != nil {
-			r.begin(now, out)
+			r.chooseTask(now, out)
 		} else {
 			c.refuseRequest(q, core.CodeOverloaded, out)
 		}
@@ -118,27 +115,25 @@ func (c *Coordinator) NeedsFormat() (f core.Format) {
 	return f
 }
 
-// beginAgreed begins the requests that have waited for the agreement, if the view has it.
-func (c *Coordinator) beginAgreed(now core.Now, out *core.Out) {
+// submitAgreed submits the requests that have waited for the agreement, if the view has it.
+func (c *Coordinator) submitAgreed(now core.Now, out *core.Out) {
 	if f := c.NeedsFormat(); f == 0 || c.view.Agreed < f {
 		return
 	}
 	for _, q := range c.unagreed.waiting {
 		c.Submit(now, q, out)
 	}
-	c.unagreed = newQueue()
+	c.unagreed = queue{}
 }
 
-// beginQueued begins the requests that wait, as far as the limit allows it.
-func (c *Coordinator) beginQueued(now core.Now, out *core.Out) {
+// admitQueued admits the requests that wait, as far as the limit allows it.
+func (c *Coordinator) admitQueued(now core.Now, out *core.Out) {
 	n := 0
 	for n < len(c.queue.waiting) && c.limiter.MayBegin(now.Mono, c.running()) {
-		c.begin(now, c.queue.waiting[n], out)
+		c.admit(now, c.queue.waiting[n], out)
 		n++
 	}
-	if n > 0 {
-		c.queue.take(n)
-	}
+	c.queue.waiting = slices.Delete(c.queue.waiting, 0, n)
 }
 
 // refuseLate refuses the requests that have waited for too long.
@@ -156,11 +151,11 @@ func (c *Coordinator) refuseLate(now core.Now, out *core.Out) {
 
 // refuseLate removes the requests that have waited for too long, and returns their number.
 func (q *queue) refuseLate(now core.Now, refuse func(*core.Request)) (n uint64) {
-	if q.lateAt > now.Mono {
+	if q.due() > now.Mono {
 		return 0
 	}
 	waiting := q.waiting
-	*q = queue{waiting: waiting[:0], lateAt: core.Never}
+	q.waiting = waiting[:0]
 	for _, r := range waiting {
 		if admission.Late(now.Mono, r.Arrived, r.Deadline) {
 			n++
@@ -176,7 +171,7 @@ func (q *queue) refuseLate(now core.Now, refuse func(*core.Request)) (n uint64) 
 // refuseRequest answers a client's request that is not begun.
 func (c *Coordinator) refuseRequest(q *core.Request, code core.Code, out *core.Out) {
 	c.counters.Requests[q.Op][code]++
-	out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.Result{Code: code, Outcome: core.NotWritten}})
+	out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(code)})
 }
 
 // Abandon answers all clients that wait, since the node stops.

@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/latency"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -34,15 +33,16 @@ type reading struct {
 	hedge  time.Duration    // Mono, when one more owner is asked; core.Never: not
 
 	// These fields are for the read before a write.
-	giveUp   time.Duration  // Mono, when the write goes on without a quorum; core.Never: it needs one
-	ended    quorum.Verdict // Pending until the write goes on
-	replaced bool           // a node has said that a version of the write was replaced
+	giveUp   time.Duration // Mono, when the write goes on without a quorum; core.Never: it needs one
+	ended    verdict       // undecided until the write goes on
+	replaced bool          // a node has said that a version of the write was replaced
 }
 
-// begin asks the R fastest owners, this node among them if it is one, or all of them. Answers by an
+// askOwners asks the R fastest owners, this node among them if it is one, or all of them. Answers by an
 // earlier layout stay merged, but have no votes.
-func (r *reading) begin(now core.Now, out *core.Out) {
-	r.task, r.repeats, r.quorum, r.reads = r, true, r.Options.R, true
+func (r *reading) askOwners(now core.Now, giveUp time.Duration, out *core.Out) {
+	r.task, r.repeats, r.reads = r, true, true
+	r.hedge, r.giveUp = core.Never, giveUp
 	r.by = r.layouts()
 	r.listOwners(now, out)
 	if r.c.config.ReadAll || r.each || r.giveUp != core.Never {
@@ -54,11 +54,10 @@ func (r *reading) begin(now core.Now, out *core.Out) {
 	r.advance(now, out)
 }
 
-// beginOptional begins a read that helps a write, which must also be possible with only W nodes. So it asks all
+// askOptional starts a read that helps a write, which must also be possible with only W nodes. So it asks all
 // owners at once, and leaves the write half of its time.
-func (r *reading) beginOptional(now core.Now, out *core.Out) {
-	r.giveUp = now.Mono + min(r.c.config.PeerTimeout, (r.limit()-now.Mono)/2)
-	r.begin(now, out)
+func (r *reading) askOptional(now core.Now, out *core.Out) {
+	r.askOwners(now, now.Mono+min(r.c.config.PeerTimeout, (r.limit()-now.Mono)/2), out)
 }
 
 // listOwners makes the owners the peers of the request, and reads this node's own replica if it is one.
@@ -74,8 +73,7 @@ func (r *reading) listOwners(now core.Now, out *core.Out) {
 	}
 	r.c.rank(r.peers)
 	if r.ownsRead() {
-		set, batch := r.c.local.Read(r.Key, out)
-		r.answeredHere(now, set, batch, out)
+		r.readHere(now, false, out)
 	}
 }
 
@@ -93,7 +91,7 @@ func (r *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 		return
 	}
 	p.answer = reply.Set
-	if r.merge(reply.Set) {
+	if r.c.merge(&r.merged, reply.Set) {
 		r.replaced = r.replaced || reply.Replaced
 		r.succeeded(now, p, out)
 		return
@@ -102,8 +100,9 @@ func (r *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 	r.advance(now, out)
 }
 
-// answeredHere takes the answer of this node: its replica, or its hints.
-func (r *reading) answeredHere(now core.Now, set version.Siblings, batch uint64, out *core.Out) {
+// readHere gets the answer of this node: its replica, or its hint.
+func (r *reading) readHere(now core.Now, hint bool, out *core.Out) {
+	set, batch := r.c.readLocal(r.Key, hint, out)
 	r.own = set
 	r.awaitLocal(batch)
 	r.traceLocal(now, "read", out)
@@ -115,80 +114,86 @@ func (r *reading) answeredHere(now core.Now, set version.Siblings, batch uint64,
 func (r *reading) mergeOwn() {
 	late := r.task == &r.repair && r.replied && !r.repair.sent
 	if r.local == done && (r.task == r || r.task == &r.search || late) {
-		r.merge(r.own)
+		r.c.merge(&r.merged, r.own)
 	}
 }
 
-// merge adds an answer. It reports whether the answer is consistent with the others.
-func (r *reading) merge(set version.Siblings) bool {
-	merged, err := version.Merge(r.merged, set)
+// merge adds an answer to a set. It reports whether the answer is consistent with the others.
+func (c *Coordinator) merge(to *version.Siblings, answer version.Siblings) bool {
+	merged, err := version.Merge(*to, answer)
 	if err != nil {
-		r.c.local.Conflict()
+		c.local.Conflict()
 		return false
 	}
-	r.merged = merged
+	*to = merged
 	return true
+}
+
+// readLocal reads this node's replica of a key, or its hint.
+func (c *Coordinator) readLocal(key core.Key, hint bool, out *core.Out) (set version.Siblings, batch uint64) {
+	if hint {
+		return c.local.ReadHint(key, out)
+	}
+	return c.local.Read(key, out)
 }
 
 // settle answers once R owners have answered, or cannot any more.
 func (r *reading) settle(now core.Now, out *core.Out) {
-	verdict, t, byFallbacks := r.votes()
-	if verdict == quorum.Lost && r.giveUp != core.Never || verdict == quorum.Pending && r.giveUp <= now.Mono {
-		r.beginWrite(now, quorum.Lost, out)
+	verdict, t := r.votes()
+	if verdict == lost && r.giveUp != core.Never || verdict == undecided && r.giveUp <= now.Mono {
+		r.thenWrite(now, lost, out)
 		return
 	}
 	switch verdict {
-	case quorum.Pending:
+	case undecided:
 		if r.askFurther(now, out) {
 			r.settle(now, out)
 		}
-	case quorum.Lost:
-		r.c.countQuorum(core.QuorumRead, quorum.Lost, byFallbacks, 0)
-		r.fail(now, core.CodeQuorum, t, byFallbacks, out)
-	case quorum.Won:
+	case lost:
+		r.c.countQuorum(core.QuorumRead, lost, t)
+		r.finish(now, t.result(core.CodeQuorum, core.NotWritten), out)
+	case won:
 		if r.lacksSeen() {
-			r.findSeen(now, t, byFallbacks, out)
+			r.findSeen(now, t, out)
 			return
 		}
-		r.conclude(now, t, byFallbacks, out)
+		r.conclude(now, t, out)
 	}
 }
 
 // conclude goes on with what a quorum has answered.
-func (r *reading) conclude(now core.Now, t quorum.Tally, byFallbacks int, out *core.Out) {
-	r.c.countQuorum(core.QuorumRead, quorum.Won, byFallbacks, t.Missing())
+func (r *reading) conclude(now core.Now, t tally, out *core.Out) {
+	r.c.countQuorum(core.QuorumRead, won, t)
 	if r.c.view.Clock.At(now) == core.ClockRight { // owners that have dropped this data need no repair
 		r.merged = r.merged.Drop(int64(now.Wall - core.MaxClockError))
 	}
 	switch {
 	case r.Op != core.OpGet:
-		r.beginWrite(now, quorum.Won, out)
+		r.thenWrite(now, won, out)
 	case r.Options.Repair == core.RepairBlocking && !bug.On(bug.AnswerBeforeRepair):
-		r.repair.beginBlocking(now, out)
+		r.repair.beforeAnswer(now, out)
 	default:
-		r.answer(now, r.found(now, t, byFallbacks), out)
-		r.repair.begin(now, out)
+		r.answer(now, r.found(now, t), out)
+		r.repair.afterAnswer(now, out)
 	}
 }
 
-// beginWrite goes on with the write, after its read has ended with or without a quorum.
-func (r *reading) beginWrite(now core.Now, ended quorum.Verdict, out *core.Out) {
+// thenWrite goes on with the write, after its read has ended with or without a quorum.
+func (r *reading) thenWrite(now core.Now, ended verdict, out *core.Out) {
 	if r.Options.Overwrite {
 		r.Context = r.Context.Join(r.merged.Clock)
 	}
-	r.hedge, r.giveUp, r.ended = core.Never, core.Never, ended
+	r.ended = ended
 	r.renew()
-	r.write.begin(now, out)
+	r.write.mint(now, out)
 }
 
 // found returns the result of a read. Values that have ended read as deleted.
-func (r *reading) found(now core.Now, t quorum.Tally, byFallbacks int) core.Result {
-	result := core.Result{
-		Code: core.CodeOK, Set: r.merged, Context: r.merged.Clock,
-		Acknowledged: t.Yes, Fallbacks: byFallbacks, Required: t.Need,
-	}
+func (r *reading) found(now core.Now, t tally) core.Result {
+	result := t.result(core.CodeOK, 0)
+	result.Set, result.Context = r.merged, r.merged.Clock
 	if code := r.clockCode(now); code != core.CodeOK {
-		return core.Result{Code: code, Outcome: core.NotWritten}
+		return core.NotExecuted(code)
 	}
 	if r.Options.Typed {
 		return result
@@ -209,20 +214,13 @@ func (r *reading) found(now core.Now, t quorum.Tally, byFallbacks int) core.Resu
 }
 
 func (r *reading) expire(now core.Now, out *core.Out) {
-	verdict, t, byFallbacks := r.votes()
+	verdict, t := r.votes()
 	code := core.CodeTimeout
-	if r.lacksSeen() && (r.search.tries > 0 || verdict == quorum.Won) {
+	if r.lacksSeen() && (r.search.tries > 0 || verdict == won) {
 		code = core.CodeStale
 	}
-	r.c.countQuorum(core.QuorumRead, quorum.Pending, 0, 0)
-	r.fail(now, code, t, byFallbacks, out)
-}
-
-// fail ends the read without a result.
-func (r *reading) fail(now core.Now, code core.Code, t quorum.Tally, byFallbacks int, out *core.Out) {
-	r.finish(now, core.Result{
-		Code: code, Outcome: core.NotWritten, Acknowledged: t.Yes, Fallbacks: byFallbacks, Required: t.Need,
-	}, out)
+	r.c.countQuorum(core.QuorumRead, undecided, t)
+	r.finish(now, t.result(code, core.NotWritten), out)
 }
 
 // relayout starts the read over if the owners may be others.
@@ -236,7 +234,7 @@ func (r *reading) relayout(now core.Now, out *core.Out) {
 func (r *reading) startOver(now core.Now, out *core.Out) {
 	if r.Op != core.OpGet && r.from != nil && !r.ownsRead() && !r.standsIn {
 		// Nothing has been written, and a forwarded write is not forwarded again.
-		r.finish(now, core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: r.need(r.c.view.ReadLayout())}, out)
+		r.finish(now, r.withoutVotes(core.CodeQuorum), out)
 		return
 	}
 	r.restart(now, out)
@@ -316,39 +314,35 @@ func (r *reading) askNext(now core.Now, out *core.Out) bool {
 // nextOwner returns the next owner to ask, nil where there is none. If the others are enough for a reduced
 // quorum, owners that look dead are not asked.
 func (r *reading) nextOwner() *peer {
-	next := r.nextIdle()
-	if next == nil || r.least() == 0 || r.c.status(next.node) != core.Dead {
-		return next
-	}
-	for i := range r.peers {
-		if p := &r.peers[i]; p.state == idle && r.c.status(p.node) != core.Dead {
-			return p
+	if least := r.least(); least > 0 {
+		if next := r.nextNotDead(); next != nil || r.expected() >= least {
+			return next
 		}
 	}
-	if r.expected() >= r.least() {
-		return nil
-	}
-	return next
+	return r.inState(idle)
+}
+
+// nextNotDead returns the first peer that has not been asked and does not look dead, or nil.
+func (r *request) nextNotDead() *peer {
+	return r.first(func(p *peer) bool { return p.state == idle && r.c.status(p.node) != core.Dead })
 }
 
 // askFallback asks a fallback for its hints, which may be this node.
 func (r *reading) askFallback(now core.Now, owner, n id.Node, out *core.Out) {
-	if n == r.c.shard.Self {
-		if r.list != nil {
-			r.list.readHere(true, out)
-			return
-		}
-		set, batch := r.c.local.ReadHint(r.Key, out)
-		r.answeredHere(now, set, batch, out)
-		return
+	switch list, isList := r.task.(*listing); {
+	case n != r.c.shard.Self:
+		r.ask(now, r.add(peer{node: n, owner: owner}), out)
+	case isList:
+		list.readHere(true, out)
+	default:
+		r.readHere(now, true, out)
 	}
-	r.ask(now, r.add(peer{node: n, owner: owner}), out)
 }
 
 // planHedge sets when one more owner is asked.
 func (r *reading) planHedge(now core.Now) {
 	r.hedge = core.Never
-	if r.nextIdle() == nil || !r.c.config.ReadHedge {
+	if r.inState(idle) == nil || !r.c.config.ReadHedge {
 		return
 	}
 	delay := minHedge
@@ -361,8 +355,10 @@ func (r *reading) planHedge(now core.Now) {
 	r.hedge = now.Mono + min(delay, r.c.config.PeerTimeout)
 }
 
-// askHedge asks one more owner if it is time to, and has the percentiles of the slow ones show it.
-func (r *reading) askHedge(now core.Now, out *core.Out) {
+func (r *reading) due() time.Duration { return min(r.hedge, r.giveUp) }
+
+// tick asks one more owner if it is time to, and has the percentiles of the slow ones show it.
+func (r *reading) tick(now core.Now, out *core.Out) {
 	if r.hedge > now.Mono {
 		return
 	}
@@ -372,7 +368,7 @@ func (r *reading) askHedge(now core.Now, out *core.Out) {
 		}
 	}
 	r.hedge = core.Never
-	if p := r.nextIdle(); p != nil && !r.skips(p.node) {
+	if p := r.inState(idle); p != nil && !r.skips(p.node) {
 		r.c.counters.Hedges++
 		r.ask(now, p, out)
 		r.planHedge(now)
@@ -380,23 +376,19 @@ func (r *reading) askHedge(now core.Now, out *core.Out) {
 }
 
 // rank sorts peers: those believed alive first, among them the fastest first, and those of which
-// nothing is known last, in their order. There are few.
+// nothing is known last, in their order.
 func (c *Coordinator) rank(peers []peer) {
-	for i := 1; i < len(peers); i++ {
-		for j := i; j > 0 && c.better(peers[j].node, peers[j-1].node); j-- {
-			peers[j], peers[j-1] = peers[j-1], peers[j]
+	slices.SortStableFunc(peers, func(a, b peer) int {
+		switch aliveA, aliveB := c.status(a.node) == core.Alive, c.status(b.node) == core.Alive; {
+		case aliveA && !aliveB:
+			return -1
+		case aliveB && !aliveA:
+			return 1
+		case !c.config.Select:
+			return 0
 		}
-	}
-}
-
-func (c *Coordinator) better(a, b id.Node) bool {
-	if aliveA, aliveB := c.status(a) == core.Alive, c.status(b) == core.Alive; aliveA != aliveB {
-		return aliveA
-	}
-	if !c.config.Select {
-		return false
-	}
-	pa, _ := c.view.Peer(a)
-	pb, _ := c.view.Peer(b)
-	return latency.Compare(pa.P99, pb.P99) < 0
+		knownA, _ := c.view.Peer(a.node)
+		knownB, _ := c.view.Peer(b.node)
+		return latency.Compare(knownA.P99, knownB.P99)
+	})
 }

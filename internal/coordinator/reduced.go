@@ -6,23 +6,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
 // A request has a reduced quorum if it succeeds with fewer votes than it needs, because no more nodes can be
 // reached (docs/design.md, "Reduced quorums").
 
-// mayReduce reports whether a client leaves the quorum of its request to the settings.
-func mayReduce(o *core.Options) bool {
-	return o.R == 0 && o.W == 0 && o.Quorum != core.QuorumStrict && o.Quorum != core.QuorumEach && o.Repair != core.RepairBlocking
-}
-
 // least returns the votes with which the task succeeds if no more nodes can be reached; 0: it needs its
-// whole quorum.
+// whole quorum, as do lists and requests whose clients have chosen one.
 func (r *request) least() int {
-	switch {
-	case !r.reducible:
+	switch o := &r.Options; {
+	case r.Op == core.OpList, o.R != 0, o.W != 0, o.Quorum == core.QuorumStrict, o.Quorum == core.QuorumEach:
 		return 0
 	case r.reads:
 		return r.c.config.MinR
@@ -31,17 +25,17 @@ func (r *request) least() int {
 }
 
 // verdict returns the state of the quorum in l. A quorum can be reduced when nobody else may vote.
-func (r *request) verdict(l *ring.Layout, t quorum.Tally) quorum.Verdict {
-	verdict, least := t.Verdict(), r.least()
+func (r *request) verdict(l *ring.Layout, t tally) verdict {
+	whole, least := t.verdict(), r.least()
 	switch {
-	case verdict == quorum.Won || least == 0:
-		return verdict
+	case whole == won || least == 0:
+		return whole
 	case (r.awaitsVotes() || r.mayAsk(l)) && !bug.On(bug.ReduceAtOnce):
-		return quorum.Pending
-	case t.Yes >= least && !r.refusedByOwner():
-		return quorum.Won
+		return undecided
+	case t.yes >= least && !r.refusedByOwner():
+		return won
 	}
-	return verdict
+	return whole
 }
 
 // awaitsVotes reports whether a node may soon answer, this one included. Those that look dead, or have
@@ -55,7 +49,7 @@ func (r *request) awaitsVotes() bool {
 // mayAsk reports whether there is another node to ask for a vote in l: an owner, or a fallback for an owner
 // that cannot be reached.
 func (r *request) mayAsk(l *ring.Layout) bool {
-	if slices.ContainsFunc(r.peers, func(p peer) bool { return p.state == idle && r.c.status(p.node) != core.Dead }) {
+	if r.nextNotDead() != nil {
 		return true
 	}
 	return r.sloppy && len(r.withoutVote(l)) > 0 &&

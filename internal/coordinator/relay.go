@@ -21,7 +21,9 @@ const relayTime = 2
 // relaying sends a write to another site, beside the request that has written it.
 type relaying struct {
 	*request
-	site  id.Node // the name under which hints for the site are stored
+	untimed
+	put   core.Request // in place of a client's
+	site  id.Node      // the name under which hints for the site are stored
 	set   version.Siblings
 	hints bool // the write is in this node's hints, and not in its replica
 }
@@ -51,12 +53,11 @@ func (c *Coordinator) relayTo(now core.Now, w *writing, s *core.Site, out *core.
 		}
 		return
 	}
-	r.task, r.replied, r.partition, r.began = &r.relay, true, w.partition, now.Mono
-	r.relay.site, r.relay.set, r.relay.hints = s.Owner, w.set, w.standsIn
-	r.peers = append(r.peers, owners...)
-	r.Request = &core.Request{Op: core.OpPut, Key: w.Key, Deadline: now.Mono + min(time.Duration(len(owners)*relayTime)*r.longestTimeout(), id.MaxMessageAge)}
-	c.background++
-	r.ask(now, r.nextIdle(), out)
+	t := &relaying{request: r, site: s.Owner, set: w.set, hints: w.standsIn}
+	r.inBackground(now, t, w.partition)
+	r.peers, r.Request = append(r.peers, owners...), &t.put
+	t.put = core.Request{Op: core.OpPut, Key: w.Key, Deadline: now.Mono + min(time.Duration(len(owners)*relayTime)*r.longestTimeout(), id.MaxMessageAge)}
+	r.ask(now, r.inState(idle), out)
 }
 
 // reachableIn returns the owners of a partition in another site that can be reached, the fastest first. They are those
@@ -83,24 +84,18 @@ func (r *relaying) answered(now core.Now, p *peer, m core.Message, out *core.Out
 
 // settle asks the next owner if one has failed.
 func (r *relaying) settle(now core.Now, out *core.Out) {
-	for i := range r.peers {
-		switch r.peers[i].state {
-		case done:
-			if r.c.local.HintsFor(r.Key, r.site) {
-				r.c.local.RemoveHint(r.Key, r.site, r.set, out)
-			}
-			r.finish(now, core.Result{}, out)
-			return
-		case asked:
-			return
-		case idle, waiting, stale, failed, skipped:
+	switch p, next := r.inState(done, asked), r.inState(idle); {
+	case p != nil && p.state == done:
+		if r.c.local.HintsFor(r.Key, r.site) {
+			r.c.local.RemoveHint(r.Key, r.site, r.set, out)
 		}
-	}
-	if next := r.nextIdle(); next != nil {
+		r.finish(now, core.Result{}, out)
+	case p != nil:
+	case next != nil:
 		r.ask(now, next, out)
-		return
+	default:
+		r.expire(now, out)
 	}
-	r.expire(now, out)
 }
 
 // expire leaves the rest to the delivery of hints.
@@ -116,6 +111,8 @@ func (r *relaying) relayout(core.Now, *core.Out) {}
 // spreading passes a write of another site on to the owners of this one.
 type spreading struct {
 	*request
+	untimed
+	put core.Request // in place of a client's
 	set version.Siblings
 }
 
@@ -140,12 +137,12 @@ func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
 		c.refuse(now, e, why, out)
 		return
 	}
-	r.task, r.replied, r.partition, r.began, r.from = &r.spread, true, partition, now.Mono, e
-	r.spread.set = m.Set
-	r.Request = &core.Request{Op: core.OpPut, Key: m.Key, Deadline: min(e.Deadline, now.Mono+id.MaxMessageAge)}
-	c.background++
+	t := &spreading{request: r, set: m.Set}
+	r.inBackground(now, t, partition)
+	r.from, r.Request = e, &t.put
+	t.put = core.Request{Op: core.OpPut, Key: m.Key, Deadline: min(e.Deadline, now.Mono+id.MaxMessageAge)}
 	r.awaitLocal(batch)
-	r.spread.relayout(now, out)
+	t.relayout(now, out)
 	r.advance(now, out)
 }
 

@@ -6,7 +6,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -29,6 +28,7 @@ const (
 // of the set was durable at some node when it answered.
 type repairing struct {
 	*request
+	untimed
 	sent bool   // the sets are on their way; until then answers of owners are awaited
 	held uint64 // bytes that the request counts for in repairs.held
 }
@@ -62,10 +62,10 @@ func (c *Coordinator) RepairsDue() time.Duration {
 	return c.repairs.at + reportRepairsEach
 }
 
-// begin follows the answer of a read. The owners that were asked are awaited, then each that has less
+// afterAnswer follows the answer of a read. The owners that were asked are awaited, then each that has less
 // than all of them together gets the set. Most reads end here, since all have answered alike.
-func (r *repairing) begin(now core.Now, out *core.Out) {
-	r.task, r.repeats, r.read.hedge = r, false, core.Never
+func (r *repairing) afterAnswer(now core.Now, out *core.Out) {
+	r.task, r.repeats = r, false
 	behind := 0
 	for i := range r.peers {
 		p := &r.peers[i]
@@ -81,7 +81,7 @@ func (r *repairing) begin(now core.Now, out *core.Out) {
 		behind++
 	}
 	switch {
-	case behind == 0 && !r.awaitsPeers():
+	case behind == 0 && !r.awaitsAnswer():
 		r.end(now, core.Result{}, out)
 	case !r.fits():
 		r.c.repairs.counts.Dropped += uint64(behind)
@@ -145,19 +145,6 @@ func (r *repairing) isBehindHere() bool {
 	return r.local == done && r.ownsRead() && !r.read.own.Covers(r.read.merged)
 }
 
-// awaitsPeers reports whether a node that was asked may still answer, this one included.
-func (r *repairing) awaitsPeers() bool {
-	if r.local == asked {
-		return true
-	}
-	for i := range r.peers {
-		if r.peers[i].state == asked {
-			return true
-		}
-	}
-	return false
-}
-
 func (r *repairing) message(_ core.Now, p *peer) (core.Message, int) {
 	p.repaired = true
 	r.c.repairs.counts.Sent++
@@ -180,7 +167,7 @@ func (r *repairing) answeredLate(now core.Now, p *peer, set version.Siblings, ou
 	awaited := r.replied && !r.sent
 	switch {
 	case p.state != asked:
-	case awaited && !r.read.merge(set):
+	case awaited && !r.c.merge(&r.read.merged, set):
 		p.state = failed
 	case awaited, set.Covers(r.read.merged):
 		p.answer = set
@@ -197,7 +184,7 @@ func (r *repairing) settle(now core.Now, out *core.Out) {
 		r.settleBlocking(now, out)
 		return
 	}
-	if r.awaitsPeers() {
+	if r.awaitsAnswer() {
 		return
 	}
 	if !r.sent {
@@ -205,7 +192,7 @@ func (r *repairing) settle(now core.Now, out *core.Out) {
 		r.Deadline = r.deadline(now)
 		r.sendSets(now, out)
 	}
-	if !r.awaitsPeers() {
+	if !r.awaitsAnswer() {
 		r.end(now, core.Result{}, out)
 	}
 }
@@ -236,17 +223,17 @@ func (r *repairing) apply(out *core.Out) {
 	r.awaitLocal(batch)
 }
 
-// beginBlocking begins what a blocking read does before its answer. Owners that answered with all of
+// beforeAnswer starts what a blocking read does before its answer. Owners that answered with all of
 // the set have it already; the others are sent it.
-func (r *repairing) beginBlocking(now core.Now, out *core.Out) {
-	r.task, r.read.hedge = r, core.Never
+func (r *repairing) beforeAnswer(now core.Now, out *core.Out) {
+	r.task = r
 	syncing := r.local == asked && r.ownsRead()
 	r.sendSets(now, out)
 	if syncing { // its answer is not merged, but may have all of it soon
 		r.apply(out)
 	}
 	r.sent = true
-	if r.tallyStored().Verdict() != quorum.Won {
+	if r.count(r.c.view.ReadLayout()).verdict() != won {
 		r.c.repairs.counts.Waited++
 	}
 	r.settleBlocking(now, out)
@@ -256,41 +243,24 @@ func (r *repairing) beginBlocking(now core.Now, out *core.Out) {
 // was sent it fails, another owner gets it.
 func (r *repairing) settleBlocking(now core.Now, out *core.Out) {
 	for {
-		t := r.tallyStored()
-		switch verdict := t.Verdict(); verdict {
-		case quorum.Won:
-			r.c.countQuorum(core.QuorumRepair, verdict, 0, 0)
-			r.end(now, r.read.found(now, t, 0), out)
+		t := r.count(r.c.view.ReadLayout())
+		switch verdict := t.verdict(); verdict {
+		case won:
+			r.c.countQuorum(core.QuorumRepair, verdict, t)
+			r.end(now, r.read.found(now, t), out)
 			return
-		case quorum.Lost:
-			r.c.countQuorum(core.QuorumRepair, verdict, 0, 0)
-			r.end(now, core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Acknowledged: t.Yes, Required: t.Need}, out)
+		case lost:
+			r.c.countQuorum(core.QuorumRepair, verdict, t)
+			r.end(now, t.result(core.CodeQuorum, core.NotWritten), out)
 			return
-		case quorum.Pending:
+		case undecided:
 		}
-		next := r.nextIdle()
-		if next == nil || r.expected() >= t.Need {
+		next := r.inState(idle)
+		if next == nil || r.expected() >= t.need {
 			return
 		}
 		r.ask(now, next, out)
 	}
-}
-
-// tallyStored counts the owners that have what a blocking read returns.
-func (r *repairing) tallyStored() quorum.Tally {
-	l := r.c.view.ReadLayout()
-	owners := l.Owners(r.partition)
-	t := quorum.Tally{Need: r.need(l), Total: len(owners)}
-	for _, owner := range owners {
-		switch r.stateOf(owner) {
-		case done:
-			t.Yes++
-		case failed:
-			t.No++
-		case idle, asked, waiting, stale, skipped:
-		}
-	}
-	return t
 }
 
 func (r *repairing) expire(now core.Now, out *core.Out) {
@@ -298,9 +268,9 @@ func (r *repairing) expire(now core.Now, out *core.Out) {
 		r.end(now, core.Result{}, out)
 		return
 	}
-	r.c.countQuorum(core.QuorumRepair, quorum.Pending, 0, 0)
-	t := r.tallyStored()
-	r.end(now, core.Result{Code: core.CodeTimeout, Outcome: core.NotWritten, Acknowledged: t.Yes, Required: t.Need}, out)
+	t := r.count(r.c.view.ReadLayout())
+	r.c.countQuorum(core.QuorumRepair, undecided, t)
+	r.end(now, t.result(core.CodeTimeout, core.NotWritten), out)
 }
 
 // relayout ends repairs after the answer, since the owners may be others. A blocking read starts over.

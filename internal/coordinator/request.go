@@ -8,7 +8,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -26,66 +25,60 @@ type task interface {
 	expire(now core.Now, out *core.Out)
 	// relayout goes on by other layouts.
 	relayout(now core.Now, out *core.Out)
+	// due returns the Mono at which the task has something to do by itself, or core.Never.
+	due() time.Duration
+	// tick does this, if it is time to.
+	tick(now core.Now, out *core.Out)
 }
+
+// untimed is a part of the tasks that only wait for peers and for the deadline.
+type untimed struct{}
+
+func (untimed) due() time.Duration       { return core.Never }
+func (untimed) tick(core.Now, *core.Out) {}
 
 // request is a running request, or a free slot for one. It has one task at a time: a delete may
 // read before it writes, and a read repairs after its answer. Fields that only one task needs
 // are in that task.
 type request struct {
-	c    *Coordinator
-	id   core.ReqID // of questions to peers; a new one makes answers to earlier questions void
-	task task       // nil: the slot is free
+	c     *Coordinator
+	id    core.ReqID // of questions to peers; a new one makes answers to earlier questions void
+	timer timer
+	trace *trace // nil: the request is not traced
 
 	// The client's request. A delete adds the clock that it has read to the context. The value is in the
 	// sibling set once it is written.
 	*core.Request
-	given     version.Clock  // the context as the client has sent it
 	from      *core.Envelope // the Forward of another node; nil: a client's request
 	began     time.Duration  // Mono, at this node
 	partition ring.Partition
 	sloppy    bool // fallbacks may vote for owners
-	reducible bool // it may succeed with a reduced quorum
 	each      bool // it needs a quorum in each datacentre
-	// standsIn is set where no owner can be reached and this node is no owner: it writes into its
-	// hints.
-	standsIn bool
-	replied  bool // the result was sent; the request may still be running
-	// repeats reports whether a call that has failed is tried again.
-	repeats bool
-	quorum  int  // the number of votes that the client has chosen; 0: that of the layout
-	reads   bool // the votes are answers to a read
+	standsIn  bool // no owner can be reached and this node is no owner, so it writes into its hints
+	full      bool // a node had no disk space for the write, this one perhaps
+	replied   bool // the result was sent; the request may still be running
 
+	// The present task, and the nodes that have a part in it.
+	task       task // nil: the slot is free
+	repeats    bool // a call that has failed is tried again
+	reads      bool // the votes are answers to a read
 	peers      []peer
 	fallbacks  fallbacks
 	local      state  // of this node's own replica: asked once it has the request, done once that is durable
 	localBatch uint64 // after which it is
 
-	full bool // a node had no disk space for the write, this one perhaps
-	// executors are the nodes that may have executed the write as its coordinators.
-	executors []executor
-	handover  handover
-
+	// The tasks that can follow each other. Each keeps its results for the next ones.
 	read    reading
 	search  searching
 	repair  repairing
 	write   writing
 	forward forwarding
-	probe   probing
-	relay   relaying
-	spread  spreading
-	list    *listing // nil: it is no list
-
-	timer timer
-	trace *trace // nil: the request is not traced
 }
 
 // reset frees the slot. It keeps the memory of its lists.
 func (r *request) reset(c *Coordinator, id core.ReqID) {
-	*r = request{c: c, id: id, peers: r.peers[:0], executors: r.executors[:0]}
-	r.read.request, r.read.hedge, r.read.giveUp = r, core.Never, core.Never
-	r.search.request, r.search.again = r, core.Never
-	r.repair.request, r.write.request, r.forward.request, r.probe.request = r, r, r, r
-	r.relay.request, r.spread.request = r, r
+	*r = request{c: c, id: id, peers: r.peers[:0], forward: forwarding{request: r, executors: r.forward.executors[:0]}}
+	r.read.request, r.search.request, r.repair.request, r.write.request = r, r, r, r
 }
 
 // prepare returns a request that is ready to begin, or nil if maxRequests are running.
@@ -94,11 +87,9 @@ func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
 	if r == nil {
 		return nil
 	}
-	r.Request, r.given = q, q.Context
-	r.began = now.Mono
+	r.Request, r.write.given, r.began = q, q.Context, now.Mono
 	r.trace = newTrace(now, q.Trace)
 	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
-	r.reducible = mayReduce(&r.Options)
 	if r.Options.Repair == core.RepairBlocking {
 		r.Options.Quorum = core.QuorumStrict // with the answers of fallbacks two reads need not meet
 	}
@@ -109,6 +100,12 @@ func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
 		r.Options.WriteID = c.drawWriteID()
 	}
 	return r
+}
+
+// inBackground makes a new request one for which no client waits.
+func (r *request) inBackground(now core.Now, t task, partition ring.Partition) {
+	r.task, r.replied, r.partition, r.began = t, true, partition, now.Mono
+	r.c.background++
 }
 
 // quorumKind returns the kind of quorum of a request that asks for q: sloppy, strict, or each in a divided cluster.
@@ -131,18 +128,18 @@ func (c *Coordinator) drawWriteID() version.WriteID {
 	return w
 }
 
-// begin takes the first step by the present view.
-func (r *request) begin(now core.Now, out *core.Out) {
+// chooseTask starts the first task by the present view.
+func (r *request) chooseTask(now core.Now, out *core.Out) {
 	r.traceEnd(now, out)
-	r.c.full.expire(now.Mono)
+	r.c.expireFull(now)
 	l := r.c.view.ReadLayout()
 	r.partition = l.At(r.Key.Position())
 	owned := l.Owns(r.c.shard.Self, r.partition)
 	r.standsIn = r.standsIn && !owned
 	r.fallbacks.reset()
-	r.read.hedge, r.read.giveUp, r.read.ended = core.Never, core.Never, quorum.Pending
-	if r.handover == handedOver {
-		r.handover = takenBack
+	r.read.ended = undecided
+	if r.forward.handover == handedOver {
+		r.forward.handover = takenBack
 	}
 	wanted := r.Options.W
 	if r.Op == core.OpGet {
@@ -152,17 +149,17 @@ func (r *request) begin(now core.Now, out *core.Out) {
 	case wanted > l.OwnerCount():
 		r.finish(now, core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: wanted}, out)
 	case r.Op == core.OpGet:
-		r.read.begin(now, out)
+		r.read.askOwners(now, core.Never, out)
 	case r.isLate(now):
-		r.finish(now, core.Result{Code: core.CodeTimeout, Outcome: core.NotWritten}, out)
+		r.finish(now, core.NotExecuted(core.CodeTimeout), out)
 	case !owned && !r.standsIn:
-		r.forward.begin(now, out)
+		r.forward.chooseOwner(now, out)
 	case r.mustRead():
-		r.read.begin(now, out)
+		r.read.askOwners(now, core.Never, out)
 	case r.repeat() != core.NoRepeat && !bug.On(bug.RepeatUnasked):
-		r.read.beginOptional(now, out)
+		r.read.askOptional(now, out)
 	default:
-		r.write.begin(now, out)
+		r.write.mint(now, out)
 	}
 }
 
@@ -175,7 +172,7 @@ func (r *request) mustRead() bool {
 
 // repeat says whether a node may have executed the write.
 func (r *request) repeat() core.Repeat {
-	if r.Options.Repeat == core.NoRepeat && len(r.executors) > 0 {
+	if r.Options.Repeat == core.NoRepeat && len(r.forward.executors) > 0 {
 		return core.RepeatUnanswered
 	}
 	return r.Options.Repeat
@@ -184,7 +181,7 @@ func (r *request) repeat() core.Repeat {
 // restart begins the request once more: by a newer layout, or as a fallback.
 func (r *request) restart(now core.Now, out *core.Out) {
 	r.renew()
-	r.begin(now, out)
+	r.chooseTask(now, out)
 }
 
 // renew gives the request another ID, so that no answer to an earlier question is taken for one
@@ -192,17 +189,6 @@ func (r *request) restart(now core.Now, out *core.Out) {
 func (r *request) renew() {
 	r.id = r.c.reqID(r.id.Slot(), r.id.Generation()+1)
 	r.c.timers.disarm(r)
-}
-
-// need returns how many votes the task needs by a layout.
-func (r *request) need(l *ring.Layout) int {
-	switch {
-	case r.quorum != 0:
-		return min(r.quorum, l.OwnerCount())
-	case r.reads:
-		return l.ReadQuorum(r.c.config.R)
-	}
-	return l.WriteQuorum(r.c.config.W)
 }
 
 // ownsRead reports whether this node owns the key in the layout that reads go by.
@@ -239,19 +225,17 @@ func (r *request) arm() {
 	if r.task == nil {
 		return
 	}
-	if at := r.due(); r.timer.index == 0 || at < r.timer.at {
+	if at := r.wakeAt(); r.timer.index == 0 || at < r.timer.at {
 		r.c.timers.arm(r, at)
 	}
 }
 
-// due returns when the request is to be woken.
-func (r *request) due() time.Duration {
-	at := min(r.Deadline, r.read.hedge, r.read.giveUp, r.search.again)
+// wakeAt returns when the request is to be woken.
+func (r *request) wakeAt() time.Duration {
+	at := min(r.Deadline, r.task.due())
 	for i := range r.peers {
-		switch r.peers[i].state {
-		case asked, waiting, stale:
-			at = min(at, r.peers[i].due)
-		case idle, done, failed, skipped:
+		if p := &r.peers[i]; p.state == asked || p.state == waiting || p.state == stale {
+			at = min(at, p.due)
 		}
 	}
 	return at
@@ -266,8 +250,7 @@ func (r *request) wake(now core.Now, out *core.Out) {
 	for i := range r.peers {
 		r.wakePeer(now, &r.peers[i], out)
 	}
-	r.read.askHedge(now, out)
-	r.search.beginAgain(now, out)
+	r.task.tick(now, out)
 	r.advance(now, out)
 }
 
@@ -275,7 +258,7 @@ func (r *request) wake(now core.Now, out *core.Out) {
 // after that.
 func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	c := r.c
-	if len(r.executors) > 0 && result.Outcome == core.NotWritten {
+	if len(r.forward.executors) > 0 && result.Outcome == core.NotWritten {
 		result.Outcome = core.Unknown
 	}
 	if result.Outcome == core.Unknown && (result.Code == core.CodeOverloaded || result.Code == core.CodeClockTooLong) {
@@ -296,6 +279,11 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 		return
 	}
 	r.answerForward(now, result, out)
+}
+
+// withoutVotes returns the result of a write that has ended before any node has voted.
+func (r *request) withoutVotes(code core.Code) core.Result {
+	return tally{need: r.need(r.c.view.ReadLayout())}.result(code, core.NotWritten)
 }
 
 // finish ends the request and frees its slot. It sends the result, unless that was done before.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 )
 
 const (
@@ -32,13 +31,12 @@ const (
 // tombstone, or a clock entry. If a member does not answer, the read begins again after a pause.
 type searching struct {
 	*request
-	votes     quorum.Tally  // of the read before it
-	fallbacks int           // among these votes
-	tries     int           // searches of this request
-	step      int           // the number of the present question, from 0; even ones are for hints
-	complete  bool          // every member has answered each question so far
-	counted   bool          // it counts in Coordinator.searches
-	again     time.Duration // Mono, when the read begins again; core.Never: it does not wait for that
+	votes    tally         // of the read before it
+	tries    int           // searches of this request
+	step     int           // the number of the present question, from 0; even ones are for hints
+	complete bool          // every member has answered each question so far
+	counted  bool          // it counts in Coordinator.searches
+	again    time.Duration // Mono, when the read begins again; core.Never: it does not wait for that
 }
 
 // lacksSeen reports whether a client has seen more than the answers to its read have. This matters for gets, and
@@ -49,16 +47,15 @@ func (r *reading) lacksSeen() bool {
 }
 
 // findSeen asks the owners that a read has left out, and then all members.
-func (r *reading) findSeen(now core.Now, t quorum.Tally, byFallbacks int, out *core.Out) {
+func (r *reading) findSeen(now core.Now, t tally, out *core.Out) {
 	r.askAll(now, out)
 	if !r.awaitsVotes() {
-		r.search.begin(now, t, byFallbacks, out)
+		r.search.start(now, t, out)
 	}
 }
 
-func (s *searching) begin(now core.Now, t quorum.Tally, byFallbacks int, out *core.Out) {
-	s.task, s.repeats, s.read.hedge = s, false, core.Never
-	s.votes, s.fallbacks = t, byFallbacks
+func (s *searching) start(now core.Now, t tally, out *core.Out) {
+	s.task, s.repeats, s.votes, s.again = s, false, t, core.Never
 	s.tries++
 	if s.c.searches >= maxSearches {
 		s.pause(now, out)
@@ -75,12 +72,7 @@ func (s *searching) askMembers(now core.Now, out *core.Out) {
 	s.traceEnd(now, out)
 	s.renew()
 	s.release(out)
-	read := s.c.local.Read
-	if s.asksForHints() {
-		read = s.c.local.ReadHint
-	}
-	set, batch := read(s.Key, out)
-	s.read.answeredHere(now, set, batch, out)
+	s.read.readHere(now, s.asksForHints(), out)
 	for i := range s.c.view.Peers {
 		n := s.c.view.Peers[i].ID
 		if s.c.status(n) == core.Dead {
@@ -108,7 +100,7 @@ func (s *searching) settle(now core.Now, out *core.Out) {
 	case s.again != core.Never:
 	case !s.read.lacksSeen():
 		s.end(now, out)
-	case !s.repair.awaitsPeers():
+	case !s.awaitsAnswer():
 		s.next(now, out)
 	}
 }
@@ -143,7 +135,7 @@ func (s *searching) end(now core.Now, out *core.Out) {
 	s.stop(now, out)
 	s.renew()
 	s.read.listOwners(now, out)
-	s.read.conclude(now, s.votes, s.fallbacks, out)
+	s.read.conclude(now, s.votes, out)
 }
 
 // pause has the read begin again some time later.
@@ -152,10 +144,11 @@ func (s *searching) pause(now core.Now, out *core.Out) {
 	s.again = now.Mono + min(searchPause<<min(s.tries-1, 8), maxSearchPause)
 }
 
-// beginAgain begins the read again if it is time to.
-func (s *searching) beginAgain(now core.Now, out *core.Out) {
+func (s *searching) due() time.Duration { return s.again }
+
+// tick begins the read again if it is time to.
+func (s *searching) tick(now core.Now, out *core.Out) {
 	if s.again <= now.Mono {
-		s.again = core.Never
 		s.read.startOver(now, out)
 	}
 }
@@ -174,7 +167,7 @@ func (s *searching) stop(now core.Now, out *core.Out) {
 
 func (s *searching) expire(now core.Now, out *core.Out) {
 	s.stop(now, out)
-	s.read.fail(now, core.CodeStale, s.votes, s.fallbacks, out)
+	s.finish(now, s.votes.result(core.CodeStale, core.NotWritten), out)
 }
 
 // relayout begins the read again, since there may be other members.

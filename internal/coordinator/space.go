@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"slices"
+	"maps"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -18,36 +18,21 @@ const (
 	hintOverhead = 256
 )
 
-func hintSize(key core.Key, value []byte) int { return key.Len() + len(value) + hintOverhead }
-
 // mayHint reports whether this node may write into its hints for owners that cannot be reached. A node
 // that leaves may be stopped at any time, and the hints with it.
 func (c *Coordinator) mayHint(key core.Key, value []byte) bool {
-	return !c.view.Leaving && c.local.HasHintSpace(hintSize(key, value))
+	return !c.view.Leaving && c.local.HasHintSpace(key.Len()+len(value)+hintOverhead)
 }
 
-// fullPeers are the peers that have refused a write for want of disk space, until when. There are few.
-type fullPeers []fullPeer
-
-type fullPeer struct {
-	node  id.Node
-	until time.Duration // Mono
-}
-
-func (f *fullPeers) add(now time.Duration, n id.Node) {
-	f.expire(now)
-	*f = slices.DeleteFunc(*f, func(p fullPeer) bool { return p.node == n })
-	*f = append(*f, fullPeer{node: n, until: now + fullFor})
-}
-
-func (f *fullPeers) expire(now time.Duration) {
-	*f = slices.DeleteFunc(*f, func(p fullPeer) bool { return p.until <= now })
+// expireFull forgets the peers that may have disk space again.
+func (c *Coordinator) expireFull(now core.Now) {
+	maps.DeleteFunc(c.full, func(_ id.Node, until time.Duration) bool { return until <= now.Mono })
 }
 
 // lacksRoom reports whether a peer is not asked to store the write. A delete goes everywhere, since it
 // may free space.
 func (r *request) lacksRoom(n id.Node) bool {
-	return r.Op != core.OpDelete && slices.ContainsFunc(r.c.full, func(p fullPeer) bool { return p.node == n })
+	return r.Op != core.OpDelete && r.c.full[n] != 0
 }
 
 // mayFit reports whether enough nodes may have space for the write to meet its quorum in every live

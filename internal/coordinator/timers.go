@@ -3,6 +3,8 @@ package coordinator
 import (
 	"container/heap"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
 )
 
 // timers has the requests that are to be woken. One that is over is removed: each wake-up is a turn
@@ -37,12 +39,12 @@ func (t *timers) disarm(r *request) {
 	}
 }
 
-// next returns when the earliest is to be woken.
-func (t *timers) next() (time.Duration, bool) {
+// due returns when the earliest is to be woken.
+func (t *timers) due() time.Duration {
 	if len(t.heap) == 0 {
-		return 0, false
+		return core.Never
 	}
-	return t.heap[0].timer.at, true
+	return t.heap[0].timer.at
 }
 
 // pop returns the earliest that is due, which is not woken again, or nil.

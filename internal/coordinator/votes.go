@@ -6,75 +6,132 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
-// maxFallbacks bounds the fallbacks of one request: in its time no more can be asked one after
-// another.
-const maxFallbacks = 32
+// vote is the answer of one owner to a request.
+type vote uint8
 
-// fallbacks are the nodes that may still be asked to vote for owners, the next one first. They are
-// looked up when the first one is needed.
-type fallbacks struct {
-	nodes []id.Node
-	known bool
+const (
+	pending vote = iota
+	yes
+	no
+)
+
+// verdict is the state of a quorum. That of several quorums is the lowest of theirs.
+type verdict int8
+
+const (
+	lost      verdict = iota - 1 // the quorum cannot be met any more
+	undecided                    // pending votes decide
+	won
+)
+
+// tally has the votes of the owners in one layout.
+type tally struct {
+	need, total int // of yes votes; of owners
+	yes, no     int
+	fallbacks   int // yes votes that fallbacks have given
 }
 
-func (f *fallbacks) reset() { *f = fallbacks{} }
-
-// tally counts the votes of l's owners, and how many of them came from fallbacks. Each owner has
-// one vote. It votes itself, or a fallback that has stored a hint for this owner votes for it.
-// After the fallback has delivered the hint, the owner has the write too, but this is still one
-// vote.
-func (r *request) tally(l *ring.Layout) (t quorum.Tally, byFallbacks int) {
-	owners := l.Owners(r.partition)
-	t = quorum.Tally{Need: r.need(l), Total: len(owners)}
-	if r.task == &r.write && bug.On(bug.SuccessBelowW) {
-		t.Need--
+func (t tally) verdict() verdict {
+	switch {
+	case t.yes >= t.need:
+		return won
+	case t.total-t.no < t.need:
+		return lost
 	}
-	open, twice := 0, 0 // owners without a vote so far; for a seeded bug
-	for _, owner := range owners {
-		st := r.stateOf(owner)
-		lost := st == failed || st == skipped
-		switch {
-		case st == done:
-			t.Yes++
-		case !r.sloppy || !r.unreachable(owner):
-			if lost {
-				t.No++
-			}
-		default:
-			switch r.votedFor(l, owner) {
-			case done:
-				t.Yes++
-				byFallbacks++
-				twice++
-			case asked:
-			default:
-				open++
-				if lost {
-					t.No++
-				}
-			}
+	return undecided
+}
+
+// missing returns how many yes votes the quorum still needs.
+func (t tally) missing() int { return max(0, t.need-t.yes) }
+
+// result returns a result with these votes.
+func (t tally) result(code core.Code, outcome core.Outcome) core.Result {
+	return core.Result{Code: code, Outcome: outcome, Acknowledged: t.yes, Fallbacks: t.fallbacks, Required: t.need}
+}
+
+// voteOf returns the vote of an owner in l, and changes nothing. Each owner has one vote. It votes itself, or a
+// fallback that has stored a hint for this owner votes for it. After the fallback has delivered the hint, the owner
+// has the write too, but this is still one vote.
+func (r *request) voteOf(l *ring.Layout, owner id.Node) vote {
+	own := r.stateOf(owner)
+	if own == done {
+		return yes
+	}
+	if r.sloppy && r.unreachable(owner) {
+		if v := r.fallbackVote(l, owner); v != no {
+			return v
 		}
 	}
-	if bug.On(bug.CountFallbackTwice) {
-		twice = min(twice, open)
-		t.Yes, byFallbacks, t.No = t.Yes+twice, byFallbacks+twice, max(0, t.No-twice)
+	if own == failed || own == skipped {
+		return no
 	}
-	if open == 0 {
-		return t, byFallbacks
+	return pending
+}
+
+// fallbackVote returns the best vote of the fallbacks that were asked for an owner in l; no if there are none.
+func (r *request) fallbackVote(l *ring.Layout, owner id.Node) vote {
+	best := no
+	for i := range r.peers {
+		switch p := &r.peers[i]; {
+		case p.owner != owner || l.Owns(p.node, r.partition):
+		case p.state == done:
+			return yes
+		case p.state == idle || p.state == asked || p.state == stale:
+			best = pending
+		}
+	}
+	return best
+}
+
+// count counts the votes of the owners in l.
+func (r *request) count(l *ring.Layout) tally {
+	owners := l.Owners(r.partition)
+	t := tally{need: r.need(l), total: len(owners)}
+	if r.task == &r.write && bug.On(bug.SuccessBelowW) {
+		t.need--
+	}
+	for _, owner := range owners {
+		switch r.voteOf(l, owner) {
+		case yes:
+			t.yes++
+			if r.stateOf(owner) != done {
+				t.fallbacks++
+			}
+		case no:
+			t.no++
+		case pending:
+		}
+	}
+	if r.sloppy && (t.no > 0 || t.fallbacks > 0 || r.votesHere(l)) {
+		r.countSpare(l, &t)
+	}
+	return t
+}
+
+// countSpare counts the nodes that can vote for any owner that lacks a fallback: this node if it is no owner, and the
+// fallbacks that may still be asked. Each of them takes back one no.
+func (r *request) countSpare(l *ring.Layout, t *tally) {
+	lacking := len(r.lackFallback(l))
+	if bug.On(bug.CountFallbackTwice) {
+		twice := min(t.fallbacks, lacking)
+		t.yes, t.fallbacks, t.no = t.yes+twice, t.fallbacks+twice, max(0, t.no-twice)
+	}
+	if lacking == 0 {
+		return
 	}
 	if r.votesHere(l) {
-		t.No = max(0, t.No-1)
+		t.no = max(0, t.no-1)
 		if r.local == done {
-			t.Yes++
-			byFallbacks++
+			t.yes++
+			t.fallbacks++
 		}
 	}
-	t.No = max(0, t.No-r.mayVote(l, t.No))
-	return t, byFallbacks
+	if t.no > 0 {
+		t.no = max(0, t.no-r.spareFallbacks(l))
+	}
 }
 
 // unreachable reports whether an owner has failed, or is believed to be about to: fallbacks vote
@@ -91,71 +148,10 @@ func (r *request) unreachable(owner id.Node) bool {
 	return false
 }
 
-// votedFor returns how far other nodes are in voting for an owner in l: done, asked where one may
-// still do it, otherwise idle.
-func (r *request) votedFor(l *ring.Layout, owner id.Node) state {
-	best := idle
-	for i := range r.peers {
-		p := &r.peers[i]
-		if p.owner != owner || l.Owns(p.node, r.partition) {
-			continue
-		}
-		switch p.state {
-		case done:
-			return done
-		case idle, asked, stale:
-			best = asked
-		case waiting, failed, skipped:
-		}
-	}
-	return best
-}
-
 // votesHere reports whether this node votes for an owner in l without being one: it has written
 // into its hints, or reads them, or has the key by another layout.
 func (r *request) votesHere(l *ring.Layout) bool {
 	return (r.local == done || r.local == asked) && !l.Owns(r.c.shard.Self, r.partition)
-}
-
-// mayVote returns how many fallbacks, up to most, may still vote in l.
-func (r *request) mayVote(l *ring.Layout, most int) (n int) {
-	if most == 0 {
-		return 0
-	}
-	for _, node := range r.findFallbacks() {
-		if !l.Owns(node, r.partition) {
-			n++
-		}
-	}
-	for i := range r.peers { // those that have failed and are asked once more
-		if p := &r.peers[i]; p.owner != "" && p.state == waiting && !l.Owns(p.node, r.partition) {
-			n++
-		}
-	}
-	return min(n, most)
-}
-
-// findFallbacks returns the nodes that may still be asked to vote for an owner: members on a
-// preference list that are no owners in one layout at least. Those that are alive come first. Dead
-// ones are left out, so that a request that cannot succeed ends at once.
-func (r *request) findFallbacks() []id.Node {
-	f := &r.fallbacks
-	if f.known {
-		return f.nodes
-	}
-	f.known = true
-	live := r.layouts()
-	for _, status := range [...]core.Status{core.Alive, core.Suspected} {
-		for _, l := range live {
-			l.Preference(r.partition, func(n id.Node) bool {
-				if r.c.status(n) == status && r.mayStandIn(live, n) {
-					f.nodes = append(f.nodes, n)
-				}
-				return len(f.nodes) < maxFallbacks
-			})
-		}
-	}
-	return f.nodes
 }
 
 // layouts returns the layouts in which the task needs a quorum.
@@ -181,67 +177,27 @@ func (r *request) layouts() []*ring.Layout {
 
 // votes counts the votes in each layout in which the task needs a quorum. It returns those of the layout that is
 // furthest from its quorum.
-func (r *request) votes() (verdict quorum.Verdict, worst quorum.Tally, byFallbacks int) {
-	verdict = quorum.Won
+func (r *request) votes() (all verdict, worst tally) {
+	all = won
 	for i, l := range r.layouts() {
-		t, fallbacks := r.tally(l)
-		if i == 0 || t.Missing() > worst.Missing() {
-			worst, byFallbacks = t, fallbacks
+		t := r.count(l)
+		if i == 0 || t.missing() > worst.missing() {
+			worst = t
 		}
-		verdict = quorum.Both(verdict, r.verdict(l, t))
+		all = min(all, r.verdict(l, t))
 	}
-	return verdict, worst, byFallbacks
+	return all, worst
 }
 
-// mayStandIn reports whether a node can vote for an owner in a layout, and was not asked to.
-func (r *request) mayStandIn(live []*ring.Layout, n id.Node) bool {
-	if r.task == &r.write && n == r.c.shard.Self {
-		return false // it has the write
+// need returns how many votes the task needs by a layout.
+func (r *request) need(l *ring.Layout) int {
+	switch {
+	case r.reads && r.Options.R != 0:
+		return min(r.Options.R, l.OwnerCount())
+	case r.reads:
+		return l.ReadQuorum(r.c.config.R)
+	case r.Options.W != 0:
+		return min(r.Options.W, l.OwnerCount())
 	}
-	foreign := slices.ContainsFunc(live, func(l *ring.Layout) bool { return !l.Owns(n, r.partition) })
-	return foreign && r.fallback(n) == nil && !slices.Contains(r.fallbacks.nodes, n) && !r.lacksRoom(n)
-}
-
-// takeFallback returns the next fallback in l.
-func (r *request) takeFallback(l *ring.Layout) (id.Node, bool) {
-	for i, n := range r.findFallbacks() {
-		if !l.Owns(n, r.partition) {
-			r.fallbacks.nodes = slices.Delete(r.fallbacks.nodes, i, i+1)
-			return n, true
-		}
-	}
-	return "", false
-}
-
-// withoutVote returns the owners in l that cannot be reached and have no fallback.
-func (r *request) withoutVote(l *ring.Layout) []id.Node {
-	var owners []id.Node
-	for _, owner := range l.Owners(r.partition) {
-		if r.unreachable(owner) && r.votedFor(l, owner) == idle {
-			owners = append(owners, owner)
-		}
-	}
-	if len(owners) > 0 && r.votesHere(l) {
-		return owners[1:] // this node votes for one of them
-	}
-	return owners
-}
-
-// skips reports whether an owner is not asked while there are other nodes to ask. A strict
-// request also asks owners that look dead, unless their breaker is open.
-func (r *request) skips(owner id.Node) bool {
-	return r.sloppy && r.c.status(owner) == core.Dead || r.c.caller.Open(owner)
-}
-
-// askSkipped asks the owners that were skipped, because there is no other node to ask. It
-// reports whether there are any.
-func (r *request) askSkipped(now core.Now, out *core.Out) bool {
-	found := false
-	for i := range r.peers {
-		if p := &r.peers[i]; p.state == skipped {
-			r.ask(now, p, out)
-			found = true
-		}
-	}
-	return found
+	return l.WriteQuorum(r.c.config.W)
 }

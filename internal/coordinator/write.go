@@ -6,7 +6,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -15,6 +14,8 @@ import (
 // each live layout, until W of each have it durably.
 type writing struct {
 	*request
+	untimed
+	given  version.Clock    // the context as the client has sent it
 	set    version.Siblings // that every owner is to have
 	seen   version.Clock    // the context to answer with
 	number int64            // the result of an update
@@ -25,25 +26,25 @@ type writing struct {
 	compared comparison
 }
 
-// begin mints the version. A node without disk space hands the write to one that may have some.
-func (w *writing) begin(now core.Now, out *core.Out) {
+// mint mints the version and replicates it. A node without disk space hands the write to one that may have some.
+func (w *writing) mint(now core.Now, out *core.Out) {
 	c := w.c
-	w.quorum, w.reads = w.Options.W, false
+	w.reads = false
 	switch {
 	case w.isLate(now):
-		w.finish(now, core.Result{Code: core.CodeTimeout, Outcome: core.NotWritten}, out)
+		w.finish(now, core.NotExecuted(core.CodeTimeout), out)
 		return
 	case !w.mayFit():
-		w.finish(now, core.Result{Code: core.CodeStorageFull, Outcome: core.NotWritten}, out)
+		w.finish(now, core.NotExecuted(core.CodeStorageFull), out)
 		return
 	case w.standsIn && c.view.Leaving: // since it has begun to read for a delete
-		w.finish(now, core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: w.need(c.view.ReadLayout())}, out)
+		w.finish(now, w.withoutVotes(core.CodeQuorum), out)
 		return
 	}
 	local := core.LocalWrite{
-		For: w.hintsFor(), RefuseLongClock: w.mayHandOver(), Earlier: w.earlier(),
+		For: w.hintsFor(), RefuseLongClock: w.forward.mayHandOver(), Earlier: w.earlier(),
 		// Changes may come all the time, and a second version would replace those that have seen the first one.
-		RefuseParts: w.mayMiss() && w.read.ended == quorum.Pending,
+		RefuseParts: w.mayMiss() && w.read.ended == undecided,
 		Key:         w.Key, Context: w.Context, Overwrite: w.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceEnded: c.view.Clock.At(now) == core.ClockRight, Known: w.read.merged,
 		ClockCode: c.clockCode(now), Lives: c.view.Agreed >= core.FormatLives,
@@ -54,7 +55,7 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 	if w.Op == core.OpRestore {
 		writes, err := core.DecodeWrites(w.Value)
 		if err != nil { // not possible, since those who sent the request have checked it
-			w.finish(now, core.Result{Code: core.CodeRefused, Outcome: core.NotWritten}, out)
+			w.finish(now, core.NotExecuted(core.CodeRefused), out)
 			return
 		}
 		local.Write, local.More = writes[0], writes[1:]
@@ -62,7 +63,7 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 	if w.Op == core.OpUpdate {
 		update, err := types.DecodeUpdate(w.Value)
 		if err != nil { // not possible, as above
-			w.finish(now, core.Result{Code: core.CodeRefused, Outcome: core.NotWritten}, out)
+			w.finish(now, core.NotExecuted(core.CodeRefused), out)
 			return
 		}
 		local.Update, local.Write.Data, local.Wall = &update, nil, int64(c.commonWall(now))
@@ -71,21 +72,21 @@ func (w *writing) begin(now core.Now, out *core.Out) {
 	switch {
 	case res.Code == core.CodeOK:
 		w.repeated = res.Repeated
-		w.beginComparison(res)
+		w.openComparison(res)
 		w.replicate(now, res, out)
 	case res.Code == core.CodeWrongType && local.RefuseParts:
-		w.read.beginOptional(now, out)
-	case res.Code == core.CodeClockTooLong && w.mayHandOver():
-		w.handOver(now, res.Set.Clock, out)
+		w.read.askOptional(now, out)
+	case res.Code == core.CodeClockTooLong && w.forward.mayHandOver():
+		w.forward.handOver(now, res.Set.Clock, out)
 	case res.Code == core.CodeStorageFull && w.from == nil && !w.standsIn:
 		w.full, w.local = true, idle
 		w.Context = w.given // the next owner reads for itself what else it replaces
-		w.forward.begin(now, out)
+		w.forward.chooseOwner(now, out)
 	default:
 		if res.Code == core.CodeStorageFull {
 			w.local = failed
 		}
-		w.finish(now, core.Result{Code: res.Code, Outcome: core.NotWritten}, out)
+		w.finish(now, core.NotExecuted(res.Code), out)
 	}
 }
 
@@ -133,13 +134,15 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) {
 	w.release(out)
 	w.awaitLocal(res.Batch)
 	w.traceLocal(now, "write", out)
-	w.relayout(now, out)
+	w.askOwners(now, out)
 	w.relay(now, out)
 	w.advance(now, out)
 }
 
-// relayout sends the set to each owner of each live layout that has not got it.
-func (w *writing) relayout(now core.Now, out *core.Out) {
+func (w *writing) relayout(now core.Now, out *core.Out) { w.askOwners(now, out) }
+
+// askOwners sends the set to each owner of each live layout that has not got it.
+func (w *writing) askOwners(now core.Now, out *core.Out) {
 	for _, l := range w.layouts() {
 		for _, owner := range l.Owners(w.partition) {
 			if owner == w.c.shard.Self || w.owner(owner) != nil {
@@ -183,27 +186,28 @@ func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 // when all other owners have answered, or when too many requests wait for that.
 func (w *writing) settle(now core.Now, out *core.Out) {
 	if !w.replied {
-		verdict, result := w.result()
-		if verdict == quorum.Lost && w.askSkipped(now, out) {
-			verdict = quorum.Pending
+		verdict, t := w.votes()
+		result := w.result(verdict, t)
+		if verdict == lost && w.askSkipped(now, out) {
+			verdict = undecided
 		}
 		if w.compared.open && w.isCompared(verdict) && !w.endComparison(now, out) {
 			return
 		}
-		if verdict == quorum.Pending {
+		if verdict == undecided {
 			w.askFallbacks(now, out)
 			return
 		}
-		if verdict == quorum.Won && w.compared.open {
+		if verdict == won && w.compared.open {
 			return
 		}
-		w.c.countQuorum(core.QuorumWrite, verdict, result.Fallbacks, result.Required-result.Acknowledged)
-		if verdict == quorum.Lost {
+		w.c.countQuorum(core.QuorumWrite, verdict, t)
+		if verdict == lost {
 			w.end(now, result, out)
 			return
 		}
 		w.answer(now, result, out)
-		if result.Acknowledged < result.Required { // the markers must not wait for nodes that cannot be reached
+		if t.missing() > 0 { // the markers must not wait for nodes that cannot be reached
 			w.end(now, core.Result{}, out)
 			return
 		}
@@ -218,27 +222,24 @@ func (w *writing) settle(now core.Now, out *core.Out) {
 	}
 }
 
-// result counts the votes in each live layout, and returns how the write ends if the verdict is not
-// pending. The result has the votes of the layout that is furthest from its quorum.
-func (w *writing) result() (verdict quorum.Verdict, r core.Result) {
-	verdict, t, byFallbacks := w.votes()
-	r.Acknowledged, r.Fallbacks, r.Required = t.Yes, byFallbacks, t.Need
-	r.Code, r.Outcome, r.Context, r.Number = core.CodeOK, core.Written, w.seen, w.number
-	r.Set = w.before
-	if verdict == quorum.Lost {
+// result returns how the write ends with these votes, unless it is undecided.
+func (w *writing) result(v verdict, t tally) core.Result {
+	r := t.result(core.CodeOK, core.Written)
+	r.Context, r.Number, r.Set = w.seen, w.number, w.before
+	if v == lost {
 		// This node has the version, so others may still get it.
 		r.Code, r.Outcome = core.CodeQuorum, core.Unknown
 		if w.full {
 			r.Code = core.CodeStorageFull
 		}
 	}
-	return verdict, r
+	return r
 }
 
 func (w *writing) expire(now core.Now, out *core.Out) {
-	_, r := w.result()
+	r := w.result(w.votes())
 	if !w.replied {
-		w.c.countQuorum(core.QuorumWrite, quorum.Pending, 0, 0)
+		w.c.countQuorum(core.QuorumWrite, undecided, tally{})
 	}
 	r.Code, r.Outcome = core.CodeTimeout, core.Unknown
 	w.end(now, r, out)

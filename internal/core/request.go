@@ -286,3 +286,6 @@ func (o Outcome) String() string {
 	}
 	return ""
 }
+
+// NotExecuted returns the result of a request that has had no effect.
+func NotExecuted(code Code) Result { return Result{Code: code, Outcome: NotWritten} }

@@ -372,7 +372,7 @@ func (l *loop) end(to *outbound) {
 	out := &l.out
 	out.Reset()
 	for _, q := range slices.Concat(l.left.clients, l.queue.close()) {
-		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.Result{Code: core.CodeStopped, Outcome: core.NotWritten}})
+		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(core.CodeStopped)})
 	}
 	l.machine.Abandon(out)
 	for i := range l.held {

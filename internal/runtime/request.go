@@ -39,7 +39,7 @@ func (r *Runtime) refuseRequest(q *core.Request, code core.Code) {
 	} else {
 		r.refused.count(q.Op, code)
 	}
-	if f := q.To.Take(&core.Reply{Request: q, Result: core.Result{Code: code, Outcome: core.NotWritten}}); f != nil {
+	if f := q.To.Take(&core.Reply{Request: q, Result: core.NotExecuted(code)}); f != nil {
 		f.Flush()
 	}
 }

@@ -47,7 +47,7 @@ func (s *Server) kv(w http.ResponseWriter, r *http.Request) {
 // request.
 func (s *Server) readValue(w http.ResponseWriter, r *http.Request, q *core.Request) (body []byte, release func(), ok bool) {
 	if code := s.backend.Refuses(q.Op, q.Key); code != core.CodeOK {
-		s.fail(w, r, failed(q.Op, core.Result{Code: code, Outcome: core.NotWritten}))
+		s.fail(w, r, failed(q.Op, core.NotExecuted(code)))
 		return nil, nil, false
 	}
 	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, s.limits)

@@ -55,7 +55,7 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !s.restores.TryAcquire(1) {
-		s.fail(w, r, failed(core.OpPut, core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten}))
+		s.fail(w, r, failed(core.OpPut, core.NotExecuted(core.CodeOverloaded)))
 		return
 	}
 	defer s.restores.Release(1)

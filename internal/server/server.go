@@ -177,7 +177,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if isRead(r.Method) {
 			op = core.OpGet
 		}
-		s.fail(w, r, failed(op, core.Result{Code: core.CodeStopped, Outcome: core.NotWritten}))
+		s.fail(w, r, failed(op, core.NotExecuted(core.CodeStopped)))
 		return
 	}
 	defer s.running.end()

@@ -53,5 +53,5 @@ func errStopping() error {
 
 // stopped returns the result of a request that arrives after the node has begun to stop.
 func stopped() core.Result {
-	return core.Result{Code: core.CodeStopped, Outcome: core.NotWritten}
+	return core.NotExecuted(core.CodeStopped)
 }

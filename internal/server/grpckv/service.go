@@ -206,7 +206,7 @@ func (s *service) callTimeout(ctx context.Context, q *core.Request) time.Duratio
 
 // overloaded returns the result of a request that is refused because of overload.
 func overloaded() core.Result {
-	return core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten}
+	return core.NotExecuted(core.CodeOverloaded)
 }
 
 // sizeOf returns the memory of a request, in bytes.

@@ -240,7 +240,7 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	case err != nil:
 		c.refuse(refusal(q.Op, err))
 	case code != core.CodeOK:
-		c.refuse(failed(q.Op, core.Result{Code: code, Outcome: core.NotWritten}))
+		c.refuse(failed(q.Op, core.NotExecuted(code)))
 	case t.service.isStopping():
 		c.refuse(failed(q.Op, stopped()))
 	case !c.reserve(sizeOf(&q)):
