@@ -22,15 +22,6 @@ type cassandra struct {
 	session   *gocql.Session
 }
 
-func cassandraStores() map[string]func() store {
-	return map[string]func() store{
-		"cassandra": func() store {
-			return &cassandra{commitLog: "commitlog_sync: periodic\ncommitlog_sync_period: 10000ms\n"} // its default
-		},
-		"cassandra-sync": func() store { return &cassandra{commitLog: "commitlog_sync: batch\n"} },
-	}
-}
-
 const cassandraConfig = `cluster_name: bench
 partitioner: org.apache.cassandra.dht.Murmur3Partitioner
 num_tokens: 16
@@ -73,12 +64,8 @@ func (c *cassandra) start(dir string, _ int) error {
 	if home == "" {
 		return errors.New("CASSANDRA is not set; it must name the folder with the jars of Cassandra")
 	}
-	for i := range 3 {
+	err := eachServer(dir, func(i int, own string) error {
 		host := "127.0.0." + strconv.Itoa(i+1) // the nodes use the same ports
-		own, err := nodeDir(dir, i)
-		if err != nil {
-			return err
-		}
 		file := filepath.Join(own, "cassandra.yaml")
 		if err := os.WriteFile(file, fmt.Appendf(nil, cassandraConfig+c.commitLog, host, own), 0o644); err != nil {
 			return err
@@ -86,9 +73,10 @@ func (c *cassandra) start(dir string, _ int) error {
 		if err := c.run(dir, "java", javaArgs(home, own, file, i)...); err != nil {
 			return err
 		}
-		if err := retry(90*time.Second, func(context.Context) error { return c.connect(host) }); err != nil {
-			return err
-		}
+		return retry(90*time.Second, func(context.Context) error { return c.connect(host) })
+	})
+	if err != nil {
+		return err
 	}
 	for _, q := range []string{
 		"CREATE KEYSPACE b WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
@@ -128,20 +116,12 @@ func (c *cassandra) connect(host string) error {
 	cluster.PoolConfig.HostSelectionPolicy = gocql.TokenAwareHostPolicy(gocql.RoundRobinHostPolicy())
 	session, err := cluster.CreateSession()
 	if err == nil {
-		c.session = session
+		c.session, c.clients = session, []func(){session.Close}
 	}
 	return err
 }
 
-func (c *cassandra) ops() []string     { return []string{"put", "get"} }
 func (c *cassandra) caller(int) caller { return c }
-
-func (c *cassandra) stop() {
-	if c.session != nil {
-		c.session.Close()
-	}
-	c.end()
-}
 
 func (c *cassandra) do(ctx context.Context, op, key string, value []byte) (int, error) {
 	if op == "get" {

@@ -22,15 +22,6 @@ type etcd struct {
 	client *clientv3.Client
 }
 
-func etcdStores() map[string]func() store {
-	return map[string]func() store{
-		"etcd":          func() store { return &etcd{} },
-		"etcd-leader":   func() store { return &etcd{leader: true} },
-		"etcd37":        func() store { return &etcd{module: true} },
-		"etcd37-leader": func() store { return &etcd{module: true, leader: true} },
-	}
-}
-
 // etcdMembers returns the initial cluster for etcd. The first three addresses are for clients,
 // the last three for members.
 func etcdMembers(addrs []string) string {
@@ -75,24 +66,20 @@ func (e *etcd) start(dir string, _ int) error {
 }
 
 func (e *etcd) runPrograms(dir string, addrs []string) error {
-	for i := range 3 {
-		own, err := nodeDir(dir, i)
-		if err != nil {
-			return err
-		}
+	return eachServer(dir, func(i int, own string) error {
 		clients, members := "http://"+addrs[i], "http://"+addrs[3+i]
-		if err := e.run(dir, "etcd", "--name", fmt.Sprint("n", i), "--data-dir", own, "--logger", "zap", "--log-level", "error",
+		return e.run(dir, "etcd", "--name", fmt.Sprint("n", i), "--data-dir", own, "--logger", "zap", "--log-level", "error",
 			"--listen-client-urls", clients, "--advertise-client-urls", clients,
 			"--listen-peer-urls", members, "--initial-advertise-peer-urls", members,
-			"--initial-cluster", etcdMembers(addrs), "--initial-cluster-state", "new"); err != nil {
-			return err
-		}
-	}
-	return nil
+			"--initial-cluster", etcdMembers(addrs), "--initial-cluster-state", "new")
+	})
 }
 
 func (e *etcd) connect(addrs []string) (err error) {
 	e.client, err = clientv3.New(clientv3.Config{Endpoints: addrs, DialTimeout: 5 * time.Second, Logger: zap.NewNop()})
+	if err == nil {
+		e.closeLater(e.client)
+	}
 	return err
 }
 
@@ -115,13 +102,6 @@ func (e *etcd) findLeader(ctx context.Context, addrs []string) (string, error) {
 
 func (e *etcd) ops() []string     { return []string{"put", "get", "sget"} }
 func (e *etcd) caller(int) caller { return e }
-
-func (e *etcd) stop() {
-	if e.client != nil {
-		_ = e.client.Close()
-	}
-	e.end()
-}
 
 func (e *etcd) do(ctx context.Context, op, key string, value []byte) (int, error) {
 	if op == "put" {

@@ -51,8 +51,8 @@ func keyOf(i int) string { return fmt.Sprintf("key-%08d", i) }
 
 // measure starts a store, writes all keys, and calls each with the results of each phase.
 func (l load) measure(name string, each func(figures)) error {
-	create := stores()[name]
-	if create == nil {
+	s := stores()[name]
+	if s == nil {
 		return fmt.Errorf("unknown store %q; -list prints the stores", name)
 	}
 	dir, err := os.MkdirTemp(l.dir, "peer-bench-")
@@ -60,7 +60,6 @@ func (l load) measure(name string, each func(figures)) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	s := create()
 	defer s.stop()
 	most := max(slices.Max(l.callers), writers)
 	if err := s.start(dir, most); err != nil {
@@ -132,13 +131,9 @@ func settle(s store) error {
 	)
 	last := -1.0
 	for range longest / interval {
-		used := 0.0
-		for _, pid := range s.pids() {
-			seconds, err := processSeconds(pid)
-			if err != nil {
-				return err
-			}
-			used += seconds
+		used, err := totalSeconds(s.pids())
+		if err != nil {
+			return err
 		}
 		if last >= 0 && used-last < idle*interval.Seconds() {
 			return nil
@@ -203,38 +198,22 @@ func (l load) run(callers []caller, op string, length time.Duration) result {
 // timed runs a phase and measures the CPU time of the processes and of the machine.
 func (l load) timed(s store, callers []caller, op string) (figures, error) {
 	f := figures{Op: op, Size: l.size, Callers: len(callers)}
-	pids := append(s.pids(), os.Getpid())
-	used := make([]float64, len(pids))
-	for i, pid := range pids {
-		var err error
-		if used[i], err = processSeconds(pid); err != nil {
-			return f, err
-		}
-	}
-	before, err := readMachine()
+	before, err := readUsage(s.pids())
 	if err != nil {
 		return f, err
 	}
 	r := l.run(callers, op, l.phase)
-	after, err := readMachine()
+	after, err := readUsage(s.pids())
 	if err != nil {
 		return f, err
 	}
-	ours, each := 0.0, 1e6/float64(max(len(r.done), 1))
-	for i, pid := range pids {
-		now, err := processSeconds(pid)
-		if err != nil {
-			return f, err
-		}
-		used[i] = now - used[i]
-		ours += used[i]
+	for _, pid := range s.pids() {
 		f.Memory = append(f.Memory, round(memoryMiB(pid)))
 	}
-	client := used[len(used)-1]
-	f.Memory = f.Memory[:len(f.Memory)-1]
-	f.Servers, f.Client = round((ours-client)*each), round(client*each)
+	servers, client, each := after.servers-before.servers, after.client-before.client, 1e6/float64(max(len(r.done), 1))
+	f.Servers, f.Client = round(servers*each), round(client*each)
 	f.IRQ = round((after.interrupts - before.interrupts) * each)
-	others := max(after.processes-before.processes-ours, 0) + after.stolen - before.stolen
+	others := max(after.processes-before.processes-servers-client, 0) + after.stolen - before.stolen
 	f.Others = round(100 * others / r.took.Seconds() / float64(runtime.NumCPU()))
 	f.fill(r)
 	return f, nil

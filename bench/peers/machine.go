@@ -28,24 +28,41 @@ func processSeconds(pid int) (float64, error) {
 	return (user + system) / 100, err
 }
 
-// machineSeconds is the CPU time of the machine in seconds: of processes, of interrupts, which no
-// process is charged for, and the time that the host took.
-type machineSeconds struct{ processes, interrupts, stolen float64 }
+// totalSeconds returns the CPU time of some processes.
+func totalSeconds(pids []int) (total float64, err error) {
+	for _, pid := range pids {
+		seconds, err := processSeconds(pid)
+		if err != nil {
+			return 0, err
+		}
+		total += seconds
+	}
+	return total, nil
+}
 
-func readMachine() (machineSeconds, error) {
+// usage is the CPU time so far, in seconds.
+type usage struct {
+	servers, client float64 // of the servers, and of this process
+	processes       float64 // of all processes of the machine
+	interrupts      float64 // no process is charged for them
+	stolen          float64 // by the host
+}
+
+func readUsage(servers []int) (u usage, err error) {
+	if u.servers, err = totalSeconds(servers); err != nil {
+		return u, err
+	}
+	if u.client, err = processSeconds(os.Getpid()); err != nil {
+		return u, err
+	}
 	b, err := os.ReadFile("/proc/stat")
 	if err != nil {
-		return machineSeconds{}, err
+		return u, err
 	}
-	var v [9]float64 // the line's name, user, nice, system, idle, iowait, irq, softirq, steal
-	for i, f := range strings.Fields(string(b))[:len(v)] {
-		if i > 0 {
-			if v[i], err = strconv.ParseFloat(f, 64); err != nil {
-				return machineSeconds{}, err
-			}
-		}
-	}
-	return machineSeconds{(v[1] + v[2] + v[3]) / 100, (v[6] + v[7]) / 100, v[8] / 100}, nil
+	var user, nice, system, idle, iowait, irq, softirq, steal float64 // in ticks
+	_, err = fmt.Sscan(strings.TrimPrefix(string(b), "cpu"), &user, &nice, &system, &idle, &iowait, &irq, &softirq, &steal)
+	u.processes, u.interrupts, u.stolen = (user+nice+system)/100, (irq+softirq)/100, steal/100
+	return u, err
 }
 
 // memoryMiB returns the resident memory of a process, or 0 if it cannot be read.

@@ -14,7 +14,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,7 +40,6 @@ type command struct {
 }
 
 func main() {
-	runtime.LockOSThread() // the kernel kills the servers when the thread that started them ends
 	var c command
 	flag.StringVar(&c.stores, "stores", "quorum,redis,redis-aof,nats-sync,etcd,dynamo-memory,dynamo-pebble", "stores to measure, in this order, separated by commas")
 	flag.StringVar(&c.sizes, "size", "100", "bytes in a value; several sizes are separated by commas")
@@ -73,7 +71,7 @@ func (c *command) run() error {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q; -help prints the usage", flag.Arg(0))
 	case c.serve != "":
-		return c.serveUntilClosed()
+		return c.runServer()
 	case c.list:
 		for _, name := range slices.Sorted(maps.Keys(stores())) {
 			fmt.Println(name)
@@ -97,9 +95,8 @@ func (c *command) run() error {
 	return c.measureAll()
 }
 
-// serveUntilClosed runs a server until the program that started this process closes its standard
-// input.
-func (c *command) serveUntilClosed() error {
+// runServer runs a server until a signal ends this process.
+func (c *command) runServer() error {
 	serve := servers()[c.serve]
 	if serve == nil {
 		return fmt.Errorf("unknown server %q", c.serve)
@@ -108,8 +105,7 @@ func (c *command) serveUntilClosed() error {
 	if err := serve(c.server); err != nil {
 		return err
 	}
-	_, err := io.Copy(io.Discard, os.Stdin)
-	return err
+	select {}
 }
 
 func (c *command) measureAll() error {

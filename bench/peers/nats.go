@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -15,17 +15,8 @@ import (
 // natsStore is a JetStream bucket with three replicas. Any replica answers a get.
 type natsStore struct {
 	processes
-	variant     string // "sync" syncs each write, "mem" uses no files
-	connections []*nats.Conn
-	buckets     []jetstream.KeyValue
-}
-
-func natsStores() map[string]func() store {
-	return map[string]func() store{
-		"nats":      func() store { return &natsStore{} },
-		"nats-mem":  func() store { return &natsStore{variant: "mem"} },
-		"nats-sync": func() store { return &natsStore{variant: "sync"} },
-	}
+	variant string // "sync" syncs each write, "mem" uses no files
+	buckets []jetstream.KeyValue
 }
 
 func (s *natsStore) start(dir string, _ int) error {
@@ -63,19 +54,11 @@ func (s *natsStore) connect(ctx context.Context, addr string) error {
 		c.Close()
 		return err
 	}
-	s.connections, s.buckets = append(s.connections, c), append(s.buckets, bucket)
+	s.clients, s.buckets = append(s.clients, c.Close), append(s.buckets, bucket)
 	return nil
 }
 
-func (s *natsStore) ops() []string       { return []string{"put", "get"} }
 func (s *natsStore) caller(i int) caller { return natsCaller{s.buckets[i%len(s.buckets)]} }
-
-func (s *natsStore) stop() {
-	for _, c := range s.connections {
-		c.Close()
-	}
-	s.end()
-}
 
 type natsCaller struct{ bucket jetstream.KeyValue }
 
@@ -96,14 +79,9 @@ func serveNATS(s config) error {
 		ServerName: "n" + strconv.Itoa(s.id), JetStream: true, StoreDir: s.dir,
 		NoLog: true, NoSigs: true, SyncAlways: s.variant == "sync",
 	}
-	var err error
-	if o.Host, o.Port, err = hostAndPort(s.addrs[s.id]); err != nil {
-		return err
-	}
-	o.Cluster.Name = "bench"
-	if o.Cluster.Host, o.Cluster.Port, err = hostAndPort(s.addrs[3+s.id]); err != nil {
-		return err
-	}
+	clients, members := netip.MustParseAddrPort(s.addrs[s.id]), netip.MustParseAddrPort(s.addrs[3+s.id]) // from freeAddrs
+	o.Host, o.Port = clients.Addr().String(), int(clients.Port())
+	o.Cluster.Name, o.Cluster.Host, o.Cluster.Port = "bench", members.Addr().String(), int(members.Port())
 	o.Routes = server.RoutesFromStr("nats://" + strings.Join(s.addrs[3:], ",nats://"))
 	n, err := server.NewServer(o)
 	if err != nil {
@@ -111,13 +89,4 @@ func serveNATS(s config) error {
 	}
 	n.Start()
 	return nil
-}
-
-func hostAndPort(addr string) (string, int, error) {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return "", 0, err
-	}
-	n, err := strconv.Atoi(port)
-	return host, n, err
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -10,37 +9,32 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/procs"
 )
 
-// processes are the server processes that this program started. They end with this program: the
-// kernel kills them, and servers of this same program stop when their standard input is closed.
+// stopTimeout is the time after which a server is killed, if SIGTERM has not stopped it.
+const stopTimeout = 3 * time.Second
+
+// processes are the servers of a store, and the part of the interface store that all stores share.
+// The kernel kills the servers when this program ends.
 type processes struct {
-	commands []*exec.Cmd
-	inputs   []io.Closer
+	servers []*procs.Process
+	clients []func() // each closes a client of the servers
 }
 
-// run starts a program in dir. Its output goes to a log file there.
+// run starts a program in dir.
 func (p *processes) run(dir, name string, args ...string) error {
 	command := exec.CommandContext(context.Background(), name, args...)
 	command.Dir = dir
-	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	output, err := os.Create(filepath.Join(dir, fmt.Sprintf("log-%d", len(p.commands))))
-	if err != nil {
-		return err
+	server, err := procs.Start(name, command, nil)
+	if err == nil {
+		p.servers = append(p.servers, server)
 	}
-	defer func() { _ = output.Close() }()
-	command.Stdout, command.Stderr = output, output
-	input, err := command.StdinPipe()
-	if err != nil {
-		return err
-	}
-	if err := command.Start(); err != nil {
-		return err
-	}
-	p.commands, p.inputs = append(p.commands, command), append(p.inputs, input)
-	return nil
+	return err
 }
 
 // runSelf starts this program three times, as the servers of a store.
@@ -49,50 +43,57 @@ func (p *processes) runSelf(dir, name, variant string, addrs []string) error {
 	if err != nil {
 		return err
 	}
+	return eachServer(dir, func(i int, own string) error {
+		return p.run(dir, self, "-serve", name, "-id", strconv.Itoa(i), "-addrs", strings.Join(addrs, ","), "-dir", own, "-variant", variant)
+	})
+}
+
+// eachServer calls start for the three servers, each with its new data directory below dir.
+func eachServer(dir string, start func(i int, own string) error) error {
 	for i := range 3 {
-		own, err := nodeDir(dir, i)
-		if err != nil {
+		own := filepath.Join(dir, "n"+strconv.Itoa(i))
+		if err := os.Mkdir(own, 0o700); err != nil {
 			return err
 		}
-		if err := p.run(dir, self, "-serve", name, "-id", strconv.Itoa(i),
-			"-addrs", strings.Join(addrs, ","), "-dir", own, "-variant", variant); err != nil {
+		if err := start(i, own); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// nodeDir creates the data directory of server i.
-func nodeDir(dir string, i int) (string, error) {
-	own := filepath.Join(dir, "n"+strconv.Itoa(i))
-	return own, os.Mkdir(own, 0o700)
+// closeLater makes stop close a client.
+func (p *processes) closeLater(client io.Closer) {
+	p.clients = append(p.clients, func() { _ = client.Close() })
 }
 
+func (p *processes) ops() []string { return []string{"put", "get"} }
+
 func (p *processes) pids() (ids []int) {
-	for _, c := range p.commands {
-		ids = append(ids, c.Process.Pid)
+	for _, s := range p.servers {
+		ids = append(ids, s.PID())
 	}
 	return ids
 }
 
-// end stops the processes with SIGTERM, and kills those that still run after 3 s.
-func (p *processes) end() {
-	for i, c := range p.commands {
-		_ = p.inputs[i].Close()
-		_ = c.Process.Signal(syscall.SIGTERM)
+func (p *processes) stop() {
+	for _, closeClient := range p.clients {
+		closeClient()
 	}
-	for _, c := range p.commands {
-		late := time.AfterFunc(3*time.Second, func() { _ = c.Process.Kill() })
-		_ = c.Wait()
-		late.Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, s := range p.servers {
+		all.Go(func() { _ = s.Stop(ctx, syscall.SIGTERM) }) // its data is not used again
 	}
+	all.Wait()
 }
 
 // freeAddrs returns n loopback addresses with free ports.
 func freeAddrs(n int) (addrs []string, err error) {
 	var config net.ListenConfig
 	for range n {
-		l, err := config.Listen(context.Background(), "tcp", "127.0.0.1:0")
+		l, err := config.Listen(context.Background(), "tcp", procs.AnyPort)
 		if err != nil {
 			return nil, err
 		}

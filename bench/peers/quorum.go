@@ -16,13 +16,6 @@ type quorum struct {
 	connections []*mux
 }
 
-func quorumStores() map[string]func() store {
-	return map[string]func() store{
-		"quorum":      func() store { return &quorum{} },
-		"quorum-sync": func() store { return &quorum{variant: "sync"} },
-	}
-}
-
 func (q *quorum) start(dir string, _ int) error {
 	addrs, err := freeAddrs(3)
 	if err != nil {
@@ -37,6 +30,7 @@ func (q *quorum) start(dir string, _ int) error {
 			return err
 		}
 		q.connections = append(q.connections, m)
+		q.closeLater(m.conn)
 	}
 	return retry(10*time.Second, func(ctx context.Context) error {
 		for i := range q.connections {
@@ -48,17 +42,8 @@ func (q *quorum) start(dir string, _ int) error {
 	})
 }
 
-func (q *quorum) ops() []string { return []string{"put", "get"} }
-
 func (q *quorum) caller(i int) caller {
 	return &quorumCaller{connection: q.connections[i%len(q.connections)], replies: make(chan int, 1)}
-}
-
-func (q *quorum) stop() {
-	for _, m := range q.connections {
-		_ = m.conn.Close()
-	}
-	q.end()
 }
 
 type quorumCaller struct {

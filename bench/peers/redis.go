@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"strings"
 	"time"
 
@@ -19,19 +18,10 @@ type redisStore struct {
 	client *redis.Client
 }
 
-func redisStores() map[string]func() store {
-	return map[string]func() store{
-		"redis":     func() store { return &redisStore{} },
-		"redis-aof": func() store { return &redisStore{synced: true} },
-
-		"dynamo-redis": func() store { return &redisProtocol{dynamo: dynamo{engine: "memory"}} },
-	}
-}
-
 // redisProtocol is dynamo-memory, used through the client of Redis. The callers are spread over the nodes.
 type redisProtocol struct {
 	dynamo
-	clients []*redis.Client
+	nodes []*redis.Client
 }
 
 func (s *redisProtocol) start(dir string, callers int) error {
@@ -39,7 +29,7 @@ func (s *redisProtocol) start(dir string, callers int) error {
 		return err
 	}
 	for _, addr := range s.addrs {
-		s.clients = append(s.clients, newRedisClient(addr, callers))
+		s.nodes = append(s.nodes, s.redisClient(addr, callers))
 	}
 	return nil
 }
@@ -48,14 +38,7 @@ func (s *redisProtocol) ops() []string {
 	return []string{"put", "get", "incr", "hset", "getset", "put-del"}
 }
 
-func (s *redisProtocol) caller(i int) caller { return redisCaller{s.clients[i%len(s.clients)]} }
-
-func (s *redisProtocol) stop() {
-	for _, c := range s.clients {
-		_ = c.Close()
-	}
-	s.dynamo.stop()
-}
+func (s *redisProtocol) caller(i int) caller { return redisCaller{s.nodes[i%len(s.nodes)]} }
 
 // redisCaller uses one node.
 type redisCaller struct{ client *redis.Client }
@@ -80,11 +63,14 @@ func (c redisCaller) do(ctx context.Context, op, key string, value []byte) (int,
 	return 0, c.client.Set(ctx, key, value, 0).Err()
 }
 
-func newRedisClient(addr string, callers int) *redis.Client {
-	return redis.NewClient(&redis.Options{
+// redisClient returns a client of a server, which stop closes.
+func (p *processes) redisClient(addr string, callers int) *redis.Client {
+	c := redis.NewClient(&redis.Options{
 		Addr: addr, PoolSize: callers, DisableIdentity: true, ReadTimeout: 5 * time.Second,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
+	p.closeLater(c)
+	return c
 }
 
 func (s *redisStore) start(dir string, callers int) error {
@@ -92,19 +78,9 @@ func (s *redisStore) start(dir string, callers int) error {
 	if err != nil {
 		return err
 	}
-	host, primary, err := net.SplitHostPort(addrs[0])
-	if err != nil {
-		return err
-	}
-	for i, addr := range addrs {
-		own, err := nodeDir(dir, i)
-		if err != nil {
-			return err
-		}
-		_, port, err := net.SplitHostPort(addr)
-		if err != nil {
-			return err
-		}
+	host, primary, _ := strings.Cut(addrs[0], ":")
+	err = eachServer(dir, func(i int, own string) error {
+		_, port, _ := strings.Cut(addrs[i], ":")
 		args := []string{"--bind", host, "--port", port, "--dir", own, "--save", "", "--repl-diskless-sync-delay", "0"}
 		if s.synced {
 			args = append(args, "--appendonly", "yes", "--appendfsync", "always")
@@ -112,11 +88,12 @@ func (s *redisStore) start(dir string, callers int) error {
 		if i > 0 {
 			args = append(args, "--replicaof", host, primary)
 		}
-		if err := s.run(dir, "redis-server", args...); err != nil {
-			return err
-		}
+		return s.run(dir, "redis-server", args...)
+	})
+	if err != nil {
+		return err
 	}
-	s.client = newRedisClient(addrs[0], callers)
+	s.client = s.redisClient(addrs[0], callers)
 	return retry(20*time.Second, func(ctx context.Context) error {
 		state, err := s.client.Info(ctx, "replication").Result()
 		if err == nil && strings.Count(state, "state=online") != 2 {
@@ -126,20 +103,11 @@ func (s *redisStore) start(dir string, callers int) error {
 	})
 }
 
-func (s *redisStore) ops() []string     { return []string{"put", "get"} }
 func (s *redisStore) caller(int) caller { return s }
-
-func (s *redisStore) stop() {
-	if s.client != nil {
-		_ = s.client.Close()
-	}
-	s.end()
-}
 
 func (s *redisStore) do(ctx context.Context, op, key string, value []byte) (int, error) {
 	if op == "get" {
-		b, err := s.client.Get(ctx, key).Bytes()
-		return len(b), err
+		return redisCaller{s.client}.do(ctx, op, key, value)
 	}
 	both := s.client.Pipeline()
 	both.Set(ctx, key, value, 0)

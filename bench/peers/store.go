@@ -2,11 +2,10 @@ package main
 
 import (
 	"context"
-	"maps"
 )
 
 // store is a replicated store that runs as three server processes on loopback. To add one, write
-// a file with its type and add it to stores.
+// a file with its type, which embeds processes, and add it to stores.
 type store interface {
 	// start starts the servers for the given number of callers, with their data below dir. It
 	// returns when they serve requests.
@@ -23,14 +22,27 @@ type caller interface {
 	do(ctx context.Context, op, key string, value []byte) (int, error)
 }
 
-func stores() map[string]func() store {
-	all := map[string]func() store{}
-	for _, some := range []map[string]func() store{
-		cassandraStores(), dynamoStores(), etcdStores(), natsStores(), quorumStores(), redisStores(),
-	} {
-		maps.Copy(all, some)
+// stores returns a new store of each kind, by its name.
+func stores() map[string]store {
+	return map[string]store{
+		"cassandra":      &cassandra{commitLog: "commitlog_sync: periodic\ncommitlog_sync_period: 10000ms\n"}, // its default
+		"cassandra-sync": &cassandra{commitLog: "commitlog_sync: batch\n"},
+		"dynamo-lss":     &dynamo{engine: "lss"},
+		"dynamo-memory":  &dynamo{engine: "memory"},
+		"dynamo-pebble":  &dynamo{engine: "pebble"},
+		"dynamo-redis":   &redisProtocol{dynamo: dynamo{engine: "memory"}},
+		"etcd":           &etcd{},
+		"etcd-leader":    &etcd{leader: true},
+		"etcd37":         &etcd{module: true},
+		"etcd37-leader":  &etcd{module: true, leader: true},
+		"nats":           &natsStore{},
+		"nats-mem":       &natsStore{variant: "mem"},
+		"nats-sync":      &natsStore{variant: "sync"},
+		"quorum":         &quorum{},
+		"quorum-sync":    &quorum{variant: "sync"},
+		"redis":          &redisStore{},
+		"redis-aof":      &redisStore{synced: true},
 	}
-	return all
 }
 
 // config is the configuration of a server process of this program: see processes.runSelf.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -128,11 +129,7 @@ func (r rounds) writeComparisons(out *strings.Builder, size int) {
 func (r rounds) writeMedians(out *strings.Builder) {
 	fmt.Fprintln(out, "| bytes | op | callers | store | rounds | ops/s | lowest to highest | p50 ms | p99 ms | p99.9 ms | errors | server CPU µs | client CPU µs | memory MiB | others' CPU |")
 	fmt.Fprintln(out, "|--:|---|--:|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|--:|")
-	phases := make([]phaseOf, 0, len(r))
-	for p := range r {
-		phases = append(phases, p)
-	}
-	slices.SortFunc(phases, func(a, b phaseOf) int {
+	phases := slices.SortedFunc(maps.Keys(r), func(a, b phaseOf) int {
 		return cmp.Or(cmp.Compare(a.size, b.size), cmp.Compare(b.op, a.op),
 			cmp.Compare(a.callers, b.callers), cmp.Compare(a.store, b.store))
 	})
