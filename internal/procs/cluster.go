@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 )
 
@@ -18,6 +19,8 @@ const (
 	pollInterval = 50 * time.Millisecond
 	// statusTimeout limits such a request.
 	statusTimeout = 2 * time.Second
+	// maxStatus limits the size of its answer. That of 1,000 members takes less than a tenth of it.
+	maxStatus = 16 << 20
 )
 
 // AnyPort is the address of a node that takes a free port on loopback.
@@ -124,18 +127,12 @@ func (n *Node) awaitReady(ctx context.Context, nodes int) error {
 func (n *Node) status(ctx context.Context) (s nodestatus.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Addr+"/v1/status", http.NoBody)
+	a, err := nodehttp.New(nodehttp.Options{}).Do(ctx, &nodehttp.Request{Addr: n.Addr, Path: "/v1/status"}, maxStatus)
 	if err != nil {
 		return s, err
 	}
-	req.Close = true // an idle connection would last for the whole run
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return s, err
+	if a.Status != http.StatusOK {
+		return s, fmt.Errorf("status %d", a.Status)
 	}
-	defer func() { _ = resp.Body.Close() }() // the answer was read
-	if resp.StatusCode != http.StatusOK {
-		return s, fmt.Errorf("status %d", resp.StatusCode)
-	}
-	return s, json.NewDecoder(resp.Body).Decode(&s)
+	return s, json.Unmarshal(a.Body, &s)
 }

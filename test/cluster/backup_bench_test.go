@@ -56,10 +56,7 @@ type transfer struct {
 // measure runs a command that transfers all data.
 func (m *transfer) measure(b *testing.B, workers []*worker, args ...string) {
 	b.Helper()
-	program, err := binary()
-	if err != nil {
-		b.Fatal(err)
-	}
+	program := mustBinary(b)
 	cmd := exec.CommandContext(b.Context(), program, append(args, "--addr", workers[0].addr)...)
 	began := time.Now()
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -93,10 +90,7 @@ func (m *transfer) report(b *testing.B, name string, keys int) (rate float64) {
 // engineAlone returns the synced puts a second of the engine with 64 writers.
 func engineAlone(b *testing.B) float64 {
 	b.Helper()
-	program, err := binary()
-	if err != nil {
-		b.Fatal(err)
-	}
+	program := mustBinary(b)
 	out, err := exec.CommandContext(b.Context(), program, "bench", "engines", "--dir", b.TempDir(), "--engine", "pebble", "--json").Output()
 	var report struct{ Engines []enginebench.Report }
 	if err == nil {

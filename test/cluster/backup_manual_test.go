@@ -2,11 +2,9 @@ package cluster
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	compiled "github.com/dynamo-kv/dynamo/test/program"
 )
 
 // run runs a command line of the manual against the node, and returns its standard output.
@@ -32,13 +32,9 @@ func (p *process) try(dir, command string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	cmd := shell(p.t, command, []string{filepath.Dir(path)}, "DYNAMO_ADDR="+p.addr)
+	cmd := shell(p.t, command, []string{filepath.Dir(path)}, "DYNAMO_ADDR="+p.Addr)
 	cmd.Dir = dir
-	out, err := cmd.Output()
-	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		err = fmt.Errorf("%s: %w: %s", command, err, failed.Stderr)
-	}
-	return string(out), err
+	return compiled.Output(cmd)
 }
 
 // backupCommands returns the commands of docs/backup.md before, in and after the steps for deleted keys.
@@ -68,8 +64,8 @@ func deleteAll(t *testing.T, nodes []*process, n int, key func(i int) string) {
 	t.Helper()
 	each(t, n, func(i int) error {
 		a, err := nodes[i%len(nodes)].do(http.MethodDelete, "/v1/kv/"+key(i)+"?overwrite=true", nil)
-		if err == nil && a.code != http.StatusNoContent {
-			err = fmt.Errorf("status %d: %s", a.code, a.body)
+		if err == nil && a.Status != http.StatusNoContent {
+			err = fmt.Errorf("status %d: %s", a.Status, a.Body)
 		}
 		return err
 	})
@@ -89,7 +85,7 @@ func TestBackupManual(t *testing.T) {
 	dir := t.TempDir()
 	before, steps, after := backupCommands(t)
 	for _, command := range before {
-		nodes[0].run(dir, strings.ReplaceAll(command, "10.0.0.1:7171", nodes[1].addr))
+		nodes[0].run(dir, strings.ReplaceAll(command, "10.0.0.1:7171", nodes[1].Addr))
 	}
 	deleteAll(t, nodes, keys, key)
 	for i, want := range []string{"1000 keys would be written\n", "1000 keys written\n"} {

@@ -49,11 +49,11 @@ func (p *process) restoreRecords(records []backup.Record, query string) (done ba
 	p.t.Helper()
 	body := backup.NewCodec(1<<30).AppendBlock(nil, &backup.Block{Records: records})
 	a, err := p.do(http.MethodPost, backup.RestorePath+query, body)
-	if err == nil && a.code == http.StatusOK {
-		err = json.Unmarshal(a.body, &done)
+	if err == nil && a.Status == http.StatusOK {
+		err = json.Unmarshal(a.Body, &done)
 	}
-	if err != nil || a.code != http.StatusOK {
-		p.t.Fatalf("%v, status %d: %.200s", err, a.code, a.body)
+	if err != nil || a.Status != http.StatusOK {
+		p.t.Fatalf("%v, status %d: %.200s", err, a.Status, a.Body)
 	}
 	return done
 }
@@ -68,15 +68,15 @@ func (p *process) read(key string) (out []string) {
 	var found struct {
 		Siblings []struct{ Data, Timestamp, Expires string }
 	}
-	switch a.code {
+	switch a.Status {
 	case http.StatusOK:
-		return []string{string(a.body) + a.header.Get("Dynamo-Timestamp") + a.header.Get("Dynamo-Expires")}
+		return []string{string(a.Body) + a.Header.Get("Dynamo-Timestamp") + a.Header.Get("Dynamo-Expires")}
 	case http.StatusMultipleChoices:
-		if err := json.Unmarshal(a.body, &found); err != nil {
+		if err := json.Unmarshal(a.Body, &found); err != nil {
 			p.t.Fatal(err)
 		}
 	default:
-		p.t.Fatalf("%q: status %d: %s", key, a.code, a.body)
+		p.t.Fatalf("%q: status %d: %s", key, a.Status, a.Body)
 	}
 	for _, v := range found.Siblings {
 		data, err := base64.StdEncoding.DecodeString(v.Data)

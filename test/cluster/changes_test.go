@@ -37,7 +37,7 @@ func (p *process) change(path string, query url.Values) (code int, body string) 
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	return a.code, string(a.body)
+	return a.Status, string(a.Body)
 }
 
 // mustChange fails the test if the change is refused.
@@ -52,13 +52,13 @@ func (p *process) mustChange(path string, query url.Values) {
 func (p *process) refuses(path string, query url.Values) error {
 	p.t.Helper()
 	code, body := p.change(path, query)
-	return unless(code == http.StatusOK, "%s refuses %s?%s: %d %s", p.id, path, query.Encode(), code, body)
+	return unless(code == http.StatusOK, "%s refuses %s?%s: %d %s", p.ID, path, query.Encode(), code, body)
 }
 
 // awaitMayStop waits until another node allows this one to stop.
 func (p *process) awaitMayStop(other *process) {
 	p.t.Helper()
-	until(p.t, p.id+" to be allowed to stop", func() error { return other.refuses("/v1/may-stop", node(p.id)) })
+	until(p.t, p.ID+" to be allowed to stop", func() error { return other.refuses("/v1/may-stop", node(p.ID)) })
 }
 
 func node(id string) url.Values { return url.Values{"node": {id}} }
@@ -66,7 +66,7 @@ func node(id string) url.Values { return url.Values{"node": {id}} }
 // awaitState waits until the node lists a member with this state. It is empty for one that is not listed.
 func (p *process) awaitState(id, want string) {
 	p.t.Helper()
-	until(p.t, fmt.Sprintf("%s to list %s as %q", p.id, id, want), func() error {
+	until(p.t, fmt.Sprintf("%s to list %s as %q", p.ID, id, want), func() error {
 		s, err := p.status()
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func (p *process) awaitState(id, want string) {
 // awaitLayout waits until the layout is stable and has this number of members with partitions.
 func (p *process) awaitLayout(members int) {
 	p.t.Helper()
-	until(p.t, fmt.Sprintf("%s to have a stable layout of %d nodes", p.id, members), func() error {
+	until(p.t, fmt.Sprintf("%s to have a stable layout of %d nodes", p.ID, members), func() error {
 		s, err := p.status()
 		if err != nil {
 			return err
@@ -141,19 +141,19 @@ func TestNodesComeAndGo(t *testing.T) {
 		nodes = append(nodes, startNode(t, fmt.Sprint("n", size), nodes, args...))
 		nodes[0].awaitLayout(size)
 		took, p99 := time.Since(began), load.p99()
-		share := nodes[0].share(nodes[size-1].id)
+		share := nodes[0].share(nodes[size-1].ID)
 		rest(size)
 		changed(fmt.Sprintf("%d to %d nodes", size-1, size), size, took, p99, share, moved(nodes...)-before)
 	}
 	for size := 5; size >= 4; size-- {
 		leaving := nodes[size-1]
-		share, before, began := nodes[0].share(leaving.id), moved(nodes...), time.Now()
-		nodes[0].mustChange("/v1/leave", node(leaving.id))
-		nodes[0].awaitState(leaving.id, "left")
+		share, before, began := nodes[0].share(leaving.ID), moved(nodes...), time.Now()
+		nodes[0].mustChange("/v1/leave", node(leaving.ID))
+		nodes[0].awaitState(leaving.ID, "left")
 		changed(fmt.Sprintf("%d to %d nodes", size, size-1), size, time.Since(began), load.p99(), share, moved(nodes...)-before)
 		leaving.stop()
 		nodes = nodes[:size-1]
-		nodes[0].awaitState(leaving.id, "")
+		nodes[0].awaitState(leaving.ID, "")
 	}
 	nodes[0].awaitLayout(3)
 	load.end()
@@ -173,7 +173,7 @@ func (p *process) share(id string) float64 {
 			return float64(m.Partitions) / float64(s.Layout.Partitions)
 		}
 	}
-	p.t.Fatalf("%s does not know %s", p.id, id)
+	p.t.Fatalf("%s does not know %s", p.ID, id)
 	return 0
 }
 
@@ -187,8 +187,8 @@ func TestRollingRestart(t *testing.T) {
 	for i, p := range nodes {
 		other := nodes[(i+1)%len(nodes)]
 		p.awaitMayStop(other)
-		if code, body := nodes[(i+2)%len(nodes)].change("/v1/may-stop", node(other.id)); code != http.StatusConflict {
-			t.Errorf("%s may stop at the same time as %s: %d %s", other.id, p.id, code, body)
+		if code, body := nodes[(i+2)%len(nodes)].change("/v1/may-stop", node(other.ID)); code != http.StatusConflict {
+			t.Errorf("%s may stop at the same time as %s: %d %s", other.ID, p.ID, code, body)
 		}
 		through.use(slices.Concat(nodes[:i], nodes[i+1:])...) // a load balancer would see /health
 		p.stop()
@@ -271,7 +271,7 @@ func TestLostNode(t *testing.T) {
 		t.Errorf("the old data is in %v: %v", aside, err)
 	}
 	var shown struct{ Version uint64 }
-	if a, err := nodes[3].do(http.MethodGet, "/v1/layout", nil); err != nil || json.Unmarshal(a.body, &shown) != nil || shown.Version == 0 {
-		t.Errorf("the layout is %s: %v", a.body, err)
+	if a, err := nodes[3].do(http.MethodGet, "/v1/layout", nil); err != nil || json.Unmarshal(a.Body, &shown) != nil || shown.Version == 0 {
+		t.Errorf("the layout is %s: %v", a.Body, err)
 	}
 }

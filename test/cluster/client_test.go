@@ -21,7 +21,7 @@ func newClient(t *testing.T, nodes ...*process) *remote.Client {
 	cfg.Timeout = patientRequest
 	var addrs []string
 	for _, p := range nodes {
-		addrs = append(addrs, p.addr)
+		addrs = append(addrs, p.Addr)
 	}
 	c, err := remote.New(t.Context(), addrs, cfg)
 	if err != nil {

@@ -22,16 +22,6 @@ func startDatacentres(t *testing.T) (eu, us []*process) {
 	return eu, us
 }
 
-// signalAll sends a signal to processes.
-func signalAll(t *testing.T, nodes []*process, signal syscall.Signal) {
-	t.Helper()
-	for _, p := range nodes {
-		if err := p.cmd.Process.Signal(signal); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 // datacentreLoad is the load of a client that prefers a datacentre. No request may fail.
 type datacentreLoad struct {
 	t    *testing.T
@@ -124,17 +114,17 @@ func TestClientSurvivesDatacentre(t *testing.T) {
 			t.Errorf("%s: more than %v", what, limit)
 		}
 	}
-	l := loadDatacentre(t, "eu", us[0].addr)
+	l := loadDatacentre(t, "eu", us[0].Addr)
 	l.await(warm, func() {})
 	check("killed", l.await(later, func() { signalAll(t, eu, syscall.SIGKILL) }))
 	for _, p := range eu {
-		<-p.exited
+		p.Process().Wait()
 		p.restart()
 	}
 	until(t, "the client to return", func() error { return atLeast(eu[0].metric(`dynamo_requests_total{op="put",status="ok"}`), warm) })
 	l.stop()
 
-	l = loadDatacentre(t, "us", eu[0].addr)
+	l = loadDatacentre(t, "us", eu[0].Addr)
 	l.await(warm, func() {})
 	check("stopped", l.await(later, func() { signalAll(t, us, syscall.SIGSTOP) }))
 	l.stop()

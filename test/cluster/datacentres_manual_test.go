@@ -88,7 +88,7 @@ func TestDatacentresManual(t *testing.T) {
 
 	ap := startDatacentre(t, "ap", eu[:1], "n7", "n8", "n9")
 	for _, p := range ap {
-		eu[0].awaitState(p.id, "joining") // until the cluster gets copies in ap
+		eu[0].awaitState(p.ID, "joining") // until the cluster gets copies in ap
 	}
 	manual.run("Add a datacentre", 1, eu[0])
 	each(t, 100, func(i int) error {

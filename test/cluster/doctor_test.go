@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 )
 
@@ -25,10 +24,7 @@ type diagnosed struct {
 // doctor runs `dynamo doctor` on a data directory.
 func doctor(t *testing.T, dir string) (report diagnosed, code int) {
 	t.Helper()
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := mustBinary(t)
 	out, err := exec.CommandContext(t.Context(), path, "doctor", dir, "--json").Output()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
@@ -43,15 +39,6 @@ func doctor(t *testing.T, dir string) (report diagnosed, code int) {
 		t.Fatalf("doctor prints %q: %v", out, err)
 	}
 	return report, code
-}
-
-// stop ends the process with a clean shutdown.
-func (p *process) stop() {
-	p.t.Helper()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		p.t.Fatal(err)
-	}
-	<-p.exited
 }
 
 // flipStored flips a bit of a stored value in the segments of an lss store.

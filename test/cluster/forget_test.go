@@ -30,8 +30,8 @@ func TestForgetWithoutLostNode(t *testing.T) {
 			if lost {
 				nodes[4].kill()
 			}
-			if a, err := nodes[0].do(http.MethodDelete, "/v1/kv/key?overwrite=true", nil); err != nil || a.code != http.StatusNoContent {
-				t.Fatal(a.code, err)
+			if a, err := nodes[0].do(http.MethodDelete, "/v1/kv/key?overwrite=true", nil); err != nil || a.Status != http.StatusNoContent {
+				t.Fatal(a.Status, err)
 			}
 			began := time.Now()
 			if lost {
@@ -41,7 +41,7 @@ func TestForgetWithoutLostNode(t *testing.T) {
 					p.awaitMembers(4)
 					s, err := p.status()
 					if err != nil || len(s.Transition.Blocked) > 0 || slices.ContainsFunc(s.Members, func(m nodestatus.Member) bool { return m.Status != "alive" || m.State != "active" }) {
-						t.Errorf("the status of %s is not clean: %+v %v", p.id, s, err)
+						t.Errorf("the status of %s is not clean: %+v %v", p.ID, s, err)
 					}
 				}
 			}

@@ -40,15 +40,8 @@ func (p *process) tryInspect(key string) (got inspected, err error) {
 	if err != nil {
 		return got, err
 	}
-	a, err := p.do(http.MethodPost, "/rpc/get", body)
-	if err == nil && a.code != http.StatusOK {
-		err = fmt.Errorf("status %d: %s", a.code, a.body)
-	}
-	if err == nil {
-		err = json.Unmarshal(a.body, &got)
-	}
-	if err != nil {
-		err = fmt.Errorf("/rpc/get of %s at %s: %w", key, p.id, err)
+	if err = p.api().JSON(p.t.Context(), http.MethodPost, "/rpc/get", body, &got); err != nil {
+		err = fmt.Errorf("/rpc/get of %s at %s: %w", key, p.ID, err)
 	}
 	return got, err
 }
@@ -64,7 +57,7 @@ func (p *process) lacks(key, value string) error {
 	for _, v := range got.Values {
 		values = append(values, string(v.Data))
 	}
-	return unless(len(values) > 0 && slices.Max(values) == value && slices.Min(values) == value, "%s has %.50q of %s", p.id, values, key)
+	return unless(len(values) > 0 && slices.Max(values) == value && slices.Min(values) == value, "%s has %.50q of %s", p.ID, values, key)
 }
 
 // TestInspect checks that each owner returns its own replica over /rpc/get, and that the metrics
@@ -73,8 +66,8 @@ func TestInspect(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	put, err := nodes[0].do(http.MethodPut, "/v1/kv/cart?w=3", []byte("milk"))
-	if err != nil || put.code != http.StatusNoContent {
-		t.Fatalf("put: status %d, %v", put.code, err)
+	if err != nil || put.Status != http.StatusNoContent {
+		t.Fatalf("put: status %d, %v", put.Status, err)
 	}
 	first := nodes[0].inspect("cart")
 	if len(first.Values) != 1 || string(first.Values[0].Data) != "milk" || first.Values[0].VectorClock[first.Values[0].Dot.Actor] != 1 {
@@ -82,7 +75,7 @@ func TestInspect(t *testing.T) {
 	}
 	for _, p := range nodes[1:] {
 		if diff := cmp.Diff(first, p.inspect("cart")); diff != "" {
-			t.Errorf("%s has another replica (-n1 +%s):\n%s", p.id, p.id, diff)
+			t.Errorf("%s has another replica (-n1 +%s):\n%s", p.ID, p.ID, diff)
 		}
 	}
 	if got := nodes[0].inspect("nothing"); len(got.Values) != 0 {

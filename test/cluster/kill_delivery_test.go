@@ -17,7 +17,7 @@ func hintsOf(p *process) (keys uint64, err error) {
 	for _, pending := range s.Hints.Pending {
 		keys += pending.Keys
 	}
-	return keys, unless(s.Serving, "%s does not serve yet", p.id)
+	return keys, unless(s.Serving, "%s does not serve yet", p.ID)
 }
 
 // awaitNoHints waits until these nodes have delivered all their hints.
@@ -30,7 +30,7 @@ func awaitNoHints(t *testing.T, nodes []*process) {
 				return err
 			}
 			if left > 0 {
-				return fmt.Errorf("%s has %d", p.id, left)
+				return fmt.Errorf("%s has %d", p.ID, left)
 			}
 		}
 		return nil

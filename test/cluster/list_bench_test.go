@@ -2,15 +2,13 @@ package cluster
 
 import (
 	"bytes"
-	"encoding/json"
-	"net/http"
 	"os/exec"
 	"strconv"
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // BenchmarkListKeys measures `dynamo keys` with three nodes as processes on loopback: 200,000 keys of 100
@@ -18,10 +16,7 @@ import (
 // cpu-µs/key is the CPU time of the three nodes.
 func BenchmarkListKeys(b *testing.B) {
 	const keys = 200_000
-	program, err := binary()
-	if err != nil {
-		b.Fatal(err)
-	}
+	program := mustBinary(b)
 	workers := startThreeWorkers(b, workerSpec{Engine: "pebble", Partitions: 256})
 	for i, w := range workers {
 		w.begin(job{Op: "fill", Callers: 64, Ops: share(keys, i), ValueBytes: 100})
@@ -31,12 +26,7 @@ func BenchmarkListKeys(b *testing.B) {
 	}
 	for _, w := range workers { // a node that was busy gives background work less time for up to 40 s
 		eventually.SucceedsWithin(b, time.Minute, time.Second, "the nodes to be idle", func() error {
-			var s nodestatus.Status
-			p := process{addr: w.addr, http: client}
-			a, err := p.doWithin(b.Context(), http.MethodGet, "/v1/status", nil, nil)
-			if err == nil {
-				err = json.Unmarshal(a.body, &s)
-			}
+			s, err := testclient.At(w.addr).Status(b.Context())
 			if err != nil {
 				return err
 			}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -71,7 +72,7 @@ func (m *machines) others(i int) (out []*process) {
 // awaitStatus waits until p reports one of the given states for node i.
 func (m *machines) awaitStatus(p *process, i int, want ...string) {
 	m.t.Helper()
-	until(m.t, fmt.Sprintf("%s to consider n%d %v", p.id, i+1, want), func() error {
+	until(m.t, fmt.Sprintf("%s to consider n%d %v", p.ID, i+1, want), func() error {
 		s, err := p.status()
 		if err != nil {
 			return err
@@ -230,34 +231,34 @@ func (p *process) send(o *audit.Op, timeout time.Duration) (c version.Clock, out
 	if err != nil {
 		return c, audit.Unknown, err
 	}
-	if a.code == http.StatusNoContent {
+	if a.Status == http.StatusNoContent {
 		c, err = a.clock()
 		return c, audit.Done, err
 	}
 	var body struct {
 		Error struct{ Outcome string }
 	}
-	if err := json.Unmarshal(a.body, &body); err != nil {
+	if err := json.Unmarshal(a.Body, &body); err != nil {
 		return c, audit.Unknown, err
 	}
 	if body.Error.Outcome == "not_written" {
 		outcome = audit.NotWritten
 	}
-	return c, outcome, fmt.Errorf("status %d: %s", a.code, a.body)
+	return c, outcome, fmt.Errorf("status %d: %s", a.Status, a.Body)
 }
 
 // mustWrite writes through a node. The first attempt must succeed.
 func (c *caller) mustWrite(p *process, key string, strict bool) {
 	c.m.t.Helper()
 	if err := c.put(p, key, nil, strict, 100); err != nil {
-		c.m.t.Errorf("a write of %s through %s, strict %v: %v", key, p.id, strict, err)
+		c.m.t.Errorf("a write of %s through %s, strict %v: %v", key, p.ID, strict, err)
 	}
 }
 
 // awaitWrite writes through a node until a write succeeds.
 func (c *caller) awaitWrite(p *process, key string, strict bool) {
 	c.m.t.Helper()
-	until(c.m.t, fmt.Sprintf("a write of %s through %s, strict %v, to succeed", key, p.id, strict), func() error {
+	until(c.m.t, fmt.Sprintf("a write of %s through %s, strict %v, to succeed", key, p.ID, strict), func() error {
 		return c.put(p, key, nil, strict, 100)
 	})
 }
@@ -283,10 +284,10 @@ func (m *machines) awaitOps(operations int) {
 func (m *machines) awaitConverged() map[string][]audit.Replica {
 	m.t.Helper()
 	for _, p := range m.nodes {
-		until(m.t, p.id+" to be stable", func() error {
+		until(m.t, p.ID+" to be stable", func() error {
 			s, err := p.status()
 			if err == nil {
-				err = unsettled(&s, len(m.nodes))
+				err = testclient.Unsettled(&s, len(m.nodes))
 			}
 			if err != nil {
 				return err
@@ -304,7 +305,7 @@ func (m *machines) awaitConverged() map[string][]audit.Replica {
 				if err != nil {
 					return err
 				}
-				copies[key] = append(copies[key], audit.Replica{Node: p.id, Set: set})
+				copies[key] = append(copies[key], audit.Replica{Node: p.ID, Set: set})
 			}
 			return unless(audit.Converged(copies[key], m.owners), "the replicas are %v", copies[key])
 		})
@@ -348,8 +349,8 @@ func (p *process) copyOf(key string) (set version.Siblings, err error) {
 	if err != nil {
 		return set, err
 	}
-	if a.code != http.StatusOK {
-		return set, fmt.Errorf("status %d: %s", a.code, a.body)
+	if a.Status != http.StatusOK {
+		return set, fmt.Errorf("status %d: %s", a.Status, a.Body)
 	}
 	type dot struct {
 		Actor   string
@@ -368,7 +369,7 @@ func (p *process) copyOf(key string) (set version.Siblings, err error) {
 			Dots   []dot
 		}
 	}
-	if err := json.Unmarshal(a.body, &got); err != nil {
+	if err := json.Unmarshal(a.Body, &got); err != nil {
 		return set, err
 	}
 	var faults []error

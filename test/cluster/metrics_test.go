@@ -14,15 +14,15 @@ import (
 func (p *process) metric(series string) float64 {
 	p.t.Helper()
 	a, err := p.do(http.MethodGet, "/metrics", nil)
-	if err != nil || a.code != http.StatusOK {
-		p.t.Fatalf("/metrics of %s: status %d, %v", p.id, a.code, err)
+	if err != nil || a.Status != http.StatusOK {
+		p.t.Fatalf("/metrics of %s: status %d, %v", p.ID, a.Status, err)
 	}
-	lines := bufio.NewScanner(bytes.NewReader(a.body))
+	lines := bufio.NewScanner(bytes.NewReader(a.Body))
 	for lines.Scan() {
 		if text, ok := strings.CutPrefix(lines.Text(), series+" "); ok {
 			v, err := strconv.ParseFloat(text, 64)
 			if err != nil {
-				p.t.Fatalf("%s of %s: %v", series, p.id, err)
+				p.t.Fatalf("%s of %s: %v", series, p.ID, err)
 			}
 			return v
 		}
@@ -37,7 +37,7 @@ func atLeast(got, want float64) error {
 // awaitMetric waits until a series of the node has this value.
 func (p *process) awaitMetric(series string, want float64) {
 	p.t.Helper()
-	until(p.t, fmt.Sprintf("%s to have %s %v", p.id, series, want), func() error {
+	until(p.t, fmt.Sprintf("%s to have %s %v", p.ID, series, want), func() error {
 		got := p.metric(series)
 		return unless(got == want, "it is %v", got)
 	})
@@ -59,8 +59,8 @@ func TestMetricsOfAKilledNode(t *testing.T) {
 	const keys = 10
 	for i := range keys {
 		put, err := a.do(http.MethodPut, fmt.Sprintf("/v1/kv/key-%d?overwrite=true", i), []byte("v"))
-		if err != nil || put.code != http.StatusNoContent {
-			t.Fatalf("put: status %d, %v: %s", put.code, err, put.body)
+		if err != nil || put.Status != http.StatusNoContent {
+			t.Fatalf("put: status %d, %v: %s", put.Status, err, put.Body)
 		}
 	}
 	until(t, "hints for n3", func() error { return atLeast(sum(pending), keys) })
@@ -93,7 +93,7 @@ func TestMetricsOfAKilledNode(t *testing.T) {
 func TestMetricsOffByFlag(t *testing.T) {
 	t.Parallel()
 	p := startNode(t, "n1", nil, "--metrics-enabled=false")
-	if a, err := p.do(http.MethodGet, "/metrics", nil); err != nil || a.code != http.StatusNotFound {
-		t.Errorf("/metrics: status %d, %v", a.code, err)
+	if a, err := p.do(http.MethodGet, "/metrics", nil); err != nil || a.Status != http.StatusNotFound {
+		t.Errorf("/metrics: status %d, %v", a.Status, err)
 	}
 }

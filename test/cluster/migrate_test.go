@@ -14,25 +14,10 @@ import (
 	"testing"
 )
 
-// interrupt ends the process with a clean shutdown and checks its exit code.
-func (p *process) interrupt() {
-	p.t.Helper()
-	if err := p.cmd.Process.Signal(os.Interrupt); err != nil {
-		p.t.Fatal(err)
-	}
-	<-p.exited
-	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-		p.t.Fatalf("%s ended with code %d: %s", p.id, code, p.stderr)
-	}
-}
-
 // migrate runs `dynamo migrate` and returns its exit code and output.
 func migrate(t *testing.T, args ...string) (int, string) {
 	t.Helper()
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := mustBinary(t)
 	out, err := exec.CommandContext(t.Context(), path, append([]string{"migrate"}, args...)...).CombinedOutput()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		return exit.ExitCode(), string(out)
@@ -73,7 +58,7 @@ func (r *rolling) write(prefix string, keys, w int, a, b *process) {
 		if err == nil && code == http.StatusNoContent && i%5 == 0 {
 			var answer answer
 			answer, err = b.do(http.MethodDelete, "/v1/kv/"+key+query, nil)
-			code, body = answer.code, string(answer.body)
+			code, body = answer.Status, string(answer.Body)
 		}
 		if err == nil && code != http.StatusNoContent {
 			err = fmt.Errorf("%s: status %d: %s", key, code, body)
@@ -102,7 +87,7 @@ func (r *rolling) check(p *process) {
 			wantCode = http.StatusNotFound
 		}
 		if err == nil && (code != wantCode || want != "" && body != want) {
-			err = fmt.Errorf("%s through %s is %d %q, want %d %q", keys[i], p.id, code, body, wantCode, want)
+			err = fmt.Errorf("%s through %s is %d %q, want %d %q", keys[i], p.ID, code, body, wantCode, want)
 		}
 		return err
 	})
@@ -114,24 +99,26 @@ func (r *rolling) move(i int, engine string, meanwhile func()) {
 	r.t.Helper()
 	p, dir := r.nodes[i], r.nodes[i].data
 	if code, out := migrate(r.t, dir, "--to", engine); code != 4 || !strings.Contains(out, "in use") {
-		r.t.Errorf("the migration of %s while it runs ends with code %d: %s", p.id, code, out)
+		r.t.Errorf("the migration of %s while it runs ends with code %d: %s", p.ID, code, out)
 	}
-	p.interrupt()
+	if err := p.Stop(r.t.Context()); err != nil {
+		r.t.Fatal(err)
+	}
 	before, err := os.ReadFile(filepath.Join(dir, "identity.json"))
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	meanwhile()
 	if code, out := migrate(r.t, dir, "--to", engine); code != 0 || !strings.Contains(out, "Start the node with --engine "+engine) {
-		r.t.Fatalf("the migration of %s to %s ends with code %d: %s", p.id, engine, code, out)
+		r.t.Fatalf("the migration of %s to %s ends with code %d: %s", p.ID, engine, code, out)
 	}
-	was := p.args[slices.Index(p.args, "--engine")+1]
-	p.args[slices.Index(p.args, "--engine")+1] = engine
+	was := p.Args[slices.Index(p.Args, "--engine")+1]
+	p.Args[slices.Index(p.Args, "--engine")+1] = engine
 	after, err := os.ReadFile(filepath.Join(dir, "identity.json"))
 	format := regexp.MustCompile(`"format": \d+`) // engines have different ones
 	before, after = format.ReplaceAll(before, nil), format.ReplaceAll(after, nil)
 	if want := bytes.Replace(before, []byte(was), []byte(engine), 1); err != nil || !bytes.Equal(after, want) {
-		r.t.Errorf("the identity of %s has changed from %s to %s (%v)", p.id, before, after, err)
+		r.t.Errorf("the identity of %s has changed from %s to %s (%v)", p.ID, before, after, err)
 	}
 	p.restart()
 }

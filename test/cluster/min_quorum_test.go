@@ -29,8 +29,8 @@ func startLast(t *testing.T, size int, quorums ...string) (last *process, others
 		if err != nil {
 			return err
 		}
-		if met := a.header.Get("Dynamo-Quorum"); a.code != http.StatusNoContent || !slices.Contains(quorums, met) {
-			return fmt.Errorf("status %d, Dynamo-Quorum %q, %s", a.code, met, a.body)
+		if met := a.Header.Get("Dynamo-Quorum"); a.Status != http.StatusNoContent || !slices.Contains(quorums, met) {
+			return fmt.Errorf("status %d, Dynamo-Quorum %q, %s", a.Status, met, a.Body)
 		}
 		return nil
 	})
@@ -48,7 +48,7 @@ func startLast(t *testing.T, size int, quorums ...string) (last *process, others
 // has them. It must not stop before the others have got them.
 func TestLastNodeTakesWrites(t *testing.T) {
 	last, others := startLast(t, 3, "replicas=1; hinted=0; required=2")
-	mayStop := func() (code int, body string) { return others[0].change("/v1/may-stop", node(last.id)) }
+	mayStop := func() (code int, body string) { return others[0].change("/v1/may-stop", node(last.ID)) }
 	others[0].restart()
 	until(t, "a refusal because the writes may be on one node", func() error {
 		code, body := mayStop()
@@ -62,7 +62,7 @@ func TestLastNodeTakesWrites(t *testing.T) {
 	for _, p := range others {
 		for i := range lastKeys {
 			if err := p.lacks(lastKey(i), lastKey(i)); err != nil {
-				t.Errorf("%s may stop: %v", last.id, err)
+				t.Errorf("%s may stop: %v", last.ID, err)
 			}
 		}
 	}
@@ -88,6 +88,6 @@ func TestFirstNodeBackGetsCopies(t *testing.T) {
 		return unless(s.Serving && copies == lastKeys, "serving %v, and there are %d copies", s.Serving, copies)
 	})
 	if s, err := back.status(); err != nil || s.Hints.Records == 0 {
-		t.Errorf("%s owns all keys, so the test has tested nothing: %+v, %v", back.id, s.Hints, err)
+		t.Errorf("%s owns all keys, so the test has tested nothing: %+v, %v", back.ID, s.Hints, err)
 	}
 }

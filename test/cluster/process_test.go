@@ -1,19 +1,15 @@
 package cluster
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -21,10 +17,14 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	"github.com/dynamo-kv/dynamo/internal/version"
 	compiled "github.com/dynamo-kv/dynamo/test/program"
 )
@@ -34,6 +34,16 @@ var programs string
 
 // binary builds the program of the working tree, once for all tests, and returns its path.
 var binary = sync.OnceValues(func() (string, error) { return compiled.Build(context.Background(), programs) })
+
+// mustBinary is binary for the goroutine of a test.
+func mustBinary(tb testing.TB) string {
+	tb.Helper()
+	path, err := binary()
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return path
+}
 
 func TestMain(m *testing.M) {
 	code, err := 0, error(nil)
@@ -69,19 +79,24 @@ func runTests(m *testing.M) (code int, err error) {
 	return code, os.RemoveAll(programs)
 }
 
-// process is a running `dynamo serve`.
+// process is a node of a test. Without a Program it runs that of the working tree.
 type process struct {
-	t       *testing.T
-	id      string
-	addr    string
-	data    string // its folder
-	args    []string
-	program string                // empty: that of the working tree
-	spawn   func(*exec.Cmd) error // starts the program; nil: in the network of the test
-	http    *http.Client          // can reach the node
-	cmd     *exec.Cmd
-	stderr  *bytes.Buffer // complete when exited is closed
-	exited  chan struct{}
+	procs.Node
+	t    *testing.T
+	data string       // its folder
+	http *http.Client // can reach the node
+}
+
+// newProcess returns a node that has not started yet, and is killed at the end of the test.
+func newProcess(t *testing.T, id, data string, args ...string) *process {
+	p := &process{t: t, data: data, http: client}
+	p.ID, p.Args = id, serveArgs(id, data, args)
+	t.Cleanup(p.end)
+	return p
+}
+
+func serveArgs(id, data string, more []string) []string {
+	return append([]string{"serve", "--id", id, "--data", data}, more...)
 }
 
 // shortTest has settings for processes, unless a test chooses others: changes of the cluster take less
@@ -102,17 +117,16 @@ func serve(t *testing.T, id, listen, data string, args ...string) *process {
 			args = append(args, flag, value)
 		}
 	}
-	p := &process{t: t, id: id, data: data, args: append([]string{"serve", "--id", id, "--data", data}, args...), http: client}
+	p := newProcess(t, id, data, args...)
 	p.start(listen)
-	t.Cleanup(p.end)
 	return p
 }
 
 // end kills the process at the end of a test, and shows the output of its last run if the test has failed.
 func (p *process) end() {
-	p.kill()
-	if p.t.Failed() {
-		p.t.Logf("the output of %s:\n%s", p.id, p.stderr)
+	p.Close()
+	if p.t.Failed() && p.Process() != nil {
+		p.t.Logf("the output of %s at %s:\n%s", p.ID, p.Addr, p.Process().Stderr())
 	}
 }
 
@@ -139,7 +153,7 @@ func startNode(t *testing.T, id string, join []*process, args ...string) *proces
 	t.Helper()
 	args = slices.Clone(args)
 	for _, p := range join {
-		args = append(args, "--join", p.addr)
+		args = append(args, "--join", p.Addr)
 	}
 	return serve(t, id, ownHost()+":0", t.TempDir(), args...)
 }
@@ -166,143 +180,71 @@ func awaitSettled(nodes []*process) {
 // have got its port. Then it waits until that has ended.
 func (p *process) start(listen string) {
 	p.t.Helper()
-	until(p.t, p.id+" to listen on "+listen, func() error {
-		line := p.launch(listen)
-		_, addr, ok := strings.Cut(line, "listens on ")
-		if !ok {
-			p.kill()
-			err := fmt.Errorf("it prints %q and %s", line, p.stderr)
-			if !strings.Contains(p.stderr.String(), "address already in use") {
-				p.t.Fatalf("%s does not start: %v", p.id, err)
-			}
-			return err
+	if p.Program == "" {
+		p.Program = mustBinary(p.t)
+	}
+	until(p.t, p.ID+" to listen on "+listen, func() error {
+		err := p.Start(p.t.Context(), listen)
+		if err != nil && !strings.Contains(err.Error(), "address already in use") {
+			p.t.Fatalf("%s does not start: %v", p.ID, err)
 		}
-		if p.addr != addr { // avoids a race with clients that read it: a restart keeps the address
-			p.addr = addr
-		}
-		return nil
+		return err
 	})
 }
 
-// launch starts the process and returns its first line of output.
-func (p *process) launch(listen string) string {
+// kill kills the process with SIGKILL.
+func (p *process) kill() { p.Close() }
+
+// stop shuts the node down with SIGTERM.
+func (p *process) stop() {
 	p.t.Helper()
-	path := p.program
-	if path == "" {
-		var err error
-		if path, err = binary(); err != nil {
-			p.t.Fatal(err)
-		}
-	}
-	p.cmd = exec.Command(path, append(p.args, "--listen", listen)...) //nolint:noctx // killed at the end of the test
-	p.stderr = &bytes.Buffer{}
-	p.cmd.Stderr = p.stderr
-	stdout, err := p.cmd.StdoutPipe()
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	start := spawn
-	if p.spawn != nil {
-		start = p.spawn
-	}
-	if err := start(p.cmd); err != nil {
-		p.t.Fatal(err)
-	}
-	p.exited = make(chan struct{})
-	lines := make(chan string, 1)
-	go func() {
-		defer close(p.exited)
-		scan := bufio.NewScanner(stdout)
-		if scan.Scan() {
-			lines <- scan.Text()
-		}
-		close(lines)
-		for scan.Scan() { // otherwise the pipe would fill up
-			continue
-		}
-		_ = p.cmd.Wait()
-	}()
-	return <-lines
+	signalAll(p.t, []*process{p}, syscall.SIGTERM)
+	p.Process().Wait()
 }
 
-// kill kills the process with SIGKILL.
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill()
-	<-p.exited
+// signalAll sends a signal to processes.
+func signalAll(t *testing.T, nodes []*process, signal syscall.Signal) {
+	t.Helper()
+	for _, p := range nodes {
+		if err := p.Process().Signal(signal); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // restart starts the process again at its old address.
-func (p *process) restart() { p.start(p.addr) }
+func (p *process) restart() { p.start(p.Addr) }
 
-// statusTimeout is the timeout of a status request, after which pollers retry.
-const statusTimeout = 10 * time.Second
+// api returns a client for the node.
+func (p *process) api() testclient.Client { return testclient.Client{Addr: p.Addr, HTTP: p.http} }
 
-func (p *process) status() (s nodestatus.Status, err error) {
-	ctx, cancel := context.WithTimeout(p.t.Context(), statusTimeout)
-	defer cancel()
-	a, err := p.doWithin(ctx, http.MethodGet, "/v1/status", nil, nil)
-	if err != nil {
-		return s, err
-	}
-	return s, json.Unmarshal(a.body, &s)
-}
+func (p *process) status() (nodestatus.Status, error) { return p.api().Status(p.t.Context()) }
 
 // awaitMembers waits until the node sees a settled cluster of n members.
 func (p *process) awaitMembers(n int) {
 	p.t.Helper()
-	until(p.t, fmt.Sprintf("%s to see a settled cluster of %d members", p.id, n), func() error {
+	until(p.t, fmt.Sprintf("%s to see a settled cluster of %d members", p.ID, n), func() error {
 		s, err := p.status()
 		if err != nil {
 			return err
 		}
-		return unsettled(&s, n)
+		return testclient.Unsettled(&s, n)
 	})
-}
-
-// unsettled returns what a cluster lacks in the view of one of its nodes: it serves, all n members are
-// alive, and its layout is stable and has all of them but the spare ones.
-func unsettled(s *nodestatus.Status, n int) error {
-	if len(s.Members) != n || !s.Serving || s.UnderReplicated || s.Layout.Phase != "stable" {
-		return fmt.Errorf("it has %d members, serving %v, under-replicated %v, and its layout is %s; it waits for %q",
-			len(s.Members), s.Serving, s.UnderReplicated, s.Layout.Phase, s.WaitsFor)
-	}
-	for _, m := range s.Members {
-		if m.Status != "alive" || m.Partitions == 0 && m.State != "spare" {
-			return fmt.Errorf("%s is %s and %s, with %d partitions", m.ID, m.Status, m.State, m.Partitions)
-		}
-	}
-	return nil
 }
 
 var client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}, Timeout: 2 * patientRequest}
 
 // answer is the response to an HTTP request.
-type answer struct {
-	code   int
-	header http.Header
-	body   []byte
-}
+type answer nodehttp.Answer
 
 func (p *process) do(method, path string, body []byte) (answer, error) {
 	return p.doWithin(p.t.Context(), method, path, body, nil)
 }
 
 // doWithin is do with a context and headers.
-func (p *process) doWithin(ctx context.Context, method, path string, body []byte, header map[string]string) (a answer, err error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+p.addr+path, bytes.NewReader(body))
-	if err != nil {
-		return a, err
-	}
-	for k, v := range header {
-		req.Header[k] = []string{v} // without canonical case: see send
-	}
-	res, err := p.http.Do(req)
-	if err != nil {
-		return a, err
-	}
-	a.code, a.header = res.StatusCode, res.Header
-	a.body, err = io.ReadAll(res.Body)
-	return a, errors.Join(err, res.Body.Close())
+func (p *process) doWithin(ctx context.Context, method, path string, body []byte, header map[string]string) (answer, error) {
+	a, err := p.api().Do(ctx, method, path, body, header)
+	return answer(a), err
 }
 
 // answerGrace is how much longer a client waits than the timeout that it asks for, because a paused
@@ -318,12 +260,12 @@ func (p *process) request(timeout time.Duration, method, path string, body []byt
 
 // found returns the values and the clock in the response to a read.
 func (a *answer) found() (values [][]byte, c version.Clock, err error) {
-	switch a.code {
+	switch a.Status {
 	case http.StatusOK:
-		values = [][]byte{a.body}
+		values = [][]byte{a.Body}
 	case http.StatusMultipleChoices:
 		var body struct{ Siblings []struct{ Data []byte } }
-		if err := json.Unmarshal(a.body, &body); err != nil {
+		if err := json.Unmarshal(a.Body, &body); err != nil {
 			return nil, c, err
 		}
 		for _, s := range body.Siblings {
@@ -331,7 +273,7 @@ func (a *answer) found() (values [][]byte, c version.Clock, err error) {
 		}
 	case http.StatusNotFound:
 	default:
-		return nil, c, fmt.Errorf("status %d: %s", a.code, a.body)
+		return nil, c, fmt.Errorf("status %d: %s", a.Status, a.Body)
 	}
 	c, err = a.clock()
 	return values, c, err
@@ -339,7 +281,7 @@ func (a *answer) found() (values [][]byte, c version.Clock, err error) {
 
 // clock returns the clock in the context of a response.
 func (a *answer) clock() (version.Clock, error) {
-	token := a.header.Get("Dynamo-Context")
+	token := a.Header.Get("Dynamo-Context")
 	if token == "" {
 		return version.Clock{}, nil
 	}
@@ -349,10 +291,10 @@ func (a *answer) clock() (version.Clock, error) {
 
 func (p *process) put(key, value, query string) (int, string, error) {
 	a, err := p.do(http.MethodPut, "/v1/kv/"+url.PathEscape(key)+query, []byte(value))
-	if err != nil || a.code != http.StatusNoContent {
-		return a.code, string(a.body), err
+	if err != nil || a.Status != http.StatusNoContent {
+		return a.Status, string(a.Body), err
 	}
-	return a.code, a.header.Get("Dynamo-Context"), nil
+	return a.Status, a.Header.Get("Dynamo-Context"), nil
 }
 
 // get returns the status, the value and the context of a key. Equal siblings count as one value: see
@@ -362,16 +304,16 @@ func (p *process) get(key, query string) (int, string, string, error) {
 	if err != nil {
 		return 0, "", "", err
 	}
-	if a.code == http.StatusMultipleChoices {
+	if a.Status == http.StatusMultipleChoices {
 		values, _, err := a.found()
 		if err != nil {
 			return 0, "", "", err
 		}
 		if !slices.ContainsFunc(values, func(v []byte) bool { return !bytes.Equal(v, values[0]) }) {
-			a.code, a.body = http.StatusOK, values[0]
+			a.Status, a.Body = http.StatusOK, values[0]
 		}
 	}
-	return a.code, string(a.body), a.header.Get("Dynamo-Context"), nil
+	return a.Status, string(a.Body), a.Header.Get("Dynamo-Context"), nil
 }
 
 // each calls f for 0 to n-1 from 16 goroutines. It fails the test with the first error.
@@ -420,7 +362,7 @@ func TestThreeProcessesSurviveAKill(t *testing.T) {
 		each(t, to-from, func(i int) error {
 			code, body, _, err := p.get(key(from+i), "")
 			if err == nil && (code != http.StatusOK || body != value+strconv.Itoa(from+i)) {
-				err = fmt.Errorf("%s answers %d %q", p.id, code, body)
+				err = fmt.Errorf("%s answers %d %q", p.ID, code, body)
 			}
 			return err
 		})
@@ -430,7 +372,7 @@ func TestThreeProcessesSurviveAKill(t *testing.T) {
 		each(t, to-from, func(i int) error {
 			code, body, err := p.put(key(from+i), value+strconv.Itoa(from+i), "?overwrite=true")
 			if err == nil && code != http.StatusNoContent {
-				err = fmt.Errorf("%s answers %d %q", p.id, code, body)
+				err = fmt.Errorf("%s answers %d %q", p.ID, code, body)
 			}
 			return err
 		})

@@ -45,14 +45,14 @@ func startSecure(t *testing.T, dir string, code []string, open func(folder strin
 		}
 		args := []string{"--config", settings}
 		if i > 0 {
-			args = append(args, "--join", nodes[0].addr)
+			args = append(args, "--join", nodes[0].Addr)
 		}
 		p := serve(t, id, hosts[i]+":0", filepath.Join(dir, id), args...)
 		p.http = &http.Client{Timeout: 2 * patientRequest, Transport: &http.Transport{
 			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return client.Dial(ctx, addr) },
 		}}
 		nodes = append(nodes, p)
-		here = append([]string{fmt.Sprintf("10.0.0.%d:7171", i+1), p.addr}, here...)
+		here = append([]string{fmt.Sprintf("10.0.0.%d:7171", i+1), p.Addr}, here...)
 	}
 	return nodes, here
 }
@@ -103,7 +103,7 @@ func (m *tlsManual) renew(folder string, block int) {
 // serial returns the serial number of the certificate that the first node uses.
 func (m *tlsManual) serial() string {
 	m.t.Helper()
-	conn, err := m.alice.Dial(m.t.Context(), m.nodes[0].addr)
+	conn, err := m.alice.Dial(m.t.Context(), m.nodes[0].Addr)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -129,8 +129,8 @@ func TestSecurityManual(t *testing.T) {
 	nodes, here := startSecure(t, dir, code, func(folder string) *certs.Store {
 		return tlstest.Open(t, certs.Files{CA: filepath.Join(folder, "ca.pem")})
 	})
-	if a, err := nodes[1].do(http.MethodGet, "/v1/kv/greeting", nil); err != nil || a.code != http.StatusUnauthorized {
-		t.Errorf("a client without a secret gets %d %s, %v", a.code, a.body, err)
+	if a, err := nodes[1].do(http.MethodGet, "/v1/kv/greeting", nil); err != nil || a.Status != http.StatusUnauthorized {
+		t.Errorf("a client without a secret gets %d %s, %v", a.Status, a.Body, err)
 	}
 	secret, err := os.ReadFile(filepath.Join(dir, "ops.secret"))
 	if err != nil {
@@ -144,7 +144,7 @@ func TestSecurityManual(t *testing.T) {
 		t.Errorf("the commands of clients print %q", out)
 	}
 	for _, p := range nodes {
-		if err := filepath.WalkDir(filepath.Join(dir, p.id), func(path string, d fs.DirEntry, err error) error {
+		if err := filepath.WalkDir(filepath.Join(dir, p.ID), func(path string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() {
 				return err
 			}

@@ -22,14 +22,14 @@ func TestStoppedPeerDelaysNoRequest(t *testing.T) {
 		key, p := fmt.Sprint("key-", i), nodes[i%2]
 		code, body, err := p.put(key, value, "?overwrite=true&timeout=30s")
 		if err == nil && code != http.StatusNoContent {
-			err = fmt.Errorf("put through %s: %d %s", p.id, code, body)
+			err = fmt.Errorf("put through %s: %d %s", p.ID, code, body)
 		}
 		if err != nil {
 			return err
 		}
 		code, body, _, err = nodes[(i+1)%2].get(key, "?timeout=30s")
 		if err == nil && (code != http.StatusOK || body != value) {
-			err = fmt.Errorf("get through %s: %d %.100s", p.id, code, body)
+			err = fmt.Errorf("get through %s: %d %.100s", p.ID, code, body)
 		}
 		return err
 	})

@@ -146,7 +146,7 @@ func (o *balanced) put(key, value string) error {
 	p := o.pick()
 	code, body, err := p.put(key, value, "?overwrite=true&quorum=strict")
 	if err == nil && code != http.StatusNoContent {
-		err = fmt.Errorf("%s answers %d %s", p.id, code, body)
+		err = fmt.Errorf("%s answers %d %s", p.ID, code, body)
 	}
 	return err
 }
@@ -155,7 +155,7 @@ func (o *balanced) get(key string) (string, error) {
 	p := o.pick()
 	code, body, _, err := p.get(key, "?quorum=strict")
 	if err == nil && code != http.StatusOK {
-		err = fmt.Errorf("%s answers %d %s", p.id, code, body)
+		err = fmt.Errorf("%s answers %d %s", p.ID, code, body)
 	}
 	return body, err
 }
@@ -201,18 +201,18 @@ func (o *steadyCalls) node() (dynamov1.KVClient, error) {
 	p := o.to.pick()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	conn, ok := o.conns[p.id]
+	conn, ok := o.conns[p.ID]
 	if !ok {
 		var err error
 		options := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
 		if o.secure != nil {
 			options = append(options, grpc.WithContextDialer(o.secure.Dial))
 		}
-		if conn, err = grpc.NewClient(p.addr, options...); err != nil {
+		if conn, err = grpc.NewClient(p.Addr, options...); err != nil {
 			return nil, err
 		}
 		p.t.Cleanup(func() { _ = conn.Close() })
-		o.conns[p.id] = conn
+		o.conns[p.ID] = conn
 	}
 	return dynamov1.NewKVClient(conn), nil
 }

@@ -32,8 +32,8 @@ func (d *datacentres) beginCounting() *counting {
 // change changes a key and expects success.
 func (c *counting) change(p *process, path, body string) error {
 	a, err := p.do(http.MethodPost, path, []byte(body))
-	if err == nil && a.code != http.StatusOK {
-		err = fmt.Errorf("POST %s %s through %s: %d %s", path, body, p.id, a.code, a.body)
+	if err == nil && a.Status != http.StatusOK {
+		err = fmt.Errorf("POST %s %s through %s: %d %s", path, body, p.ID, a.Status, a.Body)
 	}
 	return err
 }
@@ -65,7 +65,7 @@ func (c *counting) run() {
 func (c *counting) check() {
 	c.t.Helper()
 	for _, p := range c.nodes {
-		until(c.t, "all increments at "+p.id, func() error {
+		until(c.t, "all increments at "+p.ID, func() error {
 			sums := c.sums(p)
 			return unless(sums == [4]int{2 * c.times, 2 * c.times, 2 * c.times, 2 * c.times}, "there are %v; want %d of each", sums, 2*c.times)
 		})
@@ -77,7 +77,7 @@ func (c *counting) check() {
 func (c *counting) sums(p *process) (sums [4]int) {
 	read := func(path string, into any) bool {
 		a, err := p.do(http.MethodGet, path, nil)
-		return err == nil && a.code == http.StatusOK && json.Unmarshal(a.body, into) == nil
+		return err == nil && a.Status == http.StatusOK && json.Unmarshal(a.Body, into) == nil
 	}
 	var counter struct{ Value int }
 	if !read("/v1/counters/visits", &counter) {

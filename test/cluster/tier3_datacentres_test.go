@@ -57,17 +57,17 @@ func newDatacentres(t *testing.T) *datacentres {
 		return d.nodes[0].refuses("/v1/layout", url.Values{"replicas": {"eu=3,us=3"}})
 	})
 	for i, p := range d.nodes {
-		until(t, fmt.Sprintf("%s to have copies only for %s", p.id, d.name(i)), func() error {
+		until(t, fmt.Sprintf("%s to have copies only for %s", p.ID, d.name(i)), func() error {
 			a, err := p.do(http.MethodGet, "/v1/layout", nil)
 			var s nodestatus.Progress
 			if err == nil {
-				err = json.Unmarshal(a.body, &s)
+				err = json.Unmarshal(a.Body, &s)
 			}
 			if err != nil {
 				return err
 			}
 			return unless(s.Datacentre == d.name(i) && len(s.Datacentres) == 2 &&
-				!slices.ContainsFunc(s.Datacentres, func(c nodestatus.Datacentre) bool { return c.Phase != "stable" || c.Replicas != 3 }), "the layout is %s", a.body)
+				!slices.ContainsFunc(s.Datacentres, func(c nodestatus.Datacentre) bool { return c.Phase != "stable" || c.Replicas != 3 }), "the layout is %s", a.Body)
 		})
 	}
 	return d
@@ -132,7 +132,7 @@ func (d *datacentres) compare(l *documentLoad, keys []string) (different []strin
 			if err != nil {
 				return err
 			}
-			copies = append(copies, audit.Replica{Node: p.id, Set: set})
+			copies = append(copies, audit.Replica{Node: p.ID, Set: set})
 		}
 		last := copies[0].Set.Versions
 		switch {
@@ -202,7 +202,7 @@ func (d *datacentres) crossings() (took latencies) {
 	for i := range max(20, int(10*dcMeasure.Seconds())) {
 		key, from, to := fmt.Sprint("crossing-", i), d.nodes[i%6], d.nodes[(i+3)%6]
 		if code, body, err := from.put(key, "v", ""); err != nil || code != http.StatusNoContent {
-			d.t.Fatalf("a put through %s: %d %s, %v", from.id, code, body, err)
+			d.t.Fatalf("a put through %s: %d %s, %v", from.ID, code, body, err)
 		}
 		began := time.Now()
 		eventually.SucceedsWithin(d.t, patience, time.Millisecond, key+" in the other datacentre", func() error {

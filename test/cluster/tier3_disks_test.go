@@ -61,7 +61,7 @@ func onSmallDisk(t *testing.T, args ...string) (m *isolated, small *process, bal
 // awaitSpace waits until the node reports this state of its storage space.
 func (p *process) awaitSpace(want string) {
 	p.t.Helper()
-	until(p.t, "the space of "+p.id+" to be "+want, func() error {
+	until(p.t, "the space of "+p.ID+" to be "+want, func() error {
 		s, err := p.status()
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func TestTier3FullDisk(t *testing.T) {
 	for i := range 300 {
 		at := m.nodes[i%len(m.nodes)]
 		if err := probe.put(at, fmt.Sprint("meanwhile-", i%20), nil, false, 1000); err != nil {
-			t.Errorf("a put through %s: %v", at.id, err)
+			t.Errorf("a put through %s: %v", at.ID, err)
 		}
 		if err := probe.read(small, fmt.Sprint("meanwhile-", i%20), false); err != nil {
 			t.Errorf("a get through the full node: %v", err)
@@ -92,15 +92,13 @@ func TestTier3FullDisk(t *testing.T) {
 	}
 	const all = "/v1/kv/all?quorum=strict&w=3&timeout=1m"
 	a, err := small.do(http.MethodPut, all, []byte("v"))
-	if err != nil || a.code != http.StatusInsufficientStorage || !strings.Contains(string(a.body), `"storage_full"`) {
-		t.Errorf("a put with W=3: %d %s, %v", a.code, a.body, err)
+	if err != nil || a.Status != http.StatusInsufficientStorage || !strings.Contains(string(a.Body), `"storage_full"`) {
+		t.Errorf("a put with W=3: %d %s, %v", a.Status, a.Body, err)
 	}
 	m.awaitOps(200)
 	for _, p := range m.nodes {
-		select {
-		case <-p.exited:
-			t.Fatalf("%s has ended with the output %s", p.id, p.stderr)
-		default:
+		if err := p.Process().Err(); err != nil {
+			t.Fatal(err)
 		}
 	}
 	m.net.must(m.net.hosts[smallHost].remove(ballast))
@@ -142,20 +140,15 @@ func testDiskRunsFull(t *testing.T, engine string, stopping []string, starting s
 		t.Helper()
 		until(t, what+" to end", func() error {
 			err := probe.put(m.nodes[0], "large", probe.last["large"], false, largeValue)
-			select {
-			case <-full.exited:
-				return nil
-			default:
-				return fmt.Errorf("it runs; the last put returns %w", err)
-			}
+			return unless(full.Process().Err() != nil, "it runs; the last put returns %v", err)
 		})
-		said := full.stderr.String()
-		if full.cmd.ProcessState.Success() || !slices.ContainsFunc(why, func(w string) bool { return strings.Contains(said, w) }) {
-			t.Errorf("%s ends with %v and the output %s", what, full.cmd.ProcessState, said)
+		code, said := full.Process().Wait(), full.Process().Stderr()
+		if code == 0 || !slices.ContainsFunc(why, func(w string) bool { return strings.Contains(said, w) }) {
+			t.Errorf("%s ends with code %d and the output %s", what, code, said)
 		}
 	}
 	ends("a node whose disk is full", stopping...)
-	full.launch(full.addr)
+	_ = full.Restart(t.Context()) // it may end before it listens
 	ends("a start on a full disk", starting)
 	m.awaitOps(200)
 	m.net.must(m.net.hosts[smallHost].remove(ballast))

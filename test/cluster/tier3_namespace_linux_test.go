@@ -193,7 +193,3 @@ func (n *namespace) remove(path string) (err error) {
 	n.do(func() { err = os.Remove(path) })
 	return err
 }
-
-// pause stops a process with SIGSTOP, and resume continues it.
-func pause(p *os.Process) error  { return p.Signal(syscall.SIGSTOP) }
-func resume(p *os.Process) error { return p.Signal(syscall.SIGCONT) }

@@ -25,6 +25,3 @@ func (*namespace) tunnel(string) (*os.File, error)        { return nil, errNotLi
 func (*namespace) mountImage(string, string, int64) error { return errNotLinux }
 func (*namespace) fill(string) error                      { return errNotLinux }
 func (*namespace) remove(string) error                    { return errNotLinux }
-
-func pause(*os.Process) error  { return errNotLinux }
-func resume(*os.Process) error { return errNotLinux }

@@ -18,6 +18,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // The names are those of the release "kv" of the chart in the namespace "db".
@@ -129,7 +132,7 @@ func (o *pods) lookup(name string) (found [][4]byte) {
 		known = o.cached
 	}
 	for _, p := range known {
-		if name == podPeers+podDomain || name == p.id+"."+podPeers+podDomain {
+		if name == podPeers+podDomain || name == p.ID+"."+podPeers+podDomain {
 			found = append(found, netip.MustParseAddr(hostAddr(p.host)).As4())
 		}
 	}
@@ -144,7 +147,7 @@ func (o *pods) pod(number int) *pod {
 	o.t.Helper()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	i := slices.IndexFunc(o.running, func(p *pod) bool { return p.id == podID(number) })
+	i := slices.IndexFunc(o.running, func(p *pod) bool { return p.ID == podID(number) })
 	if i < 0 {
 		o.t.Fatalf("%s does not run", podID(number))
 	}
@@ -162,27 +165,24 @@ func (o *pods) start(number int) {
 	args = append(args, "--gossip-interval=200ms", "--layout-delay=500ms", "--anti-entropy-interval=2s", "--partitions=64",
 		"--stop-delay=2s", "--log-level=info", "--request-timeout="+patientRequest.String())
 
-	p := &pod{probed: make(chan struct{})}
+	p := &pod{process: &process{t: o.t, http: o.http}, probed: make(chan struct{})}
+	p.ID, p.Program, p.Args = id, mustBinary(o.t), args
 	o.mu.Lock()
 	p.host = o.chooseHost(id)
-	p.process = &process{t: o.t, id: id, addr: hostAddr(p.host) + ":7171", args: args, spawn: o.net.hosts[p.host].start, http: o.http}
+	p.Addr, p.Spawn = hostAddr(p.host)+":7171", o.net.hosts[p.host].start
 	o.running = append(o.running, p)
 	o.mu.Unlock()
 
 	o.net.ip(o.net.router, "rule", "del", "to", hostAddr(p.host), "blackhole")
-	line := p.launch(":7171")
+	if err := p.Start(o.t.Context(), ":7171"); err != nil {
+		o.t.Fatal(err)
+	}
 	go o.probe(p)
 	o.t.Cleanup(func() {
 		p.ending.Store(true)
-		p.kill()
+		p.end()
 		<-p.probed
-		if o.t.Failed() {
-			o.t.Logf("%s at %s:\n%s", p.id, p.addr, p.stderr)
-		}
 	})
-	if !strings.Contains(line, "listens on") {
-		o.t.Fatalf("%s prints %q", id, line)
-	}
 }
 
 // chooseHost returns a host without a pod, and not the one that the pod had before.
@@ -218,7 +218,7 @@ func (o *pods) end(p *pod, how func()) {
 func (o *pods) probe(p *pod) {
 	defer close(p.probed)
 	defer o.setReady(p, false)
-	monitor := &process{t: o.t, addr: hostAddr(p.host) + ":9090", http: o.http}
+	monitor := &process{t: o.t, Node: procs.Node{Addr: hostAddr(p.host) + ":9090"}, http: o.http}
 	tick := time.NewTicker(probePeriod)
 	defer tick.Stop()
 	for refusals := 0; ; {
@@ -226,12 +226,12 @@ func (o *pods) probe(p *pod) {
 		if err != nil && (p.ending.Load() || o.t.Context().Err() != nil) {
 			return
 		}
-		if err != nil || live.code != http.StatusOK {
-			o.t.Errorf("%s is not alive: %d %s, %v", p.id, live.code, live.body, err)
+		if err != nil || live.Status != http.StatusOK {
+			o.t.Errorf("%s is not alive: %d %s, %v", p.ID, live.Status, live.Body, err)
 			return
 		}
 		health, err := monitor.request(patientRequest, http.MethodGet, "/health?peers=1", nil, nil)
-		if err == nil && health.code == http.StatusOK {
+		if err == nil && health.Status == http.StatusOK {
 			refusals = 0
 			o.setReady(p, true)
 		} else if refusals++; refusals == unreadyAfter {
@@ -260,10 +260,7 @@ func (o *pods) setReady(p *pod, ready bool) {
 // exec runs a command of dynamo in a pod that is ready, as 'kubectl exec statefulset/kv' does.
 func (o *pods) exec(args ...string) {
 	o.t.Helper()
-	path, err := binary()
-	if err != nil {
-		o.t.Fatal(err)
-	}
+	path := mustBinary(o.t)
 	o.mu.Lock()
 	i := slices.IndexFunc(o.running, func(p *pod) bool { return p.ready })
 	if i < 0 {
@@ -276,16 +273,17 @@ func (o *pods) exec(args ...string) {
 	defer cancel()
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, path, args...)
-	cmd.Env = append(os.Environ(), "DYNAMO_ADDR="+p.id+"."+podPeers+":7171")
+	cmd.Env = append(os.Environ(), "DYNAMO_ADDR="+p.ID+"."+podPeers+":7171")
 	cmd.Stdout, cmd.Stderr = &out, &out
 	began := time.Now()
-	if err = o.net.hosts[p.host].start(cmd); err == nil {
+	err := o.net.hosts[p.host].start(cmd)
+	if err == nil {
 		err = cmd.Wait()
 	}
 	if err != nil {
-		o.t.Fatalf("dynamo %s in %s: %v: %s", strings.Join(args, " "), p.id, err, out.Bytes())
+		o.t.Fatalf("dynamo %s in %s: %v: %s", strings.Join(args, " "), p.ID, err, out.Bytes())
 	}
-	o.t.Logf("dynamo %s in %s, %v: %s", strings.Join(args, " "), p.id, time.Since(began).Round(time.Millisecond), bytes.TrimSpace(out.Bytes()))
+	o.t.Logf("dynamo %s in %s, %v: %s", strings.Join(args, " "), p.ID, time.Since(began).Round(time.Millisecond), bytes.TrimSpace(out.Bytes()))
 }
 
 // awaitCluster waits until all pods serve as members of one cluster, each with partitions, and
@@ -294,10 +292,10 @@ func (o *pods) awaitCluster(size int) (cluster string) {
 	o.t.Helper()
 	for i := range size {
 		p := o.pod(i)
-		until(o.t, fmt.Sprintf("%s to serve in a cluster of %d", p.id, size), func() error {
+		until(o.t, fmt.Sprintf("%s to serve in a cluster of %d", p.ID, size), func() error {
 			s, err := p.status()
 			if err == nil {
-				err = unsettled(&s, size)
+				err = testclient.Unsettled(&s, size)
 			}
 			if err != nil {
 				return err
@@ -315,7 +313,7 @@ func (o *pods) awaitCluster(size int) (cluster string) {
 				cluster = s.Cluster
 			}
 			if s.Cluster != cluster {
-				o.t.Fatalf("%s is in cluster %s, and kv-0 in %s", p.id, s.Cluster, cluster)
+				o.t.Fatalf("%s is in cluster %s, and kv-0 in %s", p.ID, s.Cluster, cluster)
 			}
 			return nil
 		})
@@ -325,7 +323,7 @@ func (o *pods) awaitCluster(size int) (cluster string) {
 		defer o.mu.Unlock()
 		for _, p := range o.running {
 			if !p.ready {
-				return fmt.Errorf("%s is not ready", p.id)
+				return fmt.Errorf("%s is not ready", p.ID)
 			}
 		}
 		return nil
@@ -349,8 +347,8 @@ func (o *pods) delete(keys int) {
 	each(o.t, keys, func(i int) error {
 		p := o.service.pick()
 		a, err := p.do(http.MethodDelete, "/v1/kv/"+podKey(i)+"?overwrite=true&quorum=strict&w=3", nil)
-		if err == nil && a.code != http.StatusNoContent {
-			err = fmt.Errorf("%s answers %d %s", p.id, a.code, a.body)
+		if err == nil && a.Status != http.StatusNoContent {
+			err = fmt.Errorf("%s answers %d %s", p.ID, a.Status, a.Body)
 		}
 		return err
 	})
@@ -363,7 +361,7 @@ func (o *pods) check(deleted int, value string) {
 		p := o.service.pick()
 		code, body, _, err := p.get(podKey(i), "?quorum=strict")
 		if err == nil && (i < deleted && code != http.StatusNotFound || i >= deleted && (code != http.StatusOK || body != value+podKey(i))) {
-			err = fmt.Errorf("%s answers %d %.100s", p.id, code, body)
+			err = fmt.Errorf("%s answers %d %.100s", p.ID, code, body)
 		}
 		return err
 	})
@@ -418,7 +416,7 @@ func (o *pods) install() (cluster string) {
 	}
 	for _, number := range order[:2] {
 		p := o.pod(number)
-		until(o.t, p.id+" to hear another new node", func() error {
+		until(o.t, p.ID+" to hear another new node", func() error {
 			s, err := p.status()
 			if err != nil {
 				return err

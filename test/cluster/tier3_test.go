@@ -68,24 +68,19 @@ func (m *isolated) serve(i int, args ...string) {
 	if i > 0 {
 		args = append(args, "--join", hostAddr(0)+":7171")
 	}
-	name := fmt.Sprint("n", i+1)
-	p := &process{
-		t: m.t, id: name, spawn: m.net.hosts[i].start, http: m.http,
-		args: append([]string{"serve", "--id", name, "--data", m.dirs[i]}, args...),
-	}
+	p := newProcess(m.t, fmt.Sprint("n", i+1), m.dirs[i], args...)
+	p.Spawn, p.http = m.net.hosts[i].start, m.http
 	p.start(hostAddr(i) + ":7171")
-	m.t.Cleanup(p.end)
 	m.nodes[i] = p
 }
 
 // pause stops the process of node i until the returned function is called.
 func (m *isolated) pause(i int) (undo func()) {
 	m.t.Helper()
-	p := m.nodes[i].cmd.Process
-	m.net.must(pause(p))
+	m.net.must(m.nodes[i].Suspend())
 	return func() {
 		m.t.Helper()
-		m.net.must(resume(p))
+		m.net.must(m.nodes[i].Resume())
 	}
 }
 

@@ -47,7 +47,7 @@ func startUncertified(t *testing.T, http *http.Client, secure func(name string) 
 	for i := range 3 {
 		id, args := fmt.Sprint("n", i+1), []string(nil)
 		if i > 0 {
-			args = []string{"--join", c.nodes[0].addr}
+			args = []string{"--join", c.nodes[0].Addr}
 		}
 		p := serve(t, id, "127.0.0.1:0", t.TempDir(), append(args, secure(id)...)...) // the certificates are for this address
 		p.http = http
@@ -63,7 +63,7 @@ func (c *certified) restartAll(secure func(name string) []string) {
 	c.t.Helper()
 	for i, p := range c.nodes {
 		p.awaitMayStop(c.nodes[(i+1)%len(c.nodes)])
-		c.restart(i, secure(p.id)...)
+		c.restart(i, secure(p.ID)...)
 	}
 }
 
@@ -74,7 +74,7 @@ func (c *certified) restart(i int, more ...string) {
 	p := c.nodes[i]
 	c.to.use(c.others(i)...)
 	p.stop()
-	p.args = append(p.args, more...)
+	p.Args = append(p.Args, more...)
 	p.restart()
 	p.awaitMembers(len(c.nodes))
 	c.to.use(c.nodes...)
@@ -127,8 +127,8 @@ func TestMoveToNodeCertificatesFromTLS(t *testing.T) {
 	c := startUncertified(t, eitherClient(t, a), func(name string) []string { return flags(files(name)) })
 	load := startSteady(t, *changeRate, c.to)
 	for _, p := range c.nodes {
-		a.Node(p.id)
-		until(t, p.id+" to use its new certificate", func() error { return unless(p.names(t, a) != "", "it uses the old one") })
+		a.Node(p.ID)
+		until(t, p.ID+" to use its new certificate", func() error { return unless(p.names(t, a) != "", "it uses the old one") })
 	}
 	c.restartAll(func(string) []string { return []string{"--node-certificates"} })
 	load.awaitRequests(50)
@@ -139,7 +139,7 @@ func TestMoveToNodeCertificatesFromTLS(t *testing.T) {
 // names returns the URI names in the certificate of the node.
 func (p *process) names(t *testing.T, a *tlstest.Authority) string {
 	t.Helper()
-	conn, err := tlstest.Open(t, a.Client("bob")).Dial(t.Context(), p.addr)
+	conn, err := tlstest.Open(t, a.Client("bob")).Dial(t.Context(), p.Addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,11 +155,11 @@ func (p *process) names(t *testing.T, a *tlstest.Authority) string {
 func (c *certified) wantNodeCertificates() {
 	c.t.Helper()
 	for _, p := range c.nodes {
-		if a, err := p.do(http.MethodPost, "/rpc/get", []byte(`{"key":"k"}`)); err != nil || a.code != http.StatusForbidden {
-			c.t.Errorf("%s answers a client at /rpc/get with %d %s, %v", p.id, a.code, a.body, err)
+		if a, err := p.do(http.MethodPost, "/rpc/get", []byte(`{"key":"k"}`)); err != nil || a.Status != http.StatusForbidden {
+			c.t.Errorf("%s answers a client at /rpc/get with %d %s, %v", p.ID, a.Status, a.Body, err)
 		}
-		if a, err := client.Get("http://" + p.addr + "/health"); err == nil { //nolint:noctx // the client has a timeout
-			c.t.Errorf("%s answers without TLS: %s", p.id, a.Status)
+		if a, err := client.Get("http://" + p.Addr + "/health"); err == nil { //nolint:noctx // the client has a timeout
+			c.t.Errorf("%s answers without TLS: %s", p.ID, a.Status)
 			_ = a.Body.Close()
 		}
 	}
@@ -178,7 +178,7 @@ func TestRenewCertificates(t *testing.T) {
 	if cfg.Dial, err = (remote.TLSFiles{CA: files.CA, Cert: files.Cert, Key: files.Key}).Dialer(); err != nil {
 		t.Fatal(err)
 	}
-	goClient, err := remote.New(t.Context(), []string{c.nodes[0].addr}, cfg)
+	goClient, err := remote.New(t.Context(), []string{c.nodes[0].Addr}, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,9 +187,9 @@ func TestRenewCertificates(t *testing.T) {
 	for range 2 {
 		for _, p := range c.nodes {
 			before := p.serial(a)
-			a.Node(p.id)
+			a.Node(p.ID)
 			a.Client("alice")
-			until(t, p.id+" to use its new certificate", func() error {
+			until(t, p.ID+" to use its new certificate", func() error {
 				c.nodes[0].http.CloseIdleConnections()
 				return unless(p.serial(a) != before, "it uses the old one")
 			})
@@ -199,7 +199,7 @@ func TestRenewCertificates(t *testing.T) {
 	load.end()
 	for _, p := range c.nodes {
 		if s, err := p.status(); err != nil || s.TLS.Fault != "" || s.TLS.Until.IsZero() {
-			t.Errorf("the status of %s is %+v, %v", p.id, s.TLS, err)
+			t.Errorf("the status of %s is %+v, %v", p.ID, s.TLS, err)
 		}
 	}
 }
@@ -207,7 +207,7 @@ func TestRenewCertificates(t *testing.T) {
 // serial returns the serial number of the certificate that the node uses for a new connection.
 func (p *process) serial(a *tlstest.Authority) string {
 	p.t.Helper()
-	conn, err := tlstest.Open(p.t, a.Client("bob")).Dial(p.t.Context(), p.addr)
+	conn, err := tlstest.Open(p.t, a.Client("bob")).Dial(p.t.Context(), p.Addr)
 	if err != nil {
 		p.t.Fatal(err)
 	}

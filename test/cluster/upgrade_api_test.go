@@ -81,14 +81,14 @@ func httpRequest(c command) (method, path, body string) {
 
 // outcome returns the outcome of a write from its answer.
 func (a *answer) outcome() (audit.Outcome, error) {
-	if a.code == http.StatusOK || a.code == http.StatusNoContent {
+	if a.Status == http.StatusOK || a.Status == http.StatusNoContent {
 		return audit.Done, nil
 	}
 	var body struct {
 		Error struct{ Code, Outcome string }
 	}
-	err := fmt.Errorf("status %d: %s", a.code, a.body)
-	if json.Unmarshal(a.body, &body) != nil || !slices.Contains(excused, body.Error.Code) {
+	err := fmt.Errorf("status %d: %s", a.Status, a.Body)
+	if json.Unmarshal(a.Body, &body) != nil || !slices.Contains(excused, body.Error.Code) {
 		err = fmt.Errorf("%w: %w", errUnexpected, err)
 	}
 	if body.Error.Outcome == "not_written" {
@@ -107,7 +107,7 @@ func outcomeOf(err error) audit.Outcome {
 
 func (o httpAPI) read(typ keyType, key string) (content, error) {
 	a, err := o.pick().request(apiTimeout, http.MethodGet, "/v1/"+string(typ)+"/"+url.PathEscape(key), nil, nil)
-	if err != nil || a.code == http.StatusNotFound {
+	if err != nil || a.Status == http.StatusNotFound {
 		return nil, err
 	}
 	var body struct {
@@ -119,13 +119,13 @@ func (o httpAPI) read(typ keyType, key string) (content, error) {
 			Timestamp time.Time
 		}
 	}
-	if a.code == http.StatusOK && typ == isValue {
-		return content{"": string(a.body)}, nil
+	if a.Status == http.StatusOK && typ == isValue {
+		return content{"": string(a.Body)}, nil
 	}
-	if a.code != http.StatusOK && a.code != http.StatusMultipleChoices {
-		return nil, fmt.Errorf("status %d: %s", a.code, a.body)
+	if a.Status != http.StatusOK && a.Status != http.StatusMultipleChoices {
+		return nil, fmt.Errorf("status %d: %s", a.Status, a.Body)
 	}
-	if err := json.Unmarshal(a.body, &body); err != nil {
+	if err := json.Unmarshal(a.Body, &body); err != nil {
 		return nil, err
 	}
 	switch typ {

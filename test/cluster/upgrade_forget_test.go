@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"testing"
@@ -28,23 +27,19 @@ func TestUpgradeForgets(t *testing.T) {
 		if err := u.store(p, key(i), []byte("v")); err != nil {
 			return err
 		}
-		return u.retry("a delete through "+p.id, func() error {
+		return u.retry("a delete through "+p.ID, func() error {
 			a, err := p.do(http.MethodDelete, "/v1/kv/"+key(i)+"?overwrite=true&w=3&quorum=strict&timeout=1m", nil)
-			if err == nil && a.code != http.StatusNoContent {
-				err = fmt.Errorf("status %d: %s", a.code, a.body)
+			if err == nil && a.Status != http.StatusNoContent {
+				err = fmt.Errorf("status %d: %s", a.Status, a.Body)
 			}
 			return err
 		})
 	})
 	for _, p := range u.all { // the first owner of a key starts the forgetting
-		u.until(p.id+" to forget keys", func() error {
-			a, err := p.do(http.MethodGet, "/v1/status", nil)
-			if err != nil {
-				return err
-			}
-			var s struct{ Forgetting struct{ Reaped, Waiting int } }
-			if err = json.Unmarshal(a.body, &s); err == nil && (s.Forgetting.Reaped == 0 || s.Forgetting.Waiting > 0) {
-				err = fmt.Errorf("the status is %s", a.body)
+		u.until(p.ID+" to forget keys", func() error {
+			s, err := p.status()
+			if err == nil && (s.Forgetting.Reaped == 0 || s.Forgetting.Waiting > 0) {
+				err = fmt.Errorf("the status is %+v", s)
 			}
 			return err
 		})
@@ -55,7 +50,7 @@ func TestUpgradeForgets(t *testing.T) {
 // awaitForgotten waits until no node has a version of the key, not even a tombstone.
 func (u *upgrade) awaitForgotten(key string) error {
 	for _, p := range u.all {
-		if err := u.retry(p.id+" to forget "+key, func() error {
+		if err := u.retry(p.ID+" to forget "+key, func() error {
 			set, err := p.copyOf(key)
 			if err == nil && !set.IsEmpty() {
 				err = fmt.Errorf("the replica is %v", set)

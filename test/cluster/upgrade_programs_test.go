@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/test/compat/released"
+	compiled "github.com/dynamo-kv/dynamo/test/program"
 )
 
 // program is a program of dynamo.
@@ -93,11 +93,6 @@ func forgetful(source, release string) (program, error) {
 	if err := os.WriteFile(path+".json", overlay, 0o600); err != nil {
 		return program{}, err
 	}
-	build := exec.CommandContext(context.Background(), "go", "build", "-overlay", path+".json", "-o", path, "./cmd/dynamo")
-	build.Dir = source
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return program{}, fmt.Errorf("building %s: %w\n%s", path, err, out)
-	}
-	return program{release, path}, nil
+	_, err = compiled.Go(context.Background(), source, "build", "-overlay", path+".json", "-o", path, "./cmd/dynamo")
+	return program{release, path}, err
 }

@@ -105,7 +105,7 @@ func (o *redisAPI) do(args ...string) (reply []string, err error) {
 func (o *redisAPI) connect() error {
 	ctx, cancel := context.WithTimeout(context.Background(), apiTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", o.pick().addr)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", o.pick().Addr)
 	if err != nil {
 		return err
 	}

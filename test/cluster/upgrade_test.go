@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -14,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // `make upgrade` runs tests of clusters with nodes of older releases and of the working tree.
@@ -24,16 +23,11 @@ import (
 type upgrade struct {
 	*machines
 	all     []*process // all nodes in the order of their first start
-	running []running  // the current processes of the same nodes
+	running []string   // the release of each of them, or how it has ended
 	weights map[int]string
 	args    []string
 	events  []event  // starts and ends of nodes
 	writers *writers // nil if the release does not know what they use
-}
-
-type running struct {
-	*released.Node
-	release string
 }
 
 // upgradeEngines are the storage engines of the nodes, so that the test covers the data formats
@@ -72,32 +66,30 @@ func newUpgrade(t *testing.T, nodes int, p program, args ...string) *upgrade {
 // start starts a node with a program, for the first time or at its old address.
 func (u *upgrade) start(i int, run program) {
 	u.t.Helper()
-	id, listen := fmt.Sprint("n", i+1), fmt.Sprintf("127.0.0.%d:0", i+1) // each node has its own address, as on separate machines
-	if i < len(u.all) {
-		listen = u.all[i].addr
-	}
-	args := append(slices.Clone(u.args), "--data", u.dirs[i], "--engine", upgradeEngines[i], "--listen", listen)
+	id := fmt.Sprint("n", i+1)
+	args := append(slices.Clone(u.args), "--engine", upgradeEngines[i])
 	if i == 1 {
 		args = append(args, "--transport", "http") // nodes can have different transports
 	}
 	if w := u.weights[i]; w != "" {
 		args = append(args, "--weight", w)
 	}
-	for n, p := range u.all {
+	for n, other := range u.all {
 		if n != i {
-			args = append(args, "--join", p.addr)
+			args = append(args, "--join", other.Addr)
 		}
 	}
-	n, err := released.Serve(run.path, id, args...)
-	if err != nil {
-		u.t.Fatalf("%s does not start with the program %s in a cluster of %s: %v", id, run.release, u.mix(), err)
+	if i < len(u.all) {
+		p := u.all[i]
+		p.Program, p.Args = run.path, serveArgs(id, p.data, args)
+		p.restart()
+	} else {
+		p := newProcess(u.t, id, u.dirs[i], args...)
+		p.Program = run.path
+		p.start(fmt.Sprintf("127.0.0.%d:0", i+1)) // each node has its own address, as on separate machines
+		u.all, u.running = append(u.all, p), append(u.running, "")
 	}
-	u.t.Cleanup(n.Kill)
-	if i == len(u.all) {
-		u.all = append(u.all, &process{t: u.t, id: id, addr: n.Addr, http: client})
-		u.running = append(u.running, running{})
-	}
-	u.running[i] = running{n, run.release}
+	u.running[i] = run.release
 	if u.writers != nil {
 		u.writers.forgetChanges()
 	}
@@ -107,24 +99,24 @@ func (u *upgrade) start(i int, run program) {
 // end stops or kills a node.
 func (u *upgrade) end(i int, kill bool) {
 	u.t.Helper()
-	id := u.running[i].ID
+	p := u.all[i]
 	if kill {
-		u.running[i].Kill()
-		u.running[i].release = "killed"
+		p.kill()
+		u.running[i] = "killed"
 	} else {
-		if err := u.running[i].Stop(); err != nil {
+		if err := p.Stop(u.t.Context()); err != nil {
 			u.t.Fatalf("with %s: %v", u.mix(), err)
 		}
-		u.running[i].release = "stopped"
+		u.running[i] = "stopped"
 	}
-	u.note(id + " has ended")
+	u.note(p.ID + " has ended")
 }
 
 // mix lists the release of each node, for messages.
 func (u *upgrade) mix() string {
 	var each []string
-	for _, r := range u.running {
-		each = append(each, fmt.Sprint(r.ID, " ", r.release))
+	for i, release := range u.running {
+		each = append(each, fmt.Sprintf("n%d %s", i+1, release))
 	}
 	return strings.Join(each, ", ")
 }
@@ -165,37 +157,19 @@ func (u *upgrade) until(what string, step func() error) {
 	}
 }
 
-// upgradeStatus has the fields of /v1/status that all releases have.
-type upgradeStatus struct {
-	released.Status
-	Members []struct {
-		ID, Status, Breaker string
-		Partitions          int
-	} `json:"members"`
-}
-
-// status returns the status of a node.
-func (u *upgrade) status(p *process) (s upgradeStatus, err error) {
-	a, err := p.do(http.MethodGet, "/v1/status", nil)
-	if err != nil {
-		return s, err
-	}
-	return s, json.Unmarshal(a.body, &s)
-}
-
 // awaitStable waits until every node considers all members alive with closed breakers, and each of them
 // has partitions in a stable layout.
 func (u *upgrade) awaitStable() {
 	u.t.Helper()
 	for _, p := range u.all {
-		u.until(p.id+" to see a stable cluster", func() error {
-			s, err := u.status(p)
+		u.until(p.ID+" to see a stable cluster", func() error {
+			s, err := p.status()
 			if err != nil {
 				return err
 			}
-			stable := s.Serving && len(s.Members) == len(u.all) && s.Layout.Phase == "stable" && s.Leftovers == 0
+			stable := testclient.Unsettled(&s, len(u.all)) == nil && s.UnownedPartitions == 0
 			for _, m := range s.Members {
-				stable = stable && m.Status == "alive" && (m.Breaker == "" || m.Breaker == "closed") && m.Partitions > 0
+				stable = stable && (m.Breaker == "" || m.Breaker == "closed")
 			}
 			if !stable {
 				return fmt.Errorf("the status is %+v", s)
@@ -207,12 +181,12 @@ func (u *upgrade) awaitStable() {
 
 // partitions returns how many partitions a node has.
 func (u *upgrade) partitions(i int) int {
-	s, err := u.status(u.all[i])
+	s, err := u.all[i].status()
 	if err != nil {
 		return 0
 	}
 	for _, m := range s.Members {
-		if m.ID == u.all[i].id {
+		if m.ID == u.all[i].ID {
 			return m.Partitions
 		}
 	}
@@ -238,7 +212,7 @@ func (u *upgrade) replaceHeavier(i int, p program) {
 	before := u.partitions(i)
 	u.weights[i] = "2"
 	u.replace(i, p, false)
-	u.until(u.all[i].id+" to get more partitions", func() error {
+	u.until(u.all[i].ID+" to get more partitions", func() error {
 		if now := u.partitions(i); now <= before {
 			return fmt.Errorf("it has %d, and had %d", now, before)
 		}
@@ -274,11 +248,7 @@ const typedFormat = 6
 func (u *upgrade) format(p *process) int {
 	u.t.Helper()
 	var hello struct{ Format int }
-	a, err := p.do(http.MethodGet, "/rpc/hello", nil)
-	if err == nil {
-		err = json.Unmarshal(a.body, &hello)
-	}
-	if err != nil {
+	if err := p.api().JSON(u.t.Context(), http.MethodGet, "/rpc/hello", nil, &hello); err != nil {
 		u.t.Fatal(err)
 	}
 	return hello.Format
@@ -295,7 +265,7 @@ func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 	if format := u.format(u.all[0]); format >= typedFormat {
 		u.startWriters()
 	} else {
-		t.Logf("nodes of %s read messages of format %d, so clients only use plain values", u.running[0].release, format)
+		t.Logf("nodes of %s read messages of format %d, so clients only use plain values", u.running[0], format)
 	}
 	u.whileClientsWork(func() {
 		u.awaitOps(200)

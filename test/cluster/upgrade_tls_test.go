@@ -26,18 +26,16 @@ func TestUpgradeToNodeCertificates(t *testing.T) {
 			c, http := &certified{t: t, to: new(balanced)}, eitherClient(t, a)
 			for i := range 3 {
 				id := fmt.Sprint("n", i+1)
-				p := &process{t: t, id: id, program: first.path, http: http, args: []string{
-					"serve", "--id", id, "--data", filepath.Join(dir, id), "--gossip-interval", "200ms", "--layout-delay", "200ms", "--partitions", "64",
-					"--request-timeout", patientRequest.String(), "--peer-timeout", patientPeer.String(),
-				}}
+				p := newProcess(t, id, filepath.Join(dir, id), "--gossip-interval", "200ms", "--layout-delay", "200ms", "--partitions", "64",
+					"--request-timeout", patientRequest.String(), "--peer-timeout", patientPeer.String())
+				p.Program, p.http = first.path, http
 				if secure {
-					p.args = append(p.args, flags(a.Unnamed(id))...)
+					p.Args = append(p.Args, flags(a.Unnamed(id))...)
 				}
 				if i > 0 {
-					p.args = append(p.args, "--join", c.nodes[0].addr)
+					p.Args = append(p.Args, "--join", c.nodes[0].Addr)
 				}
 				p.start("127.0.0.1:0")
-				t.Cleanup(p.kill)
 				c.nodes = append(c.nodes, p)
 			}
 			for _, p := range c.nodes {
@@ -48,14 +46,14 @@ func TestUpgradeToNodeCertificates(t *testing.T) {
 			load := startSteady(t, *changeRate, clients)
 			for i, p := range c.nodes {
 				clients.leave(c.others(i))
-				p.program = ""
-				if more := flags(a.Node(p.id)); secure {
+				p.Program = ""
+				if more := flags(a.Node(p.ID)); secure {
 					c.restart(i, more...)
 				} else {
 					c.restart(i, append(more, "--node-certificates", "--tls-optional")...)
 				}
 				for _, other := range c.nodes {
-					until(t, other.id+" to be ready for the next restart", func() error {
+					until(t, other.ID+" to be ready for the next restart", func() error {
 						s, err := other.status()
 						healthy := len(s.Hints.Pending) == 0
 						for _, m := range s.Members {
@@ -99,8 +97,8 @@ func (o *careful) put(key, value string) error {
 	p := o.to.pick()
 	header := map[string]string{"Dynamo-Context": seen.(string)}
 	a, err := p.doWithin(p.t.Context(), http.MethodPut, "/v1/kv/"+url.PathEscape(key)+"?quorum=strict", []byte(value), header)
-	if err == nil && a.code != http.StatusNoContent {
-		err = fmt.Errorf("%s answers %d %s", p.id, a.code, a.body)
+	if err == nil && a.Status != http.StatusNoContent {
+		err = fmt.Errorf("%s answers %d %s", p.ID, a.Status, a.Body)
 	}
 	return err
 }
@@ -111,7 +109,7 @@ func (o *careful) get(key string) (string, error) {
 	p := o.to.pick()
 	code, body, seen, err := p.get(key, "?quorum=strict")
 	if err == nil && code != http.StatusOK {
-		err = fmt.Errorf("%s answers %d %s", p.id, code, body)
+		err = fmt.Errorf("%s answers %d %s", p.ID, code, body)
 	}
 	o.contexts.Store(key, seen)
 	return body, err

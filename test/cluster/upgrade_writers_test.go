@@ -48,7 +48,7 @@ func (u *upgrade) startWriters() {
 	cfg.Timeout, cfg.AttemptTimeout = apiTimeout, apiTimeout // changePause does not allow for a second attempt beside the first
 	var addrs []string
 	for _, p := range u.nodes {
-		addrs = append(addrs, p.addr)
+		addrs = append(addrs, p.Addr)
 	}
 	shared, err := remote.New(u.t.Context(), addrs, cfg)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/procs"
 	"github.com/dynamo-kv/dynamo/test/compat/released"
 )
 
@@ -24,14 +25,14 @@ func testBackup(t *testing.T, release, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := released.StartCluster(t.Context(), program(t), t.TempDir(), "127.0.0.1:0", "--engine", "memory")
-	if err != nil {
+	c := released.NewCluster(program(t), t.TempDir(), "--engine", "memory")
+	defer c.Close()
+	if err := released.Start(t.Context(), c, procs.AnyPort); err != nil {
 		t.Fatal(err)
 	}
-	defer c.Kill()
 	run := func(args ...string) (result struct{ Written, Present int }) {
 		t.Helper()
-		out, err := released.Run(t.Context(), c.Program, nil, args...)
+		out, err := released.Run(t.Context(), program(t), args...)
 		if err == nil {
 			err = json.Unmarshal([]byte(out), &result)
 		}
@@ -42,11 +43,11 @@ func testBackup(t *testing.T, release, dir string) {
 	}
 	full, later, streamed := filepath.Join(dir, released.FullBackup), filepath.Join(dir, released.LaterBackup), filepath.Join(dir, released.StreamedBackup)
 	run("backup", "--check", full, later, "--json")
-	written := run("restore", full, later, "--addr", c.Nodes[0].Addr, "--json").Written
+	written := run("restore", full, later, "--addr", c[0].Addr, "--json").Written
 	exist := 0
 	for i := range keys {
 		k := &keys[i]
-		now, err := released.Read(t.Context(), c.Nodes[i%len(c.Nodes)].Addr, k.Type, string(k.Key))
+		now, err := released.Read(t.Context(), c[i%len(c)].Addr, k.Type, string(k.Key))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +61,7 @@ func testBackup(t *testing.T, release, dir string) {
 	if written != exist {
 		t.Errorf("release %s, backup: %d keys were restored; %d had values", release, written, exist)
 	}
-	if again := run("restore", streamed, "--addr", c.Nodes[0].Addr, "--json"); again.Written != 0 || again.Present != exist {
+	if again := run("restore", streamed, "--addr", c[0].Addr, "--json"); again.Written != 0 || again.Present != exist {
 		t.Errorf("release %s, backup: the one from standard output has other values: %+v", release, again)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/doctor"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	"github.com/dynamo-kv/dynamo/internal/version"
 	"github.com/dynamo-kv/dynamo/test/compat/released"
 )
@@ -114,9 +115,9 @@ func (s *openedStore) test() {
 	for i, n := range s.nodes {
 		compares := s.store.Datacentres != nil && i < 2 // with n3, which waits for it
 		s.await(n.ID()+" to see a stable cluster without hints", func() bool {
-			status, err := released.StatusOf(s.t.Context(), n.Addr())
-			compared := status.AntiEntropy.Since != nil && status.AntiEntropy.Since.After(returned)
-			return err == nil && status.Stable(len(s.nodes)) && (compared || !compares)
+			status, err := testclient.At(n.Addr()).Status(s.t.Context())
+			compared := status.AntiEntropy.Since.After(returned)
+			return err == nil && released.Stable(&status, len(s.nodes)) && (compared || !compares)
 		})
 	}
 	for i := range s.keys {
@@ -159,7 +160,12 @@ func (s *openedStore) fatal(err error) {
 
 func (s *openedStore) await(what string, ok func() bool) {
 	s.t.Helper()
-	s.fatal(released.Await(s.t.Context(), what, ok))
+	s.fatal(released.Await(s.t.Context(), what, func() error {
+		if !ok() {
+			return errors.New("it is not so yet")
+		}
+		return nil
+	}))
 }
 
 // keyFile returns the path of the file with the keys of encrypted data, if the data is encrypted.
@@ -374,7 +380,7 @@ func (s *openedStore) change(i int, k *released.Key) {
 	case k.Type == released.Value:
 		what = "a put with the old context"
 		want.Values, want.Expires = [][]byte{[]byte("new")}, ""
-		_, err = released.Write(s.t.Context(), at, key, []byte("new"), k.Context)
+		_, err = released.Put(s.t.Context(), at, key, []byte("new"), k.Context)
 	case i%3 == 0:
 		what = "a delete with the old context"
 		want = released.Content{Type: k.Type}

@@ -23,7 +23,7 @@ func TestUsers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		now, err := released.Access(t.Context(), program(t), dataOf(release, "users"))
+		now, err := released.Access(t.Context(), program(t), dataOf(release, "users"), t.TempDir())
 		if err != nil {
 			t.Fatalf("release %s, users: %v", release, err)
 		}

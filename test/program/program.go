@@ -1,4 +1,4 @@
-// Package program builds cmd/dynamo for tests that run it as a process.
+// Package program builds cmd/dynamo for tests that run it as a process, and runs commands for them.
 package program
 
 import (
@@ -31,7 +31,8 @@ func Build(ctx context.Context, folder string) (program string, err error) {
 	program = filepath.Join(folder, "dynamo")
 	// The flags are those of the environment, so that the build finds the packages that `go test`
 	// has compiled. Without the state of the repository, the program depends on the files alone.
-	_, err = run(ctx, ".", "build", "-buildvcs=false", "-o", program, path)
+	// Without the tables for debuggers, it is linked much faster.
+	_, err = Go(ctx, ".", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, path)
 	return program, err
 }
 
@@ -39,7 +40,7 @@ func Build(ctx context.Context, folder string) (program string, err error) {
 // view of a folder of that module.
 func sources(ctx context.Context, folder, program string) (files []string, err error) {
 	const fields = "Dir,Module,GoFiles,SFiles,HFiles,EmbedFiles"
-	out, err := run(ctx, folder, "list", "-deps", "-json="+fields, program)
+	out, err := Go(ctx, folder, "list", "-deps", "-json="+fields, program)
 	if err != nil {
 		return nil, err
 	}
@@ -81,16 +82,26 @@ func note(files []string) error {
 	return nil
 }
 
-// run runs the go command in a folder and returns its output.
-func run(ctx context.Context, folder string, args ...string) (string, error) {
+// Go runs the go command in a folder and returns its output.
+func Go(ctx context.Context, folder string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = folder
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // as in a release
+	return Output(cmd)
+}
+
+// Git runs git and returns its output.
+func Git(ctx context.Context, args ...string) (string, error) {
+	return Output(exec.CommandContext(ctx, "git", args...))
+}
+
+// Output runs a command and returns its standard output. An error has its standard error.
+func Output(cmd *exec.Cmd) (string, error) {
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, stderr.String())
+		err = fmt.Errorf("%s: %w\n%s", cmd, err, stderr.String())
 	}
-	return string(out), nil
+	return string(out), err
 }

@@ -6,8 +6,9 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/test/program"
 )
 
 func main() {
@@ -40,11 +41,11 @@ func run(ctx context.Context, args []string) error {
 // changes returns the files that differ between a commit and the working tree, without Go files in
 // which only comments differ.
 func changes(ctx context.Context, commit string) (files []string, err error) {
-	all, err := git(ctx, "diff", "--name-only", "--no-renames", "-z", commit)
+	all, err := program.Git(ctx, "diff", "--name-only", "--no-renames", "-z", commit)
 	if err != nil {
 		return nil, err
 	}
-	untracked, err := git(ctx, "ls-files", "--others", "--exclude-standard", "-z")
+	untracked, err := program.Git(ctx, "ls-files", "--others", "--exclude-standard", "-z")
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +54,7 @@ func changes(ctx context.Context, commit string) (files []string, err error) {
 			continue
 		}
 		if strings.HasSuffix(name, ".go") {
-			older, errOlder := git(ctx, "show", commit+":"+name)
+			older, errOlder := program.Git(ctx, "show", commit+":"+name)
 			newer, errNewer := os.ReadFile(name)
 			if errOlder == nil && errNewer == nil && sameCode([]byte(older), newer) {
 				continue
@@ -62,16 +63,4 @@ func changes(ctx context.Context, commit string) (files []string, err error) {
 		files = append(files, name)
 	}
 	return files, nil
-}
-
-// git runs git and returns its output.
-func git(ctx context.Context, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, "git", args...)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("git %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(stderr.String()))
-	}
-	return string(out), nil
 }

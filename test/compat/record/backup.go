@@ -7,44 +7,36 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/procs"
 	"github.com/dynamo-kv/dynamo/test/compat/released"
 )
 
 // recordBackup records a backup, a later one that is based on it, and a third one with all data that
 // was written to standard output. The first has neither sets nor maps, so it has the older format.
-func recordBackup(ctx context.Context, program, archive string) error {
-	nodes, err := os.MkdirTemp("", "backup")
-	if err != nil {
+func recordBackup(ctx context.Context, program, folder, archive string) error {
+	c := &recording{ctx: ctx, nodes: released.NewCluster(program, folder, "--engine", "memory")}
+	defer c.nodes.Close()
+	files := filepath.Join(folder, "files")
+	if err := errors.Join(os.Mkdir(files, 0o700), released.Start(ctx, c.nodes, procs.AnyPort)); err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(nodes) }()
-	cluster, err := released.StartCluster(ctx, program, nodes, "127.0.0.1:0", "--engine", "memory")
-	if err != nil {
-		return err
-	}
-	defer cluster.Kill()
-	files := filepath.Join(nodes, "files")
-	if err := os.Mkdir(files, 0o700); err != nil {
-		return err
-	}
-	c := &recording{Cluster: cluster, ctx: ctx}
 	full, later := filepath.Join(files, released.FullBackup), filepath.Join(files, released.LaterBackup)
 	c.addStrangeKeys()
-	if err := errors.Join(c.place(valueKinds()), c.write(first, c.Nodes), c.backup(full)); err != nil {
+	if err := errors.Join(c.place(valueKinds()), c.write(first, c.nodes), c.backup(full)); err != nil {
 		return err
 	}
 	if err := c.place(slices.Concat(counterKinds(), setKinds(), mapKinds())); err != nil {
 		return err
 	}
 	for _, round := range []int{second, withoutN3} { // n3 is up, too
-		if err := c.write(round, c.Nodes); err != nil {
+		if err := c.write(round, c.nodes); err != nil {
 			return err
 		}
 	}
 	if err := c.backup(later, "--since", full); err != nil {
 		return err
 	}
-	stream, err := released.Run(ctx, program, nil, "backup", "-", "--addr", c.Nodes[0].Addr)
+	stream, err := released.Run(ctx, program, "backup", "-", "--addr", c.nodes[0].Addr)
 	if err != nil {
 		return err
 	}
@@ -53,7 +45,7 @@ func recordBackup(ctx context.Context, program, archive string) error {
 	}
 	var keys []released.Key
 	for _, k := range c.keys {
-		found, err := released.Read(ctx, c.Nodes[0].Addr, k.kind.typ, k.name)
+		found, err := released.Read(ctx, c.nodes[0].Addr, k.kind.typ, k.name)
 		if err != nil {
 			return err
 		}
@@ -64,6 +56,6 @@ func recordBackup(ctx context.Context, program, archive string) error {
 
 // backup backs up the cluster into a file.
 func (c *recording) backup(path string, args ...string) error {
-	_, err := released.Run(c.ctx, c.Program, nil, append([]string{"backup", path, "--addr", c.Nodes[0].Addr}, args...)...)
+	_, err := released.Run(c.ctx, c.nodes[0].Program, append([]string{"backup", path, "--addr", c.nodes[0].Addr}, args...)...)
 	return err
 }

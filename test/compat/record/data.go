@@ -15,7 +15,7 @@ import (
 
 // recordData records the data that a release writes: data directories of each engine, backups and
 // a file of users. Recorded data never changes: if the folder of the release exists, it stays as it is.
-func recordData(ctx context.Context, commit, program string) error {
+func recordData(ctx context.Context, commit, program, scratch string) error {
 	parent := filepath.Join(testdata, "stores")
 	folder := filepath.Join(parent, released.Short(commit))
 	switch _, err := os.Stat(folder); {
@@ -32,21 +32,25 @@ func recordData(ctx context.Context, commit, program string) error {
 	defer func() { _ = os.RemoveAll(unfinished) }() // after success it does not exist any more
 	archive := func(name string) string { return filepath.Join(unfinished, name+released.ArchiveSuffix) }
 	all, ctx := errgroup.WithContext(ctx)
-	for _, s := range released.Stores() {
-		all.Go(func() error { return named(s.Name, recordStore(ctx, program, s, archive(s.Name))) })
+	begin := func(name string, record func(nodes string) error) {
+		all.Go(func() error {
+			nodes, err := os.MkdirTemp(scratch, name)
+			if err == nil {
+				err = record(nodes)
+			}
+			if err != nil {
+				err = fmt.Errorf("%s: %w", name, err)
+			}
+			return err
+		})
 	}
-	all.Go(func() error { return named("backup", recordBackup(ctx, program, archive("backup"))) })
-	all.Go(func() error { return named("users", recordUsers(ctx, program, filepath.Join(unfinished, "users"))) })
+	for _, s := range released.Stores() {
+		begin(s.Name, func(nodes string) error { return recordStore(ctx, program, nodes, s, archive(s.Name)) })
+	}
+	begin("backup", func(nodes string) error { return recordBackup(ctx, program, nodes, archive("backup")) })
+	begin("users", func(nodes string) error { return recordUsers(ctx, program, nodes, filepath.Join(unfinished, "users")) })
 	if err := all.Wait(); err != nil {
 		return err
 	}
 	return errors.Join(os.Chmod(unfinished, 0o755), os.Rename(unfinished, folder))
-}
-
-// named adds to an error what could not be recorded.
-func named(what string, err error) error {
-	if err != nil {
-		err = fmt.Errorf("%s: %w", what, err)
-	}
-	return err
 }

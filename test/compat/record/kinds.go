@@ -1,15 +1,15 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	"github.com/dynamo-kv/dynamo/test/compat/released"
 )
 
@@ -71,7 +71,7 @@ func valueKinds() []kind {
 		}},
 		{name: "document", typ: released.Value, write: func(w *writer) { w.replace(w.round, document(w.round)) }},
 		{name: "ending", typ: released.Value, write: func(w *writer) {
-			w.request(w.round, http.MethodPut, "?overwrite&expires="+farEnd().AddDate(0, 0, -w.round).Format(time.RFC3339), "far from its end")
+			w.overwrite(w.round, "&expires="+farEnd().AddDate(0, 0, -w.round).Format(time.RFC3339), "far from its end")
 		}},
 		{name: "ended", typ: released.Value, write: func(w *writer) { w.replace(0, "has ended"); w.endSoon() }},
 	}
@@ -98,17 +98,17 @@ func counterKinds() []kind {
 		{name: "missed counter", typ: released.Counter, write: in(withoutN3, count)},
 		{name: "concurrent counter", typ: released.Counter, concurrent: true, write: func(w *writer) {
 			if w.round == byN3 {
-				w.request(0, http.MethodPut, "?overwrite&w=1", "5000")
+				w.overwrite(0, "&w=1", "5000")
 			} else {
 				count(w)
 			}
 		}},
 		{name: "set counter", typ: released.Counter, write: func(w *writer) {
 			count(w)
-			w.request(w.round, http.MethodPut, "?overwrite", "-1000")
+			w.overwrite(w.round, "", "-1000")
 			count(w)
 		}},
-		{name: "deleted counter", typ: released.Counter, write: func(w *writer) { count(w); w.drop() }},
+		{name: "deleted counter", typ: released.Counter, write: func(w *writer) { count(w); w.delete(1, "") }},
 		{name: "ending counter", typ: released.Counter, write: func(w *writer) { count(w); w.end(farEnd()) }},
 		{name: "ended counter", typ: released.Counter, write: func(w *writer) { count(w); w.endSoon() }},
 	}
@@ -132,7 +132,7 @@ func setKinds() []kind {
 			}
 		}},
 		{name: "emptied set", typ: released.Set, write: func(w *writer) { w.change(0, `{"add":["gone"]}`); w.change(1, `{"remove":["gone"]}`) }},
-		{name: "deleted set", typ: released.Set, write: func(w *writer) { fill(w); w.drop() }},
+		{name: "deleted set", typ: released.Set, write: func(w *writer) { fill(w); w.delete(1, "") }},
 		{name: "ending set", typ: released.Set, write: func(w *writer) { fill(w); w.end(farEnd()) }},
 		{name: "ended set", typ: released.Set, write: func(w *writer) { fill(w); w.endSoon() }},
 	}
@@ -166,14 +166,14 @@ func mapKinds() []kind {
 				fill(w)
 			}
 		}},
-		{name: "deleted map", typ: released.Map, write: func(w *writer) { fill(w); w.drop() }},
+		{name: "deleted map", typ: released.Map, write: func(w *writer) { fill(w); w.delete(1, "") }},
 		{name: "ending map", typ: released.Map, write: func(w *writer) { fill(w); w.end(farEnd()) }},
 		{name: "ended map", typ: released.Map, write: func(w *writer) { fill(w); w.endSoon() }},
 		{name: "map before", typ: released.Counter, write: func(w *writer) {
 			if w.round == first {
 				w.typ = released.Map
 				fill(w)
-				w.drop()
+				w.delete(1, "")
 				return
 			}
 			w.change(0, `{"add":1}`)
@@ -184,7 +184,7 @@ func mapKinds() []kind {
 // writer writes one key in a round. After the first error it does nothing.
 type writer struct {
 	ctx   context.Context //nolint:containedctx // it lasts for one key
-	nodes []*released.Node
+	nodes procs.Cluster
 	round int
 	typ   string
 	key   string
@@ -195,7 +195,7 @@ type writer struct {
 func (w *writer) addr(at int) string { return w.nodes[at%len(w.nodes)].Addr }
 
 // put writes a value that replaces nothing, and returns the context.
-func (w *writer) put(at int, value string) (token string) { return w.write(at, []byte(value), "") }
+func (w *writer) put(at int, value string) (token string) { return w.write(at, value, "") }
 
 // replace writes a value in place of all that a read finds, and returns the context.
 func (w *writer) replace(at int, value string) (token string) {
@@ -204,15 +204,12 @@ func (w *writer) replace(at int, value string) (token string) {
 	}
 	found, err := released.Read(w.ctx, w.addr(at), released.Value, w.key)
 	w.err = err
-	return w.write(at, []byte(value), found.Context)
+	return w.write(at, value, found.Context)
 }
 
-// delete deletes what a context covers.
-func (w *writer) delete(at int, token string) { w.write(at, nil, token) }
-
-func (w *writer) write(at int, value []byte, token string) (next string) {
+func (w *writer) write(at int, value, token string) (next string) {
 	if w.err == nil {
-		next, w.err = released.Write(w.ctx, w.addr(at), w.key, value, token)
+		next, w.err = released.Put(w.ctx, w.addr(at), w.key, []byte(value), token)
 	}
 	return next
 }
@@ -228,61 +225,38 @@ func (w *writer) change(at int, body string, args ...any) {
 	}
 }
 
-// drop deletes a key of any type.
-func (w *writer) drop() {
+// delete deletes what a context covers. An empty token means no context.
+func (w *writer) delete(at int, token string) {
 	if w.err == nil {
-		w.err = released.Delete(w.ctx, w.addr(1), w.typ, w.key, "")
+		w.err = released.Delete(w.ctx, w.addr(at), w.typ, w.key, token)
 	}
 }
 
-// request sends a write with a query.
-func (w *writer) request(at int, method, query, value string) {
-	if w.err != nil {
-		return
+// overwrite writes a value in place of all others. Each further parameter begins with an ampersand.
+func (w *writer) overwrite(at int, parameters, value string) {
+	if w.err == nil {
+		path := released.Path(w.key) + "?overwrite" + parameters
+		_, w.err = testclient.At(w.addr(at)).Want(w.ctx, http.StatusNoContent, http.MethodPut, path, []byte(value), nil)
 	}
-	a, err := released.Request(w.ctx, w.addr(at), method, released.Path(w.key)+query, []byte(value), nil)
-	if err == nil && a.Code != http.StatusNoContent {
-		err = fmt.Errorf("%s %q%s: status %d: %s", method, w.key, query, a.Code, a.Body)
-	}
-	w.err = err
 }
 
-// end lets a key of any type end at a time. Only clients of Redis can do that for sets and maps.
+// end lets the key end at a time.
 func (w *writer) end(at time.Time) {
-	if w.err != nil {
-		return
+	if w.err == nil {
+		w.err = released.End(w.ctx, w.addr(0), w.key, at)
 	}
-	if w.err = sendEnd(w.ctx, w.addr(0), w.key, at); w.err != nil {
-		w.err = fmt.Errorf("the end of %q: %w", w.key, w.err)
-	}
-}
-
-func sendEnd(ctx context.Context, addr, key string, at time.Time) (err error) {
-	var dialer net.Dialer
-	c, err := dialer.DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, c.Close()) }()
-	ms := fmt.Sprint(at.UnixMilli())
-	if _, err := fmt.Fprintf(c, "*3\r\n$9\r\nPEXPIREAT\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n", len(key), key, len(ms), ms); err != nil {
-		return err
-	}
-	reply, err := bufio.NewReader(c).ReadString('\n')
-	if err == nil && reply != ":1\r\n" {
-		err = fmt.Errorf("the reply is %q", reply)
-	}
-	return err
 }
 
 // endSoon lets the key end, and waits until it has.
 func (w *writer) endSoon() {
-	w.end(time.Now().Add(200 * time.Millisecond))
-	if w.err != nil {
+	if w.end(time.Now().Add(200 * time.Millisecond)); w.err != nil {
 		return
 	}
-	w.err = released.Await(w.ctx, w.key+" to end", func() bool {
+	w.err = released.Await(w.ctx, w.key+" to end", func() error {
 		found, err := released.Read(w.ctx, w.addr(0), w.typ, w.key)
-		return err == nil && len(found.Values)+len(found.Fields) == 0
+		if err == nil && len(found.Values)+len(found.Fields) > 0 {
+			err = errors.New("it still has a content")
+		}
+		return err
 	})
 }

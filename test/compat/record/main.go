@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/test/compat/released"
+	compiled "github.com/dynamo-kv/dynamo/test/program"
 )
 
 func main() {
@@ -33,7 +33,7 @@ const (
 
 // record records a release. It writes nothing unless the release has all that the recorded one has.
 func record(ctx context.Context, revision string) error {
-	commit, err := output(ctx, ".", "git", "rev-parse", "--verify", revision+"^{commit}")
+	commit, err := compiled.Git(ctx, "rev-parse", "--verify", revision+"^{commit}")
 	if err != nil {
 		return err
 	}
@@ -52,24 +52,24 @@ func record(ctx context.Context, revision string) error {
 	if err := errors.Join(released.SettingsGaps(ctx, program, settings), released.CheckSettings(ctx, program, settings)); err != nil {
 		return err
 	}
-	lists, err := listsOf(ctx, program, source)
+	lists, err := listsOf(ctx, program, source, folder)
 	if err != nil {
 		return err
 	}
 	// The command fails if the Go API is not compatible with the recorded one.
-	if _, err := output(ctx, "test/install", "go", "run", "./record", source, "testdata/api"); err != nil {
+	if _, err := compiled.Go(ctx, "test/install", "run", "./record", source, "testdata/api"); err != nil {
 		return err
 	}
-	return errors.Join(lists.Write(testdata), recordData(ctx, commit, program), os.WriteFile(latest, []byte(commit+"\n"), 0o644))
+	return errors.Join(lists.Write(testdata), recordData(ctx, commit, program, folder), os.WriteFile(latest, []byte(commit+"\n"), 0o644))
 }
 
 // listsOf returns the lists of a release. They have everything of the recorded ones, and so replace them.
-func listsOf(ctx context.Context, program, source string) (released.Features, error) {
+func listsOf(ctx context.Context, program, source, scratch string) (released.Features, error) {
 	lists, err := schemaOf(ctx, source)
 	if err != nil {
 		return nil, err
 	}
-	steady, err := observe(ctx, program)
+	steady, err := observe(ctx, program, scratch)
 	if err != nil {
 		return nil, err
 	}
@@ -86,14 +86,14 @@ func listsOf(ctx context.Context, program, source string) (released.Features, er
 }
 
 // observe runs the program several times and returns the lines that are there each time. The others depend on timing.
-func observe(ctx context.Context, program string) (steady released.Features, err error) {
+func observe(ctx context.Context, program, scratch string) (steady released.Features, err error) {
 	for range 3 {
-		folder, err := os.MkdirTemp("", "observed")
+		folder, err := os.MkdirTemp(scratch, "observed")
 		if err != nil {
 			return nil, err
 		}
 		lines, err := released.Observe(ctx, program, folder)
-		if err := errors.Join(err, os.RemoveAll(folder)); err != nil {
+		if err != nil {
 			return nil, err
 		}
 		if steady == nil {
@@ -110,20 +110,9 @@ func schemaOf(ctx context.Context, source string) (lists released.Features, err 
 	if err := errors.Join(os.RemoveAll(filepath.Join(source, folder)), os.CopyFS(filepath.Join(source, folder), os.DirFS(folder))); err != nil {
 		return nil, err
 	}
-	text, err := output(ctx, source, "go", "run", "./"+folder+"/print")
+	text, err := compiled.Go(ctx, source, "run", "./"+folder+"/print")
 	if err != nil {
 		return nil, err
 	}
 	return lists, json.Unmarshal([]byte(text), &lists)
-}
-
-// output runs a program in a folder and returns what it prints.
-func output(ctx context.Context, folder, name string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.Stderr = folder, os.Stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s %s: %w", name, strings.Join(args, " "), err)
-	}
-	return string(out), err
 }

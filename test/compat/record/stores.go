@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	"github.com/dynamo-kv/dynamo/test/compat/released"
 )
 
@@ -21,9 +23,10 @@ const unusedAddr = "127.77.0.1:0"
 
 // recording is a running cluster whose data will be recorded.
 type recording struct {
-	*released.Cluster
-	ctx  context.Context //nolint:containedctx // it lasts for one recording
-	keys []recordedKey
+	nodes   procs.Cluster
+	ctx     context.Context //nolint:containedctx // it lasts for one recording
+	keys    []recordedKey
+	divided bool // each datacentre has its own copies
 }
 
 type recordedKey struct {
@@ -34,12 +37,7 @@ type recordedKey struct {
 // recordStore stores data of every kind in a cluster and packs the data directories. n1 had a
 // clean shutdown, n2 was killed at the same time, and n3 was killed earlier, so that the others
 // have hints for it.
-func recordStore(ctx context.Context, program string, s released.Store, archive string) error {
-	folder, err := os.MkdirTemp("", "stores")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(folder) }()
+func recordStore(ctx context.Context, program, folder string, s released.Store, archive string) error {
 	args := []string{"--engine", s.Engine}
 	if s.Encrypted {
 		args = append(args, "--encryption-key-file", filepath.Join(folder, released.DiskKeyFile))
@@ -47,22 +45,24 @@ func recordStore(ctx context.Context, program string, s released.Store, archive 
 			return err
 		}
 	}
-	cluster, err := released.StartDatacentres(ctx, program, folder, unusedAddr, s.Datacentres, args...)
-	if err != nil {
+	c := &recording{ctx: ctx, nodes: released.NewCluster(program, folder, args...), divided: s.Datacentres != nil}
+	defer c.nodes.Close()
+	for i, name := range s.Datacentres {
+		c.nodes[i].Args = append(c.nodes[i].Args, "--datacentre", name)
+	}
+	if err := released.Start(ctx, c.nodes, unusedAddr); err != nil {
 		return err
 	}
-	defer cluster.Kill()
-	c := &recording{Cluster: cluster, ctx: ctx}
 	if err := c.fill(); err != nil {
 		return err
 	}
-	if err := errors.Join(c.describeLayout(), c.describe(c.Nodes[:2])); err != nil {
+	if err := errors.Join(c.describeLayout(folder), c.describe(folder, c.nodes[:2])); err != nil {
 		return err
 	}
-	if err := c.Nodes[0].Stop(); err != nil {
+	if err := c.nodes[0].Stop(c.ctx); err != nil {
 		return err
 	}
-	c.Nodes[1].Kill()
+	c.nodes[1].Close()
 	return released.Pack(archive, folder)
 }
 
@@ -81,69 +81,63 @@ func (c *recording) fill() error {
 		return err
 	}
 	c.addStrangeKeys()
-	if err := c.write(first, c.Nodes); err != nil {
+	if err := c.write(first, c.nodes); err != nil {
 		return err
 	}
 	if err := c.writeApart(); err != nil {
 		return err
 	}
-	if err := c.write(second, c.Nodes); err != nil {
+	if err := c.write(second, c.nodes); err != nil {
 		return err
 	}
 	if err := c.restart(); err != nil {
 		return err
 	}
-	c.Nodes[2].Kill()
-	return c.write(withoutN3, c.Nodes[:2])
+	c.nodes[2].Close()
+	return c.write(withoutN3, c.nodes[:2])
 }
 
 // writeApart writes through n1 and n2 while n3 is down, and then through n3 while they are down. It restarts all nodes.
 func (c *recording) writeApart() error {
-	if err := c.Nodes[2].Stop(); err != nil {
+	if err := c.nodes[2].Stop(c.ctx); err != nil {
 		return err
 	}
-	if err := c.write(byOthers, c.Nodes[:2]); err != nil {
+	if err := c.write(byOthers, c.nodes[:2]); err != nil {
 		return err
 	}
-	if err := errors.Join(c.Nodes[0].Stop(), c.Nodes[1].Stop(), c.Start(2)); err != nil {
+	if err := errors.Join(c.nodes[0].Stop(c.ctx), c.nodes[1].Stop(c.ctx), c.nodes[2].Restart(c.ctx)); err != nil {
 		return err
 	}
-	if err := released.Await(c.ctx, "n3 to serve alone", func() bool {
-		s, err := released.StatusOf(c.ctx, c.Nodes[2].Addr)
-		return err == nil && s.Serving
-	}); err != nil {
+	if err := released.AwaitServing(c.ctx, c.nodes[2]); err != nil {
 		return err
 	}
-	if err := c.write(byN3, c.Nodes[2:]); err != nil {
+	if err := c.write(byN3, c.nodes[2:]); err != nil {
 		return err
 	}
-	return errors.Join(c.Start(0), c.Start(1), c.AwaitStable(c.ctx))
+	return errors.Join(c.nodes[0].Restart(c.ctx), c.nodes[1].Restart(c.ctx), released.AwaitStable(c.ctx, c.nodes))
 }
 
 // chooseQuorum sets R and W of the cluster, which are then part of the layout.
 func (c *recording) chooseQuorum() error {
 	copies := "2&r=2&w=2"
-	if c.Datacentres != nil {
+	if c.divided {
 		copies = "eu=2,us=1"
 	}
-	a, err := released.Request(c.ctx, c.Nodes[0].Addr, http.MethodPost, "/v1/layout?replicas="+copies, nil, nil)
-	if err == nil && a.Code != http.StatusOK {
-		err = fmt.Errorf("set the layout: status %d: %s", a.Code, a.Body)
-	}
-	return errors.Join(err, c.AwaitStable(c.ctx))
+	_, err := testclient.At(c.nodes[0].Addr).Want(c.ctx, http.StatusOK, http.MethodPost, "/v1/layout?replicas="+copies, nil, nil)
+	return errors.Join(err, released.AwaitStable(c.ctx, c.nodes))
 }
 
 // place adds keys of these kinds, one for each pair of owners. With datacentres, all nodes own all keys.
 func (c *recording) place(kinds []kind) error {
 	pairs := 3
-	if c.Datacentres != nil {
+	if c.divided {
 		pairs = 1
 	}
 	for _, k := range kinds {
 		found := make(map[string]bool)
 		for i := 1; len(found) < pairs; i++ {
 			name := fmt.Sprintf("%s/%d", k.name, i)
-			owners, err := released.Owners(c.ctx, c.Nodes[0].Addr, name)
+			owners, err := released.Owners(c.ctx, c.nodes[0].Addr, name)
 			if err != nil {
 				return err
 			}
@@ -175,7 +169,7 @@ func (c *recording) addStrangeKeys() {
 }
 
 // write writes all keys through these nodes.
-func (c *recording) write(round int, nodes []*released.Node) error {
+func (c *recording) write(round int, nodes procs.Cluster) error {
 	for _, k := range c.keys {
 		if apart := round >= byOthers; round != first && apart != k.kind.concurrent {
 			continue
@@ -190,14 +184,14 @@ func (c *recording) write(round int, nodes []*released.Node) error {
 
 // restart restarts one node after another.
 func (c *recording) restart() error {
-	for i, n := range c.Nodes {
-		if err := n.Stop(); err != nil {
+	for _, n := range c.nodes {
+		if err := n.Stop(c.ctx); err != nil {
 			return err
 		}
-		if err := c.Start(i); err != nil {
+		if err := n.Restart(c.ctx); err != nil {
 			return err
 		}
-		if err := c.AwaitStable(c.ctx); err != nil {
+		if err := released.AwaitStable(c.ctx, c.nodes); err != nil {
 			return err
 		}
 	}
@@ -205,17 +199,17 @@ func (c *recording) restart() error {
 }
 
 // describeLayout writes the layout of the cluster.
-func (c *recording) describeLayout() error {
-	layout, err := released.LayoutOf(c.ctx, c.Nodes[0].Addr)
+func (c *recording) describeLayout(folder string) error {
+	layout, err := released.LayoutOf(c.ctx, c.nodes[0].Addr)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(c.Folder, released.LayoutFile), layout, 0o600)
+	return os.WriteFile(filepath.Join(folder, released.LayoutFile), layout, 0o600)
 }
 
 // describe writes the list of keys with their copies on the nodes, as soon as the copies no
 // longer change.
-func (c *recording) describe(nodes []*released.Node) error {
+func (c *recording) describe(folder string, nodes procs.Cluster) error {
 	var before, keys []released.Key
 	rounds := time.NewTicker(3 * time.Second) // ten intervals of anti-entropy
 	defer rounds.Stop()
@@ -230,5 +224,5 @@ func (c *recording) describe(nodes []*released.Node) error {
 			keys = append(keys, k)
 		}
 	}
-	return released.WriteKeys(c.Folder, keys)
+	return released.WriteKeys(folder, keys)
 }

@@ -12,7 +12,7 @@ import (
 
 // recordUsers records a file of users, their secrets, and what each of them may do. The secrets protect
 // nothing.
-func recordUsers(ctx context.Context, program, folder string) error {
+func recordUsers(ctx context.Context, program, scratch, folder string) error {
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func recordUsers(ctx context.Context, program, folder string) error {
 		return err
 	}
 	add := func(args ...string) (string, error) {
-		return released.Run(ctx, program, nil, append([]string{"user", "add", "--users", path}, args...)...)
+		return released.Run(ctx, program, append([]string{"user", "add", "--users", path}, args...)...)
 	}
 	_, err := add("ann", "read=cart/", "write=cart/", "--secret-file", secrets)
 	random, opsErr := add("ops", "read", "write", "admin")
@@ -36,7 +36,7 @@ func recordUsers(ctx context.Context, program, folder string) error {
 	if err := os.WriteFile(secrets, []byte("ann:a-secret-of-ann\n"+random+"robot\nops:a-wrong-secret\nstranger:a-secret\n"), 0o600); err != nil {
 		return err
 	}
-	lines, err := released.Access(ctx, program, folder)
+	lines, err := released.Access(ctx, program, folder, scratch)
 	if err != nil {
 		return err
 	}

@@ -1,16 +1,15 @@
 package released
 
 import (
-	"archive/tar"
 	"context"
 	_ "embed" // for latest.txt
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
+
+	compiled "github.com/dynamo-kv/dynamo/test/program"
 )
 
 // FirstCommit is the commit of the first release.
@@ -28,72 +27,31 @@ func Short(commit string) string { return commit[:8] }
 // Source writes the source of a release into a folder. It comes from the history of this
 // repository.
 func Source(ctx context.Context, commit, folder string) error {
-	top, err := git(ctx, "rev-parse", "--show-toplevel")
+	top, err := compiled.Git(ctx, "rev-parse", "--show-toplevel")
 	if err != nil {
 		return fmt.Errorf("building a release needs the git history of this repository: %w", err)
 	}
 	root := strings.TrimSpace(top)
-	if _, err := git(ctx, "-C", root, "cat-file", "-e", commit+"^{commit}"); err != nil {
+	if _, err := compiled.Git(ctx, "-C", root, "cat-file", "-e", commit+"^{commit}"); err != nil {
 		return fmt.Errorf("this clone lacks commit %s of a release; run `git fetch --unshallow`: %w", Short(commit), err)
 	}
-	archive, err := git(ctx, "-C", root, "archive", "--format=tar", commit)
+	archive, err := compiled.Git(ctx, "-C", root, "archive", "--format=tar", commit)
 	if err != nil {
 		return err
 	}
-	return extract(tar.NewReader(strings.NewReader(archive)), folder)
-}
-
-// extract writes the files of an archive into a folder.
-func extract(files *tar.Reader, folder string) error {
-	for {
-		h, err := files.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if h.Typeflag != tar.TypeReg {
-			continue
-		}
-		content, err := io.ReadAll(files)
-		if err != nil {
-			return err
-		}
-		path := filepath.Join(folder, filepath.FromSlash(h.Name))
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-			return err
-		}
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			return err
-		}
-	}
-}
-
-// git runs git and returns its output.
-func git(ctx context.Context, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, "git", args...)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("git %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(stderr.String()))
-	}
-	return string(out), err
+	return extract(strings.NewReader(archive), folder)
 }
 
 // Build builds the program of a release in an existing folder and returns its path. The source is
 // in the folder that SourceIn returns.
 func Build(ctx context.Context, commit, folder string) (program string, err error) {
 	source := SourceIn(folder, commit)
-	if err := os.Mkdir(source, 0o700); err != nil {
-		return "", err
-	}
 	if err := Source(ctx, commit, source); err != nil {
 		return "", err
 	}
 	program = filepath.Join(folder, "dynamo-"+Short(commit))
-	return program, compile(ctx, source, program)
+	_, err = compiled.Go(ctx, source, "build", "-o", program, "./cmd/dynamo")
+	return program, err
 }
 
 // SourceIn returns where Build puts the source of a release.
@@ -124,14 +82,4 @@ func Cached(ctx context.Context, commit string) (program string, err error) {
 		return "", err
 	}
 	return program, os.Rename(built, program)
-}
-
-func compile(ctx context.Context, source, program string) error {
-	build := exec.CommandContext(ctx, "go", "build", "-o", program, "./cmd/dynamo")
-	build.Dir = source
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("building %s: %w\n%s", program, err, out)
-	}
-	return nil
 }

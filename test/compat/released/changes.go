@@ -33,8 +33,8 @@ func CheckOldDefaults(ctx context.Context, program string) error {
 		if old == nil {
 			continue
 		}
-		shown, err := Run(ctx, program, nil, "serve", "--print-config", "--"+old[1]+"="+old[2])
-		if got := settings(shown)[old[1]]; err == nil && got != " "+old[2] {
+		shown, err := shownSettings(ctx, program, nil, "--"+old[1]+"="+old[2])
+		if got := shown[old[1]]; err == nil && got != " "+old[2] {
 			err = fmt.Errorf("%s is%s after --%s=%s, which was the default once", old[1], got, old[1], old[2])
 		}
 		faults = append(faults, err)

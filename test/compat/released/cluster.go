@@ -3,79 +3,74 @@ package released
 import (
 	"context"
 	"fmt"
-	"path/filepath"
-	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
-// Cluster is a cluster of three nodes of one program with N=2, so that there is a fallback for
-// each key. Node i has the ID n(i+1) and stores its data in the folder of that name.
-type Cluster struct {
-	Program string
-	Folder  string
-	Listen  string   // address for the first start of each node
-	Args    []string // arguments for all nodes; Start adds more
-	Nodes   []*Node
-	// Datacentres has that of each node. It is empty if there is only one.
-	Datacentres []string
-}
+// patience is the time limit for waiting. It is much longer than any wait should take.
+const patience = 5 * time.Minute
 
-// StartCluster starts three nodes and waits until the cluster is stable. If it fails, it kills
-// the nodes.
-func StartCluster(ctx context.Context, program, folder, listen string, args ...string) (*Cluster, error) {
-	return StartDatacentres(ctx, program, folder, listen, nil, args...)
-}
-
-// StartDatacentres is StartCluster with the datacentre of each node.
-func StartDatacentres(ctx context.Context, program, folder, listen string, datacentres []string, args ...string) (*Cluster, error) {
-	c := &Cluster{Program: program, Folder: folder, Listen: listen, Datacentres: datacentres, Args: append([]string{
+// NewCluster returns three nodes with N=2, so that there is a fallback for each key.
+func NewCluster(program, folder string, args ...string) procs.Cluster {
+	return procs.NewCluster(program, folder, 3, append([]string{
 		"--n", "2", "--r", "2", "--w", "2", "--partitions", "16", "--shards", "2",
 		"--layout-delay", "0s", "--gossip-interval", "100ms", "--anti-entropy-interval", "300ms", "--request-timeout", "1m",
-	}, args...)}
-	for i := range 3 {
-		if err := c.Start(i); err != nil {
-			c.Kill()
-			return nil, err
-		}
-	}
-	if err := c.AwaitStable(ctx); err != nil {
-		c.Kill()
-		return nil, err
-	}
-	return c, nil
+	}, args...)...)
 }
 
-// Start starts a node, or restarts it at its previous address.
-func (c *Cluster) Start(i int) error {
-	id, listen := fmt.Sprint("n", i+1), c.Listen
-	if i < len(c.Nodes) {
-		listen = c.Nodes[i].Addr
-	}
-	args := append(slices.Clone(c.Args), "--data", filepath.Join(c.Folder, id), "--listen", listen)
-	if i < len(c.Datacentres) {
-		args = append(args, "--datacentre", c.Datacentres[i])
-	}
-	for n, other := range c.Nodes {
-		if n != i {
-			args = append(args, "--join", other.Addr)
-		}
-	}
-	n, err := Serve(c.Program, id, args...)
-	if err != nil {
+// Start starts a cluster and waits until it is stable. The caller must close it, also after an error.
+func Start(ctx context.Context, c procs.Cluster, listen string) error {
+	if err := c.Start(ctx, listen); err != nil {
 		return err
 	}
-	if i == len(c.Nodes) {
-		c.Nodes = append(c.Nodes, n)
+	return AwaitStable(ctx, c)
+}
+
+// startAlone starts a cluster of one node, n1, and waits until it serves.
+func startAlone(ctx context.Context, program, folder string, args ...string) (*procs.Node, error) {
+	n := procs.NewCluster(program, folder, 1, append([]string{
+		"--n", "1", "--r", "1", "--w", "1", "--partitions", "16", "--layout-delay", "0s", "--request-timeout", "1m",
+	}, args...)...)[0]
+	if err := n.Start(ctx, procs.AnyPort); err != nil {
+		return nil, err
 	}
-	c.Nodes[i] = n
-	return nil
+	if err := AwaitServing(ctx, n); err != nil {
+		n.Close()
+		return nil, err
+	}
+	return n, nil
+}
+
+// AwaitServing waits until a node serves.
+func AwaitServing(ctx context.Context, n *procs.Node) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("still waiting for %s to serve", n.ID))
+	defer cancel()
+	return n.Serves(ctx)
 }
 
 // AwaitStable waits until the cluster is stable in the view of every node.
-func (c *Cluster) AwaitStable(ctx context.Context) error {
-	for _, n := range c.Nodes {
-		if err := Await(ctx, n.ID+" to see a stable cluster", func() bool {
-			s, err := StatusOf(ctx, n.Addr)
-			return err == nil && s.Stable(len(c.Nodes))
+func AwaitStable(ctx context.Context, c procs.Cluster) error {
+	return awaitStatus(ctx, c, "to see a stable cluster", func(s *nodestatus.Status) bool { return Stable(s, len(c)) })
+}
+
+// Stable reports whether a node sees a settled cluster of that many members, and has no hints and no unowned keys.
+func Stable(s *nodestatus.Status, members int) bool {
+	return testclient.Unsettled(s, members) == nil && s.UnownedPartitions == 0 && len(s.Hints.Pending) == 0
+}
+
+// awaitStatus waits until the status of each of these nodes is as it should be.
+func awaitStatus(ctx context.Context, nodes procs.Cluster, what string, ok func(*nodestatus.Status) bool) error {
+	for _, n := range nodes {
+		if err := Await(ctx, n.ID+" "+what, func() error {
+			s, err := testclient.At(n.Addr).Status(ctx)
+			if err == nil && !ok(&s) {
+				err = fmt.Errorf("its status is %+v", s)
+			}
+			return err
 		}); err != nil {
 			return err
 		}
@@ -83,39 +78,10 @@ func (c *Cluster) AwaitStable(ctx context.Context) error {
 	return nil
 }
 
-// Kill kills all nodes.
-func (c *Cluster) Kill() {
-	for _, n := range c.Nodes {
-		n.Kill()
-	}
-}
-
-// Step is a write to a key through one node.
-type Step struct {
-	node  int
-	value []byte // nil for a delete
-	seen  bool   // it has the context of the step before it
-}
-
-// First returns a write without a context.
-func First(node int, value []byte) Step { return Step{node: node, value: value} }
-
-// Then returns a write with the context of the step before it. It is a delete if value is nil.
-func Then(node int, value []byte) Step { return Step{node: node, value: value, seen: true} }
-
-// Steps executes writes to a key one after another.
-func (c *Cluster) Steps(ctx context.Context, key string, steps ...Step) error {
-	token := ""
-	for _, s := range steps {
-		sent := ""
-		if s.seen {
-			sent = token
-		}
-		next, err := Write(ctx, c.Nodes[s.node].Addr, key, s.value, sent)
-		if err != nil {
-			return err
-		}
-		token = next
+// Await repeats a step until it returns nil.
+func Await(ctx context.Context, what string, step func() error) error {
+	if err := eventually.Within(ctx, patience, eventually.Pause, step); err != nil {
+		return fmt.Errorf("still waiting for %s: %w", what, err)
 	}
 	return nil
 }

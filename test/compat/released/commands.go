@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 )
@@ -28,7 +27,7 @@ func Commands(ctx context.Context, program, _ string) (Features, error) {
 	if err := o.command(ctx, program, "dynamo"); err != nil {
 		return nil, err
 	}
-	codes, err := Run(ctx, program, nil, "exit-codes")
+	codes, err := Run(ctx, program, "exit-codes")
 	for _, code := range exitCode.FindAllStringSubmatch(codes, -1) {
 		o.add("commands", "exit code "+code[1])
 	}
@@ -37,7 +36,7 @@ func Commands(ctx context.Context, program, _ string) (Features, error) {
 
 // command adds a command with its flags, and its subcommands.
 func (o Features) command(ctx context.Context, program, path string) error {
-	help, err := Run(ctx, program, nil, append(strings.Fields(path)[1:], "--help")...)
+	help, err := Run(ctx, program, append(strings.Fields(path)[1:], "--help")...)
 	if err != nil {
 		return err
 	}
@@ -97,17 +96,17 @@ func Outputs(ctx context.Context, program, folder string) (Features, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := startAlone(ctx, program, "--engine", "pebble", "--data", filepath.Join(folder, "n1"))
+	n, err := startAlone(ctx, program, folder, "--engine", "pebble")
 	if err != nil {
 		return nil, err
 	}
-	defer n.Kill()
+	defer n.Close()
 	o, known := Features{}, map[string]string{"{addr}": n.Addr}
 	running := true
 	for _, s := range steps {
 		if running && s.state == stopped {
 			running = false
-			if err := n.Stop(); err != nil {
+			if err := n.Stop(ctx); err != nil {
 				return nil, err
 			}
 		}
@@ -120,11 +119,11 @@ func Outputs(ctx context.Context, program, folder string) (Features, error) {
 
 // commandLine runs a command line and adds its results. known has what it may use, by its name in braces.
 func (o Features) commandLine(ctx context.Context, program, folder string, known map[string]string, s *step) error {
-	command, input, _ := strings.Cut(s.text, " < ")
+	line, input, _ := strings.Cut(s.text, " < ")
 	ctx, cancel := context.WithTimeout(ctx, patience) // a command that does not end has another exit code
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, wordsOf(command, known)...)
-	cmd.Dir, cmd.Env, cmd.Stdin = folder, append(Environment(), "DYNAMO_ADDR="+known["{addr}"]), strings.NewReader(input)
+	cmd := command(ctx, program, []string{"DYNAMO_ADDR=" + known["{addr}"]}, wordsOf(line, known)...)
+	cmd.Dir, cmd.Stdin = folder, strings.NewReader(input)
 	out, err := cmd.Output()
 	if _, ok := errors.AsType[*exec.ExitError](err); err != nil && !ok {
 		return err

@@ -15,6 +15,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // The types of keys.
@@ -138,18 +141,18 @@ func Path(key string) string { return path(Value, key) }
 
 // Read reads a key through the API for clients.
 func Read(ctx context.Context, addr, typ, key string) (c Content, err error) {
-	a, err := Request(ctx, addr, http.MethodGet, path(typ, key)+"?timeout=1m", nil, nil)
+	a, err := testclient.At(addr).Do(ctx, http.MethodGet, path(typ, key)+"?timeout=1m", nil, nil)
 	if err != nil {
 		return c, err
 	}
 	c = Content{Type: typ, Values: [][]byte{}, Context: a.Header.Get("Dynamo-Context"), Expires: a.Header.Get("Dynamo-Expires")}
 	switch {
-	case a.Code == http.StatusNotFound:
-	case typ != Value && a.Code == http.StatusOK:
+	case a.Status == http.StatusNotFound:
+	case typ != Value && a.Status == http.StatusOK:
 		err = c.parse(a.Body)
-	case a.Code == http.StatusOK:
+	case a.Status == http.StatusOK:
 		c.AddSibling(a.Body, a.Header.Get("Dynamo-Timestamp"))
-	case a.Code == http.StatusMultipleChoices:
+	case a.Status == http.StatusMultipleChoices:
 		var all struct {
 			Siblings []struct {
 				Data      []byte
@@ -161,7 +164,7 @@ func Read(ctx context.Context, addr, typ, key string) (c Content, err error) {
 			c.AddSibling(s.Data, s.Timestamp)
 		}
 	default:
-		err = fmt.Errorf("reading %s: status %d: %s", path(typ, key), a.Code, a.Body)
+		err = fmt.Errorf("reading %s: status %d: %s", path(typ, key), a.Status, a.Body)
 	}
 	c.Sort()
 	return c, err
@@ -199,61 +202,37 @@ func (c *Content) parse(body []byte) error {
 	return nil
 }
 
-// Write puts a value, or deletes the key if value is nil, and returns the new context. An empty
-// token means no context.
-func Write(ctx context.Context, addr, key string, value []byte, token string) (string, error) {
-	method, header := http.MethodPut, map[string]string{}
-	if value == nil {
-		method = http.MethodDelete
-	}
-	if token != "" {
-		header["Dynamo-Context"] = token
-	}
-	a, err := send(ctx, addr, method, Path(key), value, header)
-	if err == nil && a.Code != http.StatusNoContent {
-		err = fmt.Errorf("%s %q: status %d: %s", method, key, a.Code, a.Body)
-	}
+// Put writes a value and returns the new context. An empty token means no context.
+func Put(ctx context.Context, addr, key string, value []byte, token string) (string, error) {
+	a, err := send(ctx, addr, http.StatusNoContent, http.MethodPut, Path(key), value, token)
 	return a.Header.Get("Dynamo-Context"), err
 }
 
 // Change changes a counter, a set or a map. The body says how, and the query begins with a question mark or is empty.
 func Change(ctx context.Context, addr, typ, key, query, body string) error {
-	a, err := send(ctx, addr, http.MethodPost, path(typ, key)+query, []byte(body), nil)
-	if err == nil && a.Code != http.StatusOK {
-		err = fmt.Errorf("changing %s: status %d: %s", path(typ, key), a.Code, a.Body)
-	}
+	_, err := send(ctx, addr, http.StatusOK, http.MethodPost, path(typ, key)+query, []byte(body), "")
 	return err
 }
 
 // Delete deletes a key of any type. An empty token means no context.
 func Delete(ctx context.Context, addr, typ, key, token string) error {
-	a, err := send(ctx, addr, http.MethodDelete, path(typ, key), nil, map[string]string{"Dynamo-Context": token})
-	if err == nil && a.Code != http.StatusNoContent {
-		err = fmt.Errorf("deleting %s: status %d: %s", path(typ, key), a.Code, a.Body)
-	}
+	_, err := send(ctx, addr, http.StatusNoContent, http.MethodDelete, path(typ, key), nil, token)
 	return err
 }
 
-// send sends a write. On a busy machine, owners may not answer in time. Then it sends the write again with the same
-// idempotency key, so that it is stored once.
-func send(ctx context.Context, addr, method, path string, body []byte, header map[string]string) (a Response, err error) {
+// send sends a write, whose answer must have a status. On a busy machine, owners may not answer in time. Then it sends
+// the write again with the same idempotency key, so that it is stored once.
+func send(ctx context.Context, addr string, status int, method, path string, body []byte, token string) (a nodehttp.Answer, err error) {
 	const attempts = 3
-	named := map[string]string{"Idempotency-Key": rand.Text()}
-	maps.Copy(named, header)
+	header := map[string]string{"Idempotency-Key": rand.Text()}
+	if token != "" {
+		header["Dynamo-Context"] = token
+	}
 	for range attempts {
-		a, err = Request(ctx, addr, method, path, body, named)
-		if err != nil || a.Code != http.StatusGatewayTimeout && a.Code != http.StatusServiceUnavailable {
+		a, err = testclient.At(addr).Want(ctx, status, method, path, body, header)
+		if a.Status != http.StatusGatewayTimeout && a.Status != http.StatusServiceUnavailable {
 			break
 		}
 	}
 	return a, err
-}
-
-// answerOf returns the body of a successful response.
-func answerOf(ctx context.Context, addr, method, path string, body []byte) ([]byte, error) {
-	a, err := Request(ctx, addr, method, path, body, nil)
-	if err == nil && a.Code != http.StatusOK {
-		err = fmt.Errorf("%s %s: status %d: %s", method, path, a.Code, a.Body)
-	}
-	return bytes.TrimSpace(a.Body), err
 }

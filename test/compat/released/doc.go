@@ -2,7 +2,7 @@
 // program can be compared with it.
 //
 //	build.go     builds the program from the history of the repository
-//	process.go   runs a node of any release
+//	cluster.go   starts nodes, and waits for their states
 //	stores.go    packs data directories into small archives
 //	keys.go      describes keys with their copies on each node
 //	content.go   compares the contents of keys, and names what differs

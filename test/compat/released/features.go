@@ -10,6 +10,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/procs"
+	compiled "github.com/dynamo-kv/dynamo/test/program"
 )
 
 // Features lists the parts of a program that users can rely on, one on each line. The index is
@@ -68,27 +71,17 @@ func passing() []string {
 	return []string{"copying", "half-open", "joining", "moved", "open", "suspected"}
 }
 
-// Environment returns the environment of this process without settings of nodes, and with a fixed
+// command returns a command of the program. Its environment has these variables, no other settings of nodes, and a fixed
 // TMPDIR, because the program prints some paths.
-func Environment() []string {
-	var env []string
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "DYNAMO_") && !strings.HasPrefix(v, "TMPDIR=") {
-			env = append(env, v)
-		}
-	}
-	return append(env, "TMPDIR=/tmp")
+func command(ctx context.Context, program string, env []string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = slices.Concat(procs.Environment(), []string{"TMPDIR=/tmp"}, env)
+	return cmd
 }
 
 // Run runs a command of the program and returns its output.
-func Run(ctx context.Context, program string, env []string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = append(Environment(), env...)
-	out, err := cmd.Output()
-	if exit, ok := err.(*exec.ExitError); ok { //nolint:errorlint // Output returns it as it is
-		err = fmt.Errorf("dynamo %s: %w: %s", strings.Join(args, " "), err, exit.Stderr)
-	}
-	return string(out), err
+func Run(ctx context.Context, program string, args ...string) (string, error) {
+	return compiled.Output(command(ctx, program, nil, args...))
 }
 
 // ReadFeatures reads all lists of a folder.

@@ -8,6 +8,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // missedKeys is the number of keys that are written while n3 is dead. n3 owns some of them.
@@ -20,59 +25,40 @@ func HTTP(ctx context.Context, program, folder string) (Features, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := StartCluster(ctx, program, folder, "127.0.0.1:0")
-	if err != nil {
+	c := NewCluster(program, folder)
+	defer c.Close()
+	if err := Start(ctx, c, procs.AnyPort); err != nil {
 		return nil, err
 	}
-	defer c.Kill()
 	o := Features{}
 	for _, state := range []struct {
-		name  string
-		reach func(context.Context) error
-		nodes int // that are asked, from n1 on
+		name    string
+		running int // nodes, from n1 on; the others are killed
+		awaited int // of them, those whose status must be reached
+		reached func(*nodestatus.Status) bool
 	}{
-		{"all nodes are alive", c.awaitComparison, 2},
-		{"each request needs one replica", c.AwaitStable, 2},
-		{"n3 is dead and misses writes", func(ctx context.Context) error { return c.lose(ctx, 2) }, 2},
-		{"n1 and n2 have hints for n3", c.awaitHints, 2},
-		{"n1 is alone", func(ctx context.Context) error { return c.lose(ctx, 1) }, 1},
+		{"all nodes are alive", 3, 1, func(s *nodestatus.Status) bool { return !s.AntiEntropy.Since.IsZero() }}, // n1 has compared all its partitions
+		{"each request needs one replica", 3, 3, func(s *nodestatus.Status) bool { return Stable(s, 3) }},
+		{"n3 is dead and misses writes", 2, 2, func(s *nodestatus.Status) bool { return alive(s) == 2 }},
+		{"n1 and n2 have hints for n3", 2, 2, func(s *nodestatus.Status) bool { return len(s.Hints.Pending) > 0 }},
+		{"n1 is alone", 1, 1, func(s *nodestatus.Status) bool { return alive(s) == 1 }},
 	} {
-		if err := state.reach(ctx); err != nil {
+		c[state.running:].Close()
+		if err := awaitStatus(ctx, c[:state.awaited], "to see that "+state.name, state.reached); err != nil {
 			return nil, err
 		}
-		for _, n := range c.Nodes[:state.nodes] {
+		for _, n := range c[:min(state.running, 2)] {
 			if err := o.ask(ctx, n.Addr, map[string]string{}, inState(all, state.name)); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return o, httpGaps(ctx, c.Nodes[0].Addr, all)
+	return o, httpGaps(ctx, testclient.At(c[0].Addr), all)
 }
 
-// awaitComparison waits until n1 has compared all its partitions with other owners.
-func (c *Cluster) awaitComparison(ctx context.Context) error {
-	return awaitStatus(ctx, c.Nodes[0], "to have compared all its partitions", func(s *Status) bool { return s.AntiEntropy.Since != nil })
-}
-
-// lose kills a node and waits until the nodes before it consider it dead.
-func (c *Cluster) lose(ctx context.Context, i int) error {
-	c.Nodes[i].Kill()
-	for _, n := range c.Nodes[:i] {
-		if err := awaitStatus(ctx, n, "to consider "+c.Nodes[i].ID+" dead", func(s *Status) bool { return s.Alive() == i }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// awaitHints waits until the first two nodes have hints.
-func (c *Cluster) awaitHints(ctx context.Context) error {
-	for _, n := range c.Nodes[:2] {
-		if err := awaitStatus(ctx, n, "to have hints", func(s *Status) bool { return len(s.Hints.Pending) > 0 }); err != nil {
-			return err
-		}
-	}
-	return nil
+// alive returns the number of members that a node considers alive.
+func alive(s *nodestatus.Status) int {
+	return len(slices.DeleteFunc(slices.Clone(s.Members), func(m nodestatus.Member) bool { return m.Status != "alive" }))
 }
 
 // httpRequest is a request of scripts/http.txt.
@@ -137,7 +123,7 @@ func (o Features) askOne(ctx context.Context, addr string, known map[string]stri
 	for name, value := range q.header {
 		header[name] = values.Replace(value)
 	}
-	a, err := Request(ctx, addr, q.method, values.Replace(q.path), []byte(values.Replace(q.body)), header)
+	a, err := testclient.At(addr).Do(ctx, q.method, values.Replace(q.path), []byte(values.Replace(q.body)), header)
 	if err != nil {
 		return err
 	}
@@ -165,8 +151,8 @@ func (o Features) askOne(ctx context.Context, addr string, known map[string]stri
 }
 
 // addHead adds the status and the headers of an answer. Of some headers it also adds what programs parse.
-func (o Features) addHead(name string, a *Response) {
-	o.add("http", fmt.Sprintf("%sstatus %d", name, a.Code))
+func (o Features) addHead(name string, a *nodehttp.Answer) {
+	o.add("http", fmt.Sprintf("%sstatus %d", name, a.Status))
 	for header, values := range a.Header {
 		switch header {
 		case "Date", "Content-Length": // each answer has them

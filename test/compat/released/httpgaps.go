@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 var (
@@ -20,8 +22,8 @@ var (
 
 // httpGaps returns an error for each route, method and parameter that a node has and the requests lack. The node names
 // them itself: it lists its paths in the answer to an unknown one, and does the same with methods and parameters.
-func httpGaps(ctx context.Context, addr string, all []httpRequest) error {
-	unknown, err := Request(ctx, addr, http.MethodGet, "/nowhere", nil, nil)
+func httpGaps(ctx context.Context, node testclient.Client, all []httpRequest) error {
+	unknown, err := node.Do(ctx, http.MethodGet, "/nowhere", nil, nil)
 	if err != nil {
 		return err
 	}
@@ -34,7 +36,7 @@ func httpGaps(ctx context.Context, addr string, all []httpRequest) error {
 	byParameters := make(map[string][]httpRequest)
 	for _, path := range paths {
 		requests := slices.DeleteFunc(slices.Clone(all), func(q httpRequest) bool { return !q.isFor(path) })
-		methods, err := methodsOf(ctx, addr, path)
+		methods, err := methodsOf(ctx, node, path)
 		if err != nil {
 			return err
 		}
@@ -43,7 +45,7 @@ func httpGaps(ctx context.Context, addr string, all []httpRequest) error {
 			if len(same) == 0 {
 				faults = append(faults, fmt.Errorf("scripts/http.txt has no %s %s, which the program serves", method, path))
 			}
-			parameters, err := parametersOf(ctx, addr, method, path)
+			parameters, err := parametersOf(ctx, node, method, path)
 			if err != nil {
 				return err
 			}
@@ -73,9 +75,9 @@ func (q *httpRequest) hasParameter(name string) bool {
 }
 
 // methodsOf returns the methods that a path allows, without HEAD.
-func methodsOf(ctx context.Context, addr, path string) ([]string, error) {
-	a, err := Request(ctx, addr, http.MethodPatch, strings.Replace(path, "{key}", "one", 1), nil, nil)
-	if a.Code != http.StatusMethodNotAllowed {
+func methodsOf(ctx context.Context, node testclient.Client, path string) ([]string, error) {
+	a, err := node.Do(ctx, http.MethodPatch, strings.Replace(path, "{key}", "one", 1), nil, nil)
+	if a.Status != http.StatusMethodNotAllowed {
 		return []string{http.MethodGet}, err // the path allows any
 	}
 	methods := strings.Split(a.Header.Get("Allow"), ", ")
@@ -83,9 +85,9 @@ func methodsOf(ctx context.Context, addr, path string) ([]string, error) {
 }
 
 // parametersOf returns the parameters that a route knows, as a node lists them, or nothing.
-func parametersOf(ctx context.Context, addr, method, path string) (string, error) {
-	a, err := Request(ctx, addr, method, strings.Replace(path, "{key}", "one", 1)+"?nonsense=1", nil, nil)
-	if list := knownParameters.FindSubmatch(a.Body); list != nil && a.Code == http.StatusBadRequest {
+func parametersOf(ctx context.Context, node testclient.Client, method, path string) (string, error) {
+	a, err := node.Do(ctx, method, strings.Replace(path, "{key}", "one", 1)+"?nonsense=1", nil, nil)
+	if list := knownParameters.FindSubmatch(a.Body); list != nil && a.Status == http.StatusBadRequest {
 		return string(list[1]), err
 	}
 	return "", err

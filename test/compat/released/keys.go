@@ -2,12 +2,16 @@ package released
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
+
+	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // Key describes a key and its copies at the time when the data directories were packed. The file
@@ -55,7 +59,7 @@ func (k *Key) String() string {
 }
 
 // Describe returns the result of a read of a key, and the copies of the nodes.
-func Describe(ctx context.Context, nodes []*Node, typ, key string) (k Key, err error) {
+func Describe(ctx context.Context, nodes procs.Cluster, typ, key string) (k Key, err error) {
 	k = Key{Key: []byte(key), Own: map[string]json.RawMessage{}, Hint: map[string]json.RawMessage{}}
 	if k.Content, err = Read(ctx, nodes[0].Addr, typ, key); err != nil {
 		return k, err
@@ -76,34 +80,23 @@ func Describe(ctx context.Context, nodes []*Node, typ, key string) (k Key, err e
 }
 
 // Own returns a node's replica of a key, without hints.
-func Own(ctx context.Context, addr, key string) (json.RawMessage, error) {
-	body, err := json.Marshal(map[string][]byte{"key_base64": []byte(key)})
-	if err != nil {
-		return nil, err
-	}
-	return answerOf(ctx, addr, http.MethodPost, "/rpc/get", body)
+func Own(ctx context.Context, addr, key string) (replica json.RawMessage, err error) {
+	body := fmt.Appendf(nil, `{"key_base64":%q}`, base64.StdEncoding.EncodeToString([]byte(key)))
+	err = testclient.At(addr).JSON(ctx, http.MethodPost, "/rpc/get", body, &replica)
+	return replica, err
 }
 
 // HintOf returns a node's hint for a key, or nil if there is none.
 func HintOf(ctx context.Context, addr, key string) (json.RawMessage, error) {
-	body, err := answerOf(ctx, addr, http.MethodGet, "/v1/explain/"+url.PathEscape(key)+"?own=true", nil)
-	if err != nil {
-		return nil, err
-	}
-	var own struct {
-		Hint json.RawMessage `json:"hint"`
-	}
-	return own.Hint, json.Unmarshal(body, &own)
+	var own struct{ Hint json.RawMessage }
+	err := testclient.At(addr).JSON(ctx, http.MethodGet, "/v1/explain/"+url.PathEscape(key)+"?own=true", nil, &own)
+	return own.Hint, err
 }
 
 // Owners returns the IDs of the nodes that own a key in the newest layout.
 func Owners(ctx context.Context, addr, key string) ([]string, error) {
-	body, err := answerOf(ctx, addr, http.MethodGet, "/v1/explain/"+url.PathEscape(key), nil)
-	if err != nil {
-		return nil, err
-	}
 	var all struct{ Layouts []struct{ Owners []string } }
-	if err := json.Unmarshal(body, &all); err != nil {
+	if err := testclient.At(addr).JSON(ctx, http.MethodGet, "/v1/explain/"+url.PathEscape(key), nil, &all); err != nil {
 		return nil, err
 	}
 	if len(all.Layouts) == 0 {
@@ -114,10 +107,7 @@ func Owners(ctx context.Context, addr, key string) ([]string, error) {
 
 // LayoutOf returns a node's newest layout.
 func LayoutOf(ctx context.Context, addr string) (json.RawMessage, error) {
-	body, err := answerOf(ctx, addr, http.MethodGet, "/v1/status", nil)
-	if err != nil {
-		return nil, err
-	}
 	var status struct{ Layout json.RawMessage }
-	return status.Layout, json.Unmarshal(body, &status)
+	err := testclient.At(addr).JSON(ctx, http.MethodGet, "/v1/status", nil, &status)
+	return status.Layout, err
 }

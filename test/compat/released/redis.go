@@ -8,20 +8,23 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/procs"
 )
 
 // Redis lists the replies of a program to commands of Redis, and what it says about each of its commands. It also
 // returns an error for each supported command that scripts/redis.txt lacks.
-func Redis(ctx context.Context, program, _ string) (Features, error) {
+func Redis(ctx context.Context, program, folder string) (Features, error) {
 	steps, err := redisSteps(anybody)
 	if err != nil {
 		return nil, err
 	}
-	n, addr, err := startForRedis(ctx, program)
+	n, addr, err := startForRedis(ctx, program, folder)
 	if err != nil {
 		return nil, err
 	}
-	defer n.Kill()
+	defer n.Close()
 	o := Features{}
 	if err := o.redisReplies(ctx, steps, n.Addr, addr); err != nil {
 		return nil, err
@@ -30,12 +33,12 @@ func Redis(ctx context.Context, program, _ string) (Features, error) {
 }
 
 // startForRedis starts a node that has an address for clients of Redis only.
-func startForRedis(ctx context.Context, program string) (n *Node, addr string, err error) {
+func startForRedis(ctx context.Context, program, folder string) (n *procs.Node, addr string, err error) {
 	for range 10 { // another program may take the address before the node does
 		if addr, err = freeAddr(ctx); err != nil {
 			return nil, "", err
 		}
-		n, err = startAlone(ctx, program, "--engine", "memory", "--redis-listen", addr)
+		n, err = startAlone(ctx, program, folder, "--engine", "memory", "--redis-listen", addr)
 		if err == nil || !strings.Contains(err.Error(), addr+" is in use") {
 			break
 		}
@@ -46,7 +49,7 @@ func startForRedis(ctx context.Context, program string) (n *Node, addr string, e
 // freeAddr returns an address on loopback that is free now. The program does not print the address of --redis-listen,
 // so it cannot choose the port.
 func freeAddr(ctx context.Context) (string, error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", procs.AnyPort)
 	if err != nil {
 		return "", err
 	}
@@ -101,6 +104,20 @@ func sendText(ctx context.Context, addr, data string) (string, error) {
 	}
 	text, err := io.ReadAll(c.in)
 	return string(text), err
+}
+
+// End lets a key of any type end at a time. Only clients of Redis can do that for sets and maps.
+func End(ctx context.Context, addr, key string, at time.Time) error {
+	c, err := dialRedis(ctx, addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	reply, err := c.do("PEXPIREAT", key, fmt.Sprint(at.UnixMilli()))
+	if err == nil && reply.String() != ":1" {
+		err = fmt.Errorf("the reply to PEXPIREAT %q is %s", key, reply)
+	}
+	return err
 }
 
 // redisCommands adds the reply to COMMAND INFO for each supported command, and to the command without arguments if it

@@ -137,14 +137,7 @@ func (r redisReply) String() string {
 		for _, e := range r.elements {
 			all = append(all, e.String())
 		}
-		text := "[" + strings.Join(all, " ") + "]"
-		switch r.kind {
-		case '~':
-			return "~" + text
-		case '%':
-			return "{" + text[1:len(text)-1] + "}"
-		}
-		return text
+		return fmt.Sprintf(map[byte]string{'*': "[%s]", '~': "~[%s]", '%': "{%s}"}[r.kind], strings.Join(all, " "))
 	default:
 		return string(r.kind) + r.text
 	}

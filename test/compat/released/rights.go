@@ -17,7 +17,7 @@ const (
 // users.
 func Rights(ctx context.Context, program, folder string) (Features, error) {
 	file := filepath.Join(folder, "users.txt")
-	ann, err := Run(ctx, program, nil, "user", "add", "ann", "read=cart/", "write=cart/", "--users", file)
+	ann, err := Run(ctx, program, "user", "add", "ann", "read=cart/", "write=cart/", "--users", file)
 	if err != nil {
 		return nil, err
 	}
@@ -32,11 +32,11 @@ func Rights(ctx context.Context, program, folder string) (Features, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := startAlone(ctx, program, "--engine", "memory", "--users", file)
+	n, err := startAlone(ctx, program, folder, "--engine", "memory", "--users", file)
 	if err != nil {
 		return nil, err
 	}
-	defer n.Kill()
+	defer n.Close()
 	o := Features{}
 	if err := o.ask(ctx, n.Addr, known, inState(requests, withUsers)); err != nil {
 		return nil, err

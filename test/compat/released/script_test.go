@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // TestParseScript checks the marks and comments of a script, and that mistakes are errors.
@@ -44,12 +46,12 @@ func TestHTTPGaps(t *testing.T) {
 	addr := strings.TrimPrefix(node.URL, "http://")
 	request := func(method, path string) httpRequest { return httpRequest{method: method, path: path} }
 	all := []httpRequest{request("GET", "/a/1?r=1"), request("PUT", "/a/2?w"), request("GET", "/b?timeout=1s"), request("PUT", "/b")}
-	if err := httpGaps(t.Context(), addr, all); err != nil {
+	if err := httpGaps(t.Context(), testclient.At(addr), all); err != nil {
 		t.Errorf("nothing is missing, but: %v", err)
 	}
 	for i, want := range []string{"no GET /a/{key}", "no PUT /a/{key}", "no request with timeout", "no PUT /b"} {
 		without := append(all[:i:i], all[i+1:]...)
-		if err := httpGaps(t.Context(), addr, without); err == nil || !strings.Contains(err.Error(), want) {
+		if err := httpGaps(t.Context(), testclient.At(addr), without); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("without %v: %v, want %s", all[i], err, want)
 		}
 	}

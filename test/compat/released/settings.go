@@ -7,6 +7,8 @@ import (
 	"os"
 	"regexp"
 	"strings"
+
+	compiled "github.com/dynamo-kv/dynamo/test/program"
 )
 
 // setting matches a setting in a YAML file, with the elements of a list.
@@ -19,6 +21,12 @@ func settings(text string) map[string]string {
 		all[s[1]] = s[2]
 	}
 	return all
+}
+
+// shownSettings returns the settings with which a node would run.
+func shownSettings(ctx context.Context, program string, env []string, args ...string) (map[string]string, error) {
+	shown, err := compiled.Output(command(ctx, program, env, append([]string{"serve", "--print-config"}, args...)...))
+	return settings(shown), err
 }
 
 // CheckSettings checks that a program understands each setting of a configuration file, from the
@@ -42,9 +50,8 @@ func CheckSettings(ctx context.Context, program, file string) error {
 		"flags":                 {nil, flags},
 		"environment variables": {env, nil},
 	} {
-		shown, err := Run(ctx, program, run.env, append([]string{"serve", "--print-config"}, run.args...)...)
+		got, err := shownSettings(ctx, program, run.env, run.args...)
 		faults = append(faults, err)
-		got := settings(shown)
 		for name, value := range want {
 			if err == nil && got[name] != value {
 				faults = append(faults, fmt.Errorf("%s, set by %s to%s, is%s", name, by, value, got[name]))
@@ -61,13 +68,13 @@ func SettingsGaps(ctx context.Context, program, file string) error {
 	if err != nil {
 		return err
 	}
-	shown, err := Run(ctx, program, nil, "serve", "--print-config")
+	shown, err := shownSettings(ctx, program, nil)
 	if err != nil {
 		return err
 	}
 	var faults []error
 	given := settings(string(text))
-	for name, value := range settings(shown) {
+	for name, value := range shown {
 		switch other, ok := given[name]; {
 		case !ok:
 			faults = append(faults, fmt.Errorf("%s lacks the setting %s; add it with another value than%s", file, name, value))

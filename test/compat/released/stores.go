@@ -3,6 +3,7 @@ package released
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -101,23 +102,18 @@ func Pack(archive, folder string) (err error) {
 
 // Unpack extracts an archive into a folder.
 func Unpack(archive, folder string) error {
-	in, err := os.Open(archive)
+	packed, err := os.ReadFile(archive)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = in.Close() }()
 	var content io.Reader
 	if filepath.Ext(archive) == ".gz" {
-		content, err = gzip.NewReader(in)
+		content, err = gzip.NewReader(bytes.NewReader(packed))
 	} else {
-		var z *zstd.Decoder
-		if z, err = zstd.NewReader(in); err == nil {
-			defer z.Close()
-		}
-		content = z
+		content, err = zstd.NewReader(bytes.NewReader(packed), zstd.WithDecoderConcurrency(1)) // has no goroutines to stop
 	}
 	if err == nil {
-		err = unpackFiles(tar.NewReader(content), folder)
+		err = extract(content, folder)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w", archive, err)
@@ -125,15 +121,15 @@ func Unpack(archive, folder string) error {
 	return err
 }
 
-// unpackFiles writes the files of an archive into a folder, with the zeros that Pack has left out.
-func unpackFiles(files *tar.Reader, folder string) error {
-	for {
+// extract writes the files of a tar archive into a folder.
+func extract(archive io.Reader, folder string) error {
+	for files := tar.NewReader(archive); ; {
 		h, err := files.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if err == nil {
-			err = unpackFile(filepath.Join(folder, filepath.FromSlash(h.Name)), h.PAXRecords[sizeRecord], files)
+		if err == nil && h.Typeflag == tar.TypeReg {
+			err = extractFile(filepath.Join(folder, filepath.FromSlash(h.Name)), h, files)
 		}
 		if err != nil {
 			return err
@@ -141,8 +137,9 @@ func unpackFiles(files *tar.Reader, folder string) error {
 	}
 }
 
-func unpackFile(path, size string, content io.Reader) error {
-	whole, err := strconv.ParseInt(size, 10, 64)
+// extractFile writes a file, with the zeros that Pack has left out.
+func extractFile(path string, h *tar.Header, content io.Reader) error {
+	whole, err := strconv.ParseInt(cmp.Or(h.PAXRecords[sizeRecord], fmt.Sprint(h.Size)), 10, 64)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
 // The recorded files about users.
@@ -40,42 +43,46 @@ func requests() []string {
 
 // Access starts a node of a program with the users in a folder, and returns a line for each user and
 // request. It says whether the node allows the request. Of those whom it does not know, it has only the first request.
-func Access(ctx context.Context, program, folder string) (lines []string, err error) {
+// The folder scratch is for certificates.
+func Access(ctx context.Context, program, folder, scratch string) (lines []string, err error) {
 	secrets, err := os.ReadFile(filepath.Join(folder, SecretsFile))
 	if err != nil {
 		return nil, err
 	}
-	scratch, err := os.MkdirTemp("", "users")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	cert := func(args ...string) error {
-		_, err := Run(ctx, program, nil, append([]string{"cert", "--dir", scratch}, args...)...)
+		_, err := Run(ctx, program, append([]string{"cert", "--dir", scratch}, args...)...)
 		return err
 	}
 	if err := errors.Join(cert("authority"), cert("node", "n1", "127.0.0.1")); err != nil {
 		return nil, err
 	}
-	n, err := Serve(program, "n1", "--engine", "memory", "--listen", "127.0.0.1:0", "--n", "1", "--r", "1", "--w", "1",
+	n, err := startAlone(ctx, program, scratch, "--engine", "memory",
 		"--users", filepath.Join(folder, UsersFile), "--tls-ca", filepath.Join(scratch, "ca.pem"),
 		"--tls-cert", filepath.Join(scratch, "n1.pem"), "--tls-key", filepath.Join(scratch, "n1-key.pem"))
 	if err != nil {
 		return nil, err
 	}
-	defer n.Kill()
-	for line := range strings.FieldsSeq(string(secrets)) {
-		u := user{addr: n.Addr}
-		u.name, u.secret, _ = strings.Cut(line, ":")
-		if u.secret == "" {
-			if err := cert("client", u.name); err != nil {
+	defer n.Close()
+	authority, err := os.ReadFile(filepath.Join(scratch, "ca.pem"))
+	if err != nil {
+		return nil, err
+	}
+	for user := range strings.FieldsSeq(string(secrets)) {
+		secure := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
+		secure.RootCAs.AppendCertsFromPEM(authority)
+		header := map[string]string{"Authorization": "Basic " + base64.StdEncoding.EncodeToString([]byte(user))}
+		if !strings.Contains(user, ":") { // the user has a certificate in place of a secret
+			if err := cert("client", user); err != nil {
 				return nil, err
 			}
+			own, err := tls.LoadX509KeyPair(filepath.Join(scratch, user+".pem"), filepath.Join(scratch, user+"-key.pem"))
+			if err != nil {
+				return nil, err
+			}
+			secure.Certificates, header = []tls.Certificate{own}, nil
 		}
-		if err := u.connect(scratch); err != nil {
-			return nil, err
-		}
-		answers, err := u.try(ctx)
+		client := &http.Client{Transport: &http.Transport{DialContext: (&tls.Dialer{Config: secure}).DialContext}, Timeout: time.Minute}
+		answers, err := tryRequests(ctx, testclient.Client{Addr: n.Addr, HTTP: client}, user, header)
 		if err != nil {
 			return nil, err
 		}
@@ -84,64 +91,21 @@ func Access(ctx context.Context, program, folder string) (lines []string, err er
 	return lines, nil
 }
 
-// user is a client of a node with TLS.
-type user struct {
-	addr   string
-	name   string
-	secret string // empty: the user has a certificate
-	http   http.Client
-}
-
-// connect prepares connections with the certificates in a folder.
-func (u *user) connect(folder string) error {
-	authority, err := os.ReadFile(filepath.Join(folder, "ca.pem"))
-	if err != nil {
-		return err
-	}
-	secure := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
-	secure.RootCAs.AppendCertsFromPEM(authority)
-	if u.secret == "" {
-		own, err := tls.LoadX509KeyPair(filepath.Join(folder, u.name+".pem"), filepath.Join(folder, u.name+"-key.pem"))
-		if err != nil {
-			return err
-		}
-		secure.Certificates = []tls.Certificate{own}
-	}
-	u.http = http.Client{Transport: &http.Transport{TLSClientConfig: secure}, Timeout: time.Minute}
-	return nil
-}
-
-// try sends all requests, and says what became of each.
-func (u *user) try(ctx context.Context) (lines []string, err error) {
-	defer u.http.CloseIdleConnections()
+// tryRequests sends all requests as a user, and says what became of each.
+func tryRequests(ctx context.Context, node testclient.Client, user string, header map[string]string) (lines []string, err error) {
 	for _, request := range requests() {
 		method, path, _ := strings.Cut(request, " ")
-		r, err := http.NewRequestWithContext(ctx, method, "https://"+u.addr+path, http.NoBody)
-		if err != nil {
+		switch a, err := node.Do(ctx, method, path, nil, header); {
+		case err != nil:
 			return nil, err
-		}
-		if u.secret != "" {
-			r.SetBasicAuth(u.name, u.secret)
-		}
-		a, err := u.http.Do(r)
-		if err != nil {
-			return nil, err
-		}
-		if err := a.Body.Close(); err != nil {
-			return nil, err
-		}
-		result := "allowed"
-		switch {
-		case a.StatusCode == http.StatusUnauthorized:
-			result = "unknown user"
-		case a.StatusCode == http.StatusForbidden:
-			result = "forbidden"
-		case a.StatusCode >= http.StatusInternalServerError || a.StatusCode == http.StatusBadRequest:
-			return nil, fmt.Errorf("%s %s: status %d", u.name, request, a.StatusCode)
-		}
-		lines = append(lines, strings.TrimSuffix(u.name+":"+u.secret, ":")+" "+request+" "+result)
-		if a.StatusCode == http.StatusUnauthorized {
-			break // all others take half a second, too
+		case a.Status == http.StatusUnauthorized:
+			return append(lines, user+" "+request+" unknown user"), nil // all others take half a second, too
+		case a.Status == http.StatusForbidden:
+			lines = append(lines, user+" "+request+" forbidden")
+		case a.Status >= http.StatusInternalServerError || a.Status == http.StatusBadRequest:
+			return nil, fmt.Errorf("%s %s: status %d", user, request, a.Status)
+		default:
+			lines = append(lines, user+" "+request+" allowed")
 		}
 	}
 	return lines, nil
