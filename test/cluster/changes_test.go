@@ -220,7 +220,9 @@ func TestKillsDuringLeave(t *testing.T) {
 	nodes[4].restart()
 	nodes[1].awaitState("n5", "left")
 	nodes[4].stop()
-	nodes[1].awaitLayout(4)
+	for _, p := range nodes[:4] {
+		p.awaitLayout(4)
+	}
 	check(nodes[:4]...)
 
 	nodes[1].mustChange("/v1/leave", node("n4"))
@@ -255,7 +257,9 @@ func TestLostNode(t *testing.T) {
 	spare := startNode(t, "n9", nodes[:2], append(args, "--spare")...)
 	nodes[0].awaitState("n9", "spare")
 	nodes[0].mustChange("/v1/replace", url.Values{"node": {"n3"}, "with": {"n9"}})
-	nodes[0].awaitState("n3", "left")
+	for _, p := range []*process{nodes[0], nodes[1], spare} { // until then their reads need n3
+		p.awaitState("n3", "left")
+	}
 	nodes[2].stop()
 	each(t, 200, func(i int) error {
 		code, body, _, err := []*process{nodes[0], nodes[1], spare}[i%3].get(fmt.Sprint("key-", i), "?r=3")
