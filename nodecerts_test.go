@@ -31,9 +31,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/service"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/framed"
 	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
-	"github.com/dynamo-kv/dynamo/internal/transport/socket"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 
@@ -277,11 +277,11 @@ func TestAnotherNodeAtAnAddress(t *testing.T) {
 // The host name of a member can lead to another node for a while. Then the member gets no messages, and the
 // node connects again until the name is right.
 func TestAddressLeadsElsewhere(t *testing.T) {
-	for _, transport := range []string{TransportTCP, TransportGRPC, TransportHTTP} {
-		t.Run(transport, func(t *testing.T) {
+	for _, by := range []string{TransportTCP, TransportGRPC, TransportHTTP} {
+		t.Run(by, func(t *testing.T) {
 			a, c, log := tlstest.NewAuthority(t), memoryConfig(3), new(lines)
 			c.W = 3
-			setTransport(c, transport)
+			setTransport(c, by)
 			nodes := []*Node{startNode(t, "n2", withCertificate(c, a.Node("n2"))), startNode(t, "n3", withCertificate(c, a.Node("n3")))}
 			if err := nodes[1].Join([]string{nodes[0].Addr()}); err != nil {
 				t.Fatal(err)
@@ -298,7 +298,7 @@ func TestAddressLeadsElsewhere(t *testing.T) {
 				if addr == nodes[0].Addr() && !right.Load() {
 					addr = nodes[1].Addr()
 				}
-				return socket.Dial(ctx, addr)
+				return transport.Dial(ctx, addr)
 			}
 			if n.service, err = service.New(o); err != nil {
 				t.Fatal(err)

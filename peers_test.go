@@ -2,6 +2,7 @@ package dynamo
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -10,7 +11,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
-	"github.com/dynamo-kv/dynamo/internal/transport"
+	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
+	"github.com/dynamo-kv/dynamo/internal/transport/framed"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -42,19 +44,33 @@ func TestTransports(t *testing.T) {
 				wantValues(t, get(t, nodes[(i+1)%3], key), key)
 			}
 			for i, n := range nodes {
-				p := n.service.Parts().Peers
-				received := uint64(0)
-				for name, one := range map[string]transport.Transport{TransportTCP: p.TCP, TransportGRPC: p.GRPC, TransportHTTP: p.HTTP} {
-					st := one.Stats()
-					if (st.Sent.Envelopes > 0) != (by[i] == name) {
-						t.Errorf("n%d has the transport %s, and sent %d envelopes with %s", i+1, by[i], st.Sent.Envelopes, name)
-					}
-					received += st.Received.Envelopes
-				}
 				// The metrics include what it has received with all transports.
-				if all := p.Stats().Received.Envelopes; all == 0 || all < received {
-					t.Errorf("n%d has received %d envelopes, and its metrics have %d", i+1, received, all)
+				if st := n.service.Parts().Peers.Stats(); st.Sent.Envelopes == 0 || st.Received.Envelopes == 0 {
+					t.Errorf("the metrics of n%d have %+v", i+1, st)
 				}
+			}
+		})
+	}
+}
+
+// The setting decides the protocol, which the first bytes of a connection show.
+func TestTransportIsUsed(t *testing.T) {
+	for by, want := range map[string]string{TransportTCP: framed.Preface, TransportGRPC: "PRI * HTTP/2.0", TransportHTTP: "GET /rpc/hello "} {
+		t.Run(by, func(t *testing.T) {
+			seed := transporttest.Listen(t, "")
+			defer func() { _ = seed.Close() }()
+			c := memoryConfig(2)
+			setTransport(c, by)
+			c.Seeds = []string{seed.Addr().String()}
+			startNode(t, "n1", c)
+			conn, err := seed.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = conn.Close() }()
+			got := make([]byte, len(want))
+			if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
+				t.Errorf("the connection begins with %q, want %q: %v", got, want, err)
 			}
 		})
 	}

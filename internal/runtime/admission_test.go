@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 // foreground sends puts with W=3 from several callers for this length of time. It returns the
@@ -54,7 +53,7 @@ func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.
 	t.Helper()
 	const keys, length = 8_000, 3 * time.Second / 2
 	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New(1)
+		network := newNetwork()
 		all := members(t, network, func(o *runtime.Options) {
 			o.Engine = busyEngine{o.Engine}
 			o.Node.Admit, o.Node.Admission.Target = admit, target

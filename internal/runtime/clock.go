@@ -11,7 +11,7 @@ import (
 
 const (
 	// standstill is how far ahead the wall clock must jump at least to count as a
-	// stop of this process: half of M, as for any other stop (pause.Silence).
+	// stop of this process: half of M, as for any other stop (transport.Silence).
 	standstill = id.MaxMessageAge / 2
 
 	// clockNoise is the difference between the wall clock and the awake clock

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/transport/pause"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 )
 
 // fakeClocks are the clocks of a machine, which the test sets.
@@ -30,7 +30,7 @@ func (h *fakeClocks) set(d time.Duration)     { h.wall += d }
 
 // TestMonoIncludesSuspensions checks that Mono includes the time in which the machine was
 // suspended. It also jumps if a corrected wall clock shows that the machine was paused. A jump
-// of more than pause.Silence drops connections.
+// of more than transport.Silence drops connections.
 func TestMonoIncludesSuspensions(t *testing.T) {
 	for name, c := range map[string]struct {
 		happens func(*fakeClocks)
@@ -43,8 +43,8 @@ func TestMonoIncludesSuspensions(t *testing.T) {
 		"paused for 40 seconds":              {func(h *fakeClocks) { h.set(40 * time.Second) }, 40 * time.Second, 1},
 		"paused for a day":                   {func(h *fakeClocks) { h.set(24 * time.Hour) }, id.MaxMessageAge, 1},
 		"set by NTP at boot":                 {func(h *fakeClocks) { h.set(50 * 365 * 24 * time.Hour) }, id.MaxMessageAge, 1},
-		"set ahead by half of M":             {func(h *fakeClocks) { h.set(pause.Silence) }, pause.Silence, 0},
-		"set ahead by less":                  {func(h *fakeClocks) { h.set(pause.Silence - 1) }, 0, 0},
+		"set ahead by half of M":             {func(h *fakeClocks) { h.set(transport.Silence) }, transport.Silence, 0},
+		"set ahead by less":                  {func(h *fakeClocks) { h.set(transport.Silence - 1) }, 0, 0},
 		"set back":                           {func(h *fakeClocks) { h.set(-time.Hour) }, 0, 0},
 		"suspended, and its clock set back":  {func(h *fakeClocks) { h.suspend(time.Hour); h.set(-time.Minute) }, time.Hour, 1},
 		"suspended, and its clock set ahead": {func(h *fakeClocks) { h.suspend(time.Hour); h.set(time.Hour) }, time.Hour + id.MaxMessageAge, 1},
@@ -54,7 +54,7 @@ func TestMonoIncludesSuspensions(t *testing.T) {
 			clock := newClock(h.clocks())
 			missed := 0
 			clock.missed = func(time.Duration, time.Duration) { missed++ }
-			pauses := pause.New(clock.mono)
+			pauses := transport.NewPauses(clock.mono)
 			before := clock.now()
 			c.happens(h)
 			for range 3 { // the time is added only once

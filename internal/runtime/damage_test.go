@@ -16,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 // countingEngine counts the reads of each key.
@@ -54,7 +53,7 @@ func TestDamageReachesItsShard(t *testing.T) {
 		r, err := runtime.New(runtime.Options{
 			Engine: engine, Damage: damage, Logger: slog.New(slog.DiscardHandler),
 			Connect: func(h runtime.Handler, mono func() time.Duration) (runtime.Transport, error) {
-				return memnet.New(1).Transport("n1", h, mono)
+				return newNetwork().Transport("n1", h, mono)
 			},
 			Node: node.Options{
 				Self: "n1", Start: 1, Instance: 1, Addr: "n1", Weight: 1,

@@ -18,7 +18,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 // engineWork starts a cluster of one node whose engine has background work.
@@ -28,7 +27,7 @@ func engineWork(t *testing.T, w *runtime.EngineWork, admit bool) *runtime.Runtim
 	if err != nil {
 		t.Fatal(err)
 	}
-	network := memnet.New(1)
+	network := newNetwork()
 	r, err := runtime.New(runtime.Options{
 		Engine: store, EngineWork: w, Logger: slog.New(slog.DiscardHandler),
 		Connect: func(h runtime.Handler, mono func() time.Duration) (runtime.Transport, error) {

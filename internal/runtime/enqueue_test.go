@@ -16,7 +16,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 // resultChannel receives results. It must have room for them.
@@ -116,7 +115,7 @@ func alone(b *testing.B) *runtime.Runtime {
 	r, err := runtime.New(runtime.Options{
 		Engine: store, Logger: slog.New(slog.DiscardHandler),
 		Connect: func(h runtime.Handler, mono func() time.Duration) (runtime.Transport, error) {
-			return memnet.New(1).Transport(string(name(0)), h, mono)
+			return newNetwork().Transport(string(name(0)), h, mono)
 		},
 		Node: node.Options{
 			Self: name(0), Start: 1, Instance: 1, Addr: string(name(0)), Weight: 1, Shards: 1, Partitions: 1, N: 1,

@@ -24,7 +24,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/node"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -32,7 +31,7 @@ import (
 // watched is a cluster in virtual time whose metrics are read regularly, as Prometheus would do.
 type watched struct {
 	t       *testing.T
-	network *memnet.Network
+	network *testNetwork
 	nodes   []*observed
 	before  map[string]map[string]float64        // first value, by node and series
 	moved   map[string]bool                      // series whose value has changed since, at any node
@@ -44,7 +43,7 @@ type watched struct {
 type observed struct {
 	*runtime.Runtime
 	engine    *slowEngine
-	transport *memnet.Transport
+	transport *nodeTransport
 	registry  *prometheus.Registry
 	starts    uint64
 	disks     uint64 // number of disks that the node has had
@@ -93,7 +92,7 @@ func (e *slowEngine) Commit(batch []core.Write, d core.Durability, done func(err
 func newWatched(t *testing.T, nodes int) *watched {
 	t.Helper()
 	w := &watched{
-		t: t, network: memnet.New(1), before: map[string]map[string]float64{}, moved: map[string]bool{},
+		t: t, network: newNetwork(), before: map[string]map[string]float64{}, moved: map[string]bool{},
 	}
 	for range nodes {
 		w.add(string(name(0)))
@@ -665,8 +664,8 @@ func (w *watched) invalidGossip() {
 		w.deliver(n, "n2", &core.Gossip{State: core.GossipState{Cluster: st.Cluster, Members: []core.Member{record}}}, time.Hour)
 	})
 	w.grows(1, "dynamo_transport_dropped_total{reason=invalid}", func() {
-		if err := w.network.Inject("n1", []byte{0xff}); err == nil {
-			w.t.Error("n1 accepts an invalid message")
+		if err := w.network.Inject(w.t.Context(), "n1", []byte{0xff}); err != nil {
+			w.t.Error(err)
 		}
 	})
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -31,7 +30,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // all goroutines wait.
 type cluster struct {
 	t       *testing.T
-	network *memnet.Network
+	network *testNetwork
 	nodes   []*runtime.Runtime
 	buckets []time.Duration               // for the durations of new nodes
 	tune    func(*node.Options)           // changes the options of each node; may be nil
@@ -48,7 +47,7 @@ func newCluster(t *testing.T, nodes int, engine func(runtime.Engine) runtime.Eng
 // tunedCluster returns a cluster whose options tune has changed.
 func tunedCluster(t *testing.T, nodes int, engine func(runtime.Engine) runtime.Engine, tune func(*node.Options)) *cluster {
 	t.Helper()
-	c := &cluster{t: t, network: memnet.New(1), tune: tune}
+	c := &cluster{t: t, network: newNetwork(), tune: tune}
 	c.form(nodes, engine)
 	return c
 }

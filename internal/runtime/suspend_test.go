@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/node"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 // machineClocks are the clocks of a node's machine. The awake clock is virtual time. The test
@@ -38,7 +37,7 @@ func (m *machineClocks) clocks() runtime.Clocks {
 func newClocked(t *testing.T, nodes int, engine func(runtime.Engine) runtime.Engine) (*cluster, *machineClocks) {
 	t.Helper()
 	machine := &machineClocks{began: time.Now()}
-	c := &cluster{t: t, network: memnet.New(1), machine: machine}
+	c := &cluster{t: t, network: newNetwork(), machine: machine}
 	if nodes == 1 {
 		c.tune = func(o *node.Options) { o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1 }
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/node"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
-	"github.com/dynamo-kv/dynamo/internal/testkit/memnet"
 )
 
 const compareEach = 10 * time.Second
@@ -30,7 +29,7 @@ type member struct {
 }
 
 // members starts three nodes, which own all keys.
-func members(t *testing.T, network *memnet.Network, change func(*runtime.Options)) []*member {
+func members(t *testing.T, network *testNetwork, change func(*runtime.Options)) []*member {
 	t.Helper()
 	all := []*member{{}, {}, {}}
 	for i, m := range all {
@@ -45,7 +44,7 @@ func members(t *testing.T, network *memnet.Network, change func(*runtime.Options
 	return all
 }
 
-func (m *member) start(t *testing.T, network *memnet.Network, i int) {
+func (m *member) start(t *testing.T, network *testNetwork, i int) {
 	t.Helper()
 	m.starts++
 	o := runtime.Options{
@@ -132,7 +131,7 @@ func awaitRound(t *testing.T, all []*member) {
 // does not change, and there are no reads or hints that could repair it.
 func TestAntiEntropyRestoresALostDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New(1)
+		network := newNetwork()
 		all := members(t, network, nil)
 		for i := range 300 {
 			all[i%3].put(t, i)
@@ -164,7 +163,7 @@ func TestAntiEntropyRestoresALostDisk(t *testing.T) {
 // partition deletes its saved tree.
 func TestTreesSurviveACleanShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New(1)
+		network := newNetwork()
 		all := members(t, network, nil)
 		for i := range 300 {
 			all[0].put(t, i)
@@ -199,7 +198,7 @@ func TestTreesSurviveACleanShutdown(t *testing.T) {
 func TestNoPairsWithoutAntiEntropy(t *testing.T) {
 	for every, want := range map[time.Duration]int{compareEach: 3 * 32, 0: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			nodes := members(t, memnet.New(1), func(o *runtime.Options) { o.Node.AntiEntropyInterval = every })
+			nodes := members(t, newNetwork(), func(o *runtime.Options) { o.Node.AntiEntropyInterval = every })
 			<-time.After(10 * time.Second) // until the shards have reported their pairs
 			pairs := 0
 			for _, m := range nodes {

@@ -11,8 +11,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/mux"
-	"github.com/dynamo-kv/dynamo/internal/transport/socket"
 )
 
 // validityInterval is the time between two checks whether the node's certificate is valid.
@@ -85,7 +85,7 @@ func (s *Service) watchValidity(ctx context.Context) {
 func (s *Service) dialPeer(ctx context.Context, addr string) (net.Conn, error) {
 	dial := s.options.Dial
 	if dial == nil {
-		dial = socket.Dial
+		dial = transport.Dial
 	}
 	conn, err := dial(ctx, addr)
 	if err != nil || s.certs == nil {

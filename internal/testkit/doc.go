@@ -4,7 +4,7 @@
 //   - sim runs the machines of whole clusters in virtual time, with faults.
 //   - audit checks what the clients of a cluster have seen.
 //   - storagetest and transporttest are the contracts of storage engines and transports.
-//   - memconn and memnet are networks in memory, and tlstest makes certificates.
+//   - memconn is a network in memory, and tlstest makes certificates.
 //   - coretest has a store in memory for tests of the machines, and runs their scenarios.
 //   - testclient sends HTTP requests to nodes of any release.
 //   - eventually waits for a state, and seeded fixes the seed of random properties.

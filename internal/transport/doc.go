@@ -1,17 +1,30 @@
-// Package transport defines how nodes send envelopes to each other: the Transport that a
-// runtime uses, and the Handler that the runtime implements.
+// Package transport sends envelopes between nodes. A node has one Transport, which queues, batches,
+// splits, connects and receives in the same way for all protocols. A protocol is a Carrier for
+// sending, and a server that passes what it receives to the Transport:
 //
-//	framed         one TCP connection to each peer; the default
-//	grpcstream     one gRPC stream to each peer, for nodes of the first release
-//	httpjson       batches of JSON over HTTP
-//	memnet         a network inside one process, with faults, for tests
-//	transporttest  the conformance tests that all transports pass
-//	assembly       joins the parts of large messages
-//	wire           encodes envelopes as bytes or JSON, and decodes and checks them
-//	pause          detects that this process was suspended
-//	socket         the TCP connections between nodes
-//	outbox         the bounded queue for one peer, and how it is sent
-//	mux            one listening address for HTTP/1.1, HTTP/2 and frames
+//	framed      frames over TCP; the default
+//	grpcstream  a gRPC stream; also for nodes of the first release
+//	httpjson    JSON over HTTP
+//
+// Package wire encodes and checks the messages, and package mux divides one listening address
+// among the servers.
+//
+// # Sending
+//
+// Each address has a peer (peer.go): a bounded queue, a goroutine, and at most one connection. All
+// requests and replies of all shards for this address use it. So two nodes have two connections,
+// and messages use each of them in one direction. In the other direction the server sends its hello
+// and its answers to parts. Nothing is sent before the hello has arrived. So the sender knows that
+// messages for a node that is down, suspended or unreachable were not sent.
+//
+// Flush sends on the caller's goroutine if the link can do so without blocking. Otherwise the
+// goroutine of the peer yields the processor once, so that others can add their envelopes, and
+// sends the whole queue as one message. Large envelopes are sent in parts between the batches
+// (splitter.go), and the receiver joins them (assembler.go).
+//
+// A peer connects only if there is something to send. After a failed attempt the next one follows
+// after a pause, which grows from 50 ms to a second (pace.go). Until then all messages for the
+// address fail at once.
 //
 // # Guarantees
 //
@@ -22,7 +35,7 @@
 // certainly not sent comes back through SendFailed, so that its sender need not wait for a
 // timeout. This happens if the address is unknown, the peer refuses the connection or does
 // not answer, or the deadline passes or the transport is closed while the request is in the
-// outbox. It also happens if a part of a large request was not sent or was refused. Any
+// queue. It also happens if a part of a large request was not sent or was refused. Any
 // other request that was passed to a connection does not come back. Replies never come
 // back, because their sender does not wait.
 //
@@ -32,9 +45,10 @@
 // removal of tombstones depends on this (docs/design.md, "Message age"). Deadlines limit
 // the time that a message spends at its sender and at its receiver. A deadline is a time on
 // the clock Mono of its node. It is sent as the remaining time, and the receiver adds that
-// to its own Mono at the arrival of the first part. Each transport limits the time in
-// between to less than M, because no clock measures it. Large messages may use a part of
-// this time, at most half of M, beyond their deadlines.
+// to its own Mono at the arrival of the first part. No clock measures the time in between,
+// so each carrier closes a connection that is silent for Silence, which is half of M. A process
+// that was suspended for this long closes its connections and drops what it has received. Large
+// messages may use a part of this time, at most half of M, beyond their deadlines.
 //
 // # Checks
 //

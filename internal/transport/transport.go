@@ -1,6 +1,18 @@
 package transport
 
-import "github.com/dynamo-kv/dynamo/internal/core"
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/transport/wire"
+)
 
 // Handler receives the envelopes of a transport. Its methods must not block. Several
 // goroutines may call them at the same time.
@@ -15,73 +27,81 @@ type Handler interface {
 	SendFailed(e *core.Envelope)
 }
 
-// Transport sends envelopes to other nodes. It is safe for concurrent use.
-type Transport interface {
-	// Send adds e to the queue for the node that listens on addr, and reports whether it
-	// was accepted. It returns false if the queue is full, if e is larger than
-	// wire.MaxEnvelopeBytes, or if the transport is closed. Send copies *e, but not the
-	// data that its message points to, which must not change any more. From, To, Cluster
-	// and Deadline must be set. Addr is ignored. Send never blocks.
-	Send(addr string, e *core.Envelope) bool
-	// Queue is like Send, but does not start to send. The caller must call Flush later.
-	Queue(addr string, e *core.Envelope) bool
-	// Flush sends the queue for the node at addr. It uses the caller's goroutine if that
-	// does not block.
-	Flush(addr string)
-	// Reach ends the pause after a failed attempt to connect to addr. The caller knows that
-	// a node listens there. The next envelope opens a connection at once. Reach never
-	// blocks.
-	Reach(addr string)
-	// Redial closes the connection to addr. The next envelope opens a new one, which
-	// resolves the name in addr again. The queue remains, but messages in the old
-	// connection may be lost. Redial also ends a pause, like Reach, and never blocks.
-	Redial(addr string)
-	// Stats returns what the transport has done since its creation.
-	Stats() Stats
-	// Close closes all connections and waits until all goroutines have ended. Requests that
-	// are still in a queue come back through SendFailed. It is idempotent.
-	Close() error
+// Options has the options of a Transport.
+type Options struct {
+	Self    id.Node              // ID of this node, for the hello
+	Handler Handler              // gets the received envelopes
+	Mono    func() time.Duration // the clock of deadlines
+	Carrier Carrier              // the protocol for sending
+	Logger  *slog.Logger         // may be nil
+
+	// Dial connects to a host and port, with TLS if that is configured. nil means TCP.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+
+	// Rule says which connections are allowed, after Dial and in Accept.
+	Rule certs.Rule
 }
 
-// Stats has counts since the start. Envelopes divided by messages is the average size of a
-// batch.
-type Stats struct {
-	Sent     Traffic // passed to a connection
-	Received Traffic // delivered to the handler
-	Refused  uint64  // Send returned false
-	Failed   uint64  // accepted and certainly not sent, except for those in Expired
-	Expired  uint64  // the deadline passed in the outbox
-	Unknown  uint64  // received with a kind that only newer nodes know
-	Invalid  uint64  // received messages that were malformed
+// Transport sends envelopes to other nodes with one carrier, and receives them from the servers of
+// all carriers. It is safe for concurrent use.
+type Transport struct {
+	options  Options
+	count    counters
+	pauses   *Pauses
+	encoders sync.Pool  // of *wire.Encoder; concurrent senders need several
+	memory   *memory    // of all incomplete messages from peers
+	large    *assembler // for ReceiveJSON, whose parts may come over different connections
+
+	// Peers decide how often these happen, so their log lines are limited.
+	logs struct{ tooLarge, wrongNode, refusedPeer, refusedPart, malformed LogLimiter }
+
+	ctx     context.Context // of all goroutines; ends with Close
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu     sync.RWMutex // Send only needs a read lock, even while it adds to a queue
+	closed bool
+	peers  map[string]*peer // by address
 }
 
-// Plus returns the sum of the counts of two transports of a node.
-func (s Stats) Plus(o Stats) Stats {
-	return Stats{
-		Sent: s.Sent.plus(o.Sent), Received: s.Received.plus(o.Received),
-		Refused: s.Refused + o.Refused, Failed: s.Failed + o.Failed, Expired: s.Expired + o.Expired,
-		Unknown: s.Unknown + o.Unknown, Invalid: s.Invalid + o.Invalid,
+// New returns a transport that can send. It receives through the servers of the carriers.
+func New(o Options) (*Transport, error) {
+	if _, err := id.ParseNode(string(o.Self)); err != nil {
+		return nil, err
 	}
-}
-
-// Traffic has the counts for one direction.
-type Traffic struct {
-	Envelopes uint64
-	Messages  uint64 // batches, without hellos
-	Bytes     uint64 // of the encoded messages, after compression
-}
-
-func (t Traffic) plus(o Traffic) Traffic {
-	return Traffic{Envelopes: t.Envelopes + o.Envelopes, Messages: t.Messages + o.Messages, Bytes: t.Bytes + o.Bytes}
-}
-
-// ReturnRequests passes the requests among unsent envelopes back to h. Transports call it. It
-// copies the envelopes.
-func ReturnRequests(h Handler, envelopes []core.Envelope) {
-	for i := range envelopes {
-		if !envelopes[i].Reply {
-			e := envelopes[i]
-			h.SendFailed(&e)
-		}
+	if o.Handler == nil || o.Mono == nil || o.Carrier.Handshake == nil {
+		return nil, errors.New("transport: Handler, Mono and Carrier must be set")
 	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Dial == nil {
+		o.Dial = Dial
+	}
+	t := &Transport{
+		options: o, pauses: NewPauses(o.Mono), memory: newMemory(), peers: map[string]*peer{},
+		encoders: sync.Pool{New: func() any { return new(wire.Encoder) }},
+	}
+	t.large = newAssembler(t.memory)
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.running.Go(func() { t.pauses.watch(t.ctx) })
+	return t, nil
+}
+
+// Self returns the ID of this node.
+func (t *Transport) Self() id.Node { return t.options.Self }
+
+// Pauses returns how often this process was suspended for longer than Silence.
+func (t *Transport) Pauses() uint64 { return t.pauses.Now() }
+
+// Close closes the connections to peers and waits until all goroutines have ended. Requests that
+// are still in a queue come back through SendFailed. The servers must be closed first, because
+// they own the connections from peers. Close is idempotent.
+func (t *Transport) Close() {
+	t.mu.Lock()
+	t.closed = true
+	t.mu.Unlock()
+	t.cancel()
+	t.running.Wait()
+	t.large.close()
 }

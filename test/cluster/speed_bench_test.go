@@ -76,7 +76,8 @@ func oneCaller(b *testing.B, workers []*worker, op string, size int) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _ = near.streams.Close() })
+	b.Cleanup(near.streams.Close)
+	b.Cleanup(near.server.Close)
 	far := workers[1].do(job{Op: "echo", Peer: nearAddr}).Addr
 	actor := version.Actor{Node: "node-1", Epoch: version.Epoch{Start: 1 << 60, Seq: 12}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{ID: version.WriteID{1}, Data: make([]byte, size)})

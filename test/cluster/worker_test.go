@@ -26,6 +26,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/grpcstream"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -191,7 +192,8 @@ func benchKey(i int) string { return allBenchKeys[i%benchKeys] }
 
 // echoer sends and answers requests over a stream without a database.
 type echoer struct {
-	streams *grpcstream.Transport
+	streams *transport.Transport
+	server  *grpcstream.Server
 	peer    string // address for replies
 	mono    func() time.Duration
 	replied chan struct{} // signals replies to own requests
@@ -201,14 +203,15 @@ func newEchoer(self id.Node) (*echoer, string, error) {
 	began := time.Now()
 	e := &echoer{mono: func() time.Duration { return time.Since(began) }, replied: make(chan struct{}, 1)}
 	var err error
-	if e.streams, err = grpcstream.New(grpcstream.Options{Self: self, Handler: e, Mono: e.mono}); err != nil {
+	if e.streams, err = transport.New(transport.Options{Self: self, Handler: e, Mono: e.mono, Carrier: grpcstream.Carrier()}); err != nil {
 		return nil, "", err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0") //nolint:noctx // it does not block
 	if err != nil {
 		return nil, "", err
 	}
-	go func() { _ = e.streams.Serve(l) }() // ends when the transport is closed
+	e.server = grpcstream.NewServer(e.streams)
+	go func() { _ = e.server.Serve(l) }() // ends when the server is closed
 	return e, l.Addr().String(), nil
 }
 

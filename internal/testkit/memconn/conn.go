@@ -96,7 +96,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 		if err := c.state().toWrite(w.write); err != nil {
 			return written, c.fail("write", err)
 		}
-		n, changed := c.out.put(b)
+		n, changed := c.out.put(b, c.n.latency)
 		written += n
 		b = b[n:]
 		if n > 0 {
@@ -108,7 +108,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 }
 
 // put adds as much of b as fits into the window.
-func (s *stream) put(b []byte) (n int, changed <-chan struct{}) {
+func (s *stream) put(b []byte, latency time.Duration) (n int, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n = min(len(b), window-s.size)

@@ -1,6 +1,5 @@
 // Package memconn is a network of connections inside one process. It replaces TCP in tests
-// that use whole nodes and run in the bubbles of testing/synctest. Package memnet, in
-// contrast, replaces a whole transport.
+// that use whole nodes and run in the bubbles of testing/synctest.
 //
 // It behaves like TCP in these respects. Bytes arrive in order after a delay. Data that is
 // sent while a direction is cut waits until it is open again. A machine that is off does

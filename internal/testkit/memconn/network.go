@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// latency is the delay of all bytes. It is that of a local network with some work at
+	// usualLatency is the delay of all bytes. It is that of a local network with some work at
 	// both ends.
-	latency = 200 * time.Microsecond
+	usualLatency = 200 * time.Microsecond
 
 	// window limits the unread bytes in one direction of a connection. It is the initial
 	// window of TCP.
@@ -27,6 +27,8 @@ const (
 // Network connects machines. The host of an address is the name of a machine. It is safe
 // for concurrent use.
 type Network struct {
+	latency time.Duration // the delay of all bytes
+
 	mu        sync.Mutex
 	listeners map[string]*listener // by address
 	conns     []*conn              // one end of each connection
@@ -40,8 +42,12 @@ type Network struct {
 type direction struct{ from, to string }
 
 // New returns a network without faults.
-func New() *Network {
+func New() *Network { return WithLatency(usualLatency) }
+
+// WithLatency is New for another delay.
+func WithLatency(latency time.Duration) *Network {
 	return &Network{
+		latency:   latency,
 		listeners: make(map[string]*listener), cuts: make(map[direction]bool), off: make(map[string]bool),
 		nextPort: firstPort, changed: make(chan struct{}),
 	}

@@ -15,7 +15,7 @@ import (
 // benchNode is one end of a benchmark. It answers requests, and passes replies to the
 // waiting caller.
 type benchNode struct {
-	t      transport.Transport
+	t      *Served
 	peer   string // address of the other node
 	mono   func() time.Duration
 	failed atomic.Int64
@@ -40,31 +40,29 @@ func (n *benchNode) Process() { n.t.Flush(n.peer) }
 
 func (n *benchNode) SendFailed(*core.Envelope) { n.failed.Add(1) }
 
-func newBenchNode(b *testing.B, network Network, callers int) (*benchNode, string) {
+func newBenchNode(b *testing.B, p Protocol, callers int) (*benchNode, string) {
 	b.Helper()
 	began := time.Now()
 	n := &benchNode{mono: func() time.Duration { return time.Since(began) }}
 	for range callers {
 		n.wait = append(n.wait, make(chan struct{}, 1))
 	}
-	var addr string
-	n.t, addr = network.Start(b, "", n, n.mono)
-	b.Cleanup(func() { _ = n.t.Close() })
-	return n, addr
+	n.t = p.Start(b, Listen(b, ""), transport.Options{Handler: n, Mono: n.mono})
+	return n, n.t.Addr
 }
 
 // RoundTrip measures an Apply to another node and its reply. Both nodes are in this process.
-func RoundTrip(b *testing.B, network Network) {
+func RoundTrip(b *testing.B, p Protocol) {
 	for _, size := range []int{100, 1024} {
 		for _, callers := range []int{1, 8, 64} {
-			b.Run(fmt.Sprintf("value=%d/callers=%d", size, callers), func(b *testing.B) { roundTrips(b, network, size, callers) })
+			b.Run(fmt.Sprintf("value=%d/callers=%d", size, callers), func(b *testing.B) { roundTrips(b, p, size, callers) })
 		}
 	}
 }
 
-func roundTrips(b *testing.B, network Network, size, callers int) {
-	near, nearAddr := newBenchNode(b, network, callers)
-	far, farAddr := newBenchNode(b, network, callers)
+func roundTrips(b *testing.B, p Protocol, size, callers int) {
+	near, nearAddr := newBenchNode(b, p, callers)
+	far, farAddr := newBenchNode(b, p, callers)
 	near.peer, far.peer = farAddr, nearAddr
 	actor := version.Actor{Node: "node-1", Epoch: version.Epoch{Start: 1 << 60, Seq: 12}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{

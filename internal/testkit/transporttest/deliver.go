@@ -36,12 +36,12 @@ func sharing(versions int, data []byte) version.Siblings {
 }
 
 // A request and its reply arrive unchanged.
-func testRequestAndReply(t *testing.T, network Network) {
+func testRequestAndReply(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	sent := a.request(7, &core.Apply{Key: core.NewKey("key"), Set: siblings(2, 100)})
 	sent.Partition = 3
 	sent.Stamp = core.Stamp{Layout: ring.Name{Number: 4, Digest: 5}, Phase: core.PhaseCopy}
-	a.send(t, b.addr, sent)
+	a.send(t, b.Addr, sent)
 
 	got := b.awaitDelivered(t)
 	apply, ok := got.Msg.(*core.Apply)
@@ -54,28 +54,28 @@ func testRequestAndReply(t *testing.T, network Network) {
 		t.Errorf("the envelope is %+v, want %+v", *got, want)
 	}
 
-	b.send(t, a.addr, b.reply(7, &core.Applied{}))
+	b.send(t, a.Addr, b.reply(7, &core.Applied{}))
 	if e := a.awaitDelivered(t); e.Req != 7 || !e.Reply {
 		t.Errorf("the reply is %+v", e)
 	}
 	requireNone(t, "returned", a.failed)
 	requireNone(t, "returned", b.failed)
-	a.close(t) // so that the counts do not change any more
-	b.close(t)
+	a.Close() // so that the counts do not change any more
+	b.Close()
 	if s := a.Stats().Sent; s.Envelopes != 1 || s.Messages != 1 || s.Bytes == 0 || s != b.Stats().Received {
 		t.Errorf("sent %+v, and the peer has received %+v", s, b.Stats().Received)
 	}
 }
 
 // Envelopes from one goroutine to one node arrive in order.
-func testOrderIsKept(t *testing.T, network Network) {
+func testOrderIsKept(t *testing.T, network *loopback) {
 	const senders, each = 4, 2000
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	var wg sync.WaitGroup
 	for s := range uint64(senders) {
 		wg.Go(func() {
 			for n := range uint64(each) {
-				if !a.Send(b.addr, a.request(s<<32|n, &core.Read{Key: core.NewKey("k")})) {
+				if !a.Send(b.Addr, a.request(s<<32|n, &core.Read{Key: core.NewKey("k")})) {
 					t.Errorf("envelope %d of sender %d is not accepted", n, s)
 				}
 			}
@@ -97,7 +97,7 @@ func testOrderIsKept(t *testing.T, network Network) {
 }
 
 // If several nodes send to all others at the same time, each envelope arrives once.
-func testEveryoneToEveryone(t *testing.T, network Network) {
+func testEveryoneToEveryone(t *testing.T, network *loopback) {
 	const nodes, goroutines, each = 4, 3, 100
 	var all [nodes]*node
 	for i := range all {
@@ -110,7 +110,7 @@ func testEveryoneToEveryone(t *testing.T, network Network) {
 				for n := range each {
 					for j, to := range all {
 						req := uint64(((i*nodes+j)*goroutines+g)*each + n)
-						if i != j && !from.Send(to.addr, from.request(req, &core.Apply{Key: core.NewKey("k"), Set: siblings(1, 100)})) {
+						if i != j && !from.Send(to.Addr, from.request(req, &core.Apply{Key: core.NewKey("k"), Set: siblings(1, 100)})) {
 							t.Errorf("envelope %d is not accepted", req)
 						}
 					}
@@ -133,7 +133,7 @@ func testEveryoneToEveryone(t *testing.T, network Network) {
 
 // A deadline has the same remaining time at both nodes, even if their clocks differ. No
 // message gets more than M.
-func testDeadlinesAreCarried(t *testing.T, network Network) {
+func testDeadlinesAreCarried(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", time.Hour), start(t, network, "", 10*time.Minute)
 	for _, c := range []struct{ given, most time.Duration }{
 		{20 * time.Second, 20 * time.Second},
@@ -147,7 +147,7 @@ func testDeadlinesAreCarried(t *testing.T, network Network) {
 		if c.given > time.Hour {
 			e.Deadline = core.Never
 		}
-		a.send(t, b.addr, e)
+		a.send(t, b.Addr, e)
 		got := b.awaitDelivered(t)
 		left, took := got.Deadline-b.mono(), a.mono()-before
 		if left > c.most || left < c.most-2*took {
@@ -157,21 +157,21 @@ func testDeadlinesAreCarried(t *testing.T, network Network) {
 }
 
 // A set of 32 MiB arrives complete and does not delay messages to other nodes.
-func testLargeEnvelopes(t *testing.T, network Network) {
+func testLargeEnvelopes(t *testing.T, network *loopback) {
 	a, b, c := start(t, network, "", 0), start(t, network, "", 0), start(t, network, "", 0)
 	large := siblings(2, largeValue)
 	sent := a.request(1, &core.Apply{Key: core.NewKey("k"), Set: large})
 	sent.Deadline = core.Never
-	a.send(t, b.addr, sent)
-	a.send(t, c.addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
+	a.send(t, b.Addr, sent)
+	a.send(t, c.Addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
 	if e := c.awaitDelivered(t); e.Req != 2 {
 		t.Errorf("envelope %d arrives, want 2", e.Req)
 	}
 	if e := b.awaitDelivered(t); e.Req != 1 || !e.Msg.(*core.Apply).Set.Equal(large) {
 		t.Errorf("envelope %d arrives, want 1 with the large set", e.Req)
 	}
-	a.close(t) // so that the counts do not change any more
-	b.close(t)
+	a.Close() // so that the counts do not change any more
+	b.Close()
 	if s := a.Stats().Sent; s.Envelopes != 2 || s.Messages < 3 {
 		t.Errorf("%d envelopes were sent in %d messages; want 2 envelopes and more messages, because the large one has parts", s.Envelopes, s.Messages)
 	}
@@ -179,11 +179,11 @@ func testLargeEnvelopes(t *testing.T, network Network) {
 
 // The largest sets, which merges create after three owners were separated, arrive as
 // requests and as replies, several at a time.
-func testSetsOfThreeSides(t *testing.T, network Network) {
+func testSetsOfThreeSides(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	set := sharing(3*id.MaxSetBytes/id.MaxValueBytes, make([]byte, largeValue))
-	a.send(t, b.addr, a.request(1, &core.Apply{Key: core.NewKey("k"), Set: set}))
-	a.send(t, b.addr, a.reply(2, &core.ReadReply{Set: set}))
+	a.send(t, b.Addr, a.request(1, &core.Apply{Key: core.NewKey("k"), Set: set}))
+	a.send(t, b.Addr, a.reply(2, &core.ReadReply{Set: set}))
 	for range 2 {
 		var got version.Siblings
 		switch m := b.awaitDelivered(t).Msg.(type) {
@@ -200,13 +200,13 @@ func testSetsOfThreeSides(t *testing.T, network Network) {
 }
 
 // Small envelopes overtake large ones.
-func testSmallPassesLarge(t *testing.T, network Network) {
+func testSmallPassesLarge(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	const large, small = 1, 2
 	set := siblings(1, largeValue)
 	for began := time.Now(); ; {
-		a.send(t, b.addr, a.request(large, &core.Apply{Key: core.NewKey("k"), Set: set}))
-		a.send(t, b.addr, a.request(small, &core.Read{Key: core.NewKey("k")}))
+		a.send(t, b.Addr, a.request(large, &core.Apply{Key: core.NewKey("k"), Set: set}))
+		a.send(t, b.Addr, a.request(small, &core.Read{Key: core.NewKey("k")}))
 		first := b.awaitDelivered(t)
 		b.awaitDelivered(t)
 		if first.Req == small {
@@ -219,27 +219,27 @@ func testSmallPassesLarge(t *testing.T, network Network) {
 	}
 }
 
-func testTooLargeIsRefused(t *testing.T, network Network) {
+func testTooLargeIsRefused(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	set := sharing(wire.MaxEnvelopeBytes/id.MaxValueBytes+1, make([]byte, id.MaxValueBytes))
 	e := a.request(1, &core.Apply{Key: core.NewKey("k"), Set: set})
 	if wire.Size(e) <= wire.MaxEnvelopeBytes {
 		t.Fatal("the envelope is not too large")
 	}
-	if a.Send(b.addr, e) {
+	if a.Send(b.Addr, e) {
 		t.Errorf("an envelope above %d bytes is accepted", wire.MaxEnvelopeBytes)
 	}
 	if s := a.Stats(); s.Refused != 1 {
 		t.Errorf("the stats do not count it as refused: %+v", s)
 	}
-	a.send(t, b.addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
+	a.send(t, b.Addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
 	if e := b.awaitDelivered(t); e.Req != 2 {
 		t.Errorf("envelope %d arrives", e.Req)
 	}
 }
 
 // A malformed message causes an error for its sender, and does not affect the node.
-func testHostileMessages(t *testing.T, network Network) {
+func testHostileMessages(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	valid := encode(a.request(1, &core.Apply{Key: core.NewKey("k"), Set: siblings(1, 10)}))
 	for name, m := range map[string][]byte{
@@ -252,7 +252,7 @@ func testHostileMessages(t *testing.T, network Network) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := b.Stats().Invalid
-			if err := network.Inject(t, b.addr, m); err == nil {
+			if err := network.Inject(t, b.Addr, m); err == nil {
 				t.Errorf("the sender gets no error")
 			}
 			if n := b.Stats().Invalid - before; n != 1 {
@@ -261,14 +261,14 @@ func testHostileMessages(t *testing.T, network Network) {
 		})
 	}
 	requireNone(t, "delivered", b.delivered)
-	a.send(t, b.addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
+	a.send(t, b.Addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
 	if e := b.awaitDelivered(t); e.Req != 2 {
 		t.Errorf("envelope %d arrives", e.Req)
 	}
 }
 
 // Messages of an unknown kind, from a newer node, are skipped. The rest arrives.
-func testUnknownMessages(t *testing.T, network Network) {
+func testUnknownMessages(t *testing.T, network *loopback) {
 	b := start(t, network, "", 0)
 	applied := &dynamov1.Envelope_Applied{Applied: &dynamov1.Applied{}}
 	newer, err := (&dynamov1.Batch{From: "n1", Envelopes: []*dynamov1.Envelope{
@@ -277,7 +277,7 @@ func testUnknownMessages(t *testing.T, network Network) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := network.Inject(t, b.addr, newer); err != nil {
+	if err := network.Inject(t, b.Addr, newer); err != nil {
 		t.Errorf("the sender gets the error %v", err)
 	}
 	if e := b.awaitDelivered(t); e.Req != 5 {

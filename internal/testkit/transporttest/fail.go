@@ -11,15 +11,15 @@ import (
 
 // An envelope that expires in the outbox is not sent. A request comes back, and a reply
 // does not.
-func testExpiredIsNotSent(t *testing.T, network Network) {
+func testExpiredIsNotSent(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", time.Hour), start(t, network, "", 0)
 	late := a.request(1, &core.Read{Key: core.NewKey("k")})
 	late.Deadline = a.mono()
 	lateReply := a.reply(2, &core.Applied{})
 	lateReply.Deadline = a.mono()
-	a.send(t, b.addr, lateReply)
-	a.send(t, b.addr, late)
-	a.send(t, b.addr, a.request(3, &core.Read{Key: core.NewKey("k")}))
+	a.send(t, b.Addr, lateReply)
+	a.send(t, b.Addr, late)
+	a.send(t, b.Addr, a.request(3, &core.Read{Key: core.NewKey("k")}))
 	if e := b.awaitDelivered(t); e.Req != 3 {
 		t.Errorf("envelope %d is delivered after its deadline", e.Req)
 	}
@@ -33,7 +33,7 @@ func testExpiredIsNotSent(t *testing.T, network Network) {
 }
 
 // If a node does not listen, all requests to it come back unchanged.
-func testRefusedComesBack(t *testing.T, network Network) {
+func testRefusedComesBack(t *testing.T, network *loopback) {
 	a := start(t, network, "", 0)
 	addr := network.Unused(t)
 	for req := range uint64(3) {
@@ -51,26 +51,26 @@ func testRefusedComesBack(t *testing.T, network Network) {
 }
 
 // Requests to a node that has stopped come back. After its restart it is reached again.
-func testRestartIsReached(t *testing.T, network Network) {
+func testRestartIsReached(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	a.send(t, b.addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
+	a.send(t, b.Addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
 	b.awaitDelivered(t)
-	b.close(t)
+	b.Close()
 	// Messages in the connection are lost when a node stops. Soon after that, all requests
 	// come back.
 	deadline := time.Now().Add(patience)
 	for failed := false; !failed; {
-		a.send(t, b.addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
-		failed = arrivesSoon(a.failed)
+		a.send(t, b.Addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
+		failed = soon(a.failed) != nil
 		if time.Now().After(deadline) {
 			t.Fatalf("no request came back within %s after a node has stopped", patience)
 		}
 	}
 
-	again := start(t, network, b.addr, 0)
+	again := start(t, network, b.Addr, 0)
 	for arrived := false; !arrived; {
-		a.send(t, b.addr, a.request(3, &core.Read{Key: core.NewKey("k")}))
-		arrived = arrivesSoon(again.delivered)
+		a.send(t, b.Addr, a.request(3, &core.Read{Key: core.NewKey("k")}))
+		arrived = soon(again.delivered) != nil
 		if time.Now().After(deadline) {
 			t.Fatalf("no request arrived within %s after a node was back", patience)
 		}
@@ -78,7 +78,7 @@ func testRestartIsReached(t *testing.T, network Network) {
 }
 
 // Reach ends the pause after failures, so that a node that is back is reached at once.
-func testReachEndsAPause(t *testing.T, network Network) {
+func testReachEndsAPause(t *testing.T, network *loopback) {
 	a := start(t, network, "", 0)
 	addr := network.Unused(t)
 	a.Reach(addr) // has no effect, because nothing was sent to the address
@@ -94,14 +94,14 @@ func testReachEndsAPause(t *testing.T, network Network) {
 }
 
 // Redial resolves the name of an address again. Queued envelopes go to the new address.
-func testRedial(t *testing.T, network Network) {
+func testRedial(t *testing.T, network *loopback) {
 	const name, queued = "seed.test:7171", 100
 	a, b, c := start(t, network, "", 0), start(t, network, "", 0), start(t, network, "", 0)
 	a.Redial(name) // has no effect, because there is no connection
-	network.Point(name, b.addr)
+	network.Point(name, b.Addr)
 	a.send(t, name, a.request(1, &core.Read{Key: core.NewKey("k")}))
 	b.awaitDelivered(t)
-	network.Point(name, c.addr)
+	network.Point(name, c.Addr)
 	a.send(t, name, a.request(2, &core.Read{Key: core.NewKey("k")}))
 	if e := b.awaitDelivered(t); e.Req != 2 {
 		t.Errorf("envelope %d arrives, want 2", e.Req)
@@ -120,21 +120,19 @@ func testRedial(t *testing.T, network Network) {
 	requireNone(t, "returned", a.failed)
 }
 
-// arrivesSoon reports whether an envelope arrives within a short time.
-func arrivesSoon(c <-chan *core.Envelope) bool {
-	soon := time.NewTimer(20 * time.Millisecond)
-	defer soon.Stop()
+// soon returns the next envelope if it arrives within a short time, or else nil.
+func soon(c <-chan *core.Envelope) *core.Envelope {
 	select {
-	case <-c:
-		return true
-	case <-soon.C:
-		return false
+	case e := <-c:
+		return e
+	case <-time.After(20 * time.Millisecond):
+		return nil
 	}
 }
 
 // fill sends to a node that does not read until its outbox is full. It returns the number
 // of accepted envelopes. They are small, because JSON with the race detector is slow, and
-// envelopes expire after M. Their number exceeds outbox.MaxEnvelopes, because connections
+// envelopes expire after M. Their number exceeds transport.MaxEnvelopes, because connections
 // and windows first take some megabytes. Their values cannot be compressed, or a connection would take all of them.
 func fill(t *testing.T, a, b *node) uint64 {
 	t.Helper()
@@ -144,7 +142,7 @@ func fill(t *testing.T, a, b *node) uint64 {
 		data := make([]byte, size)
 		_, _ = noise.Read(data)
 		set := sharing(1, data)
-		if !a.Send(b.addr, a.request(req, &core.Apply{Key: core.NewKey("k"), Set: set})) {
+		if !a.Send(b.Addr, a.request(req, &core.Apply{Key: core.NewKey("k"), Set: set})) {
 			return req
 		}
 	}
@@ -153,7 +151,7 @@ func fill(t *testing.T, a, b *node) uint64 {
 }
 
 // held returns a node whose handler blocks until release is called.
-func held(t *testing.T, network Network) (n *node, release func()) {
+func held(t *testing.T, network *loopback) (n *node, release func()) {
 	t.Helper()
 	r := newRecorder()
 	r.hold = make(chan struct{})
@@ -170,14 +168,14 @@ func held(t *testing.T, network Network) (n *node, release func()) {
 }
 
 // A node that does not read fills only its own outbox, and does not affect other nodes.
-func testOutboxIsBounded(t *testing.T, network Network) {
+func testOutboxIsBounded(t *testing.T, network *loopback) {
 	a, c := start(t, network, "", 0), start(t, network, "", 0)
 	b, release := held(t, network)
 	accepted := fill(t, a, b)
 	if s := a.Stats(); s.Refused != 1 {
 		t.Errorf("the stats count %+v, want one refused", s)
 	}
-	a.send(t, c.addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
+	a.send(t, c.Addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
 	c.awaitDelivered(t)
 
 	release()
@@ -186,12 +184,12 @@ func testOutboxIsBounded(t *testing.T, network Network) {
 			t.Fatalf("got envelope %d, want %d", e.Req, req)
 		}
 	}
-	a.send(t, b.addr, a.request(accepted, &core.Read{Key: core.NewKey("k")}))
+	a.send(t, b.Addr, a.request(accepted, &core.Read{Key: core.NewKey("k")}))
 	b.awaitDelivered(t)
 }
 
 // Close returns the requests that were not sent, and no others.
-func testCloseReturnsUnsent(t *testing.T, network Network) {
+func testCloseReturnsUnsent(t *testing.T, network *loopback) {
 	a := start(t, network, "", 0)
 	b, release := held(t, network)
 	accepted := fill(t, a, b)
@@ -199,14 +197,14 @@ func testCloseReturnsUnsent(t *testing.T, network Network) {
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)
-		_ = a.Close()
+		a.Close()
 	}()
 	for unused := network.Unused(t); a.Send(unused, a.reply(0, &core.Applied{})); {
 		runtime.Gosched() // until Close has started
 	}
 	release()
 	<-closed
-	b.close(t)
+	b.Close()
 
 	failed := len(a.failed)
 	back := map[core.ReqID]bool{}
@@ -223,16 +221,16 @@ func testCloseReturnsUnsent(t *testing.T, network Network) {
 	}
 }
 
-func testCloseIsFinal(t *testing.T, network Network) {
+func testCloseIsFinal(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	a.send(t, b.addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
+	a.send(t, b.Addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
 	b.awaitDelivered(t)
-	a.close(t)
-	a.close(t)
-	if a.Send(b.addr, a.request(2, &core.Read{Key: core.NewKey("k")})) {
+	a.Close()
+	a.Close()
+	if a.Send(b.Addr, a.request(2, &core.Read{Key: core.NewKey("k")})) {
 		t.Error("a closed transport accepts an envelope")
 	}
-	b.close(t)
+	b.Close()
 	requireNone(t, "delivered", b.delivered)
 	requireNone(t, "returned", a.failed)
 }

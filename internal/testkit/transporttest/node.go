@@ -1,6 +1,7 @@
 package transporttest
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,31 +45,25 @@ func (r *recorder) SendFailed(e *core.Envelope) { r.failed <- e }
 // node is a transport under test with its handler.
 type node struct {
 	*recorder
-	transport.Transport
-	addr string
+	*Served
 	mono func() time.Duration
+	skew atomic.Int64 // of mono, in nanoseconds
 }
 
 // start returns a node whose clock is ahead by skew. It is closed at the end of the test.
-func start(t *testing.T, network Network, addr string, skew time.Duration) *node {
+func start(t *testing.T, network *loopback, addr string, skew time.Duration) *node {
 	t.Helper()
 	return startWith(t, network, addr, skew, newRecorder())
 }
 
-func startWith(t *testing.T, network Network, addr string, skew time.Duration, r *recorder) *node {
+func startWith(t *testing.T, network *loopback, addr string, skew time.Duration, r *recorder) *node {
 	t.Helper()
 	began := time.Now()
-	n := &node{recorder: r, mono: func() time.Duration { return skew + time.Since(began) }}
-	n.Transport, n.addr = network.Start(t, addr, n, n.mono)
-	t.Cleanup(func() { n.close(t) })
+	n := &node{recorder: r}
+	n.skew.Store(int64(skew))
+	n.mono = func() time.Duration { return time.Duration(n.skew.Load()) + time.Since(began) }
+	n.Served = network.Start(t, Listen(t, addr), transport.Options{Handler: r, Mono: n.mono, Dial: network.Dial})
 	return n
-}
-
-func (n *node) close(t *testing.T) {
-	t.Helper()
-	if err := n.Close(); err != nil {
-		t.Errorf("closing a transport: %v", err)
-	}
 }
 
 // request returns an envelope with this request number and a deadline of nearly M.

@@ -2,6 +2,7 @@ package framed
 
 import (
 	"io"
+	"net"
 	"testing"
 	"time"
 
@@ -10,55 +11,32 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 	"github.com/dynamo-kv/dynamo/internal/transport"
-	"github.com/dynamo-kv/dynamo/internal/transport/socket"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestConformance(t *testing.T) {
-	transporttest.Run(t, func(testing.TB) transporttest.Network { return &loopback{} })
-}
+func TestConformance(t *testing.T) { transporttest.Run(t, protocol(nil, nil)) }
 
 // All nodes are in other datacentres.
-func TestConformanceCompressed(t *testing.T) {
-	transporttest.Run(t, func(testing.TB) transporttest.Network { return &loopback{isRemote: everyone} })
-}
+func TestConformanceCompressed(t *testing.T) { transporttest.Run(t, protocol(everyone, nil)) }
+
+func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, protocol(nil, nil)) }
 
 func everyone(string) bool { return true }
 
-func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, &loopback{}) }
-
-// loopback creates transports that listen on the loopback interface.
-type loopback struct {
-	transporttest.Names
-	isRemote func(addr string) bool
+func protocol(isRemote func(addr string) bool, older *transport.Carrier) transporttest.Protocol {
+	return transporttest.Protocol{Carrier: Carrier(isRemote, older), Serve: serve, Inject: inject}
 }
 
-func (l *loopback) Start(tb testing.TB, addr string, h transport.Handler, mono func() time.Duration) (transport.Transport, string) {
-	tb.Helper()
-	t, err := New(Options{Self: "n1", Handler: h, Mono: mono, Dial: l.Dial, IsRemote: l.isRemote})
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return t, serve(tb, t, addr)
+func serve(tb testing.TB, t *transport.Transport, ln net.Listener) (stop func()) {
+	s := NewServer(t)
+	return transporttest.Go(tb, func() error { return s.Serve(ln) }, s.Close)
 }
 
-// serve makes t listen on addr. Its Close ends that.
-func serve(tb testing.TB, t *Transport, addr string) string {
+// inject connects as a peer of its own and sends b after the hello.
+func inject(tb testing.TB, addr string, b []byte) error {
 	tb.Helper()
-	ln := transporttest.Listen(tb, addr)
-	t.running.Go(func() {
-		if err := t.Serve(ln); err != nil {
-			tb.Errorf("serving: %v", err)
-		}
-	})
-	return ln.Addr().String()
-}
-
-// Inject connects as a peer of its own and sends b after the hello.
-func (*loopback) Inject(tb testing.TB, addr string, b []byte) error {
-	tb.Helper()
-	conn, err := socket.Dial(tb.Context(), addr)
+	conn, err := transport.Dial(tb.Context(), addr)
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package framed sends messages between nodes as frames over TCP.
+// Package framed carries messages between nodes as frames over TCP.
 //
 // Each node connects to the peers that it sends to. It first sends Preface, by which the
 // listener recognizes the protocol, and gets the peer's hello. After that both sides send
@@ -10,5 +10,5 @@
 // with a dictionary (dictionary.go), which takes less time. The hello says whether the peer can read them.
 //
 // A node of the first release does not know frames and answers with HTTP. The transport
-// sends to it through Options.Older.
+// then uses another carrier.
 package framed

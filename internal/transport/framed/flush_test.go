@@ -10,21 +10,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // onLoopback returns a transport that uses TCP, and its address.
-func onLoopback(t *testing.T) (*Transport, sink, string) {
+func onLoopback(t *testing.T) (*transporttest.Served, sink, string) {
 	t.Helper()
 	s := sink{make(chan *core.Envelope, 10_000), make(chan *core.Envelope, 10_000)}
 	began := time.Now()
-	a, err := New(Options{Self: "n1", Handler: s, Mono: func() time.Duration { return time.Since(began) }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = a.Close() })
-	return a, s, serve(t, a, "")
+	a := protocol(nil, nil).Start(t, transporttest.Listen(t, ""), transport.Options{Handler: s, Mono: func() time.Duration { return time.Since(began) }})
+	return a, s, a.Addr
 }
 
 func apply(req, size int) *core.Envelope {

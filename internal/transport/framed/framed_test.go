@@ -4,16 +4,18 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
-	"github.com/dynamo-kv/dynamo/internal/transport/outbox"
-	"github.com/dynamo-kv/dynamo/internal/transport/pause"
+	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 
@@ -26,24 +28,24 @@ func (s sink) SendFailed(e *core.Envelope) { s.failed <- e }
 
 // testNode is a node of a network in memory, with virtual time.
 type testNode struct {
-	*Transport
+	*transporttest.Served
 	sink
 	began time.Time
 	dials atomic.Int32
 }
 
-func start(t *testing.T, n *memconn.Network, host string, older func(*outbox.Peer) outbox.Sender) *testNode {
+func start(t *testing.T, n *memconn.Network, host string, older *transport.Carrier) *testNode {
 	t.Helper()
-	return startWith(t, n, host, Options{Older: older})
+	return startWith(t, n, host, protocol(nil, older), transport.Options{})
 }
 
 // startIn starts a node that is in another datacentre than some of its peers.
 func startIn(t *testing.T, n *memconn.Network, host string, isRemote func(string) bool) *testNode {
 	t.Helper()
-	return startWith(t, n, host, Options{IsRemote: isRemote})
+	return startWith(t, n, host, protocol(isRemote, nil), transport.Options{})
 }
 
-func startWith(t *testing.T, n *memconn.Network, host string, o Options) *testNode {
+func startWith(t *testing.T, n *memconn.Network, host string, p transporttest.Protocol, o transport.Options) *testNode {
 	t.Helper()
 	a := &testNode{sink: sink{make(chan *core.Envelope, 100), make(chan *core.Envelope, 100)}, began: time.Now()}
 	dial := n.Dialer(host)
@@ -52,24 +54,11 @@ func startWith(t *testing.T, n *memconn.Network, host string, o Options) *testNo
 		a.dials.Add(1)
 		return dial(ctx, addr)
 	}
-	var err error
-	if a.Transport, err = New(o); err != nil {
-		t.Fatal(err)
-	}
 	ln, err := n.Listen(host + ":1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	served := make(chan error, 1)
-	go func() { served <- a.Serve(ln) }()
-	t.Cleanup(func() {
-		if err := a.Close(); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-	})
+	a.Served = p.Start(t, ln, o)
 	return a
 }
 
@@ -79,7 +68,7 @@ func (a *testNode) mono() time.Duration { return time.Since(a.began) }
 func (a *testNode) ask(t *testing.T, req uint64) {
 	t.Helper()
 	if !a.Send("b:1", &core.Envelope{
-		From: a.self, To: "other", Req: core.ReqID(req), Deadline: a.mono() + id.MaxMessageAge, Msg: &core.Read{Key: core.NewKey("k")},
+		From: a.Self(), To: "other", Req: core.ReqID(req), Deadline: a.mono() + id.MaxMessageAge, Msg: &core.Read{Key: core.NewKey("k")},
 	}) {
 		t.Fatalf("request %d is refused", req)
 	}
@@ -93,14 +82,14 @@ func TestPings(t *testing.T) {
 		a, b := start(t, n, "a", nil), start(t, n, "b", nil)
 		a.ask(t, 1)
 		<-b.delivered
-		<-time.After(4 * time.Minute) // less than the time after which the outbox removes an idle address
+		<-time.After(4 * time.Minute) // less than the time after which the transport removes an idle address
 		a.ask(t, 2)
 		<-b.delivered
 		if a.dials.Load() != 1 {
 			t.Errorf("%d connections were made for one idle peer", a.dials.Load())
 		}
 		n.Split([]string{"a"}, []string{"b"})
-		<-time.After(pause.Silence + time.Second)
+		<-time.After(transport.Silence + time.Second)
 		n.Heal()
 		a.ask(t, 3)
 		if e := <-b.delivered; e.Req != 3 || a.dials.Load() != 2 {
@@ -109,28 +98,39 @@ func TestPings(t *testing.T) {
 	})
 }
 
-// older is a sender for nodes that do not understand frames.
+// older is a link to a node that does not understand frames.
 type older struct {
 	sent   chan core.ReqID
 	broken chan struct{}
+	end    func() // closes broken
 }
 
-func (o *older) Ready() bool                             { return true }
-func (o *older) Reaches(id.Node) bool                    { return true }
-func (o *older) Send(_ time.Duration, e []core.Envelope) { o.sent <- e[0].Req }
-func (o *older) Format() core.Format                     { return core.FormatReleased }
-func (o *older) SendPart(*wire.Part) outbox.Fate         { return outbox.Lost }
-func (o *older) Answers() <-chan wire.PartAnswer         { return nil }
-func (o *older) Broken() <-chan struct{}                 { return o.broken }
-func (o *older) Drop()                                   {}
+func (o *older) Send(m *transport.Message) error {
+	m.Begin(0)
+	o.sent <- m.Envelopes[0].Req
+	return nil
+}
+
+func (o *older) Receive() (wire.PartAnswer, error) {
+	<-o.broken
+	return wire.PartAnswer{}, io.EOF
+}
+
+func (o *older) Close() error {
+	o.end()
+	return nil
+}
 
 // A node of the first release answers the preface like a malformed HTTP request. It gets
-// its messages through the other sender until it is upgraded.
+// its messages through the other carrier until it is upgraded.
 func TestOlderNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memconn.New()
 		by := &older{sent: make(chan core.ReqID, 1), broken: make(chan struct{})}
-		a := start(t, n, "a", func(*outbox.Peer) outbox.Sender { return by })
+		by.end = sync.OnceFunc(func() { close(by.broken) })
+		a := start(t, n, "a", &transport.Carrier{Handshake: func(conn net.Conn, _ string, _ certs.Nodes) (transport.Link, core.Format, error) {
+			return by, core.FormatReleased, conn.Close()
+		}})
 		ln, err := n.Listen("b:1")
 		if err != nil {
 			t.Fatal(err)
@@ -148,14 +148,15 @@ func TestOlderNode(t *testing.T) {
 				t.Errorf("request %d is sent, want %d", got, req)
 			}
 		}
-		if a.dials.Load() != 1 {
-			t.Errorf("the node was asked for frames %d times", a.dials.Load())
+		if a.dials.Load() != 2 {
+			t.Errorf("%d connections were made; want one for each carrier", a.dials.Load())
 		}
 		if err := ln.Close(); err != nil {
 			t.Fatal(err)
 		}
 		b := start(t, n, "b", nil)
-		close(by.broken)
+		<-time.After(time.Second) // a shorter connection would count as a failure
+		by.end()
 		synctest.Wait()
 		a.ask(t, 2)
 		if e := <-b.delivered; e.Req != 2 {

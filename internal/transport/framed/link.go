@@ -1,10 +1,10 @@
 package framed
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -13,63 +13,50 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/transport/outbox"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 
-var (
-	errOlder  = errors.New("the node does not understand frames")
-	errNoPong = fmt.Errorf("the peer was silent for %s", pingAfter+pingTimeout)
-)
+var errNoPong = fmt.Errorf("the peer was silent for %s", transport.Silence)
 
-// link is a connection to a peer that has sent its hello. One goroutine sends, and another
-// one reads.
+// Carrier returns the carrier that sends frames. isRemote reports whether the node at an address is in
+// another datacentre; nil means that there is none. older is the carrier for nodes that do not
+// understand frames. If it is nil, they cannot be reached.
+func Carrier(isRemote func(addr string) bool, older *transport.Carrier) transport.Carrier {
+	packers := &sync.Pool{New: func() any { return newPacker() }}
+	return transport.Carrier{
+		PartBytes: transport.PartBytes, Fallback: older,
+		Handshake: func(conn net.Conn, addr string, nodes certs.Nodes) (transport.Link, core.Format, error) {
+			l := &link{conn: frame.NewConn(conn, maxFrame), packers: packers}
+			l.isRemote = func() bool { return isRemote != nil && isRemote(addr) }
+			if err := l.handshake(nodes); err != nil {
+				return nil, 0, err
+			}
+			l.locate()
+			return l, l.format, nil
+		},
+	}
+}
+
+// link is a connection to a peer that has sent its hello. The goroutine that receives also sends
+// the pings.
 type link struct {
-	t       *Transport
-	addr    string
-	conn    *frame.Conn
-	writing sync.Mutex  // held during a write, until the whole frame is sent
-	rest    []byte      // unsent rest of a frame; writing is locked until it is empty
-	packer  *packer     // of the compressed stream; guarded by writing; nil if there is none
-	remote  atomic.Bool // the peer is in another datacentre and reads compressed messages
-	local   squeezer    // compresses the messages to a peer in this datacentre; guarded by writing
-	born    time.Time
-	pauses  uint64      // pause count of this process when the link was created
-	format  core.Format // newest format that the peer reads
-	nodes   certs.Nodes // who the peer can be
-	answers outbox.Answers
-	broken  chan struct{} // closed when the connection has ended
-	err     error         // why the connection ended; set before broken is closed
+	conn     *frame.Conn
+	format   core.Format // newest format that the peer reads
+	isRemote func() bool
+	remote   atomic.Bool // the peer is in another datacentre and reads compressed messages
+	packers  *sync.Pool  // of *packer
+
+	writing sync.Mutex // held during a write, until the whole frame is sent; guards the fields below
+	rest    []byte     // unsent rest of a frame; writing is locked until it is empty
+	packer  *packer    // of the compressed stream; nil if there is none
+	local   squeezer   // compresses the messages to a peer in this datacentre
 }
 
-// connect connects to addr and waits for the peer's hello.
-func (t *Transport) connect(addr string) (*link, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, connectTimeout)
-	defer cancel()
-	conn, err := t.dial(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
-	l := &link{
-		t: t, addr: addr, conn: frame.NewConn(conn, maxFrame), born: time.Now(), answers: outbox.NewAnswers(), broken: make(chan struct{}),
-	}
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	if l.nodes, err = t.rule.Nodes(certs.StateOf(conn)); err == nil {
-		err = l.handshake()
-	}
-	if !stop() && err == nil {
-		err = context.Cause(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(err, conn.Close())
-	}
-	l.locate()
-	go l.read()
-	return l, nil
-}
+var _ transport.Prompt = (*link)(nil)
 
 // handshake sends the preface and reads the peer's hello.
-func (l *link) handshake() error {
+func (l *link) handshake(nodes certs.Nodes) error {
 	if _, err := io.WriteString(l.conn, Preface); err != nil {
 		return err
 	}
@@ -78,43 +65,44 @@ func (l *link) handshake() error {
 		return err
 	}
 	if string(begin) == "HTTP" {
-		return errOlder
+		return transport.ErrUnsupported
 	}
 	b, err := l.conn.Next()
 	if err != nil {
 		return err
 	}
-	hello, err := wire.DecodeHello(b, l.nodes)
+	hello, err := wire.DecodeHello(b, nodes)
 	l.format = hello.Format
 	return err
 }
 
 // locate finds out whether to compress messages. The peer may come to another datacentre later, when an operator
 // divides the cluster.
-func (l *link) locate() { l.remote.Store(l.format >= core.FormatSites && l.t.isRemote(l.addr)) }
+func (l *link) locate() { l.remote.Store(l.format >= core.FormatSites && l.isRemote()) }
 
-// read processes the messages of the peer until the connection ends.
-func (l *link) read() {
-	defer close(l.broken)
-	for l.err == nil {
-		var b []byte
-		if b, l.err = l.listen(); l.err == nil && string(b) != ping {
-			l.err = l.answers.Take(b)
+// Receive returns the next answer to a part, and skips the answers to pings.
+func (l *link) Receive() (wire.PartAnswer, error) {
+	for {
+		b, err := l.listen()
+		if err != nil {
+			return wire.PartAnswer{}, err
+		}
+		if string(b) != ping {
+			return wire.DecodeAnswer(b)
 		}
 	}
-	_ = l.conn.Close()
 }
 
-// listen returns the next message. If the peer is silent for pingAfter, it sends a ping.
+// listen returns the next message. If the peer is silent for transport.PingAfter, it sends a ping.
 func (l *link) listen() ([]byte, error) {
-	if err := l.conn.SetReadDeadline(time.Now().Add(pingAfter)); err != nil {
+	if err := l.conn.SetReadDeadline(time.Now().Add(transport.PingAfter)); err != nil {
 		return nil, err
 	}
 	b, err := l.conn.Next()
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return b, err
 	}
-	until := time.Now().Add(pingTimeout)
+	until := time.Now().Add(transport.PingTimeout)
 	if err := l.conn.SetDeadline(until); err != nil { // this also ends writes that are blocked
 		return nil, err
 	}
@@ -136,7 +124,7 @@ func (l *link) ping() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if l.packer != nil { // release its memory
-		l.t.packers.Put(l.packer)
+		l.packers.Put(l.packer)
 		l.packer = nil
 	}
 	l.local.ping()
@@ -147,7 +135,7 @@ func (l *link) ping() error {
 // alloc returns memory for the next message. The caller must hold writing, fill the memory, and call pack.
 func (l *link) alloc(size int) []byte {
 	if l.packer == nil && l.remote.Load() {
-		l.packer = l.t.packers.Get().(*packer)
+		l.packer = l.packers.Get().(*packer)
 		l.packer.reset()
 	}
 	if l.packer == nil {
@@ -180,36 +168,37 @@ func (l *link) packLocal(message []byte, envelopes int) int {
 	return len(b)
 }
 
-// alive reports whether the connection has not ended, as far as is known.
-func (l *link) alive() bool {
-	select {
-	case <-l.broken:
-		return false
-	default:
-		return true
-	}
+// encode puts m into the connection's buffer. The caller must hold writing.
+func (l *link) encode(m *transport.Message) {
+	m.Begin(l.pack(m.Encode(l.alloc), max(len(m.Envelopes), 1)))
 }
 
-// send sends the frame in the connection's buffer. The caller must hold writing, and send
-// unlocks it. If it fails, the peer may still have got the frame.
-func (l *link) send() error {
+// Send sends m as one frame.
+func (l *link) Send(m *transport.Message) error {
+	l.writing.Lock()
 	defer l.writing.Unlock()
+	l.encode(m)
 	return l.conn.Send()
 }
 
-// sendAtOnce sends as much of the frame in the connection's buffer as is possible without
-// blocking, and reports whether that was all. The caller must hold writing. If it returns
-// false, the caller must call finish later.
-func (l *link) sendAtOnce() bool {
-	if l.rest = l.conn.SendAtOnce(); len(l.rest) > 0 {
-		return false
+// Reserve locks writing if the connection can send without blocking. The compression for another
+// datacentre would delay the caller.
+func (l *link) Reserve() bool { return l.conn.Prompt() && !l.remote.Load() && l.writing.TryLock() }
+
+// SendAtOnce sends as much of m as is possible without blocking. If that is all, it unlocks writing.
+func (l *link) SendAtOnce(m *transport.Message) bool {
+	if len(m.Envelopes) > 0 {
+		l.encode(m)
+		if l.rest = l.conn.SendAtOnce(); len(l.rest) > 0 {
+			return false
+		}
 	}
 	l.writing.Unlock()
 	return true
 }
 
-// finish sends the rest of a frame after sendAtOnce.
-func (l *link) finish() error {
+// Finish sends the rest of a frame after SendAtOnce, and unlocks writing.
+func (l *link) Finish() error {
 	if len(l.rest) == 0 {
 		return nil
 	}
@@ -219,13 +208,5 @@ func (l *link) finish() error {
 	return err
 }
 
-// close closes the connection and returns why it had ended, if it had.
-func (l *link) close() error {
-	_ = l.conn.Close()
-	if len(l.rest) > 0 {
-		l.rest = nil
-		l.writing.Unlock()
-	}
-	<-l.broken
-	return l.err
-}
+// Close closes the connection.
+func (l *link) Close() error { return l.conn.Close() }

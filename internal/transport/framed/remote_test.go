@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 
@@ -41,7 +42,7 @@ func TestPeerMovesToAnotherDatacentre(t *testing.T) {
 		for range 3 {
 			for _, remote := range []bool{false, true} {
 				moved.Store(remote)
-				<-time.After(pingAfter + time.Second)
+				<-time.After(transport.PingAfter + time.Second)
 				a.relay(t, b, r)
 				if size := a.relay(t, b, r); (size < 700) != remote {
 					t.Errorf("a message has %d bytes on the link; the peer is in another datacentre: %v", size, remote)
@@ -52,7 +53,7 @@ func TestPeerMovesToAnotherDatacentre(t *testing.T) {
 		a.relay(t, b, r)
 		n.Split([]string{"a"}, []string{"b"})
 		a.ask(t, 1) // is lost
-		<-time.After(pingAfter + pingTimeout + time.Second)
+		<-time.After(transport.PingAfter + transport.PingTimeout + time.Second)
 		n.Heal()
 		a.relay(t, b, r)
 		if s := b.Stats(); s.Invalid != 0 {
@@ -108,7 +109,7 @@ func TestDamagedStreamEndsTheConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memconn.New()
 		var log bytes.Buffer
-		b := startWith(t, n, "b", Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		b := startWith(t, n, "b", protocol(nil, nil), transport.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		conn, err := n.Dialer("a")(t.Context(), "b:1")
 		if err != nil {
 			t.Fatal(err)
@@ -164,8 +165,7 @@ func TestCompressionFails(t *testing.T) {
 	b := l.alloc(len(message))
 	copy(b, message)
 	l.pack(b, 1)
-	l.writing.Lock()
-	go func() { _ = l.send() }()
+	go func() { _ = l.conn.Send() }()
 	got, err := frame.NewConn(far, maxFrame).Next()
 	if err != nil || string(got) != message || l.packer != nil {
 		t.Errorf("%q arrives: %v", got, err)

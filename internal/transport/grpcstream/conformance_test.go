@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"testing"
 	"time"
 
@@ -19,38 +20,21 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestConformance(t *testing.T) {
-	transporttest.Run(t, func(testing.TB) transporttest.Network { return &loopback{} })
-}
+func TestConformance(t *testing.T) { transporttest.Run(t, streams()) }
 
-func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, &loopback{}) }
+func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, streams()) }
 
-// loopback creates transports that listen on the loopback interface.
-type loopback struct{ transporttest.Names }
-
-func (l *loopback) Start(tb testing.TB, addr string, h transport.Handler, mono func() time.Duration) (transport.Transport, string) {
-	tb.Helper()
-	t, err := New(Options{Self: "n1", Handler: h, Mono: mono, Dial: l.Dial})
-	if err != nil {
-		tb.Fatal(err)
+// streams returns the protocol, whose servers also have the services.
+func streams(services ...func(grpc.ServiceRegistrar)) transporttest.Protocol {
+	serve := func(tb testing.TB, t *transport.Transport, ln net.Listener) (stop func()) {
+		s := NewServer(t)
+		return transporttest.Go(tb, func() error { return s.Serve(ln, services...) }, s.Close)
 	}
-	return t, serve(tb, t, addr)
+	return transporttest.Protocol{Carrier: Carrier(), Serve: serve, Inject: inject}
 }
 
-// serve makes t listen on addr. Its Close ends that.
-func serve(tb testing.TB, t *Transport, addr string) string {
-	tb.Helper()
-	ln := transporttest.Listen(tb, addr)
-	t.running.Go(func() {
-		if err := t.Serve(ln); err != nil {
-			tb.Errorf("serving: %v", err)
-		}
-	})
-	return ln.Addr().String()
-}
-
-// Inject connects as a peer of its own and sends b after the hello.
-func (*loopback) Inject(tb testing.TB, addr string, b []byte) error {
+// inject connects as a peer of its own and sends b after the hello.
+func inject(tb testing.TB, addr string, b []byte) error {
 	tb.Helper()
 	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(frame.Codec{})))

@@ -3,11 +3,9 @@ package grpcstream
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"net"
 	"path/filepath"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,9 +22,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/mux"
-	"github.com/dynamo-kv/dynamo/internal/transport/outbox"
-	"github.com/dynamo-kv/dynamo/internal/transport/socket"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -35,54 +32,36 @@ import (
 type sink struct{ delivered, failed chan *core.Envelope }
 
 func newSink() *sink {
-	return &sink{make(chan *core.Envelope, 2*outbox.MaxEnvelopes), make(chan *core.Envelope, 2*outbox.MaxEnvelopes)}
+	return &sink{make(chan *core.Envelope, 2*transport.MaxEnvelopes), make(chan *core.Envelope, 2*transport.MaxEnvelopes)}
 }
 
 func (s *sink) Deliver(e *core.Envelope)    { s.delivered <- e }
 func (*sink) Process()                      {}
 func (s *sink) SendFailed(e *core.Envelope) { s.failed <- e }
 
-// clock is a Mono that tests can advance.
-type clock struct{ now atomic.Int64 }
-
-func (c *clock) mono() time.Duration { return time.Duration(c.now.Load()) }
-
-func (c *clock) pass(d time.Duration) { c.now.Add(int64(d)) }
-
 type testNode struct {
-	*Transport
+	*transporttest.Served
 	*sink
-	*clock
-	addr string
 }
+
+// mono is a clock that stands still.
+func mono() time.Duration { return 0 }
 
 // start returns a node that listens. It is closed at the end of the test.
-func start(t *testing.T, change func(*Options)) *testNode {
+func start(t *testing.T) *testNode {
 	t.Helper()
-	n := newNode(t, change)
-	n.addr = serve(t, n.Transport, "")
-	return n
+	return startWith(t, streams(), transporttest.Listen(t, ""), nil)
 }
 
-// newNode returns a node that does not listen.
-func newNode(t *testing.T, change func(*Options)) *testNode {
+func startWith(t *testing.T, p transporttest.Protocol, ln net.Listener, dial func(context.Context, string) (net.Conn, error)) *testNode {
 	t.Helper()
-	n := &testNode{sink: newSink(), clock: new(clock)}
-	o := Options{Self: "n1", Handler: n.sink, Mono: n.clock.mono}
-	change(&o)
-	var err error
-	if n.Transport, err = New(o); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = n.Close() })
-	return n
+	s := newSink()
+	return &testNode{p.Start(t, ln, transport.Options{Handler: s, Mono: mono, Dial: dial}), s}
 }
-
-func plain(*Options) {}
 
 func (n *testNode) request(req uint64) *core.Envelope {
 	return &core.Envelope{
-		From: "n1", To: "n2", Req: core.ReqID(req), Deadline: n.clock.mono() + id.MaxMessageAge,
+		From: "n1", To: "n2", Req: core.ReqID(req), Deadline: id.MaxMessageAge,
 		Msg: &core.Read{Key: core.NewKey("k")},
 	}
 }
@@ -105,66 +84,9 @@ func receive[T any](t *testing.T, what string, c <-chan T) T {
 	}
 }
 
-func TestNewChecksItsOptions(t *testing.T) {
-	good := Options{Self: "n1", Handler: newSink(), Mono: new(clock).mono}
-	for name, breaks := range map[string]func(*Options){
-		"self":    func(o *Options) { o.Self = "a~b" },
-		"handler": func(o *Options) { o.Handler = nil },
-		"mono":    func(o *Options) { o.Mono = nil },
-	} {
-		o := good
-		breaks(&o)
-		if _, err := New(o); err == nil {
-			t.Errorf("New accepts invalid options: %s", name)
-		}
-	}
-}
-
-// A peer that accepts connections and does not answer, like a suspended process, fills only
-// its own outbox. The requests were not sent, so they come back.
-func TestSilentPeer(t *testing.T) {
-	a, c := start(t, plain), start(t, plain)
-	ln := transporttest.Listen(t, "")
-	accepted := make(chan net.Conn, 10)
-	go func() {
-		defer close(accepted)
-		for {
-			conn, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			accepted <- conn
-		}
-	}()
-	addr := ln.Addr().String()
-	for req := range uint64(outbox.MaxEnvelopes) {
-		a.send(t, addr, req)
-	}
-	if a.Send(addr, a.request(0)) {
-		t.Error("the outbox of a silent peer is not bounded")
-	}
-	a.send(t, c.addr, 1)
-	receive(t, "the other peer", c.delivered)
-
-	conn := receive(t, "a connection", accepted)
-	if len(a.failed) > 0 {
-		t.Errorf("%d requests have come back already", len(a.failed))
-	}
-	if err := ln.Close(); err != nil {
-		t.Fatal(err)
-	}
-	_ = conn.Close()
-	for range outbox.MaxEnvelopes {
-		receive(t, "what comes back", a.failed)
-	}
-	if s := a.Stats(); s.Sent.Envelopes != 1 || s.Failed != outbox.MaxEnvelopes {
-		t.Errorf("the stats count %+v", s)
-	}
-}
-
 // Addresses come from gossip. No address makes a node connect in another way than by TCP.
 func TestOddAddresses(t *testing.T) {
-	a := start(t, plain)
+	a := start(t)
 	var config net.ListenConfig
 	socket := filepath.Join(t.TempDir(), "s")
 	ln, err := config.Listen(t.Context(), "unix", socket)
@@ -193,58 +115,6 @@ func TestOddAddresses(t *testing.T) {
 	}
 }
 
-// A host name is resolved.
-func TestHostNames(t *testing.T) {
-	a, b := start(t, plain), start(t, plain)
-	_, port, err := net.SplitHostPort(b.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a.send(t, net.JoinHostPort("localhost", port), 1)
-	receive(t, "localhost", b.delivered)
-}
-
-// Close does not wait for a peer that does not answer.
-func TestCloseWhileConnecting(t *testing.T) {
-	a := start(t, plain)
-	ln := transporttest.Listen(t, "")
-	defer func() { _ = ln.Close() }()
-	a.send(t, ln.Addr().String(), 1)
-	conn, err := ln.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.Close() }()
-	began := time.Now()
-	if err := a.Close(); err != nil {
-		t.Error(err)
-	}
-	if took := time.Since(began); took >= connectTimeout {
-		t.Errorf("Close took %s", took)
-	}
-	if len(a.failed) != 1 {
-		t.Errorf("%d requests have come back, want 1", len(a.failed))
-	}
-}
-
-// After a pause of the process, a node accepts nothing from older streams, because the
-// messages may be too old. Its peers connect again.
-func TestSuspendedReceiver(t *testing.T) {
-	a, b := start(t, plain), start(t, plain)
-	a.send(t, b.addr, 1)
-	receive(t, "before", b.delivered)
-	b.pass(silence + 1)
-	a.send(t, b.addr, 2)
-	var e *core.Envelope
-	for req := uint64(3); e == nil; req++ {
-		a.send(t, b.addr, req)
-		e = soon(b.delivered)
-	}
-	if e.Req == 2 {
-		t.Error("an envelope from a stream that is older than the pause is delivered")
-	}
-}
-
 // soon returns the next value if it arrives within a short time, or else nil.
 func soon(c <-chan *core.Envelope) *core.Envelope {
 	select {
@@ -252,32 +122,6 @@ func soon(c <-chan *core.Envelope) *core.Envelope {
 		return e
 	case <-time.After(20 * time.Millisecond):
 		return nil
-	}
-}
-
-// After a pause of the process, a node does not use its older connections.
-func TestSuspendedSender(t *testing.T) {
-	dialled := make(chan net.Conn, 10)
-	a, b := start(t, func(o *Options) {
-		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			conn, err := socket.Dial(ctx, addr)
-			if err == nil {
-				dialled <- conn
-			}
-			return conn, err
-		}
-	}), start(t, plain)
-	a.send(t, b.addr, 1)
-	receive(t, "before", b.delivered)
-	before := receive(t, "the first connection", dialled)
-	a.pass(silence + 1)
-	a.send(t, b.addr, 2)
-	if e := receive(t, "after", b.delivered); e.Req != 2 {
-		t.Errorf("envelope %d arrives, want 2", e.Req)
-	}
-	receive(t, "a second connection", dialled)
-	if err := before.SetDeadline(time.Time{}); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("the connection that is older than the pause is still open: %v", err)
 	}
 }
 
@@ -319,7 +163,7 @@ func TestOddPeers(t *testing.T) {
 			ln := transporttest.Listen(t, "")
 			served := make(chan error, 1)
 			go func() { served <- server.Serve(ln) }()
-			a := start(t, plain)
+			a := start(t)
 			for req := uint64(1); a.Stats().Failed == 0; req++ {
 				a.send(t, ln.Addr().String(), req)
 				soon(a.failed)
@@ -365,7 +209,7 @@ func TestReleasedPeer(t *testing.T) {
 	ln := transporttest.Listen(t, "")
 	go func() { _ = server.Serve(ln) }()
 
-	a := start(t, plain)
+	a := start(t)
 	for req, values := range []int{2, id.MaxMessageBytes / id.MaxValueBytes} {
 		var set version.Siblings
 		for range values {
@@ -391,8 +235,8 @@ func TestReleasedPeer(t *testing.T) {
 // The messages are standard protobuf. A client with code generated from peer.proto can send
 // them.
 func TestPlainProtobufClient(t *testing.T) {
-	b := start(t, plain)
-	conn, err := grpc.NewClient(b.addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	b := start(t)
+	conn, err := grpc.NewClient(b.Addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -426,21 +270,17 @@ func TestPlainProtobufClient(t *testing.T) {
 func TestTLS(t *testing.T) {
 	config := tlstest.Config(t)
 	config.NextProtos = []string{"h2"}
-	a, b := start(t, func(o *Options) {
-		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			c := config.Clone()
-			c.ServerName = "127.0.0.1"
-			d := tls.Dialer{Config: c}
-			return d.DialContext(ctx, "tcp", addr)
-		}
-	}), newNode(t, plain)
+	a := startWith(t, streams(), transporttest.Listen(t, ""), func(ctx context.Context, addr string) (net.Conn, error) {
+		c := config.Clone()
+		c.ServerName = "127.0.0.1"
+		d := tls.Dialer{Config: c}
+		return d.DialContext(ctx, "tcp", addr)
+	})
 	split := mux.New(tls.NewListener(transporttest.Listen(t, ""), config), mux.LimitsFor(0, 0), slog.New(slog.DiscardHandler))
 	t.Cleanup(func() { _ = split.Close() })
 	ln := split.HTTP2()
 	states := make(chan *tls.ConnectionState, 1)
-	go func() {
-		_ = b.Serve(ln, func(r grpc.ServiceRegistrar) { dynamov1.RegisterKVServer(r, &kvServer{states: states}) })
-	}()
+	b := startWith(t, streams(func(r grpc.ServiceRegistrar) { dynamov1.RegisterKVServer(r, &kvServer{states: states}) }), ln, nil)
 	a.send(t, ln.Addr().String(), 1)
 	receive(t, "over TLS", b.delivered)
 

@@ -1,34 +1,16 @@
 package grpcstream
 
-import (
-	"time"
-
-	"github.com/dynamo-kv/dynamo/internal/transport/pause"
-)
+import "github.com/dynamo-kv/dynamo/internal/transport"
 
 const (
-	// connectTimeout limits the time to open a connection, including its handshakes and the
-	// peer's hello. It allows several round trips around the world.
-	connectTimeout = 5 * time.Second
-
-	// A connection without answers is closed within half of M, so that no message in it
-	// becomes older than M. After pingAfter of silence gRPC sends a ping, and closes the
-	// connection after pingTimeout. It also uses pingTimeout as TCP's user timeout.
-	silence     = pause.Silence
-	pingAfter   = 10 * time.Second // the minimum that gRPC allows
-	pingTimeout = silence - pingAfter
-
 	// minPing is the shortest time that a peer may leave between two pings. It is half of
-	// pingAfter, so that no correct peer is refused.
-	minPing = pingAfter / 2
+	// transport.PingAfter, so that no correct peer is refused.
+	minPing = transport.PingAfter / 2
 
 	// sendTimeout limits the time to send one message. Usually that is a batch or a part. A
 	// node that does not understand parts gets messages of up to 80 MiB, which take this
 	// long at 25 Mbit/s.
-	sendTimeout = silence
-
-	// partBytes is the size of a part of a large message. It takes 50 ms at 40 Mbit/s.
-	partBytes = 256 << 10
+	sendTimeout = transport.Silence
 
 	// window limits the received bytes that have not been read. It is the product of
 	// bandwidth and delay for 1 Gbit/s and 32 ms, or 10 Gbit/s and 3 ms. It is also the

@@ -1,11 +1,13 @@
 package grpcstream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,34 +18,38 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/transport/outbox"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 
 var (
-	errConnectTimeout = fmt.Errorf("no connection and hello within %s", connectTimeout)
-	errSendTimeout    = fmt.Errorf("a message was not sent within %s", sendTimeout)
-	errClosed         = errors.New("the connection was closed by this node")
+	errSendTimeout = fmt.Errorf("a message was not sent within %s", sendTimeout)
+	errClosed      = errors.New("the connection was closed")
 )
 
-// link is a connection to a peer with one stream. The peer has sent its hello. One
-// goroutine sends.
-type link struct {
-	conn    *grpc.ClientConn
-	stream  grpc.ClientStream
-	cancel  context.CancelCauseFunc // ends the stream
-	overdue *time.Timer             // ends the stream if a message is not sent within sendTimeout
-	born    time.Time
-	pauses  uint64      // pause count of this process when the stream was opened
-	format  core.Format // newest format that the peer reads
-	nodes   certs.Nodes // who the peer can be
-	answers outbox.Answers
-	broken  chan struct{} // closed when the stream has ended
-	err     error         // why the stream ended; set before broken is closed
+// Carrier returns the carrier that sends over a gRPC stream.
+func Carrier() transport.Carrier {
+	return transport.Carrier{Handshake: handshake, PartBytes: transport.PartBytes}
 }
 
-// dialOptions returns the gRPC options of all connections of a transport.
-func dialOptions(dial func(context.Context, string) (net.Conn, error)) []grpc.DialOption {
+// link is a connection to a peer with one stream. The peer has sent its hello.
+type link struct {
+	client  *grpc.ClientConn
+	stream  grpc.ClientStream
+	ctx     context.Context // of the stream
+	cancel  context.CancelCauseFunc
+	overdue *time.Timer // ends the stream if a message is not sent within sendTimeout
+}
+
+// dialOptions returns the options of a client that uses conn and no other connection.
+func dialOptions(conn net.Conn) []grpc.DialOption {
+	var taken atomic.Bool
+	dial := func(context.Context, string) (net.Conn, error) {
+		if taken.Swap(true) {
+			return nil, errClosed
+		}
+		return conn, nil
+	}
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(certs.Reporting()),
 		grpc.WithDefaultCallOptions(
@@ -52,13 +58,12 @@ func dialOptions(dial func(context.Context, string) (net.Conn, error)) []grpc.Di
 			grpc.MaxCallRecvMsgSize(maxHelloBytes),
 		),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
-			Time: pingAfter, Timeout: pingTimeout, PermitWithoutStream: true,
+			Time: transport.PingAfter, Timeout: transport.PingTimeout, PermitWithoutStream: true,
 		}),
 		grpc.WithReadBufferSize(ioBuffer),
 		grpc.WithWriteBufferSize(ioBuffer),
 		grpc.WithMaxHeaderListSize(maxHeaderBytes),
-		// The goroutine of the peer decides when to connect again. No message may be sent
-		// twice.
+		// The transport decides when to connect again. No message may be sent twice.
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithNoProxy(),
@@ -66,103 +71,58 @@ func dialOptions(dial func(context.Context, string) (net.Conn, error)) []grpc.Di
 	}
 }
 
-// dial connects to addr and waits for the peer's hello. The link ends with ctx.
-func (t *Transport) dial(ctx context.Context, addr string) (*link, error) {
-	target := url.URL{Scheme: "passthrough", Path: "/" + addr} // the dialer resolves it
-	conn, err := grpc.NewClient(target.String(), t.dialOptions...)
+// handshake opens a stream over conn and reads the peer's hello.
+func handshake(conn net.Conn, addr string, nodes certs.Nodes) (transport.Link, core.Format, error) {
+	target := url.URL{Scheme: "passthrough", Path: "/" + addr}
+	client, err := grpc.NewClient(target.String(), dialOptions(conn)...)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	l := &link{conn: conn, cancel: cancel, answers: outbox.NewAnswers(), broken: make(chan struct{})}
-	late := time.AfterFunc(connectTimeout, func() { cancel(errConnectTimeout) })
-	err = l.handshake(ctx, t.rule)
-	if err == nil && !late.Stop() {
-		err = errConnectTimeout
-	}
-	if err != nil {
-		late.Stop()
-		cancel(errClosed)
-		return nil, errors.Join(err, conn.Close())
-	}
-	l.born = time.Now()
-	l.overdue = time.AfterFunc(sendTimeout, func() { cancel(errSendTimeout) })
+	l := &link{client: client}
+	l.ctx, l.cancel = context.WithCancelCause(context.Background())
+	l.overdue = time.AfterFunc(sendTimeout, func() { l.cancel(errSendTimeout) })
 	l.overdue.Stop()
-	go l.watch(ctx)
-	return l, nil
+	hello, err := l.open(nodes)
+	if err != nil {
+		return nil, 0, errors.Join(err, l.Close())
+	}
+	return l, hello.Format, nil
 }
 
-// handshake opens the stream and reads the peer's hello.
-func (l *link) handshake(ctx context.Context, rule certs.Rule) error {
-	stream, err := dynamov1.NewPeerClient(l.conn).Stream(ctx)
-	if err != nil {
-		return causeOf(ctx, err)
+// open opens the stream and returns the hello, which must be from one of the nodes.
+func (l *link) open(nodes certs.Nodes) (hello wire.Hello, err error) {
+	if l.stream, err = dynamov1.NewPeerClient(l.client).Stream(l.ctx); err != nil {
+		return hello, err
 	}
-	l.stream = stream
 	var m frame.Message
-	if err := stream.RecvMsg(&m); err != nil {
-		return causeOf(ctx, err)
+	if err := l.stream.RecvMsg(&m); err != nil {
+		return hello, err
 	}
 	defer m.Free()
-	if l.nodes, err = rule.Nodes(certs.State(stream.Context())); err != nil { //nolint:contextcheck // gRPC adds the state to this context
-		return err
-	}
-	hello, err := wire.DecodeHello(m.Bytes(), l.nodes)
-	l.format = hello.Format
-	return err
+	return wire.DecodeHello(m.Bytes(), nodes)
 }
 
-// causeOf returns the cause of ctx if it has ended, or else err. gRPC's error does not
-// contain the cause.
-func causeOf(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
-}
-
-// watch receives the answers to parts until the stream ends. A peer sends nothing else
-// after its hello.
-func (l *link) watch(ctx context.Context) {
-	defer close(l.broken)
-	for {
-		var m frame.Message
-		if err := l.stream.RecvMsg(&m); err != nil {
-			l.err = causeOf(ctx, err)
-			return
-		}
-		err := l.answers.Take(m.Bytes())
-		m.Free()
-		if err != nil {
-			l.err = err
-			l.cancel(err)
-			return
-		}
-	}
-}
-
-// alive reports whether the stream has not ended, as far as is known.
-func (l *link) alive() bool {
-	select {
-	case <-l.broken:
-		return false
-	default:
-		return true
-	}
-}
-
-// send sends m over the stream. An error ends the link, and the peer may still have got the
-// message.
-func (l *link) send(m *frame.Message) error {
+// Send sends m over the stream.
+func (l *link) Send(m *transport.Message) error {
+	var out frame.Message
+	m.Begin(len(m.Encode(out.Alloc)))
 	l.overdue.Reset(sendTimeout)
 	defer l.overdue.Stop()
-	return l.stream.SendMsg(m)
+	return l.stream.SendMsg(&out)
 }
 
-// close closes the link and waits for its end. It returns why the stream had ended.
-func (l *link) close() error {
-	l.overdue.Stop()
+// Receive returns the next answer to a part. A peer sends nothing else after its hello.
+func (l *link) Receive() (wire.PartAnswer, error) {
+	var m frame.Message
+	if err := l.stream.RecvMsg(&m); err != nil {
+		return wire.PartAnswer{}, cmp.Or(context.Cause(l.ctx), err) // gRPC's error does not contain the cause
+	}
+	defer m.Free()
+	return wire.DecodeAnswer(m.Bytes())
+}
+
+// Close ends the stream and closes the connection.
+func (l *link) Close() error {
 	l.cancel(errClosed)
-	<-l.broken
-	return errors.Join(l.err, l.conn.Close())
+	return l.client.Close()
 }

@@ -3,6 +3,8 @@ package grpcstream
 import (
 	"errors"
 	"io"
+	"net"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -14,22 +16,22 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/transport/assembly"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 
-// server implements the gRPC service for peers.
-type server struct {
-	dynamov1.UnimplementedPeerServer
-	t *Transport
+// Server receives the streams of peers. It is safe for concurrent use.
+type Server struct {
+	server  *grpc.Server
+	leaving sync.WaitGroup // the goroutine of Leave
 }
 
-// newServer returns the gRPC server of a transport.
-func newServer(t *Transport) *grpc.Server {
+// NewServer returns a server that passes the messages of peers to t.
+func NewServer(t *transport.Transport) *Server {
 	s := grpc.NewServer(
 		grpc.Creds(certs.Reporting()),
 		grpc.ForceServerCodecV2(frame.Codec{}),
-		grpc.ConnectionTimeout(connectTimeout),
+		grpc.ConnectionTimeout(transport.ConnectTimeout),
 		grpc.MaxRecvMsgSize(id.MaxMessageBytes+messageSlack),
 		grpc.MaxConcurrentStreams(maxStreams),
 		grpc.MaxHeaderListSize(maxHeaderBytes),
@@ -37,69 +39,81 @@ func newServer(t *Transport) *grpc.Server {
 		grpc.InitialConnWindowSize(window),
 		grpc.ReadBufferSize(ioBuffer),
 		grpc.WriteBufferSize(ioBuffer),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: transport.PingAfter, Timeout: transport.PingTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		grpc.WaitForHandlers(true),
 	)
-	dynamov1.RegisterPeerServer(s, &server{t: t})
-	return s
+	dynamov1.RegisterPeerServer(s, &service{t: t})
+	return &Server{server: s}
+}
+
+// Serve receives from the connections that ln accepts until Close, which also closes ln.
+// Then it returns nil. The same connections serve further services, which may use
+// frame.Message. Serve may be called once.
+func (s *Server) Serve(ln net.Listener, services ...func(grpc.ServiceRegistrar)) error {
+	for _, register := range services {
+		register(s.server)
+	}
+	err := s.server.Serve(ln)
+	if errors.Is(err, grpc.ErrServerStopped) {
+		return nil
+	}
+	return err
+}
+
+// Leave announces to all clients and peers that their connections will end (GOAWAY), and
+// accepts no new ones. Running streams and calls continue until they end or Close ends
+// them. Leave does not wait.
+func (s *Server) Leave() { s.leaving.Go(s.server.GracefulStop) }
+
+// Close closes all connections and waits until their calls have ended. It is idempotent.
+func (s *Server) Close() {
+	s.server.Stop()
+	s.leaving.Wait()
+}
+
+// service implements the gRPC service for peers.
+type service struct {
+	dynamov1.UnimplementedPeerServer
+	t *transport.Transport
 }
 
 // Stream sends the hello to a peer and delivers its messages, until one of the two nodes
 // ends the stream.
-func (s *server) Stream(stream grpc.BidiStreamingServer[dynamov1.Batch, dynamov1.Batch]) error {
-	senders, err := s.t.rule.Nodes(certs.State(stream.Context()))
+func (s *service) Stream(stream grpc.BidiStreamingServer[dynamov1.Batch, dynamov1.Batch]) error {
+	in, err := s.t.Accept(certs.State(stream.Context()), addrOf(stream))
 	if err != nil {
-		if s.t.refused.Due() {
-			s.t.logger.Warn("stream of a peer refused", "from", addrOf(stream), "error", err)
-		}
 		return status.Error(codes.PermissionDenied, err.Error())
 	}
-	pauses := s.t.pauses.Now()
-	hello := frame.Of(wire.EncodeHello(s.t.self))
-	if err := stream.SendMsg(hello); err != nil {
+	for err = stream.SendMsg(frame.Of(in.Hello())); err == nil; {
+		err = receiveNext(stream, in)
+	}
+	in.Close(err)
+	switch {
+	case errors.Is(err, wire.ErrInvalid):
+		return status.Error(codes.InvalidArgument, err.Error())
+	case errors.Is(err, io.EOF):
+		return nil
+	}
+	return err
+}
+
+// receiveNext processes the next message of a stream.
+func receiveNext(stream grpc.ServerStream, in *transport.Inbound) error {
+	var m frame.Message
+	if err := stream.RecvMsg(&m); err != nil {
 		return err
 	}
-	d := wire.Decoder{Senders: senders}
-	large := assembly.NewAssembler(s.t.parts)
-	defer large.Close()
-	for {
-		var m frame.Message
-		if err := stream.RecvMsg(&m); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if s.t.pauses.Now() != pauses {
-			m.Free()
-			return status.Errorf(codes.Unavailable, "node %s was suspended for more than %s; connect again", s.t.self, silence)
-		}
-		answer, err := s.t.receive(&d, large, &m)
-		if err != nil {
-			s.t.logMalformed(stream, err)
-			return status.Error(codes.InvalidArgument, err.Error())
-		}
-		if answer == nil {
-			continue
-		}
-		if err := stream.SendMsg(frame.Of(wire.EncodeAnswer(*answer))); err != nil {
-			return err
-		}
-	}
-}
-
-// receive processes a message and frees its memory.
-func (t *Transport) receive(d *wire.Decoder, large *assembly.Assembler, m *frame.Message) (*wire.PartAnswer, error) {
 	defer m.Free()
-	defer t.receiver.Handler.Process()
-	return t.receiver.Receive(d, large, m.Bytes(), len(m.Bytes()))
-}
-
-// logMalformed logs a malformed message of a peer, but not too often.
-func (t *Transport) logMalformed(stream grpc.ServerStream, err error) {
-	if t.malformed.Due() {
-		t.logger.Warn("malformed message from peer; stream closed", "from", addrOf(stream), "error", err)
+	if err := in.CheckAge(); err != nil {
+		return status.Error(codes.Unavailable, err.Error())
 	}
+	answer, err := in.Receive(m.Bytes(), len(m.Bytes()))
+	in.Process()
+	if err != nil || answer == nil {
+		return err
+	}
+	return stream.SendMsg(frame.Of(answer))
 }
 
 // addrOf returns the address from which a stream comes.

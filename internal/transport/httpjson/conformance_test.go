@@ -1,7 +1,10 @@
 package httpjson
 
 import (
-	"errors"
+	"bytes"
+	"io"
+	"log/slog"
+	"net"
 	"net/http"
 	"testing"
 	"time"
@@ -20,65 +23,32 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
 }
 
-func TestConformance(t *testing.T) {
-	transporttest.Run(t, func(testing.TB) transporttest.Network { return &loopback{} })
-}
+func TestConformance(t *testing.T) { transporttest.Run(t, posts(nil)) }
 
-func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, &loopback{}) }
+func BenchmarkRoundTrip(b *testing.B) { transporttest.RoundTrip(b, posts(nil)) }
 
-// loopback creates transports that listen on the loopback interface.
-type loopback struct{ transporttest.Names }
-
-// served is a transport with its HTTP server. Its Close stops both.
-type served struct {
-	*Transport
-	server *http.Server
-	ended  chan error
-}
-
-func (s *served) Close() error {
-	err := s.server.Close()
-	if ended := <-s.ended; !errors.Is(ended, http.ErrServerClosed) {
-		err = errors.Join(err, ended)
-	}
-	s.ended <- http.ErrServerClosed // for the next call
-	return errors.Join(err, s.Transport.Close())
-}
-
-// serve makes t listen on addr. watch gets all requests and may be nil.
-func serve(tb testing.TB, t *Transport, addr string, watch func(*http.Request)) (*served, string) {
-	tb.Helper()
-	ln := transporttest.Listen(tb, addr)
-	mux := http.NewServeMux()
-	for path, h := range t.Routes() {
-		mux.Handle(path, h)
-	}
-	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if watch != nil {
-			watch(r)
+// posts returns the protocol. created gets each server before its first request, and may be nil.
+func posts(created func(*Server)) transporttest.Protocol {
+	serve := func(tb testing.TB, t *transport.Transport, ln net.Listener) (stop func()) {
+		s, mux := NewServer(t, slog.New(slog.DiscardHandler)), http.NewServeMux()
+		if created != nil {
+			created(s)
 		}
-		mux.ServeHTTP(w, r)
-	})
-	s := &served{
-		Transport: t, ended: make(chan error, 1),
-		server: &http.Server{Handler: handler, ConnContext: t.ConnContext, ReadHeaderTimeout: time.Minute},
+		for path, h := range s.Routes() {
+			mux.Handle(path, h)
+		}
+		server := &http.Server{Handler: mux, ConnContext: s.ConnContext, ReadHeaderTimeout: time.Minute}
+		return transporttest.Go(tb, func() error { return server.Serve(ln) }, func() {
+			_ = server.Close()
+			s.Close()
+		})
 	}
-	go func() { s.ended <- s.server.Serve(ln) }()
-	return s, ln.Addr().String()
+	return transporttest.Protocol{Carrier: Carrier(), Serve: serve, Inject: inject}
 }
 
-func (l *loopback) Start(tb testing.TB, addr string, h transport.Handler, mono func() time.Duration) (transport.Transport, string) {
-	tb.Helper()
-	t, err := New(Options{Self: "n1", Handler: h, Mono: mono, Dial: l.Dial})
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return serve(tb, t, addr, nil)
-}
-
-// Inject connects as a peer of its own and sends b. It converts b to JSON if it is a valid
+// inject connects as a peer of its own and sends b. It converts b to JSON if it is a valid
 // batch.
-func (*loopback) Inject(tb testing.TB, addr string, b []byte) error {
+func inject(tb testing.TB, addr string, b []byte) error {
 	tb.Helper()
 	batch := new(dynamov1.Batch)
 	if err := batch.UnmarshalVT(b); err == nil {
@@ -86,11 +56,26 @@ func (*loopback) Inject(tb testing.TB, addr string, b []byte) error {
 			tb.Fatal(err)
 		}
 	}
-	client := NewClient(nil)
-	defer client.Close()
-	raw, status, err := client.post(tb.Context(), addr, EnvelopesPath, b, maxReplyBytes, func() {})
+	_, err := checkReply(request(tb, http.MethodPost, addr, b))
+	return err
+}
+
+// request sends a body to EnvelopesPath and returns the response.
+func request(tb testing.TB, method, addr string, body []byte) (status int, reply []byte) {
+	tb.Helper()
+	client := &http.Client{Transport: new(http.Transport)}
+	defer client.CloseIdleConnections()
+	req, err := http.NewRequestWithContext(tb.Context(), method, "http://"+addr+EnvelopesPath, bytes.NewReader(body))
 	if err != nil {
-		return err
+		tb.Fatal(err)
 	}
-	return failure(status, raw)
+	res, err := client.Do(req)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	defer func() { _ = res.Body.Close() }()
+	if reply, err = io.ReadAll(res.Body); err != nil {
+		tb.Fatal(err)
+	}
+	return res.StatusCode, reply
 }

@@ -29,13 +29,8 @@ const (
 
 // The limits of a connection, at the caller.
 const (
-	maxIdle        = 100
-	maxIdlePerHost = 10
-	idleTimeout    = 90 * time.Second
-
-	// connectTimeout limits the time to open a connection, including the peer's hello. It
-	// allows several round trips around the world.
-	connectTimeout = 5 * time.Second
+	// idleTimeout is the time without requests after which a connection is closed.
+	idleTimeout = 90 * time.Second
 
 	// sendTimeout limits a request with a batch, without the time for its size (TimeFor).
 	// It is the sum of the receiver's limits for reading and answering.

@@ -21,8 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
-	"github.com/dynamo-kv/dynamo/internal/transport/outbox"
-	"github.com/dynamo-kv/dynamo/internal/transport/pause"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -31,49 +30,33 @@ import (
 type sink struct{ delivered, failed chan *core.Envelope }
 
 func newSink() *sink {
-	return &sink{make(chan *core.Envelope, 2*outbox.MaxEnvelopes), make(chan *core.Envelope, 2*outbox.MaxEnvelopes)}
+	return &sink{make(chan *core.Envelope, 2*transport.MaxEnvelopes), make(chan *core.Envelope, 2*transport.MaxEnvelopes)}
 }
 
 func (s *sink) Deliver(e *core.Envelope)    { s.delivered <- e }
 func (*sink) Process()                      {}
 func (s *sink) SendFailed(e *core.Envelope) { s.failed <- e }
 
-// clock is a Mono that tests can advance.
-type clock struct{ now atomic.Int64 }
-
-func (c *clock) mono() time.Duration { return time.Duration(c.now.Load()) }
-
-func (c *clock) pass(d time.Duration) { c.now.Add(int64(d)) }
-
 type testNode struct {
-	*served
+	*transporttest.Served
 	*sink
-	*clock
-	addr string
+	server *Server
 }
+
+// mono is a clock that stands still.
+func mono() time.Duration { return 0 }
 
 // start returns a node that listens. It is closed at the end of the test.
 func start(t *testing.T) *testNode {
 	t.Helper()
-	return watched(t, nil)
-}
-
-// watched returns a node. watch gets its requests.
-func watched(t *testing.T, watch func(*http.Request)) *testNode {
-	t.Helper()
-	n := &testNode{sink: newSink(), clock: new(clock)}
-	transport, err := New(Options{Self: "n1", Handler: n.sink, Mono: n.mono})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.served, n.addr = serve(t, transport, "", watch)
-	t.Cleanup(func() { _ = n.Close() })
+	n := &testNode{sink: newSink()}
+	n.Served = posts(func(s *Server) { n.server = s }).Start(t, transporttest.Listen(t, ""), transport.Options{Handler: n.sink, Mono: mono})
 	return n
 }
 
 func (n *testNode) request(req uint64) *core.Envelope {
 	return &core.Envelope{
-		From: "n1", To: "n2", Req: core.ReqID(req), Deadline: n.mono() + id.MaxMessageAge,
+		From: "n1", To: "n2", Req: core.ReqID(req), Deadline: id.MaxMessageAge,
 		Msg: &core.Read{Key: core.NewKey("k")},
 	}
 }
@@ -106,91 +89,6 @@ func soon(c <-chan *core.Envelope) *core.Envelope {
 	}
 }
 
-func TestNewChecksItsOptions(t *testing.T) {
-	good := Options{Self: "n1", Handler: newSink(), Mono: new(clock).mono}
-	for name, breaks := range map[string]func(*Options){
-		"self":    func(o *Options) { o.Self = "a~b" },
-		"handler": func(o *Options) { o.Handler = nil },
-		"mono":    func(o *Options) { o.Mono = nil },
-	} {
-		o := good
-		breaks(&o)
-		if _, err := New(o); err == nil {
-			t.Errorf("New accepts invalid options: %s", name)
-		}
-	}
-}
-
-// accepting returns the address of a listener that accepts connections and does not answer,
-// like a suspended process, and a channel with the connections.
-func accepting(t *testing.T) (ln net.Listener, accepted chan net.Conn) {
-	t.Helper()
-	ln = transporttest.Listen(t, "")
-	accepted = make(chan net.Conn, 10)
-	go func() {
-		defer close(accepted)
-		for {
-			conn, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			accepted <- conn
-		}
-	}()
-	return ln, accepted
-}
-
-// A peer that accepts connections and does not answer fills only its own outbox. The
-// requests were not sent, so they come back.
-func TestSilentPeer(t *testing.T) {
-	a, c := start(t), start(t)
-	ln, accepted := accepting(t)
-	addr := ln.Addr().String()
-	a.send(t, addr, 0)
-	conn := receive(t, "a connection", accepted)
-	for req := range uint64(outbox.MaxEnvelopes) {
-		a.send(t, addr, 1+req)
-	}
-	if a.Send(addr, a.request(0)) {
-		t.Error("the outbox of a silent peer is not bounded")
-	}
-	a.send(t, c.addr, 1)
-	receive(t, "the other peer", c.delivered)
-	if len(a.failed) > 0 {
-		t.Errorf("%d requests have come back already", len(a.failed))
-	}
-	if err := ln.Close(); err != nil {
-		t.Fatal(err)
-	}
-	_ = conn.Close()
-	for range outbox.MaxEnvelopes + 1 {
-		receive(t, "what comes back", a.failed)
-	}
-	if s := a.Stats(); s.Sent.Envelopes != 1 || s.Failed != outbox.MaxEnvelopes+1 {
-		t.Errorf("the stats count %+v", s)
-	}
-}
-
-// Close does not wait for a peer that does not answer.
-func TestCloseWhileConnecting(t *testing.T) {
-	a := start(t)
-	ln, accepted := accepting(t)
-	a.send(t, ln.Addr().String(), 1)
-	conn := receive(t, "a connection", accepted)
-	defer func() { _ = conn.Close() }()
-	defer func() { _ = ln.Close() }()
-	began := time.Now()
-	if err := a.Close(); err != nil {
-		t.Error(err)
-	}
-	if took := time.Since(began); took >= connectTimeout {
-		t.Errorf("Close took %s", took)
-	}
-	if len(a.failed) != 1 {
-		t.Errorf("%d requests have come back, want 1", len(a.failed))
-	}
-}
-
 // Addresses come from gossip. No address makes a node connect in another way than by TCP to
 // the given port.
 func TestOddAddresses(t *testing.T) {
@@ -207,58 +105,6 @@ func TestOddAddresses(t *testing.T) {
 	}
 	if s := a.Stats().Sent; s.Messages != 0 {
 		t.Errorf("%d messages were sent", s.Messages)
-	}
-}
-
-// A host name is resolved.
-func TestHostNames(t *testing.T) {
-	a, b := start(t), start(t)
-	_, port, err := net.SplitHostPort(b.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a.send(t, net.JoinHostPort("localhost", port), 1)
-	receive(t, "localhost", b.delivered)
-}
-
-// After a pause of the process, a node accepts nothing over older connections, because the
-// messages may be too old. Its peers connect again.
-func TestSuspendedReceiver(t *testing.T) {
-	a, b := start(t), start(t)
-	a.send(t, b.addr, 1)
-	receive(t, "before", b.delivered)
-	b.pass(pause.Silence + 1)
-	a.send(t, b.addr, 2)
-	var e *core.Envelope
-	for req := uint64(3); e == nil; req++ {
-		a.send(t, b.addr, req)
-		e = soon(b.delivered)
-	}
-	if e.Req == 2 {
-		t.Error("an envelope over a connection that is older than the pause is delivered")
-	}
-}
-
-// After a pause of the process, a node does not use its older connections.
-func TestSuspendedSender(t *testing.T) {
-	a := start(t)
-	var remotes atomic.Value
-	b := watched(t, func(r *http.Request) { remotes.Store(r.RemoteAddr) })
-	a.send(t, b.addr, 1)
-	receive(t, "before", b.delivered)
-	before := remotes.Load()
-	a.send(t, b.addr, 2)
-	receive(t, "before, again", b.delivered)
-	if remotes.Load() != before {
-		t.Error("the connection is not reused")
-	}
-	a.pass(pause.Silence + 1)
-	a.send(t, b.addr, 3)
-	if e := receive(t, "after", b.delivered); e.Req != 3 {
-		t.Errorf("envelope %d arrives, want 3", e.Req)
-	}
-	if remotes.Load() == before {
-		t.Error("a connection that is older than the pause is used")
 	}
 }
 
@@ -346,6 +192,26 @@ func TestPeersThatRefuse(t *testing.T) {
 	}
 }
 
+// A proxy may close a connection after a response. The next batch uses a new one at once.
+func TestFinishedConnections(t *testing.T) {
+	batches := make(chan struct{}, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == HelloPath {
+			_ = json.NewEncoder(w).Encode(Hello{Node: "n2", Protocol: protocol})
+			return
+		}
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.Header().Set("Connection", "close")
+		batches <- struct{}{}
+	}))
+	defer server.Close()
+	a := start(t)
+	for req := range uint64(5) {
+		a.send(t, server.Listener.Addr().String(), req)
+		receive(t, "a batch", batches)
+	}
+}
+
 // A node that does not understand parts gets whole large messages. Requests that are too
 // large for it come back at once.
 func TestReleasedPeer(t *testing.T) {
@@ -392,8 +258,8 @@ func TestBatchTimeout(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			ours, theirs := net.Pipe()
-			a, err := New(Options{
-				Self: "n1", Handler: newSink(), Mono: func() time.Duration { return time.Since(began) },
+			a, err := transport.New(transport.Options{
+				Self: "n1", Carrier: Carrier(), Handler: newSink(), Mono: func() time.Duration { return time.Since(began) },
 				Dial: func(context.Context, string) (net.Conn, error) { return ours, nil },
 			})
 			if err != nil {
@@ -419,9 +285,7 @@ func TestBatchTimeout(t *testing.T) {
 			if _, err := from.ReadByte(); !errors.Is(err, io.EOF) || time.Since(began) != want {
 				t.Errorf("with a deadline after %v the connection ended after %v with %v; want %v", deadline, time.Since(began), err, want)
 			}
-			if err := a.Close(); err != nil {
-				t.Error(err)
-			}
+			a.Close()
 		})
 	}
 }
@@ -429,9 +293,9 @@ func TestBatchTimeout(t *testing.T) {
 // An announced length alone uses no memory. If a body stops, the connection is closed.
 func TestIncompleteBodies(t *testing.T) {
 	b := start(t)
-	b.bodies.timeout = 100 * time.Millisecond // before the first request
+	b.server.bodies.timeout = 100 * time.Millisecond // before the first request
 	var d net.Dialer
-	conn, err := d.DialContext(t.Context(), "tcp", b.addr)
+	conn, err := d.DialContext(t.Context(), "tcp", b.Addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -440,10 +304,10 @@ func TestIncompleteBodies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !b.bodies.bytes.TryAcquire(maxBodies - firstBytes) {
+	if !b.server.bodies.bytes.TryAcquire(maxBodies - firstBytes) {
 		t.Error("a body without data uses memory")
 	}
-	b.bodies.bytes.Release(maxBodies - firstBytes)
+	b.server.bodies.bytes.Release(maxBodies - firstBytes)
 	answer, err := io.ReadAll(conn)
 	if err != nil || !strings.Contains(string(answer), "400") || !strings.Contains(string(answer), "within 100ms") {
 		t.Errorf("the answer is %q: %v", answer, err)
@@ -454,7 +318,7 @@ func TestIncompleteBodies(t *testing.T) {
 }
 
 // The time limit of a body depends on its size. For envelopes it does not exceed
-// pause.Silence.
+// transport.Silence.
 func TestTimeForBodies(t *testing.T) {
 	for _, c := range []struct {
 		most time.Duration
@@ -463,7 +327,7 @@ func TestTimeForBodies(t *testing.T) {
 	}{
 		{time.Hour, 1 << 10, readTimeout},
 		{time.Hour, 10 << 20, readTimeout + 10*perMiB},
-		{pause.Silence, 10 << 20, pause.Silence},
+		{transport.Silence, 10 << 20, transport.Silence},
 	} {
 		if got := NewBodies(c.most).allows(c.size); got != c.want {
 			t.Errorf("%d bytes have %s; want %s", c.size, got, c.want)
@@ -473,24 +337,6 @@ func TestTimeForBodies(t *testing.T) {
 
 func TestEnvelopesPathByHand(t *testing.T) {
 	b := start(t)
-	client := &http.Client{}
-	defer client.CloseIdleConnections()
-	do := func(method, body string) (int, string) {
-		req, err := http.NewRequestWithContext(t.Context(), method, "http://"+b.addr+EnvelopesPath, strings.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
-		}
-		res, err := client.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = res.Body.Close() }()
-		got, err := io.ReadAll(res.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return res.StatusCode, strings.TrimSpace(string(got))
-	}
 	for _, tt := range []struct {
 		method, body string
 		status       int
@@ -502,7 +348,7 @@ func TestEnvelopesPathByHand(t *testing.T) {
 		{http.MethodPost, `hello`, 400, `{"delivered":0,"error":"invalid message`},
 		{http.MethodGet, ``, 405, `use POST`},
 	} {
-		if status, got := do(tt.method, tt.body); status != tt.status || !strings.Contains(got, tt.want) {
+		if status, got := request(t, tt.method, b.Addr, []byte(tt.body)); status != tt.status || !strings.Contains(string(got), tt.want) {
 			t.Errorf("%s %s: status %d: %s", tt.method, tt.body, status, got)
 		}
 	}
@@ -516,18 +362,16 @@ func TestConnContextIsRequired(t *testing.T) {
 	b := start(t)
 	w := httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, EnvelopesPath, strings.NewReader(`{"from":"x"}`))
-	b.Routes()[EnvelopesPath].ServeHTTP(w, r)
+	b.server.Routes()[EnvelopesPath].ServeHTTP(w, r)
 	if w.Code != http.StatusServiceUnavailable {
 		t.Errorf("status %d: %s", w.Code, w.Body)
 	}
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
+	b.Close()
 	w = httptest.NewRecorder()
-	r = r.WithContext(b.ConnContext(context.Background(), nil))
-	b.Routes()[EnvelopesPath].ServeHTTP(w, r)
+	r = r.WithContext(b.server.ConnContext(context.Background(), nil))
+	b.server.Routes()[EnvelopesPath].ServeHTTP(w, r)
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "this node is stopping") {
-		t.Errorf("a closed transport answers with %d: %s", w.Code, w.Body)
+		t.Errorf("a closed server answers with %d: %s", w.Code, w.Body)
 	}
 }
 
@@ -549,7 +393,7 @@ func FuzzHello(f *testing.F) {
 func FuzzFailure(f *testing.F) {
 	requireCorpus(f)
 	f.Fuzz(func(t *testing.T, status int, body []byte) {
-		if err := failure(status, body); (err == nil) != (status == http.StatusOK) {
+		if _, err := checkReply(status, body); (err == nil) != (status == http.StatusOK) {
 			t.Errorf("status %d with %q is %v", status, body, err)
 		}
 	})
@@ -557,7 +401,7 @@ func FuzzFailure(f *testing.F) {
 
 // Bodies share a memory limit. A request above it is refused and can be repeated.
 func TestBodiesAreBounded(t *testing.T) {
-	h := start(t)
+	h := start(t).server
 	if !h.bodies.bytes.TryAcquire(maxBodies) {
 		t.Fatal("the budget is in use at the start")
 	}
@@ -585,13 +429,5 @@ func requireCorpus(f *testing.F) {
 	f.Helper()
 	if seeds, err := os.ReadDir("testdata/fuzz/" + f.Name()); err != nil || len(seeds) == 0 {
 		f.Fatalf("no committed corpus: %v", err)
-	}
-}
-
-// TestPool checks the documented limits for idle connections.
-func TestPool(t *testing.T) {
-	pool := NewClient(nil).pool
-	if pool.MaxIdleConns != 100 || pool.MaxIdleConnsPerHost != 10 || pool.IdleConnTimeout != 90*time.Second || pool.DisableKeepAlives {
-		t.Errorf("%d idle connections, %d to an address, for %v", pool.MaxIdleConns, pool.MaxIdleConnsPerHost, pool.IdleConnTimeout)
 	}
 }

@@ -1,5 +1,4 @@
-// Package wire encodes and decodes the envelopes between nodes. All transports use it,
-// including those inside one process.
+// Package wire encodes and decodes the envelopes between nodes. All carriers use it.
 //
 // The format is the protobuf of api/dynamo/v1/peer.proto. Sibling sets, clocks and layouts
 // are bytes fields, which packages version and ring encode.

@@ -13,8 +13,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 )
 
-// Part is a part of a large message, which is a batch with one envelope. Package outbox
-// splits messages, and package assembly joins them.
+// Part is a part of a large message, which is a batch with one envelope. Package transport
+// splits and joins messages.
 type Part struct {
 	From    id.Node
 	Message uint64 // unique among the messages of From
