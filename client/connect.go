@@ -99,10 +99,7 @@ func handshake(ctx context.Context, raw net.Conn, addr string, secure *tls.Confi
 		return nil, nil, fmt.Errorf("%w: %w", errNoFrames, err)
 	}
 	hello := new(dynamov1.TopologyReply)
-	if err := hello.UnmarshalVT(first); err != nil {
-		return nil, nil, err
-	}
-	return conn, hello, nil
+	return conn, hello, hello.UnmarshalVT(first)
 }
 
 // startFrames sends the client's preface, encrypted if secure is not nil, and returns the node's

@@ -91,14 +91,7 @@ func failed(r *request, f *dynamov1.Failure) *Error {
 	if f.Reason == dynamov1.Reason_REASON_QUORUM || f.Reason == dynamov1.Reason_REASON_TIMEOUT {
 		e.Cause = &QuorumError{Acknowledged: int(f.Replicas), Required: int(f.Required), Outcome: e.Outcome}
 	}
-	if r.report != nil {
-		*r.report = QuorumMet{Replicas: int(f.Replicas), Required: int(f.Required)}
-		if r.op == opGet {
-			r.report.Fallbacks = int(f.Fallbacks)
-		} else {
-			r.report.Hinted = int(f.Fallbacks)
-		}
-	}
+	r.reportQuorum(f.Replicas, f.Fallbacks, f.Required)
 	return e
 }
 

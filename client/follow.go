@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -286,9 +287,4 @@ func (c *Client) describe(err error) string {
 
 // causeOf returns the cause of ctx if it has ended, or else err. gRPC's error does not
 // contain the cause.
-func causeOf(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
-}
+func causeOf(ctx context.Context, err error) error { return cmp.Or(context.Cause(ctx), err) }

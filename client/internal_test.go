@@ -533,3 +533,15 @@ func TestMargin(t *testing.T) {
 		}
 	}
 }
+
+// The fallbacks of a failed read are reported as Fallbacks, and those of a write as Hinted.
+func TestQuorumOfFailures(t *testing.T) {
+	read, write := QuorumMet{Replicas: 1, Fallbacks: 1, Required: 2}, QuorumMet{Replicas: 1, Hinted: 1, Required: 2}
+	for o, want := range map[op]QuorumMet{opGet: read, opFields: read, opPut: write, opDelete: write, opUpdate: write} {
+		var got QuorumMet
+		_ = failed(&request{op: o, report: &got}, &dynamov1.Failure{Reason: dynamov1.Reason_REASON_QUORUM, Replicas: 1, Fallbacks: 1, Required: 2})
+		if got != want {
+			t.Errorf("%v reports %+v, want %+v", o, got, want)
+		}
+	}
+}

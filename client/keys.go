@@ -22,11 +22,7 @@ import (
 //		fmt.Println(key)
 //	}
 func (c *Client) Keys(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
-	var r request
-	for _, option := range options {
-		option(&r)
-	}
-	return kv.Keys(r.cursor, func(cursor string) ([][]byte, string, error) {
+	return kv.Keys(new(request).apply(options).cursor, func(cursor string) ([][]byte, string, error) {
 		return c.page(ctx, prefix, cursor, options)
 	})
 }

@@ -59,17 +59,12 @@ func (c *Client) get(ctx context.Context, key string, seen *Context, options []O
 
 func (c *Client) write(ctx context.Context, r *request) (*Context, error) {
 	defer c.recycle(r)
-	if r.writeID.IsZero() {
-		r.writeID = newWriteID()
-	}
 	reply, err := c.do(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	w := reply.GetWritten()
-	if r.report != nil {
-		*r.report = QuorumMet{Replicas: int(w.GetReplicas()), Hinted: int(w.GetHinted()), Required: int(w.GetRequired())}
-	}
+	r.reportQuorum(w.GetReplicas(), w.GetHinted(), w.GetRequired())
 	seen, err := version.DecodeContext(w.GetContext())
 	if err != nil {
 		return nil, malformed(r, err)
@@ -82,12 +77,13 @@ func newWriteID() (id version.WriteID) {
 	return id
 }
 
-// newRequest returns a request for the arguments. Its err has the first invalid option.
+// newRequest returns a request for the arguments, with an ID if it writes. Its err has the first invalid option.
 func (c *Client) newRequest(o op, key string, seen *Context, options []Option) *request {
 	r := c.requests.Get().(*request)
 	r.op, r.key = o, append(r.key, key...)
-	for _, option := range options {
-		option(r)
+	r.apply(options)
+	if o.writes() && r.writeID.IsZero() {
+		r.writeID = newWriteID()
 	}
 	if seen = r.withSeen(seen); seen != nil {
 		r.context = kv.Inner(seen).AppendBinary(r.context)
@@ -110,7 +106,7 @@ func (c *Client) recycle(r *request) {
 		return
 	}
 	clear(r.tried)
-	*r = request{answers: r.answers, timer: r.timer, key: r.key[:0], context: r.context[:0], tried: r.tried[:0]}
+	*r = request{key: r.key[:0], context: r.context[:0], attempts: attempts{answers: r.answers, timer: r.timer, tried: r.tried[:0]}}
 	c.requests.Put(r)
 }
 

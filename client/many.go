@@ -68,11 +68,7 @@ func forEach(options []Option) []Option {
 
 // paceOf returns the initial pace of a batch with these options.
 func (c *Client) paceOf(options []Option) pace {
-	var r request
-	for _, option := range options {
-		option(&r)
-	}
-	return newPace(c.timeout(&r), c.cfg.AttemptTimeout)
+	return newPace(c.timeout(new(request).apply(options)), c.cfg.AttemptTimeout)
 }
 
 // reads implements [operation] for GetMany.

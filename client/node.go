@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,14 +74,7 @@ func (n *node) start() {
 }
 
 // live reports whether one of the links accepts requests.
-func (n *node) live() bool {
-	for _, l := range n.links {
-		if l.live() {
-			return true
-		}
-	}
-	return false
-}
+func (n *node) live() bool { return slices.ContainsFunc(n.links, (*link).live) }
 
 // servedDatacentre returns the datacentre whose copies the node served when it was connected. It is empty if that is not
 // known, or if all datacentres share their copies.

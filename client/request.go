@@ -47,8 +47,7 @@ func (o op) answeredBy(r *dynamov1.Reply) bool {
 	return r.GetWritten() != nil
 }
 
-// request is one request and the state of its attempts. The fields above answers do not
-// change after the first attempt.
+// request is one request. Only its attempts change after the first one has begun.
 type request struct {
 	op          op
 	key         []byte // or the prefix of a list
@@ -76,6 +75,12 @@ type request struct {
 	settle      Resolver   // see Settle; for updates only
 	err         error      // the first invalid option
 
+	attempts
+}
+
+// attempts is the state of the attempts of a request. Only the goroutine of the caller changes it. Links
+// read abandoned, and send to answers.
+type attempts struct {
 	answers          chan *attempt // capacity maxOpen, so that a sender never blocks
 	timer            *time.Timer
 	first            attempt     // memory for the first attempt; most requests need only one
@@ -97,9 +102,30 @@ type request struct {
 
 // newRequest returns a request for the pool.
 func newRequest() *request {
-	r := &request{answers: make(chan *attempt, maxOpen), timer: time.NewTimer(time.Hour)}
+	r := &request{attempts: attempts{answers: make(chan *attempt, maxOpen), timer: time.NewTimer(time.Hour)}}
 	r.timer.Stop()
 	return r
+}
+
+// apply applies options to the request, and returns it.
+func (r *request) apply(options []Option) *request {
+	for _, option := range options {
+		option(r)
+	}
+	return r
+}
+
+// reportQuorum stores the quorum of the request if the caller has asked for it.
+func (r *request) reportQuorum(replicas, fallbacks, required uint32) {
+	if r.report == nil {
+		return
+	}
+	*r.report = QuorumMet{Replicas: int(replicas), Required: int(required)}
+	if r.op.writes() {
+		r.report.Hinted = int(fallbacks)
+	} else {
+		r.report.Fallbacks = int(fallbacks)
+	}
 }
 
 // attempt returns a new attempt for node n.

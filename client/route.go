@@ -167,7 +167,7 @@ func (c *Client) probe(n *node, r *request) {
 	if r.op == opList || now-last < int64(probeEvery) || !n.probed.CompareAndSwap(last, now) {
 		return
 	}
-	p := &request{op: opGet, key: slices.Clone(r.key), deadline: r.deadline, answers: make(chan *attempt, 1)}
+	p := &request{op: opGet, key: slices.Clone(r.key), deadline: r.deadline, attempts: attempts{answers: make(chan *attempt, 1)}}
 	_ = n.put(p.attempt(n)) // whether it is sent and answered does not matter
 }
 

@@ -64,9 +64,7 @@ func (k *typedKey) Fields(ctx context.Context, names ...string) (types.Type, []t
 		return types.None, nil, err
 	}
 	m := reply.GetFields()
-	if r.report != nil {
-		*r.report = QuorumMet{Replicas: int(m.GetReplicas()), Fallbacks: int(m.GetFallbacks()), Required: int(m.GetRequired())}
-	}
+	r.reportQuorum(m.GetReplicas(), m.GetFallbacks(), m.GetRequired())
 	fields := make([]types.Field, len(m.GetFields()))
 	for i, f := range m.GetFields() {
 		fields[i] = types.Field{Name: f.GetName(), Value: append([]byte{}, f.GetValue()...)}
@@ -78,12 +76,7 @@ func (k *typedKey) Fields(ctx context.Context, names ...string) (types.Type, []t
 func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 	r := k.client.newRequest(opUpdate, k.key, nil, k.options)
 	defer k.client.recycle(r)
-	if err := u.Check(); err != nil {
-		r.reject(err)
-	}
-	if r.writeID.IsZero() {
-		r.writeID = newWriteID()
-	}
+	r.reject(u.Check())
 	r.counts = u.Counts()
 	r.overwrite = true // the next change gets the same coordinator, and each of them has a part of a counter
 	// The types and actions have the same numbers in both packages.
@@ -100,8 +93,6 @@ func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 		return 0, err
 	}
 	m := reply.GetUpdated()
-	if r.report != nil {
-		*r.report = QuorumMet{Replicas: int(m.GetReplicas()), Hinted: int(m.GetHinted()), Required: int(m.GetRequired())}
-	}
+	r.reportQuorum(m.GetReplicas(), m.GetHinted(), m.GetRequired())
 	return m.GetNumber(), nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/kv"
 )
@@ -59,11 +58,17 @@ type store interface {
 func (c *Client) update(
 	ctx context.Context, s store, key string, change func(siblings []Version) ([]byte, error), options []Option,
 ) (*Context, error) {
-	u := c.updateOf(c.newRequest(opGet, key, nil, options))
+	u := new(request).apply(options) // only for the options that belong to the whole update
+	if u.overwrite {
+		u.reject(errors.New("Overwrite is not allowed for Update, which writes with the context of its read"))
+	}
+	if !u.writeID.IsZero() {
+		u.reject(errors.New("WithIdempotencyKey is not allowed for Update, which may write several times"))
+	}
 	if u.err != nil {
 		return nil, &Error{Op: "update", Kind: ErrInvalidRequest, Outcome: NotWritten, Detail: u.err.Error()}
 	}
-	ctx, cancel := context.WithTimeout(ctx, u.timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout(u))
 	defer cancel()
 	for tries := 1; ; tries++ {
 		seen, err := updateOnce(ctx, s, key, change, options)
@@ -75,26 +80,6 @@ func (c *Client) update(
 			return nil, err
 		}
 	}
-}
-
-// update has the options of an Update that do not belong to its reads and writes.
-type update struct {
-	timeout time.Duration
-	settle  Resolver
-	err     error
-}
-
-// updateOf checks the options of an Update.
-func (c *Client) updateOf(r *request) update {
-	u := update{timeout: c.timeout(r), settle: r.settle, err: r.err}
-	switch {
-	case u.err != nil:
-	case r.overwrite:
-		u.err = errors.New("Overwrite is not allowed for Update, which writes with the context of its read")
-	case !r.writeID.IsZero():
-		u.err = errors.New("WithIdempotencyKey is not allowed for Update, which may write several times")
-	}
-	return u
 }
 
 // updateOnce reads the key, calls change and writes the result.
