@@ -104,7 +104,6 @@ func (f *file) part(p ring.Partition) []place {
 
 // read reads a block. With keysOnly it reads no values.
 func (f *file) read(at place, keysOnly bool) (*Block, error) {
-	size := int64(at.size)
 	if keysOnly {
 		var head [headerBytes]byte
 		if _, err := f.from.ReadAt(head[:], at.offset); err != nil {
@@ -121,9 +120,6 @@ func (f *file) read(at place, keysOnly bool) (*Block, error) {
 		b, _, err := f.codec.keys(h.partition, section, h.sums[0])
 		return b, err
 	}
-	b, err := f.codec.ReadBlock(io.NewSectionReader(f.from, at.offset, size))
-	if err != nil {
-		return nil, noEOF(err)
-	}
-	return b, nil
+	b, err := f.codec.ReadBlock(io.NewSectionReader(f.from, at.offset, int64(at.size)))
+	return b, noEOF(err)
 }

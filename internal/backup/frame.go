@@ -116,6 +116,17 @@ func readFrame(r io.Reader) (f frame, err error) {
 	return f, nil
 }
 
+// readChecked is like readFrame, and also checks the checksums of both sections.
+func readChecked(r io.Reader) (frame, error) {
+	f, err := readFrame(r)
+	for i := range f.sizes {
+		if err == nil && xxhash.Sum64(f.section(i)) != f.sums[i] {
+			err = errChecksum
+		}
+	}
+	return f, err
+}
+
 // section returns a section as it is stored. It checks nothing.
 func (f *frame) section(i int) []byte {
 	start := headerBytes
@@ -123,16 +134,6 @@ func (f *frame) section(i int) []byte {
 		start += int(f.sizes[0])
 	}
 	return f.bytes[start : start+int(f.sizes[i])]
-}
-
-// check checks the checksums of both sections.
-func (f *frame) check() error {
-	for i := range f.sizes {
-		if xxhash.Sum64(f.section(i)) != f.sums[i] {
-			return errChecksum
-		}
-	}
-	return nil
 }
 
 // Codec compresses and decompresses sections. It is safe for concurrent use.

@@ -100,12 +100,9 @@ func (c *Codec) readHead(r io.Reader) (h Head, size int, err error) {
 	case begin[len(signature)] != formatValues && begin[len(signature)] != formatTypes:
 		return h, 0, fmt.Errorf("it has version %d of the format, and this program reads versions up to %d; use a newer program", begin[len(signature)], formatTypes)
 	}
-	f, err := readFrame(r)
+	f, err := readChecked(r)
 	if err == nil && f.kind != kindHead {
 		err = errMalformed
-	}
-	if err == nil {
-		err = f.check()
 	}
 	if err == nil {
 		err = c.decodeJSON(&f, &h)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -118,8 +119,7 @@ func (t *taking) run(ctx context.Context) (Info, error) {
 
 // pieces returns the work that is left.
 func (t *taking) pieces() iter.Seq[piece] {
-	parts := make([]part, len(t.to.parts)) // a copy, because the others change while the work is done
-	copy(parts, t.to.parts)
+	parts := slices.Clone(t.to.parts) // because they change while the work is done
 	return func(yield func(piece) bool) {
 		for p, reached := range parts {
 			if !reached.done && !yield(piece{partition: ring.Partition(p), part: reached}) {
@@ -182,11 +182,8 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 	in := bufio.NewReader(answer)
 	for blocks := 0; err == nil; blocks++ {
 		var f frame
-		if f, err = readFrame(in); errors.Is(err, io.EOF) && blocks > 0 {
+		if f, err = readChecked(in); errors.Is(err, io.EOF) && blocks > 0 {
 			return answer.Close()
-		}
-		if err == nil {
-			err = f.check()
 		}
 		if err == nil {
 			p.part, err = t.add(&f, p)

@@ -70,10 +70,7 @@ func resume(c *Codec, in io.Reader, h *Head, seen func(Progress)) (*writer, erro
 	w := newWriter(c, &head)
 	w.offset = int64(size)
 	for {
-		f, err := readFrame(in)
-		if err == nil {
-			err = f.check()
-		}
+		f, err := readChecked(in)
 		if err != nil {
 			return w, nil //nolint:nilerr // the rest of the file is written again
 		}

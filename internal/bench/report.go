@@ -145,12 +145,10 @@ func (t *tally) figures(open bool) Figures {
 		f.Errors += n
 	}
 	if open {
-		service := t.service.distribution()
-		f.Service = &service
+		f.Service = new(t.service.distribution())
 	}
 	if f.Errors > 0 {
-		failed := t.failed.distribution()
-		f.ErrorLatency = &failed
+		f.ErrorLatency = new(t.failed.distribution())
 	}
 	return f
 }

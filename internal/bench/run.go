@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"encoding/binary"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -61,9 +62,7 @@ type Load struct {
 // New returns a load on db.
 func New(db DB, o Options) *Load {
 	var seed [32]byte
-	for i := range 8 {
-		seed[i] = byte(o.Seed >> (8 * i))
-	}
+	binary.LittleEndian.PutUint64(seed[:], o.Seed)
 	return &Load{
 		db: db, opts: o,
 		values:  newValues(o.ValueBytes, rand.NewChaCha8(seed)),
@@ -172,9 +171,7 @@ func (c *caller) fillKey(ctx context.Context, op Op, i uint64) error {
 		if kindOf(err) != KindOverloaded || time.Since(c.start)-time.Duration(c.lastFilled.Load()) > fillTimeout {
 			return err
 		}
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+		if !waitUntil(ctx, time.Now().Add(backoff)) {
 			return nil
 		}
 	}
@@ -307,13 +304,10 @@ func (r *run) openLoop(ctx context.Context, c *caller) {
 			return
 		}
 		due := r.start.Add(time.Duration(float64(i) * interval))
-		if !waitUntil(ctx, due) {
-			r.next.Add(^uint64(0)) // the request was not sent
-			return
-		}
+		reached := waitUntil(ctx, due)
 		now := time.Now()
-		if !now.Before(r.end) {
-			r.next.Add(^uint64(0))
+		if !reached || !now.Before(r.end) {
+			r.next.Add(^uint64(0)) // the request was not sent
 			return
 		}
 		c.runNext(ctx, due, now)

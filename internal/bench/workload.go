@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/bench/keys"
@@ -80,16 +81,5 @@ func (w *Workload) pick(random *rand.Rand) Op {
 		}
 		at -= share
 	}
-	return w.mostFrequent() // rounding errors left a rest
-}
-
-// mostFrequent returns the operation with the largest share.
-func (w *Workload) mostFrequent() Op {
-	most := OpGet
-	for o, share := range w.shares {
-		if share > w.shares[most] {
-			most = Op(o)
-		}
-	}
-	return most
+	return Op(slices.Index(w.shares[:], slices.Max(w.shares[:]))) // rounding errors left a rest
 }

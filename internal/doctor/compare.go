@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"math/bits"
 	"slices"
@@ -50,8 +51,7 @@ func (c *checker) reportCluster() {
 		c.add(finding{Damage: Damage{Record: controlRecordName("identity"), What: "it is missing, so the cluster of the stored keys is unknown", Cost: CostStore}})
 	}
 	if s.Stamp != 0 {
-		at := time.Unix(0, int64(min(s.Stamp, math.MaxInt64))).UTC()
-		r.Stamped = &at
+		r.Stamped = new(time.Unix(0, int64(min(s.Stamp, math.MaxInt64))).UTC())
 	}
 	for _, m := range s.Members {
 		r.Members = append(r.Members, Member{ID: string(m.ID), Address: m.Addr, State: m.State.String()})
@@ -75,8 +75,7 @@ func (c *checker) partition(p ring.Position) *uint32 {
 	if l == nil {
 		return nil
 	}
-	n := uint32(l.At(p))
-	return &n
+	return new(uint32(l.At(p)))
 }
 
 // sumSlots returns the sums over a partition of a layout with 1<<b partitions. intact
@@ -98,7 +97,7 @@ func (c *checker) sumSlots(p ring.Partition, b uint8) (sum slot, intact bool) {
 // compareTrees compares the saved hash trees with the data. The first write to a
 // partition removes its saved tree, so each existing tree must match.
 func (c *checker) compareTrees() {
-	for _, p := range sortedPartitions(c.trees) {
+	for _, p := range slices.Sorted(maps.Keys(c.trees)) {
 		t := c.trees[p]
 		if t.bits > slotBits || int(p) >= 1<<t.bits {
 			c.addTreeDamage(p, fmt.Sprintf("it is for %d bits of partitions; the limit is %d", t.bits, slotBits))
@@ -116,17 +115,7 @@ func (c *checker) compareTrees() {
 }
 
 func (c *checker) addTreeDamage(p ring.Partition, what string) {
-	n := uint32(p)
-	c.add(finding{Damage: Damage{Record: recordName(core.TreeKey(p)), Partition: &n, What: what, Cost: CostRecord}})
-}
-
-func sortedPartitions[T any](m map[ring.Partition]T) []ring.Partition {
-	all := make([]ring.Partition, 0, len(m))
-	for p := range m { // sorted below
-		all = append(all, p)
-	}
-	slices.Sort(all)
-	return all
+	c.add(finding{Damage: Damage{Record: recordName(core.TreeKey(p)), Partition: new(uint32(p)), What: what, Cost: CostRecord}})
 }
 
 // compareHints compares the tallies of hints with the hints.
@@ -162,9 +151,9 @@ func (c *checker) compareHints() {
 	for p := range ring.Partition(l.Partitions()) {
 		sum, _ := c.sumSlots(p, bitsOf(l))
 		if is := (savedTally{sum.hints, sum.hintBytes}); is != c.tallies[p] {
-			n, t := uint32(p), c.tallies[p]
+			t := c.tallies[p]
 			c.add(finding{Damage: Damage{
-				Record: recordName(core.HintTallyKey(p)), Partition: &n, Cost: CostStore,
+				Record: recordName(core.HintTallyKey(p)), Partition: new(uint32(p)), Cost: CostStore,
 				What: fmt.Sprintf("it counts %d hints of %d bytes, but there are %d of %d", t.records, t.bytes, is.records, is.bytes),
 			}})
 		}

@@ -154,15 +154,12 @@ func costOf(c storage.Cost) Cost {
 	return CostNothing
 }
 
-// worse reports whether c is a higher cost than o.
-func (c Cost) worse(o Cost) bool {
-	order := []Cost{CostNothing, CostRecord, CostStore}
-	return slices.Index(order, c) > slices.Index(order, o)
-}
+// rank orders the costs, from the lowest to the highest.
+func (c Cost) rank() int { return slices.Index([]Cost{CostNothing, CostRecord, CostStore}, c) }
 
 // add adds damage to the findings.
 func (c *checker) add(f finding) {
-	if f.Cost.worse(c.report.Worst) {
+	if f.Cost.rank() > c.report.Worst.rank() {
 		c.report.Worst = f.Cost
 	}
 	if len(c.damage) == MaxDamage {
@@ -204,18 +201,11 @@ func (c *checker) setIdentity(d storage.Directory) {
 func (c *checker) sortDamage() {
 	r := &c.report
 	slices.SortStableFunc(c.damage, func(a, b finding) int {
-		switch {
-		case a.Cost.worse(b.Cost):
-			return -1
-		case b.Cost.worse(a.Cost):
-			return 1
-		}
-		return cmp.Compare(a.File, b.File)
+		return cmp.Or(cmp.Compare(b.Cost.rank(), a.Cost.rank()), cmp.Compare(a.File, b.File))
 	})
 	for _, f := range c.damage {
 		if f.position != nil {
-			p := c.partition(*f.position)
-			f.Partition = p
+			f.Partition = c.partition(*f.position)
 		}
 		r.Damage = append(r.Damage, f.Damage)
 	}

@@ -199,17 +199,16 @@ func (c *checker) addRecordDamage(key []byte, d Damage) {
 	data, hint := core.IsDataKey(key), core.IsHintKey(key)
 	if (data || hint) && checkKey(key) == nil {
 		f.Key = strconv.Quote(string(core.ClientKey(key)))
-		position := core.DataPosition(key)
-		f.position = &position
+		f.position = new(core.DataPosition(key))
 	}
-	if p, ok := core.TreePartition(key); ok {
-		n := uint32(p)
-		f.Partition = &n
+	p, isTree := core.TreePartition(key)
+	if isTree {
+		f.Partition = new(uint32(p))
 	}
 	if data && len(key) > core.KeyHeaderBytes {
 		c.lostSlots[slotOf(key)] = true
 	}
-	if _, isTree := core.TreePartition(key); isTree || core.IsDueKey(key) {
+	if isTree || core.IsDueKey(key) {
 		f.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data {
 		f.Cost = CostStore

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	gosync "sync"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,26 +54,16 @@ type load struct {
 	run func(w *worker) (int, error)
 }
 
-// The names of the loads, in the order in which they run.
-const (
-	putSync1   = "synced put, 1 writer"
-	putSync16  = "synced put, 16 writers"
-	putSync64  = "synced put, 64 writers"
-	putNoSync  = "unsynced put, 1 writer"
-	get1       = "get, 1 reader"
-	get16      = "get, 16 readers"
-	scanChunks = "scan, pairs"
-)
-
+// loads returns the loads, in the order in which they run.
 func loads() []load {
 	return []load{
-		{name: putSync1, workers: 1, run: put(core.Sync)},
-		{name: putSync16, workers: 16, run: put(core.Sync)},
-		{name: putSync64, workers: 64, run: put(core.Sync)},
-		{name: putNoSync, workers: 1, run: put(core.NoSync)},
-		{name: get1, workers: 1, run: get},
-		{name: get16, workers: 16, run: get},
-		{name: scanChunks, workers: 1, run: scan},
+		{name: "synced put, 1 writer", workers: 1, run: put(core.Sync)},
+		{name: "synced put, 16 writers", workers: 16, run: put(core.Sync)},
+		{name: "synced put, 64 writers", workers: 64, run: put(core.Sync)},
+		{name: "unsynced put, 1 writer", workers: 1, run: put(core.NoSync)},
+		{name: "get, 1 reader", workers: 1, run: get},
+		{name: "get, 16 readers", workers: 16, run: get},
+		{name: "scan, pairs", workers: 1, run: scan},
 	}
 }
 
@@ -164,7 +154,7 @@ func Measure(ctx context.Context, o Options, progress func(stage string)) (r Rep
 		}
 		r.Loads = append(r.Loads, f)
 	}
-	if err := sync(e); err != nil {
+	if err := awaitDurable(e); err != nil {
 		return r, nil, err
 	}
 	r.Stalled = e.Stats().Stalled.Seconds()
@@ -191,7 +181,7 @@ func fill(ctx context.Context, w *worker) error {
 			return err
 		}
 	}
-	return sync(w.e)
+	return awaitDurable(w.e)
 }
 
 // timedShare is the share of calls whose latency is measured: one in 16. Reading the clock for
@@ -204,10 +194,10 @@ func (l *load) measure(ctx context.Context, e storage.Engine, o *Options, pool [
 	defer cancel()
 	var (
 		operations atomic.Int64
-		mu         gosync.Mutex
+		mu         sync.Mutex
 		failed     error
 		latencies  = newHistogram()
-		workers    gosync.WaitGroup
+		workers    sync.WaitGroup
 	)
 	start, startCPU := time.Now(), self.CPU()
 	for n := range l.workers {

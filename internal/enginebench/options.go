@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -18,7 +19,6 @@ type Options struct {
 	Keys       uint64        // number of keys, at least 1
 	ValueBytes int           // size of each value
 	Length     time.Duration // duration of each load
-	CacheBytes int64         // size of the block cache, if the engine has one; 0 means its default
 }
 
 // Names returns the names of all engines, the default one first.
@@ -32,24 +32,19 @@ func Names() []string {
 
 // Durable reports whether an engine stores its data on disk.
 func Durable(engine string) bool {
-	for _, d := range engines.Drivers() {
-		if d.Name == engine {
-			return d.Durable
-		}
-	}
-	return false
+	return slices.ContainsFunc(engines.Drivers(), func(d storage.Driver) bool { return d.Name == engine && d.Durable })
 }
 
 func (o *Options) open() (storage.Engine, error) {
-	e, _, err := engines.Open(storage.Options{Engine: o.Engine, Dir: o.Dir, Node: "bench", CacheBytes: o.CacheBytes})
+	e, _, err := engines.Open(storage.Options{Engine: o.Engine, Dir: o.Dir, Node: "bench"})
 	return e, err
 }
 
 // key returns the key with number n. The order of keys differs from that of their numbers.
 func key(n uint64) []byte { return fmt.Appendf(nil, "bench/%016x", n*0x9e3779b97f4a7c15) }
 
-// sync waits until all earlier commits are durable.
-func sync(e storage.Engine) error {
+// awaitDurable waits until all earlier commits are durable.
+func awaitDurable(e storage.Engine) error {
 	done := make(chan error, 1)
 	e.Commit(nil, core.Sync, func(err error) { done <- err })
 	return <-done

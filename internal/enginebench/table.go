@@ -12,19 +12,10 @@ func Table(reports []Report) string {
 		return ""
 	}
 	t := table{reports: reports}
-	t.section("operations a second", func(r *Report) string { return r.Engine })
-	for _, l := range loads() {
-		t.load(l.name, func(f *Figures) string { return fmt.Sprintf("%.0f", f.Rate) })
-	}
-	t.section("CPU of an operation, µs", nil)
-	for _, l := range loads() {
-		t.load(l.name, func(f *Figures) string { return fmt.Sprintf("%.1f", f.CPU) })
-	}
-	t.section("99 of 100 take at most, ms", nil)
-	for _, l := range loads() {
-		t.load(l.name, func(f *Figures) string { return fmt.Sprintf("%.2f", f.P99) })
-	}
-	t.section("the store", nil)
+	t.loads("operations a second", func(r *Report) string { return r.Engine }, func(f *Figures) string { return fmt.Sprintf("%.0f", f.Rate) })
+	t.loads("CPU of an operation, µs", noHeading, func(f *Figures) string { return fmt.Sprintf("%.1f", f.CPU) })
+	t.loads("99 of 100 take at most, ms", noHeading, func(f *Figures) string { return fmt.Sprintf("%.2f", f.P99) })
+	t.section("the store", noHeading)
 	t.row("  opened after a kill, ms", func(r *Report) string {
 		return r.opened(func(o *Opened) string { return fmt.Sprintf("%.0f", o.Milliseconds) })
 	})
@@ -52,16 +43,19 @@ func (t *table) row(label string, cell func(*Report) string) {
 	t.rows = append(t.rows, cells)
 }
 
-func (t *table) load(name string, cell func(*Figures) string) {
-	t.row("  "+name, func(r *Report) string { return r.figures(name, cell) })
+// loads adds a section with a row for each load.
+func (t *table) loads(title string, head func(*Report) string, cell func(*Figures) string) {
+	t.section(title, head)
+	for _, l := range loads() {
+		t.row("  "+l.name, func(r *Report) string { return r.figures(l.name, cell) })
+	}
 }
 
-// section begins a section. head returns the heading of a column; it may be nil.
+func noHeading(*Report) string { return "" }
+
+// section begins a section. head returns the heading of a column.
 func (t *table) section(title string, head func(*Report) string) {
 	t.rows = append(t.rows, nil)
-	if head == nil {
-		head = func(*Report) string { return "" }
-	}
 	t.row(title, head)
 }
 
