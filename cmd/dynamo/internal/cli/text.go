@@ -23,7 +23,7 @@ type Page struct {
 }
 
 // Linef adds a line.
-func (p *Page) Linef(format string, args ...any) { fmt.Fprintf(p, format+"\n", args...) }
+func (p *Page) Linef(format string, args ...any) { fmt.Fprintf(&p.Builder, format+"\n", args...) }
 
 // Paint adds lines in a colour. They cannot send commands to a terminal.
 func (p *Page) Paint(colour string, lines ...string) {

@@ -75,7 +75,7 @@ const maxShown = 20
 // text returns the report as text.
 func (d diagnosis) text(coloured bool) string {
 	b := cli.Page{Coloured: coloured}
-	fmt.Fprintf(&b, "node %s, cluster %s, engine %s", d.Node, cmp.Or(d.Cluster, "none yet"), d.Engine)
+	fmt.Fprintf(&b.Builder, "node %s, cluster %s, engine %s", d.Node, cmp.Or(d.Cluster, "none yet"), d.Engine)
 	if d.Encrypted {
 		b.WriteString(", encrypted")
 	}
