@@ -79,7 +79,8 @@ transports: ## test nodes that use HTTP between each other
 	@DYNAMO_TRANSPORT=http $(GO) test -vet=off -skip '^TestVirtual' .
 
 .PHONY: tier3
-tier3: ## test processes in network namespaces, as root: make tier3 MINUTES=10
+tier3: ## test processes in network namespaces, as root, and syncs of folders with strace: make tier3 MINUTES=10
+	@$(GO) test -tags tier3 -vet=off -count=1 ./internal/safefile -run '^TestTier3'
 	@$(GO) test -tags tier3 -vet=off -count=1 -timeout 24h ./test/cluster -run '^TestTier3' -tier3.minutes=$(MINUTES)
 
 .PHONY: upgrade
@@ -88,7 +89,7 @@ upgrade: ## upgrade clusters from earlier releases node by node, and downgrade t
 
 .PHONY: install-test
 install-test: ## test the module's archive, its Go API, go install and go get
-	@cd test/install && $(GO) test ./... && $(RARE_GC) $(LINT) run ./...
+	@cd test/install && $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
 
 .PHONY: deploy-check
 deploy-check: build ## test the files for Kubernetes, systemd and Docker, with the modules of Helm

@@ -39,15 +39,19 @@ func suites() []suite {
 		{"race", []string{"*.go"}},
 		{"sim-bugs", append(machines(), "internal/testkit/sim/", "internal/testkit/audit/")},
 		{"transports", []string{"internal/transport/", "internal/testkit/memconn/"}},
-		{"tier3", append(machines(), "internal/transport/", "internal/rpc/", "internal/runtime/", "internal/storage/", "internal/server/", "internal/testkit/audit/", "test/cluster/")},
+		{"tier3", append(machines(),
+			"internal/transport/", "internal/rpc/", "internal/runtime/", "internal/storage/", "internal/server/", "internal/testkit/audit/",
+			"internal/safefile/", "internal/procs/", "internal/testkit/testclient/", "test/cluster/",
+		)},
 		{"upgrade", []string{
 			"api/", "internal/core/", "internal/decision/", "internal/frame/", "internal/membership/", "internal/replica/", "internal/ring/",
 			"internal/rpc/", "internal/storage/", "internal/transport/", "internal/types/", "internal/version/", "test/cluster/", "test/compat/",
+			"internal/procs/", "internal/testkit/testclient/", "test/program/",
 		}},
 		{"install-test", []string{"*.go"}},
-		{"redis-check", []string{"internal/server/", "internal/types/", "internal/typed/", "test/redis/"}},
+		{"redis-check", []string{"internal/server/", "internal/types/", "internal/typed/", "internal/procs/", "test/redis/"}},
 		{"deploy-check", []string{"cmd/dynamo/", "deploy/", "internal/metrics/", "internal/settings/", "test/deploy/"}},
-		{"peers-check", []string{"bench/"}},
+		{"peers-check", []string{"bench/", "internal/procs/"}},
 	}
 }
 

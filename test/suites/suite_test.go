@@ -28,6 +28,7 @@ func TestAffected(t *testing.T) {
 		"deploy/systemd/dynamo.service":     "deploy-check",
 		"internal/server/redis/command.go":  "race tier3 install-test redis-check",
 		"internal/membership/machine.go":    "race sim-bugs tier3 upgrade install-test",
+		"internal/safefile/safefile.go":     "race tier3 install-test",
 		"test/compat/testdata/commands.txt": "upgrade",
 	} {
 		if got := affected(file); got != want {
