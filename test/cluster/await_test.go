@@ -14,6 +14,13 @@ func until(t testing.TB, what string, step func() error) {
 	eventually.SucceedsWithin(t, patience, eventually.Pause, what, step)
 }
 
+// untilRarely is until for a step that takes milliseconds of CPU time, such as reading the metrics, a
+// TLS handshake or starting a program. Repeated as often as others, it would use a large part of a core.
+func untilRarely(t testing.TB, what string, step func() error) {
+	t.Helper()
+	eventually.SucceedsWithin(t, patience, 10*eventually.Pause, what, step)
+}
+
 // unless returns an error with this text if a condition is not true.
 func unless(ok bool, format string, args ...any) error {
 	if ok {

@@ -121,7 +121,7 @@ func TestClientSurvivesDatacentre(t *testing.T) {
 		p.Process().Wait()
 		p.restart()
 	}
-	until(t, "the client to return", func() error { return atLeast(eu[0].metric(`dynamo_requests_total{op="put",status="ok"}`), warm) })
+	untilRarely(t, "the client to return", func() error { return atLeast(eu[0].metric(`dynamo_requests_total{op="put",status="ok"}`), warm) })
 	l.stop()
 
 	l = loadDatacentre(t, "us", eu[0].Addr)

@@ -102,7 +102,7 @@ func TestDatacentresManual(t *testing.T) {
 	for _, p := range us {
 		p.kill()
 	}
-	until(t, "a hint for us, whose nodes are dead", func() error {
+	untilRarely(t, "a hint for us, whose nodes are dead", func() error {
 		status := eu[0].run(t.TempDir(), "dynamo status")
 		return unless(strings.Contains(status, " for datacentre us\n") && strings.Count(status, " dead ") == 3, "dynamo status prints %s", status)
 	})

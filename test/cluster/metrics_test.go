@@ -37,7 +37,7 @@ func atLeast(got, want float64) error {
 // awaitMetric waits until a series of the node has this value.
 func (p *process) awaitMetric(series string, want float64) {
 	p.t.Helper()
-	until(p.t, fmt.Sprintf("%s to have %s %v", p.ID, series, want), func() error {
+	untilRarely(p.t, fmt.Sprintf("%s to have %s %v", p.ID, series, want), func() error {
 		got := p.metric(series)
 		return unless(got == want, "it is %v", got)
 	})
@@ -63,7 +63,7 @@ func TestMetricsOfAKilledNode(t *testing.T) {
 			t.Fatalf("put: status %d, %v: %s", put.Status, err, put.Body)
 		}
 	}
-	until(t, "hints for n3", func() error { return atLeast(sum(pending), keys) })
+	untilRarely(t, "hints for n3", func() error { return atLeast(sum(pending), keys) })
 	a.awaitMetric(`dynamo_cluster_members{status="dead"}`, 1)
 	for series, least := range map[string]float64{
 		`dynamo_requests_total{op="put",status="ok"}`:      keys,
@@ -78,15 +78,15 @@ func TestMetricsOfAKilledNode(t *testing.T) {
 		`dynamo_serving`:                                   1,
 		`dynamo_requests_total{op="put",status="timeout"}`: 0,
 	} {
-		until(t, series, func() error { return atLeast(a.metric(series), least) })
+		untilRarely(t, series, func() error { return atLeast(a.metric(series), least) })
 	}
 	c.restart()
 	a.awaitMetric(`dynamo_cluster_members{status="alive"}`, 3)
-	until(t, "all hints to be delivered", func() error {
+	untilRarely(t, "all hints to be delivered", func() error {
 		left := sum(pending)
 		return unless(left == 0, "%v are left", left)
 	})
-	until(t, "delivered hints", func() error { return atLeast(sum(delivered), keys) })
+	untilRarely(t, "delivered hints", func() error { return atLeast(sum(delivered), keys) })
 }
 
 // TestMetricsOffByFlag checks that --metrics-enabled=false removes the metrics.

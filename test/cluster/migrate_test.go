@@ -137,7 +137,7 @@ func TestRollingMigration(t *testing.T) {
 	// Only check the moved node: the other nodes may have compared partitions during the writes
 	// and found differences.
 	const pairs, compared, differing = "dynamo_antientropy_pairs", "dynamo_antientropy_pairs_compared", "dynamo_antientropy_partitions_differing_total"
-	until(t, "the moved node to compare all partitions with the other owners", func() error {
+	untilRarely(t, "the moved node to compare all partitions with the other owners", func() error {
 		all, done := r.nodes[2].metric(pairs), r.nodes[2].metric(compared)
 		return unless(all > 0 && all == done, "it has compared %v of %v", done, all)
 	})

@@ -74,7 +74,7 @@ func TestFirstNodeBackGetsCopies(t *testing.T) {
 	_, others := startLast(t, 5, "replicas=1; hinted=0; required=2", "replicas=1; hinted=1; required=2")
 	back := others[0]
 	back.restart()
-	until(t, "a second copy of each key", func() error {
+	untilRarely(t, "a second copy of each key", func() error {
 		s, err := back.status()
 		if err != nil {
 			return err

@@ -66,7 +66,7 @@ func TestDocumentedProtocol(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join("..", "..", "docs", "protocol.md")
 	nodes := embedded(t, 3, func(cfg *dynamo.Config) { cfg.AntiEntropyInterval = 0 })
-	until(t, "all members to be active in a stable layout", func() error {
+	untilRarely(t, "all members to be active in a stable layout", func() error {
 		out, err := shell(t, `curl -s -d '{"from_node":"me"}' $NODE/rpc/gossip`, nil, "NODE=http://"+nodes[0].Addr()).Output()
 		if err != nil {
 			return err

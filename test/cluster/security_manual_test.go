@@ -94,7 +94,7 @@ func (m *tlsManual) renew(folder string, block int) {
 	m.t.Helper()
 	before := m.serial()
 	m.run(folder, codeIn(m.t, manualSections(m.t, "security.md")["TLS"], 2)[block])
-	until(m.t, "a renewed certificate", func() error { return unless(m.serial() != before, "the node uses the old one") })
+	untilRarely(m.t, "a renewed certificate", func() error { return unless(m.serial() != before, "the node uses the old one") })
 	if s, err := m.nodes[0].status(); err != nil || s.TLS.Fault != "" {
 		m.t.Errorf("the status is %+v, %v", s.TLS, err)
 	}

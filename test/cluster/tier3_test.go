@@ -150,7 +150,7 @@ func TestTier3Hints(t *testing.T) {
 	m.awaitOps(100)
 	m.net.split(3)
 	m.awaitOps(150)
-	until(t, "hints for the node that is cut off", func() error {
+	untilRarely(t, "hints for the node that is cut off", func() error {
 		kept := 0.0
 		for _, p := range m.others(3) {
 			kept += max(0, p.metric(`dynamo_hints_pending{target="n4"}`))

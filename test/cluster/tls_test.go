@@ -128,7 +128,7 @@ func TestMoveToNodeCertificatesFromTLS(t *testing.T) {
 	load := startSteady(t, *changeRate, c.to)
 	for _, p := range c.nodes {
 		a.Node(p.ID)
-		until(t, p.ID+" to use its new certificate", func() error { return unless(p.names(t, a) != "", "it uses the old one") })
+		untilRarely(t, p.ID+" to use its new certificate", func() error { return unless(p.names(t, a) != "", "it uses the old one") })
 	}
 	c.restartAll(func(string) []string { return []string{"--node-certificates"} })
 	load.awaitRequests(50)
@@ -189,7 +189,7 @@ func TestRenewCertificates(t *testing.T) {
 			before := p.serial(a)
 			a.Node(p.ID)
 			a.Client("alice")
-			until(t, p.ID+" to use its new certificate", func() error {
+			untilRarely(t, p.ID+" to use its new certificate", func() error {
 				c.nodes[0].http.CloseIdleConnections()
 				return unless(p.serial(a) != before, "it uses the old one")
 			})
