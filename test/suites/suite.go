@@ -25,7 +25,7 @@ func machines() []string {
 	var folders []string
 	for _, name := range []string{
 		"admission", "antientropy", "backoff", "breaker", "bug", "coordinator", "core", "decision", "forget", "handoff",
-		"id", "kv", "latency", "membership", "merkle", "node", "peercall", "phi", "quorum", "remoteclock", "replica", "ring", "space",
+		"id", "kv", "latency", "membership", "merkle", "node", "peercall", "phi", "remoteclock", "replica", "ring", "space",
 		"types", "version",
 	} {
 		folders = append(folders, "internal/"+name+"/")
