@@ -186,7 +186,7 @@ func TestInvalidDigestsAreIgnored(t *testing.T) {
 				}
 				n.deliver(e)
 			}
-			if got := n.machine.Counters().Invalid; got != 2 && d.Buckets > 0 {
+			if got := n.counters().Invalid; got != 2 && d.Buckets > 0 {
 				t.Errorf("%d messages counted as invalid; want 2", got)
 			}
 		})

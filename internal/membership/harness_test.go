@@ -248,6 +248,16 @@ func (n *node) restart(t *testing.T) {
 	}
 }
 
+// counters are the counts of dropped input and other events, without those of regular work.
+type counters struct{ Foreign, Invalid, Expired, Taken, Full, Plans, Failed, Stalls uint64 }
+
+func (n *node) counters() counters {
+	var all core.Counters
+	n.machine.Count(&all)
+	g := &all.Gossip
+	return counters{g.Foreign, g.Invalid, g.Expired, g.Taken, all.Limits[core.LimitMembers], g.Plans, g.Failed, g.Stalls}
+}
+
 func (n *node) now() core.Now {
 	mono := n.world.now - n.began
 	return core.Now{Mono: mono, Wall: n.world.now + n.ahead}

@@ -49,18 +49,6 @@ type Machine struct {
 	statusInputs revision.Seen       // of statuses
 }
 
-// Counters count dropped input and other events, for metrics and tests. They never fall.
-type Counters struct {
-	Foreign uint64 // messages from other clusters
-	Invalid uint64 // messages or records that no valid node sends
-	Expired uint64 // messages that arrived after their deadline
-	Taken   uint64 // records of an instance whose ID a live instance already uses
-	Full    uint64 // records dropped because the cluster has id.MaxMembers members
-	Plans   uint64 // layouts that this node has planned
-	Failed  uint64 // failed attempts to plan a layout
-	Stalls  uint64 // times that this node itself has stalled
-}
-
 // New returns a Machine with the state that the store has from earlier starts. It returns
 // an error if a record is damaged or the Config is invalid.
 func New(cfg Config, store core.Store) (*Machine, error) {
@@ -145,7 +133,9 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 // afterRound does the periodic work that follows each regular round of gossip.
 func (m *Machine) afterRound(now core.Now, out *core.Out) {
 	m.joiner.AfterRound(now, out)
-	duplicateEnded := m.roster.CheckDuplicate(now)
+	if m.roster.CheckDuplicate(now) {
+		m.disk.StampSoon(now)
+	}
 	m.health.JudgeClock(now)
 	m.health.RefreshLatencies(now)
 	if m.topology.Agreed() < core.FormatNewest {
@@ -153,9 +143,6 @@ func (m *Machine) afterRound(now core.Now, out *core.Out) {
 	}
 	m.upkeep.WatchTrial(now)
 	m.persistIdentity(out)
-	if duplicateEnded {
-		m.disk.StampSoon(now)
-	}
 }
 
 // Next returns when to call Tick. ok is false if nothing is due at any time.
@@ -262,15 +249,6 @@ func (m *Machine) AnnounceStop(now core.Now, out *core.Out) {
 	m.gossip.DetectStall(now)
 	m.gossip.AnnounceStop(now, out)
 	m.finishStep(now, out)
-}
-
-// Counters returns the current counters.
-func (m *Machine) Counters() Counters {
-	c := &m.counters
-	return Counters{
-		Foreign: c.Foreign, Invalid: c.Invalid, Expired: c.Expired, Taken: c.Taken,
-		Full: m.roster.Full, Plans: c.Plans, Failed: c.Failed, Stalls: c.Stalls,
-	}
 }
 
 // Count adds this machine's counters to the given ones.

@@ -88,50 +88,50 @@ func TestInvalidMessagesAreDropped(t *testing.T) {
 	tests := []struct {
 		name    string
 		message func(n *node) *core.Envelope
-		want    membership.Counters
+		want    counters
 	}{
 		{"past its deadline", func(n *node) *core.Envelope {
 			e := n.gossip(stranger, core.LayoutState{})
 			e.Deadline = n.now().Mono
 			return e
-		}, membership.Counters{Expired: 1}},
+		}, counters{Expired: 1}},
 		{"an answer for another node", func(n *node) *core.Envelope {
 			e := n.gossip(stranger, core.LayoutState{})
 			e.To, e.Reply, e.Msg = "n7", true, &core.GossipReply{State: e.Msg.(*core.Gossip).State}
 			return e
-		}, membership.Counters{Invalid: 1}},
+		}, counters{Invalid: 1}},
 		{"a layout number that is too high", func(n *node) *core.Envelope {
 			e := n.gossip(stranger, core.LayoutState{})
 			e.Stamp.Layout.Number = math.MaxUint64 - 1
 			return e
-		}, membership.Counters{Invalid: 1}},
+		}, counters{Invalid: 1}},
 		{"another type of message", func(n *node) *core.Envelope {
 			e := n.gossip(stranger, core.LayoutState{})
 			e.Msg = &core.Read{}
 			return e
-		}, membership.Counters{Invalid: 1}},
+		}, counters{Invalid: 1}},
 		{"no record of its sender", func(n *node) *core.Envelope {
 			e := n.gossip(stranger, core.LayoutState{})
 			e.From = "n3"
 			return e
-		}, membership.Counters{Invalid: 1}},
+		}, counters{Invalid: 1}},
 		{"too many records", func(n *node) *core.Envelope {
 			e := n.gossip(stranger, core.LayoutState{})
 			e.Msg = &core.Gossip{State: core.GossipState{Cluster: e.Cluster, Format: core.FormatNewest, Members: slices.Repeat([]core.Member{stranger}, id.MaxMembers+1)}}
 			return e
-		}, membership.Counters{Invalid: 1}},
+		}, counters{Invalid: 1}},
 		{"from another cluster", func(n *node) *core.Envelope {
 			e := n.gossip(stranger, core.LayoutState{})
 			e.Cluster++
 			e.Msg = &core.Gossip{State: core.GossipState{Cluster: e.Cluster, Members: []core.Member{stranger}}}
 			return e
-		}, membership.Counters{Foreign: 1}},
+		}, counters{Foreign: 1}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			_, n := formCluster(t)
 			n.deliver(tt.message(n))
-			if got := n.machine.Counters(); got != tt.want {
+			if got := n.counters(); got != tt.want {
 				t.Errorf("counters %+v; want %+v", got, tt.want)
 			}
 			if s := n.machine.Status(); len(s.Members) != 1 || s.Layouts.Stamp().Layout.Number != 1 {
@@ -165,8 +165,8 @@ func TestInvalidLayoutsAreDropped(t *testing.T) {
 			before := n.machine.Status().Layouts
 			n.deliver(n.gossip(record("n2"), tt.layouts(before.Live[0])))
 			w.run(100 * time.Millisecond)
-			if got := n.machine.Status().Layouts.Stamp(); got != before.Stamp() || n.machine.Counters().Invalid != 1 {
-				t.Errorf("uses layout %v, counters %+v", got, n.machine.Counters())
+			if got := n.machine.Status().Layouts.Stamp(); got != before.Stamp() || n.counters().Invalid != 1 {
+				t.Errorf("uses layout %v, counters %+v", got, n.counters())
 			}
 			testInvalidSite(t, tt.layouts)
 		})
@@ -184,8 +184,8 @@ func testInvalidSite(t *testing.T, layouts func(current *ring.Layout) core.Layou
 	e.Msg.(*core.Gossip).State.Site = sender.Site
 	n.deliver(e)
 	w.run(100 * time.Millisecond)
-	if sites := n.machine.Status().Sites; len(sites) > 0 || n.machine.Counters().Invalid != 1 {
-		t.Errorf("knows the sites %+v, counters %+v", sites, n.machine.Counters())
+	if sites := n.machine.Status().Sites; len(sites) > 0 || n.counters().Invalid != 1 {
+		t.Errorf("knows the sites %+v, counters %+v", sites, n.counters())
 	}
 	n.restart(t)
 }
@@ -230,8 +230,8 @@ func TestInvalidRecordsAreDropped(t *testing.T) {
 			for _, m := range n.machine.Status().Members {
 				known = append(known, m.ID)
 			}
-			if want := []id.Node{"n1", "n2", "n9"}; !slices.Equal(known, want) || n.machine.Counters().Invalid != 1 {
-				t.Errorf("knows %v, counters %+v; want %v", known, n.machine.Counters(), want)
+			if want := []id.Node{"n1", "n2", "n9"}; !slices.Equal(known, want) || n.counters().Invalid != 1 {
+				t.Errorf("knows %v, counters %+v; want %v", known, n.counters(), want)
 			}
 		})
 	}
@@ -250,7 +250,7 @@ func TestClusterSizeIsLimited(t *testing.T) {
 	if got := len(n.machine.Status().Members); got != id.MaxMembers {
 		t.Errorf("knows %d members; want %d", got, id.MaxMembers)
 	}
-	if full := n.machine.Counters().Full; full == 0 {
+	if full := n.counters().Full; full == 0 {
 		t.Error("no record was dropped")
 	}
 	joiner := n.gossip(record("one-more"), core.LayoutState{})
@@ -382,8 +382,8 @@ func TestSeedWithInvalidLayouts(t *testing.T) {
 		w.run(100 * time.Millisecond)
 	}
 	answer(core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseCopy})
-	if s := n.machine.Status(); s.Cluster != 0 || !strings.Contains(s.WaitsFor, "sent invalid layouts") || n.machine.Counters().Invalid != 1 {
-		t.Errorf("in cluster %x, waits for %q, counters %+v", s.Cluster, s.WaitsFor, n.machine.Counters())
+	if s := n.machine.Status(); s.Cluster != 0 || !strings.Contains(s.WaitsFor, "sent invalid layouts") || n.counters().Invalid != 1 {
+		t.Errorf("in cluster %x, waits for %q, counters %+v", s.Cluster, s.WaitsFor, n.counters())
 	}
 	answer(core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone})
 	if s := n.machine.Status(); s.Cluster != 5 || s.WaitsFor != "" {
@@ -414,8 +414,8 @@ func TestMessagesOfRefusedInstanceAreIgnored(t *testing.T) {
 	other := live
 	other.Instance, other.Addr, other.Incarnation, other.Start = live.Instance+1, "other:1", live.Incarnation+1, live.Start+1
 	deliver(other, 1000)
-	if n.machine.Counters().Taken != 1 {
-		t.Fatalf("the second instance is not refused: %+v", n.machine.Counters())
+	if n.counters().Taken != 1 {
+		t.Fatalf("the second instance is not refused: %+v", n.counters())
 	}
 	live.Heartbeat++
 	if got := deliver(live, 8); got != 8 {

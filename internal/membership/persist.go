@@ -30,7 +30,7 @@ func (m *Machine) persist(now core.Now, out *core.Out) {
 	if members && inCluster {
 		stored.Write(out, stored.MembersRecord, stored.EncodeMembers(m.roster.All()))
 	}
-	if w.layouts.Update(t.Revision.Layouts) {
+	if w.layouts.Update(t.Revision.Layouts) && inCluster {
 		m.batches.layouts = batch
 		stored.Write(out, stored.LayoutsRecord, stored.EncodeLayouts(t.Layouts))
 	}

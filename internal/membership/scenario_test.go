@@ -117,7 +117,7 @@ func (p *player) command(d *datadriven.TestData) {
 	case "agree":
 		p.showAgreement()
 	case "counters":
-		fmt.Fprintf(&p.output, "%+v\n", p.node(d).machine.Counters())
+		fmt.Fprintf(&p.output, "%+v\n", p.node(d).counters())
 	default:
 		d.Fatalf(p.t, "unknown command %s", d.Cmd)
 	}

@@ -7,5 +7,6 @@
 //   - memconn is a network in memory, and tlstest makes certificates.
 //   - coretest has a store in memory for tests of the machines, and runs their scenarios.
 //   - testclient sends HTTP requests to nodes of any release.
+//   - membertest has the lowest parts of membership, for tests of the other parts.
 //   - eventually waits for a state, and seeded fixes the seed of random properties.
 package testkit

@@ -12,22 +12,21 @@ import (
 // AdvancePhase ends the current phase of a layout change when the members' records allow
 // it.
 func (pl *Planner) AdvancePhase() {
-	rev := &pl.topology.Revision
+	t, rev := pl.topology, &pl.topology.Revision
 	if !pl.roster.IsDurable() || !pl.phaseInputs.Update(pl.roster.Revision.Records, rev.Layouts, rev.Decisions, rev.Others) {
 		return
 	}
-	d := &pl.topology.Decisions
-	switch pl.topology.Layouts.Phase {
+	switch t.Layouts.Phase {
 	case core.PhaseCopy:
-		switch next := pl.topology.Layouts.Live[1]; {
-		case d.Moved == next.Name(), d.Number == 0 && pl.AllSynced(next):
-			pl.topology.SetLayouts(core.LayoutState{Live: pl.topology.Layouts.Live, Phase: core.PhaseMoved})
-		case d.Cancelled == next.Name():
+		switch next := t.Layouts.Live[1]; {
+		case t.Decisions.Moved == next.Name(), t.Decisions.Number == 0 && pl.AllSynced(next):
+			t.SetLayouts(core.LayoutState{Live: t.Layouts.Live, Phase: core.PhaseMoved})
+		case t.Decisions.Cancelled == next.Name():
 			pl.goBack()
 		}
 	case core.PhaseMoved:
-		if pl.readsRetired(pl.topology.Layouts.Live[0]) {
-			pl.topology.SetLayouts(core.LayoutState{Live: pl.topology.Layouts.Live[1:], Phase: core.PhaseDone})
+		if pl.readsRetired(t.Layouts.Live[0]) {
+			t.SetLayouts(core.LayoutState{Live: t.Layouts.Live[1:], Phase: core.PhaseDone})
 		}
 	case core.PhaseNone, core.PhaseDone:
 	}

@@ -20,7 +20,8 @@ type Config struct {
 	LayoutAuto, Spare bool
 }
 
-// Planner creates the next layouts of this node's site. Only its methods change the fields.
+// Planner creates the next layouts of this node's site. Only its methods change the fields,
+// except that the caller stores the reports.
 type Planner struct {
 	Reports []core.ShardReport // the latest one of each shard
 	// HasLeft says that this node has left the cluster: it is leaving, and has delivered all its
@@ -85,11 +86,12 @@ func (pl *Planner) Plan(now core.Now, diskConfirmed bool) {
 // planTime returns when this node plans the next layout. It returns core.Never if no new
 // layout is needed or this node must not plan.
 func (pl *Planner) planTime(now core.Now, diskConfirmed bool) time.Duration {
-	if !diskConfirmed || !pl.roster.IsDurable() || pl.topology.Layouts.Phase != core.PhaseDone || pl.topology.MaxNumber == math.MaxUint64 || pl.topology.Forming() {
+	t := pl.topology
+	if !diskConfirmed || !pl.roster.IsDurable() || t.Layouts.Phase != core.PhaseDone || t.MaxNumber == math.MaxUint64 || t.Forming() {
 		return core.Never
 	}
-	current := pl.topology.Layouts.Live[0]
-	if pl.satisfied || len(pl.wanted) == 0 || pl.topology.FillsSite(current, &pl.topology.Decisions) {
+	current := t.Layouts.Live[0]
+	if pl.satisfied || len(pl.wanted) == 0 || t.FillsSite(current, &t.Decisions) {
 		return core.Never
 	}
 	rank := slices.IndexFunc(current.Members(), func(r ring.Member) bool { return r.ID == pl.roster.Self.ID })

@@ -59,19 +59,19 @@ func (pl *Planner) missedFounding(s *decision.Site) bool {
 
 // SiteToEnter returns the site of this node's datacentre, when there is one and this node has no data.
 func (pl *Planner) SiteToEnter(now core.Now) (topology.Site, bool) {
-	d := &pl.topology.Decisions
-	if d.Home == "" || pl.roster.Self.Datacentre == d.Home || !pl.roster.IsDurable() || pl.topology.Layouts.Newest().Has(pl.roster.Self.ID) || !pl.roster.Self.Delivered {
+	t, d, self := pl.topology, &pl.topology.Decisions, &pl.roster.Self
+	if d.Home == "" || self.Datacentre == d.Home || !pl.roster.IsDurable() || t.Layouts.Newest().Has(self.ID) || !self.Delivered {
 		return topology.Site{}, false
 	}
-	if s, ok := pl.topology.SiteFor(pl.roster.Self.Datacentre); ok {
-		return s, pl.topology.Layouts.Phase == core.PhaseDone
+	if s, ok := t.SiteFor(self.Datacentre); ok {
+		return s, t.Layouts.Phase == core.PhaseDone
 	}
-	s, ok := d.FindSite(pl.roster.Self.Datacentre)
-	if !ok || !slices.Contains(s.Founders, pl.roster.Self.Disk()) || s.Layout != pl.topology.Layouts.Live[0].Name() || pl.topology.Layouts.Live[0].Has(pl.roster.Self.ID) ||
-		!pl.canPlan(now, pl.topology.Layouts.Live[0]) {
+	s, ok := d.FindSite(self.Datacentre)
+	if !ok || !slices.Contains(s.Founders, self.Disk()) || s.Layout != t.Layouts.Live[0].Name() || t.Layouts.Live[0].Has(self.ID) ||
+		!pl.canPlan(now, t.Layouts.Live[0]) {
 		return topology.Site{}, false // without the first site, this node cannot know whether that layout still has the data
 	}
-	layouts, err := firstLayouts(pl.topology.Layouts.Live[0], d, &s, pl.roster.All())
+	layouts, err := firstLayouts(t.Layouts.Live[0], d, &s, pl.roster.All())
 	if err != nil {
 		pl.counters.Failed++
 		return topology.Site{}, false

@@ -57,8 +57,8 @@ func (r *Roster) refute(incarnation uint64) {
 }
 
 // CheckDuplicate takes this node's ID back when the duplicate has been silent for long
-// enough, and reports whether it did. Until then it counts the ID as taken in each round, so
-// that an alert stays active.
+// enough, and reports whether the duplicate has ended. Until then it counts the ID as taken in
+// each round, so that an alert stays active.
 func (r *Roster) CheckDuplicate(now core.Now) (ended bool) {
 	if r.Duplicate == nil {
 		return false

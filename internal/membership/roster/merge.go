@@ -24,11 +24,11 @@ func (r *Roster) Merge(now core.Now, from id.Node, records []core.Member) {
 	}
 }
 
-// plausibleRecord reports whether the numbers of a record are within maxLead of the known
-// ones.
+// plausibleRecord reports whether the numbers of a record are not too far above the known ones.
 func (r *Roster) plausibleRecord(rec *core.Member) bool {
 	known, _ := r.Record(rec.ID)
-	return r.topology.PlausibleStamp(rec.Stamp) && !topology.TooFarAhead(rec.Incarnation, known.Incarnation) && !topology.TooFarAhead(max(rec.Heartbeat, rec.Changed), known.Heartbeat)
+	return r.topology.PlausibleStamp(rec.Stamp) &&
+		!topology.TooFarAhead(rec.Incarnation, known.Incarnation) && !topology.TooFarAhead(max(rec.Heartbeat, rec.Changed), known.Heartbeat)
 }
 
 // mergePeer takes another member's record if it is newer than the known one, or if it completes that one.
@@ -119,7 +119,8 @@ func (r *Roster) replaceRecord(now core.Now, p *Peer, rec core.Member) {
 		p.Stamp = rec.Stamp
 	}
 	r.Revision.Records++
-	if rec.Addr != old.Addr || rec.Start != old.Start || rec.State != old.State || rec.Site != old.Site || rec.Zone != old.Zone || rec.Weight != old.Weight {
+	if rec.Addr != old.Addr || rec.Start != old.Start || rec.State != old.State ||
+		rec.Site != old.Site || rec.Zone != old.Zone || rec.Weight != old.Weight {
 		r.Revision.Members++
 	}
 	if PersistentPart(rec) != PersistentPart(old) {

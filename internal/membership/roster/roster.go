@@ -26,7 +26,7 @@ const (
 )
 
 // Roster has the records of all members. Only its methods change the fields, except that a
-// sender raises Self.Heartbeat.
+// sender raises Self.Heartbeat, and a receiver notes what a Peer has.
 type Roster struct {
 	Cluster        uint64 // 0: this node is in no cluster
 	DurableCluster uint64 // the cluster that the disk has

@@ -122,9 +122,7 @@ func (t *Topology) noteSites(state *core.GossipState) {
 // because its writes would not reach them (scenario unheard-site).
 func (t *Topology) LacksSite() bool {
 	if len(t.unheard) > 0 {
-		t.unheard = slices.DeleteFunc(t.unheard, func(name string) bool {
-			return t.Knows(name) || t.IsRemovedSite(name)
-		})
+		t.unheard = slices.DeleteFunc(t.unheard, func(name string) bool { return t.Knows(name) || t.IsRemovedSite(name) })
 	}
 	return len(t.unheard) > 0 && !bug.On(bug.ServeWithoutSites)
 }

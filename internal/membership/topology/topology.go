@@ -65,11 +65,11 @@ func (t *Topology) Join(state *core.GossipState) {
 	t.noteSites(state)
 }
 
-// Leave forgets all sites, because this node is in no cluster any more. The layouts keep
-// their revision, since the store must not get a record without any.
+// Leave forgets all sites, because this node is in no cluster any more.
 func (t *Topology) Leave() {
 	t.forgetOthers()
 	t.Site, t.Layouts, t.Published, t.Decisions = "", core.LayoutState{}, core.LayoutState{}, decision.State{}
+	t.Revision.Layouts++
 	t.Revision.Decisions++
 }
 
@@ -222,12 +222,11 @@ func (t *Topology) ObeyRemoval(self *core.Member, from id.Node, s *decision.Stat
 
 // RemovedInstances returns the disks that the decisions of any site have removed, sorted.
 func (t *Topology) RemovedInstances() (all []uint64) {
-	t.AnyDecisions(func(s *decision.State) bool {
-		for _, r := range s.Removed {
+	for _, s := range append([]Site{{Decisions: t.Decisions}}, t.Others...) {
+		for _, r := range s.Decisions.Removed {
 			all = append(all, r.Instance)
 		}
-		return false
-	})
+	}
 	slices.Sort(all)
 	return slices.Compact(all)
 }

@@ -16,11 +16,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
-const (
-	// unfinishedAfter is how long an accepted value may stay undecided. Then its proposer has
-	// probably stopped, and a voter completes the decision.
-	unfinishedAfter = 3 * time.Second
-)
+// unfinishedAfter is how long an accepted value may stay undecided. Then its proposer has
+// probably stopped, and a voter completes the decision.
+const unfinishedAfter = 3 * time.Second
 
 // Upkeep has the change that is needed. Only its methods change the fields.
 type Upkeep struct {
@@ -112,7 +110,7 @@ func (u *Upkeep) rank() int {
 
 // mayPropose reports whether this node may propose changes by itself.
 func (u *Upkeep) mayPropose() bool {
-	return u.roster.IsDurable() && u.topology.Published.Newest() != nil && u.disk.Serving && (!u.topology.Forming() || u.mayComplete())
+	return u.roster.IsDurable() && u.disk.Serving && (!u.topology.Forming() || u.mayComplete())
 }
 
 // mayComplete reports whether this node may decide that the cluster has all its first members.
@@ -125,19 +123,19 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 	if !u.mayPropose() {
 		return nothing, nil
 	}
-	newest := u.topology.Published.Newest()
+	t, d, newest := u.topology, &u.topology.Decisions, u.topology.Published.Newest()
 	switch {
-	case u.kind == completeValue && u.voting.Votes.Number == u.topology.Decisions.Number+1, now.Mono >= u.Next():
+	case u.kind == completeValue && u.voting.Votes.Number == d.Number+1, now.Mono >= u.Next():
 		return completeValue, func(s decision.State) decision.State { return s }
-	case u.topology.Decisions.Number == 0 && (u.topology.Layouts.Phase != core.PhaseDone || u.health.Format() < core.FormatDecisions):
+	case d.Number == 0 && (t.Layouts.Phase != core.PhaseDone || u.health.Format() < core.FormatDecisions):
 		return nothing, nil // nodes of older releases cannot vote
-	case u.topology.Layouts.Phase == core.PhaseCopy && u.topology.Decisions.Moved != newest.Name() && u.topology.Decisions.Cancelled != newest.Name() && u.planner.AllSynced(newest) && !u.topology.FillsSite(u.topology.Layouts.Live[0], &u.topology.Decisions):
-		return moveReads, u.moveFrom(u.topology.Layouts.Live[0], newest)
-	case u.topology.Layouts.Phase == core.PhaseDone && (!u.votersAreMembers(newest) || !u.topology.Decisions.HasTakenOver(newest)):
+	case t.Layouts.Phase == core.PhaseCopy && d.Moved != newest.Name() && d.Cancelled != newest.Name() && u.planner.AllSynced(newest) && !t.FillsSite(t.Layouts.Live[0], d):
+		return moveReads, u.moveFrom(t.Layouts.Live[0], newest)
+	case t.Layouts.Phase == core.PhaseDone && (!u.votersAreMembers(newest) || !d.HasTakenOver(newest)):
 		return updateVoters, u.moveTo(newest)
 	}
 	if site, ok := u.planner.SiteToFound(newest); ok {
-		before, _ := u.topology.Decisions.FindSite(site.Datacentre)
+		before, _ := d.FindSite(site.Datacentre)
 		return foundSite, func(s decision.State) decision.State {
 			if known, ok := s.FindSite(site.Datacentre); !ok || known.Name() != before.Name() {
 				return s // the operator or another node was faster
@@ -150,7 +148,7 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 			return s.WithoutLeaving(disk.Node).WithRemoved(decision.Removal{Disk: disk}).WithTakenOver(newest)
 		}
 	}
-	if f := u.neededFormat(); u.topology.Agreed() < f && u.health.Format() >= f {
+	if f := u.neededFormat(); t.Agreed() < f && u.health.Format() >= f {
 		return agreeOnFormat, requireFormat(f)
 	}
 	if u.upgradeComplete(now) {
