@@ -94,7 +94,7 @@ func refused(op core.Op, err error) *Error {
 	if r, ok := errors.AsType[*rules.Refused](err); ok {
 		e.Kind = r.Code.Info().Err
 	}
-	if rules.IsWrite(op) {
+	if op.IsWrite() {
 		e.Outcome = NotWritten
 	}
 	return e
@@ -106,7 +106,7 @@ func failed(ctx context.Context, op core.Op, r core.Result) *Error {
 		return nil
 	}
 	e := &Error{Op: op.String(), Kind: r.Code.Info().Err, Detail: rules.Explain(op, r)}
-	if rules.IsWrite(op) {
+	if op.IsWrite() {
 		e.Outcome = NotWritten
 		if r.Outcome == core.Unknown {
 			e.Outcome = Unknown

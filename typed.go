@@ -71,10 +71,11 @@ func (k *typedKey) Fields(ctx context.Context, _ ...string) (types.Type, []types
 func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 	r := k.node.request(core.OpUpdate, k.key, nil, k.options)
 	r.setErr(u.Check())
+	u.Detach() // the request may outlive this call
 	if r.lifetime.TTL != 0 || !r.lifetime.Expires.IsZero() {
 		r.setErr(errors.New("WithTTL and WithExpires are only allowed for puts"))
 	}
-	r.Value = u.Encode()
+	r.Update = &u
 	result, err := k.node.do(ctx, r)
 	return result.Number, err
 }

@@ -132,11 +132,7 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 		}
 		return core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}
 	case core.OpRestore:
-		writes, err := core.DecodeWrites(q.Value)
-		if err != nil {
-			c.t.Error(err)
-			return core.Result{Code: core.CodeRefused}
-		}
+		writes := q.Restore.Writes
 		actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: c.status.Cluster, Seq: 1}}
 		if value, ok := c.meanwhile[q.Key.String()]; ok {
 			set, _ = set.Put(set.Clock, actor, version.Write{Data: []byte(value)})

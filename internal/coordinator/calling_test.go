@@ -533,7 +533,10 @@ func TestIsolatedNodeRefusesSoon(t *testing.T) {
 				b.typesView(b.Coordinator.view.ReadLayout())
 				b.believe(core.Dead, "b", "c", "d", "e", "f")
 				r := b.put(nodes == 3)
-				r.Op, r.Value, r.Options.Quorum, r.Options.Overwrite = op, increment(1).Encode(), quorum, op != core.OpGet
+				r.Op, r.Options.Quorum, r.Options.Overwrite = op, quorum, op != core.OpGet
+				if op == core.OpUpdate {
+					r.Value, r.Update = nil, increment(1)
+				}
 				b.submit(r)
 				b.commit()
 				b.pass(100 * ms)

@@ -62,12 +62,6 @@ func (r *reading) clockCode(now core.Now) core.Code {
 	return core.CodeOK
 }
 
-// needsClock reports whether a request must not begin unless the clock is right. For other changes of counters, sets and
-// maps, that depends on whether the key has an end.
-func needsClock(q *core.Request) bool {
-	return q.Options.Expires != 0 || q.Op == core.OpRestore || q.Options.ByClock && q.Op != core.OpGet
-}
-
 // awaitClock lets a request wait until the clock is compared, which takes one exchange of gossip.
 func (c *Coordinator) awaitClock(now core.Now, q *core.Request, out *core.Out) {
 	if len(c.clock.uncompared.waiting) >= maxUncompared {

@@ -23,7 +23,7 @@ func (b *bench) typesView(l *ring.Layout) {
 // increment returns a request that adds to a counter.
 func (b *bench) increment(owned bool, delta int64) core.Request {
 	r := b.put(owned)
-	r.Op, r.Value = core.OpUpdate, increment(delta).Encode()
+	r.Op, r.Value, r.Update = core.OpUpdate, nil, increment(delta)
 	return r
 }
 
@@ -76,7 +76,7 @@ func deleteWhileCounting(t *testing.T) string {
 	r := b.put(true)
 	b.replica.Apply(r.Key, ninety, &b.out)
 	b.commit()
-	r.Op, r.Value, r.Options.Overwrite = core.OpDelete, nil, true
+	r.Op, r.Update, r.Options.Overwrite = core.OpDelete, nil, true
 	b.submit(r)
 	read := b.take(b.sent[0].To)
 	b.answer(read, &core.ReadReply{Set: hundred})

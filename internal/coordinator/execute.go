@@ -154,11 +154,11 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, s
 		return core.RefusedNotOwner
 	case standsIn && !c.local.HasSpace():
 		return core.RefusedStorageFull
-	case standsIn && !c.mayHint(m.Key, m.Value):
+	case standsIn && !c.mayHint(m.Key, m.Size()):
 		return core.RefusedHintsFull
 	}
 	r := c.prepare(now, &core.Request{
-		Op: m.Op, Key: m.Key, Value: m.Value, Context: m.Context, Options: m.Options,
+		Op: m.Op, Key: m.Key, Value: m.Value, Update: m.Update, Restore: m.Restore, Context: m.Context, Options: m.Options,
 		Arrived: now.Mono, Deadline: now.Mono + m.Timeout, BeginBy: m.BeginBy, Trace: e.Trace,
 	})
 	if r == nil {

@@ -152,7 +152,11 @@ func TestRestoreWritesAllSiblings(t *testing.T) {
 		saved, _ = saved.Put(version.Clock{}, a, version.Write{ID: version.WriteID{byte(i + 1)}, Data: fmt.Append(nil, i), Timestamp: int64(i), Expires: int64(i) * int64(time.Hour)})
 	}
 	r := b.put(true)
-	r.Op, r.Value = core.OpRestore, core.EncodeWrites(saved)
+	restore, err := core.NewRestore(saved)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Op, r.Value, r.Restore = core.OpRestore, nil, restore
 	again := r
 	b.submit(r)
 	b.commit()

@@ -10,7 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -106,8 +105,8 @@ func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
 	c.counters.Forwarded++
 	return &core.Forward{
 		Start: to.start, BeginBy: to.beginBy, Limit: to.limit, Timeout: f.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.owner != "",
-		Op: f.Op, Key: f.Key, Value: f.Value, Context: f.Context, Options: options,
-	}, len(f.Value)
+		Op: f.Op, Key: f.Key, Value: f.Value, Update: f.Update, Restore: f.Restore, Context: f.Context, Options: options,
+	}, f.Size()
 }
 
 // executorFor returns a node as an executor of the write, or nil if its clock is not known. A new executor may begin
@@ -125,7 +124,7 @@ func (f *forwarding) executorFor(now core.Now, p *peer) *executor {
 	}
 	until := min(f.limit(), now.Mono+forwardLimit)
 	if !f.counts() { // otherwise there is no next node
-		until = min(until, f.answerDue(now, p, len(f.Value)))
+		until = min(until, f.answerDue(now, p, f.Size()))
 	}
 	f.executors = append(f.executors, executor{node: p.node, start: known.Start, beginBy: clock.Earliest(until), limit: now.Wall + forwardLimit})
 	return &f.executors[len(f.executors)-1]
@@ -278,11 +277,7 @@ func (f *forwarding) settle(now core.Now, out *core.Out) {
 // counts reports whether the write adds to a counter. If a node may have done that, no other one is asked, because
 // it would count twice.
 func (f *forwarding) counts() bool {
-	if f.Op != core.OpUpdate || bug.On(bug.CountAgain) {
-		return false
-	}
-	u, err := types.DecodeUpdate(f.Value)
-	return err == nil && u.Counts()
+	return f.Update != nil && f.Update.Counts() && !bug.On(bug.CountAgain)
 }
 
 // awaits reports whether any node is awaited or will be asked again.
@@ -321,7 +316,7 @@ func (f *forwarding) relayout(core.Now, *core.Out) {}
 func (f *forwarding) askFallback(now core.Now, out *core.Out) bool {
 	self := f.c.shard.Self
 	l := f.c.view.ReadLayout()
-	here := l.Has(self) && !l.Owns(self, f.partition) && f.c.mayHint(f.Key, f.Value)
+	here := l.Has(self) && !l.Owns(self, f.partition) && f.c.mayHint(f.Key, f.Size())
 	if f.Options.Overwrite || !here {
 		for n, ok := f.takeFallback(l); ok; n, ok = f.takeFallback(l) {
 			if n == self && here {

@@ -257,7 +257,7 @@ func TestLateForwardIsSentAgain(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.Coordinator.view.Agreed = core.FormatNewest
 	r := b.put(false)
-	r.Op, r.Value = core.OpUpdate, increment(1).Encode()
+	r.Op, r.Value, r.Update = core.OpUpdate, nil, increment(1)
 	b.submit(r)
 	e := b.take(b.sent[0].To)
 	b.pass(400 * ms)

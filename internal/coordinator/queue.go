@@ -70,24 +70,13 @@ func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 
 // mayBegin returns why a write that needs a newer format or a right clock cannot begin, or CodeOK.
 func (c *Coordinator) mayBegin(now core.Now, q *core.Request) core.Code {
-	switch f := formatOf(q); {
+	switch f := q.Format(); {
 	case f != core.FormatReleased && c.view.Agreed < f:
 		return core.CodeUnsupported
-	case needsClock(q):
+	case q.NeedsClock():
 		return c.clockCode(now)
 	}
 	return core.CodeOK
-}
-
-// formatOf returns the format that all members must read before a write can begin.
-func formatOf(q *core.Request) core.Format {
-	switch {
-	case q.Op == core.OpUpdate, q.Op == core.OpRestore && q.Options.Typed, q.Options.Previous:
-		return core.FormatTypes
-	case q.Options.Expires != 0 || q.Op == core.OpRestore:
-		return core.FormatExpiry
-	}
-	return core.FormatReleased
 }
 
 // maxUnagreed limits the requests that wait until the members agree on a format, which happens once for each format
@@ -98,7 +87,7 @@ const maxUnagreed = 1024
 // it, the request waits until they have agreed that each of them must.
 func (c *Coordinator) refuseUnsupported(q *core.Request, out *core.Out) {
 	switch {
-	case c.view.Possible < formatOf(q):
+	case c.view.Possible < q.Format():
 		c.refuseRequest(q, core.CodeUnsupported, out)
 	case len(c.unagreed.waiting) >= maxUnagreed:
 		c.refuseRequest(q, core.CodeOverloaded, out)
@@ -110,7 +99,7 @@ func (c *Coordinator) refuseUnsupported(q *core.Request, out *core.Out) {
 // NeedsFormat returns the newest format that a request waits for, or 0.
 func (c *Coordinator) NeedsFormat() (f core.Format) {
 	for _, q := range c.unagreed.waiting {
-		f = max(f, formatOf(q))
+		f = max(f, q.Format())
 	}
 	return f
 }
@@ -142,7 +131,7 @@ func (c *Coordinator) refuseLate(now core.Now, out *core.Out) {
 	c.clock.uncompared.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeNotReady, out) })
 	c.unagreed.refuseLate(now, func(q *core.Request) {
 		code := core.CodeTimeout
-		if c.view.Format < formatOf(q) {
+		if c.view.Format < q.Format() {
 			code = core.CodeUnsupported
 		}
 		c.refuseRequest(q, code, out)

@@ -174,7 +174,7 @@ func foreignResult(t *testing.T) string {
 	}
 	b.SetView(b.now, v, &b.out)
 	r := b.put(false)
-	r.Op, r.Value, r.Options.Quorum = core.OpUpdate, increment(1).Encode(), core.QuorumEach
+	r.Op, r.Value, r.Update, r.Options.Quorum = core.OpUpdate, nil, increment(1), core.QuorumEach
 	b.submit(r)
 	e := b.take(b.sent[0].To)
 	e.Stamp = core.Stamp{Layout: ring.Name{Number: 3}, Phase: core.PhaseCopy}

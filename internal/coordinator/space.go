@@ -20,8 +20,8 @@ const (
 
 // mayHint reports whether this node may write into its hints for owners that cannot be reached. A node
 // that leaves may be stopped at any time, and the hints with it.
-func (c *Coordinator) mayHint(key core.Key, value []byte) bool {
-	return !c.view.Leaving && c.local.HasHintSpace(key.Len()+len(value)+hintOverhead)
+func (c *Coordinator) mayHint(key core.Key, size int) bool {
+	return !c.view.Leaving && c.local.HasHintSpace(key.Len()+size+hintOverhead)
 }
 
 // expireFull forgets the peers that may have disk space again.

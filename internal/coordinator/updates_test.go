@@ -12,7 +12,7 @@ import (
 func (b *bench) update(owned bool, typ types.Type, c types.Change) core.Request {
 	u := types.Update{Type: typ, Changes: []types.Change{c}}
 	r := b.put(owned)
-	r.Op, r.Value = core.OpUpdate, u.Encode()
+	r.Op, r.Value, r.Update = core.OpUpdate, nil, &u
 	return r
 }
 

@@ -6,7 +6,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -52,21 +51,11 @@ func (w *writing) mint(now core.Now, out *core.Out) {
 			ID: w.Options.WriteID, Tombstone: w.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: w.Options.Expires, Data: w.Value,
 		},
 	}
-	if w.Op == core.OpRestore {
-		writes, err := core.DecodeWrites(w.Value)
-		if err != nil { // not possible, since those who sent the request have checked it
-			w.finish(now, core.NotExecuted(core.CodeRefused), out)
-			return
-		}
-		local.Write, local.More = writes[0], writes[1:]
-	}
-	if w.Op == core.OpUpdate {
-		update, err := types.DecodeUpdate(w.Value)
-		if err != nil { // not possible, as above
-			w.finish(now, core.NotExecuted(core.CodeRefused), out)
-			return
-		}
-		local.Update, local.Write.Data, local.Wall = &update, nil, int64(c.commonWall(now))
+	switch {
+	case w.Restore != nil:
+		local.Write, local.More = w.Restore.Writes[0], w.Restore.Writes[1:]
+	case w.Update != nil:
+		local.Update, local.Wall = w.Update, int64(c.commonWall(now))
 	}
 	res := c.local.Write(local, out)
 	switch {
@@ -129,7 +118,7 @@ func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) {
 		w.before = res.Previous
 	}
 	if !w.compared.open {
-		w.Value = nil // it is in the set
+		w.Value, w.Update, w.Restore = nil, nil, nil // they are in the set
 	}
 	w.release(out)
 	w.awaitLocal(res.Batch)

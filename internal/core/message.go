@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -121,7 +122,9 @@ type (
 		Fallback bool          // no owner can be reached: the receiver mints the version into its hints
 		Op       Op            // OpPut, OpDelete, OpRestore or OpUpdate
 		Key      Key
-		Value    []byte
+		Value    []byte        // of OpPut
+		Update   *types.Update // of OpUpdate
+		Restore  *Restore      // of OpRestore
 		Context  version.Clock
 		Options  Options // WriteID is set
 	}
@@ -273,4 +276,32 @@ func (r Refusal) String() string {
 		return "late"
 	}
 	return "unknown refusal"
+}
+
+// Size returns the length of Argument.
+func (m *Forward) Size() int { return sizeOf(m.Value, m.Update, m.Restore) }
+
+// Argument returns the value, the update or the siblings of the write as bytes.
+func (m *Forward) Argument() []byte {
+	switch {
+	case m.Update != nil:
+		return m.Update.Encode()
+	case m.Restore != nil:
+		return m.Restore.Encoded
+	}
+	return m.Value
+}
+
+// SetArgument is the reverse of Argument for the message's Op. It keeps references to b.
+func (m *Forward) SetArgument(b []byte) (err error) {
+	switch m.Op {
+	case OpUpdate:
+		m.Update = new(types.Update)
+		*m.Update, err = types.DecodeUpdate(b)
+	case OpRestore:
+		m.Restore, err = DecodeRestore(b)
+	default:
+		m.Value = b
+	}
+	return err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/kv"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -31,13 +32,12 @@ const (
 	// OpChange changes the cluster. The request has a Change. The reply comes when the change is
 	// decided, not when it is complete.
 	OpChange
-	// OpRestore writes several siblings in one step, as new versions. Request.Value has them as an
-	// encoded sibling set.
+	// OpRestore writes several siblings in one step, as new versions. The request has a Restore.
 	OpRestore
 	// OpList reads the sibling sets in a part of a partition from a quorum. The request has a Range
 	// and a List instead of a key, and the result has a Page.
 	OpList
-	// OpUpdate changes a counter, a set or a map. Request.Value has a types.Update, and the result has a Number.
+	// OpUpdate changes a counter, a set or a map. The request has an Update, and the result has a Number.
 	OpUpdate
 
 	// Ops is the largest operation plus one.
@@ -72,6 +72,9 @@ func (o Op) String() string {
 	}
 	return "unknown op"
 }
+
+// IsWrite reports whether the operation can change a key, so that its failure has an outcome.
+func (o Op) IsWrite() bool { return o == OpPut || o == OpDelete || o == OpRestore || o == OpUpdate }
 
 // Quorum says whether fallbacks can vote in place of owners.
 type Quorum uint8
@@ -138,11 +141,20 @@ type Options struct {
 // Request is a client's request. The shell has checked its sizes and ranges. The machine
 // that gets it may change the options, the context and the value.
 type Request struct {
-	Req   ReqID          // for the shell; machines ignore it
-	To    ResultReceiver // gets the result from the shell; machines ignore it
-	Op    Op
-	Key   Key
-	Value []byte
+	Req ReqID          // for the shell; machines ignore it
+	To  ResultReceiver // gets the result from the shell; machines ignore it
+	Op  Op
+	Key Key
+
+	// The arguments of the operations. Each has its own type, so nothing is decoded on the way.
+	Value   []byte        // of OpPut
+	Update  *types.Update // of OpUpdate; checked, and immutable
+	Restore *Restore      // of OpRestore
+	Range   *Range        // of OpSum and OpList
+	List    *ListOptions  // of OpList
+	Seeds   []string      // addresses, of OpJoin
+	Change  *Change       // of OpChange
+
 	// Context is what a write replaces. Of an OpGet it is what the client has seen, which the answer must
 	// cover. An OpUpdate, and a write with Options.Previous, must find it before they begin.
 	Context    version.Clock
@@ -152,10 +164,6 @@ type Request struct {
 	Deadline   time.Duration // Mono; at most id.MaxMessageAge away
 	BeginBy    time.Duration // Mono after which a write must not begin; 0: its sender names no limit
 	Trace      *Trace        // nil if the request is not traced
-	Range      *Range        // of OpSum and OpList
-	List       *ListOptions  // of OpList
-	Seeds      []string      // addresses, of OpJoin
-	Change     *Change       // of OpChange
 	Client     Client        // nil if the client cannot leave before the reply
 }
 
@@ -165,6 +173,37 @@ func (q *Request) Position() ring.Position {
 		return q.Range.First
 	}
 	return q.Key.Position()
+}
+
+// Size returns the bytes that a write has beside its key and context.
+func (q *Request) Size() int { return sizeOf(q.Value, q.Update, q.Restore) }
+
+// sizeOf returns the size of a write's argument in a message.
+func sizeOf(value []byte, u *types.Update, r *Restore) int {
+	switch {
+	case u != nil:
+		return u.Size()
+	case r != nil:
+		return len(r.Encoded)
+	}
+	return len(value)
+}
+
+// Format returns the format that all members must read before a write can begin.
+func (q *Request) Format() Format {
+	switch {
+	case q.Op == OpUpdate, q.Op == OpRestore && q.Options.Typed, q.Options.Previous:
+		return FormatTypes
+	case q.Options.Expires != 0 || q.Op == OpRestore:
+		return FormatExpiry
+	}
+	return FormatReleased
+}
+
+// NeedsClock reports whether a request must not begin unless the clock is right. For other changes of counters, sets and
+// maps, that depends on whether the key has an end.
+func (q *Request) NeedsClock() bool {
+	return q.Options.Expires != 0 || q.Op == OpRestore || q.Options.ByClock && q.Op != OpGet
 }
 
 // Client waits for the reply to a request.

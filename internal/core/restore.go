@@ -8,21 +8,33 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// EncodeWrites returns the Value of an OpRestore that writes all live versions of a set. The
-// new versions have the write IDs of the old ones, which must not be zero, and differ.
-func EncodeWrites(set version.Siblings) []byte {
-	return version.Siblings{Clock: set.Clock, Versions: set.Live()}.AppendBinary(nil)
+// Restore is what an OpRestore writes. It is immutable.
+type Restore struct {
+	Writes  []version.Write // at least one
+	Encoded []byte          // the same as a sibling set, for other nodes
 }
 
-// DecodeWrites returns the versions that an OpRestore writes. There is at least one.
-func DecodeWrites(value []byte) ([]version.Write, error) {
-	set, rest, err := version.DecodeSiblings(value)
+// NewRestore returns the Restore that writes all live versions of a set. The new versions have the write IDs of the
+// old ones, which must not be zero, and differ.
+func NewRestore(set version.Siblings) (*Restore, error) {
+	set = version.Siblings{Clock: set.Clock, Versions: set.Live()}
+	return restoreOf(set, set.AppendBinary(nil))
+}
+
+// DecodeRestore returns the Restore that another node has sent.
+func DecodeRestore(encoded []byte) (*Restore, error) {
+	set, rest, err := version.DecodeSiblings(encoded)
 	switch {
 	case err != nil:
 		return nil, err
 	case len(rest) > 0:
 		return nil, fmt.Errorf("there are %d bytes after the siblings", len(rest))
-	case len(set.Versions) < 1 || len(set.Versions)-set.CountParts() > id.MaxSiblings:
+	}
+	return restoreOf(set, encoded)
+}
+
+func restoreOf(set version.Siblings, encoded []byte) (*Restore, error) {
+	if len(set.Versions) < 1 || len(set.Versions)-set.CountParts() > id.MaxSiblings {
 		return nil, fmt.Errorf("there are %d siblings; 1 to %d are allowed", len(set.Versions), id.MaxSiblings)
 	}
 	writes := make([]version.Write, len(set.Versions))
@@ -36,5 +48,5 @@ func DecodeWrites(value []byte) ([]version.Write, error) {
 		}
 		writes[i] = version.Write{ID: v.WriteID, Timestamp: v.Timestamp, Expires: v.Expires, Kind: v.Kind, Data: v.Data}
 	}
-	return writes, nil
+	return &Restore{Writes: writes, Encoded: encoded}, nil
 }

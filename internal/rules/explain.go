@@ -7,11 +7,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 )
 
-// IsWrite reports whether a request can change a key, so that its failure has an outcome.
-func IsWrite(op core.Op) bool {
-	return op == core.OpPut || op == core.OpDelete || op == core.OpRestore || op == core.OpUpdate
-}
-
 // Explain returns a sentence that says why a request failed and what the client can do.
 func Explain(op core.Op, r core.Result) string {
 	return ExplainTo(op, r, "read the key, or repeat the write with the same idempotency key")
@@ -24,7 +19,7 @@ func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
 		return message
 	}
 	verb := "answered"
-	if IsWrite(op) {
+	if op.IsWrite() {
 		verb = "acknowledged"
 	}
 	replicas := fmt.Sprintf("%d of %d replicas %s", r.Acknowledged, r.Required, verb)
@@ -40,7 +35,7 @@ func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
 // outcomeText returns a text about the outcome of a failed write.
 func outcomeText(op core.Op, o core.Outcome, ifUnknown string) string {
 	switch {
-	case !IsWrite(op):
+	case !op.IsWrite():
 		return ""
 	case o == core.NotWritten:
 		return "; nothing was written"

@@ -30,7 +30,7 @@ type Limits struct {
 // DefaultTimeout returns the timeout of a request that sets none. Writes of large values get more
 // time.
 func (l Limits) DefaultTimeout(q *core.Request) time.Duration {
-	return min(l.Timeout+id.TransferTime(len(q.Value)), MaxTimeout)
+	return min(l.Timeout+id.TransferTime(q.Size()), MaxTimeout)
 }
 
 // Refused is the error of a request that was not executed.
@@ -51,7 +51,7 @@ func Invalidf(format string, args ...any) error {
 // means the configured value. If a client has set an explicit 0, the caller must check it
 // with CheckReplicas.
 func (l Limits) Check(q *core.Request) error {
-	if len(q.Value) > l.MaxValueBytes {
+	if q.Size() > l.MaxValueBytes {
 		return l.TooLarge()
 	}
 	if q.Options.R != 0 {
@@ -117,7 +117,7 @@ func ParseContext(token string, key core.Key) (version.Clock, error) {
 // checkCausality checks the combination of context, overwrite, repair and operation.
 func checkCausality(q *core.Request) error {
 	switch {
-	case !IsWrite(q.Op) && q.Options.Overwrite:
+	case !q.Op.IsWrite() && q.Options.Overwrite:
 		return Invalidf("overwrite is only allowed for writes")
 	case q.Op != core.OpPut && q.Op != core.OpUpdate && q.Options.Expires != 0:
 		return Invalidf("ttl and expires are only allowed for puts")

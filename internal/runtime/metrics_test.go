@@ -283,7 +283,7 @@ func (w *watched) do(n int, op core.Op, key string, o core.Options, timeout time
 		q.Value = []byte("v")
 	case core.OpUpdate:
 		u := types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: 1}}}
-		q.Value = u.Encode()
+		q.Update = &u
 	}
 	return w.nodes[n].Do(w.t.Context(), q, timeout)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
-// operator is a Changer that returns a fixed reply and records the latest change.
-type operator struct {
+// changer is a Changer that returns a fixed reply and records the latest change.
+type changer struct {
 	reply   core.Reply
 	plan    nodestatus.Plan
 	change  *core.Change // nil: there was none
@@ -27,13 +27,13 @@ type operator struct {
 	timeout time.Duration
 }
 
-func (o *operator) do(_ context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
+func (o *changer) do(_ context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 	o.change, o.dryRun, o.timeout = c, dryRun, timeout
 	return o.reply, o.plan
 }
 
 // ask sends a request without a body to a server with this operator.
-func (o *operator) ask(t *testing.T, st core.ClusterStatus, method, target string, headers ...string) *httptest.ResponseRecorder {
+func (o *changer) ask(t *testing.T, st core.ClusterStatus, method, target string, headers ...string) *httptest.ResponseRecorder {
 	t.Helper()
 	s := New(Options{Backend: &fake{status: st}, Change: o.do, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	r := httptest.NewRequestWithContext(t.Context(), method, target, http.NoBody)
@@ -58,7 +58,7 @@ func TestChangesAreParsed(t *testing.T) {
 		"/v1/layout/cancel?force=false&dry_run=x": {},
 		"/v1/may-stop?node=n2":                    {Kind: core.StopNode, Nodes: []id.Node{"n2"}},
 	} {
-		o := &operator{reply: core.Reply{Result: core.Result{Code: core.CodeOK}}}
+		o := &changer{reply: core.Reply{Result: core.Result{Code: core.CodeOK}}}
 		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, target)
 		if want.Kind == 0 {
 			wantStatus(t, w, http.StatusBadRequest)
@@ -107,7 +107,7 @@ func TestInvalidChanges(t *testing.T) {
 		"/v1/may-stop?node=n1&dry_run=true":                        `the query parameter "dry_run" is unknown; it must be node or timeout`,
 		"/v1/remove?" + strings.Repeat("node=n&", id.MaxMembers+1): "1025 nodes are named; at most 1024 are allowed",
 	} {
-		o := new(operator)
+		o := new(changer)
 		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, target)
 		if w.Code != http.StatusBadRequest || o.change != nil || !strings.Contains(unquoted(t, w), want) || !strings.Contains(w.Body.String(), `"code":"invalid_request"`) {
 			t.Errorf("%.60s: %d %s; want %s", target, w.Code, w.Body, want)
@@ -139,7 +139,7 @@ func TestChangesThatFail(t *testing.T) {
 		{core.CodeStopped, "", 503, `{"code":"stopped","message":"the node is stopping"`},
 		{core.CodeTimeout, "", 504, `{"code":"timeout","message":"the nodes have not agreed in time; the change may still follow`},
 	} {
-		o := &operator{reply: core.Reply{Result: core.Result{Code: test.code}, Detail: test.detail}}
+		o := &changer{reply: core.Reply{Result: core.Result{Code: test.code}, Detail: test.detail}}
 		for _, target := range []string{"/v1/leave?node=n1", "/v1/may-stop?node=n1"} {
 			w := o.ask(t, core.ClusterStatus{}, http.MethodPost, target)
 			if w.Code != test.status || !strings.HasPrefix(w.Body.String(), `{"error":`+test.body) {
@@ -189,13 +189,13 @@ func TestAnswersToChanges(t *testing.T) {
 		},
 		{nil, nodestatus.PlanOf(first, quorums, nodestatus.Rates{Second: 30}), `{"moves":[],"least_bytes":0,"seconds":0}`},
 	} {
-		o := &operator{reply: core.Reply{Result: core.Result{Code: core.CodeOK}, Notes: test.notes}, plan: test.plan}
+		o := &changer{reply: core.Reply{Result: core.Result{Code: core.CodeOK}, Notes: test.notes}, plan: test.plan}
 		w := o.ask(t, core.ClusterStatus{}, http.MethodPost, "/v1/leave?node=n1")
 		if w.Code != http.StatusOK || w.Body.String() != test.want+"\n" {
 			t.Errorf("%d %swant %s", w.Code, w.Body, test.want)
 		}
 	}
-	o := &operator{reply: core.Reply{Result: core.Result{Code: core.CodeOK}}}
+	o := &changer{reply: core.Reply{Result: core.Result{Code: core.CodeOK}}}
 	st := core.ClusterStatus{Decisions: decision.State{Stop: decision.Stop{Node: "n2", Until: int64(90*time.Second + time.Millisecond)}}}
 	w := o.ask(t, st, http.MethodPost, "/v1/may-stop?node=n2")
 	if want := `{"node":"n2","until":"1970-01-01T00:01:30Z"}` + "\n"; w.Code != http.StatusOK || w.Body.String() != want {
@@ -210,7 +210,7 @@ func TestChangesNeedPost(t *testing.T) {
 		"/v1/leave?node=n1": "POST", "/v1/remove?node=n1": "POST", "/v1/replace?node=n1&with=n2": "POST",
 		"/v1/layout/cancel": "POST", "/v1/may-stop?node=n1": "POST",
 	} {
-		o := new(operator)
+		o := new(changer)
 		w := o.ask(t, core.ClusterStatus{}, http.MethodGet, target)
 		if w.Code != http.StatusMethodNotAllowed || w.Header().Get("Allow") != allowed || o.change != nil {
 			t.Errorf("GET %s: %d, Allow: %s", target, w.Code, w.Header().Get("Allow"))
@@ -220,7 +220,7 @@ func TestChangesNeedPost(t *testing.T) {
 			t.Errorf("%s from a web page: %d %s", target, w.Code, w.Body)
 		}
 	}
-	o := new(operator)
+	o := new(changer)
 	if w := o.ask(t, core.ClusterStatus{}, http.MethodPut, "/v1/layout?replicas=3"); w.Code != http.StatusMethodNotAllowed || w.Header().Get("Allow") != "GET, HEAD, POST" {
 		t.Errorf("PUT: %d, Allow: %s", w.Code, w.Header().Get("Allow"))
 	}

@@ -54,7 +54,7 @@ func refusal(op core.Op, err error) failure {
 	}
 	f := newFailure(code, message)
 	f.closes = closes
-	if rules.IsWrite(op) {
+	if op.IsWrite() {
 		f.Outcome = core.NotWritten.String()
 	}
 	return f
@@ -66,7 +66,7 @@ func failed(op core.Op, r core.Result) failure {
 	if r.Code == core.CodeQuorum || r.Code == core.CodeTimeout {
 		f.Acknowledged, f.Required = &r.Acknowledged, &r.Required
 	}
-	if rules.IsWrite(op) {
+	if op.IsWrite() {
 		f.Outcome = r.Outcome.String()
 	}
 	return f

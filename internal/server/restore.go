@@ -176,8 +176,12 @@ func (s *Server) restoreKey(ctx context.Context, q restoration, r target) (fate,
 	if err != nil {
 		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: err.Error()}
 	}
+	restore, err := core.NewRestore(siblings)
+	if err != nil {
+		return 0, &rules.Refused{Code: core.CodeRefused, Message: rules.Explain(core.OpRestore, core.NotExecuted(core.CodeRefused))}
+	}
 	put := &core.Request{
-		Op: core.OpRestore, Key: r.Key, Value: core.EncodeWrites(siblings), Context: stored.Clock, HasContext: true,
+		Op: core.OpRestore, Key: r.Key, Restore: restore, Context: stored.Clock, HasContext: true,
 		Options: core.Options{Typed: siblings.CountParts() > 0},
 	}
 	result := s.backend.Do(ctx, put, s.limits.DefaultTimeout(put))
@@ -219,7 +223,7 @@ func sameValues(a, b []backup.Value) bool {
 	return slices.EqualFunc(a, b, func(a, b backup.Value) bool { return compare(a, b) == 0 })
 }
 
-// siblingsOf returns values as siblings for core.EncodeWrites. Their write IDs are hashes of the versions in
+// siblingsOf returns values as siblings for core.NewRestore. Their write IDs are hashes of the versions in
 // the backup and of the context, so that a repeated write is recognised, but not one that replaces a part
 // of these values later.
 func siblingsOf(r *backup.Record, values []backup.Value, context version.Clock) (set version.Siblings, err error) {

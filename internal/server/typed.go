@@ -110,7 +110,7 @@ func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) 
 	defer release()
 	u, err := parseUpdate(typ, body)
 	if err == nil {
-		q.Value = u.Encode()
+		q.Update = &u
 		err = s.limits.Check(q)
 	}
 	if err != nil {

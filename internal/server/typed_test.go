@@ -22,12 +22,8 @@ func (k *keeper) Do(ctx context.Context, q *core.Request, timeout time.Duration)
 	k.fake.Do(ctx, q, timeout)
 	r := core.Result{Code: core.CodeOK, Acknowledged: 2, Required: 2, Outcome: core.Written}
 	if q.Op == core.OpUpdate {
-		u, err := types.DecodeUpdate(q.Value)
-		if err != nil {
-			panic(err)
-		}
 		var done types.Result
-		if done, r.Code = u.Apply(k.set, types.Stamp{Actor: actorOf("n1"), Wall: 1}); r.Code != core.CodeOK {
+		if done, r.Code = q.Update.Apply(k.set, types.Stamp{Actor: actorOf("n1"), Wall: 1}); r.Code != core.CodeOK {
 			r.Outcome = core.NotWritten
 			return r
 		}

@@ -65,6 +65,29 @@ func (u *Update) Encode() []byte {
 	return b
 }
 
+// Size returns the length of the encoding.
+func (u *Update) Size() int {
+	var b [binary.MaxVarintLen64]byte
+	size := 1 + binary.PutUvarint(b[:], uint64(len(u.Changes)))
+	for i := range u.Changes {
+		c := &u.Changes[i]
+		size += 1 + len(c.Field) + len(c.Value) + binary.PutVarint(b[:], c.Number)
+		size += binary.PutUvarint(b[:], uint64(len(c.Field))) + binary.PutUvarint(b[:], uint64(len(c.Value)))
+	}
+	return size
+}
+
+// Detach copies the fields and values, so that their memory can be used for something else.
+func (u *Update) Detach() {
+	b := make([]byte, 0, u.Size())
+	for i := range u.Changes {
+		for _, data := range [...]*[]byte{&u.Changes[i].Field, &u.Changes[i].Value} {
+			b = append(b, *data...)
+			*data = slices.Clip(b[len(b)-len(*data):])
+		}
+	}
+}
+
 // DecodeUpdate decodes and checks an update.
 func DecodeUpdate(b []byte) (u Update, err error) {
 	d := decoder{rest: b}

@@ -1,6 +1,7 @@
 package types
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -276,6 +277,10 @@ func FuzzParts(f *testing.F) {
 			}
 		}
 		if u, err := DecodeUpdate(b); err == nil {
+			encoded := u.Encode()
+			if u.Detach(); u.Size() != len(encoded) || !bytes.Equal(u.Encode(), encoded) {
+				t.Errorf("%+v has the size %d; its encoding was %q", u, u.Size(), encoded)
+			}
 			if again, err := DecodeUpdate(u.Encode()); err != nil || len(again.Changes) != len(u.Changes) {
 				t.Errorf("%x changes when it is encoded: %v", b, err)
 			}

@@ -43,18 +43,7 @@ func received(tb testing.TB, op core.Op, size int) (once func()) {
 	if op == core.OpPut {
 		f.reply.Result = core.Result{Code: core.CodeOK, Outcome: core.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
 	}
-	var batch dynamov1.Requests
-	for n := range uint64(size) {
-		r := get(n+1, "key-1234")
-		if op == core.OpPut {
-			r = put(n+1, string(make([]byte, 100)))
-			m := r.GetPut()
-			m.Key, m.Overwrite, m.WriteId = []byte("key-1234"), true, []byte("0123456789abcdef")
-		}
-		r.Timeout = uint64(2 * time.Second)
-		batch.Requests = append(batch.Requests, r)
-	}
-	message := encoded(tb, &batch)
+	message := messageOf(tb, op, size)
 	service := newService(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	s := unsent(service)
 	var d decoder
@@ -93,6 +82,48 @@ func BenchmarkReceive(b *testing.B) {
 			for n := 0; b.Loop(); n++ {
 				if n%size == 0 { // one call handles a whole message
 					once()
+				}
+			}
+		})
+	}
+}
+
+// messageOf returns a message with size requests.
+func messageOf(tb testing.TB, op core.Op, size int) []byte {
+	tb.Helper()
+	var batch dynamov1.Requests
+	for n := range uint64(size) {
+		r := get(n+1, "key-1234")
+		if op == core.OpPut {
+			r = put(n+1, string(make([]byte, 100)))
+			m := r.GetPut()
+			m.Key, m.Overwrite, m.WriteId = []byte("key-1234"), true, []byte("0123456789abcdef")
+		}
+		r.Timeout = uint64(2 * time.Second)
+		batch.Requests = append(batch.Requests, r)
+	}
+	return encoded(tb, &batch)
+}
+
+// BenchmarkDecode compares the decoder with the generated one, for a message with eight requests.
+func BenchmarkDecode(b *testing.B) {
+	for _, op := range []core.Op{core.OpGet, core.OpPut} {
+		message := messageOf(b, op, 8)
+		b.Run(op.String()+"/own", func(b *testing.B) {
+			var d decoder
+			for b.Loop() {
+				if _, err := d.decode(message); err != nil {
+					b.Fatal(err)
+				}
+				d.clear()
+			}
+		})
+		b.Run(op.String()+"/generated", func(b *testing.B) {
+			var m dynamov1.Requests
+			for b.Loop() {
+				m.Requests = m.Requests[:0]
+				if err := m.UnmarshalVT(message); err != nil {
+					b.Fatal(err)
 				}
 			}
 		})

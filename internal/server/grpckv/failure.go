@@ -34,7 +34,7 @@ func refusal(op core.Op, err error) *failure {
 		code = r.Code
 	}
 	f := newFailure(code, err.Error())
-	if rules.IsWrite(op) {
+	if op.IsWrite() {
 		f.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
 	}
 	return f
@@ -44,7 +44,7 @@ func refusal(op core.Op, err error) *failure {
 func failed(op core.Op, r core.Result) *failure {
 	f := newFailure(r.Code, rules.Explain(op, r))
 	f.Replicas, f.Fallbacks, f.Required = uint32(r.Acknowledged), uint32(r.Fallbacks), uint32(r.Required)
-	if rules.IsWrite(op) {
+	if op.IsWrite() {
 		f.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN
 		if r.Outcome == core.Unknown {
 			f.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_UNKNOWN

@@ -211,5 +211,5 @@ func overloaded() core.Result {
 
 // sizeOf returns the memory of a request, in bytes.
 func sizeOf(q *core.Request) int64 {
-	return int64(q.Key.Len() + len(q.Value) + q.Context.Len()*entryBytes)
+	return int64(q.Key.Len() + q.Size() + q.Context.Len()*entryBytes)
 }

@@ -230,7 +230,7 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 		return
 	}
 	c := &call{session: t, id: r.Id, request: q, requestInfo: infoOf(r.RequestId)}
-	c.request.Value = nil
+	c.request.Value, c.request.Update = nil, nil
 	if op, ok := r.Op.(*dynamov1.Request_Fields); ok {
 		for _, name := range op.Fields.Names {
 			c.names = append(c.names, bytes.Clone(name))
@@ -246,7 +246,10 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	case !c.reserve(sizeOf(&q)):
 		c.refuse(failed(q.Op, overloaded()))
 	default:
-		c.request.Value = bytes.Clone(q.Value)
+		c.request.Value, c.request.Update = bytes.Clone(q.Value), q.Update
+		if q.Update != nil {
+			q.Update.Detach()
+		}
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
 		t.service.backend.Enqueue(&c.request, timeout, c)
 	}
@@ -313,7 +316,7 @@ func (c *call) Take(reply *core.Reply) core.Flusher {
 			return c.refuse(failed(q.Op, overloaded()))
 		}
 	}
-	q.Value = nil
+	q.Value, q.Update = nil, nil
 	c.result = r
 	return c.session.finish(c)
 }

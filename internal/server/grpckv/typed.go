@@ -64,7 +64,7 @@ func (s *service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) (err e
 	if err := u.Check(); err != nil {
 		return rules.Invalidf("%v", err)
 	}
-	q.Value = u.Encode()
+	q.Update = &u
 	return s.limits.Check(q)
 }
 

@@ -50,7 +50,7 @@ func TestTypes(t *testing.T) {
 	if err != nil || !proto.Equal(updated, done) || !proto.Equal(replies[2].GetUpdated(), done) {
 		t.Errorf("an update returns %v, %v, and in a stream %v", updated, err, replies[2])
 	}
-	if q := f.asked[len(f.asked)-1]; q.Op != core.OpUpdate || string(q.Value) != string(u.Encode()) || q.Options.W != 3 {
+	if q := f.asked[len(f.asked)-1]; q.Op != core.OpUpdate || string(q.Update.Encode()) != string(u.Encode()) || q.Options.W != 3 {
 		t.Errorf("the backend got %+v", q)
 	}
 	all, err := to.Fields(t.Context(), &dynamov1.FieldsRequest{Key: []byte("k")})

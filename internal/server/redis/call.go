@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -80,6 +80,7 @@ type request struct {
 // question has the parts of a core.Request that the runtime may change.
 type question struct {
 	value      []byte
+	update     *types.Update
 	context    version.Clock
 	hasContext bool
 	options    core.Options
@@ -134,7 +135,7 @@ func (r *request) start(q *core.Request) {
 	if err != nil {
 		c.fail(refusalOf(err))
 	}
-	if err != nil || !r.reserve(q.Op, int64(q.Key.Len()+len(q.Value))) {
+	if err != nil || !r.reserve(q.Op, int64(q.Key.Len()+q.Size())) {
 		r.endStep()
 		c.end()
 		return
@@ -142,7 +143,7 @@ func (r *request) start(q *core.Request) {
 	if !q.HasContext {
 		q.Context = c.session.contextOf(q.Key.Position())
 	}
-	r.asked, r.since = question{q.Value, q.Context, q.HasContext, q.Options}, time.Now()
+	r.asked, r.since = question{q.Value, q.Update, q.Context, q.HasContext, q.Options}, time.Now()
 	r.begin(q)
 }
 
@@ -249,7 +250,7 @@ func (c *call) fail(line string) {
 // failRequest makes the failure of a request the reply.
 func (c *call) failRequest(op core.Op, r *core.Result) {
 	line := failureOf(op, *r)
-	if c.keys > 1 && rules.IsWrite(op) {
+	if c.keys > 1 && op.IsWrite() {
 		line += "; the other keys of the command may have been written"
 	}
 	c.fail(line)

@@ -37,11 +37,7 @@ func addBy(sign int64) func(*call, [][]byte) {
 // explainNotNumber fails the call after an addition was refused. Nodes have one code for a value that is no integer and for a
 // sum that is out of range, and Redis has different errors. So it reads the value.
 func (r *request) explainNotNumber() {
-	u, err := types.DecodeUpdate(r.asked.value)
-	if err != nil {
-		r.call.fail(errInteger)
-		return
-	}
+	u := r.asked.update
 	r.then = func(r *request) {
 		name := u.Changes[0].Field
 		_, fields := types.ReadOnly(r.result.Set, now(), [][]byte{name})

@@ -26,7 +26,7 @@ const ifUnknown = "the command may still take effect; read the key before you re
 // LOADING, CLUSTERDOWN or TRYAGAIN, so only requests without an effect get these.
 func failureOf(op core.Op, r core.Result) string {
 	message := rules.ExplainTo(op, r, ifUnknown)
-	if rules.IsWrite(op) && r.Outcome == core.Unknown {
+	if op.IsWrite() && r.Outcome == core.Unknown {
 		return "ERR " + r.Code.String() + ": " + message
 	}
 	switch r.Code {

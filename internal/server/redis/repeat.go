@@ -25,7 +25,8 @@ func (r *request) repeat() bool {
 	r.refused++
 	time.AfterFunc(pause/2+rand.N(pause), func() {
 		r.begin(&core.Request{
-			Op: r.Op, Key: r.Key, Value: r.asked.value, Context: r.asked.context, HasContext: r.asked.hasContext, Options: r.asked.options,
+			Op: r.Op, Key: r.Key, Value: r.asked.value, Update: r.asked.update,
+			Context: r.asked.context, HasContext: r.asked.hasContext, Options: r.asked.options,
 		})
 	})
 	return true

@@ -84,14 +84,15 @@ func (c *call) update(typ types.Type, changes []types.Change) {
 
 // update starts to change the key of the request.
 func (r *request) update(u types.Update) {
-	r.Op, r.Value = core.OpUpdate, u.Encode()
+	u.Detach() // from the arguments
+	r.Op, r.Update = core.OpUpdate, &u
 	r.start(&r.Request)
 }
 
 // end changes when the key of the request ends. If previous is set, the next result has the key as it was just before that.
 func (r *request) end(at int64, previous bool) {
 	u := types.Update{Changes: []types.Change{{Action: types.End}}}
-	r.again(&core.Request{Op: core.OpUpdate, Key: r.Key, Value: u.Encode(), Options: core.Options{Expires: at, Previous: previous}})
+	r.again(&core.Request{Op: core.OpUpdate, Key: r.Key, Update: &u, Options: core.Options{Expires: at, Previous: previous}})
 }
 
 // hasPrevious reports whether the result of end has the key as it was. Nodes of release d80f058e do not return it, and

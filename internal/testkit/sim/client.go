@@ -378,7 +378,9 @@ func (w *world) submit(p *process, n int64) {
 		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(n),
 	}
 	if o.write != nil {
-		r.Value = o.write.value
+		if r.Update = o.write.update; r.Update == nil {
+			r.Value = o.write.value
+		}
 		o.client.limitWrite(r, a, p)
 		if c := o.write.context; c != nil {
 			r.Context, r.HasContext = c.clock, true

@@ -26,7 +26,7 @@ import (
 )
 
 // shapeOf returns what matters of a request: its operation, and what else decides how a node executes it.
-func shapeOf(op core.Op, value []byte, hasContext bool, o *core.Options) string {
+func shapeOf(op core.Op, u *types.Update, hasContext bool, o *core.Options) string {
 	s := op.String()
 	for _, part := range []struct {
 		name string
@@ -39,9 +39,7 @@ func shapeOf(op core.Op, value []byte, hasContext bool, o *core.Options) string 
 		}
 	}
 	if op == core.OpUpdate {
-		if u, err := types.DecodeUpdate(value); err == nil {
-			s += fmt.Sprintf(" %v %d", u.Type, u.Changes[0].Action)
-		}
+		s += fmt.Sprintf(" %v %d", u.Type, u.Changes[0].Action)
 	}
 	return s
 }
@@ -65,7 +63,7 @@ func (o *operation) shape() string {
 	if o.write == nil {
 		return shapeOf(o.op, nil, false, &o.options)
 	}
-	return shapeOf(o.op, o.write.value, o.write.context != nil, &o.options)
+	return shapeOf(o.op, o.write.update, o.write.context != nil, &o.options)
 }
 
 // TestAllCommands fails if the server for Redis or kv.proto has an operation that the clients of the simulator do not use.
@@ -245,7 +243,7 @@ func (b *recorder) call(name string) {
 func (b *recorder) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	shape := shapeOf(q.Op, q.Value, q.HasContext, &q.Options)
+	shape := shapeOf(q.Op, q.Update, q.HasContext, &q.Options)
 	if b.shapes[shape] == "" {
 		b.shapes[shape] = b.name
 	}

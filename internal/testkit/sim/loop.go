@@ -273,7 +273,7 @@ func (w *world) checkEnvelope(p *process, now core.Now, e *core.Envelope) {
 		w.report.Stats.Space.Refused++
 	}
 	if f, ok := e.Msg.(*core.Forward); ok && f.Limit != 0 {
-		v := version.Version{WriteID: f.Options.WriteID, Tombstone: f.Op == core.OpDelete, Data: f.Value}
+		v := version.Version{WriteID: f.Options.WriteID, Tombstone: f.Op == core.OpDelete, Data: f.Argument()}
 		if wr := w.history.writeOf(w.history.byKey[f.Key.String()], &v); wr != nil {
 			wr.forwarded = true
 		}

@@ -106,7 +106,7 @@ func payload(m core.Message) int {
 	case *core.ReadReply:
 		return m.Set.Size()
 	case *core.Forward:
-		return len(m.Value)
+		return m.Size()
 	case *core.Forwarded:
 		return m.Result.Set.Size()
 	case *core.PullReply:

@@ -80,7 +80,7 @@ func (t *tracer) input(in *input) {
 		r := in.req
 		t.numbers(uint64(r.Req), uint64(r.Op), uint64(r.Deadline), uint64(r.Options.R), uint64(r.Options.W), uint64(r.Options.Repair), uint64(r.Context.Len()))
 		t.bytes(r.Key.Bytes())
-		t.bytes(r.Value)
+		t.bytes((&core.Forward{Value: r.Value, Update: r.Update}).Argument())
 	case inDurable:
 		t.numbers(in.batch)
 	case inView:

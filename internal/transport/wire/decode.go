@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -247,16 +246,6 @@ func forward(in *dynamov1.Forward) (core.Message, error) {
 	case op == core.OpDelete && len(in.Value) > 0:
 		return nil, fmt.Errorf("a delete has a value of %d bytes; it must have none", len(in.Value))
 	}
-	switch op { //nolint:exhaustive // the others have no structure
-	case core.OpRestore:
-		if _, err := core.DecodeWrites(in.Value); err != nil {
-			return nil, err
-		}
-	case core.OpUpdate:
-		if _, err := types.DecodeUpdate(in.Value); err != nil {
-			return nil, err
-		}
-	}
 	key, err := core.ParseKey(in.Key)
 	if err != nil {
 		return nil, err
@@ -269,8 +258,10 @@ func forward(in *dynamov1.Forward) (core.Message, error) {
 		Attempt:  in.Attempt,
 		Op:       op,
 		Key:      key,
-		Value:    bytesOrNil(in.Value),
 		Fallback: in.Fallback,
+	}
+	if err := out.SetArgument(bytesOrNil(in.Value)); err != nil {
+		return nil, err
 	}
 	if in.Context != nil {
 		if out.Context, err = clock(in.Context); err != nil {

@@ -207,7 +207,7 @@ func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
 		Attempt:  m.Attempt,
 		Op:       dynamov1.Op(m.Op),
 		Key:      m.Key.Bytes(),
-		Value:    m.Value,
+		Value:    m.Argument(),
 		Fallback: m.Fallback,
 		Options: &dynamov1.Options{
 			R:         uint32(m.Options.R),

@@ -89,7 +89,7 @@ func messageSize(m core.Message) int {
 	case *core.ReadReply:
 		return fieldBytes + m.Set.Size() + flagBytes
 	case *core.Forward:
-		return forwardBytes + m.Key.Len() + len(m.Value) + clockSize(m.Context)
+		return forwardBytes + m.Key.Len() + m.Size() + clockSize(m.Context)
 	case *core.Forwarded:
 		return resultBytes + varintBytes + m.Result.Set.Size() + clockSize(m.Result.Context)
 	case *core.Pull:

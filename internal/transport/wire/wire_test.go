@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -54,6 +55,8 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 		requireNoZero(t, reflect.ValueOf(e), "Envelope", "Envelope.Addr", "Envelope.CanWait", "Envelope.Reply",
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
 			"Envelope.Msg.Options.Typed",
+			"Envelope.Msg.Update", // in place of the value, like the next one; see TestForwardedArguments
+			"Envelope.Msg.Restore",
 			"Envelope.Msg.Options.ByClock",
 			"Envelope.Msg.Result.Hint", // only used within a node, like the next one
 			"Envelope.Msg.Result.Page")
@@ -212,6 +215,27 @@ func TestDecodeKeepsNothing(t *testing.T) {
 		clear(b)
 		if d := diff([]core.Envelope{e}, got); d != "" {
 			t.Errorf("%T changed with its buffer:\n%s", m, d)
+		}
+	}
+}
+
+// Updates and restored siblings travel in the value of a forward, and arrive decoded.
+func TestForwardedArguments(t *testing.T) {
+	write := version.Write{ID: version.WriteID{1}, Data: []byte("v")}
+	set, _ := version.Siblings{}.Put(version.Clock{}, version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}, write)
+	restore, err := core.NewRestore(set)
+	if err != nil {
+		t.Fatal(err)
+	}
+	update := &types.Update{Type: types.Map, Changes: []types.Change{{Action: types.Put, Field: []byte("f"), Value: []byte("v")}}}
+	for _, m := range []*core.Forward{{Op: core.OpUpdate, Update: update}, {Op: core.OpRestore, Restore: restore}} {
+		m.Key, m.Options.WriteID = core.NewKey("k"), write.ID
+		e, _, err := decode(0, encode(0, sampleEnvelope(t, m)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := e[0].Msg.(*core.Forward); got.Value != nil || !reflect.DeepEqual(got.Update, m.Update) || !reflect.DeepEqual(got.Restore, m.Restore) {
+			t.Errorf("%+v arrives as %+v", m, got)
 		}
 	}
 }
