@@ -25,7 +25,7 @@ func (h *Monitor) compareClock(now core.Now, p *Peer, trip time.Duration, wall i
 // right. If no peer with a known clock is alive, the last result stays.
 func (h *Monitor) JudgeClock(now core.Now) {
 	origin := now.Wall - now.Mono
-	offsets := []time.Duration{0} // of this node from each member, itself included
+	offsets := make([]time.Duration, 1, 1+len(h.peers)) // of this node from each member, itself included
 	for _, p := range h.peers {
 		if p.clockKnown && p.Status == core.Alive {
 			offsets = append(offsets, origin-p.clockOrigin)

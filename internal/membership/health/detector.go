@@ -47,13 +47,14 @@ const (
 
 // signs has the signs of life of a peer's process, and its failures.
 type signs struct {
-	gaps         phi.Window    // times between heartbeats
 	gapStart     time.Duration // when the current gap began
 	lastSeen     time.Duration // latest sign of life: a heartbeat or an answer
 	hasHeartbeat bool          // gapStart is the time of a heartbeat; false: the time when the peer became known
 
 	failures uint32 // failed requests since the latest answer, at most failuresToSuspect
 	failedAt time.Duration
+
+	gaps phi.Window // times between heartbeats
 }
 
 // newSigns returns the signs of a new or restarted peer, which counts as alive.

@@ -74,7 +74,6 @@ type Peer struct {
 
 	record    *core.Member // the caller of Add keeps it up to date
 	announced bool         // it is dead because it has said that it stops
-	signs     signs
 	latencies latencies
 	link      link
 
@@ -84,6 +83,8 @@ type Peer struct {
 
 	breaker       breaker.Breaker
 	probeDeadline time.Duration // when the probes of a half-open breaker count as failed; 0: there are none
+
+	signs signs // last, because it is large, and each view reads the other fields
 }
 
 // New returns a Monitor without peers. agreed returns the oldest format that a member may read.

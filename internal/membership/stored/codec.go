@@ -17,6 +17,9 @@ import (
 
 const formatVersion = 1
 
+// usualMemberBytes is about the encoded size of a member.
+const usualMemberBytes = 64
+
 // Identity is the record of the node's cluster and incarnation.
 type Identity struct {
 	Cluster     uint64 // 0: the node has joined none yet
@@ -61,7 +64,7 @@ func decodeIndexed(b []byte) (Indexed, error) {
 // EncodeMembers encodes the members without the fields that a restart does not need:
 // heartbeat, stamp and synced.
 func EncodeMembers(members []core.Member) []byte {
-	b := encodeNumbers(uint64(len(members)))
+	b := slices.Grow(encodeNumbers(uint64(len(members))), len(members)*usualMemberBytes)
 	for _, m := range members {
 		b = appendString(b, string(m.ID))
 		b = appendString(b, m.Addr)
