@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/membership/roster"
 )
 
+// Limits and defaults that other packages need.
 const (
 	// MaxSeeds limits the number of seeds of a node.
 	MaxSeeds = gossip.MaxSeeds

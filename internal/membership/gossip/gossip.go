@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// fanout is the number of random members to which a node gossips in each round. A
+	// Fanout is the number of random members to which a node gossips in each round. A
 	// change reaches all members after about log3(members) rounds.
 	Fanout = 3
 
