@@ -3,7 +3,7 @@
 // this protocol.
 //
 //	m := mux.New(ln, mux.LimitsFor(mux.OpenFiles(), 0), logger)
-//	go grpcTransport.Serve(m.HTTP2())
+//	go grpcServer.Serve(m.HTTP2())
 //	go httpServer.Serve(m.HTTP1())
 //	…
 //	m.Close()

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/grpcstream"
 )
 
@@ -302,8 +303,8 @@ func TestOneAddressServesBoth(t *testing.T) {
 	m := New(ln, LimitsFor(0, 0), slog.New(slog.DiscardHandler))
 	got := make(sink, 1)
 	began := time.Now()
-	node, err := grpcstream.New(grpcstream.Options{
-		Self: "n1", Handler: got, Mono: func() time.Duration { return time.Since(began) },
+	node, err := transport.New(transport.Options{
+		Self: "n1", Carrier: grpcstream.Carrier(), Handler: got, Mono: func() time.Duration { return time.Since(began) },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -313,7 +314,8 @@ func TestOneAddressServesBoth(t *testing.T) {
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) }),
 	}
 	served := make(chan error, 2)
-	go func() { served <- node.Serve(m.HTTP2()) }()
+	streams := grpcstream.NewServer(node)
+	go func() { served <- streams.Serve(m.HTTP2()) }()
 	go func() { served <- server.Serve(m.HTTP1()) }()
 
 	e := &core.Envelope{From: "n1", To: "n1", Req: 3, Deadline: time.Minute, Msg: &core.Read{Key: core.NewKey("k")}}
@@ -328,7 +330,9 @@ func TestOneAddressServesBoth(t *testing.T) {
 		t.Errorf("%d bytes come back for %d", len(reply), len(body))
 	}
 
-	if err := errors.Join(server.Close(), node.Close(), m.Close()); err != nil {
+	streams.Close()
+	node.Close()
+	if err := errors.Join(server.Close(), m.Close()); err != nil {
 		t.Error(err)
 	}
 	for range 2 {
