@@ -27,17 +27,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func smallEngines() []storage.Driver {
 	l, p := lss.Driver(), pebble.Driver()
 	l.Open = func(dir string, create bool, o storage.Options) (storage.Engine, error) {
-		return lss.Open(lss.Options{
-			Dir: dir, Create: create, FS: o.FS, Logger: o.Logger, OnFailure: o.OnFailure,
-			SegmentBytes: 32 << 10,
-			Background:   storage.AtRate(1 << 40),
-		})
+		o.Background = storage.AtRate(1 << 40)
+		return lss.Open(lss.Options{Options: o, Folder: dir, Create: create, SegmentBytes: 32 << 10})
 	}
 	p.Open = func(dir string, create bool, o storage.Options) (storage.Engine, error) {
-		return pebble.Open(pebble.Options{
-			Dir: dir, Create: create, FS: o.FS, Logger: o.Logger, OnFailure: o.OnFailure,
-			CacheBytes: 1 << 20, MemTableBytes: 64 << 10,
-		})
+		o.CacheBytes = 1 << 20
+		return pebble.Open(pebble.Options{Options: o, Folder: dir, Create: create, MemTableBytes: 64 << 10})
 	}
 	return []storage.Driver{l, p}
 }

@@ -22,6 +22,18 @@ func (g *CallTracker) Begin() error {
 	return nil
 }
 
+// BeginRead is like Begin, but also fails if failed returns the failure of the engine.
+func (g *CallTracker) BeginRead(failed func() error) error {
+	if err := g.Begin(); err != nil {
+		return err
+	}
+	err := failed()
+	if err != nil {
+		g.End()
+	}
+	return err
+}
+
 // End marks a call as finished.
 func (g *CallTracker) End() { g.running.Done() }
 

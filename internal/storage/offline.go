@@ -23,7 +23,7 @@ type Offline struct {
 // directory, and ignores those of o. The directory must exist, and a node must have
 // created it completely. Other errors are ErrInUse, ErrForeign and ErrDamaged.
 func HoldOffline(o Options, drivers ...Driver) (*Offline, error) {
-	o = o.withDefaults()
+	o = o.WithDefaults()
 	if o.Dir == "" {
 		return nil, errors.New("no data directory is named")
 	}

@@ -14,7 +14,7 @@ import (
 // Open opens the engine that the options name. drivers are the known engines. If Open
 // returns an error, nothing stays open, and existing data is unchanged.
 func Open(o Options, drivers ...Driver) (Engine, Identity, error) {
-	o = o.withDefaults()
+	o = o.WithDefaults()
 	driver, err := o.validate(drivers)
 	if err != nil {
 		return nil, Identity{}, err

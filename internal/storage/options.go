@@ -17,7 +17,8 @@ import (
 // machine that also runs other programs.
 const DefaultCacheBytes = 64 << 20
 
-// Options say which engine to open, and for which node.
+// Options say which engine to open, and for which node. Each durable engine gets them whole, as
+// a part of its own options.
 type Options struct {
 	// Engine is the name of an engine.
 	Engine string
@@ -105,13 +106,16 @@ type Driver struct {
 	Check func(dir string, o CheckOptions, x Examiner) error
 }
 
-// withDefaults replaces zero values by the defaults.
-func (o Options) withDefaults() Options {
+// WithDefaults replaces zero values by the defaults.
+func (o Options) WithDefaults() Options {
 	if o.CacheBytes == 0 {
 		o.CacheBytes = DefaultCacheBytes
 	}
 	if o.Background == nil {
 		o.Background = AtRate(DefaultBackgroundBytes)
+	}
+	if o.OnDamage == nil {
+		o.OnDamage = func([]byte) {}
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -29,7 +29,7 @@ func asideFolder(i Identity) string {
 // folder with the data, or an empty string if there was no data. After a crash, the
 // data is either still in use, or the next Open completes the renames.
 func SetAside(o Options, drivers ...Driver) (folder string, err error) {
-	o = o.withDefaults()
+	o = o.WithDefaults()
 	driver, err := o.validate(drivers)
 	if err != nil || !driver.Durable {
 		return "", err // an engine that is not durable starts empty anyway
@@ -46,7 +46,7 @@ func SetAside(o Options, drivers ...Driver) (folder string, err error) {
 
 // OpenAside opens data that SetAside renamed. folder is the result of SetAside.
 func OpenAside(o Options, folder string, drivers ...Driver) (Engine, error) {
-	o = o.withDefaults()
+	o = o.WithDefaults()
 	driver, err := o.validate(drivers)
 	if err != nil {
 		return nil, err

@@ -105,7 +105,7 @@ func (c *checker) checkStore() (err error) {
 		}
 		err = errors.Join(err, os.RemoveAll(dir))
 	}()
-	o := Options{Dir: dir, CacheBytes: checkCacheBytes}.badgerOptions(c.log)
+	o := Options{Options: storage.Options{CacheBytes: checkCacheBytes}, Folder: dir}.badgerOptions(c.log)
 	if err := c.checkManifest(o); err != nil {
 		return err
 	}

@@ -32,8 +32,8 @@ func collectValue(round, key int) []byte {
 // from ticks.
 func collectOptions(dir string, ticks <-chan time.Time, work storage.Background) Options {
 	return Options{
-		Dir: dir, Create: true, CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
-		MemTableBytes: 1 << 20, ValueLogBytes: 1 << 20, Collect: ticks, Background: work,
+		Options: storage.Options{CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Background: work},
+		Folder:  dir, Create: true, MemTableBytes: 1 << 20, ValueLogBytes: 1 << 20, Collect: ticks,
 	}
 }
 
@@ -132,7 +132,7 @@ func TestCollect(t *testing.T) {
 	mustCommit(t, e, core.Write{Key: []byte("kept"), Value: collectValue(0, 0)})
 	replaceAll(t, e)
 	e = compactAndReopen(t, e, o) // badger finds garbage when it compacts
-	first := filepath.Join(o.Dir, firstLog)
+	first := filepath.Join(o.Folder, firstLog)
 	if _, err := os.Stat(first); err != nil {
 		t.Fatalf("the first file of the value log: %v", err)
 	}
@@ -172,7 +172,7 @@ func TestDeletedStaysDeleted(t *testing.T) {
 	e = reopen(t, e, o) // the tombstone is in a table of level 0
 	ticks <- time.Time{}
 	ticks <- time.Time{}
-	if _, err := os.Stat(filepath.Join(o.Dir, firstLog)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(o.Folder, firstLog)); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("the file with the value was not rewritten, so this test is useless: %v", err)
 	}
 	for _, when := range []string{"before", "after"} {

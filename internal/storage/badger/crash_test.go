@@ -25,10 +25,9 @@ func commit(e storage.Engine, batch ...core.Write) error {
 const secret = "a text that is easily found"
 
 // newStore creates and closes a store with values in its tables and in its value log.
-func newStore(t *testing.T, key []byte) badger.Options {
+func newStore(t *testing.T) badger.Options {
 	t.Helper()
 	o := options(filepath.Join(t.TempDir(), "badger"), true)
-	o.EncryptionKey = key
 	e := mustOpen(t, o)
 	for i := range 20 {
 		if err := commit(e,
@@ -63,37 +62,6 @@ func contents(t *testing.T, dir string) []byte {
 	return all
 }
 
-// TestEncryption checks that an encrypted store does not contain a value in plain text,
-// and opens only with the right key.
-func TestEncryption(t *testing.T) {
-	if !bytes.Contains(contents(t, newStore(t, nil).Dir), []byte(secret)) {
-		t.Fatal("the text is not found without encryption either, so this test is useless")
-	}
-	key := bytes.Repeat([]byte("k"), 32)
-	o := newStore(t, key)
-	if bytes.Contains(contents(t, o.Dir), []byte(secret)) {
-		t.Error("an encrypted store has a value in plain text")
-	}
-	for _, wrong := range [][]byte{nil, bytes.Repeat([]byte("x"), 32)} {
-		o.EncryptionKey = wrong
-		if e, err := badger.Open(o); err == nil {
-			t.Errorf("the store opens with the wrong key %q; close: %v", wrong, e.Close())
-		}
-	}
-	o.EncryptionKey = []byte("short")
-	if e, err := badger.Open(o); err == nil || !strings.Contains(err.Error(), "has 5 bytes; it must have 16, 24 or 32") {
-		t.Errorf("a key that is too short: %v, %v", e, err)
-	}
-	o.EncryptionKey = key
-	e := mustOpen(t, o)
-	if v, err := e.Get([]byte("small 7")); err != nil || string(v) != secret {
-		t.Errorf("with the right key it reads %q, %v", v, err)
-	}
-	if err := e.Close(); err != nil {
-		t.Error(err)
-	}
-}
-
 // TestOpenErrors opens folders without a complete store, and creates one that exists.
 // All must fail, although badger would create a new store.
 func TestOpenErrors(t *testing.T) {
@@ -114,9 +82,9 @@ func TestOpenErrors(t *testing.T) {
 
 // TestEmptyLogs opens a store whose process ended while it created its next logs.
 func TestEmptyLogs(t *testing.T) {
-	o := newStore(t, nil)
+	o := newStore(t)
 	for _, name := range []string{"000099.vlog", "00099.mem"} {
-		if err := os.WriteFile(filepath.Join(o.Dir, name), nil, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(o.Folder, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -134,8 +102,8 @@ func TestEmptyLogs(t *testing.T) {
 // TestDamagedValue damages a value in the value log. badger only logs this, and returns
 // an empty value. The engine must return ErrFailed.
 func TestDamagedValue(t *testing.T) {
-	o := newStore(t, nil)
-	path := filepath.Join(o.Dir, "000001.vlog")
+	o := newStore(t)
+	path := filepath.Join(o.Folder, "000001.vlog")
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -195,7 +163,7 @@ func TestBatchTooLarge(t *testing.T) {
 // torn write, and remove the tables that are listed after it. The engine must not open
 // the store, and must not change it.
 func TestDamagedManifest(t *testing.T) {
-	o := newStore(t, nil)
+	o := newStore(t)
 	e := mustOpen(t, o)
 	if err := commit(e, core.Write{Key: []byte("later"), Value: []byte("in a table of its own")}); err != nil {
 		t.Fatal(err)
@@ -203,7 +171,7 @@ func TestDamagedManifest(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(o.Dir, "MANIFEST")
+	path := filepath.Join(o.Folder, "MANIFEST")
 	original, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -218,12 +186,12 @@ func TestDamagedManifest(t *testing.T) {
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	before := contents(t, o.Dir)
+	before := contents(t, o.Folder)
 	e, err = badger.Open(o)
 	if !errors.Is(err, storage.ErrDamaged) || !strings.Contains(err.Error(), "MANIFEST") {
 		t.Errorf("%v, %v, want ErrDamaged and the name of the file", e, err)
 	}
-	if !bytes.Equal(contents(t, o.Dir), before) {
+	if !bytes.Equal(contents(t, o.Folder), before) {
 		t.Error("the files have changed")
 	}
 	if err := os.WriteFile(path, original, 0o600); err != nil {

@@ -1,6 +1,6 @@
 // Package badger is an engine that uses dgraph's badger, a log-structured merge tree.
 // Values of valueThreshold or more bytes are in a separate value log, so that
-// compactions do not copy them. It can encrypt its files.
+// compactions do not copy them.
 //
 // Package grouped makes commits visible at once, and applies all batches together that
 // arrive during a transaction. The engine chooses the timestamps of transactions itself

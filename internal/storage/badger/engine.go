@@ -30,19 +30,15 @@ var _ storage.Engine = (*Engine)(nil)
 
 // Open opens the engine in its folder.
 func Open(o Options) (*Engine, error) {
-	if err := errors.Join(o.validate(), o.prepare()); err != nil {
+	o.Options = o.WithDefaults()
+	if err := o.prepare(); err != nil {
 		return nil, fmt.Errorf("badger: %w", err)
 	}
 	l, err := open(o)
 	if err != nil {
 		return nil, fmt.Errorf("badger: %w", err)
 	}
-	e := grouped.New(l, grouped.Options{
-		Name:      Name,
-		Logger:    o.Logger,
-		OnFailure: o.OnFailure,
-		Buckets:   o.Buckets,
-	})
+	e := grouped.New(Name, l, o.Options)
 	l.log.onError(func(err error) { _ = e.Fail(err) })
 	return &Engine{Engine: e, library: l}, nil
 }
@@ -51,16 +47,16 @@ func Open(o Options) (*Engine, error) {
 // would create an empty one.
 func (o Options) prepare() error {
 	if o.Create {
-		return os.Mkdir(o.Dir, 0o700)
+		return os.Mkdir(o.Folder, 0o700)
 	}
-	info, err := os.Stat(filepath.Join(o.Dir, badger.ManifestFilename))
+	info, err := os.Stat(filepath.Join(o.Folder, badger.ManifestFilename))
 	if err == nil && info.Size() == 0 {
 		err = fmt.Errorf("%w: %s is empty", storage.ErrDamaged, badger.ManifestFilename)
 	}
 	if err != nil {
 		return err
 	}
-	return removeEmptyLogs(o.Dir)
+	return removeEmptyLogs(o.Folder)
 }
 
 // removeEmptyLogs removes empty log files. If a process ends while badger creates a
@@ -108,22 +104,19 @@ type library struct {
 var _ grouped.Library = (*library)(nil)
 
 func open(o Options) (*library, error) {
-	if o.Background == nil {
-		o.Background = storage.AtRate(storage.DefaultBackgroundBytes)
-	}
 	log := &badgerLogger{log: o.Logger}
 	options := o.badgerOptions(log)
 	if !o.Create {
-		m, err := readManifest(o.Dir, options)
+		m, err := readManifest(o.Folder, options)
 		if err = errors.Join(err, m.check()); err != nil {
-			return nil, fmt.Errorf("%s: %w", o.Dir, err)
+			return nil, fmt.Errorf("%s: %w", o.Folder, err)
 		}
 	}
 	db, err := badger.OpenManaged(options)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", o.Dir, err)
+		return nil, fmt.Errorf("%s: %w", o.Folder, err)
 	}
-	l := &library{dir: o.Dir, disk: vfs.OS(), db: db, log: log}
+	l := &library{dir: o.Folder, disk: vfs.OS(), db: db, log: log}
 	l.timestamps = newTimestamps(db.MaxVersion(), db.SetDiscardTs)
 	if err := l.syncNewLogs(); err != nil {
 		return nil, errors.Join(err, db.Close())

@@ -48,9 +48,8 @@ func TestTimestamps(t *testing.T) {
 func TestLoggedError(t *testing.T) {
 	var reported []error
 	e, err := Open(Options{
-		Dir: filepath.Join(t.TempDir(), "badger"), Create: true, CacheBytes: 1 << 20,
-		Logger: slog.New(slog.DiscardHandler), MemTableBytes: 1 << 20,
-		OnFailure: func(err error) { reported = append(reported, err) },
+		Options: storage.Options{CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), OnFailure: func(err error) { reported = append(reported, err) }},
+		Folder:  filepath.Join(t.TempDir(), "badger"), Create: true, MemTableBytes: 1 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +112,7 @@ func TestFullDisk(t *testing.T) {
 	e.library.disk = fixedSpace{free: minFree + rewriteBytes - 1}
 	ticks <- time.Time{}
 	ticks <- time.Time{}
-	if _, err := os.Stat(filepath.Join(o.Dir, firstLog)); err != nil {
+	if _, err := os.Stat(filepath.Join(o.Folder, firstLog)); err != nil {
 		t.Errorf("the first file of the value log was rewritten without enough space: %v", err)
 	}
 	mustCommit(t, e, core.Write{Key: []byte("fits"), Value: []byte("value")})

@@ -25,11 +25,8 @@ const smallMemTable = 1 << 20
 
 func options(dir string, create bool) badger.Options {
 	return badger.Options{
-		Dir:           dir,
-		Create:        create,
-		CacheBytes:    1 << 20,
-		Logger:        slog.New(slog.DiscardHandler),
-		MemTableBytes: smallMemTable,
+		Options: storage.Options{CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)},
+		Folder:  dir, Create: create, MemTableBytes: smallMemTable,
 	}
 }
 

@@ -1,9 +1,9 @@
 package badger
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -45,28 +45,13 @@ const (
 	minFree = 2 * memTableBytes
 	// diskNeed is minFree and the space for one rewritten file of the value log.
 	diskNeed = minFree + valueLogBytes
-	// indexShare is the inverse of the share of the cache that is used for indexes of
-	// tables if they are encrypted. Otherwise they would be decrypted for each read.
-	indexShare = 4
 )
 
-// Options configure an engine. Dir, CacheBytes and Logger are required.
+// Options configure an engine. It always uses the file system of the operating system.
 type Options struct {
-	Dir        string // the engine's own folder
-	Create     bool   // make a new store; otherwise Dir must have one
-	CacheBytes int64
-	Logger     *slog.Logger
-	OnFailure  func(error)
-	// Buckets are the bounds of the histogram of transaction durations.
-	Buckets []time.Duration
-	// Background admits garbage collection. nil means storage.DefaultBackgroundBytes a
-	// second.
-	Background storage.Background
-	// EncryptionKey encrypts tables and logs with AES. badger creates a new data key
-	// every ten days, and encrypts it with this key. It must have 16, 24 or 32 bytes,
-	// and be the same at each start. nil means no encryption. The configuration of a
-	// node has no setting for it yet.
-	EncryptionKey []byte
+	storage.Options
+	Folder string // the engine's own folder
+	Create bool   // make a new store; otherwise Folder must have one
 	// MemTableBytes is the size of a memtable, for tests that need early flushes. 0
 	// means the default.
 	MemTableBytes int64
@@ -93,15 +78,7 @@ func Driver() storage.Driver {
 			if err := checkSpace(o.FS, filepath.Dir(dir), 0); err != nil {
 				return nil, fmt.Errorf("badger: %w", err)
 			}
-			return Open(Options{
-				Dir:        dir,
-				Create:     create,
-				CacheBytes: o.CacheBytes,
-				Logger:     o.Logger,
-				OnFailure:  o.OnFailure,
-				Buckets:    o.Buckets,
-				Background: o.Background,
-			})
+			return Open(Options{Options: o, Folder: dir, Create: create})
 		},
 	}
 }
@@ -116,42 +93,21 @@ func checkSpace(fs vfs.FS, dir string, bytes uint64) error {
 	return fmt.Errorf("%d bytes of the disk are free, but %d are needed: %w", usage.AvailBytes, minFree+bytes, syscall.ENOSPC)
 }
 
-func (o Options) validate() error {
-	switch len(o.EncryptionKey) {
-	case 0, 16, 24, 32:
-		return nil
-	}
-	return fmt.Errorf("encryption key has %d bytes; it must have 16, 24 or 32", len(o.EncryptionKey))
-}
-
 // badgerOptions returns the options of the badger library.
 func (o Options) badgerOptions(l badger.Logger) badger.Options {
-	if o.MemTableBytes == 0 {
-		o.MemTableBytes = memTableBytes
-	}
-	if o.ValueLogBytes == 0 {
-		o.ValueLogBytes = valueLogBytes
-	}
-	b := badger.DefaultOptions(o.Dir).
+	return badger.DefaultOptions(o.Folder).
 		WithSyncWrites(true).
 		WithDetectConflicts(false). // there is one writer
 		WithVerifyValueChecksum(true).
 		WithMetricsEnabled(false). // badger's metrics are global to the process
 		WithNumVersionsToKeep(1).
-		WithMemTableSize(o.MemTableBytes).
+		WithMemTableSize(cmp.Or(o.MemTableBytes, memTableBytes)).
 		WithNumMemtables(maxMemTables).
 		WithNumCompactors(compactors).
 		WithValueThreshold(valueThreshold).
-		WithValueLogFileSize(o.ValueLogBytes).
+		WithValueLogFileSize(cmp.Or(o.ValueLogBytes, valueLogBytes)).
 		WithBlockCacheSize(o.CacheBytes).
 		WithLogger(l)
-	if len(o.EncryptionKey) > 0 {
-		index := o.CacheBytes / indexShare
-		b = b.WithEncryptionKey(o.EncryptionKey).
-			WithIndexCacheSize(index).
-			WithBlockCacheSize(o.CacheBytes - index)
-	}
-	return b
 }
 
 // copyRoom estimates the largest size of the store while keys are written in order. It

@@ -13,8 +13,7 @@
 // used again. The file is mapped into memory, and the system loads and drops its pages,
 // so MemoryBytes only has the batches that wait for a transaction. Address space for
 // the file is reserved in advance (mapBytes), which needs no memory. A transaction has
-// to wait for readers only if the file outgrows it. bbolt has no encryption. Use an
-// encrypted file system, or badger.
+// to wait for readers only if the file outgrows it.
 //
 // # Checksums
 //

@@ -16,42 +16,34 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/grouped"
+	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
-// Engine implements storage.Engine.
-type Engine struct{ *grouped.Engine }
-
-var _ storage.Engine = (*Engine)(nil)
-
 // Open opens the engine in its folder.
-func Open(o Options) (*Engine, error) {
+func Open(o Options) (*grouped.Engine, error) {
+	o.Options = o.WithDefaults()
 	if err := o.prepare(); err != nil {
 		return nil, fmt.Errorf("bolt: %w", err)
 	}
-	l, err := open(filepath.Join(o.Dir, fileName), o)
+	l, err := open(filepath.Join(o.Folder, fileName), o)
 	if err != nil {
 		return nil, fmt.Errorf("bolt: %w", err)
 	}
 	if o.Create {
-		if err := syncDir(o.Dir); err != nil {
+		if err := vfs.SyncDir(vfs.OS(), o.Folder); err != nil {
 			return nil, errors.Join(fmt.Errorf("bolt: %w", err), l.Close())
 		}
 	}
-	return &Engine{grouped.New(l, grouped.Options{
-		Name:      Name,
-		Logger:    o.Logger,
-		OnFailure: o.OnFailure,
-		Buckets:   o.Buckets,
-	})}, nil
+	return grouped.New(Name, l, o.Options), nil
 }
 
 // prepare creates the folder, or checks that it has a store. Without this check, bbolt
 // would create an empty one.
 func (o Options) prepare() error {
 	if o.Create {
-		return os.Mkdir(o.Dir, 0o700)
+		return os.Mkdir(o.Folder, 0o700)
 	}
-	path := filepath.Join(o.Dir, fileName)
+	path := filepath.Join(o.Folder, fileName)
 	info, err := os.Stat(path)
 	if err == nil && info.Size() == 0 {
 		err = fmt.Errorf("%w: %s is empty", storage.ErrDamaged, fileName)
@@ -60,15 +52,6 @@ func (o Options) prepare() error {
 		return err
 	}
 	return logMetaFaults(path, o.Logger)
-}
-
-// syncDir makes the entries of a directory durable.
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // library implements grouped.Library.
@@ -116,10 +99,7 @@ func (l *library) initBucket(create bool) error {
 			return err
 		})
 	}
-	return l.view(func(tx *bbolt.Tx) error {
-		_, err := bucketOf(tx)
-		return err
-	})
+	return l.view(checkBucket)
 }
 
 // view calls f in a read transaction.

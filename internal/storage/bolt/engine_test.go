@@ -15,10 +15,10 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func options(dir string, create bool) bolt.Options {
-	return bolt.Options{Dir: dir, Create: create, Logger: slog.New(slog.DiscardHandler)}
+	return bolt.Options{Options: storage.Options{Logger: slog.New(slog.DiscardHandler)}, Folder: dir, Create: create}
 }
 
-func mustOpen(t testing.TB, o bolt.Options) *bolt.Engine {
+func mustOpen(t testing.TB, o bolt.Options) storage.Engine {
 	t.Helper()
 	e, err := bolt.Open(o)
 	if err != nil {

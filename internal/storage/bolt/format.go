@@ -2,6 +2,7 @@ package bolt
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -20,20 +21,18 @@ const (
 // bucketName is the name of the bucket.
 var bucketName = []byte(bucketPrefix + strconv.Itoa(format)) //nolint:gochecknoglobals // a constant; slices cannot be
 
-// bucketOf returns the bucket with the data. If there is none, the error says what the
-// store has instead.
-func bucketOf(tx *bbolt.Tx) (*bbolt.Bucket, error) {
-	if b := tx.Bucket(bucketName); b != nil {
-		return b, nil
+// checkBucket returns an error if there is no bucket with the data. It says what the store
+// has instead.
+func checkBucket(tx *bbolt.Tx) error {
+	if tx.Bucket(bucketName) != nil {
+		return nil
 	}
 	var names [][]byte
-	if err := tx.ForEach(func(name []byte, _ *bbolt.Bucket) error {
+	err := tx.ForEach(func(name []byte, _ *bbolt.Bucket) error {
 		names = append(names, name)
 		return nil
-	}); err != nil {
-		return nil, err
-	}
-	return nil, bucketError(names)
+	})
+	return cmp.Or(err, bucketError(names))
 }
 
 // bucketError returns the error for a store that has only these buckets.

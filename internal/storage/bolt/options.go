@@ -2,8 +2,6 @@ package bolt
 
 import (
 	"errors"
-	"log/slog"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -23,14 +21,11 @@ const (
 	growBytes = 16 << 20
 )
 
-// Options configure an engine. Dir and Logger are required.
+// Options configure an engine. It always uses the file system of the operating system.
 type Options struct {
-	Dir       string // the engine's own folder
-	Create    bool   // make a new store; otherwise Dir must have one
-	Logger    *slog.Logger
-	OnFailure func(error)
-	// Buckets are the bounds of the histogram of transaction durations.
-	Buckets []time.Duration
+	storage.Options
+	Folder string // the engine's own folder
+	Create bool   // make a new store; otherwise Folder must have one
 	// MaxBytes is the largest size of the file. A commit that needs more stops the
 	// engine. 0 means no limit.
 	MaxBytes int
@@ -48,13 +43,7 @@ func Driver() storage.Driver {
 			if o.FS != vfs.OS() {
 				return nil, errors.New("bolt: only the file system of the operating system is supported; use another engine on this one")
 			}
-			return Open(Options{
-				Dir:       dir,
-				Create:    create,
-				Logger:    o.Logger,
-				OnFailure: o.OnFailure,
-				Buckets:   o.Buckets,
-			})
+			return Open(Options{Options: o, Folder: dir, Create: create})
 		},
 	}
 }

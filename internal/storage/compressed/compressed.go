@@ -10,6 +10,7 @@
 package compressed
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -60,10 +61,7 @@ func (e *engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 		budget.Take(key, value)
 		return f(key, value) && !budget.Spent()
 	})
-	if err == nil {
-		err = damage
-	}
-	if err != nil {
+	if err = cmp.Or(err, damage); err != nil {
 		return nil, err
 	}
 	return next, nil

@@ -1,6 +1,7 @@
 package encrypted
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -42,11 +43,8 @@ func open(plain storage.Driver, dir string, create bool, o storage.Options, l li
 	if err := ring.reserve(); err != nil {
 		return nil, err
 	}
-	e := &Engine{failure: failure{onFailure: o.OnFailure}}
-	if e.keys, err = newKeyCipher(ring.Names); err != nil {
-		return nil, fmt.Errorf("%w: its %s: %w", storage.ErrDamaged, keyringName, err)
-	}
-	if e.values, err = newValueCipher(ring); err != nil {
+	e := &Engine{onFailure: o.OnFailure}
+	if e.ciphers, err = newCiphers(ring); err != nil {
 		return nil, fmt.Errorf("%w: its %s: %w", storage.ErrDamaged, keyringName, err)
 	}
 	o.OnFailure = func(err error) { _ = e.fail(err) }
@@ -66,6 +64,18 @@ func open(plain storage.Driver, dir string, create bool, o storage.Options, l li
 		}
 	}
 	return e, nil
+}
+
+// ciphers encrypt the keys and the values of a store.
+type ciphers struct {
+	keys   keyCipher
+	values *valueCipher
+}
+
+func newCiphers(r *keyring) (ciphers, error) {
+	keys, keysErr := newKeyCipher(r.Names)
+	values, valuesErr := newValueCipher(r)
+	return ciphers{keys, values}, cmp.Or(keysErr, valuesErr)
 }
 
 // openKeyring creates the keyring of a store, or reads it. It then belongs to the first key
@@ -100,10 +110,7 @@ func check(plain storage.Driver, dir string, o storage.CheckOptions, x storage.E
 		return err
 	}
 	c := &examiner{Examiner: x, folder: plain.Name}
-	if c.keys, err = newKeyCipher(ring.Names); err == nil {
-		c.values, err = newValueCipher(ring)
-	}
-	if err != nil {
+	if c.ciphers, err = newCiphers(ring); err != nil {
 		return err
 	}
 	return plain.Check(o.FS.PathJoin(dir, plain.Name), o, c)
@@ -113,8 +120,7 @@ func check(plain storage.Driver, dir string, o storage.CheckOptions, x storage.E
 type examiner struct {
 	storage.Examiner
 	folder string // of the engine
-	keys   keyCipher
-	values *valueCipher
+	ciphers
 }
 
 // Fault implements storage.Examiner.
@@ -123,11 +129,7 @@ func (c *examiner) Fault(f storage.Fault) {
 		f.File = c.folder + "/" + f.File
 	}
 	if f.Key != nil {
-		key, err := c.keys.open(f.Key)
-		if err != nil {
-			key = nil // unknown
-		}
-		f.Key = key
+		f.Key, _ = c.keys.open(f.Key) // nil if it is unknown
 	}
 	c.Examiner.Fault(f)
 }

@@ -1,9 +1,7 @@
 package encrypted
 
 import (
-	"errors"
-	"fmt"
-	"sync/atomic"
+	"cmp"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -11,55 +9,26 @@ import (
 
 // Engine implements storage.Engine. It encrypts the data of another engine.
 type Engine struct {
-	base   storage.Engine
-	keys   keyCipher
-	values *valueCipher
-	calls  storage.CallTracker
-	failure
+	ciphers
+	base      storage.Engine
+	calls     storage.CallTracker
+	failure   storage.Failure // of this layer or of the engine below
+	onFailure func(error)     // may be nil
 }
 
 var _ storage.Engine = (*Engine)(nil)
 
-// failure is the first failure of this layer or of the engine below.
-type failure struct {
-	onFailure func(error) // may be nil
-	err       atomic.Pointer[error]
-}
-
 // fail notes a failure, and returns the first one as an ErrFailed.
-func (f *failure) fail(cause error) error {
-	if !errors.Is(cause, storage.ErrFailed) {
-		cause = fmt.Errorf("%w: %w", storage.ErrFailed, cause)
+func (e *Engine) fail(cause error) error {
+	if e.failure.Set(storage.AsFailure(cause)) && e.onFailure != nil {
+		e.onFailure(e.failure.Err())
 	}
-	if f.err.CompareAndSwap(nil, &cause) && f.onFailure != nil {
-		f.onFailure(cause)
-	}
-	return f.failed()
-}
-
-// failed returns the first failure, or nil.
-func (f *failure) failed() error {
-	if err := f.err.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
-// begin begins a call. If there is no error, the caller must end it.
-func (e *Engine) begin() error {
-	if err := e.calls.Begin(); err != nil {
-		return err
-	}
-	err := e.failed()
-	if err != nil {
-		e.calls.End()
-	}
-	return err
+	return e.failure.Err()
 }
 
 // Get implements core.Store.
 func (e *Engine) Get(key []byte) ([]byte, error) {
-	if err := e.begin(); err != nil {
+	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		return nil, err
 	}
 	defer e.calls.End()
@@ -82,7 +51,7 @@ func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error))
 		return
 	}
 	defer e.calls.End()
-	err := e.failed()
+	err := e.failure.Err()
 	if err == nil {
 		if err = e.values.reserve(len(batch)); err != nil {
 			err = e.fail(err)
@@ -109,8 +78,5 @@ func (e *Engine) Stats() storage.Stats { return e.base.Stats() }
 // Close implements storage.Engine.
 func (e *Engine) Close() error {
 	e.calls.Close()
-	if err := e.base.Close(); err != nil {
-		return err
-	}
-	return e.failed()
+	return cmp.Or(e.base.Close(), e.failure.Err())
 }

@@ -56,15 +56,12 @@ func TestModel(t *testing.T) { storagetest.Model(t, openMemory) }
 func small(keyLimits limits) map[string]storage.Driver {
 	l, p := lss.Driver(), pebble.Driver()
 	l.Open = func(dir string, create bool, o storage.Options) (storage.Engine, error) {
-		return lss.Open(lss.Options{
-			Dir: dir, Create: create, FS: o.FS, Logger: o.Logger, OnFailure: o.OnFailure, OnDamage: o.OnDamage,
-			SegmentBytes: 32 << 10, Background: storage.AtRate(1 << 40),
-		})
+		o.Background = storage.AtRate(1 << 40)
+		return lss.Open(lss.Options{Options: o, Folder: dir, Create: create, SegmentBytes: 32 << 10})
 	}
 	p.Open = func(dir string, create bool, o storage.Options) (storage.Engine, error) {
-		return pebble.Open(pebble.Options{
-			Dir: dir, Create: create, FS: o.FS, Logger: o.Logger, OnFailure: o.OnFailure, CacheBytes: 1 << 20, MemTableBytes: 32 << 10,
-		})
+		o.CacheBytes = 1 << 20
+		return pebble.Open(pebble.Options{Options: o, Folder: dir, Create: create, MemTableBytes: 32 << 10})
 	}
 	drivers := make(map[string]storage.Driver)
 	for _, plain := range []storage.Driver{l, p} {

@@ -12,7 +12,7 @@ import (
 // Scan implements core.Store. It reads all pairs before it calls f. To find the first key that
 // is not returned, it reads up to the second header behind the last returned pair.
 func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
-	if err := e.begin(); err != nil {
+	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		return nil, err
 	}
 	defer e.calls.End()

@@ -85,12 +85,20 @@ func secretBatch(rng *rand.Rand, n int) []core.Write {
 // secretDir is the directory of the process that TestNothingReadable kills.
 const secretDir = "DYNAMO_ENGINES_TEST_SECRET_DIR"
 
-// writeSecrets commits batches until the engine has compacted, which bolt never does. In all
-// cases there are a few thousand.
-func writeSecrets(t *testing.T, e storage.Engine, compacts bool) {
+// secretSeed selects options with which the engines compact after a few megabytes, without needing
+// thousands of files: segments of 256 KiB, and memtables of 1 or 2 MiB.
+const secretSeed = 9
+
+// writeSecrets commits 2,000 batches, and then more until the engine has compacted, unless compacted
+// is nil.
+func writeSecrets(t *testing.T, e storage.Engine, compacted func() bool) {
 	t.Helper()
+	const round, most = 1000, 100_000
 	rng := rand.New(rand.NewPCG(1, 2))
-	for n := 0; n < 2000 || compacts && n < 50_000 && e.Stats().Compactions == 0; n++ {
+	for n := 0; n < 2*round || n%round != 0 || compacted != nil && !compacted(); n++ {
+		if n == most {
+			t.Fatal("the engine has not compacted")
+		}
 		e.Commit(secretBatch(rng, n), core.NoSync, func(err error) {
 			if err != nil {
 				t.Error(err)
@@ -98,9 +106,23 @@ func writeSecrets(t *testing.T, e storage.Engine, compacts bool) {
 		})
 	}
 	put(t, e, "the", "end")
-	if compacts && e.Stats().Compactions == 0 {
-		t.Error("the engine has not compacted")
+}
+
+// compactedFunc returns a function that reports whether an engine has compacted, or nil for bolt,
+// which never does.
+func compactedFunc(name, dir string, e storage.Engine) func() bool {
+	switch name {
+	case "bolt":
+		return nil
+	case "badger": // it counts no compactions, but the first one removes its first table
+		return func() bool {
+			plain, _ := filepath.Glob(filepath.Join(dir, "*", "*.sst")) // the patterns are valid
+			encrypted, _ := filepath.Glob(filepath.Join(dir, "*", "*", "*.sst"))
+			tables := append(plain, encrypted...)
+			return len(tables) > 0 && filepath.Base(tables[0]) != "000001.sst"
+		}
 	}
+	return func() bool { return e.Stats().Compactions > 0 }
 }
 
 // TestNothingReadable searches all files of each engine for known keys and values: after a
@@ -114,14 +136,17 @@ func TestNothingReadable(t *testing.T) {
 		t.Run(s.Name, func(t *testing.T) {
 			name, encrypted := storage.PlainName(s.Name)
 			open := func(dir string) storage.Engine {
-				e, err := s.Open(dir, vfs.OS(), rand.New(rand.NewPCG(1, 1)), rand.New(rand.NewPCG(5, 5)))
+				e, err := s.Open(dir, vfs.OS(), rand.New(rand.NewPCG(secretSeed, secretSeed)))
 				if err != nil {
 					t.Fatal(err)
 				}
 				return e
 			}
 			if dir := os.Getenv(secretDir); dir != "" {
-				writeSecrets(t, open(dir), name != "bolt")
+				e := open(dir)
+				if writeSecrets(t, e, compactedFunc(name, dir, e)); t.Failed() {
+					t.FailNow()
+				}
 				fmt.Println("written")
 				select {} // until the process is killed
 			}
@@ -143,7 +168,7 @@ func TestNothingReadable(t *testing.T) {
 			}
 			check("after a crash")
 			e := open(dir)
-			writeSecrets(t, e, false)
+			writeSecrets(t, e, nil)
 			check("while the engine runs")
 			if err := e.Close(); err != nil {
 				t.Fatal(err)

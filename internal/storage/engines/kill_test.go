@@ -30,7 +30,7 @@ func TestKill(t *testing.T) {
 			began := time.Now()
 			killed += loops
 			batches += storagetest.Process(t, loops, func(t testing.TB, dir string, start uint64) storage.Engine {
-				e, err := s.Open(filepath.Join(dir, "data"), vfs.OS(), rand.New(rand.NewPCG(0, 2)), rand.New(rand.NewPCG(start, 3)))
+				e, err := s.Open(filepath.Join(dir, "data"), vfs.OS(), rand.New(rand.NewPCG(start, 3)))
 				if err != nil {
 					t.Fatal(err)
 				}

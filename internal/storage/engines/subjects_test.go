@@ -1,7 +1,6 @@
 package engines_test
 
 import (
-	"bytes"
 	"math/rand/v2"
 	"time"
 
@@ -44,9 +43,9 @@ const keyFile = "testdata/disk.key"
 // startOptions are the options for one start of an engine.
 type startOptions struct {
 	storage.Options
-	folder         string
-	create         bool
-	storeRand, rng *rand.Rand // storeRand is the same for all starts of a directory
+	folder string
+	create bool
+	rng    *rand.Rand
 }
 
 // pick returns one of the values at random.
@@ -59,10 +58,10 @@ func (s startOptions) buckets() []time.Duration {
 
 // openWith returns a function that opens a data directory, with an engine that open
 // returns. With a key file it is encrypted.
-func openWith(d storage.Driver, open func(startOptions) (storage.Engine, error), keys string) func(string, vfs.FS, *rand.Rand, *rand.Rand) (storage.Engine, error) {
-	return func(dir string, fs vfs.FS, store, rng *rand.Rand) (storage.Engine, error) {
+func openWith(d storage.Driver, open func(startOptions) (storage.Engine, error), keys string) func(string, vfs.FS, *rand.Rand) (storage.Engine, error) {
+	return func(dir string, fs vfs.FS, rng *rand.Rand) (storage.Engine, error) {
 		d.Open = func(folder string, create bool, o storage.Options) (storage.Engine, error) {
-			return open(startOptions{o, folder, create, store, rng})
+			return open(startOptions{o, folder, create, rng})
 		}
 		if keys != "" {
 			d = encrypted.Add(d)
@@ -73,29 +72,23 @@ func openWith(d storage.Driver, open func(startOptions) (storage.Engine, error),
 }
 
 func openPebble(s startOptions) (storage.Engine, error) {
+	s.Buckets, s.CacheBytes = s.buckets(), pick[int64](s.rng, 1, 64<<10, 1<<20, 64<<20)
 	return pebble.Open(pebble.Options{
-		Dir: s.folder, Create: s.create, FS: s.FS, Logger: s.Logger, OnFailure: s.OnFailure,
-		Buckets:       s.buckets(),
-		CacheBytes:    pick[int64](s.rng, 0, 64<<10, 1<<20, 64<<20),
+		Options: s.Options, Folder: s.folder, Create: s.create,
 		MemTableBytes: pick[uint64](s.rng, 16<<10, 32<<10, 256<<10, 1<<20, 0),
 	})
 }
 
 func openLSS(s startOptions) (storage.Engine, error) {
-	return lss.Open(lss.Options{
-		Dir: s.folder, Create: s.create, FS: s.FS, Logger: s.Logger, OnFailure: s.OnFailure,
-		Buckets:      s.buckets(),
-		SegmentBytes: pick(s.rng, 4<<10, 8<<10, 32<<10, 256<<10, 1<<20),
-		Background:   storage.AtRate(pick[int64](s.rng, 64<<10, 1<<20, 1<<40)),
-	})
+	s.Buckets = s.buckets()
+	segmentBytes := pick(s.rng, 4<<10, 8<<10, 32<<10, 256<<10, 1<<20)
+	s.Background = storage.AtRate(pick[int64](s.rng, 64<<10, 1<<20, 1<<40))
+	return lss.Open(lss.Options{Options: s.Options, Folder: s.folder, Create: s.create, SegmentBytes: segmentBytes})
 }
 
 func openBolt(s startOptions) (storage.Engine, error) {
-	return bolt.Open(bolt.Options{
-		Dir: s.folder, Create: s.create, Logger: s.Logger, OnFailure: s.OnFailure,
-		Buckets:  s.buckets(),
-		MaxBytes: pick(s.rng, 0, 1<<40),
-	})
+	s.Buckets = s.buckets()
+	return bolt.Open(bolt.Options{Options: s.Options, Folder: s.folder, Create: s.create, MaxBytes: pick(s.rng, 0, 1<<40)})
 }
 
 // openBadger collects garbage a random number of times at the start, and never later.
@@ -104,13 +97,10 @@ func openBadger(s startOptions) (storage.Engine, error) {
 	for range s.rng.IntN(cap(ticks)) {
 		ticks <- time.Time{}
 	}
+	s.Buckets, s.CacheBytes = s.buckets(), pick[int64](s.rng, 1<<20, 64<<20)
 	return badger.Open(badger.Options{
-		Dir: s.folder, Create: s.create, Logger: s.Logger, OnFailure: s.OnFailure,
-		Buckets:       s.buckets(),
-		CacheBytes:    pick[int64](s.rng, 1<<20, 64<<20),
-		MemTableBytes: pick[int64](s.rng, 2<<20, 8<<20, 0),
-		EncryptionKey: bytes.Repeat([]byte("k"), pick(s.storeRand, 0, 16, 24, 32)),
-		Collect:       ticks,
+		Options: s.Options, Folder: s.folder, Create: s.create,
+		MemTableBytes: pick[int64](s.rng, 2<<20, 8<<20, 0), Collect: ticks,
 	})
 }
 

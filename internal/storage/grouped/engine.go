@@ -3,7 +3,6 @@ package grouped
 import (
 	"bytes"
 	"fmt"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,22 +28,13 @@ const (
 	writeBytes = 120
 )
 
-// Options configure an engine. Logger is required.
-type Options struct {
-	// Name is the name of the library, for errors and the log.
-	Name      string
-	Logger    *slog.Logger
-	OnFailure func(error)
-	// Buckets are the bounds of the histogram of transaction durations.
-	Buckets []time.Duration
-}
-
 // Engine implements storage.Engine.
 type Engine struct {
-	o       Options
+	name    string // of the library, for errors and the log
+	o       storage.Options
 	library Library
 	calls   storage.CallTracker
-	failure atomic.Pointer[error]
+	failure storage.Failure
 	commits atomic.Uint64
 	close   func() error
 	flushed chan struct{} // closed when the flusher has ended
@@ -69,9 +59,12 @@ type Engine struct {
 
 var _ storage.Engine = (*Engine)(nil)
 
-// New returns an engine that uses l. The engine closes l.
-func New(l Library, o Options) *Engine {
+// New returns an engine that uses l. The engine closes l. Of the options, it uses
+// Logger, which is required, OnFailure and Buckets.
+func New(name string, l Library, o storage.Options) *Engine {
+	o.Logger = o.Logger.With("engine", name)
 	e := &Engine{
+		name:       name,
 		o:          o,
 		library:    l,
 		overlay:    newOverlay(),
@@ -87,40 +80,15 @@ func New(l Library, o Options) *Engine {
 // Fail stops the engine because of an error that the caller found. It returns the first
 // failure of the engine.
 func (e *Engine) Fail(err error) error {
-	failure := fmt.Errorf("%w: %s: %w", storage.ErrFailed, e.o.Name, err)
-	if e.failure.CompareAndSwap(nil, &failure) {
-		e.o.Logger.Error("storage engine has failed; it writes nothing more to the disk", "engine", e.o.Name, "error", err)
-		if e.o.OnFailure != nil {
-			e.o.OnFailure(failure)
-		}
+	if err = fmt.Errorf("%s: %w", e.name, err); e.failure.Set(storage.AsFailure(err)) {
+		e.o.ReportFailure(err)
 	}
-	return e.failed()
-}
-
-// failed returns the engine's failure, or nil if it has not failed.
-func (e *Engine) failed() error {
-	if p := e.failure.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
-
-// beginRead registers a read, so that Close waits for it. It fails if the engine is
-// closed or has failed.
-func (e *Engine) beginRead() error {
-	if err := e.calls.Begin(); err != nil {
-		return err
-	}
-	if err := e.failed(); err != nil {
-		e.calls.End()
-		return err
-	}
-	return nil
+	return e.failure.Err()
 }
 
 // Get implements core.Store.
 func (e *Engine) Get(key []byte) ([]byte, error) {
-	if err := e.beginRead(); err != nil {
+	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		return nil, err
 	}
 	defer e.calls.End()
@@ -148,7 +116,7 @@ type pair struct{ key, value []byte }
 
 // Scan implements core.Store.
 func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
-	if err := e.beginRead(); err != nil {
+	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		return nil, err
 	}
 	defer e.calls.End()
@@ -168,12 +136,9 @@ func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 	}); err != nil {
 		return nil, e.Fail(err)
 	}
-	for n, p := range found {
-		if !f(p.key, p.value) {
-			if n+1 < len(found) {
-				next = found[n+1].key
-			}
-			return next, nil
+	for i, p := range found {
+		if !f(p.key, p.value) && i+1 < len(found) {
+			return found[i+1].key, nil
 		}
 	}
 	return next, nil
@@ -181,7 +146,7 @@ func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 
 // Stream implements storage.Streamer.
 func (e *Engine) Stream(from, to []byte, f func(key, value []byte) bool) error {
-	if err := e.beginRead(); err != nil {
+	if err := e.calls.BeginRead(e.failure.Err); err != nil {
 		return err
 	}
 	defer e.calls.End()
@@ -247,7 +212,7 @@ func (e *Engine) submit(batch []core.Write, d core.Durability, done func(error))
 func (e *Engine) waitForSpace(size int) error {
 	var since time.Time
 	for {
-		err := e.failed()
+		err := e.failure.Err()
 		if err != nil || e.buffered == 0 || e.buffered+size <= maxBuffered {
 			if !since.IsZero() {
 				e.stallTime += time.Since(since)
@@ -298,12 +263,8 @@ func (e *Engine) shutDown() error {
 	e.work.Signal()
 	e.mu.Unlock()
 	<-e.flushed
-	err := e.library.Close()
-	if failed := e.failed(); failed != nil {
-		return failed
-	}
-	if err != nil {
+	if err := e.library.Close(); err != nil {
 		return e.Fail(err)
 	}
-	return nil
+	return e.failure.Err()
 }

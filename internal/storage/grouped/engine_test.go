@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -109,11 +108,7 @@ func (s snapshot) Ascend(from []byte, f func(key, value []byte) bool) error {
 func (s snapshot) Close() {}
 
 func newEngine(l *library, onFailure func(error)) *grouped.Engine {
-	return grouped.New(l, grouped.Options{
-		Name:      "dumb",
-		Logger:    slog.New(slog.DiscardHandler),
-		OnFailure: onFailure,
-	})
+	return grouped.New("dumb", l, storage.Options{OnFailure: onFailure}.WithDefaults())
 }
 
 func open(testing.TB) storage.Engine { return newEngine(new(library), nil) }

@@ -51,7 +51,7 @@ func (e *Engine) runFlusher() {
 			return
 		}
 		began := time.Now()
-		if len(g.batches) > 0 && e.failed() == nil {
+		if len(g.batches) > 0 && e.failure.Err() == nil {
 			if err := e.library.Apply(g.batches); err != nil {
 				_ = e.Fail(err) // completeGroup reads the failure
 			}
@@ -84,7 +84,7 @@ func (e *Engine) nextGroup() *group {
 // After a failure the batches stay in the overlay, because committed batches must stay
 // visible.
 func (e *Engine) completeGroup(g *group, took time.Duration) {
-	failure := e.failed()
+	failure := e.failure.Err()
 	e.mu.Lock()
 	e.queue[0] = nil
 	e.queue = e.queue[1:]

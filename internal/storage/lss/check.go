@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"slices"
 	"sort"
 
@@ -98,16 +97,13 @@ func (c *checker) checkFiles(m manifest) error {
 		return fmt.Errorf("lss: %w", err)
 	}
 	slices.Sort(names)
-	listed := map[string]bool{manifestName: true}
-	for _, u := range m {
-		listed[segmentName(u.id)], listed[hintName(u.id)] = true, true
-	}
+	listed := m.files()
 	for _, name := range names {
 		info, err := c.folder.fs.Stat(c.folder.join(name))
 		switch {
 		case err == nil && listed[name]:
 			c.total += info.Size()
-		case !listed[name] && !slices.Contains([]string{".free", ".seg", ".hint", ".tmp"}, path.Ext(name)):
+		case !listed[name] && !isOwnFile(name):
 			c.x.Note(name, "the file does not belong to this engine")
 		}
 	}
@@ -133,8 +129,8 @@ func (c *checker) checkSegment(u manifestEntry) {
 		c.durable[p.segment] = max(c.durable[p.segment], p.off)
 	}
 	durable := max(u.end, c.durable[u.id])
-	if n := len(found); u.end == 0 && n > 0 && found[n-1].unreadable && found[n-1].start < durable {
-		found, _ = parseFrames(b, newSalt(u.salt), durable)
+	if u.end == 0 {
+		found = reparseEnd(found, b, newSalt(u.salt), durable)
 	}
 	s := c.checkFrames(u, found, durable)
 	c.checkHint(u, &s)
@@ -228,8 +224,8 @@ func (c *checker) readHint(u manifestEntry) (*hint, string) {
 		return nil, "" // the segment is not sealed; the next start writes the file again
 	}
 	c.progress(int64(len(b)))
-	h, err := decodeHint(b)
-	if err != nil || h.segment != u.id || h.salt != u.salt || h.end != u.end {
+	h, err := u.decodeHint(b)
+	if err != nil {
 		return nil, "the hint file is damaged"
 	}
 	return &h, ""

@@ -26,17 +26,9 @@ import (
 func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 	driver := lss.Driver()
 	driver.Open = func(dir string, create bool, o storage.Options) (storage.Engine, error) {
-		return lss.Open(lss.Options{
-			Dir:          dir,
-			Create:       create,
-			FS:           o.FS,
-			Logger:       o.Logger,
-			OnFailure:    o.OnFailure,
-			SegmentBytes: smallSegment,
-			Background:   admitAll{},
-			// Scrubs all the time, to provoke races.
-			ScrubInterval: time.Millisecond,
-		})
+		o.Background = admitAll{}
+		o.ScrubInterval = time.Millisecond // scrubs all the time, to provoke races
+		return lss.Open(lss.Options{Options: o, Folder: dir, Create: create, SegmentBytes: smallSegment})
 	}
 	return storage.Open(storage.Options{
 		Engine: lss.Name,

@@ -229,31 +229,11 @@ func (e *Engine) countGarbage(key string, old location) {
 }
 
 // failed returns the engine's failure, or nil if it has not failed.
-func (e *Engine) failed() error {
-	if err := e.disk.Err(); err != nil {
-		return wrapFailure(err)
-	}
-	return nil
-}
-
-func wrapFailure(err error) error { return fmt.Errorf("%w: %w", storage.ErrFailed, err) }
-
-// beginRead registers a read, so that Close waits for it. It fails if the engine is
-// closed or has failed.
-func (e *Engine) beginRead() error {
-	if err := e.calls.Begin(); err != nil {
-		return err
-	}
-	if err := e.failed(); err != nil {
-		e.calls.End()
-		return err
-	}
-	return nil
-}
+func (e *Engine) failed() error { return storage.AsFailure(e.disk.Err()) }
 
 // Get implements core.Store.
 func (e *Engine) Get(key []byte) (value []byte, err error) {
-	if err := e.beginRead(); err != nil {
+	if err := e.calls.BeginRead(e.failed); err != nil {
 		return nil, err
 	}
 	defer e.calls.End()
@@ -349,7 +329,7 @@ func (e *Engine) markDamaged(i indexEntry, cause error) bool {
 // it was moved or replaced since the scan began, Scan returns the current value of its
 // key.
 func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
-	if err := e.beginRead(); err != nil {
+	if err := e.calls.BeginRead(e.failed); err != nil {
 		return nil, err
 	}
 	defer e.calls.End()

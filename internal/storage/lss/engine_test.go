@@ -24,12 +24,8 @@ const smallSegment = 32 << 10
 // options returns the options of an engine with small segments.
 func options(fs vfs.FS, create bool) lss.Options {
 	return lss.Options{
-		Dir:          "data",
-		Create:       create,
-		FS:           fs,
-		Logger:       slog.New(slog.DiscardHandler),
-		SegmentBytes: smallSegment,
-		Background:   admitAll{},
+		Options: storage.Options{FS: fs, Logger: slog.New(slog.DiscardHandler), Background: admitAll{}},
+		Folder:  "data", Create: create, SegmentBytes: smallSegment,
 	}
 }
 
@@ -86,10 +82,8 @@ func openMemory(t testing.TB) storage.Engine {
 
 func openOS(t testing.TB) storage.Engine {
 	return mustOpen(t, lss.Options{
-		Dir:    t.TempDir(),
-		Create: true,
-		FS:     vfs.OS(),
-		Logger: slog.New(slog.DiscardHandler),
+		Options: storage.Options{FS: vfs.OS(), Logger: slog.New(slog.DiscardHandler)},
+		Folder:  t.TempDir(), Create: true,
 	})
 }
 

@@ -2,7 +2,9 @@ package lss
 
 import (
 	"errors"
+	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -234,10 +236,7 @@ func (e *Engine) initSegmentFile(s *segment, reused bool) error {
 }
 
 // fillZeros writes size zeros to f.
-func fillZeros(f interface {
-	WriteAt(b []byte, off int64) (int, error)
-}, size int64,
-) error {
+func fillZeros(f io.WriterAt, size int64) error {
 	zeros := make([]byte, min(size, zeroBytes))
 	for off := int64(0); off < size; off += int64(len(zeros)) {
 		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), size-off)], off); err != nil {
@@ -260,21 +259,15 @@ func (e *Engine) manifest(more *segment) manifest {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	m := make(manifest, 0, len(e.segments.byID)+2)
-	add := func(s *segment) {
+	for _, s := range append(slices.Collect(maps.Values(e.segments.byID)), e.next, more) {
+		if s == nil {
+			continue
+		}
 		u := s.manifestEntry
 		if s.flushed {
 			u.end = s.size
 		}
 		m = append(m, u)
-	}
-	for _, s := range e.segments.byID {
-		add(s)
-	}
-	if e.next != nil {
-		add(e.next)
-	}
-	if more != nil {
-		add(more)
 	}
 	slices.SortFunc(m, func(a, b manifestEntry) int { return int(a.id) - int(b.id) })
 	return m

@@ -214,8 +214,8 @@ func TestMemory(t *testing.T) {
 func TestMemoryOfEngine(t *testing.T) {
 	const n, keyBytes, most = 100_000, 32, 80
 	o := Options{
-		Dir: filepath.Join(t.TempDir(), "lss"), Create: true, FS: vfs.OS(),
-		Logger: slog.New(slog.DiscardHandler), SegmentBytes: 1 << 20, Background: admitAll{},
+		Options: storage.Options{FS: vfs.OS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{}},
+		Folder:  filepath.Join(t.TempDir(), "lss"), Create: true, SegmentBytes: 1 << 20,
 	}
 	before := heapBytes()
 	for _, start := range []string{"written", "opened"} {

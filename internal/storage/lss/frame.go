@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"math/bits"
 )
 
 // kind is the kind of a record: a value, a tombstone or a damage mark.
@@ -164,13 +165,7 @@ func entryBytes(r *record, base uint64) int {
 		1 + uvarintBytes(uint64(r.size)) + 4
 }
 
-func uvarintBytes(x uint64) int {
-	n := 1
-	for ; x >= 0x80; x >>= 7 {
-		n++
-	}
-	return n
-}
+func uvarintBytes(x uint64) int { return (bits.Len64(x|1) + 6) / 7 }
 
 func appendEntry(b []byte, r *record, base uint64) []byte {
 	b = binary.AppendUvarint(b, r.seq-base)

@@ -92,14 +92,7 @@ func byKey(a, b record) int {
 	if c := strings.Compare(a.key, b.key); c != 0 {
 		return c
 	}
-	switch {
-	case a.seq < b.seq:
-		return -1
-	case a.seq > b.seq:
-		return 1
-	default:
-		return 0
-	}
+	return cmp.Compare(a.seq, b.seq)
 }
 
 func (h hint) encode() []byte {
@@ -121,6 +114,15 @@ func (h hint) encode() []byte {
 		b = binary.LittleEndian.AppendUint32(b, r.off)
 	}
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// decodeHint decodes a hint file that must be that of this segment.
+func (u manifestEntry) decodeHint(b []byte) (hint, error) {
+	h, err := decodeHint(b)
+	if err != nil || h.segment != u.id || h.salt != u.salt || h.end != u.end {
+		return hint{}, errHint
+	}
+	return h, nil
 }
 
 // decodeHint decodes a hint file. All keys are substrings of one string.

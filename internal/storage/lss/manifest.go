@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"path"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -105,6 +107,29 @@ func (d folder) join(name string) string { return d.fs.PathJoin(d.path, name) }
 func segmentName(id uint32) string { return fmt.Sprintf("%08x.seg", id) }
 func hintName(id uint32) string    { return fmt.Sprintf("%08x.hint", id) }
 func freeName(id uint32) string    { return fmt.Sprintf("%08x.free", id) }
+
+// isOwnFile reports whether the engine may have created a file other than the manifest.
+func isOwnFile(name string) bool {
+	return slices.Contains([]string{".free", ".seg", ".hint", ".tmp"}, path.Ext(name))
+}
+
+// files returns the names of the files that are in use, as a set.
+func (m manifest) files() map[string]bool {
+	names := map[string]bool{manifestName: true}
+	for _, u := range m {
+		names[segmentName(u.id)], names[hintName(u.id)] = true, true
+	}
+	return names
+}
+
+// readHint reads the hint file of a sealed segment.
+func (d folder) readHint(u manifestEntry) (hint, error) {
+	b, err := d.read(hintName(u.id))
+	if err != nil {
+		return hint{}, err
+	}
+	return u.decodeHint(b)
+}
 
 // replace replaces a file atomically.
 func (d folder) replace(name string, b []byte) error {

@@ -113,12 +113,8 @@ func (e *Engine) recordsOf(s *segment) ([]record, error) {
 // hintOf reads the hint file of a sealed segment. It returns false if the file is
 // damaged.
 func (e *Engine) hintOf(s *segment) (hint, bool) {
-	b, err := e.folder.read(hintName(s.id))
-	if err != nil {
-		return hint{}, false
-	}
-	h, err := decodeHint(b)
-	return h, err == nil && h.segment == s.id && h.salt == s.salt && h.end == s.size
+	h, err := e.folder.readHint(manifestEntry{id: s.id, salt: s.salt, end: s.size})
+	return h, err == nil
 }
 
 // liveRecords returns the records that must be copied, in log order. It reuses the

@@ -2,11 +2,8 @@ package lss
 
 import (
 	"fmt"
-	"log/slog"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
 // Name is the engine's name in the configuration.
@@ -57,43 +54,20 @@ const (
 	mergeGap = 4 << 10
 )
 
-// Options configure an engine. Dir, FS and Logger are required.
+// Options configure an engine. FS is required. Background admits each step of merging and
+// scrubbing; segments without live records are freed without admission.
 type Options struct {
-	Dir       string // the engine's own folder
-	Create    bool   // make a new store; otherwise Dir must have one
-	FS        vfs.FS
-	Logger    *slog.Logger
-	OnFailure func(error)
-	// OnDamage and ScrubInterval are described in storage.Options.
-	OnDamage      func(key []byte)
-	ScrubInterval time.Duration
-	// Buckets are the bounds of the histogram of sync durations.
-	Buckets []time.Duration
+	storage.Options
+	Folder string // the engine's own folder
+	Create bool   // make a new store; otherwise Folder must have one
 	// SegmentBytes is the size at which a segment is full. 0 means DefaultSegmentBytes.
 	SegmentBytes int
-	// Background admits each step of merging and scrubbing. nil means
-	// storage.DefaultBackgroundBytes a second. Segments without live records are freed
-	// without admission.
-	Background storage.Background
 }
 
 const (
 	minSegmentBytes = 4 << 10
 	maxSegmentBytes = 1 << 30
 )
-
-func (o Options) withDefaults() Options {
-	if o.SegmentBytes == 0 {
-		o.SegmentBytes = DefaultSegmentBytes
-	}
-	if o.Background == nil {
-		o.Background = storage.AtRate(storage.DefaultBackgroundBytes)
-	}
-	if o.OnDamage == nil {
-		o.OnDamage = func([]byte) {}
-	}
-	return o
-}
 
 func (o Options) validate() error {
 	if o.SegmentBytes < minSegmentBytes || o.SegmentBytes > maxSegmentBytes {
@@ -113,17 +87,7 @@ func Driver() storage.Driver {
 		},
 		Need: diskNeed,
 		Open: func(dir string, create bool, o storage.Options) (storage.Engine, error) {
-			return Open(Options{
-				Dir:           dir,
-				Create:        create,
-				FS:            o.FS,
-				Logger:        o.Logger,
-				OnFailure:     o.OnFailure,
-				OnDamage:      o.OnDamage,
-				ScrubInterval: o.ScrubInterval,
-				Buckets:       o.Buckets,
-				Background:    o.Background,
-			})
+			return Open(Options{Options: o, Folder: dir, Create: create})
 		},
 	}
 }

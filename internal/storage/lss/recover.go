@@ -1,6 +1,7 @@
 package lss
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,23 +18,20 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
-// Open opens the store in o.Dir, or creates it.
+// Open opens the store in o.Folder, or creates it.
 func Open(o Options) (*Engine, error) {
-	o = o.withDefaults()
+	o.Options, o.SegmentBytes = o.WithDefaults(), cmp.Or(o.SegmentBytes, DefaultSegmentBytes)
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("lss: %w", err)
 	}
 	e := &Engine{o: o, index: newIndex(), flushed: make(chan struct{})}
 	e.disk = vfs.NewFailStop(o.FS, e.onFailure, o.Buckets...)
-	e.folder = folder{fs: e.disk, path: o.Dir}
+	e.folder = folder{fs: e.disk, path: o.Folder}
 	e.work.L, e.spaceFreed.L = &e.mu, &e.mu
 	e.files.worker, e.merger.worker = newWorker(), newWorker()
 	if err := e.start(); err != nil {
 		e.release()
-		if first := e.failed(); first != nil {
-			err = first // later errors are consequences of the first one
-		}
-		return nil, fmt.Errorf("lss: %w", err)
+		return nil, fmt.Errorf("lss: %w", cmp.Or(e.failed(), err)) // later errors are consequences of the first one
 	}
 	go e.runFlusher()
 	go e.files.run(e.manageFiles)
@@ -46,10 +44,7 @@ func Open(o Options) (*Engine, error) {
 
 // onFailure is called once, when the first write or sync fails.
 func (e *Engine) onFailure(err error) {
-	e.o.Logger.Error("storage engine has failed; it writes nothing more to the disk", "error", err)
-	if e.o.OnFailure != nil {
-		e.o.OnFailure(wrapFailure(err))
-	}
+	e.o.ReportFailure(err)
 	// Wake the commits that wait for space, so that they fail. This needs a goroutine,
 	// because the caller may hold mu.
 	go func() {
@@ -62,13 +57,11 @@ func (e *Engine) onFailure(err error) {
 // start creates an empty store or loads the existing one, and creates the active
 // segment.
 func (e *Engine) start() error {
-	var err error
+	begin := e.load
 	if e.o.Create {
-		err = e.create()
-	} else {
-		err = e.load()
+		begin = e.create
 	}
-	if err != nil {
+	if err := begin(); err != nil {
 		return err
 	}
 	id := e.nextID
@@ -96,14 +89,14 @@ func (e *Engine) release() {
 // create creates an empty store.
 func (e *Engine) create() error {
 	if _, err := e.folder.fs.Stat(e.folder.join(manifestName)); err == nil {
-		return fmt.Errorf("%s already has a store", e.o.Dir)
+		return fmt.Errorf("%s already has a store", e.o.Folder)
 	}
-	if err := e.folder.fs.MkdirAll(e.o.Dir, 0o700); err != nil {
+	if err := e.folder.fs.MkdirAll(e.o.Folder, 0o700); err != nil {
 		return err
 	}
 	e.nextID = 1
 	e.setSegments(map[uint32]*segment{})
-	return vfs.SyncDir(e.folder.fs, e.folder.fs.PathDir(e.o.Dir))
+	return vfs.SyncDir(e.folder.fs, e.folder.fs.PathDir(e.o.Folder))
 }
 
 // load reads the manifest and the segments, and builds the index.
@@ -136,24 +129,21 @@ func (e *Engine) load() error {
 // removeUnknownFiles removes files that a crash has left and that the manifest does not
 // list. It keeps free segment files for reuse.
 func (e *Engine) removeUnknownFiles(m manifest) error {
-	names, err := e.folder.fs.List(e.o.Dir)
+	names, err := e.folder.fs.List(e.o.Folder)
 	if err != nil {
 		return err
 	}
-	known := map[string]bool{manifestName: true}
-	for _, u := range m {
-		known[segmentName(u.id)], known[hintName(u.id)] = true, true
-		e.nextID = u.id
+	known := m.files()
+	if e.nextID = 1; len(m) > 0 {
+		e.nextID = m[len(m)-1].id + 1
 	}
-	e.nextID++
 	slices.Sort(names)
 	for _, name := range names {
 		switch {
 		case known[name]:
 		case strings.HasSuffix(name, ".free") && len(e.files.free) < maxFree:
 			e.files.free = append(e.files.free, name)
-		case strings.HasSuffix(name, ".free"), strings.HasSuffix(name, ".seg"),
-			strings.HasSuffix(name, ".hint"), strings.HasSuffix(name, ".tmp"):
+		case isOwnFile(name):
 			e.remove(name)
 		}
 	}
@@ -255,17 +245,11 @@ func (e *Engine) openSegment(name string, sealed bool) (vfs.File, error) {
 // loadHint reads the hint file of a sealed segment. It returns false if the file is
 // missing or damaged.
 func (e *Engine) loadHint(u manifestEntry) (hint, bool) {
-	b, err := e.folder.read(hintName(u.id))
-	if err == nil {
-		var h hint
-		if h, err = decodeHint(b); err == nil && h.segment == u.id && h.salt == u.salt && h.end == u.end {
-			return h, true
-		}
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
+	h, err := e.folder.readHint(u)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		e.o.Logger.Error("hint file is damaged; reading the whole segment", "segment", segmentName(u.id), "error", err)
 	}
-	return hint{}, false
+	return h, err == nil
 }
 
 // recoverSegments finds out up to where each segment was durable, and recovers those
@@ -306,10 +290,8 @@ func (e *Engine) recoverSegments(all []*loadedSegment) error {
 // everything again that is not known to be durable.
 func (e *Engine) recoverSegment(l *loadedSegment, durable uint32) error {
 	s := l.segment
-	if n := len(l.spans); n > 0 && l.spans[n-1].unreadable && l.spans[n-1].start < durable && l.bytes != nil {
-		// The headers of the last frames are damaged. Another segment says where these
-		// frames end, so parse them backward from there.
-		l.spans, _ = parseFrames(l.bytes, s.seed, durable)
+	if l.bytes != nil {
+		l.spans = reparseEnd(l.spans, l.bytes, s.seed, durable)
 	}
 	c, err := recoverRecords(l.spans, durable)
 	if err != nil {

@@ -72,6 +72,16 @@ func parseFrames(b []byte, s salt, end uint32) (found []span, durable []position
 	return found, durable
 }
 
+// reparseEnd returns the spans of a segment that is not sealed. If the headers of its last
+// frames are damaged, and another segment says where these frames end, it parses them backward
+// from there.
+func reparseEnd(found []span, b []byte, s salt, durable uint32) []span {
+	if n := len(found); n > 0 && found[n-1].unreadable && found[n-1].start < durable {
+		found, _ = parseFrames(b, s, durable)
+	}
+	return found
+}
+
 // frameAt returns the header of the frame at offset off. It returns false if there is
 // none, or if the frame does not end within b.
 func frameAt(b []byte, s salt, off uint32) (header, bool) {

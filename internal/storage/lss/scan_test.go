@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -12,8 +13,8 @@ import (
 // continues only after the segment of that value was written, merged and removed.
 func TestScanOutlivesSegment(t *testing.T) {
 	e, err := Open(Options{
-		Dir: "data", Create: true, FS: vfs.NewDisk().FS(),
-		Logger: slog.New(slog.DiscardHandler), SegmentBytes: 32 << 10, Background: admitAll{},
+		Options: storage.Options{FS: vfs.NewDisk().FS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{}},
+		Folder:  "data", Create: true, SegmentBytes: 32 << 10,
 	})
 	if err != nil {
 		t.Fatal(err)

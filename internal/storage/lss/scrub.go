@@ -209,12 +209,16 @@ func (e *Engine) finishScrubSegment(s *segment) {
 	}
 }
 
+func (e *Engine) countScrubDamage() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.scrubStats.Found++
+}
+
 // reportScrubDamage counts and logs damage that lost no current value.
 func (e *Engine) reportScrubDamage(s *segment, what string, off uint32, cause error) {
 	e.scrubber.damaged = true
-	e.mu.Lock()
-	e.scrubStats.Found++
-	e.mu.Unlock()
+	e.countScrubDamage()
 	e.o.Logger.Error("scrubbing found damage; no value is lost, and the segment will be rewritten",
 		"segment", segmentName(s.id), "offset", off, "what", what, "error", cause)
 }
@@ -250,9 +254,7 @@ func (e *Engine) scrubManifest() {
 			return
 		}
 	}
-	e.mu.Lock()
-	e.scrubStats.Found++
-	e.mu.Unlock()
+	e.countScrubDamage()
 	e.o.Logger.Error("scrubbing found a damaged manifest; rewriting it", "error", err)
 	e.writeManifest(nil)
 }
@@ -300,9 +302,7 @@ func (e *Engine) scrubValue(p *scrubReader, r *record) {
 	at := locationOf(*r, p.segment.id)
 	if err = cmp.Or(err, errChecksum); e.isCurrent(r.key, at) {
 		e.scrubber.damaged = true
-		e.mu.Lock()
-		e.scrubStats.Found++
-		e.mu.Unlock()
+		e.countScrubDamage()
 		e.markDamaged(indexEntry{key: r.key, location: at}, err)
 		return
 	}

@@ -1,6 +1,7 @@
 package lss
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"maps"
@@ -49,10 +50,7 @@ func (s *segment) read(i location) ([]byte, error) {
 	b := make([]byte, i.size)
 	if i.size > 0 {
 		if n, err := s.file.ReadAt(b, int64(i.off)); n < len(b) {
-			if err == nil {
-				err = io.ErrUnexpectedEOF
-			}
-			return nil, err
+			return nil, cmp.Or(err, io.ErrUnexpectedEOF)
 		}
 	}
 	if s.seed.sum(i.off, b) != i.sum {

@@ -61,17 +61,13 @@ type Engine struct {
 
 var _ storage.Engine = (*Engine)(nil)
 
-// New returns an empty engine.
-func New() *Engine {
-	return &Engine{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
-}
+// New returns an empty engine without a limit.
+func New() *Engine { return NewLimited(0) }
 
 // NewLimited returns an empty engine with a memory limit in bytes. Keys, values and the
-// tree count.
+// tree count. 0 means no limit.
 func NewLimited(bytes int64) *Engine {
-	e := New()
-	e.limit = bytes
-	return e
+	return &Engine{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), limit: bytes}
 }
 
 // Get implements core.Store.
@@ -97,11 +93,8 @@ func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 	defer e.calls.End()
 	if found, next, ok := e.scanShort(from, to, limit); ok {
 		for i, it := range found {
-			if !f(it.key, it.value) {
-				if i+1 < len(found) {
-					next = found[i+1].key
-				}
-				break
+			if !f(it.key, it.value) && i+1 < len(found) {
+				return found[i+1].key, nil
 			}
 		}
 		return next, nil

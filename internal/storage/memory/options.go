@@ -10,9 +10,6 @@ func Driver() storage.Driver {
 	return storage.Driver{
 		Name: Name,
 		Open: func(_ string, _ bool, o storage.Options) (storage.Engine, error) {
-			if o.MemoryBytes == 0 {
-				return New(), nil
-			}
 			return NewLimited(o.MemoryBytes), nil
 		},
 	}

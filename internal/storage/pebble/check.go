@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,7 +65,7 @@ type checker struct {
 // pebbleOptions returns the options for a read-only store.
 func (c *checker) pebbleOptions() *pebble.Options {
 	c.disk = vfs.NewFailStop(c.fs, nil)
-	o := Options{Dir: c.dir, FS: c.fs, Logger: slog.New(slog.DiscardHandler)}
+	o := Options{Options: storage.Options{}.WithDefaults()}
 	library := o.pebbleOptions(c.disk, pebble.NewCache(checkCacheBytes), new(stallCounter), new(atomic.Bool))
 	library.FS = c.fs
 	library.ReadOnly = true

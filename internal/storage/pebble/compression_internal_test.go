@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -51,7 +52,8 @@ func benchCompression(b *testing.B, p *sstable.CompressionProfile, value func(n 
 	var put, get, disk float64
 	for range b.N {
 		e, err := Open(Options{
-			Dir: b.TempDir(), Create: true, FS: vfs.OS(), CacheBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler), Compression: p,
+			Options: storage.Options{FS: vfs.OS(), CacheBytes: 8 << 20, Logger: slog.New(slog.DiscardHandler)},
+			Folder:  b.TempDir(), Create: true, Compression: p,
 		})
 		if err != nil {
 			b.Fatal(err)

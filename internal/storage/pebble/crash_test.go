@@ -18,15 +18,7 @@ import (
 func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 	driver := pebble.Driver()
 	driver.Open = func(dir string, create bool, o storage.Options) (storage.Engine, error) {
-		return pebble.Open(pebble.Options{
-			Dir:           dir,
-			Create:        create,
-			FS:            o.FS,
-			CacheBytes:    o.CacheBytes,
-			Logger:        o.Logger,
-			OnFailure:     o.OnFailure,
-			MemTableBytes: smallMemTable,
-		})
+		return pebble.Open(pebble.Options{Options: o, Folder: dir, Create: create, MemTableBytes: smallMemTable})
 	}
 	return storage.Open(storage.Options{
 		Engine:     pebble.Name,

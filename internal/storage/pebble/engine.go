@@ -2,6 +2,7 @@ package pebble
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -29,18 +30,8 @@ var _ storage.Engine = (*Engine)(nil)
 
 // Open opens the engine in its folder.
 func Open(o Options) (*Engine, error) {
-	if o.Background == nil {
-		o.Background = storage.AtRate(storage.DefaultBackgroundBytes)
-	}
-	if o.MinGarbage == 0 {
-		o.MinGarbage = minGarbage
-	}
-	disk := vfs.NewFailStop(o.FS, func(err error) {
-		o.Logger.Error("storage engine has failed; it writes nothing more to the disk", "error", err)
-		if o.OnFailure != nil {
-			o.OnFailure(wrapFailure(err))
-		}
-	}, o.Buckets...)
+	o.Options = o.WithDefaults()
+	disk := vfs.NewFailStop(o.FS, o.ReportFailure, o.Buckets...)
 	// Both calls of open share one cache. Pebble also reserves the memory of memtables in it.
 	cache := pebble.NewCache(o.CacheBytes)
 	defer cache.Unref() // the open store keeps a reference
@@ -55,7 +46,7 @@ func Open(o Options) (*Engine, error) {
 	}
 	e := &Engine{db: db, disk: disk, stalls: stalls}
 	e.completer = newCompleter(e.failed)
-	e.reclaimer = newReclaimer(db, o.Background, o.MinGarbage, reclaims)
+	e.reclaimer = newReclaimer(db, o.Background, cmp.Or(o.MinGarbage, minGarbage), reclaims)
 	e.close = sync.OnceValue(e.shutDown)
 	return e, nil
 }
@@ -80,7 +71,7 @@ func create(o Options, disk *vfs.FailStop, cache *pebble.Cache) error {
 
 // open opens the store, or creates it if o.Create is set.
 func open(o Options, disk *vfs.FailStop, cache *pebble.Cache, stalls *stallCounter, reclaims *atomic.Bool) (*pebble.DB, error) {
-	db, err := pebble.Open(o.Dir, o.pebbleOptions(disk, cache, stalls, reclaims))
+	db, err := pebble.Open(o.Folder, o.pebbleOptions(disk, cache, stalls, reclaims))
 	if err := diskError(disk, err); err != nil {
 		if db != nil {
 			_ = db.Close() // the disk has failed, so nothing is written
@@ -93,16 +84,11 @@ func open(o Options, disk *vfs.FailStop, cache *pebble.Cache, stalls *stallCount
 // diskError returns the failure of the disk, or err if there is none. Pebble does not
 // know about the failure, so its own result is meaningless after one.
 func diskError(disk *vfs.FailStop, err error) error {
-	if failed := disk.Err(); failed != nil {
-		return wrapFailure(failed)
-	}
-	return err
+	return cmp.Or(storage.AsFailure(disk.Err()), err)
 }
 
-func wrapFailure(err error) error { return fmt.Errorf("%w: %w", storage.ErrFailed, err) }
-
 // failed returns the engine's failure, or nil if it has not failed.
-func (e *Engine) failed() error { return diskError(e.disk, nil) }
+func (e *Engine) failed() error { return storage.AsFailure(e.disk.Err()) }
 
 // stopEngine stops the engine because pebble returned an error. It returns the engine's
 // failure.
@@ -111,22 +97,9 @@ func (e *Engine) stopEngine(err error) error {
 	return e.failed()
 }
 
-// beginRead registers a read, so that Close waits for it. It fails if the engine is
-// closed or has failed.
-func (e *Engine) beginRead() error {
-	if err := e.calls.Begin(); err != nil {
-		return err
-	}
-	if err := e.failed(); err != nil {
-		e.calls.End()
-		return err
-	}
-	return nil
-}
-
 // Get implements core.Store.
 func (e *Engine) Get(key []byte) ([]byte, error) {
-	if err := e.beginRead(); err != nil {
+	if err := e.calls.BeginRead(e.failed); err != nil {
 		return nil, err
 	}
 	defer e.calls.End()
@@ -149,7 +122,7 @@ func clone(b []byte) []byte { return append(make([]byte, 0, len(b)), b...) }
 
 // Scan implements core.Store.
 func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
-	if err := e.beginRead(); err != nil {
+	if err := e.calls.BeginRead(e.failed); err != nil {
 		return nil, err
 	}
 	defer e.calls.End()
@@ -165,10 +138,7 @@ func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 		return nil, e.stopEngine(err)
 	}
 	next, err = scanIter(iter, limit, f)
-	if closeErr := iter.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
+	if err = cmp.Or(err, iter.Close()); err != nil {
 		return nil, e.stopEngine(err)
 	}
 	return next, nil

@@ -22,12 +22,8 @@ const smallMemTable = 32 << 10
 // options returns the options of an engine with small memtables.
 func options(fs vfs.FS, create bool) pebble.Options {
 	return pebble.Options{
-		Dir:           "data",
-		Create:        create,
-		FS:            fs,
-		CacheBytes:    1 << 20,
-		Logger:        slog.New(slog.DiscardHandler),
-		MemTableBytes: smallMemTable,
+		Options: storage.Options{FS: fs, CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)},
+		Folder:  "data", Create: create, MemTableBytes: smallMemTable,
 	}
 }
 
@@ -53,11 +49,8 @@ func openMemory(t testing.TB) storage.Engine {
 
 func openOS(t testing.TB) storage.Engine {
 	return mustOpen(t, pebble.Options{
-		Dir:        t.TempDir(),
-		Create:     true,
-		FS:         vfs.OS(),
-		CacheBytes: storage.DefaultCacheBytes,
-		Logger:     slog.New(slog.DiscardHandler),
+		Options: storage.Options{FS: vfs.OS(), CacheBytes: storage.DefaultCacheBytes, Logger: slog.New(slog.DiscardHandler)},
+		Folder:  t.TempDir(), Create: true,
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -17,8 +18,8 @@ import (
 // last, which has none.
 func TestFiltersOfLevels(t *testing.T) {
 	e, err := Open(Options{
-		Dir: "data", Create: true, FS: vfs.NewDisk().FS(), CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
-		MemTableBytes: 4 << 20,
+		Options: storage.Options{FS: vfs.NewDisk().FS(), CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)},
+		Folder:  "data", Create: true, MemTableBytes: 4 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package pebble
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -22,19 +21,11 @@ type markerFS struct{ vfs.FS }
 // Create implements vfs.FS.
 func (m markerFS) Create(name string, c vfs.Category) (vfs.File, error) {
 	if strings.HasPrefix(m.PathBase(name), markerPrefix) {
-		if err := m.syncDir(m.PathDir(name)); err != nil {
+		if err := vfs.SyncDir(m.FS, m.PathDir(name)); err != nil {
 			return nil, err
 		}
 	}
 	return m.FS.Create(name, c)
-}
-
-func (m markerFS) syncDir(path string) error {
-	d, err := m.OpenDir(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // Unwrap returns the underlying file system.

@@ -1,11 +1,11 @@
 package pebble
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"runtime"
 	"sync/atomic"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -70,23 +70,13 @@ const (
 	openFiles = 512
 )
 
-// Options configure an engine. The fields up to Logger are required.
+// Options configure an engine. FS is required.
 type Options struct {
-	Dir        string // the engine's own folder
-	Create     bool   // make a new store; otherwise Dir must have one
-	FS         vfs.FS
-	CacheBytes int64
-	Logger     *slog.Logger
-	OnFailure  func(error)
-	// Buckets are the bounds of the histogram of sync durations.
-	Buckets []time.Duration
-	// Throttled reports whether background work should use less of the machine. nil
-	// means never. It must not block, and must not use the engine.
-	Throttled func() bool
-	// Background admits the compactions that give back the space of replaced data. nil means
-	// storage.DefaultBackgroundBytes a second.
-	Background storage.Background
-	// MinGarbage is the replaced data at which they begin, for tests. 0 means the default.
+	storage.Options
+	Folder string // the engine's own folder
+	Create bool   // make a new store; otherwise Folder must have one
+	// MinGarbage is the replaced data at which the reclaimer begins, for tests. 0 means the
+	// default.
 	MinGarbage int64
 	// MemTableBytes is the size of a memtable, for tests that need early flushes. 0
 	// means the default.
@@ -104,26 +94,13 @@ func Driver() storage.Driver {
 		Check:    Check,
 		Need:     diskNeed,
 		Open: func(dir string, create bool, o storage.Options) (storage.Engine, error) {
-			return Open(Options{
-				Dir:        dir,
-				Create:     create,
-				FS:         o.FS,
-				CacheBytes: o.CacheBytes,
-				Logger:     o.Logger,
-				OnFailure:  o.OnFailure,
-				Buckets:    o.Buckets,
-				Throttled:  o.Throttled,
-				Background: o.Background,
-			})
+			return Open(Options{Options: o, Folder: dir, Create: create})
 		},
 	}
 }
 
 // pebbleOptions returns the options of the pebble library.
 func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *stallCounter, reclaims *atomic.Bool) *pebble.Options {
-	if o.MemTableBytes == 0 {
-		o.MemTableBytes = memTableBytes
-	}
 	if o.Compression == nil {
 		// This profile uses zstd at its lowest level, or a cheaper algorithm if that saves
 		// almost as much (docs/decisions.md, "Storage"). Blocks that would shrink by less
@@ -136,7 +113,7 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 		ErrorIfExists:               o.Create,
 		ErrorIfNotExists:            !o.Create,
 		FormatMajorVersion:          format,
-		MemTableSize:                o.MemTableBytes,
+		MemTableSize:                cmp.Or(o.MemTableBytes, memTableBytes),
 		MemTableStopWritesThreshold: maxMemTables,
 		L0CompactionThreshold:       l0CompactionTables,
 		L0StopWritesThreshold:       l0StopTables,
@@ -187,11 +164,11 @@ type pebbleLogger struct {
 }
 
 func (l pebbleLogger) Infof(format string, args ...any) {
-	l.log.Debug("pebble", "message", lazyMessage{format, args})
+	storage.Logf(l.log, slog.LevelDebug, Name, format, args...)
 }
 
 func (l pebbleLogger) Errorf(format string, args ...any) {
-	l.log.Error("pebble", "message", lazyMessage{format, args})
+	storage.Logf(l.log, slog.LevelError, Name, format, args...)
 }
 
 // Fatalf implements pebble.Logger. Pebble expects that it ends the process. Instead, it
@@ -199,15 +176,6 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 func (l pebbleLogger) Fatalf(format string, args ...any) {
 	l.disk.Fail(fmt.Errorf(format, args...))
 }
-
-// lazyMessage is a message that is formatted only if it is logged.
-type lazyMessage struct {
-	format string
-	args   []any
-}
-
-// LogValue implements slog.LogValuer.
-func (m lazyMessage) LogValue() slog.Value { return slog.StringValue(fmt.Sprintf(m.format, m.args...)) }
 
 // copyRoom estimates the largest size of the store while keys are written in order: the
 // tables, which are not compacted twice in this case, and the logs, which are kept for

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -37,7 +38,7 @@ func TestLogger(t *testing.T) {
 // slow.
 func TestThrottledCompactions(t *testing.T) {
 	throttled := true
-	o := Options{Throttled: func() bool { return throttled }}
+	o := Options{Options: storage.Options{Throttled: func() bool { return throttled }}}
 	if lower, upper := o.compactions(); lower != 1 || upper != 1 {
 		t.Errorf("%d to %d compactions while requests are slow; want 1", lower, upper)
 	}

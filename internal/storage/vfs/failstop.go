@@ -31,19 +31,9 @@ type FailStop struct {
 	onFail func(error)
 	err    atomic.Pointer[error]
 	syncs  atomic.Uint64
-	times  syncTimes
-}
 
-// syncTimes has the histogram of sync durations.
-type syncTimes struct {
-	mu        sync.Mutex // guards histogram
-	histogram histogram.Histogram
-}
-
-func (t *syncTimes) observe(d time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.histogram.Observe(d)
+	mu    sync.Mutex          // guards times
+	times histogram.Histogram // of sync durations
 }
 
 // NewFailStop returns a FailStop that uses base. onFail, if not nil, is called once, by
@@ -51,7 +41,7 @@ func (t *syncTimes) observe(d time.Duration) {
 // file system. buckets are the bounds of the histogram of sync durations. Without them,
 // durations are not counted.
 func NewFailStop(base FS, onFail func(error), buckets ...time.Duration) *FailStop {
-	return &FailStop{FS: base, onFail: onFail, times: syncTimes{histogram: histogram.New(buckets)}}
+	return &FailStop{FS: base, onFail: onFail, times: histogram.New(buckets)}
 }
 
 // Err returns the first failure, or nil if there was none.
@@ -75,9 +65,9 @@ func (s *FailStop) Syncs() uint64 { return s.syncs.Load() }
 
 // SyncTimes returns the histogram of sync durations.
 func (s *FailStop) SyncTimes() histogram.Histogram {
-	s.times.mu.Lock()
-	defer s.times.mu.Unlock()
-	return s.times.histogram
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.times
 }
 
 // sync calls sync and measures its duration.
@@ -86,7 +76,10 @@ func (s *FailStop) sync(name string, sync func() error) {
 		s.syncs.Add(1)
 		began := time.Now()
 		err := sync()
-		s.times.observe(time.Since(began))
+		took := time.Since(began)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.times.Observe(took)
 		return err
 	})
 }

@@ -62,92 +62,63 @@ func Watch(fs FS, hook func(Op) error) FS {
 
 // SplitWrites returns a file system that splits each write of more than one byte into
 // two. So a test can crash or fail between them, which results in a torn write.
-func SplitWrites(fs FS) FS { return splitFS{fs} }
+func SplitWrites(fs FS) FS { return wrapFS{fs, func(f File) File { return splitFile{f} }} }
 
-type splitFS struct{ vfs.FS }
-
-func (s splitFS) Create(name string, c Category) (File, error) {
-	return split(s.FS.Create(name, c))
+// wrapFS wraps each directory, and each file that is opened for writing.
+type wrapFS struct {
+	vfs.FS
+	wrap func(File) File
 }
 
-func (s splitFS) OpenReadWrite(name string, c Category, opts ...vfs.OpenOption) (File, error) {
-	return split(s.FS.OpenReadWrite(name, c, opts...))
-}
-
-func (s splitFS) ReuseForWrite(oldname, newname string, c Category) (File, error) {
-	return split(s.FS.ReuseForWrite(oldname, newname, c))
-}
-
-// Unwrap returns the underlying file system.
-func (s splitFS) Unwrap() FS { return s.FS }
-
-func split(f File, err error) (File, error) {
+func (w wrapFS) file(f File, err error) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return splitFile{f}, nil
+	return w.wrap(f), nil
 }
+
+func (w wrapFS) Create(name string, c Category) (File, error) { return w.file(w.FS.Create(name, c)) }
+
+func (w wrapFS) OpenReadWrite(name string, c Category, opts ...vfs.OpenOption) (File, error) {
+	return w.file(w.FS.OpenReadWrite(name, c, opts...))
+}
+
+func (w wrapFS) ReuseForWrite(oldname, newname string, c Category) (File, error) {
+	return w.file(w.FS.ReuseForWrite(oldname, newname, c))
+}
+
+func (w wrapFS) OpenDir(name string) (File, error) { return w.file(w.FS.OpenDir(name)) }
+
+// Unwrap returns the underlying file system.
+func (w wrapFS) Unwrap() FS { return w.FS }
 
 type splitFile struct{ vfs.File }
 
 func (f splitFile) Write(p []byte) (int, error) {
-	half := len(p) / 2
-	if half == 0 {
-		return f.File.Write(p)
-	}
-	n, err := f.File.Write(p[:half])
-	if err != nil {
-		return n, err
-	}
-	m, err := f.File.Write(p[half:])
-	return n + m, err
+	return writeHalves(p, func(half []byte, _ int) (int, error) { return f.File.Write(half) })
 }
 
 func (f splitFile) WriteAt(p []byte, off int64) (int, error) {
+	return writeHalves(p, func(half []byte, at int) (int, error) { return f.File.WriteAt(half, off+int64(at)) })
+}
+
+// writeHalves calls write with each half of p and its offset in p.
+func writeHalves(p []byte, write func(half []byte, at int) (int, error)) (n int, err error) {
 	half := len(p) / 2
-	if half == 0 {
-		return f.File.WriteAt(p, off)
+	if half > 0 {
+		if n, err = write(p[:half], 0); err != nil {
+			return n, err
+		}
 	}
-	n, err := f.File.WriteAt(p[:half], off)
-	if err != nil {
-		return n, err
-	}
-	m, err := f.File.WriteAt(p[half:], off+int64(n))
+	m, err := write(p[half:], n)
 	return n + m, err
 }
 
 // LieAboutSyncs returns a file system whose syncs do nothing and report success while
 // lies returns true. Disks with a volatile write cache behave like this.
-func LieAboutSyncs(fs FS, lies func() bool) FS { return lieFS{fs, lies} }
-
-type lieFS struct {
-	vfs.FS
-	lies func() bool
+func LieAboutSyncs(fs FS, lies func() bool) FS {
+	return wrapFS{fs, func(f File) File { return lieFile{f, lies} }}
 }
-
-func (l lieFS) file(f File, err error) (File, error) {
-	if err != nil {
-		return nil, err
-	}
-	return lieFile{f, l.lies}, nil
-}
-
-func (l lieFS) Create(name string, c Category) (File, error) {
-	return l.file(l.FS.Create(name, c))
-}
-
-func (l lieFS) OpenReadWrite(name string, c Category, opts ...vfs.OpenOption) (File, error) {
-	return l.file(l.FS.OpenReadWrite(name, c, opts...))
-}
-
-func (l lieFS) ReuseForWrite(oldname, newname string, c Category) (File, error) {
-	return l.file(l.FS.ReuseForWrite(oldname, newname, c))
-}
-
-func (l lieFS) OpenDir(name string) (File, error) { return l.file(l.FS.OpenDir(name)) }
-
-// Unwrap returns the underlying file system.
-func (l lieFS) Unwrap() FS { return l.FS }
 
 type lieFile struct {
 	vfs.File

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -124,18 +125,14 @@ type actPages struct{ limit core.Limit }
 func (a actPages) do(r *metaRun) error {
 	var found []pair
 	for from, more := []byte(nil), true; more; {
-		before := len(found)
-		next, err := r.engine.Scan(from, nil, a.limit, func(k, v []byte) bool {
-			found = append(found, pair{string(k), string(v)})
-			return true
-		})
+		page, next, err := read(r.engine, from, nil, a.limit)
 		if err != nil {
 			return err
 		}
-		if more = next != nil; more && len(found) == before {
+		if more = next != nil; more && len(page) == 0 {
 			return fmt.Errorf("a page from %q is empty, but next is %q", from, next)
 		}
-		from = next
+		found, from = append(found, page...), next
 	}
 	return equal(found, r.model.pairs(nil, nil))
 }
@@ -157,10 +154,10 @@ func (a actRace) do(r *metaRun) error {
 	if err := before.do(r); err != nil {
 		return err
 	}
+	batches := make([][]core.Write, len(a.batches))
 	for i, b := range a.batches {
-		batch := append([]core.Write{}, b.batch...)
-		batch = append(batch, set(raceKey, fmt.Sprint(i+1)))
-		r.model = r.model.apply(batch)
+		batches[i] = append(slices.Clone(b.batch), set(raceKey, fmt.Sprint(i+1)))
+		r.model = r.model.apply(batches[i])
 		r.current.models = append(r.current.models, r.model)
 	}
 	var started, returned atomic.Int64
@@ -173,7 +170,7 @@ func (a actRace) do(r *metaRun) error {
 	}
 	for i, b := range a.batches {
 		started.Add(1)
-		r.commitOnly(append(append([]core.Write{}, b.batch...), set(raceKey, fmt.Sprint(i+1))), b.durability, first+i+1)
+		r.commitOnly(batches[i], b.durability, first+i+1)
 		returned.Add(1)
 	}
 	close(ended)
@@ -185,17 +182,13 @@ func (a actRace) do(r *metaRun) error {
 func (r *metaRun) read(states []model, started, returned *atomic.Int64, ended <-chan struct{}) error {
 	for {
 		least := returned.Load()
-		found, err := r.scanAll()
+		found, err := readAll(r.engine)
 		most := started.Load()
 		if err != nil {
 			return err
 		}
-		n := int64(-1)
-		for _, p := range found {
-			if p.key == raceKey {
-				_, err = fmt.Sscan(p.value, &n)
-			}
-		}
+		var n int64
+		_, err = fmt.Sscan(modelOf(found)[raceKey], &n)
 		if err != nil || n < least || n > most {
 			return fmt.Errorf("a reader sees batch %d (%w); %d commits had returned before, and %d had begun", n, err, least, most)
 		}

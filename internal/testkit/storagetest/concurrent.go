@@ -46,14 +46,21 @@ func testCompletionOrder(t *testing.T, e storage.Engine) {
 	wg.Wait()
 }
 
-// testCompletionOnce checks that each commit completes once, also if the engine is
-// closed.
+// testCompletionOnce checks that each commit has completed once when Close returns, and that
+// a later one completes once too.
 func testCompletionOnce(t *testing.T, e storage.Engine) {
-	const commits = 100
+	const mixed, commits = 100, 600 // the first ones have all durabilities, and some are empty
 	var times [commits]atomic.Int64
 	for i := range commits {
-		batch := []core.Write{set(fmt.Sprint(i), "v")}
-		e.Commit(batch[:i%3%2], core.Durability(i%2), func(error) { times[i].Add(1) })
+		batch, d := []core.Write{set(fmt.Sprint(i), "v")}, core.Sync
+		if i < mixed {
+			batch, d = batch[:i%3%2], core.Durability(i%2)
+		}
+		e.Commit(batch, d, func(err error) {
+			if times[i].Add(1); err != nil {
+				t.Errorf("completion: %v", err)
+			}
+		})
 	}
 	mustClose(t, e)
 	for i := range commits {
@@ -71,12 +78,10 @@ func testCompletionOnce(t *testing.T, e storage.Engine) {
 func testEmptyBatch(t *testing.T, e storage.Engine) {
 	put(t, e, set("a", "1"))
 	put(t, e)
-	if err := commit(e, core.NoSync); err != nil {
+	if err := storage.Commit(e, core.NoSync); err != nil {
 		t.Error(err)
 	}
-	if err := equal(all(t, e), []pair{{"a", "1"}}); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, []pair{{"a", "1"}})
 }
 
 // testConcurrent runs several writers and readers. Each writer has a key of its own,
@@ -89,7 +94,7 @@ func testConcurrent(t *testing.T, e storage.Engine) {
 		writing.Go(func() {
 			for i := range commits {
 				own, value := fmt.Sprintf("own/%d", c), fmt.Sprint(i)
-				if err := commit(e, core.Durability(i%2), set(own, value), set("shared", own)); err != nil {
+				if err := storage.Commit(e, core.Durability(i%2), set(own, value), set("shared", own)); err != nil {
 					t.Errorf("commit: %v", err)
 					return
 				}
@@ -142,7 +147,7 @@ func testAtomic(t *testing.T, e storage.Engine) {
 		})
 	}
 	for i := range commits {
-		if err := commit(e, core.NoSync, write(fmt.Sprint(i))...); err != nil {
+		if err := storage.Commit(e, core.NoSync, write(fmt.Sprint(i))...); err != nil {
 			t.Errorf("commit: %v", err)
 		}
 	}
@@ -176,29 +181,11 @@ func testClose(t *testing.T, e storage.Engine) {
 	})
 	isClosed(t, "Scan", err)
 	for _, d := range []core.Durability{core.Sync, core.NoSync} {
-		isClosed(t, "Commit", commit(e, d, set("b", "2")))
-		isClosed(t, "Commit of nothing", commit(e, d))
+		isClosed(t, "Commit", storage.Commit(e, d, set("b", "2")))
+		isClosed(t, "Commit of nothing", storage.Commit(e, d))
 	}
 	if s := e.Stats(); !reflect.DeepEqual(s, storage.Stats{}) {
 		t.Errorf("the stats of a closed engine are %+v, want zero values", s)
-	}
-}
-
-// testCloseWaits checks that Close waits for all completions.
-func testCloseWaits(t *testing.T, e storage.Engine) {
-	const commits = 500
-	var completed atomic.Int64
-	for i := range commits {
-		e.Commit([]core.Write{set(fmt.Sprint(i), "v")}, core.Sync, func(err error) {
-			if err != nil {
-				t.Errorf("completion: %v", err)
-			}
-			completed.Add(1)
-		})
-	}
-	mustClose(t, e)
-	if n := completed.Load(); n != commits {
-		t.Errorf("Close returned after %d of %d completions", n, commits)
 	}
 }
 
@@ -245,7 +232,7 @@ func testCloseRaces(t *testing.T, e storage.Engine) {
 	for u := range cap(started) {
 		users.Go(func() {
 			for i := 0; ; i++ {
-				err := commit(e, core.Durability(i%2), set(fmt.Sprintf("%d/%d", u, i), "v"))
+				err := storage.Commit(e, core.Durability(i%2), set(fmt.Sprintf("%d/%d", u, i), "v"))
 				if err == nil {
 					_, err = e.Get([]byte("0/0"))
 				}

@@ -108,15 +108,12 @@ func (h *History) Committed() int {
 // Check returns how many batches the engine has. It returns an error if the data is not
 // exactly that of a prefix with at least least and at most most batches.
 func (h *History) Check(e storage.Engine, least, most int) (n int, err error) {
-	found := make([]pair, 0)
-	if _, err := e.Scan(nil, nil, everything(), func(k, v []byte) bool {
-		found = append(found, pair{string(k), string(v)})
-		if string(k) == "last" {
-			_, err = fmt.Sscan(string(v), &n)
-		}
-		return err == nil
-	}); err != nil {
+	found, err := readAll(e)
+	if err != nil {
 		return 0, err
+	}
+	if last, ok := modelOf(found)["last"]; ok {
+		_, err = fmt.Sscan(last, &n)
 	}
 	switch {
 	case err != nil:

@@ -138,9 +138,6 @@ func CrashEverywhere(t *testing.T, open OpenOn, fileKind func(op vfs.Op) string,
 		}
 		c.setIdentity(identity)
 		script(t, e, c.history, rng)
-		if err := e.Close(); err != nil {
-			t.Fatal(err)
-		}
 	}
 	close(c.cutPoints)
 	checkers.Wait()
@@ -153,7 +150,8 @@ func CrashEverywhere(t *testing.T, open OpenOn, fileKind func(op vfs.Op) string,
 	}
 }
 
-// script commits batches, some of them without a sync, and waits only for some.
+// script commits batches, some of them without a sync, and waits only for some. Then it
+// closes the engine.
 func script(t *testing.T, e storage.Engine, h *History, rng *rand.Rand) {
 	t.Helper()
 	const batches = 44
@@ -172,4 +170,5 @@ func script(t *testing.T, e storage.Engine, h *History, rng *rand.Rand) {
 			}
 		}
 	}
+	mustClose(t, e)
 }

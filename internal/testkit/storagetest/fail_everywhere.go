@@ -193,14 +193,8 @@ func checkOutcomes(outcomes []error, cause error) error {
 // and after a power cut.
 func checkNextStart(open OpenOn, disk *vfs.Disk, h *History) error {
 	for _, keep := range []int{0, 100} {
-		e, _, err := open(disk.PowerCut(rand.New(rand.NewPCG(7, 8)), keep).FS())
-		if err != nil {
-			return err
-		}
-		if _, err := h.Check(e, h.Synced(), h.Committed()); err != nil {
-			return err
-		}
-		if err := e.Close(); err != nil {
+		p := crashPoint{disk: disk.PowerCut(rand.New(rand.NewPCG(7, 8)), keep), minBatches: h.Synced(), maxBatches: h.Committed()}
+		if err := p.check(open, h); err != nil {
 			return err
 		}
 	}

@@ -25,19 +25,12 @@ func Full(t *testing.T, limit int64, open Open) {
 	}
 }
 
-// try commits a batch and returns the error of its completion.
-func try(e storage.Engine, batch ...core.Write) error {
-	done := make(chan error, 1)
-	e.Commit(batch, core.Sync, func(err error) { done <- err })
-	return <-done
-}
-
 // fillUp writes pairs until one is refused, and returns how many were accepted.
 func fillUp(t *testing.T, limit int64, e storage.Engine) (taken int) {
 	t.Helper()
 	value := strings.Repeat("v", int(limit/50))
 	for ; taken <= 50; taken++ {
-		err := try(e, set(fmt.Sprintf("key %02d", taken), value))
+		err := storage.Commit(e, core.Sync, set(fmt.Sprintf("key %02d", taken), value))
 		if errors.Is(err, storage.ErrFull) {
 			return taken
 		}
@@ -51,7 +44,7 @@ func fillUp(t *testing.T, limit int64, e storage.Engine) (taken int) {
 
 func testRefusesWholeBatch(t *testing.T, limit int64, e storage.Engine) {
 	large := strings.Repeat("v", int(limit))
-	err := try(e, set("small", "1"), core.Write{Key: []byte("absent"), Delete: true}, set("large", large), set("small", "2"))
+	err := storage.Commit(e, core.Sync, set("small", "1"), core.Write{Key: []byte("absent"), Delete: true}, set("large", large), set("small", "2"))
 	if !errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrFailed) || !strings.Contains(err.Error(), fmt.Sprint(limit)) {
 		t.Errorf("a batch above the limit of %d bytes completed with %v", limit, err)
 	}
@@ -85,14 +78,14 @@ func testContinuesWhenFull(t *testing.T, limit int64, e storage.Engine) {
 		"a removal":                {Key: []byte("key 02"), Delete: true},
 		"a removal of nothing":     {Key: []byte("absent"), Delete: true},
 	} {
-		if err := try(e, w); err != nil {
+		if err := storage.Commit(e, core.Sync, w); err != nil {
 			t.Errorf("%s is refused: %v", name, err)
 		}
 	}
-	if err := try(e); err != nil {
+	if err := storage.Commit(e, core.Sync); err != nil {
 		t.Errorf("an empty batch is refused: %v", err)
 	}
-	if err := try(e, set("another", value)); err != nil {
+	if err := storage.Commit(e, core.Sync, set("another", value)); err != nil {
 		t.Errorf("a value that replaces a removed one is refused: %v", err)
 	}
 	if found := all(t, e); len(found) != n {

@@ -22,17 +22,10 @@ func set(key, value string) core.Write {
 
 func remove(key string) core.Write { return core.Write{Key: []byte(key), Delete: true} }
 
-// commit commits a batch and waits for its completion.
-func commit(e storage.Engine, d core.Durability, batch ...core.Write) error {
-	done := make(chan error, 1)
-	e.Commit(batch, d, func(err error) { done <- err })
-	return <-done
-}
-
 // put commits a batch without error.
 func put(t testing.TB, e storage.Engine, batch ...core.Write) {
 	t.Helper()
-	if err := commit(e, core.Sync, batch...); err != nil {
+	if err := storage.Commit(e, core.Sync, batch...); err != nil {
 		t.Fatalf("commit: %v", err)
 	}
 }
@@ -52,28 +45,50 @@ func get(t testing.TB, e storage.Engine, key string) (string, bool) {
 	return string(v), true
 }
 
-// scan returns the pairs of one scan, and its next key.
-func scan(t testing.TB, e storage.Engine, from, to []byte, limit core.Limit) ([]pair, []byte) {
-	t.Helper()
-	var found []pair
-	next, err := e.Scan(from, to, limit, func(k, v []byte) bool {
+// read returns the pairs of one scan, and its next key.
+func read(e storage.Engine, from, to []byte, limit core.Limit) (found []pair, next []byte, err error) {
+	next, err = e.Scan(from, to, limit, func(k, v []byte) bool {
 		found = append(found, pair{string(k), string(v)})
 		return true
 	})
+	return found, next, err
+}
+
+// readAll returns all pairs of the engine.
+func readAll(e storage.Engine) ([]pair, error) {
+	found, next, err := read(e, nil, nil, everything())
+	if err == nil && next != nil {
+		err = fmt.Errorf("a scan without a limit ended before %q", next)
+	}
+	return found, err
+}
+
+// scan is like read, but reports an error to the test.
+func scan(t testing.TB, e storage.Engine, from, to []byte, limit core.Limit) ([]pair, []byte) {
+	t.Helper()
+	found, next, err := read(e, from, to, limit)
 	if err != nil {
 		t.Errorf("scan: %v", err)
 	}
 	return found, next
 }
 
-// all returns all pairs of the engine.
+// all is like readAll, but reports an error to the test.
 func all(t testing.TB, e storage.Engine) []pair {
 	t.Helper()
-	found, next := scan(t, e, nil, nil, everything())
-	if next != nil {
-		t.Errorf("a scan without a limit ended before %q", next)
+	found, err := readAll(e)
+	if err != nil {
+		t.Errorf("scan: %v", err)
 	}
 	return found
+}
+
+// checkAll checks that the engine has exactly these pairs.
+func checkAll(t testing.TB, e storage.Engine, want []pair) {
+	t.Helper()
+	if err := equal(all(t, e), want); err != nil {
+		t.Error(err)
+	}
 }
 
 // mustClose closes an engine that has not failed.

@@ -1,6 +1,7 @@
 package storagetest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -20,17 +21,19 @@ func LieEverywhere(t *testing.T, open OpenOn) {
 	t.Helper()
 	var sum struct{ runs, complete, less, refused int }
 	for from := int64(1); ; from++ {
-		d := &lyingDisk{disk: vfs.NewDisk(), from: from}
-		h := NewHistory()
-		if err := d.runScript(t, open, h); err != nil {
+		disk, h := vfs.NewDisk(), NewHistory()
+		var syncs atomic.Int64
+		e, _, err := open(vfs.SplitWrites(vfs.LieAboutSyncs(disk.FS(), func() bool { return syncs.Add(1) >= from })))
+		if err != nil {
 			t.Fatalf("no syncs from number %d on: %v", from, err)
 		}
-		if !d.lied() {
+		script(t, e, h, rand.New(rand.NewPCG(9, 10)))
+		if syncs.Load() < from {
 			break
 		}
 		for _, keep := range []int{0, 50, 90} {
 			sum.runs++
-			n, err := openAfterLies(open, d.disk.PowerCut(rand.New(rand.NewPCG(uint64(from), uint64(keep))), keep), h)
+			n, err := openAfterLies(open, disk.PowerCut(rand.New(rand.NewPCG(uint64(from), uint64(keep))), keep), h)
 			switch {
 			case err != nil:
 				t.Errorf("no syncs from number %d on, then a power cut that keeps %d %%: %v", from, keep, err)
@@ -53,27 +56,6 @@ func LieEverywhere(t *testing.T, open OpenOn) {
 	}
 }
 
-// lyingDisk is a disk whose syncs do nothing from one of them on.
-type lyingDisk struct {
-	disk  *vfs.Disk
-	from  int64
-	syncs atomic.Int64
-}
-
-func (d *lyingDisk) lies() bool { return d.syncs.Add(1) >= d.from }
-
-func (d *lyingDisk) lied() bool { return d.syncs.Load() >= d.from }
-
-// runScript runs the script on the disk, and closes the engine.
-func (d *lyingDisk) runScript(t *testing.T, open OpenOn, h *History) error {
-	e, _, err := open(vfs.SplitWrites(vfs.LieAboutSyncs(d.disk.FS(), d.lies)))
-	if err != nil {
-		return err
-	}
-	script(t, e, h, rand.New(rand.NewPCG(9, 10)))
-	return e.Close()
-}
-
 // openAfterLies opens the engine, and returns the number of its last batch, or -1 if it
 // does not open.
 func openAfterLies(open OpenOn, disk *vfs.Disk, h *History) (n int, err error) {
@@ -87,23 +69,18 @@ func openAfterLies(open OpenOn, disk *vfs.Disk, h *History) (n int, err error) {
 		return -1, nil // the engine may refuse to open
 	}
 	n, err = h.checkGiven(e)
-	if closeErr := e.Close(); err == nil && !errors.Is(closeErr, storage.ErrFailed) {
-		err = closeErr
-	}
-	return n, err
+	return n, cmp.Or(err, unlessFailed(e.Close()))
 }
 
 // checkGiven checks that the engine fails, or returns only values that a batch has
 // written to their key. It returns the number of the last batch that is partly there.
 func (h *History) checkGiven(e storage.Engine) (n int, err error) {
 	given := h.given()
-	found := make(map[string]string)
-	if _, err := e.Scan(nil, nil, everything(), func(k, v []byte) bool {
-		found[string(k)] = string(v)
-		return true
-	}); err != nil {
-		return 0, ignoreErrors(err, storage.ErrFailed)
+	pairs, err := readAll(e)
+	if err != nil {
+		return 0, unlessFailed(err)
 	}
+	found := modelOf(pairs)
 	for key, value := range found {
 		if !given[pair{key, value}] {
 			return 0, fmt.Errorf("%q has the value %s, which was never written", key, quoteShort(value))
@@ -137,12 +114,10 @@ func (h *History) given() map[pair]bool {
 	return given
 }
 
-// ignoreErrors returns err, or nil if it is one of these.
-func ignoreErrors(err error, these ...error) error {
-	for _, this := range these {
-		if errors.Is(err, this) {
-			return nil
-		}
+// unlessFailed returns err, or nil if it says that the engine has failed.
+func unlessFailed(err error) error {
+	if errors.Is(err, storage.ErrFailed) {
+		return nil
 	}
 	return err
 }

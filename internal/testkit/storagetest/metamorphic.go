@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,8 +24,8 @@ type Subject struct {
 	// of the operating system, and get a clean shutdown instead of a crash.
 	Crashes bool
 	// Open opens the engine in a directory, or creates it, with random options from
-	// rng. Options that must stay the same for a directory come from store.
-	Open func(dir string, fs vfs.FS, store, rng *rand.Rand) (storage.Engine, error)
+	// rng.
+	Open func(dir string, fs vfs.FS, rng *rand.Rand) (storage.Engine, error)
 }
 
 // Metamorphic runs a list of random operations on an engine and on a model: batches,
@@ -39,12 +40,12 @@ type Subject struct {
 func Metamorphic(t *testing.T, s Subject, seed uint64, operations int, replay string) {
 	t.Helper()
 	list := drawActions(rand.New(rand.NewPCG(seed, 1)), operations)
-	err := execute(t, s, seed, list)
+	err := execute(t, s, list)
 	if err == nil {
 		return
 	}
 	t.Logf("%s, seed %d: %v; shortening the list of operations", s.Name, seed, err)
-	short := shorten(list, func(part []action) bool { return execute(t, s, seed, part) != nil })
+	short := shorten(list, func(part []action) bool { return execute(t, s, part) != nil })
 	var text strings.Builder
 	for i, a := range short {
 		fmt.Fprintf(&text, "%4d  %v\n", i, a)
@@ -67,7 +68,7 @@ func shorten(list []action, fails func([]action) bool) []action {
 	for size := len(list) / 2; size > 0; size /= 2 {
 		for at := 0; at < len(list) && tries < maxShorten && time.Since(began) < shortenTime; tries++ {
 			end := min(at+size, len(list))
-			part := append(append(make([]action, 0, len(list)), list[:at]...), list[end:]...)
+			part := slices.Concat(list[:at], list[end:])
 			if fails(part) {
 				list = part
 			} else {
@@ -79,8 +80,8 @@ func shorten(list []action, fails func([]action) bool) []action {
 }
 
 // execute runs a list of operations on an engine in a new directory.
-func execute(t *testing.T, s Subject, seed uint64, list []action) (err error) {
-	r := &metaRun{subject: s, seed: seed, dir: "data", model: make(model)}
+func execute(t *testing.T, s Subject, list []action) (err error) {
+	r := &metaRun{subject: s, dir: "data", model: make(model)}
 	if s.Crashes {
 		r.disk = vfs.NewDisk()
 	} else {
@@ -107,7 +108,6 @@ func execute(t *testing.T, s Subject, seed uint64, list []action) (err error) {
 // metaRun is the state of a list of operations.
 type metaRun struct {
 	subject Subject
-	seed    uint64
 	dir     string
 	disk    *vfs.Disk // nil: the file system of the operating system
 	engine  storage.Engine
@@ -179,7 +179,7 @@ func (r *metaRun) fs() vfs.FS {
 
 // open starts the engine with random options. options is their seed.
 func (r *metaRun) open(options uint64) error {
-	e, err := r.subject.Open(r.dir, r.fs(), rand.New(rand.NewPCG(r.seed, 2)), rand.New(rand.NewPCG(options, 3)))
+	e, err := r.subject.Open(r.dir, r.fs(), rand.New(rand.NewPCG(options, 3)))
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}
@@ -213,19 +213,6 @@ func (r *metaRun) close() error {
 	return r.current.failure
 }
 
-// scanAll returns all pairs of the engine.
-func (r *metaRun) scanAll() ([]pair, error) {
-	var found []pair
-	next, err := r.engine.Scan(nil, nil, everything(), func(k, v []byte) bool {
-		found = append(found, pair{string(k), string(v)})
-		return true
-	})
-	if err == nil && next != nil {
-		err = fmt.Errorf("a scan without a limit ended before %q", next)
-	}
-	return found, err
-}
-
 // restart starts the engine again. It must have its content after one of the batches
 // from least on. Then restart writes the lost data again.
 func (r *metaRun) restart(options uint64, least int) error {
@@ -233,7 +220,7 @@ func (r *metaRun) restart(options uint64, least int) error {
 	if err := r.open(options); err != nil {
 		return err
 	}
-	found, err := r.scanAll()
+	found, err := readAll(r.engine)
 	if err != nil {
 		return err
 	}
@@ -241,17 +228,13 @@ func (r *metaRun) restart(options uint64, least int) error {
 	if !r.subject.Durable {
 		states = []model{{}}
 	}
-	err = fmt.Errorf("no batches")
-	for i := len(states) - 1; i >= 0 && err != nil; i-- {
-		differs := equal(found, states[i].pairs(nil, nil))
-		if err = differs; err == nil {
-			r.current.models[0] = states[i]
+	for _, state := range slices.Backward(states) {
+		if err = equal(found, state.pairs(nil, nil)); err == nil {
+			r.current.models[0] = state
+			return r.restore()
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("the content differs from that after each of the batches %d to %d; the first of them: %w", least, before.batches(), err)
-	}
-	return r.restore()
+	return fmt.Errorf("the content differs from that after each of the batches %d to %d; the first of them: %w", least, before.batches(), err)
 }
 
 // restoreBytes is the size of a batch that restores lost data. All engines accept it
@@ -293,7 +276,7 @@ func (r *metaRun) end() error {
 	if err := r.current.await(r.current.batches()); err != nil {
 		return err
 	}
-	found, err := r.scanAll()
+	found, err := readAll(r.engine)
 	if err == nil {
 		err = equal(found, r.model.pairs(nil, nil))
 	}

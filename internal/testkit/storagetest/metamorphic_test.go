@@ -26,11 +26,11 @@ func (f lostDeletes) Commit(batch []core.Write, d core.Durability, done func(err
 // TestShorten checks that Metamorphic finds a broken engine, and reduces the list to
 // one or two operations: those that write and delete the key.
 func TestShorten(t *testing.T) {
-	s := Subject{Name: "forgetful", Open: func(string, vfs.FS, *rand.Rand, *rand.Rand) (storage.Engine, error) {
+	s := Subject{Name: "forgetful", Open: func(string, vfs.FS, *rand.Rand) (storage.Engine, error) {
 		return lostDeletes{memory.New()}, nil
 	}}
 	list := drawActions(rand.New(rand.NewPCG(1, 1)), 300)
-	fails := func(part []action) bool { return execute(t, s, 1, part) != nil }
+	fails := func(part []action) bool { return execute(t, s, part) != nil }
 	if !fails(list) {
 		t.Fatal("300 operations do not find the ignored deletes")
 	}
@@ -38,8 +38,8 @@ func TestShorten(t *testing.T) {
 	if len(short) > 2 || !fails(short) {
 		t.Errorf("the shortened list has %d operations, want one or two: %v", len(short), short)
 	}
-	s.Open = func(string, vfs.FS, *rand.Rand, *rand.Rand) (storage.Engine, error) { return memory.New(), nil }
-	if err := execute(t, s, 1, list); err != nil {
+	s.Open = func(string, vfs.FS, *rand.Rand) (storage.Engine, error) { return memory.New(), nil }
+	if err := execute(t, s, list); err != nil {
 		t.Errorf("a correct engine: %v", err)
 	}
 }

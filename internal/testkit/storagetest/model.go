@@ -9,12 +9,20 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/storage"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded" // engines are tested with the same operations in each run
 )
 
 // model is the expected content of an engine.
 type model map[string]string
+
+// modelOf returns the model with these pairs.
+func modelOf(pairs []pair) model {
+	m := make(model, len(pairs))
+	for _, p := range pairs {
+		m[p.key] = p.value
+	}
+	return m
+}
 
 // apply returns a copy of the model to which the batch is applied.
 func (m model) apply(batch []core.Write) model {
@@ -57,55 +65,28 @@ func (m model) scan(from, to []byte, limit core.Limit) (shown []pair, next []byt
 // and the shortest list of operations that fails.
 func Model(t *testing.T, open Open) {
 	rapid.Check(t, func(rt *rapid.T) {
-		e := open(t)
-		defer func() { _ = e.Close() }() // if the test fails, the first error is more useful
-		m := make(model)
+		r := &metaRun{engine: open(t), model: model{}, current: newStartState(model{})}
+		defer func() { _ = r.engine.Close() }() // if the test fails, the first error is more useful
+		do := func(rt *rapid.T, a action) {
+			if err := a.do(r); err != nil {
+				rt.Fatalf("%v: %v", a, err)
+			}
+		}
 		rt.Repeat(map[string]func(*rapid.T){
 			"commit": func(rt *rapid.T) {
-				batch := drawBatch(rt)
-				d := rapid.SampledFrom([]core.Durability{core.Sync, core.NoSync}).Draw(rt, "durability")
-				if err := commit(e, d, batch...); err != nil {
-					rt.Fatalf("commit: %v", err)
-				}
-				m = m.apply(batch)
+				do(rt, actCommit{drawBatch(rt), rapid.SampledFrom([]core.Durability{core.Sync, core.NoSync}).Draw(rt, "durability"), true})
 			},
-			"get": func(rt *rapid.T) {
-				key := drawKey(rt, "key")
-				got, ok := get(t, e, key)
-				if want, has := m[key]; ok != has || got != want {
-					rt.Fatalf("%q reads %s, %v; want %s, %v", key, quoteShort(got), ok, quoteShort(want), has)
-				}
-			},
+			"get": func(rt *rapid.T) { do(rt, actGet{drawKey(rt, "key")}) },
 			"scan": func(rt *rapid.T) {
-				from, to := drawBound(rt, "from"), drawBound(rt, "to")
-				limit := core.Limit{
-					Keys:  rapid.IntRange(0, 30).Draw(rt, "keys"),
-					Bytes: rapid.IntRange(0, 300).Draw(rt, "bytes"),
-				}
-				got, next := scan(t, e, from, to, limit)
-				want, wantNext := m.scan(from, to, limit)
-				if err := equal(got, want); err != nil {
-					rt.Fatal(err)
-				}
-				if string(next) != string(wantNext) || (next == nil) != (wantNext == nil) {
-					rt.Fatalf("next is %q, want %q", next, wantNext)
-				}
+				limit := core.Limit{Keys: rapid.IntRange(0, 30).Draw(rt, "keys"), Bytes: rapid.IntRange(0, 300).Draw(rt, "bytes")}
+				do(rt, actScan{from: drawBound(rt, "from"), to: drawBound(rt, "to"), limit: limit})
 			},
-			"": func(*rapid.T) {},
 		})
-		checkModel(rt, t, e, m)
-		mustClose(t, e)
+		do(rt, actStats{})
+		if err := r.end(); err != nil {
+			rt.Fatal(err)
+		}
 	})
-}
-
-// checkModel compares all data at the end of a run.
-func checkModel(rt *rapid.T, t *testing.T, e storage.Engine, m model) {
-	if err := equal(all(t, e), m.pairs(nil, nil)); err != nil {
-		rt.Fatal(err)
-	}
-	if n := e.Stats().Keys; n != -1 && n != int64(len(m)) {
-		rt.Fatalf("%d keys counted, want %d", n, len(m))
-	}
 }
 
 // drawKey draws from a small set of keys, so that operations use the same ones. Some

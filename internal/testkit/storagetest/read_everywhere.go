@@ -26,9 +26,6 @@ func ReadFailEverywhere(t *testing.T, open OpenOn) {
 		t.Fatal(err)
 	}
 	script(t, e, h, rand.New(rand.NewPCG(11, 12)))
-	if err := e.Close(); err != nil {
-		t.Fatal(err)
-	}
 	var sum struct{ runs, refused, failed, damaged int }
 	for at := 1; ; at++ {
 		d := &failingReads{disk: disk.PowerCut(rand.New(rand.NewPCG(13, 14)), 100), at: at, broken: at%2 == 0}
@@ -160,14 +157,12 @@ func (d *failingReads) compareAll(e storage.Engine, want model) (damaged map[str
 			return nil, fmt.Errorf("%q reads %s, %w; want %s", p.key, quoteShort(string(v)), err, quoteShort(p.value))
 		}
 	}
-	found := make(model)
-	if _, err := e.Scan(nil, nil, everything(), func(k, v []byte) bool {
-		found[string(k)] = string(v)
-		return true
-	}); err != nil {
+	pairs, err := readAll(e)
+	if err != nil {
 		d.failed = true
-		return damaged, ignoreErrors(err, storage.ErrFailed)
+		return damaged, unlessFailed(err)
 	}
+	found := modelOf(pairs)
 	before, unknown := maps.Clone(damaged), false
 	for key := range want { // the scan or these gets may have hit another failing read
 		if _, err := e.Get([]byte(key)); errors.Is(err, core.ErrDamaged) {

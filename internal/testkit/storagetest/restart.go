@@ -23,7 +23,7 @@ func Restart(t *testing.T, s Subject) {
 		t.Run(name, func(t *testing.T) {
 			dir, rng := t.TempDir(), rand.New(rand.NewPCG(15, 16))
 			test(t, func() storage.Engine {
-				e, err := s.Open(dir, vfs.OS(), rand.New(rand.NewPCG(17, 18)), rng)
+				e, err := s.Open(dir, vfs.OS(), rng)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -71,7 +71,7 @@ func testClosedIsNotApplied(t *testing.T, open func() storage.Engine, durable bo
 			running.Go(func() {
 				for i, done := 0, false; !done; i++ {
 					key := fmt.Sprintf("%d/%d", c, i)
-					err := commit(e, core.Durability(i%2), set(key, "v"))
+					err := storage.Commit(e, core.Durability(i%2), set(key, "v"))
 					if i == 0 {
 						begun <- struct{}{}
 					}

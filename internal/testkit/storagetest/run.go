@@ -44,7 +44,6 @@ func Run(t *testing.T, open Open) {
 		{"Atomic", testAtomic},
 		{"Stats", testStats},
 		{"Close", testClose},
-		{"CloseWaits", testCloseWaits},
 		{"CloseWaitsForScan", testCloseWaitsForScan},
 		{"CloseRaces", testCloseRaces},
 	}
@@ -90,16 +89,12 @@ func testOverwriteAndDelete(t *testing.T, e storage.Engine) {
 	put(t, e, set("a", "2"))
 	put(t, e, remove("b"))
 	put(t, e, remove("never written"))
-	if err := equal(all(t, e), []pair{{"a", "2"}}); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, []pair{{"a", "2"}})
 	if _, ok := get(t, e, "b"); ok {
 		t.Error("b exists after it was deleted")
 	}
 	put(t, e, set("b", "3"))
-	if err := equal(all(t, e), []pair{{"a", "2"}, {"b", "3"}}); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, []pair{{"a", "2"}, {"b", "3"}})
 }
 
 func testOrderWithinBatch(t *testing.T, e storage.Engine) {
@@ -107,9 +102,7 @@ func testOrderWithinBatch(t *testing.T, e storage.Engine) {
 		set("a", "1"), set("a", "2"),
 		set("b", "1"), remove("b"),
 		remove("c"), set("c", "1"))
-	if err := equal(all(t, e), []pair{{"a", "2"}, {"c", "1"}}); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, []pair{{"a", "2"}, {"c", "1"}})
 }
 
 func testEmptyKeysAndValues(t *testing.T, e storage.Engine) {
@@ -127,13 +120,9 @@ func testEmptyKeysAndValues(t *testing.T, e storage.Engine) {
 		t.Errorf("the nil key reads %q, %v", v, err)
 	}
 	want := []pair{{"", "of the empty key"}, {"empty", ""}, {"nil", ""}}
-	if err := equal(all(t, e), want); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, want)
 	put(t, e, core.Write{Key: []byte{}, Delete: true})
-	if err := equal(all(t, e), want[1:]); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, want[1:])
 }
 
 // testEmptyKeyAlone writes only the empty key many times, so that engines create files
@@ -143,13 +132,9 @@ func testEmptyKeyAlone(t *testing.T, e storage.Engine) {
 	for range 60 {
 		put(t, e, set("", value))
 	}
-	if err := equal(all(t, e), []pair{{"", value}}); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, []pair{{"", value}})
 	put(t, e, set("\x00\x00", "2"), set("\x00", "1"), set("\x00\x01", "3"))
-	if err := equal(all(t, e), []pair{{"", value}, {"\x00", "1"}, {"\x00\x00", "2"}, {"\x00\x01", "3"}}); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, []pair{{"", value}, {"\x00", "1"}, {"\x00\x00", "2"}, {"\x00\x01", "3"}})
 	got, next := scan(t, e, []byte{0}, []byte{0, 0}, core.Limit{})
 	if err := equal(got, []pair{{"\x00", "1"}}); err != nil || next != nil {
 		t.Errorf("scan from one zero byte to two: %v, next is %q", err, next)
@@ -172,9 +157,7 @@ func testAnyBytes(t *testing.T, e storage.Engine) {
 	batch = append(batch, set(long, "long"))
 	want = append(want, pair{long, "long"})
 	put(t, e, batch...)
-	if err := equal(all(t, e), want); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, want)
 }
 
 // testLargeValues writes the largest value that can be configured, and the largest
@@ -203,9 +186,7 @@ func testLargeBatch(t *testing.T, e storage.Engine) {
 		batch, want = append(batch, set(p.key, p.value)), append(want, p)
 	}
 	put(t, e, batch...)
-	if err := equal(all(t, e), want); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, want)
 }
 
 func testStats(t *testing.T, e storage.Engine) {

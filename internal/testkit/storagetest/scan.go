@@ -225,7 +225,5 @@ func testBatchIsNotKept(t *testing.T, e storage.Engine) {
 			t.Fatal(err)
 		}
 	}
-	if err := equal(all(t, e), want); err != nil {
-		t.Error(err)
-	}
+	checkAll(t, e, want)
 }
