@@ -11,7 +11,7 @@ import (
 )
 
 // maxOverMean returns the highest number of partitions that a member owns, divided by the
-// mean of all members. Unlike Stats it ignores the zones.
+// mean of all members. Unlike maxOverShare it ignores the zones.
 func maxOverMean(l *Layout) float64 {
 	loads := make(map[id.Node]int)
 	for p := range Partition(l.Partitions()) {
@@ -75,17 +75,17 @@ func TestBalanceAndMovement(t *testing.T) {
 		for _, size := range []int{3, 10, 30, 100} {
 			members := newMembers(size, zones)
 			l := mustForm(t, partitions, replicas, members)
-			s := Compare(l, l)
+			owned, first := maxOverShare(l)
 			plain := maxOverMean(l)
-			fmt.Fprintf(&table, "%4d %5d | %8.4f %9.4f %9.4f |", size, zones, plain, s.MaxOverMean, s.MaxFirstShare)
-			if size == 30 && (plain > 1.02 || s.MaxOverMean > 1.02) {
-				t.Errorf("S=%d, %d zones: max/mean %.4f, max/share %.4f; want at most 1.02", size, zones, plain, s.MaxOverMean)
+			fmt.Fprintf(&table, "%4d %5d | %8.4f %9.4f %9.4f |", size, zones, plain, owned, first)
+			if size == 30 && (plain > 1.02 || owned > 1.02) {
+				t.Errorf("S=%d, %d zones: max/mean %.4f, max/share %.4f; want at most 1.02", size, zones, plain, owned)
 			}
 
 			newcomer := newMember(size, zones)
 			joined := mustPlan(t, l, append(slices.Clone(members), newcomer), replicas)
 			moved, ideal := movedShare(l, joined), idealMovedShare(joined, size, newcomer.Zone, zones)
-			checkMovement(t, &table, fmt.Sprintf("S=%d, %d zones: join", size, zones), moved, ideal, Compare(l, joined).MaxOverMean)
+			checkMovement(t, &table, fmt.Sprintf("S=%d, %d zones: join", size, zones), moved, ideal, joined)
 
 			worst := l // the plan after a leave that moves the most compared with the ideal
 			ideal, ratio := 0.0, -1.0
@@ -96,15 +96,16 @@ func TestBalanceAndMovement(t *testing.T) {
 					worst, ideal, ratio = left, least, r
 				}
 			}
-			checkMovement(t, &table, fmt.Sprintf("S=%d, %d zones: leave", size, zones), movedShare(l, worst), ideal, Compare(l, worst).MaxOverMean)
+			checkMovement(t, &table, fmt.Sprintf("S=%d, %d zones: leave", size, zones), movedShare(l, worst), ideal, worst)
 			table.WriteByte('\n')
 		}
 	}
 	t.Log(strings.ReplaceAll(table.String(), "|\n", "\n"))
 }
 
-func checkMovement(t *testing.T, table *strings.Builder, what string, moved, ideal, balance float64) {
+func checkMovement(t *testing.T, table *strings.Builder, what string, moved, ideal float64, next *Layout) {
 	t.Helper()
+	balance, _ := maxOverShare(next)
 	movedRatio := movementRatio(moved, ideal)
 	fmt.Fprintf(table, " %7.4f %7.4f %7.4f %9.4f |", moved, ideal, movedRatio, balance)
 	if movedRatio > 1.05 {
@@ -123,27 +124,18 @@ func movementRatio(moved, ideal float64) float64 {
 	return 1
 }
 
-// TestCompareMatchesCounts compares the result of Compare with the counts of this file.
-func TestCompareMatchesCounts(t *testing.T) {
-	for _, zones := range []int{0, 3} {
-		l := mustForm(t, 256, 3, newMembers(12, zones))
-		for _, next := range []*Layout{
-			mustPlan(t, l, newMembers(13, zones), 3),
-			mustPlan(t, l, newMembers(11, zones), 3),
-			mustPlan(t, l, newMembers(12, zones), 2),
-		} {
-			s := Compare(l, next)
-			if want := movedShare(l, next); math.Abs(s.MovedShare-want) > 1e-9 {
-				t.Errorf("%s after %s: MovedShare = %v, want %v", next.Name(), l.Name(), s.MovedShare, want)
-			}
-			if want := maxOverMean(next); zones == 0 && math.Abs(s.MaxOverMean-want) > 1e-9 {
-				t.Errorf("%s: MaxOverMean = %v, want %v", next.Name(), s.MaxOverMean, want)
-			}
-			if s.MinOverMean > 1+1e-9 || s.MaxOverMean < 1-1e-9 || s.MinFirstShare > s.MaxFirstShare {
-				t.Errorf("%s: %+v", next.Name(), s)
-			}
-		}
+// maxOverShare returns the highest load of a member, relative to its weighted share: by the
+// partitions that it owns, and by those of which it is the first owner.
+func maxOverShare(l *Layout) (owned, first float64) {
+	firsts := make(map[id.Node]int)
+	for p := range Partition(l.Partitions()) {
+		firsts[l.Owners(p)[0]]++
 	}
+	for i, share := range referenceShares(l.Members(), l.Partitions(), l.OwnerCount()) {
+		n := l.Members()[i].ID
+		owned, first = max(owned, float64(l.Load(n))/share), max(first, float64(firsts[n]*l.OwnerCount())/share)
+	}
+	return owned, first
 }
 
 // TestGrowthMovesOnlyNewShares grows a cluster from one member. Each layout must be

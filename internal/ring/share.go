@@ -78,10 +78,6 @@ type share struct {
 	remainder, divisor uint64
 }
 
-func (s share) float() float64 {
-	return float64(s.whole) + float64(s.remainder)/float64(s.divisor)
-}
-
 // compareRemainders compares the fractional parts of two shares.
 func compareRemainders(a, b share) int {
 	ah, al := bits.Mul64(a.remainder, b.divisor)
