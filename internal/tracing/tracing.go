@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -68,7 +67,7 @@ func New(o Options) (*Tracer, error) {
 		}
 		o.Exporter = client
 	}
-	e := &exporter{SpanExporter: o.Exporter, logger: o.Logger}
+	e := newExporter(o.Exporter, o.Logger)
 	provider := sdk.NewTracerProvider(
 		sdk.WithBatcher(e, sdk.WithMaxQueueSize(maxQueue), sdk.WithBatchTimeout(exportDelay), sdk.WithExportTimeout(exportTimeout)),
 		sdk.WithSampler(sdk.AlwaysSample()), // Begin samples
@@ -195,36 +194,20 @@ type exporter struct {
 	logger *slog.Logger
 	failed bool // the last export failed; only one export runs at a time
 
-	mu            sync.Mutex // guards the fields below
-	cancelCurrent context.CancelFunc
-	cancelled     bool // all further exports are cancelled
+	cancelled context.Context    //nolint:containedctx // ends the current export and all further ones
+	cancel    context.CancelFunc // of cancelled
 }
 
-// cancel cancels the current export and all further ones.
-func (e *exporter) cancel() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.cancelled = true
-	if e.cancelCurrent != nil {
-		e.cancelCurrent()
-	}
-}
-
-// begin begins an export that cancel can cancel.
-func (e *exporter) begin(cancel context.CancelFunc) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.cancelCurrent = cancel
-	if e.cancelled {
-		cancel()
-	}
+func newExporter(to sdk.SpanExporter, logger *slog.Logger) *exporter {
+	cancelled, cancel := context.WithCancel(context.Background())
+	return &exporter{SpanExporter: to, logger: logger, cancelled: cancelled, cancel: cancel}
 }
 
 // ExportSpans exports spans. If that fails, it drops them and returns no error.
 func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	e.begin(cancel)
+	defer context.AfterFunc(e.cancelled, cancel)() //nolint:contextcheck // both contexts end the export
 	err := e.SpanExporter.ExportSpans(ctx, spans)
 	switch failed := err != nil; {
 	case failed == e.failed:

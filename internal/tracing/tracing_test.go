@@ -244,7 +244,7 @@ func (*failingExporter) Shutdown(context.Context) error { return nil }
 func TestFailedExportsAreLoggedOnce(t *testing.T) {
 	var out bytes.Buffer
 	b := &failingExporter{}
-	e := &exporter{SpanExporter: b, logger: slog.New(slog.NewTextHandler(&out, nil))}
+	e := newExporter(b, slog.New(slog.NewTextHandler(&out, nil)))
 	export := func() string {
 		out.Reset()
 		if err := e.ExportSpans(t.Context(), nil); err != nil {

@@ -73,13 +73,7 @@ func NewClock(vector, dots []Dot) (Clock, error) {
 }
 
 // DotClock returns the clock that covers only d.
-func DotClock(d Dot) Clock {
-	d.mustBeValid()
-	if d.Counter == 1 {
-		return Clock{vector: []Dot{d}}
-	}
-	return Clock{dots: []Dot{d}}
-}
+func DotClock(d Dot) Clock { return Clock{}.With(d) }
 
 // RangeClock returns the clock that covers only n dots of an actor, from the counter first on.
 func RangeClock(a Actor, first uint64, n int) Clock {

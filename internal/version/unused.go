@@ -18,29 +18,25 @@ func (s Siblings) Unused() int {
 // forgetting. In particular, a node that removes the entry of its own actor must take a new epoch,
 // because it would use old dots again.
 func (s Siblings) WithoutUnused() Siblings {
-	kept := func(list []Dot) []Dot {
-		var out []Dot
-		for _, d := range list {
-			if s.hasVersionOf(d.Actor) {
-				out = append(out, d)
-			}
-		}
-		return out
-	}
-	return Siblings{Clock: Clock{vector: kept(s.Clock.vector), dots: kept(s.Clock.dots)}, Versions: s.Versions}
+	return Siblings{Clock: s.Clock.only(s.hasVersionOf), Versions: s.Versions}
 }
 
 // Replaced returns the unused clock entries of the actors for which include returns true.
 func (s Siblings) Replaced(include func(Actor) bool) Clock {
+	return s.Clock.only(func(a Actor) bool { return include(a) && !s.hasVersionOf(a) })
+}
+
+// only returns the entries and isolated dots of the actors for which include returns true.
+func (c Clock) only(include func(Actor) bool) Clock {
 	part := func(list []Dot) (out []Dot) {
 		for _, d := range list {
-			if include(d.Actor) && !s.hasVersionOf(d.Actor) {
+			if include(d.Actor) {
 				out = append(out, d)
 			}
 		}
 		return out
 	}
-	return Clock{vector: part(s.Clock.vector), dots: part(s.Clock.dots)}
+	return Clock{vector: part(c.vector), dots: part(c.dots)}
 }
 
 // Minters returns the actors of the versions for which include returns true, sorted and without
