@@ -105,11 +105,11 @@ func messageOf(tb testing.TB, op core.Op, size int) []byte {
 	return encoded(tb, &batch)
 }
 
-// BenchmarkDecode compares the decoder with the generated one, for a message with eight requests.
+// BenchmarkDecode compares the decoder, which reuses structs, with new ones, for a message with eight requests.
 func BenchmarkDecode(b *testing.B) {
 	for _, op := range []core.Op{core.OpGet, core.OpPut} {
 		message := messageOf(b, op, 8)
-		b.Run(op.String()+"/own", func(b *testing.B) {
+		b.Run(op.String()+"/reused", func(b *testing.B) {
 			var d decoder
 			for b.Loop() {
 				if _, err := d.decode(message); err != nil {
@@ -118,7 +118,7 @@ func BenchmarkDecode(b *testing.B) {
 				d.clear()
 			}
 		})
-		b.Run(op.String()+"/generated", func(b *testing.B) {
+		b.Run(op.String()+"/new", func(b *testing.B) {
 			var m dynamov1.Requests
 			for b.Loop() {
 				m.Requests = m.Requests[:0]

@@ -124,7 +124,7 @@ func TestDecodeRefuses(t *testing.T) {
 }
 
 // TestRequestsOutliveTheirMessage checks that started requests and log lines do not refer
-// to the memory of the message, which is reused.
+// to the memory of the message or of the decoder, which are reused.
 func TestRequestsOutliveTheirMessage(t *testing.T) {
 	f := &fake{holds: true}
 	s := newService(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
@@ -141,6 +141,11 @@ func TestRequestsOutliveTheirMessage(t *testing.T) {
 	}
 	for i := range message {
 		message[i] = 0xff
+	}
+	next := put(5, "other")
+	next.GetPut().Key, next.GetPut().Context, next.GetPut().WriteId = []byte("x"), make([]byte, 64), make([]byte, 16)
+	if _, err := d.decode(encoded(t, &dynamov1.Requests{Requests: []*dynamov1.Request{next, next, get(6, "xxx"), next}})); err != nil {
+		t.Fatal(err)
 	}
 	if len(f.asked) != 3 {
 		t.Fatalf("%d requests were started; want 3", len(f.asked))
@@ -168,6 +173,7 @@ func FuzzDecode(f *testing.F) {
 		forget(&generated)
 		var d decoder
 		got, err := d.decode(message)
+		forget(&dynamov1.Requests{Requests: got})
 		if err == nil && (!known || !proto.Equal(&dynamov1.Requests{Requests: got, Authorization: d.authorization}, &generated)) {
 			t.Fatalf("%v; want %v", got, &generated)
 		}

@@ -1,7 +1,6 @@
 package grpckv
 
 import (
-	"bytes"
 	"context"
 	"time"
 
@@ -30,14 +29,14 @@ func (s *service) Keys(ctx context.Context, m *dynamov1.KeysRequest) (*dynamov1.
 	return page, nil
 }
 
-// parseKeys returns a query that does not refer to the memory of the message.
+// parseKeys returns the query of a request.
 func (s *service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
 	quorum, err := quorumOf(m.Quorum)
 	if err != nil {
 		return rules.KeysQuery{}, err
 	}
 	q := rules.KeysQuery{
-		Prefix: bytes.Clone(m.Prefix), Limit: int(m.Limit), Cursor: string(m.Cursor),
+		Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor),
 		Options: core.Options{R: int(m.R), Quorum: quorum}, Private: s.users != nil && len(m.Prefix) > 0,
 	}
 	return q, s.limits.Check(&core.Request{Op: core.OpList, Options: q.Options})

@@ -35,6 +35,10 @@ const (
 	// maxRequests limits the requests of one message, which limits the time to start them.
 	maxRequests = maxRunning
 
+	// maxEntries limits the names and changes in one message, since each of them can need much more memory than its
+	// bytes. It is enough for the largest message of the Go client.
+	maxEntries = 1 << 17
+
 	// maxLists limits the pages of keys that are read at a time, since each of them needs a goroutine
 	// and answers of many nodes.
 	maxLists = 64
@@ -51,6 +55,9 @@ const (
 	// keepDecoded limits the structs of requests that a session keeps between two messages.
 	// It is the number that the Go client sends in one message.
 	keepDecoded = 1024
+
+	// keepField limits the memory, in bytes, that each of these structs keeps for a key, a context or a write ID.
+	keepField = 256
 
 	// keepScratch limits the scratch memory, in bytes, that a session keeps between two
 	// messages.

@@ -11,7 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// The parsed requests refer to the memory of their message, except for the key.
+// The parsed requests refer to the values in their messages, but not to keys, contexts and write IDs.
 
 func (s *service) parseGet(q *core.Request, m *dynamov1.GetRequest) (err error) {
 	q.Op, q.Options.R = core.OpGet, int(m.R)

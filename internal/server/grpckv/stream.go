@@ -1,7 +1,6 @@
 package grpckv
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -209,8 +208,7 @@ func (t *session) count(change int) {
 	}
 }
 
-// accept checks and starts one request. It does not keep references to the memory of the
-// message.
+// accept checks and starts one request. It keeps nothing that the decoder reuses.
 func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	if op, ok := r.Op.(*dynamov1.Request_Keys); ok {
 		t.acceptKeys(ctx, r, op.Keys)
@@ -230,11 +228,9 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 		return
 	}
 	c := &call{session: t, id: r.Id, request: q, requestInfo: infoOf(r.RequestId)}
-	c.request.Value, c.request.Update = nil, nil
+	c.request.Value, c.request.Update = nil, nil // until their memory is reserved
 	if op, ok := r.Op.(*dynamov1.Request_Fields); ok {
-		for _, name := range op.Fields.Names {
-			c.names = append(c.names, bytes.Clone(name))
-		}
+		c.names = op.Fields.Names
 	}
 	switch {
 	case err != nil:
@@ -246,10 +242,7 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	case !c.reserve(sizeOf(&q)):
 		c.refuse(failed(q.Op, overloaded()))
 	default:
-		c.request.Value, c.request.Update = bytes.Clone(q.Value), q.Update
-		if q.Update != nil {
-			q.Update.Detach()
-		}
+		c.request.Value, c.request.Update = q.Value, q.Update
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
 		t.service.backend.Enqueue(&c.request, timeout, c)
 	}

@@ -3,11 +3,8 @@ package grpckv
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
 	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -129,73 +126,4 @@ func updatedOf(r *core.Result) *dynamov1.UpdateReply {
 	return &dynamov1.UpdateReply{
 		Number: r.Number, Replicas: uint32(r.Acknowledged), Hinted: uint32(r.Fallbacks), Required: uint32(r.Required),
 	}
-}
-
-// maxEntries limits the names and changes in one message, since each of them can need much more memory than its
-// bytes. It is enough for the largest message of the Go client.
-const maxEntries = 1 << 17
-
-func decodeFields(m *dynamov1.FieldsRequest, b []byte, entries *int) error {
-	r := fields{rest: b}
-	for r.next() {
-		switch r.number {
-		case 1:
-			m.Key = r.bytes()
-		case 2:
-			m.R = uint32(r.varint())
-		case 3:
-			m.Quorum = dynamov1.QuorumKind(r.varint())
-		case 4:
-			m.Names = append(m.Names, r.entry(entries))
-		}
-	}
-	return r.err
-}
-
-func decodeUpdate(m *dynamov1.UpdateRequest, b []byte, entries *int) error {
-	r := fields{rest: b}
-	for r.next() {
-		switch r.number {
-		case 1:
-			m.Key = r.bytes()
-		case 2:
-			m.Type = dynamov1.KeyType(r.varint())
-		case 3:
-			c := new(dynamov1.Change)
-			r.fail(decodeChange(c, r.entry(entries)))
-			m.Changes = append(m.Changes, c)
-		case 4:
-			m.W = uint32(r.varint())
-		case 5:
-			m.Quorum = dynamov1.QuorumKind(r.varint())
-		case 6:
-			m.WriteId = r.bytes()
-		}
-	}
-	return r.err
-}
-
-func decodeChange(m *dynamov1.Change, b []byte) error {
-	r := fields{rest: b}
-	for r.next() {
-		switch r.number {
-		case 1:
-			m.Action = dynamov1.Action(r.varint())
-		case 2:
-			m.Field = r.bytes()
-		case 3:
-			m.Value = r.bytes()
-		case 4:
-			m.Number = protowire.DecodeZigZag(r.varint())
-		}
-	}
-	return r.err
-}
-
-// entry returns the value of a repeated field, and counts it.
-func (f *fields) entry(count *int) []byte {
-	if *count++; *count > maxEntries {
-		f.fail(fmt.Errorf("the message has more than %d names and changes", maxEntries))
-	}
-	return f.bytes()
 }
