@@ -27,3 +27,12 @@ type Backend interface {
 type Tracer interface {
 	Begin(ctx context.Context, op core.Op, traceparent, requestID string) (place *core.Trace, end func(core.Result))
 }
+
+// Pipeline is a Backend for servers that run many requests of a connection at a time, without a goroutine for each.
+type Pipeline interface {
+	Backend
+	// Enqueue queues q, which Process executes like Do. It passes the reply to to, before it returns or later.
+	Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver)
+	// Process executes what Enqueue has queued.
+	Process()
+}

@@ -2,11 +2,12 @@ package server
 
 import (
 	"context"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
@@ -42,18 +43,14 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, pattern string) b
 		}
 		return false
 	}
-	op := core.OpPut
-	if isRead(r.Method) {
-		op = core.OpGet
-	}
 	keys, err := keysIn(r, pattern)
 	if err == nil {
 		certificate, _ := r.Context().Value(certificateKey{}).(string)
-		session := s.users.Session(users.Client{Authorization: authorizationIn(r.Header), Certificate: certificate, Addr: r.RemoteAddr})
+		session := s.Users.Session(users.Client{Authorization: authorizationIn(r.Header), Certificate: certificate, Addr: r.RemoteAddr})
 		err = rules.CheckAccess(r.Context(), session, need, keys)
 	}
 	if err != nil {
-		s.fail(w, r, refusal(op, err))
+		s.fail(w, r, refusal(opOf(r), err))
 	}
 	return err == nil
 }
@@ -71,7 +68,8 @@ func keysIn(r *http.Request, pattern string) (keys string, err error) {
 		}
 		return key.String(), nil
 	case keysPath:
-		err = eachParam(r.URL.RawQuery, func(name, value string) error {
+		given := slices.Sorted(maps.Keys(r.URL.Query())) // unknown ones are refused after the check of the user
+		err = eachParam(r.URL.RawQuery, given, "", func(name, value string) error {
 			if name == "prefix" {
 				keys = value
 			}

@@ -46,10 +46,6 @@ type backupQuery struct {
 // backup answers with blocks of package backup, up to the end of a partition or of the known keys. The
 // answer may end earlier.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
-	if r.Method != http.MethodGet && r.Method != http.MethodPost {
-		s.notAllowed(w, r, "GET, POST")
-		return
-	}
 	if !s.transfers.TryAcquire(1) {
 		s.fail(w, r, failed(core.OpGet, core.Result{Code: core.CodeOverloaded}))
 		return
@@ -111,7 +107,7 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*backupQue
 		}
 	}
 	q := &backupQuery{gets: 1}
-	newest := s.backend.Status().Layouts.Newest()
+	newest := s.Backend.Status().Layouts.Newest()
 	if newest == nil {
 		return nil, &rules.Refused{Code: core.CodeNotReady, Message: core.CodeNotReady.Info().Message}
 	}
@@ -188,7 +184,7 @@ func (s *Server) readBlock(ctx context.Context, q *backupQuery) core.Result {
 // has no more.
 func (s *Server) readPage(ctx context.Context, q *backupQuery) ([]backup.Record, core.Key, core.Result) {
 	span := q.span // a late machine may still read it
-	result := s.backend.Do(ctx, &core.Request{
+	result := s.Backend.Do(ctx, &core.Request{
 		Op: core.OpList, Range: &span,
 		List: &core.ListOptions{Data: q.known == nil, Limit: core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}},
 	}, rules.KeysTimeout)

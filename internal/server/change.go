@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -46,20 +45,12 @@ func changeRoutes() map[string]changeRoute {
 
 // change handles a request that changes the cluster.
 func (s *Server) change(w http.ResponseWriter, r *http.Request, route changeRoute) {
-	if r.Method != http.MethodPost {
-		allowed := "POST"
-		if route.kind == core.SetReplicas {
-			allowed = "GET, HEAD, POST"
-		}
-		s.notAllowed(w, r, allowed)
-		return
-	}
 	q, err := parseChange(route, r)
 	if err != nil {
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
-	reply, plan := s.changes(r.Context(), &q.change, q.dryRun, cmp.Or(q.timeout, rules.ChangeTimeout))
+	reply, plan := s.Change(r.Context(), &q.change, q.dryRun, cmp.Or(q.timeout, rules.ChangeTimeout))
 	switch code := reply.Result.Code; {
 	case code != core.CodeOK:
 		f := newFailure(code, rules.ExplainChange(&reply))
@@ -68,7 +59,7 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, route changeRout
 		}
 		s.fail(w, r, f)
 	case route.kind == core.StopNode:
-		st := s.backend.Status()
+		st := s.Backend.Status()
 		s.writeJSON(w, http.StatusOK, nodestatus.StopOf(st.Decisions.Stop, time.UTC))
 	default:
 		s.writeJSON(w, http.StatusOK, nodestatus.Change{Notes: reply.Notes, Plan: plan})
@@ -88,24 +79,12 @@ func parseChange(route changeRoute, r *http.Request) (changeQuery, error) {
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
 		return q, rules.Invalidf("web pages must not change the cluster; send the request from a program")
 	}
-	values, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil {
-		return q, rules.Invalidf("the query is malformed: %v", err)
+	repeatable := ""
+	if route.kind == core.RemoveNodes {
+		repeatable = "node"
 	}
-	for _, name := range route.parameters {
-		given := values[name]
-		delete(values, name)
-		if len(given) > 1 && (name != "node" || route.kind != core.RemoveNodes) {
-			return q, rules.Invalidf("the query parameter %s occurs %d times; use it once", name, len(given))
-		}
-		for _, value := range given {
-			if err := q.parse(name, value); err != nil {
-				return q, err
-			}
-		}
-	}
-	for name := range values { // any of them may be reported
-		return q, rules.Invalidf("the query parameter %q is unknown; it must be %s", name, alternatives(route.parameters))
+	if err := eachParam(r.URL.RawQuery, route.parameters, repeatable, q.parse); err != nil {
+		return q, err
 	}
 	return q, rules.CheckChange(&q.change)
 }
@@ -156,13 +135,4 @@ func parseCopies(name, value string) (int, error) {
 		return 0, rules.Invalidf("%s is %q; it must be a number between 1 and %d", name, value, ring.MaxReplicas)
 	}
 	return n, nil
-}
-
-// alternatives joins names with commas and a last "or".
-func alternatives(names []string) string {
-	last := len(names) - 1
-	if last == 0 {
-		return names[0]
-	}
-	return strings.Join(names[:last], ", ") + " or " + names[last]
 }

@@ -91,7 +91,7 @@ func (s *Server) readValues(ctx context.Context, records []backup.Record) core.R
 		}
 		all.Go(func() {
 			q := &core.Request{Op: core.OpGet, Key: records[i].Key, Options: core.Options{Typed: true}}
-			results[i] = s.backend.Do(ctx, q, s.limits.DefaultTimeout(q))
+			results[i] = s.Backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
 			records[i] = backup.RecordOf(q.Key, results[i].Set, time.Now().UnixNano())
 		})
 	}

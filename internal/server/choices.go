@@ -33,7 +33,7 @@ func (s *Server) writeSiblings(w http.ResponseWriter, shown []rules.Shown) {
 	}
 	_, _ = out.WriteString("]}\n")
 	if err := out.Flush(); err != nil {
-		s.logger.Debug("client disconnected before the response was sent", nameOf(w), slog.Any("error", err))
+		s.Logger.Debug("client disconnected before the response was sent", nameOf(w), slog.Any("error", err))
 	}
 }
 

@@ -50,5 +50,5 @@ func (s *Server) admitPage(w http.ResponseWriter, r *http.Request, origin string
 
 // allowsOrigin reports whether a request is from a page whose origin may use the API.
 func (s *Server) allowsOrigin(r *http.Request) bool {
-	return slices.Contains(s.origins, r.Header.Get("Origin"))
+	return slices.Contains(s.Origins, r.Header.Get("Origin"))
 }

@@ -30,7 +30,7 @@ func TestPreflight(t *testing.T) {
 		return fromPage(t, s, origin, http.MethodOptions, path, "Access-Control-Request-Method", "PUT")
 	}
 	wantStatus(t, ask(shop, "/v1/kv/k"), http.StatusForbidden)
-	s.origins = []string{shop}
+	s.Origins = []string{shop}
 	w := ask(shop, "/v1/kv/k")
 	wantStatus(t, w, http.StatusNoContent)
 	for name, want := range map[string]string{"Origin": shop, "Methods": "PUT", "Headers": HeaderContext} {
@@ -52,7 +52,7 @@ func TestPreflight(t *testing.T) {
 // A page can read all headers of the database, if its origin is allowed.
 func TestPagesReadHeaders(t *testing.T) {
 	s := newServer(&fake{result: found(siblings("v"))})
-	s.origins = []string{shop}
+	s.Origins = []string{shop}
 	w := fromPage(t, s, shop, http.MethodGet, "/v1/kv/k")
 	wantStatus(t, w, http.StatusOK)
 	for name := range w.Header() {
@@ -75,7 +75,7 @@ func TestPostsOfPages(t *testing.T) {
 	} {
 		f := &fake{result: core.Result{Code: core.CodeQuorum}}
 		s := newServer(f)
-		s.origins = []string{shop}
+		s.Origins = []string{shop}
 		w := fromPage(t, s, c.origin, http.MethodPost, c.path)
 		if (f.asked != nil) != c.executed || strings.Contains(w.Body.String(), "web pages must not") == c.executed {
 			t.Errorf("%s to %s: %d %s", c.origin, c.path, w.Code, w.Body)

@@ -101,7 +101,7 @@ func (s *Server) writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	s.writeHeader(w, status)
 	if _, err := w.Write(body); err != nil {
-		s.logger.Debug("client disconnected before the response was sent", nameOf(w), slog.Any("error", err))
+		s.Logger.Debug("client disconnected before the response was sent", nameOf(w), slog.Any("error", err))
 	}
 }
 
@@ -112,4 +112,12 @@ func encode(v any) []byte {
 		panic(fmt.Sprintf("server: encode response: %v", err)) // cannot happen for plain structs
 	}
 	return append(body, '\n')
+}
+
+// opOf returns an operation for the failure of a request that was not parsed.
+func opOf(r *http.Request) core.Op {
+	if isRead(r.Method) {
+		return core.OpGet
+	}
+	return core.OpPut
 }

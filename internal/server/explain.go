@@ -158,16 +158,12 @@ type dotJSON struct {
 // explain handles /v1/explain/{key}. With ?own=true it answers with this node's own replica
 // only. Otherwise it also asks the other nodes that may store the key.
 func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
-	if !isRead(r.Method) {
-		s.notAllowed(w, r, "GET, HEAD")
-		return
-	}
 	key, own, timeout, err := s.parseExplain(r)
 	if err != nil {
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
-	st := s.backend.Status()
+	st := s.Backend.Status()
 	view := core.View{Layouts: st.Layouts}
 	l := view.ReadLayout()
 	if l == nil {
@@ -201,7 +197,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 // parseExplain parses the key and the query of an explain request.
 func (s *Server) parseExplain(r *http.Request) (key core.Key, own bool, timeout time.Duration, err error) {
 	if key, err = unescapeKey(strings.TrimPrefix(r.URL.EscapedPath(), explainPrefix)); err == nil {
-		own, timeout, err = parseAsk(r.URL.RawQuery, s.limits.Timeout)
+		own, timeout, err = parseAsk(r.URL.RawQuery, s.Limits.Timeout)
 	}
 	return key, own, timeout, err
 }
@@ -210,7 +206,7 @@ func (s *Server) parseExplain(r *http.Request) (key core.Key, own bool, timeout 
 // answers.
 func parseAsk(rawQuery string, usual time.Duration) (own bool, timeout time.Duration, err error) {
 	timeout = usual
-	err = eachParam(rawQuery, func(name, value string) (err error) {
+	err = eachParam(rawQuery, []string{"own", "timeout"}, "", func(name, value string) (err error) {
 		switch name {
 		case "timeout":
 			timeout, err = parseTimeout(value)
@@ -218,15 +214,10 @@ func parseAsk(rawQuery string, usual time.Duration) (own bool, timeout time.Dura
 			if own = value == "true"; !own && value != "false" {
 				err = rules.Invalidf("own is %q; it must be true or false", value)
 			}
-		default:
-			err = rules.Invalidf("the query parameter %q is unknown; it must be own or timeout", name)
 		}
 		return err
 	})
-	if err != nil {
-		return false, 0, err
-	}
-	return own, timeout, nil
+	return own, timeout, err
 }
 
 // newExplain returns an answer with the owners of the key and the nodes to ask.
@@ -304,15 +295,15 @@ func (s *Server) askNodes(ctx context.Context, st *core.ClusterStatus, out *expl
 // ownCopy returns what this node stores. If the code is not CodeOK, it says why there is no
 // result.
 func (s *Server) ownCopy(ctx context.Context, st *core.ClusterStatus, key core.Key, timeout time.Duration) (*copyJSON, core.Code) {
-	own := s.backend.Do(ctx, &core.Request{Op: core.OpInspect, Key: key}, timeout)
+	own := s.Backend.Do(ctx, &core.Request{Op: core.OpInspect, Key: key}, timeout)
 	if own.Code != core.CodeOK && own.Code != core.CodeNotFound {
 		return nil, own.Code
 	}
-	hint := s.backend.Do(ctx, &core.Request{Op: core.OpInspectHint, Key: key}, timeout)
+	hint := s.Backend.Do(ctx, &core.Request{Op: core.OpInspectHint, Key: key}, timeout)
 	if hint.Code != core.CodeOK && hint.Code != core.CodeNotFound {
 		return nil, hint.Code
 	}
-	release, ok := s.bodies.reserve(bytesOf(own.Set)) // the digest needs the same memory again
+	release, ok := s.bodies.reserve(rules.DataBytes(own.Set)) // the digest needs the same memory again
 	if !ok {
 		return nil, core.CodeOverloaded
 	}
@@ -347,10 +338,10 @@ func (s *Server) ask(ctx context.Context, addr, path, key string, q nodeQuery, l
 		Addr: addr, Path: peerPrefix + path, Key: key, Header: map[string]string{HeaderRequestID: q.requestID},
 		Query: url.Values{"own": {"true"}, "timeout": {q.timeout.String()}}.Encode(),
 	}
-	a, err := s.peers.Do(ctx, r, limit)
+	a, err := s.Peers.Do(ctx, r, limit)
 	if err == nil && a.Status == http.StatusNotFound { // a node of an older release has only the path for clients
 		r.Path = path
-		a, err = s.peers.Do(ctx, r, limit)
+		a, err = s.Peers.Do(ctx, r, limit)
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -413,14 +404,6 @@ func countMissing(nodes []nodeJSON) {
 	}
 }
 
-// bytesOf returns the number of bytes of all values in a set.
-func bytesOf(set version.Siblings) (n int64) {
-	for i := range set.Versions {
-		n += int64(len(set.Versions[i].Data))
-	}
-	return n
-}
-
 // setOf returns a set as it is at the time now, in Unix nanoseconds.
 func setOf(set version.Siblings, now int64) setJSON {
 	listed := listedOf(set)
@@ -471,7 +454,7 @@ func describe(set version.Siblings, now int64) *contentJSON {
 	}
 	typ, fields := types.Read(set, now)
 	n := len(fields)
-	out := &contentJSON{Bytes: bytesOf(set)}
+	out := &contentJSON{Bytes: rules.DataBytes(set)}
 	switch typ {
 	case types.None:
 		return nil

@@ -29,16 +29,12 @@ type healthJSON struct {
 // orchestrator restarted isolated nodes, a network failure would stop the whole cluster. A
 // load balancer that can choose other nodes uses the peers parameter.
 func (s *Server) health(w http.ResponseWriter, r *http.Request) {
-	if !isRead(r.Method) {
-		s.notAllowed(w, r, "GET, HEAD")
-		return
-	}
 	peers, err := parsePeers(r.URL.RawQuery)
 	if err != nil {
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
-	st := s.backend.Status()
+	st := s.Backend.Status()
 	out := healthJSON{Status: "serving", Node: string(st.Self), NotJoined: st.NotJoined}
 	healthy := true
 	switch {
@@ -70,10 +66,10 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 
 // invalidCertificate returns why clients cannot connect because of the node's certificate, or nothing.
 func (s *Server) invalidCertificate() string {
-	if s.tls == nil {
+	if s.TLS == nil {
 		return ""
 	}
-	if state := s.tls(); !state.Optional {
+	if state := s.TLS(); !state.Optional {
 		return state.Invalid
 	}
 	return ""

@@ -14,7 +14,7 @@ import (
 func TestHealthWithInvalidCertificate(t *testing.T) {
 	for state, want := range map[nodestatus.TLS]int{{}: 200, {Invalid: "it has ended"}: 503, {Invalid: "it has ended", Optional: true}: 200} {
 		s, w := newServer(&fake{status: core.ClusterStatus{Serving: true}}), httptest.NewRecorder()
-		s.tls = func() nodestatus.TLS { return state }
+		s.TLS = func() nodestatus.TLS { return state }
 		s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/health", http.NoBody))
 		if w.Code != want || strings.Contains(w.Body.String(), "a valid certificate: it has ended") != (want == 503) {
 			t.Errorf("%+v: %d %s", state, w.Code, w.Body)

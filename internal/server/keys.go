@@ -29,23 +29,19 @@ type keyJSON struct {
 
 // keys answers with a page of the keys that exist.
 func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
-	if !isRead(r.Method) {
-		s.notAllowed(w, r, "GET, HEAD")
-		return
-	}
 	q, err := s.parseKeys(r.URL.RawQuery)
 	if err != nil {
 		s.fail(w, r, refusal(core.OpList, err))
 		return
 	}
-	q.Private = s.users != nil && len(q.Prefix) > 0
+	q.Private = s.Users != nil && len(q.Prefix) > 0
 	release, ok := s.bodies.reserve(keysMemory)
 	if !ok {
 		s.fail(w, r, failed(core.OpList, core.Result{Code: core.CodeOverloaded}))
 		return
 	}
 	defer release()
-	page, result, err := rules.ListKeys(r.Context(), s.backend, q)
+	page, result, err := rules.ListKeys(r.Context(), s.Backend, q)
 	switch {
 	case err != nil:
 		s.fail(w, r, refusal(core.OpList, err))
@@ -71,7 +67,7 @@ func keysOf(page rules.KeysPage) keysJSON {
 // parseKeys parses the query of a list of keys.
 func (s *Server) parseKeys(rawQuery string) (q rules.KeysQuery, err error) {
 	p := params{timeout: rules.KeysTimeout}
-	err = eachParam(rawQuery, func(name, value string) (err error) {
+	err = eachParam(rawQuery, []string{"prefix", "limit", "cursor", "r", "quorum", "timeout"}, "", func(name, value string) (err error) {
 		switch name {
 		case "prefix":
 			q.Prefix = []byte(value)
@@ -81,10 +77,8 @@ func (s *Server) parseKeys(rawQuery string) (q rules.KeysQuery, err error) {
 			if q.Limit, err = strconv.Atoi(strings.TrimSpace(value)); err != nil || q.Limit < 1 {
 				err = rules.Invalidf("limit is %q; it must be a number of at least 1", value)
 			}
-		case "r", "quorum", "timeout":
-			err = s.parseParam(&p, name, value)
 		default:
-			err = rules.Invalidf("the query parameter %q is unknown; it must be prefix, limit, cursor, r, quorum or timeout", name)
+			err = s.parseParam(&p, name, value)
 		}
 		return err
 	})

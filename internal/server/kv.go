@@ -12,45 +12,63 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// kv handles requests for a key.
-func (s *Server) kv(w http.ResponseWriter, r *http.Request) {
-	op, ok := opOf(r.Method)
-	if !ok {
-		s.notAllowed(w, r, "GET, HEAD, PUT, DELETE")
-		return
+// keyRequest is a parsed request for a key.
+type keyRequest struct {
+	core.Request
+	params
+}
+
+// accept parses and checks everything except the body, so that a client that waits for 100 Continue need not send it.
+// adjust, which may be nil, changes or refuses the parsed request. If ok is false, accept has answered.
+func (s *Server) accept(w http.ResponseWriter, r *http.Request, op core.Op, adjust func(*keyRequest) error) (c *keyRequest, ok bool) {
+	c = &keyRequest{Request: core.Request{Op: op}}
+	var err error
+	if c.params, err = s.parse(&c.Request, r); err == nil && adjust != nil {
+		err = adjust(c)
 	}
-	q := &core.Request{Op: op}
-	p, err := s.parse(q, r)
-	if err == nil {
-		err = s.limits.Check(q)
-	}
-	if err != nil {
+	if err = cmp.Or(err, s.Limits.Check(&c.Request)); err != nil {
 		s.fail(w, r, refusal(op, err))
+	}
+	return c, err == nil
+}
+
+func (s *Server) get(w http.ResponseWriter, r *http.Request) {
+	if c, ok := s.accept(w, r, core.OpGet, nil); ok {
+		s.answer(w, r, &c.Request, s.do(w, r, c))
+	}
+}
+
+func (s *Server) delete(w http.ResponseWriter, r *http.Request) {
+	if c, ok := s.accept(w, r, core.OpDelete, nil); ok {
+		s.answer(w, r, &c.Request, s.do(w, r, c))
+	}
+}
+
+func (s *Server) put(w http.ResponseWriter, r *http.Request) {
+	c, ok := s.accept(w, r, core.OpPut, nil)
+	if !ok {
 		return
 	}
-	if op == core.OpPut {
-		value, release, ok := s.readValue(w, r, q)
-		if !ok {
-			return
-		}
-		defer release()
-		q.Value = value
-		if p.lifetime.TTL != 0 { // begins after the body, which can take longer than a short ttl
-			q.Options.Expires = time.Now().Add(p.lifetime.TTL).UnixNano()
-		}
+	value, release, ok := s.readValue(w, r, &c.Request)
+	if !ok {
+		return
 	}
-	result := s.do(w, r, q, cmp.Or(p.timeout, s.limits.DefaultTimeout(q)))
-	s.answer(w, r, q, result)
+	defer release()
+	c.Value = value
+	if c.lifetime.TTL != 0 { // begins after the body, which can take longer than a short ttl
+		c.Options.Expires = time.Now().Add(c.lifetime.TTL).UnixNano()
+	}
+	s.answer(w, r, &c.Request, s.do(w, r, c))
 }
 
 // readValue returns the body of a write, and a function that releases its memory. If ok is false, it has answered the
 // request.
 func (s *Server) readValue(w http.ResponseWriter, r *http.Request, q *core.Request) (body []byte, release func(), ok bool) {
-	if code := s.backend.Refuses(q.Op, q.Key); code != core.CodeOK {
+	if code := s.Backend.Refuses(q.Op, q.Key); code != core.CodeOK {
 		s.fail(w, r, failed(q.Op, core.NotExecuted(code)))
 		return nil, nil, false
 	}
-	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, s.limits)
+	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, s.Limits)
 	if err != nil {
 		s.fail(w, r, refusal(q.Op, err))
 		return nil, nil, false
@@ -58,21 +76,7 @@ func (s *Server) readValue(w http.ResponseWriter, r *http.Request, q *core.Reque
 	return body, release, true
 }
 
-// opOf returns the operation of an HTTP method.
-func opOf(method string) (core.Op, bool) {
-	switch method {
-	case http.MethodGet, http.MethodHead:
-		return core.OpGet, true
-	case http.MethodPut:
-		return core.OpPut, true
-	case http.MethodDelete:
-		return core.OpDelete, true
-	}
-	return 0, false
-}
-
-// parse parses everything except the body. The caller must check the request before it reads the body, so that a
-// client that waits for 100 Continue need not send it.
+// parse parses everything except the body.
 func (s *Server) parse(q *core.Request, r *http.Request) (p params, err error) {
 	if q.Key, err = parseKey(r.URL.EscapedPath()); err != nil {
 		return p, err
@@ -87,8 +91,8 @@ func (s *Server) parse(q *core.Request, r *http.Request) (p params, err error) {
 	if err := parseHeaders(q, r.Header); err != nil {
 		return p, err
 	}
-	if (q.Op == core.OpPut || q.Op == core.OpUpdate) && r.ContentLength > int64(s.limits.MaxValueBytes) {
-		return p, s.limits.TooLarge()
+	if (q.Op == core.OpPut || q.Op == core.OpUpdate) && r.ContentLength > int64(s.Limits.MaxValueBytes) {
+		return p, s.Limits.TooLarge()
 	}
 	return p, nil
 }
@@ -149,7 +153,7 @@ func (s *Server) sendValue(w http.ResponseWriter, r *http.Request, data []byte) 
 	}
 	s.writeHeader(w, http.StatusOK)
 	if _, err := w.Write(data); err != nil {
-		s.logger.Debug("client disconnected before the response was sent", nameOf(w), slog.Any("error", err))
+		s.Logger.Debug("client disconnected before the response was sent", nameOf(w), slog.Any("error", err))
 	}
 }
 

@@ -34,7 +34,7 @@ func (s *Server) layout(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
-	st := s.backend.Status()
+	st := s.Backend.Status()
 	out := nodestatus.ProgressOf(&st, operator.Waits(&st), operator.Stopping(&st, time.Duration(time.Now().UnixNano())), time.UTC)
 	if !own {
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)

@@ -33,7 +33,7 @@ type target struct {
 // faster.
 func (s *Server) lookUp(ctx context.Context, records []backup.Record, next chan<- target) {
 	slices.SortFunc(records, func(a, b backup.Record) int { return a.Key.Compare(b.Key) })
-	layout := s.backend.Status().Layouts.Reading()
+	layout := s.Backend.Status().Layouts.Reading()
 	for i, dense := 0, layout != nil; i < len(records); {
 		if !dense || i == 0 || layout.At(records[i].Key.Position()) != layout.At(records[i-1].Key.Position()) {
 			next <- target{Record: &records[i]}
@@ -63,7 +63,7 @@ func (s *Server) lookUp(ctx context.Context, records []backup.Record, next chan<
 func (s *Server) listBehind(ctx context.Context, layout *ring.Layout, after core.Key, n int) *core.Page {
 	span := core.Range{After: after}
 	span.First, span.Last = layout.Range(layout.At(after.Position()))
-	result := s.backend.Do(ctx, &core.Request{
+	result := s.Backend.Do(ctx, &core.Request{
 		Op: core.OpList, Range: &span,
 		List: &core.ListOptions{Limit: core.Limit{Keys: min(maxLookup, listedPerGet*n)}},
 	}, rules.KeysTimeout)

@@ -24,7 +24,7 @@ func TestSlowProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{result: core.Result{Code: core.CodeOK}}
 		s := newServer(f)
-		s.limits.MaxValueBytes = size
+		s.Limits.MaxValueBytes = size
 		l := newPipeListener()
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(l) }()

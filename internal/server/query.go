@@ -55,52 +55,49 @@ type params struct {
 	lifetime kv.Lifetime
 }
 
-// parseQuery parses the query of a request. An unknown parameter is an error, because
-// ignoring a misspelled one could change the meaning of a write.
-func (s *Server) parseQuery(rawQuery string) (params, error) {
-	var p params
+// parseQuery parses the query of a request for a key.
+func (s *Server) parseQuery(rawQuery string) (p params, err error) {
 	if rawQuery == "" {
 		return p, nil
 	}
-	values, err := url.ParseQuery(rawQuery)
-	if err != nil {
-		return p, rules.Invalidf("the query is malformed: %v", err)
-	}
-	for _, name := range []string{"r", "w", "timeout", "quorum", "repair", "overwrite", "ttl", "expires"} {
-		given, ok := values[name]
-		if !ok {
-			continue
-		}
-		delete(values, name)
-		if len(given) > 1 {
-			return p, rules.Invalidf("the query parameter %s occurs %d times; use it once", name, len(given))
-		}
-		if err := s.parseParam(&p, name, given[0]); err != nil {
-			return p, err
-		}
-	}
-	for name := range values { // any of them may be reported
-		return p, rules.Invalidf("the query parameter %q is unknown; it must be r, w, timeout, quorum, repair, overwrite, ttl or expires", name)
-	}
-	return p, nil
+	names := []string{"r", "w", "timeout", "quorum", "repair", "overwrite", "ttl", "expires"}
+	err = eachParam(rawQuery, names, "", func(name, value string) error { return s.parseParam(&p, name, value) })
+	return p, err
 }
 
-// eachParam calls f for each parameter of a query, and refuses those that are repeated. If there are several
-// faults, it returns any of them.
-func eachParam(rawQuery string, f func(name, value string) error) error {
+// eachParam calls f for each parameter of a query, in the order of names. Only the one named repeatable may occur
+// several times. An unknown parameter is an error, because ignoring a misspelled one could change the meaning of a
+// write.
+func eachParam(rawQuery string, names []string, repeatable string, f func(name, value string) error) error {
 	values, err := url.ParseQuery(rawQuery)
 	if err != nil {
 		return rules.Invalidf("the query is malformed: %v", err)
 	}
-	for name, given := range values {
-		if len(given) > 1 {
+	for _, name := range names {
+		given := values[name]
+		delete(values, name)
+		if len(given) > 1 && name != repeatable {
 			return rules.Invalidf("the query parameter %s occurs %d times; use it once", name, len(given))
 		}
-		if err := f(name, given[0]); err != nil {
-			return err
+		for _, value := range given {
+			if err := f(name, value); err != nil {
+				return err
+			}
 		}
 	}
+	for name := range values { // any of them may be reported
+		return rules.Invalidf("the query parameter %q is unknown; it must be %s", name, alternatives(names))
+	}
 	return nil
+}
+
+// alternatives joins names with commas and a last "or".
+func alternatives(names []string) string {
+	last := len(names) - 1
+	if last == 0 {
+		return names[0]
+	}
+	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
 func (s *Server) parseParam(p *params, name, value string) (err error) {
@@ -128,9 +125,9 @@ func (s *Server) parseParam(p *params, name, value string) (err error) {
 func (s *Server) parseReplicas(name, value string) (int, error) {
 	n, err := strconv.Atoi(value)
 	if err != nil {
-		return 0, rules.Invalidf("%s is %q; it must be a number between 1 and %d", name, value, s.limits.Replicas())
+		return 0, rules.Invalidf("%s is %q; it must be a number between 1 and %d", name, value, s.Limits.Replicas())
 	}
-	return n, s.limits.CheckReplicas(name, n)
+	return n, s.Limits.CheckReplicas(name, n)
 }
 
 func parseTimeout(value string) (time.Duration, error) {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -39,11 +40,11 @@ func (s *Server) logFailure(w http.ResponseWriter, r *http.Request, f *failure) 
 	if f.status >= http.StatusInternalServerError {
 		level = slog.LevelInfo
 	}
-	if !s.logger.Enabled(r.Context(), level) {
+	if !s.Logger.Enabled(r.Context(), level) {
 		return
 	}
 	path := r.URL.EscapedPath()
-	s.logger.LogAttrs(r.Context(), level, "request failed", nameOf(w),
+	s.Logger.LogAttrs(r.Context(), level, "request failed", nameOf(w),
 		slog.String("method", r.Method), slog.String("path", path[:min(len(path), rules.MaxLoggedPath)]),
 		slog.Int("status", f.status), slog.String("code", f.Code), slog.String("outcome", f.Outcome), slog.String("why", f.Message))
 }
@@ -57,24 +58,26 @@ func (s *Server) logPanic(w http.ResponseWriter) {
 		return
 	}
 	if err, _ := v.(error); !errors.Is(err, http.ErrAbortHandler) {
-		s.logger.Error("request panicked", nameOf(w), slog.Any("panic", v), slog.String("stack", string(debug.Stack())))
+		s.Logger.Error("request panicked", nameOf(w), slog.Any("panic", v), slog.String("stack", string(debug.Stack())))
 	}
 	panic(http.ErrAbortHandler)
 }
 
 // do executes a request, and traces and logs it if that is enabled.
-func (s *Server) do(w http.ResponseWriter, r *http.Request, q *core.Request, timeout time.Duration) core.Result {
+func (s *Server) do(w http.ResponseWriter, r *http.Request, c *keyRequest) core.Result {
+	q := &c.Request
+	timeout := cmp.Or(c.timeout, s.Limits.DefaultTimeout(q))
 	end := func(core.Result) {}
-	if s.tracer != nil {
-		q.Trace, end = s.tracer.Begin(r.Context(), q.Op, r.Header.Get("Traceparent"), w.Header().Get(HeaderRequestID))
+	if s.Tracer != nil {
+		q.Trace, end = s.Tracer.Begin(r.Context(), q.Op, r.Header.Get("Traceparent"), w.Header().Get(HeaderRequestID))
 	}
-	if !s.logger.Enabled(r.Context(), slog.LevelDebug) {
-		result := s.backend.Do(r.Context(), q, timeout)
+	if !s.Logger.Enabled(r.Context(), slog.LevelDebug) {
+		result := s.Backend.Do(r.Context(), q, timeout)
 		end(result)
 		return result
 	}
 	began := time.Now()
-	result := s.backend.Do(r.Context(), q, timeout)
+	result := s.Backend.Do(r.Context(), q, timeout)
 	end(result)
 	s.logDone(r.Context(), w, q, result, time.Since(began))
 	return result
@@ -89,5 +92,5 @@ func (s *Server) logDone(ctx context.Context, w http.ResponseWriter, q *core.Req
 	if q.Trace != nil {
 		attrs = append(attrs, slog.String("trace_id", hex.EncodeToString(q.Trace.ID[:])))
 	}
-	s.logger.LogAttrs(ctx, slog.LevelDebug, "request done", attrs...)
+	s.Logger.LogAttrs(ctx, slog.LevelDebug, "request done", attrs...)
 }

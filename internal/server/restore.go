@@ -50,10 +50,6 @@ const (
 
 // restore writes the records of the block in the body.
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
-	if r.Method != http.MethodPost {
-		s.notAllowed(w, r, http.MethodPost)
-		return
-	}
 	if !s.restores.TryAcquire(1) {
 		s.fail(w, r, failed(core.OpPut, core.NotExecuted(core.CodeOverloaded)))
 		return
@@ -73,14 +69,12 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 }
 
 func parseRestoration(query string) (q restoration, err error) {
-	err = eachParam(query, func(name, value string) (err error) {
+	err = eachParam(query, []string{"replace", "dry_run"}, "", func(name, value string) (err error) {
 		switch name {
 		case "replace":
 			q.replace, err = parseFlag(name, value)
 		case "dry_run":
 			q.dryRun, err = parseFlag(name, value)
-		default:
-			err = rules.Invalidf("the query parameter %q is unknown; it must be replace or dry_run", name)
 		}
 		return err
 	})
@@ -95,7 +89,7 @@ func (s *Server) restoreAll(ctx context.Context, q restoration, records []backup
 	out := &backup.Restored{Failed: []backup.FailedKey{}}
 	next := make(chan target)
 	var all sync.WaitGroup
-	for range min(atOnce(s.backend.Status().Background), len(records)) {
+	for range min(atOnce(s.Backend.Status().Background), len(records)) {
 		all.Go(func() {
 			for r := range next {
 				f, err := s.restoreKey(ctx, q, r)
@@ -159,8 +153,8 @@ func (s *Server) restoreKey(ctx context.Context, q restoration, r target) (fate,
 	stored := r.stored
 	if stored == nil || q.replace && differs(r.Record, stored, now) { // its data is needed
 		// A request with an own R never has a reduced quorum, which could miss the values that the key has.
-		get := &core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{R: s.backend.Status().Quorums.R, Typed: true}}
-		found := s.backend.Do(ctx, get, s.limits.DefaultTimeout(get))
+		get := &core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{R: s.Backend.Status().Quorums.R, Typed: true}}
+		found := s.Backend.Do(ctx, get, s.Limits.DefaultTimeout(get))
 		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
 			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGet, found)}
 		}
@@ -184,7 +178,7 @@ func (s *Server) restoreKey(ctx context.Context, q restoration, r target) (fate,
 		Op: core.OpRestore, Key: r.Key, Restore: restore, Context: stored.Clock, HasContext: true,
 		Options: core.Options{Typed: siblings.CountParts() > 0},
 	}
-	result := s.backend.Do(ctx, put, s.limits.DefaultTimeout(put))
+	result := s.Backend.Do(ctx, put, s.Limits.DefaultTimeout(put))
 	if result.Code == core.CodeOK {
 		return written, nil
 	}
@@ -207,8 +201,8 @@ func (s *Server) checkValues(values []backup.Value) *rules.Refused {
 		return &rules.Refused{Code: core.CodeTooManySiblings, Message: fmt.Sprintf("the key has %d siblings in the backup; at most %d are allowed", len(values), id.MaxSiblings)}
 	}
 	for i := range values {
-		if values[i].Type == types.None && len(values[i].Data) > s.limits.MaxValueBytes {
-			return &rules.Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", len(values[i].Data), s.limits.MaxValueBytes)}
+		if values[i].Type == types.None && len(values[i].Data) > s.Limits.MaxValueBytes {
+			return &rules.Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", len(values[i].Data), s.Limits.MaxValueBytes)}
 		}
 	}
 	return nil

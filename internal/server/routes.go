@@ -14,26 +14,55 @@ const (
 	peerPrefix = "/rpc"
 )
 
-// newRoutes returns the handlers of all paths for clients, except /health. A path that ends with a slash is the
+// route has the handlers of a path, in the order in which the header Allow names their methods.
+type route []method
+
+type method struct {
+	name   string
+	handle http.HandlerFunc
+}
+
+// read returns a route for GET and HEAD, and for further methods.
+func read(handle http.HandlerFunc, more ...method) route {
+	return append(route{{http.MethodGet, handle}, {http.MethodHead, handle}}, more...)
+}
+
+// newRoutes returns the routes of all paths for clients, except /health. A path that ends with a slash is the
 // beginning of others. Package users has what each of them needs.
-func (s *Server) newRoutes() map[string]http.HandlerFunc {
-	routes := map[string]http.HandlerFunc{
-		keyPrefix: s.kv, countersPrefix: s.typed(types.Value), setsPrefix: s.typed(types.Set), mapsPrefix: s.typed(types.Map),
-		explainPrefix: s.explain, keysPath: s.keys,
-		backup.Path: s.backup, backup.RestorePath: s.restore, statusPath: s.status,
+func (s *Server) newRoutes() map[string]route {
+	routes := map[string]route{
+		keyPrefix:          read(s.get, method{http.MethodPut, s.put}, method{http.MethodDelete, s.delete}),
+		explainPrefix:      read(s.explain),
+		keysPath:           read(s.keys),
+		statusPath:         read(s.status),
+		layoutPath:         read(s.layout),
+		backup.Path:        {{http.MethodGet, s.backup}, {http.MethodPost, s.backup}},
+		backup.RestorePath: {{http.MethodPost, s.restore}},
+	}
+	for path, typ := range map[string]types.Type{countersPrefix: types.Value, setsPrefix: types.Set, mapsPrefix: types.Map} {
+		routes[path] = read(func(w http.ResponseWriter, r *http.Request) { s.getTyped(w, r, typ) },
+			method{http.MethodPost, func(w http.ResponseWriter, r *http.Request) { s.update(w, r, typ) }},
+			method{http.MethodDelete, s.deleteTyped})
 	}
 	for path, change := range changeRoutes() {
-		routes[path] = func(w http.ResponseWriter, r *http.Request) { s.change(w, r, change) }
-	}
-	setLayout := routes[layoutPath]
-	routes[layoutPath] = func(w http.ResponseWriter, r *http.Request) {
-		if isRead(r.Method) {
-			s.layout(w, r)
-			return
-		}
-		setLayout(w, r)
+		routes[path] = append(routes[path], method{http.MethodPost, func(w http.ResponseWriter, r *http.Request) { s.change(w, r, change) }})
 	}
 	return routes
+}
+
+// serve calls the handler for the method of a request, or refuses it.
+func (s *Server) serve(w http.ResponseWriter, r *http.Request, methods route) {
+	for _, m := range methods {
+		if m.name == r.Method {
+			m.handle(w, r)
+			return
+		}
+	}
+	var allowed []string
+	for _, m := range methods {
+		allowed = append(allowed, m.name)
+	}
+	s.notAllowed(w, r, strings.Join(allowed, ", "))
 }
 
 // PeerPaths returns the paths at which a node asks others what a client wants to know. It has checked the client, so
@@ -44,7 +73,7 @@ func PeerPaths() []string { return []string{peerPrefix + explainPrefix, peerPref
 func (s *Server) ServePeer(w http.ResponseWriter, r *http.Request) {
 	handle := s.layout
 	if strings.HasPrefix(r.URL.EscapedPath(), peerPrefix+explainPrefix) {
-		handle = s.explain
+		handle = func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, s.routes[explainPrefix]) }
 	}
 	http.StripPrefix(peerPrefix, http.HandlerFunc(handle)).ServeHTTP(w, r)
 }

@@ -67,18 +67,9 @@ type Options struct {
 // Server answers HTTP requests. It is an http.Handler and safe for concurrent use. Serve
 // runs it on a listener.
 type Server struct {
-	backend  rules.Backend
-	limits   rules.Limits
-	tracer   rules.Tracer // nil if requests are not traced
-	peers    *nodehttp.Client
-	changes  Changer
-	users    *users.Guard // nil if there are no users
-	origins  []string
-	routes   map[string]http.HandlerFunc // by the results of patternOf
-	tls      func() nodestatus.TLS       // may be nil
-	others   map[string]http.Handler
-	paths    string // the served paths, for the error about an unknown path
-	logger   *slog.Logger
+	Options
+	routes   map[string]route // by the results of patternOf
+	paths    string           // the served paths, for the error about an unknown path
 	bodies   budget
 	running  requestTracker
 	explains *semaphore.Weighted
@@ -98,8 +89,7 @@ type Server struct {
 // New returns a server that does not listen yet.
 func New(o Options) *Server {
 	s := &Server{
-		backend: o.Backend, limits: o.Limits, tracer: o.Tracer, peers: o.Peers, changes: o.Change, users: o.Users, tls: o.TLS, others: o.Others, logger: o.Logger,
-		origins: o.Origins, bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
+		Options: o, bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
 		codec: backup.NewCodec(maxTransferBytes), transfers: semaphore.NewWeighted(maxTransfers), restores: semaphore.NewWeighted(maxTransfers),
 		anything: []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},
 	}
@@ -161,28 +151,24 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	path := r.URL.EscapedPath()
 	pattern := patternOf(path)
-	if s.users != nil && !s.admit(w, r, pattern) {
+	if s.Users != nil && !s.admit(w, r, pattern) {
 		return
 	}
-	if other, ok := s.others[pattern]; ok {
+	if other, ok := s.Others[pattern]; ok {
 		other.ServeHTTP(w, r)
 		return
 	}
 	if path == "/health" { // also while the server is stopping
-		s.health(w, r)
+		s.serve(w, r, read(s.health))
 		return
 	}
 	if !s.running.start() {
-		op := core.OpPut
-		if isRead(r.Method) {
-			op = core.OpGet
-		}
-		s.fail(w, r, failed(op, core.NotExecuted(core.CodeStopped)))
+		s.fail(w, r, failed(opOf(r), core.NotExecuted(core.CodeStopped)))
 		return
 	}
 	defer s.running.end()
 	if route, ok := s.routes[pattern]; ok {
-		route(w, r)
+		s.serve(w, r, route)
 		return
 	}
 	s.unknownPath(w, r)

@@ -8,13 +8,9 @@ import (
 )
 
 func (s *Server) status(w http.ResponseWriter, r *http.Request) {
-	if !isRead(r.Method) {
-		s.notAllowed(w, r, "GET, HEAD")
-		return
-	}
-	out := nodestatus.Of(s.backend.Status(), time.UTC)
-	if s.tls != nil {
-		out.TLS = s.tls()
+	out := nodestatus.Of(s.Backend.Status(), time.UTC)
+	if s.TLS != nil {
+		out.TLS = s.TLS()
 	}
 	s.writeJSON(w, http.StatusOK, out)
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"net/http"
 	"time"
 
@@ -17,38 +16,18 @@ const (
 	mapsPrefix     = "/v1/maps/"
 )
 
-// typed returns the handler of requests for counters, sets or maps. The type of a counter is types.Value.
-func (s *Server) typed(typ types.Type) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case isRead(r.Method):
-			s.getTyped(w, r, typ)
-		case r.Method == http.MethodPost:
-			s.update(w, r, typ)
-		case r.Method == http.MethodDelete:
-			s.deleteTyped(w, r)
-		default:
-			s.notAllowed(w, r, "GET, HEAD, POST, DELETE")
-		}
-	}
-}
-
 // getTyped answers with the content of a counter, set or map.
 func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type) {
-	q := &core.Request{Op: core.OpGet}
-	p, err := s.parse(q, r)
-	if err == nil {
-		err = s.limits.Check(q)
-	}
-	if err != nil {
-		s.fail(w, r, refusal(q.Op, err))
+	c, ok := s.accept(w, r, core.OpGet, nil)
+	if !ok {
 		return
 	}
+	q := &c.Request
 	q.Options.Typed = true
-	result := s.do(w, r, q, cmp.Or(p.timeout, s.limits.DefaultTimeout(q)))
+	result := s.do(w, r, c)
 	var body any
 	if result.Code == core.CodeOK {
-		release, ok := s.bodies.reserve(bytesOf(result.Set))
+		release, ok := s.bodies.reserve(rules.DataBytes(result.Set))
 		if !ok {
 			s.fail(w, r, failed(q.Op, core.Result{Code: core.CodeOverloaded}))
 			return
@@ -66,43 +45,37 @@ func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type
 		s.fail(w, r, failed(q.Op, result))
 		return
 	}
-	s.writeJSON(answerByProgress(w, bytesOf(result.Set)), http.StatusOK, body)
+	s.writeJSON(answerByProgress(w, rules.DataBytes(result.Set)), http.StatusOK, body)
 }
 
 // deleteTyped deletes a key, whatever its type is. Without a context it deletes all versions that it finds.
 func (s *Server) deleteTyped(w http.ResponseWriter, r *http.Request) {
-	q := &core.Request{Op: core.OpDelete}
-	p, err := s.parse(q, r)
-	if err == nil {
-		q.Options.Overwrite = q.Options.Overwrite || !q.HasContext
-		err = s.limits.Check(q)
+	c, ok := s.accept(w, r, core.OpDelete, func(c *keyRequest) error {
+		c.Options.Overwrite = c.Options.Overwrite || !c.HasContext
+		return nil
+	})
+	if ok {
+		s.answer(w, r, &c.Request, s.do(w, r, c))
 	}
-	if err != nil {
-		s.fail(w, r, refusal(q.Op, err))
-		return
-	}
-	s.answer(w, r, q, s.do(w, r, q, cmp.Or(p.timeout, s.limits.DefaultTimeout(q))))
 }
 
 // update changes a counter, set or map.
 func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) {
-	q := &core.Request{Op: core.OpUpdate}
-	p, err := s.parse(q, r)
-	switch {
-	case err != nil:
-	case !s.allowsOrigin(r) && http.NewCrossOriginProtection().Check(r) != nil:
-		err = rules.Invalidf("web pages must not change keys, unless the setting cors-origins names their origin")
-	case q.HasContext || q.Options.Overwrite:
-		err = rules.Invalidf("a change of a counter, set or map merges with all others, so it needs no context and no overwrite")
-	case q.Options.Expires != 0:
-		err = rules.Invalidf("ttl and expires are only allowed for PUT %s{key}", keyPrefix)
-	default:
-		err = s.limits.Check(q)
-	}
-	if err != nil {
-		s.fail(w, r, refusal(q.Op, err))
+	c, ok := s.accept(w, r, core.OpUpdate, func(c *keyRequest) error {
+		switch {
+		case !s.allowsOrigin(r) && http.NewCrossOriginProtection().Check(r) != nil:
+			return rules.Invalidf("web pages must not change keys, unless the setting cors-origins names their origin")
+		case c.HasContext || c.Options.Overwrite:
+			return rules.Invalidf("a change of a counter, set or map merges with all others, so it needs no context and no overwrite")
+		case c.Options.Expires != 0:
+			return rules.Invalidf("ttl and expires are only allowed for PUT %s{key}", keyPrefix)
+		}
+		return nil
+	})
+	if !ok {
 		return
 	}
+	q := &c.Request
 	body, release, ok := s.readValue(w, r, q)
 	if !ok {
 		return
@@ -111,13 +84,13 @@ func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) 
 	u, err := parseUpdate(typ, body)
 	if err == nil {
 		q.Update = &u
-		err = s.limits.Check(q)
+		err = s.Limits.Check(q)
 	}
 	if err != nil {
 		s.fail(w, r, refusal(q.Op, err))
 		return
 	}
-	result := s.do(w, r, q, cmp.Or(p.timeout, s.limits.DefaultTimeout(q)))
+	result := s.do(w, r, c)
 	h := head{}
 	h.result(q, &result)
 	h.setIn(w.Header())

@@ -241,7 +241,7 @@ func TestStalledBodies(t *testing.T) {
 	for name, length := range map[string]int64{"announced": 1 << 20, "chunked": -1} {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(&fake{})
-			s.limits.MaxValueBytes = 1 << 20
+			s.Limits.MaxValueBytes = 1 << 20
 			body := stalled{make(chan struct{}, 1), make(chan struct{})}
 			r := httptest.NewRequestWithContext(t.Context(), "PUT", "/v1/kv/k", body)
 			r.ContentLength = length
@@ -269,7 +269,7 @@ func TestBodiesOfAllLengths(t *testing.T) {
 		for _, length := range []int64{int64(size), -1} {
 			f := &fake{result: core.Result{Code: core.CodeOK}}
 			s := newServer(f)
-			s.limits.MaxValueBytes = 1 << 20
+			s.Limits.MaxValueBytes = 1 << 20
 			r := httptest.NewRequestWithContext(t.Context(), "PUT", "/v1/kv/k", bytes.NewReader(want))
 			r.ContentLength = length
 			w := httptest.NewRecorder()

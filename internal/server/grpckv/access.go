@@ -89,12 +89,12 @@ func (s *service) sessionOf(ctx context.Context) *users.Session {
 			c.Certificate = users.NameOf(from.NetConn())
 		}
 	}
-	return s.users.Session(c)
+	return s.Users.Session(c)
 }
 
 // sessionOn returns a session for the client of a connection with frames.
 func (s *service) sessionOn(c net.Conn) *users.Session {
-	return s.users.Session(users.Client{Certificate: users.NameOf(c), Addr: c.RemoteAddr().String()})
+	return s.Users.Session(users.Client{Certificate: users.NameOf(c), Addr: c.RemoteAddr().String()})
 }
 
 // keysIn returns the key of a request, or the prefix of the keys that it lists.

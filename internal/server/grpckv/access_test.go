@@ -76,7 +76,7 @@ func TestEachMethodHasItsNeed(t *testing.T) {
 		if field := one.Descriptor().Fields().ByName("overwrite"); field != nil {
 			one.Set(field, protoreflect.ValueOfBool(true))
 		}
-		session := s.newSession(t.Context(), usualMessage, new(nowhere), s.users.Session(users.Client{}))
+		session := s.newSession(t.Context(), usualMessage, new(nowhere), s.Users.Session(users.Client{}))
 		session.accept(t.Context(), m)
 		if f.count() != 0 || len(session.finished) != 1 || session.finished[0].failure == nil || session.finished[0].failure.code != core.CodeUnauthenticated {
 			t.Errorf("a stranger may send %s in a stream: %v", ops.Get(i).Name(), session.finished)

@@ -11,35 +11,28 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 )
 
-// Connections gets the start and end of each request, with the remote address of its
-// connection. A connection without requests may be closed to accept another one.
-type Connections interface {
-	BeginRequest(from net.Addr)
-	EndRequest(from net.Addr)
-}
-
 // markBusy reports that a request has started on the connection of a call. It returns the
 // argument for markIdle.
 func (s *service) markBusy(ctx context.Context) net.Addr {
 	from, ok := peer.FromContext(ctx)
-	if s.connections == nil || !ok {
+	if s.Connections == nil || !ok {
 		return nil
 	}
-	s.connections.BeginRequest(from.Addr)
+	s.Connections.BeginRequest(from.Addr)
 	return from.Addr
 }
 
 // markIdle reports that the request has ended.
 func (s *service) markIdle(from net.Addr) {
 	if from != nil {
-		s.connections.EndRequest(from)
+		s.Connections.EndRequest(from)
 	}
 }
 
 // isStopping reports whether clients are told to use other nodes.
 func (s *service) isStopping() bool {
 	select {
-	case <-s.stopping:
+	case <-s.Stopping:
 		return true
 	default:
 		return false

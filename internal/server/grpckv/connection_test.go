@@ -158,7 +158,7 @@ func TestVeryLargeReplies(t *testing.T) {
 			t.Errorf("the reason is %v", got)
 		}
 	}
-	if held := s.memory.held.Load(); held > 1<<10 {
+	if held := s.memory.Held(); held > 1<<10 {
 		t.Errorf("%d bytes are held", held)
 	}
 }

@@ -155,3 +155,12 @@ func (e *encoder) appendScratch(appendTo func([]byte) []byte) []byte {
 	e.scratch = appendTo(e.scratch)
 	return e.scratch[begin:len(e.scratch):len(e.scratch)]
 }
+
+// replySize returns the approximate size of the reply to a read: the values, with a clock
+// for each. The members of a set and the fields of a map have no clocks.
+func replySize(q *core.Request, r *core.Result) (n int64) {
+	if !q.Options.Typed {
+		n = int64(len(r.Set.Versions) * r.Set.Clock.Len() * entryBytes)
+	}
+	return n + rules.DataBytes(r.Set)
+}

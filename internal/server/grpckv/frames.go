@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"net"
-	"slices"
-	"sync"
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
@@ -49,18 +46,20 @@ func (s *service) serveFrames(conn net.Conn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	t := s.newSession(ctx, maxFramedReply, over.Conn, s.sessionOn(conn))
-	if s.connections != nil {
+	if s.Connections != nil {
 		t.from = conn.RemoteAddr()
 		s.markIdle(t.from) // the listener has counted a request, which was only the preface
 	}
-	s.open.add(t)
+	if !s.open.Add(t) {
+		t.announceStop()
+	}
 	err := t.receive(ctx, over)
-	s.open.remove(t)
+	s.open.Remove(t)
 	_ = conn.Close()
 	cancel()
 	t.end()
 	if !errors.Is(err, io.EOF) {
-		s.logger.Debug("client connection ended", "from", conn.RemoteAddr().String(), "error", err)
+		s.Logger.Debug("client connection ended", "from", conn.RemoteAddr().String(), "error", err)
 	}
 }
 
@@ -70,7 +69,7 @@ func (s *service) handshake(over *framed) error {
 	if _, err := io.ReadFull(over.Conn.Conn, make([]byte, len(frame.ClientPreface))); err != nil {
 		return err
 	}
-	st := s.backend.Status()
+	st := s.Backend.Status()
 	if st.Layouts.Reading() == nil || s.isStopping() {
 		return errors.New("the node is not ready or is stopping")
 	}
@@ -85,40 +84,6 @@ func (s *service) handshake(over *framed) error {
 		return err
 	}
 	return over.SetWriteDeadline(time.Time{})
-}
-
-// sessions has the sessions of all connections that use frames.
-type sessions struct {
-	mu            sync.Mutex
-	all           map[*session]struct{}
-	stopAnnounced bool // clients were told that the node is stopping
-}
-
-func (o *sessions) add(t *session) {
-	o.mu.Lock()
-	o.all[t] = struct{}{}
-	stopAnnounced := o.stopAnnounced
-	o.mu.Unlock()
-	if stopAnnounced {
-		t.announceStop()
-	}
-}
-
-func (o *sessions) remove(t *session) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	delete(o.all, t)
-}
-
-// announceStop tells all clients that the node is stopping.
-func (o *sessions) announceStop() {
-	o.mu.Lock()
-	o.stopAnnounced = true
-	all := slices.Collect(maps.Keys(o.all))
-	o.mu.Unlock()
-	for _, t := range all {
-		t.announceStop()
-	}
 }
 
 // announceStop tells the client that the node is stopping.

@@ -37,9 +37,9 @@ func (s *service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
 	}
 	q := rules.KeysQuery{
 		Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor),
-		Options: core.Options{R: int(m.R), Quorum: quorum}, Private: s.users != nil && len(m.Prefix) > 0,
+		Options: core.Options{R: int(m.R), Quorum: quorum}, Private: s.Users != nil && len(m.Prefix) > 0,
 	}
-	return q, s.limits.Check(&core.Request{Op: core.OpList, Options: q.Options})
+	return q, s.Limits.Check(&core.Request{Op: core.OpList, Options: q.Options})
 }
 
 // listPage returns a page of keys, or a failure.
@@ -49,7 +49,7 @@ func (s *service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.Ke
 		return nil, r, failed(core.OpList, r)
 	}
 	defer s.lists.Release(1)
-	page, r, err := s.list(ctx, s.backend, q)
+	page, r, err := s.list(ctx, s.Backend, q)
 	switch {
 	case err != nil:
 		f := refusal(core.OpList, err)
@@ -109,5 +109,5 @@ func (s *service) defaultTimeout(q *core.Request) time.Duration {
 	if q.Op == core.OpList {
 		return rules.KeysTimeout
 	}
-	return s.limits.DefaultTimeout(q)
+	return s.Limits.DefaultTimeout(q)
 }

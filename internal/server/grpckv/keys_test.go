@@ -173,7 +173,7 @@ func TestListsEndWithTheirSession(t *testing.T) {
 	<-begun
 	cancel()
 	session.end()
-	if held := s.memory.held.Load(); held != 0 || !s.lists.TryAcquire(maxLists) {
+	if held := s.memory.Held(); held != 0 || !s.lists.TryAcquire(maxLists) {
 		t.Errorf("%d bytes are held, or a page is still read", held)
 	}
 }

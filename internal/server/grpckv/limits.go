@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 const (
@@ -12,15 +13,10 @@ const (
 	// messages.
 	maxRunning = 4096
 
-	// maxBytes limits the memory of all running requests and unsent replies: their keys,
-	// values and contexts. It is enough for 16 of the largest values. Further requests are
-	// refused as overloaded.
-	maxBytes = 16 * id.MaxValueBytes
-
 	// maxHeld is the largest size, in bytes, that one reply counts for. Merges can leave
-	// siblings that exceed maxBytes together. They must stay readable, or nobody could
+	// siblings that exceed rules.MaxHeldBytes together. They must stay readable, or nobody could
 	// resolve them.
-	maxHeld = maxBytes / 4
+	maxHeld = rules.MaxHeldBytes / 4
 
 	// usualMessage limits a message, in bytes, if the client does not say what it accepts.
 	// A larger one would end the stream and all its requests. spareBytes is the part of a

@@ -73,10 +73,10 @@ func (o *requestInfo) name() string {
 // startTrace starts the trace of the request, if the node traces it, and measures the
 // duration if it is logged.
 func (s *service) startTrace(ctx context.Context, o *requestInfo, q *core.Request, traceparent string) {
-	if s.tracer != nil {
-		q.Trace, o.end = s.tracer.Begin(ctx, q.Op, traceparent, o.requestID)
+	if s.Tracer != nil {
+		q.Trace, o.end = s.Tracer.Begin(ctx, q.Op, traceparent, o.requestID)
 	}
-	if s.logger.Enabled(ctx, slog.LevelDebug) {
+	if s.Logger.Enabled(ctx, slog.LevelDebug) {
 		o.started = time.Now()
 	}
 }
@@ -91,7 +91,7 @@ func (o *requestInfo) endTrace(r core.Result) {
 // logs reports whether the end of a call is logged. Logging may block.
 func (s *service) logs(ctx context.Context, c *call) bool {
 	if c.failure != nil {
-		return s.logger.Enabled(ctx, c.failure.level())
+		return s.Logger.Enabled(ctx, c.failure.level())
 	}
 	return !c.started.IsZero()
 }
@@ -108,10 +108,10 @@ func (f *failure) level() slog.Level {
 // logFailure logs a failed request. Faults of the client have the level debug, others info.
 func (s *service) logFailure(ctx context.Context, o *requestInfo, q *core.Request, f *failure) {
 	level := f.level()
-	if !s.logger.Enabled(ctx, level) {
+	if !s.Logger.Enabled(ctx, level) {
 		return
 	}
-	s.logger.LogAttrs(ctx, level, "request failed", o.attrs(q,
+	s.Logger.LogAttrs(ctx, level, "request failed", o.attrs(q,
 		slog.String("key", string(q.Key.Bytes()[:min(q.Key.Len(), rules.MaxLoggedPath)])),
 		slog.String("reason", f.Reason.String()), slog.String("outcome", f.Outcome.String()), slog.String("why", f.Message))...)
 }
@@ -121,7 +121,7 @@ func (s *service) logDone(ctx context.Context, o *requestInfo, q *core.Request, 
 	if o.started.IsZero() {
 		return
 	}
-	s.logger.LogAttrs(ctx, slog.LevelDebug, "request done", o.attrs(q,
+	s.Logger.LogAttrs(ctx, slog.LevelDebug, "request done", o.attrs(q,
 		slog.String("code", r.Code.String()), slog.Int("acknowledged", r.Acknowledged), slog.Int("required", r.Required))...)
 }
 

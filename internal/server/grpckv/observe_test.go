@@ -73,7 +73,7 @@ func watched(t *testing.T, f *fake, level slog.Level) (dynamov1.KVClient, *trace
 	t.Helper()
 	kv, s := start(t, f)
 	tr, l := &tracer{}, &lines{}
-	s.tracer, s.logger = tr, slog.New(slog.NewJSONHandler(l, &slog.HandlerOptions{Level: level}))
+	s.Tracer, s.Logger = tr, slog.New(slog.NewJSONHandler(l, &slog.HandlerOptions{Level: level}))
 	return kv, tr, l
 }
 

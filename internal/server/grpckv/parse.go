@@ -1,6 +1,7 @@
 package grpckv
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -13,21 +14,29 @@ import (
 
 // The parsed requests refer to the values in their messages, but not to keys, contexts and write IDs.
 
-func (s *service) parseGet(q *core.Request, m *dynamov1.GetRequest) (err error) {
-	q.Op, q.Options.R = core.OpGet, int(m.R)
-	if q.Key, err = rules.KeyOf(m.Key); err != nil {
-		return err
+// keyed is implemented by the messages of all requests for one key.
+type keyed interface {
+	GetKey() []byte
+	GetQuorum() dynamov1.QuorumKind
+}
+
+// parseKey adds the key and the kind of quorum to q.
+func parseKey(q *core.Request, m keyed) (err error) {
+	if q.Key, err = rules.KeyOf(m.GetKey()); err == nil {
+		q.Options.Quorum, err = quorumOf(m.GetQuorum())
 	}
+	return err
+}
+
+func (s *service) parseGet(q *core.Request, m *dynamov1.GetRequest) error {
+	q.Op, q.Options.R = core.OpGet, int(m.R)
 	if m.BlockingRepair {
 		q.Options.Repair = core.RepairBlocking
 	}
-	if q.Options.Quorum, err = quorumOf(m.Quorum); err != nil {
+	if err := parseKey(q, m); err != nil {
 		return err
 	}
-	if err := parseContext(q, m.Seen); err != nil {
-		return err
-	}
-	return s.limits.Check(q)
+	return cmp.Or(parseContext(q, m.Seen), s.Limits.Check(q))
 }
 
 func (s *service) parsePut(q *core.Request, m *dynamov1.PutRequest) (err error) {
@@ -51,29 +60,19 @@ func (s *service) parseDelete(q *core.Request, m *dynamov1.DeleteRequest) error 
 
 // write is implemented by the messages of puts and deletes.
 type write interface {
-	GetKey() []byte
+	keyed
 	GetContext() []byte
 	GetOverwrite() bool
 	GetW() uint32
-	GetQuorum() dynamov1.QuorumKind
 	GetWriteId() []byte
 }
 
-func (s *service) parseWrite(q *core.Request, m write) (err error) {
+func (s *service) parseWrite(q *core.Request, m write) error {
 	q.Options.W, q.Options.Overwrite = int(m.GetW()), m.GetOverwrite()
-	if q.Key, err = rules.KeyOf(m.GetKey()); err != nil {
+	if err := parseKey(q, m); err != nil {
 		return err
 	}
-	if q.Options.Quorum, err = quorumOf(m.GetQuorum()); err != nil {
-		return err
-	}
-	if q.Options.WriteID, err = writeIDOf(m.GetWriteId()); err != nil {
-		return err
-	}
-	if err := parseContext(q, m.GetContext()); err != nil {
-		return err
-	}
-	return s.limits.Check(q)
+	return cmp.Or(parseWriteID(q, m.GetWriteId()), parseContext(q, m.GetContext()), s.Limits.Check(q))
 }
 
 // parseContext adds the context with this binary form to q, unless it is empty.
@@ -106,17 +105,18 @@ func quorumOf(k dynamov1.QuorumKind) (core.Quorum, error) {
 	return 0, rules.Invalidf("quorum is %d; it must be between 0 and %d: as configured, sloppy, strict, local or each", k, dynamov1.QuorumKind_QUORUM_KIND_EACH)
 }
 
-func writeIDOf(b []byte) (w version.WriteID, err error) {
+// parseWriteID adds a write ID to q, unless it is empty.
+func parseWriteID(q *core.Request, b []byte) error {
 	if len(b) == 0 {
-		return w, nil
+		return nil
 	}
-	if copy(w[:], b) != len(b) || len(b) != len(w) {
-		return version.WriteID{}, rules.Invalidf("the write ID has %d bytes; it must have %d or none", len(b), len(w))
+	if size := len(q.Options.WriteID); len(b) != size {
+		return rules.Invalidf("the write ID has %d bytes; it must have %d or none", len(b), size)
 	}
-	if w.IsZero() {
-		return w, rules.Invalidf("the write ID is all zeros, which means no write ID; use a random one")
+	if q.Options.WriteID = version.WriteID(b); q.Options.WriteID.IsZero() {
+		return rules.Invalidf("the write ID is all zeros, which means no write ID; use a random one")
 	}
-	return w, nil
+	return nil
 }
 
 // timeoutOf returns the timeout of a request in a stream, which the client sends in

@@ -18,17 +18,7 @@ import (
 
 // Backend executes requests that the service has parsed and checked.
 type Backend interface {
-	// Do executes q, as described at rules.Backend.
-	Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result
-	// Refuses returns the code with which the backend would refuse a request at the moment.
-	// See rules.Backend.
-	Refuses(op core.Op, key core.Key) core.Code
-	// Status returns a snapshot that the caller may change.
-	Status() core.ClusterStatus
-	// Enqueue queues q, which Process executes like Do. It passes the reply to to, before it returns or later.
-	Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver)
-	// Process executes what Enqueue has queued.
-	Process()
+	rules.Pipeline
 	// Changed returns a channel that is closed when the status may have changed.
 	Changed() <-chan struct{}
 }
@@ -46,7 +36,7 @@ type Options struct {
 	// never announced.
 	Stopping <-chan struct{}
 	// Connections gets the start and end of each request. It may be nil.
-	Connections Connections
+	Connections rules.Connections
 	// Clock returns the time on which the backend compares core.Request.BeginBy. nil means that clients do not get it.
 	Clock  func() time.Duration
 	Logger *slog.Logger
@@ -57,23 +47,15 @@ type service struct {
 	dynamov1.UnimplementedKVServer
 	dynamov1.UnimplementedListsServer
 	dynamov1.UnimplementedTypesServer
-	backend Backend
-	limits  rules.Limits
-	tracer  rules.Tracer // nil if requests are not traced
-	users   *users.Guard // nil if there are no users
-	logger  *slog.Logger
-	memory  memory
-
-	stopping    <-chan struct{}
-	connections Connections          // may be nil
-	clock       func() time.Duration // may be nil
+	Options
+	memory rules.Memory
 
 	list  rules.Lister
 	lists *semaphore.Weighted // limits concurrent calls of list
 
-	overloaded *refusals     // replies to rejected requests
-	framed     *frame.Server // connections that use frames
-	open       sessions      // sessions of these connections
+	overloaded *refusals                // replies to rejected requests
+	framed     *frame.Server            // connections that use frames
+	open       rules.Sessions[*session] // sessions of these connections
 }
 
 // Service serves clients over gRPC and frames.
@@ -84,7 +66,7 @@ func New(o Options) *Service { return &Service{newService(o)} }
 
 // Register adds the service to a gRPC server. The server must use frame.Codec.
 func (s *Service) Register(to grpc.ServiceRegistrar) {
-	if s.service.users != nil {
+	if s.service.Users != nil {
 		to = guarded{to, s.service}
 	}
 	dynamov1.RegisterKVServer(to, s.service)
@@ -97,17 +79,17 @@ func (s *Service) Register(to grpc.ServiceRegistrar) {
 func (s *Service) ServeFrames(ln net.Listener) error { return s.service.framed.Serve(ln) }
 
 // Leave tells all clients that use frames that the node is stopping. It does not wait.
-func (s *Service) Leave() { s.service.open.announceStop() }
+func (s *Service) Leave() {
+	for _, t := range s.service.open.Leave() {
+		t.announceStop()
+	}
+}
 
 // Close closes the connections that use frames.
 func (s *Service) Close() { s.service.framed.Close() }
 
 func newService(o Options) *service {
-	s := &service{
-		backend: o.Backend, limits: o.Limits, tracer: o.Tracer, users: o.Users, logger: o.Logger, overloaded: newRefusals(),
-		stopping: o.Stopping, connections: o.Connections, clock: o.Clock, open: sessions{all: map[*session]struct{}{}},
-		list: rules.ListKeys, lists: semaphore.NewWeighted(maxLists),
-	}
+	s := &service{Options: o, overloaded: newRefusals(), list: rules.ListKeys, lists: semaphore.NewWeighted(maxLists)}
 	s.framed = frame.NewServer(s.serveFrames)
 	return s
 }
@@ -147,10 +129,10 @@ func (s *service) write(ctx context.Context, q *core.Request, refused error) (*d
 
 // now returns the time that clients get with their replies, or 0.
 func (s *service) now() int64 {
-	if s.clock == nil {
+	if s.Clock == nil {
 		return 0
 	}
-	return int64(s.clock())
+	return int64(s.Clock())
 }
 
 // do executes the request of a unary call. refused is the error of its parser, or nil.
@@ -164,12 +146,12 @@ func (s *service) do(ctx context.Context, q *core.Request, refused error) (core.
 		q.Options.Repeat = core.RepeatNamed
 	}
 	need := sizeOf(q)
-	if !s.memory.reserve(0, need) {
+	if !s.memory.Reserve(0, need) {
 		return core.Result{}, s.fail(ctx, &o, q, failed(q.Op, overloaded()))
 	}
-	defer s.memory.release(need)
+	defer s.memory.Release(need)
 	s.startTrace(ctx, &o, q, traceparent)
-	r := s.backend.Do(ctx, q, s.callTimeout(ctx, q))
+	r := s.Backend.Do(ctx, q, s.callTimeout(ctx, q))
 	o.endTrace(r)
 	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
 		return r, s.fail(ctx, &o, q, failed(q.Op, r))

@@ -38,7 +38,7 @@ func (p *processor) Process() { p.calls++ }
 // when the stream ends. Before it waits, it has the queued requests processed.
 func TestAdmit(t *testing.T) {
 	s, backend := idle(), new(processor)
-	s.service.backend = backend
+	s.service.Backend = backend
 	for range maxRunning {
 		if !s.admit(t.Context()) {
 			t.Fatal("admit refuses a request below the limit")
@@ -71,15 +71,15 @@ func TestEndedStreamsFreeMemory(t *testing.T) {
 		}
 	}
 	s.finish(&calls[0])
-	if held := s.service.memory.held.Load(); held != 2*size {
+	if held := s.service.memory.Held(); held != 2*size {
 		t.Fatalf("%d bytes are held", held)
 	}
 	s.close()
-	if held := s.service.memory.held.Load(); held != size || s.held.Load() != size {
+	if held := s.service.memory.Held(); held != size || s.held.Load() != size {
 		t.Errorf("after the end of the stream %d bytes are held, %d by the stream; want %d", held, s.held.Load(), size)
 	}
 	s.finish(&calls[1])
-	if held := s.service.memory.held.Load(); held != 0 || s.held.Load() != 0 {
+	if held := s.service.memory.Held(); held != 0 || s.held.Load() != 0 {
 		t.Errorf("after the last call %d bytes are held, %d by the stream", held, s.held.Load())
 	}
 }

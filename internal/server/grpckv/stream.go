@@ -116,7 +116,7 @@ func (t *session) receive(ctx context.Context, over carrier) error {
 		}
 		err = t.acceptAll(ctx, &d, message)
 		if err != nil || !over.More() {
-			t.service.backend.Process()
+			t.service.Backend.Process()
 		}
 		if err != nil {
 			return err
@@ -186,7 +186,7 @@ func (t *session) admit(ctx context.Context) bool {
 		if ok {
 			return true
 		}
-		t.service.backend.Process() // or the requests that have just begun would never end
+		t.service.Backend.Process() // or the requests that have just begun would never end
 		select {
 		case <-t.answered:
 		case <-ctx.Done():
@@ -202,9 +202,9 @@ func (t *session) count(change int) {
 	switch {
 	case t.from == nil || (before == 0) == (t.running == 0):
 	case before == 0:
-		t.service.connections.BeginRequest(t.from)
+		t.service.Connections.BeginRequest(t.from)
 	default:
-		t.service.connections.EndRequest(t.from)
+		t.service.Connections.EndRequest(t.from)
 	}
 }
 
@@ -221,7 +221,7 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	}
 	code := core.CodeOK
 	if err == nil {
-		code = t.service.backend.Refuses(q.Op, q.Key)
+		code = t.service.Backend.Refuses(q.Op, q.Key)
 	}
 	if code == core.CodeOverloaded {
 		t.reject(r.Id, q.Op)
@@ -244,13 +244,13 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	default:
 		c.request.Value, c.request.Update = q.Value, q.Update
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
-		t.service.backend.Enqueue(&c.request, timeout, c)
+		t.service.Backend.Enqueue(&c.request, timeout, c)
 	}
 }
 
 // reserve reserves memory for the call and reports whether there was enough.
 func (c *call) reserve(n int64) bool {
-	if !c.session.service.memory.reserve(c.session.held.Load(), n) {
+	if !c.session.service.memory.Reserve(c.session.held.Load(), n) {
 		return false
 	}
 	c.session.held.Add(n)
@@ -432,7 +432,7 @@ func (t *session) release(calls []*call, rejected int) {
 // freeMemory releases n bytes that calls of the session had reserved.
 func (t *session) freeMemory(n int64) {
 	t.held.Add(-n)
-	t.service.memory.release(n)
+	t.service.memory.Release(n)
 }
 
 // end releases everything when the connection of the session and its context have ended.
@@ -452,7 +452,7 @@ func (t *session) close() {
 	calls, rejected := t.finished, len(t.rejections)
 	t.finished, t.rejections = nil, nil
 	if t.running > 0 && t.from != nil {
-		t.service.connections.EndRequest(t.from) // the client no longer waits for the running requests
+		t.service.Connections.EndRequest(t.from) // the client no longer waits for the running requests
 	}
 	t.from = nil
 	t.mu.Unlock()

@@ -122,7 +122,7 @@ func wantFree(t *testing.T, s *service) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for s.memory.held.Load() != 0 {
+	for s.memory.Held() != 0 {
 		if ctx.Err() != nil {
 			t.Fatal("completed requests still hold memory")
 		}
@@ -178,7 +178,7 @@ func TestNoMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !s.memory.reserve(0, maxBytes-1<<20) { // held by other sessions
+	if !s.memory.Reserve(0, rules.MaxHeldBytes-1<<20) { // held by other sessions
 		t.Fatal("no memory")
 	}
 	batch := []*dynamov1.Request{get(1, "k"), put(2, large), put(3, "small")}
@@ -198,7 +198,7 @@ func TestNoMemory(t *testing.T) {
 	if status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a unary call: %v", err)
 	}
-	s.memory.release(maxBytes - 1<<20)
+	s.memory.Release(rules.MaxHeldBytes - 1<<20)
 	wantEnd(t, stream)
 	wantFree(t, s)
 }
@@ -213,13 +213,13 @@ func TestContextsTakeMemory(t *testing.T) {
 	}
 	m := &dynamov1.PutRequest{Key: []byte("k"), Context: version.NewContext([]byte("k"), seen).AppendBinary(nil)}
 	few := int64(len(m.Context)) // less than the decoded context needs
-	if !s.memory.reserve(0, maxBytes-few) {
+	if !s.memory.Reserve(0, rules.MaxHeldBytes-few) {
 		t.Fatal("no memory")
 	}
 	if _, err := kv.Put(t.Context(), m); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a put with a context of %d entries, where %d bytes are left: %v", seen.Len(), few, err)
 	}
-	s.memory.release(maxBytes - few)
+	s.memory.Release(rules.MaxHeldBytes - few)
 	if _, err := kv.Put(t.Context(), m); err != nil {
 		t.Errorf("the same put, where there is memory: %v", err)
 	}
@@ -232,7 +232,7 @@ func TestUnreadRepliesLeaveMemory(t *testing.T) {
 	large := strings.Repeat("v", 1<<20)
 	f := &fake{result: found(dotted(large))}
 	kv, s := start(t, f)
-	const gets = 2 * maxBytes >> 20 // their replies need twice the memory
+	const gets = 2 * rules.MaxHeldBytes >> 20 // their replies need twice the memory
 	for n := range 3 {
 		f.hold()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -267,7 +267,7 @@ func TestUnreadRepliesLeaveMemory(t *testing.T) {
 	if _, err := kv.Put(t.Context(), &dynamov1.PutRequest{Key: []byte("k"), Value: []byte(large)}); err != nil {
 		t.Errorf("a unary call: %v", err)
 	}
-	if held := s.memory.held.Load(); held < maxBytes/2 {
+	if held := s.memory.Held(); held < rules.MaxHeldBytes/2 {
 		t.Errorf("only %d bytes are held, so the test has shown nothing", held)
 	}
 }
@@ -381,7 +381,7 @@ func FuzzStream(f *testing.F) {
 		if err := rules.CheckTimeout(b.timeout); len(b.asked) > 0 && err != nil {
 			t.Fatal(err)
 		}
-		if n := s.memory.held.Load(); n != 0 {
+		if n := s.memory.Held(); n != 0 {
 			t.Fatalf("%d bytes of memory are kept", n)
 		}
 	})

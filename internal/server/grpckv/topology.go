@@ -19,7 +19,7 @@ import (
 // Topology handles a unary call.
 func (s *service) Topology(ctx context.Context, _ *dynamov1.TopologyRequest) (*dynamov1.TopologyReply, error) {
 	defer s.markIdle(s.markBusy(ctx))
-	st := s.backend.Status()
+	st := s.Backend.Status()
 	if st.Layouts.Reading() == nil {
 		return nil, status.Error(codes.Unavailable, "the node is not ready; it waits for "+st.WaitsFor)
 	}
@@ -37,10 +37,10 @@ func (s *service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreaming
 		if err := s.check(stream.Context(), access, dynamov1.KV_Watch_FullMethodName, ""); err != nil {
 			return refusal(core.OpGet, err).status()
 		}
-		changed := s.backend.Changed()
+		changed := s.Backend.Changed()
 		// Under load the status changes thousands of times a second. Most of these changes
 		// do not affect the topology, which is large.
-		if st := s.backend.Status(); st.Layouts.Reading() != nil && !sameTopology(&st, &sentStatus) {
+		if st := s.Backend.Status(); st.Layouts.Reading() != nil && !sameTopology(&st, &sentStatus) {
 			sentStatus = st
 			b, err := topologyOf(st).MarshalVT()
 			if err != nil {
@@ -55,7 +55,7 @@ func (s *service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreaming
 		}
 		select {
 		case <-changed:
-		case <-s.stopping:
+		case <-s.Stopping:
 			return errStopping()
 		case <-stream.Context().Done():
 			return status.FromContextError(stream.Context().Err()).Err()

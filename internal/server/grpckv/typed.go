@@ -2,6 +2,7 @@ package grpckv
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -32,26 +33,14 @@ func (s *service) Update(ctx context.Context, m *dynamov1.UpdateRequest) (*dynam
 	return updatedOf(&r), nil
 }
 
-func (s *service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) (err error) {
+func (s *service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) error {
 	q.Op, q.Options.R, q.Options.Typed = core.OpGet, int(m.R), true
-	if q.Key, err = rules.KeyOf(m.Key); err != nil {
-		return err
-	}
-	if q.Options.Quorum, err = quorumOf(m.Quorum); err != nil {
-		return err
-	}
-	return s.limits.Check(q)
+	return cmp.Or(parseKey(q, m), s.Limits.Check(q))
 }
 
-func (s *service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) (err error) {
+func (s *service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) error {
 	q.Op, q.Options.W = core.OpUpdate, int(m.W)
-	if q.Key, err = rules.KeyOf(m.Key); err != nil {
-		return err
-	}
-	if q.Options.Quorum, err = quorumOf(m.Quorum); err != nil {
-		return err
-	}
-	if q.Options.WriteID, err = writeIDOf(m.WriteId); err != nil {
+	if err := cmp.Or(parseKey(q, m), parseWriteID(q, m.WriteId)); err != nil {
 		return err
 	}
 	u := types.Update{Type: typeOf(m.Type), Changes: make([]types.Change, len(m.Changes))}
@@ -62,7 +51,7 @@ func (s *service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) (err e
 		return rules.Invalidf("%v", err)
 	}
 	q.Update = &u
-	return s.limits.Check(q)
+	return s.Limits.Check(q)
 }
 
 // typeOf returns types.None for an unknown type, which no update has.

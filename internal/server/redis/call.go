@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -131,7 +132,7 @@ func (r *request) start(q *core.Request) {
 	c.running.Add(1)
 	r.steps.Add(1)
 	q.Options.ByClock = q.Options.ByClock || q.Op == core.OpGet && c.command.flags&writes != 0
-	err := c.session.server.limits.Check(q)
+	err := c.session.server.Limits.Check(q)
 	if err != nil {
 		c.fail(refusalOf(err))
 	}
@@ -151,14 +152,14 @@ func (r *request) start(q *core.Request) {
 func (r *request) begin(q *core.Request) {
 	t, to := r.call.session, core.ResultReceiver(r)
 	s := t.server
-	if s.tracer != nil {
+	if s.Tracer != nil {
 		var end func(core.Result)
-		if q.Trace, end = s.tracer.Begin(t.ctx, q.Op, "", ""); end != nil {
+		if q.Trace, end = s.Tracer.Begin(t.ctx, q.Op, "", ""); end != nil {
 			to = &traced{r, end}
 		}
 	}
-	s.backend.Enqueue(q, cmp.Or(r.timeout, s.limits.DefaultTimeout(q)), to)
-	s.backend.Process()
+	s.Backend.Enqueue(q, cmp.Or(r.timeout, s.Limits.DefaultTimeout(q)), to)
+	s.Backend.Process()
 }
 
 // traced is a request that ends its trace.
@@ -185,7 +186,7 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 		r.explainNotNumber()
 	case r.result.Code != core.CodeOK && r.result.Code != core.CodeNotFound:
 		c.failRequest(r.Op, &r.result)
-	case r.reserve(core.OpGet, sizeOf(&r.result)):
+	case r.reserve(core.OpGet, rules.DataBytes(r.result.Set)):
 		if r.Op != core.OpGet {
 			c.session.wrote(r.Key, r.since, &r.result)
 		} else if !r.result.Context.Dominates(r.asked.context) {
@@ -203,14 +204,6 @@ func (r *request) Take(reply *core.Reply) core.Flusher {
 	return nil
 }
 
-// sizeOf returns the memory of the values in a result, in bytes.
-func sizeOf(r *core.Result) (n int64) {
-	for i := range r.Set.Versions {
-		n += int64(len(r.Set.Versions[i].Data))
-	}
-	return n
-}
-
 // reserve reserves memory for the call, until its reply is sent. If there is not enough for an operation, the call fails
 // and reserve returns false.
 func (c *call) reserve(op core.Op, n int64) bool {
@@ -219,7 +212,7 @@ func (c *call) reserve(op core.Op, n int64) bool {
 	case c.held.Load()+n > maxCallBytes:
 		c.fail(fmt.Sprintf("ERR the command needs more than %d bytes of memory for its values; send several commands", maxCallBytes))
 		return false
-	case !c.session.server.reserve(c.session.held.Load(), n):
+	case !c.session.server.memory.Reserve(c.session.held.Load(), n):
 		c.failRequest(op, &core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten})
 		return false
 	default:
@@ -286,7 +279,7 @@ func (c *call) answer(w *writer) {
 // log logs a call whose request has failed. It may block.
 func (c *call) log() {
 	if c.failed {
-		c.session.server.logger.Info("request failed", slog.String("command", c.command.name), slog.String("why", c.failure))
+		c.session.server.Logger.Info("request failed", slog.String("command", c.command.name), slog.String("why", c.failure))
 	}
 }
 

@@ -75,7 +75,7 @@ func reset(c *call, _ [][]byte) {
 
 // newAccess returns a session with these credentials in the form of an HTTP header.
 func (t *session) newAccess(authorization string) *users.Session {
-	return t.server.users.Session(users.Client{
+	return t.server.Users.Session(users.Client{
 		Authorization: authorization, Certificate: users.NameOf(t.conn.Conn), Addr: t.conn.RemoteAddr().String(),
 	})
 }
@@ -83,7 +83,7 @@ func (t *session) newAccess(authorization string) *users.Session {
 func auth(c *call, args [][]byte) {
 	switch len(args) {
 	case 2:
-		if c.session.server.users == nil {
+		if c.session.server.Users == nil {
 			c.fail("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 			return
 		}
@@ -98,9 +98,9 @@ func auth(c *call, args [][]byte) {
 // authenticate makes the client a user. It returns an error line if that has failed. Then the client stays who it was.
 func (t *session) authenticate(name, secret string) string {
 	switch {
-	case t.server.users == nil && name == defaultUser: // as in Redis, any secret is right for a user without one
+	case t.server.Users == nil && name == defaultUser: // as in Redis, any secret is right for a user without one
 		return ""
-	case t.server.users == nil, name == "", secret == "", strings.Contains(name, ":"):
+	case t.server.Users == nil, name == "", secret == "", strings.Contains(name, ":"):
 		return errWrongPass
 	}
 	access := t.newAccess(credentials.Credentials{Name: name, Secret: secret}.Authorization())
@@ -313,7 +313,7 @@ func (c *call) clients(filter [][]byte) {
 		}
 	}
 	var all strings.Builder
-	for _, other := range t.server.open.list() {
+	for _, other := range t.server.open.List() {
 		if wanted(other.id) {
 			all.WriteString(other.describe())
 		}

@@ -46,7 +46,7 @@ func role(c *call, _ [][]byte) {
 // info replies with sections, as Redis does. Each line is true of this node, and the number of keys of the cluster.
 func info(c *call, args [][]byte) {
 	s := c.session.server
-	st := s.backend.Status()
+	st := s.Backend.Status()
 	loading := 0
 	if !st.Serving {
 		loading = 1
@@ -63,8 +63,8 @@ func info(c *call, args [][]byte) {
 	}
 	sections := []struct{ name, lines string }{
 		{"Server", fmt.Sprintf("redis_version:%s\nserver_name:dynamo\ndynamo_version:%s\nredis_mode:standalone\nprocess_id:%d\nuptime_in_seconds:%d\nuptime_in_days:%d\n",
-			redisVersion, s.version, os.Getpid(), uptime, uptime/(24*3600))},
-		{"Clients", fmt.Sprintf("connected_clients:%d\n", len(s.open.list()))},
+			redisVersion, s.Version, os.Getpid(), uptime, uptime/(24*3600))},
+		{"Clients", fmt.Sprintf("connected_clients:%d\n", len(s.open.List()))},
 		{"Persistence", fmt.Sprintf("loading:%d\n", loading)},
 		{"Stats", fmt.Sprintf("total_commands_processed:%d\n", s.commands.Load())},
 		{"Replication", "role:master\nconnected_slaves:0\n"},
@@ -88,10 +88,10 @@ func info(c *call, args [][]byte) {
 // line for an empty database. Tools need the two other fields, which are not counted here.
 func (s *Server) describeKeys(st *core.ClusterStatus) string {
 	layout := st.Layouts.Reading()
-	if s.storedKeys == nil || layout == nil || layout.Load(st.Self) == 0 {
+	if s.StoredKeys == nil || layout == nil || layout.Load(st.Self) == 0 {
 		return ""
 	}
-	keys := s.storedKeys() * uint64(layout.Partitions()) / uint64(layout.Load(st.Self))
+	keys := s.StoredKeys() * uint64(layout.Partitions()) / uint64(layout.Load(st.Self))
 	if keys == 0 {
 		return ""
 	}
@@ -123,16 +123,16 @@ func config(c *call, args [][]byte) {
 		return
 	}
 	durable := "yes" // a write is on the disk when it is answered, or soon after
-	if c.session.server.inMemory {
+	if c.session.server.InMemory {
 		durable = "no"
 	}
 	var found [][2]string
 	for _, setting := range [][2]string{
 		{"appendonly", durable},
 		{"databases", "1"},
-		{"maxmemory", fmt.Sprint(c.session.server.maxMemory)},
+		{"maxmemory", fmt.Sprint(c.session.server.MaxMemory)},
 		{"maxmemory-policy", "noeviction"},
-		{"proto-max-bulk-len", fmt.Sprint(c.session.server.limits.MaxValueBytes)},
+		{"proto-max-bulk-len", fmt.Sprint(c.session.server.Limits.MaxValueBytes)},
 		{"save", ""},
 		{"timeout", "0"},
 	} {

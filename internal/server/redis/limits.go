@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 const (
@@ -51,12 +52,8 @@ const (
 	// maxInlineBytes limits a command that is a line of text.
 	maxInlineBytes = 64 << 10
 
-	// maxHeldBytes limits the memory of all running requests and unsent replies. Further requests are refused as
-	// overloaded.
-	maxHeldBytes = 16 * id.MaxValueBytes
-
-	// maxCallBytes limits the part of it that one command has. A node that is otherwise idle has that much for a connection.
-	maxCallBytes = maxHeldBytes / 2
+	// maxCallBytes limits the part of the server's memory that one command has. A node that is otherwise idle has that much for a connection.
+	maxCallBytes = rules.MaxHeldBytes / 2
 
 	// maxReplies and maxReplyBytes limit the replies that are sent at once.
 	maxReplies    = 1024

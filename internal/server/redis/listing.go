@@ -73,7 +73,7 @@ func (l *listing) page(q rules.KeysQuery) (page rules.KeysPage, ok bool) {
 	t := l.call.session
 	q.Prefix, q.Timeout = l.prefix, rules.KeysTimeout
 	q.Private = t.access != nil && len(l.prefix) > 0
-	page, result, err := rules.ListKeys(t.ctx, t.server.backend, q)
+	page, result, err := rules.ListKeys(t.ctx, t.server.Backend, q)
 	switch {
 	case err != nil:
 		l.call.fail(refusalOf(err))
@@ -130,7 +130,7 @@ func (l *listing) scan(begin uint64, count int) {
 	q := rules.KeysQuery{Limit: count + 1}
 	if q.After = l.call.session.server.bookmarks.find(begin); q.After.IsZero() && begin > 0 {
 		q.Limit = 0 // the partition is read again
-		st := l.call.session.server.backend.Status()
+		st := l.call.session.server.Backend.Status()
 		if layout := st.Layouts.Reading(); layout != nil {
 			q.Partition = layout.At(ring.Position(begin) << cursorShift)
 		}
@@ -177,7 +177,7 @@ func (l *listing) scan(begin uint64, count int) {
 func (l *listing) hasType(key []byte) bool {
 	s := l.call.session.server
 	q := &core.Request{Op: core.OpGet, Key: core.NewKey(key), Options: core.Options{Typed: true}}
-	r := s.backend.Do(l.call.session.ctx, q, s.limits.DefaultTimeout(q))
+	r := s.Backend.Do(l.call.session.ctx, q, s.Limits.DefaultTimeout(q))
 	typ, _ := types.Read(r.Set, now())
 	return nameOf(typ) == l.ofType
 }

@@ -1,6 +1,9 @@
 package redis
 
-import "github.com/dynamo-kv/dynamo/internal/core"
+import (
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
+)
 
 // A handler of a command with several keys starts a request for one key after the other, and waits while too many of them
 // run. Requests that have ended are not kept, so a million keys need little more memory than their arguments. The
@@ -49,8 +52,8 @@ func (r *request) release() {
 	held := r.held.Swap(0)
 	r.call.held.Add(-held)
 	r.call.session.held.Add(-held)
-	r.call.session.server.held.Add(-held)
+	r.call.session.server.memory.Release(held)
 }
 
 // keep keeps the memory of the latest result reserved until the reply is sent. It is for then.
-func (r *request) keep() { r.held.Add(-sizeOf(&r.result)) }
+func (r *request) keep() { r.held.Add(-rules.DataBytes(r.result.Set)) }

@@ -52,7 +52,7 @@ func (c *call) write(key []byte, s snapshot) bool {
 		return c.step(key, func(r *request) { r.put(s.fields[0].Value, s.ends) })
 	}
 	ok := c.step(key, func(r *request) { r.remove(false) })
-	for _, u := range s.updates(c.session.server.limits.MaxValueBytes) {
+	for _, u := range s.updates(c.session.server.Limits.MaxValueBytes) {
 		ok = c.step(key, func(r *request) { r.update(u) })
 	}
 	if s.ends != 0 { // last, because fields that were written after the end would begin a key that has none

@@ -67,7 +67,7 @@ func TestOverload(t *testing.T) {
 	}
 	_ = here.Close()
 	<-done
-	if held := s.held.Load(); held != 0 {
+	if held := s.memory.Held(); held != 0 {
 		t.Errorf("%d bytes are still reserved", held)
 	}
 }

@@ -69,19 +69,19 @@ func (s *Server) serve(conn net.Conn, inline bool) {
 	t := &session{server: s, ctx: ctx, conn: frame.NewUnframed(conn), resp: 2, id: s.lastID.Add(1), began: time.Now(), window: maxRunning}
 	t.progress = sync.NewCond(&t.mu)
 	t.sender = frame.NewSender(carrier{t.conn, t}, t)
-	t.access = s.users.Session(users.Client{Certificate: users.NameOf(conn), Addr: conn.RemoteAddr().String()})
-	t.in = reader{from: t.conn.Source(), before: t.endBatch, inline: inline, maxValue: s.limits.MaxValueBytes}
+	t.access = s.Users.Session(users.Client{Certificate: users.NameOf(conn), Addr: conn.RemoteAddr().String()})
+	t.in = reader{from: t.conn.Source(), before: t.endBatch, inline: inline, maxValue: s.Limits.MaxValueBytes}
 	t.in.stranger = t.isStranger()
-	if s.connections != nil {
+	if s.Connections != nil {
 		t.from = conn.RemoteAddr()
-		s.connections.EndRequest(t.from) // the listener has counted a request
+		s.Connections.EndRequest(t.from) // the listener has counted a request
 	}
-	if s.open.add(t) {
+	if s.open.Add(t) {
 		err := t.receive()
 		t.logEnd(err)
 		t.finish(err)
 	}
-	s.open.remove(t)
+	s.open.Remove(t)
 	_ = conn.Close()
 	cancel()
 	t.end()
@@ -165,7 +165,7 @@ func (t *session) enqueue(c *call) bool {
 	t.queue = append(t.queue, c)
 	t.fresh = true
 	if t.running++; t.running == 1 && t.from != nil {
-		t.server.connections.BeginRequest(t.from)
+		t.server.Connections.BeginRequest(t.from)
 	}
 	return true
 }
@@ -207,7 +207,7 @@ func (t *session) complete(c *call) {
 	t.window = min(t.window+1, maxRunning)
 	t.slow = t.slow || c.failed || c.held.Load() > maxPrompt
 	if t.running--; t.running == 0 && t.from != nil && !t.closed {
-		t.server.connections.EndRequest(t.from)
+		t.server.Connections.EndRequest(t.from)
 	}
 	t.progress.Signal()
 	t.mu.Unlock()
@@ -288,7 +288,7 @@ func (t *session) release(calls []*call) {
 		held += c.held.Load()
 	}
 	t.held.Add(-held)
-	t.server.held.Add(-held)
+	t.server.memory.Release(held)
 }
 
 // leave ends the connection when no command runs, because the node stops. The client connects to another node.
@@ -338,7 +338,7 @@ func (t *session) linger() {
 func (t *session) close() {
 	t.mu.Lock()
 	if !t.closed && t.running > 0 && t.from != nil {
-		t.server.connections.EndRequest(t.from) // the client no longer waits for the running requests
+		t.server.Connections.EndRequest(t.from) // the client no longer waits for the running requests
 	}
 	t.closed = true
 	t.progress.Broadcast()
@@ -362,7 +362,7 @@ func (t *session) end() {
 // logEnd logs why the connection has ended.
 func (t *session) logEnd(err error) {
 	if !errors.Is(err, io.EOF) && !errors.Is(err, errQuit) {
-		t.server.logger.Debug("client connection ended", slog.String("from", t.conn.RemoteAddr().String()), slog.Any("error", err))
+		t.server.Logger.Debug("client connection ended", slog.String("from", t.conn.RemoteAddr().String()), slog.Any("error", err))
 	}
 }
 

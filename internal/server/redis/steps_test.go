@@ -52,7 +52,7 @@ func withStepper(t *testing.T, test func(b *stepper)) {
 		go b.server.serve(there, true)
 		test(b)
 		b.wantWaiting(0)
-		if held := b.server.held.Load(); held != 0 {
+		if held := b.server.memory.Held(); held != 0 {
 			t.Errorf("%d bytes are still reserved", held)
 		}
 		_ = here.Close()
@@ -187,7 +187,7 @@ func TestManyKeysStopAtAFailure(t *testing.T) {
 		b.send("MSET " + strings.Join(each("%04d v", 1, 1000), " "))
 		for range 300 {
 			b.wantWaiting(maxKeysAtOnce)
-			if held, want := b.server.held.Load(), int64(maxKeysAtOnce*len("0001v")); held != want {
+			if held, want := b.server.memory.Held(), int64(maxKeysAtOnce*len("0001v")); held != want {
 				t.Fatalf("%d bytes are reserved; want %d", held, want)
 			}
 			b.answerNext(core.Result{Code: core.CodeOK})

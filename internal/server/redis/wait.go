@@ -54,7 +54,7 @@ func wait(c *call, args [][]byte) {
 		return
 	}
 	t := c.session
-	replicas := t.server.limits.Replicas()
+	replicas := t.server.Limits.Replicas()
 	t.mu.Lock()
 	w := t.written
 	t.written.count = 0
