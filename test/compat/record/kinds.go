@@ -62,11 +62,11 @@ func valueKinds() []kind {
 		}},
 		{name: "half deleted", typ: released.Value, write: func(w *writer) {
 			w.replace(0, fmt.Sprint("stays since round ", w.round))
-			w.delete(1, w.put(1, "goes"))
+			w.delete(w.put(1, "goes"))
 		}},
-		{name: "deleted", typ: released.Value, write: func(w *writer) { w.delete(1, w.replace(0, "gone")) }},
+		{name: "deleted", typ: released.Value, write: func(w *writer) { w.delete(w.replace(0, "gone")) }},
 		{name: "back", typ: released.Value, write: func(w *writer) {
-			w.delete(1, w.replace(0, "gone"))
+			w.delete(w.replace(0, "gone"))
 			w.put(2, fmt.Sprint("back since round ", w.round))
 		}},
 		{name: "document", typ: released.Value, write: func(w *writer) { w.replace(w.round, document(w.round)) }},
@@ -108,7 +108,7 @@ func counterKinds() []kind {
 			w.overwrite(w.round, "", "-1000")
 			count(w)
 		}},
-		{name: "deleted counter", typ: released.Counter, write: func(w *writer) { count(w); w.delete(1, "") }},
+		{name: "deleted counter", typ: released.Counter, write: func(w *writer) { count(w); w.delete("") }},
 		{name: "ending counter", typ: released.Counter, write: func(w *writer) { count(w); w.end(farEnd()) }},
 		{name: "ended counter", typ: released.Counter, write: func(w *writer) { count(w); w.endSoon() }},
 	}
@@ -132,7 +132,7 @@ func setKinds() []kind {
 			}
 		}},
 		{name: "emptied set", typ: released.Set, write: func(w *writer) { w.change(0, `{"add":["gone"]}`); w.change(1, `{"remove":["gone"]}`) }},
-		{name: "deleted set", typ: released.Set, write: func(w *writer) { fill(w); w.delete(1, "") }},
+		{name: "deleted set", typ: released.Set, write: func(w *writer) { fill(w); w.delete("") }},
 		{name: "ending set", typ: released.Set, write: func(w *writer) { fill(w); w.end(farEnd()) }},
 		{name: "ended set", typ: released.Set, write: func(w *writer) { fill(w); w.endSoon() }},
 	}
@@ -166,14 +166,14 @@ func mapKinds() []kind {
 				fill(w)
 			}
 		}},
-		{name: "deleted map", typ: released.Map, write: func(w *writer) { fill(w); w.delete(1, "") }},
+		{name: "deleted map", typ: released.Map, write: func(w *writer) { fill(w); w.delete("") }},
 		{name: "ending map", typ: released.Map, write: func(w *writer) { fill(w); w.end(farEnd()) }},
 		{name: "ended map", typ: released.Map, write: func(w *writer) { fill(w); w.endSoon() }},
 		{name: "map before", typ: released.Counter, write: func(w *writer) {
 			if w.round == first {
 				w.typ = released.Map
 				fill(w)
-				w.delete(1, "")
+				w.delete("")
 				return
 			}
 			w.change(0, `{"add":1}`)
@@ -225,10 +225,10 @@ func (w *writer) change(at int, body string, args ...any) {
 	}
 }
 
-// delete deletes what a context covers. An empty token means no context.
-func (w *writer) delete(at int, token string) {
+// delete deletes what a context covers, through the second node. An empty token means no context.
+func (w *writer) delete(token string) {
 	if w.err == nil {
-		w.err = released.Delete(w.ctx, w.addr(at), w.typ, w.key, token)
+		w.err = released.Delete(w.ctx, w.addr(1), w.typ, w.key, token)
 	}
 }
 

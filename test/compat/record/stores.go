@@ -59,7 +59,7 @@ func recordStore(ctx context.Context, program, folder string, s released.Store, 
 	if err := errors.Join(c.describeLayout(folder), c.describe(folder, c.nodes[:2])); err != nil {
 		return err
 	}
-	if err := c.nodes[0].Stop(c.ctx); err != nil {
+	if err := c.nodes[0].Stop(ctx); err != nil {
 		return err
 	}
 	c.nodes[1].Close()
