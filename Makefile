@@ -63,7 +63,7 @@ fmt: ## format the code
 
 # Packages in which the race detector can find nothing: the ones that archtest forbids to use
 # goroutines and locks, and the simulator, which runs in one goroutine.
-PURE := admission|antientropy|audit|backoff|breaker|coordinator|core|forget|handoff|histogram|id|kv|latency|membership.*|merkle|node|peercall|phi|quorum|remoteclock|replica|ring|sim|space|types|version
+PURE := admission|antientropy|audit|backoff|breaker|coordinator|core|forget|handoff|histogram|id|kv|latency|membership.*|merkle|node|peercall|phi|remoteclock|replica|ring|sim|space|types|version
 
 # Long computations in few goroutines. The race detector would make them ten times slower, and other
 # tests of their packages cover the same goroutines.

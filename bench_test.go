@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dynamo-kv/dynamo/internal/bench/documents"
+	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
 )
 
 // benchCluster starts three nodes in this process, with real connections. So the CPU time of the

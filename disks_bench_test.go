@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/bench/documents"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/badger"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
 )
 
 // BenchmarkDisks compares disks that are not compressed, plain ones and encrypted ones: puts and gets

@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/service"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -54,7 +55,7 @@ type lab struct {
 type host struct {
 	name   string
 	config *Config
-	disk   *vfs.Disk
+	disk   *faultfs.Disk
 	// syncs receives a value when the disk begins a sync, if awaitSync waits for it.
 	syncs chan struct{}
 	left  atomic.Uint64 // free space of the disk, in MiB of 1 GiB; 0 means unknown
@@ -106,7 +107,7 @@ func inLab(t *testing.T, machines int, seed uint64, change func(*Config), test f
 func (l *lab) add(c *Config) {
 	l.t.Helper()
 	i := len(l.hosts)
-	l.hosts = append(l.hosts, &host{name: fmt.Sprint("n", i+1), config: c, disk: vfs.NewDisk(), syncs: make(chan struct{})})
+	l.hosts = append(l.hosts, &host{name: fmt.Sprint("n", i+1), config: c, disk: faultfs.NewDisk(), syncs: make(chan struct{})})
 	l.start(i)
 }
 
@@ -169,8 +170,8 @@ const slowLogBytes = 64 << 10
 
 // slowed returns a file system that needs syncTime to sync a log while slow is true.
 func (h *host) slowed(fs vfs.FS, slow *atomic.Bool) vfs.FS {
-	return vfs.Watch(fs, func(op vfs.Op) error {
-		if !slow.Load() || !vfs.Syncs(op) || !strings.HasSuffix(op.Path, ".log") {
+	return faultfs.Watch(fs, func(op faultfs.Op) error {
+		if !slow.Load() || !faultfs.Syncs(op) || !strings.HasSuffix(op.Path, ".log") {
 			return nil
 		}
 		if !small(fs, op.Path) {

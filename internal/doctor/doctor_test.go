@@ -24,6 +24,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -151,7 +152,7 @@ func completeStore(t testing.TB) store {
 // newDirectory creates a data directory with these records.
 func newDirectory(t testing.TB, s store) vfs.FS {
 	t.Helper()
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	writeStore(t, s, storage.Options{Engine: "pebble", Dir: "data", Node: self, FS: fs})
 	return fs
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // routes returns the migrations that can use a disk in memory, as pairs of engines.
@@ -25,7 +25,7 @@ func routes() [][2]string { return [][2]string{{"lss", "pebble"}, {"pebble", "ls
 // isMigrationFile reports whether an operation changes a file of the data directory or
 // the directory itself. These are the steps of the migration, and the tests interrupt
 // each of them.
-func isMigrationFile(op vfs.Op) bool {
+func isMigrationFile(op faultfs.Op) bool {
 	name := path.Base(op.Path)
 	return strings.HasPrefix(name, "identity") || strings.HasPrefix(name, "migration") || name == "data" || name == "lss" || name == "pebble"
 }
@@ -34,12 +34,12 @@ func isMigrationFile(op vfs.Op) bool {
 type crashPoint struct {
 	name   string
 	number int
-	disk   *vfs.Disk
+	disk   *faultfs.Disk
 }
 
 // powerCutter cuts the power before operations of a migration.
 type powerCutter struct {
-	disk      *vfs.Disk
+	disk      *faultfs.Disk
 	every     int // interval of operations of the engines
 	cutPoints chan crashPoint
 
@@ -50,8 +50,8 @@ type powerCutter struct {
 	steps  int // crash points at steps of the migration
 }
 
-func (c *powerCutter) onOperation(op vfs.Op) error {
-	if !vfs.Mutates(op) {
+func (c *powerCutter) onOperation(op faultfs.Op) error {
+	if !faultfs.Mutates(op) {
 		return nil
 	}
 	c.mu.Lock()
@@ -84,7 +84,7 @@ func TestCrashEverywhere(t *testing.T) {
 }
 
 func crashEverywhere(t *testing.T, from, to string, keep bool) {
-	c := &powerCutter{disk: vfs.NewDisk(), every: 2, cutPoints: make(chan crashPoint), rng: rand.New(rand.NewPCG(1, 2))}
+	c := &powerCutter{disk: faultfs.NewDisk(), every: 2, cutPoints: make(chan crashPoint), rng: rand.New(rand.NewPCG(1, 2))}
 	n, identity := memNode(t, c.disk.FS(), from)
 	var checkers sync.WaitGroup
 	var moved, stayed atomic.Int64
@@ -107,7 +107,7 @@ func crashEverywhere(t *testing.T, from, to string, keep bool) {
 	}
 	o := n.options(to)
 	o.Keep = keep
-	o.FS = vfs.SplitWrites(vfs.Watch(c.disk.FS(), c.onOperation))
+	o.FS = faultfs.SplitWrites(faultfs.Watch(c.disk.FS(), c.onOperation))
 	_, err := migrate.Run(t.Context(), o, n.drivers...)
 	close(c.cutPoints)
 	checkers.Wait()
@@ -169,12 +169,12 @@ type fault struct {
 
 	count atomic.Int64
 	mu    sync.Mutex
-	op    vfs.Op
+	op    faultfs.Op
 }
 
-func (f *fault) onOperation(op vfs.Op) error {
-	if !vfs.Mutates(op) || f.stepsOnly && !isMigrationFile(op) {
-		if f.persistent && f.count.Load() >= f.at && vfs.Mutates(op) {
+func (f *fault) onOperation(op faultfs.Op) error {
+	if !faultfs.Mutates(op) || f.stepsOnly && !isMigrationFile(op) {
+		if f.persistent && f.count.Load() >= f.at && faultfs.Mutates(op) {
 			return f.error(op)
 		}
 		return nil
@@ -192,7 +192,7 @@ func (f *fault) onOperation(op vfs.Op) error {
 }
 
 // error returns the error of an operation. On a full disk, files can still be removed.
-func (f *fault) error(op vfs.Op) error {
+func (f *fault) error(op faultfs.Op) error {
 	if errors.Is(f.err, syscall.ENOSPC) && (op.Kind == errorfs.OpRemove || op.Kind == errorfs.OpRemoveAll) {
 		return nil
 	}
@@ -214,9 +214,9 @@ func TestFailEverywhere(t *testing.T) {
 			own   bool
 			step  int64
 		}{
-			{"one step", vfs.ErrInjected, false, true, 1},
+			{"one step", faultfs.ErrInjected, false, true, 1},
 			{"full from a step on", syscall.ENOSPC, true, true, 1},
-			{"one operation", vfs.ErrInjected, false, false, 3},
+			{"one operation", faultfs.ErrInjected, false, false, 3},
 			{"full from an operation on", syscall.ENOSPC, true, false, 4},
 		} {
 			t.Run(fmt.Sprintf("%s-%s/%s", route[0], route[1], kind.name), func(t *testing.T) {
@@ -240,10 +240,10 @@ func TestFailEverywhere(t *testing.T) {
 }
 
 func migrateWithFault(t *testing.T, from, to string, f *fault) error {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	n, identity := memNode(t, disk.FS(), from)
 	o := n.options(to)
-	o.FS = vfs.Watch(disk.FS(), f.onOperation)
+	o.FS = faultfs.Watch(disk.FS(), f.onOperation)
 	_, err := migrate.Run(t.Context(), o, n.drivers...)
 	switch {
 	case !f.reached() && err != nil:

@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 func sorted(d data) []string { return slices.Sorted(maps.Keys(d)) }
@@ -198,7 +199,7 @@ func interruptAt(t testing.TB, n *node, to string, at migrate.Phase, keys uint64
 func TestNodeBetweenAttempts(t *testing.T) {
 	for _, route := range [][2]string{{"lss", "pebble"}, {"pebble", "lss"}} {
 		t.Run(route[0]+"-"+route[1], func(t *testing.T) {
-			n, identity := memNode(t, vfs.NewDisk().FS(), route[0])
+			n, identity := memNode(t, faultfs.NewDisk().FS(), route[0])
 			rng := rand.New(rand.NewPCG(5, 6))
 			for i := range 4 {
 				at := migrate.Copying
@@ -231,7 +232,7 @@ func TestNodeBetweenAttempts(t *testing.T) {
 // TestDamagedCopy checks that a copy is created again if it cannot be opened.
 func TestDamagedCopy(t *testing.T) {
 	for _, route := range routes() {
-		n, identity := memNode(t, vfs.NewDisk().FS(), route[0])
+		n, identity := memNode(t, faultfs.NewDisk().FS(), route[0])
 		interruptAt(t, n, route[1], migrate.Verifying, 1)
 		names, err := n.fs.List(n.dir + "/" + route[1])
 		if err != nil || len(names) == 0 {
@@ -255,7 +256,7 @@ func TestDamagedCopy(t *testing.T) {
 }
 
 func TestAbort(t *testing.T) {
-	n, identity := memNode(t, vfs.NewDisk().FS(), "lss")
+	n, identity := memNode(t, faultfs.NewDisk().FS(), "lss")
 	before := n.names(t)
 	interruptAt(t, n, "pebble", migrate.Copying, 20)
 	m, err := migrate.Abort(n.options(""), n.drivers...)
@@ -276,7 +277,7 @@ func TestAbort(t *testing.T) {
 // TestSetAsideDuringMigration sets the data aside while a migration is unfinished. The
 // migration must end, and the next start must create an empty store.
 func TestSetAsideDuringMigration(t *testing.T) {
-	n, identity := memNode(t, vfs.NewDisk().FS(), "lss")
+	n, identity := memNode(t, faultfs.NewDisk().FS(), "lss")
 	interruptAt(t, n, "pebble", migrate.Copying, 20)
 	if _, err := storage.SetAside(storage.Options{Engine: "lss", Dir: n.dir, Node: "n1", FS: n.fs}, n.drivers...); err != nil {
 		t.Fatal(err)
@@ -322,7 +323,7 @@ func TestCopyDiffers(t *testing.T) {
 		"different bytes in the ": func(k, v []byte, show func(k, v []byte) bool) bool { return show(k, bytes.ToUpper(v)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, identity := memNode(t, vfs.NewDisk().FS(), "lss")
+			n, identity := memNode(t, faultfs.NewDisk().FS(), "lss")
 			honest := n.drivers
 			key := sorted(n.data)[len(n.data)/2]
 			opened := 0
@@ -422,7 +423,7 @@ func TestBounded(t *testing.T) {
 // TestProgress checks that each phase reports its beginning and its end, and never goes
 // back.
 func TestProgress(t *testing.T) {
-	n, _ := memNode(t, vfs.NewDisk().FS(), "lss")
+	n, _ := memNode(t, faultfs.NewDisk().FS(), "lss")
 	var reports []migrate.Progress
 	o := n.options("pebble")
 	o.Progress = func(p migrate.Progress) { reports = append(reports, p) }
@@ -466,7 +467,7 @@ func (n fixedSpace) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 // files, and says how much is needed. A resumed migration must count the data that is
 // already copied.
 func TestNoSpace(t *testing.T) {
-	n, identity := memNode(t, vfs.NewDisk().FS(), "lss")
+	n, identity := memNode(t, faultfs.NewDisk().FS(), "lss")
 	before, wide := n.names(t), n.fs
 	n.fs = fixedSpace{wide, 10 << 20}
 	_, err := migrate.Run(t.Context(), n.options("pebble"), n.drivers...)
@@ -493,8 +494,8 @@ func TestNoSpace(t *testing.T) {
 
 // TestRefused checks the errors of invalid migrations. Nothing may change.
 func TestRefused(t *testing.T) {
-	n, identity := memNode(t, vfs.NewDisk().FS(), "lss")
-	half, _ := memNode(t, vfs.NewDisk().FS(), "lss")
+	n, identity := memNode(t, faultfs.NewDisk().FS(), "lss")
+	half, _ := memNode(t, faultfs.NewDisk().FS(), "lss")
 	three := func(name string) []storage.Driver {
 		d := smallEngines()[1]
 		d.Name = name
@@ -543,7 +544,7 @@ func TestRefused(t *testing.T) {
 
 // TestAlreadyDone checks a migration to the engine that already has the data.
 func TestAlreadyDone(t *testing.T) {
-	n, identity := memNode(t, vfs.NewDisk().FS(), "lss")
+	n, identity := memNode(t, faultfs.NewDisk().FS(), "lss")
 	for _, from := range []string{"", "pebble"} {
 		result, err := migrate.Run(t.Context(), migrate.Options{Dir: n.dir, From: from, To: "lss", FS: n.fs}, n.drivers...)
 		if err != nil || !result.Nothing || result.Identity != identity {
@@ -591,7 +592,7 @@ func TestInUse(t *testing.T) {
 func TestDamagedSource(t *testing.T) {
 	refused := 0
 	for seed := range uint64(40) {
-		disk := vfs.NewDisk()
+		disk := faultfs.NewDisk()
 		n, identity := memNode(t, disk.FS(), "lss")
 		flip(t, n.fs, n.dir+"/lss", rand.New(rand.NewPCG(seed, 7)))
 		_, err := migrate.Run(t.Context(), n.options("pebble"), n.drivers...)

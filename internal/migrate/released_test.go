@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // leftByRelease is a state in which all releases can leave a migration from lss to pebble.
@@ -29,7 +30,7 @@ func identityText(engine string, instance uint64) string {
 // migration itself, so that they stay those of the releases.
 func (s leftByRelease) create(t *testing.T) (*node, storage.Identity) {
 	t.Helper()
-	n, identity := memNode(t, vfs.NewDisk().FS(), "lss")
+	n, identity := memNode(t, faultfs.NewDisk().FS(), "lss")
 	if s.copied {
 		interruptAt(t, n, "pebble", migrate.Verifying, 1)
 	} else {

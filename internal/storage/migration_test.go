@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // hold locks the directory of a stopped node.
@@ -52,7 +52,7 @@ func list(t *testing.T, o storage.Options) []string {
 // TestOffline checks that an Offline opens the data of a stopped node, and keeps others
 // out.
 func TestOffline(t *testing.T) {
-	o := storage.Options{Engine: "red", Node: "n1", Dir: "data", FS: vfs.NewDisk().FS()}
+	o := storage.Options{Engine: "red", Node: "n1", Dir: "data", FS: faultfs.NewDisk().FS()}
 	identity := start(t, o)
 	h := hold(t, storage.Options{Dir: "data", FS: o.FS})
 	if h.Identity() != identity || h.Path() != "data" {
@@ -82,7 +82,7 @@ func TestOffline(t *testing.T) {
 // TestOfflineRefuses checks that HoldOffline rejects directories that are not a node's,
 // and creates no lock file in them.
 func TestOfflineRefuses(t *testing.T) {
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	o := storage.Options{Engine: "red", Node: "n1", Dir: "lost", FS: fs}
 	start(t, o)
 	if err := errors.Join(fs.RemoveAll("lost/red"), fs.MkdirAll("empty", 0o700), fs.MkdirAll("other/things", 0o700)); err != nil {
@@ -124,7 +124,7 @@ func TestOfflineRefuses(t *testing.T) {
 // engine.
 func TestInterruptedMigration(t *testing.T) {
 	var log bytes.Buffer
-	o := storage.Options{Engine: "red", Node: "n1", Dir: "data", FS: vfs.NewDisk().FS(), Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	o := storage.Options{Engine: "red", Node: "n1", Dir: "data", FS: faultfs.NewDisk().FS(), Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	identity := start(t, o)
 	interruptMigration(t, o)
 	log.Reset()
@@ -147,7 +147,7 @@ func TestInterruptedMigration(t *testing.T) {
 // TestStrayMigration checks that a migration file that names other engines is reported
 // as damage.
 func TestStrayMigration(t *testing.T) {
-	o := storage.Options{Engine: "blue", Node: "n1", Dir: "data", FS: vfs.NewDisk().FS()}
+	o := storage.Options{Engine: "blue", Node: "n1", Dir: "data", FS: faultfs.NewDisk().FS()}
 	start(t, o)
 	f, err := o.FS.Create("data/migration.json", "")
 	if err != nil {
@@ -186,14 +186,14 @@ func TestMigrationFailures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for at := int64(1); ; at++ {
-				disk := vfs.NewDisk()
+				disk := faultfs.NewDisk()
 				o := storage.Options{Engine: "red", Node: "n1", Dir: "data", FS: disk.FS()}
 				before := start(t, o)
 				interruptMigration(t, o)
 				var count atomic.Int64
-				o.FS = vfs.SplitWrites(vfs.Watch(disk.FS(), func(op vfs.Op) error {
-					if vfs.Mutates(op) && count.Add(1) == at {
-						return vfs.ErrInjected
+				o.FS = faultfs.SplitWrites(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+					if faultfs.Mutates(op) && count.Add(1) == at {
+						return faultfs.ErrInjected
 					}
 					return nil
 				}))
@@ -205,7 +205,7 @@ func TestMigrationFailures(t *testing.T) {
 					t.Logf("each of %d operations failed once", at-1)
 					return
 				}
-				if !errors.Is(err, vfs.ErrInjected) {
+				if !errors.Is(err, faultfs.ErrInjected) {
 					t.Errorf("operation %d failed, but the migration returned %v", at, err)
 				}
 				for _, keep := range []int{0, 50, 100} {
@@ -267,13 +267,13 @@ func checkAfterInterruption(t *testing.T, o storage.Options, before storage.Iden
 // identity is lost later, the data must not be removed as the rest of an unfinished
 // first start.
 func TestLostIdentityAfterFailedSwitch(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	o := storage.Options{Engine: "red", Node: "n1", Dir: "data", FS: disk.FS()}
 	start(t, o)
 	failing := o
-	failing.FS = vfs.Watch(disk.FS(), func(op vfs.Op) error {
+	failing.FS = faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
 		if op.Kind == errorfs.OpRename && strings.HasSuffix(op.Path, "identity.json.tmp") {
-			return vfs.ErrInjected
+			return faultfs.ErrInjected
 		}
 		return nil
 	})
@@ -285,7 +285,7 @@ func TestLostIdentityAfterFailedSwitch(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := h.Switch(); !errors.Is(err, vfs.ErrInjected) {
+	if _, err := h.Switch(); !errors.Is(err, faultfs.ErrInjected) {
 		t.Fatalf("Switch: %v, want the error of the rename", err)
 	}
 	if err := errors.Join(h.End(), h.Close()); err != nil {

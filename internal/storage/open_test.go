@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -275,11 +276,11 @@ func TestInUse(t *testing.T) {
 // TestReadOnly opens directories on a file system that refuses all changes.
 func TestReadOnly(t *testing.T) {
 	for _, refusal := range []error{syscall.EROFS, syscall.EACCES} {
-		disk := vfs.NewDisk()
+		disk := faultfs.NewDisk()
 		o := storage.Options{Engine: "red", Node: "n1", Dir: "data", FS: disk.FS()}
 		start(t, o)
-		o.FS = vfs.Watch(disk.FS(), func(op vfs.Op) error {
-			if vfs.Mutates(op) || strings.HasSuffix(op.Path, "LOCK") {
+		o.FS = faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+			if faultfs.Mutates(op) || strings.HasSuffix(op.Path, "LOCK") {
 				return &os.PathError{Op: "open", Path: op.Path, Err: refusal}
 			}
 			return nil
@@ -299,12 +300,12 @@ func TestReadOnly(t *testing.T) {
 // power. The next start must create the directory again or continue with it.
 func TestStartFailures(t *testing.T) {
 	for at := int64(1); ; at++ {
-		disk := vfs.NewDisk()
+		disk := faultfs.NewDisk()
 		var count atomic.Int64
 		o := storage.Options{Engine: "red", Node: "n1", Dir: "var/lib/data"}
-		o.FS = vfs.SplitWrites(vfs.Watch(disk.FS(), func(op vfs.Op) error {
-			if vfs.Mutates(op) && count.Add(1) == at {
-				return vfs.ErrInjected
+		o.FS = faultfs.SplitWrites(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+			if faultfs.Mutates(op) && count.Add(1) == at {
+				return faultfs.ErrInjected
 			}
 			return nil
 		}))
@@ -319,7 +320,7 @@ func TestStartFailures(t *testing.T) {
 			t.Logf("each of %d operations failed once", at-1)
 			return
 		}
-		if !errors.Is(err, vfs.ErrInjected) {
+		if !errors.Is(err, faultfs.ErrInjected) {
 			t.Errorf("operation %d failed, but the start returned %v", at, err)
 		}
 		for _, keep := range []int{0, 50, 100} {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 func setAside(o storage.Options) (string, error) { return storage.SetAside(o, drivers()...) }
@@ -82,13 +83,13 @@ func TestSetAsideInUse(t *testing.T) {
 // aside.
 func TestSetAsideFailures(t *testing.T) {
 	for at := int64(1); ; at++ {
-		disk := vfs.NewDisk()
+		disk := faultfs.NewDisk()
 		o := storage.Options{Engine: "red", Node: "n1", Dir: "data", FS: disk.FS()}
 		before := start(t, o)
 		var count atomic.Int64
-		o.FS = vfs.SplitWrites(vfs.Watch(disk.FS(), func(op vfs.Op) error {
-			if vfs.Mutates(op) && count.Add(1) == at {
-				return vfs.ErrInjected
+		o.FS = faultfs.SplitWrites(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+			if faultfs.Mutates(op) && count.Add(1) == at {
+				return faultfs.ErrInjected
 			}
 			return nil
 		}))
@@ -100,7 +101,7 @@ func TestSetAsideFailures(t *testing.T) {
 			t.Logf("each of %d operations failed once", at-1)
 			return
 		}
-		if !errors.Is(err, vfs.ErrInjected) {
+		if !errors.Is(err, faultfs.ErrInjected) {
 			t.Errorf("operation %d failed, but SetAside returned %q, %v", at, folder, err)
 		}
 		for _, keep := range []int{0, 50, 100} {

@@ -4,7 +4,8 @@
 //   - sim runs the machines of whole clusters in virtual time, with faults.
 //   - audit checks what the clients of a cluster have seen.
 //   - storagetest and transporttest are the contracts of storage engines and transports.
-//   - memconn is a network in memory, and tlstest makes certificates.
+//   - memconn is a network in memory, and faultfs has disks that fail.
+//   - tlstest makes certificates, and documents makes values that look like those of users.
 //   - coretest has a store in memory for tests of the machines, and runs their scenarios.
 //   - testclient sends HTTP requests to nodes of any release.
 //   - membertest has the lowest parts of membership, for tests of the other parts.

@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // report collects what a check reports.
@@ -235,7 +236,7 @@ func FuzzCheck(f *testing.F) {
 	f.Fuzz(func(t *testing.T, at uint32, patch []byte) {
 		b := bytes.Clone(original)
 		copy(b[int(at)%len(b):], patch)
-		fs := vfs.NewDisk().FS()
+		fs := faultfs.NewDisk().FS()
 		file, err := fs.Create("data.bolt", "")
 		if err != nil {
 			t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -39,7 +40,7 @@ func few() limits { return limits{uses: 60, step: 20} }
 
 // openMemory encrypts an engine in memory. Its keyring is on a disk of its own.
 func openMemory(t testing.TB) storage.Engine {
-	e, err := open(memory.Driver(), "data", true, storage.Options{FS: vfs.NewDisk().FS(), Keys: []keyfile.Key{key(1)}}, few())
+	e, err := open(memory.Driver(), "data", true, storage.Options{FS: faultfs.NewDisk().FS(), Keys: []keyfile.Key{key(1)}}, few())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +88,7 @@ func openOn(d storage.Driver) storagetest.OpenOn {
 func TestCrashEverywhere(t *testing.T) {
 	for name, d := range small(few()) {
 		t.Run(name, func(t *testing.T) {
-			storagetest.CrashEverywhere(t, openOn(d), func(op vfs.Op) string {
+			storagetest.CrashEverywhere(t, openOn(d), func(op faultfs.Op) string {
 				return strings.TrimSuffix(path.Base(op.Path), ".tmp")
 			}, keyringName, "identity.json")
 		})
@@ -105,7 +106,7 @@ func TestFailEverywhere(t *testing.T) {
 // crashDisk implements storagetest.CrashDisk.
 type crashDisk struct {
 	open   storagetest.OpenOn
-	disk   *vfs.Disk
+	disk   *faultfs.Disk
 	engine storage.Engine // nil when none is open
 }
 
@@ -134,7 +135,7 @@ func (m *crashDisk) Crash(t testing.TB, seed uint64) {
 func TestCrash(t *testing.T) {
 	for name, d := range small(few()) {
 		t.Run(name, func(t *testing.T) {
-			storagetest.Crash(t, func(testing.TB) storagetest.CrashDisk { return &crashDisk{open: openOn(d), disk: vfs.NewDisk()} })
+			storagetest.Crash(t, func(testing.TB) storagetest.CrashDisk { return &crashDisk{open: openOn(d), disk: faultfs.NewDisk()} })
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/keyfile"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // store is an encrypted store with 100 keys.
@@ -24,7 +25,7 @@ type store struct {
 }
 
 func newStore(t *testing.T) *store {
-	s := &store{t: t, fs: vfs.NewDisk().FS(), driver: small(few())["lss"]}
+	s := &store{t: t, fs: faultfs.NewDisk().FS(), driver: small(few())["lss"]}
 	e, err := s.open(true, key(1))
 	if err != nil {
 		t.Fatal(err)
@@ -94,9 +95,9 @@ func TestRenewal(t *testing.T) {
 func TestFailedRenewal(t *testing.T) {
 	s := newStore(t)
 	disk := s.fs
-	s.fs = vfs.Watch(disk, func(op vfs.Op) error {
-		if vfs.Syncs(op) && strings.HasSuffix(op.Path, keyringName+".tmp") && s.broken.Load() {
-			return vfs.ErrInjected
+	s.fs = faultfs.Watch(disk, func(op faultfs.Op) error {
+		if faultfs.Syncs(op) && strings.HasSuffix(op.Path, keyringName+".tmp") && s.broken.Load() {
+			return faultfs.ErrInjected
 		}
 		return nil
 	})
@@ -114,7 +115,7 @@ func TestFailedRenewal(t *testing.T) {
 		}
 	}
 	for _, err := range []error{err, e.Close()} {
-		if !errors.Is(err, storage.ErrFailed) || !errors.Is(err, vfs.ErrInjected) {
+		if !errors.Is(err, storage.ErrFailed) || !errors.Is(err, faultfs.ErrInjected) {
 			t.Errorf("%v, want ErrFailed with its cause", err)
 		}
 	}
@@ -201,7 +202,7 @@ func TestDamagedKeyring(t *testing.T) {
 
 // FuzzKeyring checks that no content of the file makes its reader panic.
 func FuzzKeyring(f *testing.F) {
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	ring := newKeyring(fs, "", []keyfile.Key{key(1)})
 	if err := ring.reserve(); err != nil {
 		f.Fatal(err)
@@ -213,7 +214,7 @@ func FuzzKeyring(f *testing.F) {
 	f.Add(good)
 	f.Add([]byte(`{"format": 1, "sealed": ""}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		fs := vfs.NewDisk().FS()
+		fs := faultfs.NewDisk().FS()
 		if err := vfs.ReplaceFile(fs, "", keyringName, b); err != nil {
 			t.Fatal(err)
 		}

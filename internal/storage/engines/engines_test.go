@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // TestMain ignores the goroutines that badger leaves behind when its Open fails.
@@ -75,7 +75,7 @@ func TestUnknownEngine(t *testing.T) {
 // must not create a new store.
 func TestMissingStore(t *testing.T) {
 	for _, lost := range []string{"data/pebble", "data/pebble/*"} {
-		fs := vfs.NewDisk().FS()
+		fs := faultfs.NewDisk().FS()
 		o := storage.Options{Engine: "pebble", Dir: "data", Node: "n1", FS: fs}
 		e, _, err := engines.Open(o)
 		if err != nil {
@@ -105,9 +105,9 @@ func TestOnFailure(t *testing.T) {
 	reported := make(chan error, 1)
 	o := storage.Options{
 		Engine: "pebble", Dir: "data", Node: "n1",
-		FS: vfs.Watch(vfs.NewDisk().FS(), func(op vfs.Op) error {
-			if broken.Load() && vfs.Syncs(op) {
-				return vfs.ErrInjected
+		FS: faultfs.Watch(faultfs.NewDisk().FS(), func(op faultfs.Op) error {
+			if broken.Load() && faultfs.Syncs(op) {
+				return faultfs.ErrInjected
 			}
 			return nil
 		}),
@@ -122,7 +122,7 @@ func TestOnFailure(t *testing.T) {
 	done := make(chan error, 1)
 	e.Commit([]core.Write{{Key: []byte("key"), Value: []byte("new")}}, core.Sync, func(err error) { done <- err })
 	for _, err := range []error{<-done, <-reported, e.Close()} {
-		if !errors.Is(err, storage.ErrFailed) || !errors.Is(err, vfs.ErrInjected) {
+		if !errors.Is(err, storage.ErrFailed) || !errors.Is(err, faultfs.ErrInjected) {
 			t.Errorf("error %v, want ErrFailed and its cause", err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // faultCounter counts the operations that change a disk.
@@ -14,8 +15,8 @@ type faultCounter struct{ n atomic.Int64 }
 // failFrom returns a file system whose changes fail from change number at on. Locking
 // counts as a change, because it creates a file.
 func (c *faultCounter) failFrom(fs vfs.FS, at int, err error) vfs.FS {
-	return vfs.Watch(fs, func(op vfs.Op) error {
-		changes := vfs.Mutates(op) || strings.HasSuffix(op.Path, "LOCK")
+	return faultfs.Watch(fs, func(op faultfs.Op) error {
+		changes := faultfs.Mutates(op) || strings.HasSuffix(op.Path, "LOCK")
 		if !changes || c.n.Add(1) < int64(at) {
 			return nil
 		}

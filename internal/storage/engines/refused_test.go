@@ -16,7 +16,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // forEachDurable runs a test for every durable engine.
@@ -199,7 +199,7 @@ func TestInUse(t *testing.T) {
 // start would write whole segments.
 func TestFullDisk(t *testing.T) {
 	for at := 1; ; at++ {
-		disk := vfs.NewDisk()
+		disk := faultfs.NewDisk()
 		var fault faultCounter
 		o := storage.Options{Engine: "pebble", Dir: "data", Node: "n1", FS: fault.failFrom(disk.FS(), at, syscall.ENOSPC)}
 		e, _, err := engines.Open(o)
@@ -235,7 +235,7 @@ func TestFullDisk(t *testing.T) {
 func TestReadOnlyDisk(t *testing.T) {
 	for _, engine := range []string{"pebble", "lss"} {
 		t.Run(engine, func(t *testing.T) {
-			disk := vfs.NewDisk()
+			disk := faultfs.NewDisk()
 			o := storage.Options{Engine: engine, Dir: "data", Node: "n1", FS: disk.FS()}
 			e, _, err := engines.Open(o)
 			if err != nil {
@@ -260,7 +260,7 @@ func TestReadOnlyDisk(t *testing.T) {
 // memory.
 func TestUnsupportedFileSystem(t *testing.T) {
 	for _, engine := range []string{"bolt", "badger"} {
-		o := storage.Options{Engine: engine, Dir: "data", Node: "n1", FS: vfs.NewDisk().FS()}
+		o := storage.Options{Engine: engine, Dir: "data", Node: "n1", FS: faultfs.NewDisk().FS()}
 		if e, _, err := engines.Open(o); err == nil || !strings.Contains(err.Error(), "only the file system of the operating system is supported") {
 			t.Errorf("%s: %v, %v, want an error that names the supported file system", engine, e, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // report collects what a check reports.
@@ -91,7 +92,7 @@ func files(t testing.TB, fs vfs.FS) map[string]string {
 // copyStore returns a new disk with a copy of a store.
 func copyStore(t testing.TB, from vfs.FS) vfs.FS {
 	t.Helper()
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	if err := fs.MkdirAll("data", 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +105,7 @@ func copyStore(t testing.TB, from vfs.FS) vfs.FS {
 // reusedStore returns a closed store whose segments were merged and whose files were reused.
 func reusedStore(t testing.TB) vfs.FS {
 	t.Helper()
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	o := options(fs, true)
 	for start := range 3 {
 		o.Create = start == 0

@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -60,9 +61,9 @@ func TestCommitDoesNotWait(t *testing.T) { storagetest.CommitDoesNotWait(t, open
 // its file is renamed or removed. The write of a manifest yields to other goroutines,
 // so that one which does not wait for the manifest is caught.
 func TestReuseAfterManifest(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	var released atomic.Int64
-	fs := vfs.Watch(disk.FS(), func(op vfs.Op) error {
+	fs := faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
 		name := path.Base(op.Path)
 		switch {
 		case op.Kind == errorfs.OpCreate && name == "MANIFEST.tmp":
@@ -91,10 +92,10 @@ func TestReuseAfterManifest(t *testing.T) {
 // succeed.
 func TestFullDisk(t *testing.T) {
 	for at := int64(1); ; at++ {
-		disk := vfs.NewDisk()
+		disk := faultfs.NewDisk()
 		var count, open atomic.Int64
-		full := vfs.Watch(disk.FS(), func(op vfs.Op) error {
-			if vfs.Mutates(op) && count.Add(1) >= at {
+		full := faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+			if faultfs.Mutates(op) && count.Add(1) >= at {
 				return syscall.ENOSPC
 			}
 			return nil
@@ -167,7 +168,7 @@ func (f openFile) Close() error {
 }
 
 // fileKind returns the kind of file that an operation changes.
-func fileKind(op vfs.Op) string {
+func fileKind(op faultfs.Op) string {
 	name := path.Base(op.Path)
 	switch {
 	case op.Kind == errorfs.OpRename && strings.HasSuffix(name, ".free"):
@@ -246,7 +247,7 @@ func (f lossySyncFile) sync(sync func() error) error {
 // finds data in the page cache that the disk does not have. A power cut after that
 // start must not remove anything that the engine returned.
 func TestFailedSyncIsNotBelieved(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	fs := &lossySyncFS{FS: disk.FS(), dirty: new(sync.Map)}
 	e := mustOpen(t, options(fs, true))
 	lss.Settle(e)

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // commit commits a batch and waits for its completion.
@@ -88,7 +89,7 @@ const deletedKey = "gone"
 // returns the store after a crash, and after a clean shutdown.
 func newStores(t *testing.T) (crashed, closed store) {
 	t.Helper()
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	o := options(disk.FS(), true)
 	o.SegmentBytes = 4 << 10
 	o.Background = &manualAdmission{}
@@ -117,7 +118,7 @@ func newStores(t *testing.T) (crashed, closed store) {
 // the reused files have records of former segments.
 func mergedStore(t *testing.T) store {
 	t.Helper()
-	s := store{fs: vfs.NewDisk().FS(), want: make(map[string]string)}
+	s := store{fs: faultfs.NewDisk().FS(), want: make(map[string]string)}
 	o := options(s.fs, true)
 	o.SegmentBytes = 4 << 10
 	e := mustOpen(t, o)
@@ -191,7 +192,7 @@ func stride(b []byte, at int) int {
 // number of lost keys.
 func (s store) openDamaged(t *testing.T, file string, b []byte) (lost int, err error) {
 	t.Helper()
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	if err := fs.MkdirAll("data", 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -262,7 +263,7 @@ func (s store) compare(e storage.Engine, lost *int) (torn int, err error) {
 // TestDamagedValue damages a value. Get must return an error for its key, scans must
 // skip it, merging must not restore an older record, and a new write must repair it.
 func TestDamagedValue(t *testing.T) {
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	o := options(fs, true)
 	e := mustOpen(t, o)
 	mustCommit(t, e, set("a", "old"), set("b", "b"))
@@ -323,7 +324,7 @@ func churn(t testing.TB, e storage.Engine, n int) {
 // TestOpenErrors opens an empty folder and a store without segments, and creates a store
 // where there is one. All must fail.
 func TestOpenErrors(t *testing.T) {
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	if e, err := lss.Open(options(fs, false)); err == nil {
 		t.Errorf("opening an empty folder succeeded; close: %v", e.Close())
 	}
@@ -351,7 +352,7 @@ func TestOpenErrors(t *testing.T) {
 // must not block on anything outside of the bubble.
 func TestVirtualTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := options(vfs.NewDisk().FS(), true)
+		o := options(faultfs.NewDisk().FS(), true)
 		o.Background = nil
 		e := mustOpen(t, o)
 		churn(t, e, 200)

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -75,7 +76,7 @@ func TestEngine(t *testing.T) {
 func TestModel(t *testing.T) { storagetest.Model(t, openMemory) }
 
 func openMemory(t testing.TB) storage.Engine {
-	o := options(vfs.NewDisk().FS(), true)
+	o := options(faultfs.NewDisk().FS(), true)
 	o.ScrubInterval = time.Millisecond // scrubs all the time, to provoke races
 	return mustOpen(t, o)
 }
@@ -91,7 +92,7 @@ func BenchmarkEngine(b *testing.B) { storagetest.Bench(b, openOS) }
 
 // crashDisk implements storagetest.CrashDisk.
 type crashDisk struct {
-	disk   *vfs.Disk
+	disk   *faultfs.Disk
 	engine storage.Engine // nil when none is open
 	made   bool
 }
@@ -120,6 +121,6 @@ func (m *crashDisk) Crash(t testing.TB, seed uint64) {
 
 func TestCrash(t *testing.T) {
 	storagetest.Crash(t, func(testing.TB) storagetest.CrashDisk {
-		return &crashDisk{disk: vfs.NewDisk()}
+		return &crashDisk{disk: faultfs.NewDisk()}
 	})
 }

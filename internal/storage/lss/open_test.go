@@ -14,12 +14,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // sealedStore returns a disk with a store that has several sealed segments.
-func sealedStore(t *testing.T) *vfs.Disk {
+func sealedStore(t *testing.T) *faultfs.Disk {
 	t.Helper()
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	e := mustOpen(t, options(disk.FS(), true))
 	for i := range 200 {
 		mustCommit(t, e, set(fmt.Sprint(i), strings.Repeat("v", 1000)))
@@ -31,8 +32,8 @@ func sealedStore(t *testing.T) *vfs.Disk {
 }
 
 // onHintOpen returns a file system that calls before when a hint file is opened.
-func onHintOpen(disk *vfs.Disk, before func()) vfs.FS {
-	return vfs.Watch(disk.FS(), func(op vfs.Op) error {
+func onHintOpen(disk *faultfs.Disk, before func()) vfs.FS {
+	return faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
 		if op.Kind == errorfs.OpOpen && strings.HasSuffix(op.Path, ".hint") {
 			before()
 		}

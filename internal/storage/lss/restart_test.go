@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -19,7 +19,7 @@ import (
 func TestManyRestarts(t *testing.T) {
 	for seed := range uint64(6) {
 		rng := rand.New(rand.NewPCG(seed, 7))
-		disk, h := vfs.NewDisk(), storagetest.NewHistory()
+		disk, h := faultfs.NewDisk(), storagetest.NewHistory()
 		var merges uint64
 		least := 0
 		for start := range 25 {
@@ -53,7 +53,7 @@ func TestManyRestarts(t *testing.T) {
 // TestDiskUsage checks that the size of a store follows its data, after many writes, deletes
 // and restarts.
 func TestDiskUsage(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	for start := range 10 {
 		e := mustOpen(t, options(disk.FS(), start == 0))
 		churn(t, e, 300)
@@ -81,11 +81,11 @@ func TestDiskUsage(t *testing.T) {
 // third start must have everything that the second one returned, although the first one
 // had not synced it.
 func TestKillThenPowerCut(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	var killed atomic.Bool
-	e := mustOpen(t, options(vfs.Watch(disk.FS(), func(op vfs.Op) error {
-		if killed.Load() && vfs.Mutates(op) {
-			return vfs.ErrInjected
+	e := mustOpen(t, options(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+		if killed.Load() && faultfs.Mutates(op) {
+			return faultfs.ErrInjected
 		}
 		return nil
 	}), true))
@@ -132,7 +132,7 @@ func TestKillThenPowerCut(t *testing.T) {
 func TestBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &manualAdmission{steps: make(chan struct{})}
-		o := options(vfs.NewDisk().FS(), true)
+		o := options(faultfs.NewDisk().FS(), true)
 		o.Background = g
 		e := mustOpen(t, o)
 		value := make([]byte, 1000)

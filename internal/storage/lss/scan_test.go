@@ -6,14 +6,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // TestScanOutlivesSegment checks a scan that finds a value in the flusher's queue, and
 // continues only after the segment of that value was written, merged and removed.
 func TestScanOutlivesSegment(t *testing.T) {
 	e, err := Open(Options{
-		Options: storage.Options{FS: vfs.NewDisk().FS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{}},
+		Options: storage.Options{FS: faultfs.NewDisk().FS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{}},
 		Folder:  "data", Create: true, SegmentBytes: 32 << 10,
 	})
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // damageRecorder collects the keys that OnDamage receives.
@@ -98,7 +99,7 @@ func scrubbedFiles(t testing.TB, fs vfs.FS) map[string][]byte {
 // its interval. If the byte is part of a value, that key is lost and reported. All
 // other damage must be repaired.
 func TestScrubFindsDamageEverywhere(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	var before damageRecorder
 	e := mustOpen(t, scrubOptions(disk.FS(), true, &before))
 	want := fill(t, e)
@@ -135,10 +136,10 @@ func TestScrubFindsDamageEverywhere(t *testing.T) {
 }
 
 // scrubDamagedByte damages one byte while an engine is open, and returns the key that is lost.
-func scrubDamagedByte(t *testing.T, disk *vfs.Disk, name string, at int, want map[string]string) (lost string) {
+func scrubDamagedByte(t *testing.T, disk *faultfs.Disk, name string, at int, want map[string]string) (lost string) {
 	t.Helper()
 	var recorder damageRecorder
-	fs := vfs.PageCache(disk.FS())
+	fs := faultfs.PageCache(disk.FS())
 	o := scrubOptions(fs, false, &recorder)
 	var log bytes.Buffer
 	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
@@ -184,7 +185,7 @@ func TestScrubPace(t *testing.T) {
 	for _, each := range []time.Duration{0, scrubEach} {
 		synctest.Test(t, func(t *testing.T) {
 			var recorder damageRecorder
-			o := scrubOptions(vfs.NewDisk().FS(), true, &recorder)
+			o := scrubOptions(faultfs.NewDisk().FS(), true, &recorder)
 			o.ScrubInterval = each
 			work := &manualAdmission{steps: make(chan struct{}, 1<<20)}
 			o.Background = work
@@ -215,7 +216,7 @@ func TestScrubPace(t *testing.T) {
 // never runs for a whole interval.
 func TestScrubContinuesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := vfs.NewDisk().FS()
+		fs := faultfs.NewDisk().FS()
 		var recorder damageRecorder
 		e := mustOpen(t, scrubOptions(fs, true, &recorder))
 		fill(t, e)
@@ -253,7 +254,7 @@ func TestScrubContinuesAfterRestart(t *testing.T) {
 // the node never runs long enough to scrub the whole segment.
 func TestScrubContinuesWithinSegment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := vfs.NewDisk().FS()
+		fs := faultfs.NewDisk().FS()
 		var recorder damageRecorder
 		large := func(create bool) lss.Options {
 			o := scrubOptions(fs, create, &recorder)
@@ -300,7 +301,7 @@ func TestOnDamage(t *testing.T) {
 	}
 	for name, find := range finders {
 		t.Run(name, func(t *testing.T) {
-			fs := vfs.NewDisk().FS()
+			fs := faultfs.NewDisk().FS()
 			var none damageRecorder
 			o := scrubOptions(fs, true, &none)
 			o.ScrubInterval = 0

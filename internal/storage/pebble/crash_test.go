@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -48,7 +49,7 @@ func TestReadFailEverywhere(t *testing.T) { storagetest.ReadFailEverywhere(t, op
 func TestCommitDoesNotWait(t *testing.T) { storagetest.CommitDoesNotWait(t, openDirectory) }
 
 // fileKind returns the kind of file that an operation changes.
-func fileKind(op vfs.Op) string {
+func fileKind(op faultfs.Op) string {
 	name := path.Base(op.Path)
 	switch {
 	case op.Kind == errorfs.OpReuseForWrite:

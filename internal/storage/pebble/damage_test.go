@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // commit commits a batch and waits for its completion.
@@ -89,7 +90,7 @@ func manyWrites(t *testing.T, e storage.Engine) {
 // TestDamagedTable reads from a damaged table. The engine must stop with an error, and
 // never return a wrong value or skip a key.
 func TestDamagedTable(t *testing.T) {
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	e := mustOpen(t, options(fs, true))
 	manyWrites(t, e)
 	if err := e.Close(); err != nil {
@@ -134,7 +135,7 @@ func TestDamagedTable(t *testing.T) {
 // TestDamagedLog damages the middle of a synced log. This is not a torn write, so the
 // start must fail instead of dropping the data after the damage.
 func TestDamagedLog(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	o := options(disk.FS(), true)
 	o.MemTableBytes = 1 << 20
 	e := mustOpen(t, o)
@@ -155,7 +156,7 @@ func TestDamagedLog(t *testing.T) {
 // engine must not block on anything outside of the bubble.
 func TestVirtualTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := mustOpen(t, options(vfs.NewDisk().FS(), true))
+		e := mustOpen(t, options(faultfs.NewDisk().FS(), true))
 		manyWrites(t, e)
 		if err := e.Close(); err != nil {
 			t.Fatal(err)
@@ -166,7 +167,7 @@ func TestVirtualTime(t *testing.T) {
 // TestOpenErrors opens an empty folder, and creates a store where there is one. Both
 // must fail.
 func TestOpenErrors(t *testing.T) {
-	fs := vfs.NewDisk().FS()
+	fs := faultfs.NewDisk().FS()
 	if e, err := pebble.Open(options(fs, false)); err == nil {
 		t.Errorf("opening an empty folder succeeded; close: %v", e.Close())
 	}

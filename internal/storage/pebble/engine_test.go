@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -44,7 +45,7 @@ func TestEngine(t *testing.T) {
 func TestModel(t *testing.T) { storagetest.Model(t, openMemory) }
 
 func openMemory(t testing.TB) storage.Engine {
-	return mustOpen(t, options(vfs.NewDisk().FS(), true))
+	return mustOpen(t, options(faultfs.NewDisk().FS(), true))
 }
 
 func openOS(t testing.TB) storage.Engine {
@@ -58,7 +59,7 @@ func BenchmarkEngine(b *testing.B) { storagetest.Bench(b, openOS) }
 
 // crashDisk implements storagetest.CrashDisk.
 type crashDisk struct {
-	disk   *vfs.Disk
+	disk   *faultfs.Disk
 	engine storage.Engine // nil when none is open
 	made   bool
 }
@@ -87,6 +88,6 @@ func (m *crashDisk) Crash(t testing.TB, seed uint64) {
 
 func TestCrash(t *testing.T) {
 	storagetest.Crash(t, func(testing.TB) storagetest.CrashDisk {
-		return &crashDisk{disk: vfs.NewDisk()}
+		return &crashDisk{disk: faultfs.NewDisk()}
 	})
 }

@@ -11,14 +11,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // TestFiltersOfLevels checks that filters exclude missing keys in all levels except the
 // last, which has none.
 func TestFiltersOfLevels(t *testing.T) {
 	e, err := Open(Options{
-		Options: storage.Options{FS: vfs.NewDisk().FS(), CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)},
+		Options: storage.Options{FS: faultfs.NewDisk().FS(), CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)},
 		Folder:  "data", Create: true, MemTableBytes: 4 << 20,
 	})
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // slowFS has files whose writes take a while.
@@ -28,7 +29,7 @@ func (f slowFile) Write(p []byte) (int, error) {
 func TestGentleCompactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		active := new(atomic.Bool)
-		fs := gentleFS{slowFS{vfs.NewDisk().FS()}, active}
+		fs := gentleFS{slowFS{faultfs.NewDisk().FS()}, active}
 		for _, c := range []struct {
 			category vfs.Category
 			active   bool

@@ -9,13 +9,14 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // TestLogger checks that pebble's fatal messages stop the disk, and that its info
 // messages are not logged by default.
 func TestLogger(t *testing.T) {
 	var out bytes.Buffer
-	disk := vfs.NewFailStop(vfs.NewDisk().FS(), nil)
+	disk := vfs.NewFailStop(faultfs.NewDisk().FS(), nil)
 	l := pebbleLogger{slog.New(slog.NewTextHandler(&out, nil)), disk}
 	l.Infof("flushed %d", 1)
 	if out.Len() != 0 {

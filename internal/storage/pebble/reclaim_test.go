@@ -8,7 +8,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // admitted is a storage.Background that admits everything.
@@ -26,7 +26,7 @@ func (*admitted) Done() {}
 func TestSpaceOfReplacedValues(t *testing.T) {
 	const keys, size = 4096, 1 << 10
 	background := new(admitted)
-	o := options(vfs.NewDisk().FS(), true)
+	o := options(faultfs.NewDisk().FS(), true)
 	o.Background, o.MinGarbage = background, keys*size/4
 	e := mustOpen(t, o)
 	defer func() {

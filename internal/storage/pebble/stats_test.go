@@ -7,12 +7,12 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // TestStats checks that the statistics change when pebble flushes and compacts.
 func TestStats(t *testing.T) {
-	o := options(vfs.NewDisk().FS(), true)
+	o := options(faultfs.NewDisk().FS(), true)
 	o.Buckets = []time.Duration{time.Millisecond, time.Second}
 	e := mustOpen(t, o)
 	value := make([]byte, 1<<10)

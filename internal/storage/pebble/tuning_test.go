@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // mustCommit commits one pair and waits for its completion.
@@ -28,11 +28,11 @@ func mustCommit(t *testing.T, e *pebble.Engine, key string, value []byte, d core
 // stallsWhile commits while the disk blocks the operations for which held returns true,
 // until commits stall. Then it unblocks the disk. It returns the statistics during the
 // stall, and after it.
-func stallsWhile(t *testing.T, held func(op vfs.Op) bool) (during, after storage.Stats) {
+func stallsWhile(t *testing.T, held func(op faultfs.Op) bool) (during, after storage.Stats) {
 	t.Helper()
 	hold := make(chan struct{})
 	release := sync.OnceFunc(func() { close(hold) })
-	disk := vfs.Watch(vfs.NewDisk().FS(), func(op vfs.Op) error {
+	disk := faultfs.Watch(faultfs.NewDisk().FS(), func(op faultfs.Op) error {
 		if held(op) {
 			<-hold
 		}
@@ -71,7 +71,7 @@ func stallsWhile(t *testing.T, held func(op vfs.Op) bool) (during, after storage
 // TestStallForMemory checks that a stall for memory is reported while the disk cannot
 // write tables, and that its duration is counted.
 func TestStallForMemory(t *testing.T) {
-	during, after := stallsWhile(t, func(op vfs.Op) bool {
+	during, after := stallsWhile(t, func(op faultfs.Op) bool {
 		return op.Kind == errorfs.OpCreate && filepath.Ext(op.Path) == ".sst"
 	})
 	if by := during.StallsBy[storage.StallMemory]; by.Count == 0 || during.Stalls != by.Count {
@@ -87,7 +87,7 @@ func TestStallForMemory(t *testing.T) {
 func TestCacheBytes(t *testing.T) {
 	const keys, size = 4096, 1 << 10
 	misses := func(cacheBytes int64) uint64 {
-		o := options(vfs.NewDisk().FS(), true)
+		o := options(faultfs.NewDisk().FS(), true)
 		o.CacheBytes = cacheBytes
 		e := mustOpen(t, o)
 		for i := range keys {

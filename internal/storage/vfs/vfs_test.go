@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // must fails the test if err is not nil.
@@ -50,7 +51,7 @@ func read(t *testing.T, fs vfs.FS, name string) string {
 }
 
 func TestPowerCut(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	write(t, disk.FS(), "synced", "text", true)
 	write(t, disk.FS(), "other", "text", false)
 	for _, test := range []struct {
@@ -74,7 +75,7 @@ func TestPowerCut(t *testing.T) {
 // removed and renamed entry may survive or not, but a removal survives only if all
 // earlier additions do. After a sync, all changes survive.
 func TestPowerCutOfDirectories(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	fs := disk.FS()
 	for _, name := range []string{"stays", "removed", "renamed"} {
 		write(t, fs, name, name, true)
@@ -120,10 +121,10 @@ func TestPowerCutOfDirectories(t *testing.T) {
 
 // TestSplitWrites cuts the power between the halves of a write.
 func TestSplitWrites(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	var torn []string
-	fs := vfs.SplitWrites(vfs.Watch(disk.FS(), func(op vfs.Op) error {
-		if vfs.Mutates(op) && !vfs.Syncs(op) {
+	fs := faultfs.SplitWrites(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+		if faultfs.Mutates(op) && !faultfs.Syncs(op) {
 			torn = append(torn, read(t, disk.PowerCut(rand.New(rand.NewPCG(1, 1)), 100).FS(), "file"))
 		}
 		return nil
@@ -139,14 +140,14 @@ func TestSplitWrites(t *testing.T) {
 
 // newFailStop returns a file system whose next change fails when fail is set. changes
 // counts the changes that reach the disk.
-func newFailStop(onFail func(error)) (fs *vfs.FailStop, disk *vfs.Disk, fail *atomic.Bool, changes *atomic.Int64) {
-	disk, fail, changes = vfs.NewDisk(), new(atomic.Bool), new(atomic.Int64)
-	base := vfs.Watch(disk.FS(), func(op vfs.Op) error {
-		if !vfs.Mutates(op) {
+func newFailStop(onFail func(error)) (fs *vfs.FailStop, disk *faultfs.Disk, fail *atomic.Bool, changes *atomic.Int64) {
+	disk, fail, changes = faultfs.NewDisk(), new(atomic.Bool), new(atomic.Int64)
+	base := faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+		if !faultfs.Mutates(op) {
 			return nil
 		}
 		if fail.Load() {
-			return vfs.ErrInjected
+			return faultfs.ErrInjected
 		}
 		changes.Add(1)
 		return nil
@@ -181,7 +182,7 @@ func TestFailStop(t *testing.T) {
 
 			fail.Store(true)
 			must(t, change(fs, open, dir))
-			if !errors.Is(fs.Err(), vfs.ErrInjected) {
+			if !errors.Is(fs.Err(), faultfs.ErrInjected) {
 				t.Fatalf("the failure is %v", fs.Err())
 			}
 			fail.Store(false)
@@ -245,7 +246,7 @@ func createDropped(t *testing.T, fs vfs.FS) vfs.File {
 // TestFailStopReturnsErrors checks that errors which are no failure of the disk are
 // returned to the caller.
 func TestFailStopReturnsErrors(t *testing.T) {
-	disk := vfs.NewDisk()
+	disk := faultfs.NewDisk()
 	fs := vfs.NewFailStop(disk.FS(), nil)
 	if err := fs.Remove("absent"); err == nil {
 		t.Error("removing a missing file succeeded")
@@ -261,9 +262,9 @@ func TestFailStopReturnsErrors(t *testing.T) {
 	if n := fs.Syncs(); n != 2 {
 		t.Errorf("%d syncs counted, want 2", n)
 	}
-	fs.Fail(vfs.ErrInjected)
+	fs.Fail(faultfs.ErrInjected)
 	fs.Fail(errors.New("another"))
-	if err := fs.Err(); !errors.Is(err, vfs.ErrInjected) {
+	if err := fs.Err(); !errors.Is(err, faultfs.ErrInjected) {
 		t.Errorf("the first failure is %v", err)
 	}
 }
@@ -278,12 +279,12 @@ func (s failingClose) Create(name string, c vfs.Category) (vfs.File, error) {
 
 type failingCloseFile struct{ vfs.File }
 
-func (f failingCloseFile) Close() error { return errors.Join(f.File.Close(), vfs.ErrInjected) }
+func (f failingCloseFile) Close() error { return errors.Join(f.File.Close(), faultfs.ErrInjected) }
 
 func TestFailStopClose(t *testing.T) {
-	fs := vfs.NewFailStop(failingClose{vfs.NewDisk().FS()}, nil)
+	fs := vfs.NewFailStop(failingClose{faultfs.NewDisk().FS()}, nil)
 	must(t, closeFile(fs.Create("file", "")))
-	if !errors.Is(fs.Err(), vfs.ErrInjected) {
+	if !errors.Is(fs.Err(), faultfs.ErrInjected) {
 		t.Errorf("the failure is %v", fs.Err())
 	}
 }
@@ -291,8 +292,8 @@ func TestFailStopClose(t *testing.T) {
 // TestLieAboutSyncs checks that a power cut removes data whose sync was a lie.
 func TestLieAboutSyncs(t *testing.T) {
 	for _, lies := range []bool{false, true} {
-		disk := vfs.NewDisk()
-		write(t, vfs.LieAboutSyncs(disk.FS(), func() bool { return lies }), "file", "text", true)
+		disk := faultfs.NewDisk()
+		write(t, faultfs.LieAboutSyncs(disk.FS(), func() bool { return lies }), "file", "text", true)
 		want := "text"
 		if lies {
 			want = "none"
@@ -309,8 +310,8 @@ func TestLieAboutSyncs(t *testing.T) {
 // TestDropCache checks that reads come from the cache until it is dropped, also through
 // a FailStop and after a rename.
 func TestDropCache(t *testing.T) {
-	disk := vfs.NewDisk().FS()
-	fs := vfs.NewFailStop(vfs.PageCache(disk), nil)
+	disk := faultfs.NewDisk().FS()
+	fs := vfs.NewFailStop(faultfs.PageCache(disk), nil)
 	write := func(fs vfs.FS, name string, b byte) vfs.File {
 		f, err := fs.OpenReadWrite(name, "")
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // OpenOn opens a data directory on a file system, as a node does.
@@ -17,9 +18,9 @@ type OpenOn func(fs vfs.FS) (storage.Engine, storage.Identity, error)
 // crashPoint is the disk after a power cut, and what must be on it.
 type crashPoint struct {
 	number     int
-	op         vfs.Op // the next operation, which was not executed
-	keep       int    // percentage of unsynced data that was kept
-	disk       *vfs.Disk
+	op         faultfs.Op // the next operation, which was not executed
+	keep       int        // percentage of unsynced data that was kept
+	disk       *faultfs.Disk
 	minBatches int              // number of durable batches
 	maxBatches int              // number of committed batches
 	identity   storage.Identity // zero if no start had returned yet
@@ -47,10 +48,10 @@ func (p crashPoint) check(open OpenOn, h *History) error {
 
 // powerCutter cuts the power before each operation that changes the disk.
 type powerCutter struct {
-	disk      *vfs.Disk
+	disk      *faultfs.Disk
 	history   *History
 	cutPoints chan crashPoint
-	fileKind  func(op vfs.Op) string
+	fileKind  func(op faultfs.Op) string
 
 	mu       sync.Mutex // held while the cut points of an operation are created, so that they have the same number
 	rng      *rand.Rand
@@ -61,8 +62,8 @@ type powerCutter struct {
 }
 
 // onOperation is called before each operation on the disk.
-func (c *powerCutter) onOperation(op vfs.Op) error {
-	if !vfs.Mutates(op) {
+func (c *powerCutter) onOperation(op faultfs.Op) error {
+	if !faultfs.Mutates(op) {
 		return nil
 	}
 	c.mu.Lock()
@@ -90,8 +91,8 @@ func (c *powerCutter) onOperation(op vfs.Op) error {
 var directoryCuts = [...]int{50, 50, 50, 50} //nolint:gochecknoglobals // a constant table
 
 // syncsDirectory reports whether op syncs a directory.
-func (c *powerCutter) syncsDirectory(op vfs.Op) bool {
-	if !vfs.Syncs(op) {
+func (c *powerCutter) syncsDirectory(op faultfs.Op) bool {
+	if !faultfs.Syncs(op) {
 		return false
 	}
 	info, err := c.disk.FS().Stat(op.Path)
@@ -109,10 +110,10 @@ func (c *powerCutter) setIdentity(i storage.Identity) {
 // left: without unsynced data, with a part of it, and with all of it, which may include
 // half a write. fileKind returns the kind of file that an operation changes. The script
 // must reach each of kinds.
-func CrashEverywhere(t *testing.T, open OpenOn, fileKind func(op vfs.Op) string, kinds ...string) {
+func CrashEverywhere(t *testing.T, open OpenOn, fileKind func(op faultfs.Op) string, kinds ...string) {
 	t.Helper()
 	c := &powerCutter{
-		disk:      vfs.NewDisk(),
+		disk:      faultfs.NewDisk(),
 		history:   NewHistory(),
 		cutPoints: make(chan crashPoint),
 		rng:       rand.New(rand.NewPCG(1, 2)),
@@ -129,7 +130,7 @@ func CrashEverywhere(t *testing.T, open OpenOn, fileKind func(op vfs.Op) string,
 			}
 		})
 	}
-	fs := vfs.SplitWrites(vfs.Watch(c.disk.FS(), c.onOperation))
+	fs := faultfs.SplitWrites(faultfs.Watch(c.disk.FS(), c.onOperation))
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range 2 {
 		e, identity, err := open(fs)

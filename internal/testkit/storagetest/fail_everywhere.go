@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // fault is a way in which a disk fails.
@@ -27,23 +28,25 @@ const (
 
 // faultyDisk is a disk that fails from one of its operations on.
 type faultyDisk struct {
-	disk  *vfs.Disk
+	disk  *faultfs.Disk
 	at    int64 // number of the first operation that fails
 	fault fault
 
 	count          atomic.Int64
 	lateOperations atomic.Int64 // operations after the one that failed
 	mu             sync.Mutex
-	op             vfs.Op // the operation that failed
+	op             faultfs.Op // the operation that failed
 }
 
-func (f *faultyDisk) fs() vfs.FS { return vfs.SplitWrites(vfs.Watch(f.disk.FS(), f.onOperation)) }
+func (f *faultyDisk) fs() vfs.FS {
+	return faultfs.SplitWrites(faultfs.Watch(f.disk.FS(), f.onOperation))
+}
 
-func (f *faultyDisk) onOperation(op vfs.Op) error {
-	if !vfs.Mutates(op) {
+func (f *faultyDisk) onOperation(op faultfs.Op) error {
+	if !faultfs.Mutates(op) {
 		return nil
 	}
-	if f.fault == diskFull && !vfs.Fills(op) {
+	if f.fault == diskFull && !faultfs.Fills(op) {
 		if f.reached() {
 			f.lateOperations.Add(1)
 		}
@@ -70,7 +73,7 @@ func (f *faultyDisk) cause() error {
 	if f.fault == diskFull {
 		return syscall.ENOSPC
 	}
-	return vfs.ErrInjected
+	return faultfs.ErrInjected
 }
 
 // reached reports whether an operation has failed.
@@ -108,7 +111,7 @@ func FailEverywhere(t *testing.T, open OpenOn) {
 func failEach(t *testing.T, open OpenOn, kind fault) (runs int) {
 	t.Helper()
 	for at := int64(1); ; at++ {
-		f := &faultyDisk{disk: vfs.NewDisk(), at: at, fault: kind}
+		f := &faultyDisk{disk: faultfs.NewDisk(), at: at, fault: kind}
 		h := NewHistory()
 		if err := runScriptWithFault(open, f, h); err != nil {
 			t.Errorf("%v: %v", f, err)
@@ -191,7 +194,7 @@ func checkOutcomes(outcomes []error, cause error) error {
 
 // checkNextStart opens the engine on the repaired disk, after a restart of the process
 // and after a power cut.
-func checkNextStart(open OpenOn, disk *vfs.Disk, h *History) error {
+func checkNextStart(open OpenOn, disk *faultfs.Disk, h *History) error {
 	for _, keep := range []int{0, 100} {
 		p := crashPoint{disk: disk.PowerCut(rand.New(rand.NewPCG(7, 8)), keep), minBatches: h.Synced(), maxBatches: h.Committed()}
 		if err := p.check(open, h); err != nil {

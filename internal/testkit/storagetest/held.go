@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // CommitDoesNotWait blocks the syncs of a disk. New batches must be visible at once,
@@ -13,8 +13,8 @@ import (
 func CommitDoesNotWait(t *testing.T, open OpenOn) {
 	t.Helper()
 	var gate sync.RWMutex // held while syncs are blocked
-	e, _, err := open(vfs.Watch(vfs.NewDisk().FS(), func(op vfs.Op) error {
-		if vfs.Syncs(op) {
+	e, _, err := open(faultfs.Watch(faultfs.NewDisk().FS(), func(op faultfs.Op) error {
+		if faultfs.Syncs(op) {
 			gate.RLock()
 			defer gate.RUnlock()
 		}

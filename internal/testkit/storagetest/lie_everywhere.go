@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // LieEverywhere runs a script on a disk whose syncs do nothing from one of them on, and
@@ -21,9 +21,9 @@ func LieEverywhere(t *testing.T, open OpenOn) {
 	t.Helper()
 	var sum struct{ runs, complete, less, refused int }
 	for from := int64(1); ; from++ {
-		disk, h := vfs.NewDisk(), NewHistory()
+		disk, h := faultfs.NewDisk(), NewHistory()
 		var syncs atomic.Int64
-		e, _, err := open(vfs.SplitWrites(vfs.LieAboutSyncs(disk.FS(), func() bool { return syncs.Add(1) >= from })))
+		e, _, err := open(faultfs.SplitWrites(faultfs.LieAboutSyncs(disk.FS(), func() bool { return syncs.Add(1) >= from })))
 		if err != nil {
 			t.Fatalf("no syncs from number %d on: %v", from, err)
 		}
@@ -58,7 +58,7 @@ func LieEverywhere(t *testing.T, open OpenOn) {
 
 // openAfterLies opens the engine, and returns the number of its last batch, or -1 if it
 // does not open.
-func openAfterLies(open OpenOn, disk *vfs.Disk, h *History) (n int, err error) {
+func openAfterLies(open OpenOn, disk *faultfs.Disk, h *History) (n int, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v", p)

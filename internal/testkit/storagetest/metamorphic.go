@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // Subject is an engine for Metamorphic.
@@ -20,7 +21,7 @@ type Subject struct {
 	Name string
 	// Durable engines keep their data when they are stopped. Others are empty then.
 	Durable bool
-	// Crashes reports that the engine can run on a vfs.Disk. Others use the file system
+	// Crashes reports that the engine can run on a faultfs.Disk. Others use the file system
 	// of the operating system, and get a clean shutdown instead of a crash.
 	Crashes bool
 	// Open opens the engine in a directory, or creates it, with random options from
@@ -83,7 +84,7 @@ func shorten(list []action, fails func([]action) bool) []action {
 func execute(t *testing.T, s Subject, list []action) (err error) {
 	r := &metaRun{subject: s, dir: "data", model: make(model)}
 	if s.Crashes {
-		r.disk = vfs.NewDisk()
+		r.disk = faultfs.NewDisk()
 	} else {
 		r.dir = t.TempDir()
 	}
@@ -109,7 +110,7 @@ func execute(t *testing.T, s Subject, list []action) (err error) {
 type metaRun struct {
 	subject Subject
 	dir     string
-	disk    *vfs.Disk // nil: the file system of the operating system
+	disk    *faultfs.Disk // nil: the file system of the operating system
 	engine  storage.Engine
 	current *startState
 	model   model // expected content of the engine

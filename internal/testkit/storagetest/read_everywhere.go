@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
-	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
 // ReadFailEverywhere opens a store and reads all keys, many times. In each run another
@@ -20,7 +20,7 @@ import (
 // may be missing.
 func ReadFailEverywhere(t *testing.T, open OpenOn) {
 	t.Helper()
-	disk, h := vfs.NewDisk(), NewHistory()
+	disk, h := faultfs.NewDisk(), NewHistory()
 	e, _, err := open(disk.FS())
 	if err != nil {
 		t.Fatal(err)
@@ -58,20 +58,20 @@ func ReadFailEverywhere(t *testing.T, open OpenOn) {
 // failingReads is a disk with one failing read. If broken is true, all later reads fail
 // too. If at is 0, none fails.
 type failingReads struct {
-	disk   *vfs.Disk
+	disk   *faultfs.Disk
 	at     int
 	broken bool
 	failed bool // the engine has failed
 
 	mu    sync.Mutex // guards the fields below
 	count int
-	op    vfs.Op // the read that failed
+	op    faultfs.Op // the read that failed
 }
 
-func (d *failingReads) onOperation(op vfs.Op) error {
+func (d *failingReads) onOperation(op faultfs.Op) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !vfs.Reads(op) {
+	if !faultfs.Reads(op) {
 		return nil
 	}
 	d.count++
@@ -81,7 +81,7 @@ func (d *failingReads) onOperation(op vfs.Op) error {
 	if d.count == d.at {
 		d.op = op
 	}
-	return vfs.ErrInjected
+	return faultfs.ErrInjected
 }
 
 func (d *failingReads) reached() bool {
@@ -98,7 +98,7 @@ func (d *failingReads) String() string {
 
 // readAll starts the engine, reads all data, and stops it.
 func (d *failingReads) readAll(open OpenOn, h *History) (opened bool, damaged map[string]bool, err error) {
-	e, _, err := open(vfs.Watch(d.disk.FS(), d.onOperation))
+	e, _, err := open(faultfs.Watch(d.disk.FS(), d.onOperation))
 	if err != nil {
 		if !d.reached() || d.at == 0 {
 			return false, nil, fmt.Errorf("open failed, but no read did: %w", err)

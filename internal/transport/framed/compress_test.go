@@ -8,7 +8,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/dynamo-kv/dynamo/internal/bench/documents"
+	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/bench/documents"
+	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )

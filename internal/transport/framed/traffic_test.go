@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/bench/documents"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )

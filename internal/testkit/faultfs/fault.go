@@ -1,4 +1,4 @@
-package vfs
+package faultfs
 
 import (
 	"errors"
@@ -56,41 +56,45 @@ func Fills(op Op) bool {
 // Watch returns a file system that calls hook before each operation. If hook returns an
 // error, the operation is not executed and returns this error. hook may be called from
 // any goroutine.
-func Watch(fs FS, hook func(Op) error) FS {
+func Watch(fs vfs.FS, hook func(Op) error) vfs.FS {
 	return errorfs.Wrap(fs, errorfs.InjectorFunc(hook))
 }
 
 // SplitWrites returns a file system that splits each write of more than one byte into
 // two. So a test can crash or fail between them, which results in a torn write.
-func SplitWrites(fs FS) FS { return wrapFS{fs, func(f File) File { return splitFile{f} }} }
+func SplitWrites(fs vfs.FS) vfs.FS {
+	return wrapFS{fs, func(f vfs.File) vfs.File { return splitFile{f} }}
+}
 
 // wrapFS wraps each directory, and each file that is opened for writing.
 type wrapFS struct {
 	vfs.FS
-	wrap func(File) File
+	wrap func(vfs.File) vfs.File
 }
 
-func (w wrapFS) file(f File, err error) (File, error) {
+func (w wrapFS) file(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
 	return w.wrap(f), nil
 }
 
-func (w wrapFS) Create(name string, c Category) (File, error) { return w.file(w.FS.Create(name, c)) }
+func (w wrapFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return w.file(w.FS.Create(name, c))
+}
 
-func (w wrapFS) OpenReadWrite(name string, c Category, opts ...vfs.OpenOption) (File, error) {
+func (w wrapFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
 	return w.file(w.FS.OpenReadWrite(name, c, opts...))
 }
 
-func (w wrapFS) ReuseForWrite(oldname, newname string, c Category) (File, error) {
+func (w wrapFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	return w.file(w.FS.ReuseForWrite(oldname, newname, c))
 }
 
-func (w wrapFS) OpenDir(name string) (File, error) { return w.file(w.FS.OpenDir(name)) }
+func (w wrapFS) OpenDir(name string) (vfs.File, error) { return w.file(w.FS.OpenDir(name)) }
 
 // Unwrap returns the underlying file system.
-func (w wrapFS) Unwrap() FS { return w.FS }
+func (w wrapFS) Unwrap() vfs.FS { return w.FS }
 
 type splitFile struct{ vfs.File }
 
@@ -116,8 +120,8 @@ func writeHalves(p []byte, write func(half []byte, at int) (int, error)) (n int,
 
 // LieAboutSyncs returns a file system whose syncs do nothing and report success while
 // lies returns true. Disks with a volatile write cache behave like this.
-func LieAboutSyncs(fs FS, lies func() bool) FS {
-	return wrapFS{fs, func(f File) File { return lieFile{f, lies} }}
+func LieAboutSyncs(fs vfs.FS, lies func() bool) vfs.FS {
+	return wrapFS{fs, func(f vfs.File) vfs.File { return lieFile{f, lies} }}
 }
 
 type lieFile struct {

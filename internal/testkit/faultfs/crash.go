@@ -1,4 +1,4 @@
-package vfs
+package faultfs
 
 import (
 	"cmp"
@@ -33,7 +33,7 @@ type dirChange struct{ added, removed string }
 func NewDisk() *Disk { return &Disk{mem: vfs.NewCrashableMem()} }
 
 // FS returns the disk's file system.
-func (d *Disk) FS() FS { return diskFS{d.mem, d} }
+func (d *Disk) FS() vfs.FS { return diskFS{d.mem, d} }
 
 // PowerCut returns the disk as it is after a power cut. It has everything that was
 // synced. Each unsynced block of 4 KiB and each unsynced change of a directory survives
@@ -132,7 +132,7 @@ type diskFS struct {
 }
 
 // Create implements FS.
-func (f diskFS) Create(name string, c Category) (file File, err error) {
+func (f diskFS) Create(name string, c vfs.DiskWriteCategory) (file vfs.File, err error) {
 	err = f.disk.changeDir(dirChange{added: name}, func() (err error) {
 		file, err = f.FS.Create(name, c)
 		return err
@@ -141,7 +141,7 @@ func (f diskFS) Create(name string, c Category) (file File, err error) {
 }
 
 // OpenReadWrite implements FS. It creates the file if it does not exist.
-func (f diskFS) OpenReadWrite(name string, c Category, opts ...vfs.OpenOption) (file File, err error) {
+func (f diskFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (file vfs.File, err error) {
 	err = f.disk.changeDir(dirChange{added: name}, func() (err error) {
 		file, err = f.FS.OpenReadWrite(name, c, opts...)
 		return err
@@ -175,7 +175,7 @@ func (f diskFS) MkdirAll(name string, perm os.FileMode) error {
 }
 
 // ReuseForWrite implements FS.
-func (f diskFS) ReuseForWrite(oldname, newname string, c Category) (file File, err error) {
+func (f diskFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (file vfs.File, err error) {
 	err = f.disk.changeDir(dirChange{added: newname, removed: oldname}, func() (err error) {
 		file, err = f.FS.ReuseForWrite(oldname, newname, c)
 		return err
@@ -184,7 +184,7 @@ func (f diskFS) ReuseForWrite(oldname, newname string, c Category) (file File, e
 }
 
 // OpenDir implements FS.
-func (f diskFS) OpenDir(name string) (File, error) {
+func (f diskFS) OpenDir(name string) (vfs.File, error) {
 	dir, err := f.FS.OpenDir(name)
 	if err != nil {
 		return nil, err
@@ -193,7 +193,7 @@ func (f diskFS) OpenDir(name string) (File, error) {
 }
 
 // Unwrap returns the underlying file system.
-func (f diskFS) Unwrap() FS { return f.FS }
+func (f diskFS) Unwrap() vfs.FS { return f.FS }
 
 // diskDir is an open directory.
 type diskDir struct {

@@ -1,4 +1,4 @@
-package vfs
+package faultfs
 
 import (
 	"errors"
@@ -12,9 +12,9 @@ import (
 const cachePage = 4096
 
 // PageCache returns a file system with a simulated page cache. Data that was read once
-// comes from memory until DropCache drops it, even if it has changed on the disk.
+// comes from memory until vfs.DropCache drops it, even if it has changed on the disk.
 // Writes go to the disk immediately.
-func PageCache(fs FS) FS { return &cachedFS{FS: fs, nodes: make(map[string]*cachedNode)} }
+func PageCache(fs vfs.FS) vfs.FS { return &cachedFS{FS: fs, nodes: make(map[string]*cachedNode)} }
 
 type cachedFS struct {
 	vfs.FS
@@ -31,7 +31,7 @@ type cachedNode struct {
 }
 
 // open returns a file that uses the pages cached under its name.
-func (c *cachedFS) open(name string, f File, err error) (File, error) {
+func (c *cachedFS) open(name string, f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -57,23 +57,23 @@ func (c *cachedFS) move(from, to string) {
 	}
 }
 
-func (c *cachedFS) Create(name string, category Category) (File, error) {
+func (c *cachedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	c.move(name, "")
 	f, err := c.FS.Create(name, category)
 	return c.open(name, f, err)
 }
 
-func (c *cachedFS) Open(name string, opts ...vfs.OpenOption) (File, error) {
+func (c *cachedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := c.FS.Open(name, opts...)
 	return c.open(name, f, err)
 }
 
-func (c *cachedFS) OpenReadWrite(name string, category Category, opts ...vfs.OpenOption) (File, error) {
+func (c *cachedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := c.FS.OpenReadWrite(name, category, opts...)
 	return c.open(name, f, err)
 }
 
-func (c *cachedFS) ReuseForWrite(oldname, newname string, category Category) (File, error) {
+func (c *cachedFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	c.move(oldname, newname)
 	f, err := c.FS.ReuseForWrite(oldname, newname, category)
 	return c.open(newname, f, err)
@@ -90,7 +90,7 @@ func (c *cachedFS) Remove(name string) error {
 }
 
 // Unwrap returns the underlying file system.
-func (c *cachedFS) Unwrap() FS { return c.FS }
+func (c *cachedFS) Unwrap() vfs.FS { return c.FS }
 
 type cachedFile struct {
 	vfs.File
