@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -122,7 +123,8 @@ type Coordinator struct {
 	repairs    repairs
 	probes     probes
 	lists      lists
-	latencies  latencies
+	latencies  []time.Duration // a ring buffer; see addLatency
+	answers    int             // since TakeLatencies
 	counters   core.Counters
 }
 
@@ -143,11 +145,11 @@ func New(c Config, s Shard, local Local) *Coordinator {
 		probes:   probes{rng: core.Stream(s.Seed, "coordinator/probes/"+strconv.Itoa(s.Index))},
 		caller:   peercall.New(c.Retry, rng),
 		view:     &core.View{Self: s.Self},
-		executed: newExecutions(),
+		executed: executions{byKey: make(map[executionKey]*execution)},
 		clocks:   make(remoteclock.Peers),
 		full:     make(map[id.Node]time.Duration),
 		clock:    ownClock{unknownSince: core.Never},
-		lists:    newLists(s.Slots),
+		lists:    lists{pool: cmp.Or(s.Slots, &admission.SlotPool{})},
 		limiter:  admission.NewRequestLimiter(c.PeerTimeout/fastShare, maxRequests+1),
 	}
 }
@@ -221,7 +223,7 @@ func (c *Coordinator) SetView(now core.Now, v *core.View, out *core.Out) {
 		if r.task == nil {
 			continue
 		}
-		r.fallbacks.reset()
+		r.fallbacks = fallbacks{}
 		r.task.relayout(now, out)
 		for i := range r.peers {
 			if r.task != nil && r.peers[i].state == stale {

@@ -43,29 +43,24 @@ func (c *Coordinator) countQuorum(kind core.QuorumKind, v verdict, t tally) {
 	}
 }
 
-// latencies are those of the latest core.MaxLatencies requests that were answered since they were taken
-// last: older ones would not outlive them in Control's window either.
-type latencies struct {
-	list []time.Duration
-	next int // of a full list: the oldest
-}
-
-func (l *latencies) add(d time.Duration) {
-	if len(l.list) < core.MaxLatencies {
-		l.list = append(l.list, d)
-		return
+// addLatency notes how long a request took. Only the latest core.MaxLatencies are kept: older ones would not
+// outlive them in Control's window either.
+func (c *Coordinator) addLatency(d time.Duration) {
+	if c.answers < core.MaxLatencies {
+		c.latencies = append(c.latencies, d)
+	} else {
+		c.latencies[c.answers%core.MaxLatencies] = d
 	}
-	l.list[l.next] = d
-	l.next = (l.next + 1) % core.MaxLatencies
+	c.answers++
 }
 
 // Answered reports whether any request was answered since TakeLatencies.
-func (c *Coordinator) Answered() bool { return len(c.latencies.list) > 0 }
+func (c *Coordinator) Answered() bool { return c.answers > 0 }
 
 // TakeLatencies returns how long the latest requests took, from their arrival at this node to their
 // answer.
 func (c *Coordinator) TakeLatencies() []time.Duration {
-	taken := c.latencies.list
-	c.latencies = latencies{}
+	taken := c.latencies
+	c.latencies, c.answers = nil, 0
 	return taken
 }

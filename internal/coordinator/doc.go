@@ -16,9 +16,9 @@
 //	probe.go     probing     reads only to learn an owner's latency
 //	listing.go   listing     reads a part of a partition from R owners, as background work
 //
-// The tasks share the calls to peers (peer.go), the votes of owners and fallbacks (votes.go, fallbacks.go,
-// reduced.go) and the timers (timers.go). execute.go has the receiving end of forwarded writes, late.go says until
-// when a write may begin, and overwrite.go how an overwrite learns what it has missed.
+// The tasks share the calls to peers (peer.go), the count of votes (votes.go), the choice of fallbacks (fallbacks.go)
+// and the timers (timers.go). execute.go has the receiving end of forwarded writes, late.go says until when a write
+// may begin, and overwrite.go how an overwrite learns what it has missed.
 //
 // With all owners alive and one layout a put is: Coordinator.admit, request.chooseTask, writing.mint,
 // writing.askOwners; then writing.answered and writing.settle until W have it.

@@ -46,8 +46,6 @@ type expiry struct {
 	key executionKey
 }
 
-func newExecutions() executions { return executions{byKey: make(map[executionKey]*execution)} }
-
 // expire forgets the writes whose time is over.
 func (e *executions) expire(now core.Now) {
 	n := 0

@@ -19,8 +19,6 @@ type fallbacks struct {
 	known bool
 }
 
-func (f *fallbacks) reset() { *f = fallbacks{} }
-
 // findFallbacks returns the nodes that may still be asked to vote for an owner: members on a
 // preference list that are no owners in one layout at least. Those that are alive come first. Dead
 // ones are left out, so that a request that cannot succeed ends at once.

@@ -65,12 +65,9 @@ type try struct {
 // so that overwrites in sequence meet at one node and need no second version.
 func (f *forwarding) chooseOwner(now core.Now, out *core.Out) {
 	f.turn(out)
-	for _, owner := range f.c.view.ReadLayout().Owners(f.partition) {
-		if owner == f.c.shard.Self {
-			continue // it has no disk space
-		}
-		p := f.add(peer{node: owner})
-		if f.skips(owner) || f.lacksRoom(owner) {
+	f.addOwners(f.c.view.ReadLayout()) // if this node is an owner, it has no disk space
+	for i := range f.peers {
+		if p := &f.peers[i]; f.skips(p.node) || f.lacksRoom(p.node) {
 			p.state = skipped
 		}
 	}
@@ -379,13 +376,13 @@ func (f *forwarding) handOver(now core.Now, stored version.Clock, out *core.Out)
 // first. If there are none, it returns the one with the fewest entries, fewer than this node has.
 func (f *forwarding) steadier(clock version.Clock) []peer {
 	var add, none []peer
-	least, _ := entriesOf(clock, f.c.shard.Self, 0)
+	least, _ := clock.EntriesOf(f.c.shard.Self, 0)
 	for _, owner := range f.c.view.ReadLayout().Owners(f.partition) {
 		p, known := f.c.view.Peer(owner)
 		if !known || f.c.status(owner) != core.Alive || f.lacksRoom(owner) {
 			continue
 		}
-		switch n, current := entriesOf(clock, owner, p.Start); {
+		switch n, current := clock.EntriesOf(owner, p.Start); {
 		case current:
 			none = append(none, peer{node: owner})
 		case n < least:
@@ -397,15 +394,4 @@ func (f *forwarding) steadier(clock version.Clock) []peer {
 		return none
 	}
 	return add
-}
-
-// entriesOf returns how many entries of a node a clock has, and whether one is of that start.
-func entriesOf(clock version.Clock, n id.Node, start uint64) (entries int, current bool) {
-	for _, d := range clock.Vector() {
-		if d.Actor.Node == n {
-			entries++
-			current = current || d.Actor.Epoch.Start == start
-		}
-	}
-	return entries, current
 }

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -35,10 +34,6 @@ type lists struct {
 type listSlot struct {
 	admission.Slot
 	used bool // a list is under way
-}
-
-func newLists(pool *admission.SlotPool) lists {
-	return lists{pool: cmp.Or(pool, &admission.SlotPool{})}
 }
 
 // due returns when a waiting list may begin or is late.
@@ -149,17 +144,13 @@ func (l *listing) askOwners(now core.Now, out *core.Out) {
 	at := c.view.ReadLayout()
 	l.task, l.repeats, l.reads = l, true, true
 	l.layout, l.local, l.own, l.merged, l.root = at.Name(), idle, nil, nil, core.TreeHash{}
-	l.fallbacks.reset()
+	l.fallbacks = fallbacks{}
 	l.release(out)
 	if l.Options.R > at.OwnerCount() {
 		l.end(now, core.Result{Code: core.CodeQuorum, Required: l.Options.R}, out)
 		return
 	}
-	for _, owner := range at.Owners(l.partition) {
-		if owner != c.shard.Self {
-			l.add(peer{node: owner})
-		}
-	}
+	l.addOwners(at)
 	c.rank(l.peers)
 	if l.ownsRead() {
 		l.readHere(false, out)

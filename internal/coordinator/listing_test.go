@@ -298,7 +298,7 @@ func TestListWaitsForASlot(t *testing.T) {
 	b := newListBench(t, 3)
 	pool := &admission.SlotPool{}
 	pool.Limit(b.now.Mono, 1, 1<<20)
-	b.lists = newLists(pool)
+	b.lists = lists{pool: pool}
 	p, k := b.keysOf(b.key(true), 1)
 	for range 3 {
 		b.list(p, core.Key{}, core.Options{}, core.ListOptions{})

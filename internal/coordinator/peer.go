@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
+	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -333,4 +334,15 @@ func (r *request) askStale(now core.Now, p *peer, out *core.Out) {
 		return
 	}
 	r.ask(now, p, out)
+}
+
+// addOwners gives the other owners in some layouts a part in the request.
+func (r *request) addOwners(layouts ...*ring.Layout) {
+	for _, l := range layouts {
+		for _, owner := range l.Owners(r.partition) {
+			if owner != r.c.shard.Self {
+				r.add(peer{node: owner})
+			}
+		}
+	}
 }

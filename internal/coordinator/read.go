@@ -64,13 +64,7 @@ func (r *reading) askOptional(now core.Now, out *core.Out) {
 func (r *reading) listOwners(now core.Now, out *core.Out) {
 	r.local = idle
 	r.release(out)
-	for _, l := range r.layouts() {
-		for _, owner := range l.Owners(r.partition) {
-			if owner != r.c.shard.Self {
-				r.add(peer{node: owner})
-			}
-		}
-	}
+	r.addOwners(r.layouts()...)
 	r.c.rank(r.peers)
 	if r.ownsRead() {
 		r.readHere(now, false, out)

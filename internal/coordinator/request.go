@@ -136,7 +136,7 @@ func (r *request) chooseTask(now core.Now, out *core.Out) {
 	r.partition = l.At(r.Key.Position())
 	owned := l.Owns(r.c.shard.Self, r.partition)
 	r.standsIn = r.standsIn && !owned
-	r.fallbacks.reset()
+	r.fallbacks = fallbacks{}
 	r.read.ended = undecided
 	if r.forward.handover == handedOver {
 		r.forward.handover = takenBack
@@ -269,7 +269,7 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	c.background++
 	searched := r.search.tries > 0 // it took long because of what its client has seen, not because of the load
 	if !searched {
-		c.latencies.add(now.Mono - r.Arrived)
+		c.addLatency(now.Mono - r.Arrived)
 	}
 	c.limiter.Finished(now.Mono-r.began, len(r.peers) > 0 && !searched)
 	r.traceAnswer(now, result, out)

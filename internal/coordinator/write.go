@@ -90,29 +90,19 @@ func (w *writing) earlier() core.Earlier {
 	return core.EarlierPossible
 }
 
-// hintsFor returns the owners of every live layout, each once, if this node writes into its hints.
-func (w *writing) hintsFor() (owners []id.Node) {
+// hintsFor returns the owners for which this node writes into its hints, if it does.
+func (w *writing) hintsFor() []id.Node {
 	if !w.standsIn {
 		return nil
 	}
-	for _, l := range w.c.view.Layouts.Live {
-		for _, n := range l.Owners(w.partition) {
-			if !slices.Contains(owners, n) {
-				owners = append(owners, n)
-			}
-		}
-	}
-	for i := range w.c.view.Sites {
-		owners = append(owners, w.c.view.Sites[i].Owner)
-	}
-	return owners
+	return w.c.view.HintOwners(w.partition)
 }
 
 // replicate sends what this node has written to the other owners.
 func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) {
 	w.traceEnd(now, out) // of a read before it
 	w.task, w.repeats = w, true
-	w.fallbacks.reset()
+	w.fallbacks = fallbacks{}
 	w.set, w.seen, w.number, w.minted = res.Set, res.Context, res.Number, w.c.view.Stamp()
 	if w.Options.Previous {
 		w.before = res.Previous

@@ -127,3 +127,19 @@ func (v *View) Fills(from *Site) bool {
 func (v *View) HasSameSites(o *View) bool {
 	return slices.EqualFunc(v.Sites, o.Sites, func(a, b Site) bool { return a.Name == b.Name && a.Layouts.Stamp() == b.Layouts.Stamp() })
 }
+
+// HintOwners returns for whom a node stores a write that no owner has: the owners in every live layout, each once,
+// and the other sites.
+func (v *View) HintOwners(p ring.Partition) (owners []id.Node) {
+	for _, l := range v.Layouts.Live {
+		for _, n := range l.Owners(p) {
+			if !slices.Contains(owners, n) {
+				owners = append(owners, n)
+			}
+		}
+	}
+	for i := range v.Sites {
+		owners = append(owners, v.Sites[i].Owner)
+	}
+	return owners
+}

@@ -301,14 +301,15 @@ func (r *Runtime) Drain(ctx context.Context) {
 // AnnounceStop tells the peers that this node stops, so that their requests do not wait for it. It
 // returns when they know, or after a short time.
 func (r *Runtime) AnnounceStop() {
-	limit := time.NewTimer(membership.StopTimeout)
-	defer limit.Stop()
 	r.control.do(r.machine.AnnounceStop)
-	for {
-		changed := r.Changed()
-		if r.status.Load().StopKnown {
-			return
-		}
+	r.Await(membership.StopTimeout, func(st *core.ClusterStatus) bool { return st.StopKnown })
+}
+
+// Await waits until ready accepts the status, the node stops, or the timeout is over.
+func (r *Runtime) Await(timeout time.Duration, ready func(*core.ClusterStatus) bool) {
+	limit := time.NewTimer(timeout)
+	defer limit.Stop()
+	for changed := r.Changed(); !ready(r.status.Load()); changed = r.Changed() {
 		select {
 		case <-changed:
 		case <-r.stop:

@@ -240,25 +240,6 @@ func (p *Parts) sync(ctx context.Context) {
 	}
 }
 
-// awaitServing waits until the node serves, up to a timeout.
-func (p *Parts) awaitServing(timeout time.Duration) {
-	limit := time.NewTimer(timeout)
-	defer limit.Stop()
-	for {
-		changed := p.Runtime.Changed()
-		if p.Runtime.Status().Serving {
-			return
-		}
-		select {
-		case <-changed:
-		case <-p.Runtime.Done():
-			return
-		case <-limit.C:
-			return
-		}
-	}
-}
-
 // stop stops everything: first the servers for clients, whose requests need the runtime, then the
 // runtime with its connections to peers, and then the storage.
 func (p *Parts) stop() error {

@@ -108,9 +108,9 @@ func (s *Service) Start() error {
 	s.parts.Store(p)
 	go s.supervise(p)
 	if len(s.options.Seeds) == 0 {
-		p.awaitServing(formTimeout)
+		p.Runtime.Await(formTimeout, func(st *core.ClusterStatus) bool { return st.Serving })
 	} else if p.Runtime.Status().Cluster != 0 {
-		p.awaitServing(returnTimeout)
+		p.Runtime.Await(returnTimeout, func(st *core.ClusterStatus) bool { return st.Serving })
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/id"
 )
 
 // Ordering is the result of comparing two clocks.
@@ -419,4 +421,15 @@ func (c Clock) String() string {
 	}
 	b.WriteByte('}')
 	return b.String()
+}
+
+// EntriesOf returns how many entries of a node the clock has, and whether one is of that start.
+func (c Clock) EntriesOf(n id.Node, start uint64) (entries int, current bool) {
+	for _, d := range c.Vector() {
+		if d.Actor.Node == n {
+			entries++
+			current = current || d.Actor.Epoch.Start == start
+		}
+	}
+	return entries, current
 }

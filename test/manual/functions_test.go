@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestPathOfARequest checks that the functions on the path of a request exist, which
+// TestPathOfARequest checks that the files and functions exist which
 // docs/ARCHITECTURE.md lists.
 func TestPathOfARequest(t *testing.T) {
 	known := map[string]bool{}
@@ -31,8 +31,13 @@ func TestPathOfARequest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Path of a request\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+	_, section, _ := strings.Cut(string(page), "\n## Where to find it\n")
+	section, _, _ = strings.Cut(section, "\n## Packages\n")
+	for _, m := range regexp.MustCompile(`[\w/]+\.go\b`).FindAllString(string(page), -1) {
+		if _, err := fs.Stat(internal, m); err != nil {
+			t.Errorf("docs/ARCHITECTURE.md names a file: %v", err)
+		}
+	}
 	listed := regexp.MustCompile("`(?:[\\w.]+\\.)?(\\w+)`").FindAllStringSubmatch(section, -1)
 	if len(listed) < 20 {
 		t.Errorf("%d functions are listed", len(listed))

@@ -419,3 +419,17 @@ func TestEncoderKeepsNothing(t *testing.T) {
 		}
 	}
 }
+
+// A context belongs to a key, so it is not looked at if the key is invalid.
+func TestContextWithoutKey(t *testing.T) {
+	s := newService(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+	seen := version.NewContext([]byte("k"), dotted("a").Clock).AppendBinary(nil)
+	for _, err := range []error{
+		s.parseGet(new(core.Request), &dynamov1.GetRequest{Seen: seen}),
+		s.parsePut(new(core.Request), &dynamov1.PutRequest{Context: seen}),
+	} {
+		if err == nil || !strings.Contains(err.Error(), "the key is empty") {
+			t.Errorf("the error is %v", err)
+		}
+	}
+}
