@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxPageKeys and MaxPageBytes limit the keys of a page. gRPC clients accept messages of 4 MiB.
-	maxPageKeys  = 1 << 15
+	// MaxPageBytes and maxPageKeys limit the keys of a page. gRPC clients accept messages of 4 MiB.
 	MaxPageBytes = 2 << 20
+	maxPageKeys  = 1 << 15
 
 	// pageTime is the time after which a page ends, even if it has few keys. Half of the query's timeout
 	// also ends it, so that the requests that are under way can end.

@@ -68,7 +68,7 @@ func (d *decoder) add(request []byte) error {
 	s := d.slots[n]
 	d.requests = append(d.requests, &s.request)
 	err := eachField(request, func(number protowire.Number, _ protowire.Type, op []byte) error {
-		switch number {
+		switch number { //nolint:exhaustive // the generated code reads all other fields
 		case fieldGet:
 			s.request.Op = &s.get // the generated code fills an operation that is set
 		case fieldPut:
