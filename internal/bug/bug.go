@@ -1,337 +1,213 @@
 package bug
 
-// Bug is a seeded bug.
-type Bug int
+// Bug is the name of a seeded bug.
+type Bug string
 
 // The bugs. None stands for no bug.
 const (
-	None Bug = iota
+	None Bug = ""
 	// EqualDots: the counter of a new dot does not grow, so two versions have the same dot.
-	EqualDots
+	EqualDots Bug = "equal-dots"
 	// SkipFsyncWait: acknowledgements are sent before the state is durable.
-	SkipFsyncWait
+	SkipFsyncWait Bug = "skip-fsync-wait"
 	// SuccessBelowW: a write succeeds with W-1 votes.
-	SuccessBelowW
+	SuccessBelowW Bug = "success-below-w"
 	// ContextCoversUnseen: the context of a put is the whole stored clock, so it covers
 	// siblings that the client has not read.
-	ContextCoversUnseen
+	ContextCoversUnseen Bug = "context-covers-unseen"
 	// GrowWithoutCopy: a new owner reports its partitions as copied without copying them.
-	GrowWithoutCopy
+	GrowWithoutCopy Bug = "grow-without-copy"
 	// NeverSuspect: all peers are always alive.
-	NeverSuspect
+	NeverSuspect Bug = "never-suspect"
 	// TreeSkipsApply: sets from peers do not change the hash tree.
-	TreeSkipsApply
+	TreeSkipsApply Bug = "tree-skips-apply"
 	// TreeOutlivesWrite: a write to a partition does not remove its saved hash tree.
-	TreeOutlivesWrite
+	TreeOutlivesWrite Bug = "tree-outlives-write"
 	// RepairOneWay: anti-entropy sends what the peer lacks, but does not take what the peer
 	// has.
-	RepairOneWay
+	RepairOneWay Bug = "repair-one-way"
 	// StaleHintAck: an owner's acknowledgement of an older set removes a hint that has changed
 	// since.
-	StaleHintAck
+	StaleHintAck Bug = "stale-hint-ack"
 	// CountFallbackTwice: a fallback votes for two owners.
-	CountFallbackTwice
+	CountFallbackTwice Bug = "count-fallback-twice"
 	// HintWithoutAck: a hint is removed when it is sent.
-	HintWithoutAck
+	HintWithoutAck Bug = "hint-without-ack"
 	// HintsExpire: hints expire like markers.
-	HintsExpire
+	HintsExpire Bug = "hints-expire"
 	// TwoHintRecords: a hint loses its siblings with one of its owners, and keeps its actor.
-	TwoHintRecords
+	TwoHintRecords Bug = "two-hint-records"
 	// EpochFromMerge: a record that a merge has created takes its actor from the clock.
-	EpochFromMerge
+	EpochFromMerge Bug = "epoch-from-merge"
 	// AnswerBeforeRepair: a blocking read returns when R owners have answered, even if they do
 	// not have what it returns.
-	AnswerBeforeRepair
+	AnswerBeforeRepair Bug = "answer-before-repair"
 	// ReapEarly: a key is forgotten after the first round.
-	ReapEarly
+	ReapEarly Bug = "reap-early"
 	// ReapWithoutOthers: the rounds ask only the owners.
-	ReapWithoutOthers
+	ReapWithoutOthers Bug = "reap-without-others"
 	// ReapWithoutSilent: a member that does not answer counts as confirming.
-	ReapWithoutSilent
+	ReapWithoutSilent Bug = "reap-without-silent"
 	// ReapVolatile: members confirm state that is not durable.
-	ReapVolatile
+	ReapVolatile Bug = "reap-volatile"
 	// SecondRoundAtOnce: the second round does not wait for the TTL after the first one.
-	SecondRoundAtOnce
+	SecondRoundAtOnce Bug = "second-round-at-once"
 	// StoreWhenFull: a full node stores new data.
-	StoreWhenFull
+	StoreWhenFull Bug = "store-when-full"
 	// TokensOutliveChanges: a token stays valid when its key changes.
-	TokensOutliveChanges
+	TokensOutliveChanges Bug = "tokens-outlive-changes"
 	// OldMessages: messages are accepted at any age.
-	OldMessages
+	OldMessages Bug = "old-messages"
 	// ContinueEpoch: a new start continues the epochs on its disk.
-	ContinueEpoch
+	ContinueEpoch Bug = "continue-epoch"
 	// PruneKeepsActor: a record that loses its own clock entry keeps its actor.
-	PruneKeepsActor
+	PruneKeepsActor Bug = "prune-keeps-actor"
 	// NoopAtOnce: an apply that changes nothing is acknowledged before the stored state is
 	// durable.
-	NoopAtOnce
+	NoopAtOnce Bug = "noop-at-once"
 	// ContextNotJoined: a write removes the versions that its context covers, but does not add
 	// the context to the clock.
-	ContextNotJoined
+	ContextNotJoined Bug = "context-not-joined"
 	// OverwriteOwnDot: the context that an overwrite returns covers only its own dot.
-	OverwriteOwnDot
+	OverwriteOwnDot Bug = "overwrite-own-dot"
 	// ReadUndurable: a read returns versions that are not durable.
-	ReadUndurable
+	ReadUndurable Bug = "read-undurable"
 	// ForwardTwice: a forwarded write is executed each time that it arrives.
-	ForwardTwice
+	ForwardTwice Bug = "forward-twice"
 	// PullFromOne: a new owner copies from one old owner, whatever W is.
-	PullFromOne
+	PullFromOne Bug = "pull-from-one"
 	// IgnoreStamp: requests with an older stamp are served.
-	IgnoreStamp
+	IgnoreStamp Bug = "ignore-stamp"
 	// RetireAtOnce: writes leave the old layout before its owners have confirmed that they
 	// refuse reads.
-	RetireAtOnce
+	RetireAtOnce Bug = "retire-at-once"
 	// SyncedByNumber: copies count for every layout with the same number.
-	SyncedByNumber
+	SyncedByNumber Bug = "synced-by-number"
 	// ServeOldDisk: a disk is served whatever the age of its disk stamp.
-	ServeOldDisk
+	ServeOldDisk Bug = "serve-old-disk"
 	// ServeBeforeConfirmation: a node with an old disk stamp serves before its peers have
 	// confirmed that the disk is current.
-	ServeBeforeConfirmation
+	ServeBeforeConfirmation Bug = "serve-before-confirmation"
 	// TrustClock: a disk that is current by the node's own clock is served without asking
 	// peers.
-	TrustClock
+	TrustClock Bug = "trust-clock"
 	// DropNewWrites: a node that sets an old disk aside loses what it has written since its
 	// start.
-	DropNewWrites
+	DropNewWrites Bug = "drop-new-writes"
 	// IgnoreBreaker: peers are called while their breakers are open.
-	IgnoreBreaker
+	IgnoreBreaker Bug = "ignore-breaker"
 	// NeverClose: an open breaker never closes, whatever its probes return.
-	NeverClose
+	NeverClose Bug = "never-close"
 	// AcceptRemoved: messages and records of removed disks are accepted.
-	AcceptRemoved
+	AcceptRemoved Bug = "accept-removed"
 	// KeepRemovedDisk: a node goes on with a disk that was removed.
-	KeepRemovedDisk
+	KeepRemovedDisk Bug = "keep-removed-disk"
 	// DecideAlone: a decision needs no majority.
-	DecideAlone
+	DecideAlone Bug = "decide-alone"
 	// WarnAtLastCopy: a removal is refused only if all copies of a partition are lost.
-	WarnAtLastCopy
+	WarnAtLastCopy Bug = "warn-at-last-copy"
 	// CancelMoved: a layout change is cancelled although its owners answer reads.
-	CancelMoved
+	CancelMoved Bug = "cancel-moved"
 	// StayWithoutCopy: when N changes, the owners that stay do not copy what they have missed.
-	StayWithoutCopy
+	StayWithoutCopy Bug = "stay-without-copy"
 	// ServeForming: a new cluster serves requests before all its first members have joined.
-	ServeForming
+	ServeForming Bug = "serve-forming"
 	// LeaveFounder: a member of a new cluster joins another one when its founder is silent.
-	LeaveFounder
+	LeaveFounder Bug = "leave-founder"
 	// DropWithoutMark: a copy whose data was dropped looks like an empty value.
-	DropWithoutMark
+	DropWithoutMark Bug = "drop-without-mark"
 	// DropAtEnd: data is dropped as soon as the node's own clock says so.
-	DropAtEnd
+	DropAtEnd Bug = "drop-at-end"
 	// KeepEndedSiblings: siblings that have ended count against limits and are not replaced.
-	KeepEndedSiblings
+	KeepEndedSiblings Bug = "keep-ended-siblings"
 	// RemoveEndedHints: a hint is removed when its value has ended.
-	RemoveEndedHints
+	RemoveEndedHints Bug = "remove-ended-hints"
 	// OverwriteUnread: an overwrite with an expiry covers only what its coordinator stores.
-	OverwriteUnread
+	OverwriteUnread Bug = "overwrite-unread"
 	// ForgetByOneClock: members confirm that a key has ended whatever their clocks say.
-	ForgetByOneClock
+	ForgetByOneClock Bug = "forget-by-one-clock"
 	// TrustWrongClock: a node with a wrong clock accepts values with an expiry.
-	TrustWrongClock
+	TrustWrongClock Bug = "trust-wrong-clock"
 	// TrustUncomparedClock: a node acts on ends before it has compared its clock.
-	TrustUncomparedClock
+	TrustUncomparedClock Bug = "trust-uncompared-clock"
 	// ChangeByWrongClock: a node with a wrong clock changes counters, sets and maps that have an end.
-	ChangeByWrongClock
+	ChangeByWrongClock Bug = "change-by-wrong-clock"
 	// ReadByWrongClock: a node with a wrong clock decides by it whether a value has ended.
-	ReadByWrongClock
+	ReadByWrongClock Bug = "read-by-wrong-clock"
 	// EndWritesAgain: a change of the end writes the whole content again.
-	EndWritesAgain
+	EndWritesAgain Bug = "end-writes-again"
 	// OneLife: a change of a missing key begins no new life.
-	OneLife
+	OneLife Bug = "one-life"
 	// ReplaceEnds: a put or delete replaces the ends that it has seen.
-	ReplaceEnds
+	ReplaceEnds Bug = "replace-ends"
 	// RemoveEndedAtOnce: a put removes each sibling that has ended as far as its node knows.
-	RemoveEndedAtOnce
+	RemoveEndedAtOnce Bug = "remove-ended-at-once"
 	// AgreeWithoutDead: members that are dead do not count when the members agree on a format.
-	AgreeWithoutDead
+	AgreeWithoutDead Bug = "agree-without-dead"
 	// AgreeWhileDown: the trial period of an upgrade ends although a member is down.
-	AgreeWhileDown
+	AgreeWhileDown Bug = "agree-while-down"
 	// ServeOlder: members whose programs are too old for the cluster are served.
-	ServeOlder
+	ServeOlder Bug = "serve-older"
 	// ReduceAtOnce: a request with enough votes for a reduced quorum does not wait for other nodes.
-	ReduceAtOnce
+	ReduceAtOnce Bug = "reduce-at-once"
 	// NoMarkers: owners that have missed a write get no markers.
-	NoMarkers
+	NoMarkers Bug = "no-markers"
 	// IgnoreSeen: a read answers with what its quorum has, whatever its client has seen.
-	IgnoreSeen
+	IgnoreSeen Bug = "ignore-seen"
 	// SeekForgotten: a read does not end without what its client has seen, even if no member has it.
-	SeekForgotten
+	SeekForgotten Bug = "seek-forgotten"
 	// HintsLast: a read does not ask for replicas again after it has asked for hints.
-	HintsLast
+	HintsLast Bug = "hints-last"
 	// SearchOnce: a read asks the members only once for what its client has seen.
-	SearchOnce
+	SearchOnce Bug = "search-once"
 	// ChangeUnseen: a change of a counter, set or map does not wait for what its client has seen.
-	ChangeUnseen
+	ChangeUnseen Bug = "change-unseen"
 	// RelayAtOnce: a write from another datacentre is acknowledged when its receiver has it.
-	RelayAtOnce
+	RelayAtOnce Bug = "relay-at-once"
 	// VoteByOlderLayout: a vote from another datacentre counts, although its layout has changed.
-	VoteByOlderLayout
+	VoteByOlderLayout Bug = "vote-by-older-layout"
 	// ServeWithoutSites: a new node serves before it knows the layouts of the other datacentres.
-	ServeWithoutSites
+	ServeWithoutSites Bug = "serve-without-sites"
 	// LeaveFilling: a datacentre changes its layout while another one copies its first data from it.
-	LeaveFilling
+	LeaveFilling Bug = "leave-filling"
 	// CountAllSites: members of all datacentres must confirm a disk.
-	CountAllSites
+	CountAllSites Bug = "count-all-sites"
 	// MixDecisions: votes carry the decisions of one datacentre into another one.
-	MixDecisions
+	MixDecisions Bug = "mix-decisions"
 	// RemoveKnownDisks: the removal of a datacentre concerns only those of its disks that the others know.
-	RemoveKnownDisks
+	RemoveKnownDisks Bug = "remove-known-disks"
 	// ReuseSites: a datacentre that is added again is the same site as before its removal.
-	ReuseSites
+	ReuseSites Bug = "reuse-sites"
 	// RemovalsEnd: what a datacentre has removed returns when the datacentre is removed itself.
-	RemovalsEnd
+	RemovalsEnd Bug = "removals-end"
 	// ServeStrangers: after the removal of a datacentre, shards serve nodes that are no members.
-	ServeStrangers
+	ServeStrangers Bug = "serve-strangers"
 	// BeginLate: a write begins after the time that its sender has named.
-	BeginLate
+	BeginLate Bug = "begin-late"
 	// IgnoreStandstill: a node that stood still executes the writes that were waiting.
-	IgnoreStandstill
+	IgnoreStandstill Bug = "ignore-standstill"
 	// RepeatReplaced: a repeated write is executed again if its version was replaced.
-	RepeatReplaced
+	RepeatReplaced Bug = "repeat-replaced"
 	// RepeatUnasked: the coordinator of a repeated write does not ask the other owners for it.
-	RepeatUnasked
+	RepeatUnasked Bug = "repeat-unasked"
 	// OverwriteOwnCopy: an overwrite replaces only what its coordinator has.
-	OverwriteOwnCopy
+	OverwriteOwnCopy Bug = "overwrite-own-copy"
 	// OverwriteReplaced: an overwrite gets a second version although its first one was replaced.
-	OverwriteReplaced
+	OverwriteReplaced Bug = "overwrite-replaced"
 	// RefuseForeignResult: the result of a forwarded write counts as refused if it has an unknown layout of another site.
-	RefuseForeignResult
+	RefuseForeignResult Bug = "refuse-foreign-result"
 	// ForgetCounts: a delete or put of a counter does not keep which amounts it has replaced.
-	ForgetCounts
+	ForgetCounts Bug = "forget-counts"
 	// CountAgain: another owner gets an increment that the first one may have executed.
-	CountAgain
+	CountAgain Bug = "count-again"
 	// ContinueShare: after a restart a node goes on counting from what its disk has.
-	ContinueShare
+	ContinueShare Bug = "continue-share"
 	// DeleteHalf: a delete of a set or map removes half of it.
-	DeleteHalf
+	DeleteHalf Bug = "delete-half"
 	// CarryHidesShares: what a node keeps from an old disk replaces the shares of other nodes in a map.
-	CarryHidesShares
+	CarryHidesShares Bug = "carry-hides-shares"
 	// TrimOthers: a node removes what remains of other nodes' shares in the removed fields of a map.
-	TrimOthers
+	TrimOthers Bug = "trim-others"
 	// TrimVolatile: a node removes what remains of its shares before their removal is on its disk.
-	TrimVolatile
-
-	count // number of constants
+	TrimVolatile Bug = "trim-volatile"
 )
-
-// All returns every bug, None excluded.
-func All() []Bug {
-	var all []Bug
-	for b := None + 1; b < count; b++ {
-		all = append(all, b)
-	}
-	return all
-}
-
-// String returns the name of the bug.
-func (b Bug) String() string {
-	all := names()
-	if b < 0 || int(b) >= len(all) {
-		return "unknown bug"
-	}
-	return all[b]
-}
-
-// names returns the names of the bugs.
-func names() []string { //nolint:funlen // a table
-	return []string{
-		None:                    "none",
-		EqualDots:               "equal-dots",
-		SkipFsyncWait:           "skip-fsync-wait",
-		SuccessBelowW:           "success-below-w",
-		ContextCoversUnseen:     "context-covers-unseen",
-		GrowWithoutCopy:         "grow-without-copy",
-		NeverSuspect:            "never-suspect",
-		TreeSkipsApply:          "tree-skips-apply",
-		TreeOutlivesWrite:       "tree-outlives-write",
-		RepairOneWay:            "repair-one-way",
-		StaleHintAck:            "stale-hint-ack",
-		CountFallbackTwice:      "count-fallback-twice",
-		HintWithoutAck:          "hint-without-ack",
-		HintsExpire:             "hints-expire",
-		TwoHintRecords:          "two-hint-records",
-		EpochFromMerge:          "epoch-from-merge",
-		AnswerBeforeRepair:      "answer-before-repair",
-		ReapEarly:               "reap-early",
-		ReapWithoutOthers:       "reap-without-others",
-		ReapWithoutSilent:       "reap-without-silent",
-		ReapVolatile:            "reap-volatile",
-		SecondRoundAtOnce:       "second-round-at-once",
-		StoreWhenFull:           "store-when-full",
-		TokensOutliveChanges:    "tokens-outlive-changes",
-		OldMessages:             "old-messages",
-		ContinueEpoch:           "continue-epoch",
-		PruneKeepsActor:         "prune-keeps-actor",
-		NoopAtOnce:              "noop-at-once",
-		ContextNotJoined:        "context-not-joined",
-		OverwriteOwnDot:         "overwrite-own-dot",
-		ReadUndurable:           "read-undurable",
-		ForwardTwice:            "forward-twice",
-		PullFromOne:             "pull-from-one",
-		IgnoreStamp:             "ignore-stamp",
-		RetireAtOnce:            "retire-at-once",
-		SyncedByNumber:          "synced-by-number",
-		ServeOldDisk:            "serve-old-disk",
-		ServeBeforeConfirmation: "serve-before-confirmation",
-		TrustClock:              "trust-clock",
-		DropNewWrites:           "drop-new-writes",
-		IgnoreBreaker:           "ignore-breaker",
-		NeverClose:              "never-close",
-		AcceptRemoved:           "accept-removed",
-		KeepRemovedDisk:         "keep-removed-disk",
-		DecideAlone:             "decide-alone",
-		WarnAtLastCopy:          "warn-at-last-copy",
-		CancelMoved:             "cancel-moved",
-		StayWithoutCopy:         "stay-without-copy",
-		ServeForming:            "serve-forming",
-		LeaveFounder:            "leave-founder",
-		DropWithoutMark:         "drop-without-mark",
-		DropAtEnd:               "drop-at-end",
-		KeepEndedSiblings:       "keep-ended-siblings",
-		RemoveEndedHints:        "remove-ended-hints",
-		OverwriteUnread:         "overwrite-unread",
-		ForgetByOneClock:        "forget-by-one-clock",
-		TrustWrongClock:         "trust-wrong-clock",
-		TrustUncomparedClock:    "trust-uncompared-clock",
-		ChangeByWrongClock:      "change-by-wrong-clock",
-		ReadByWrongClock:        "read-by-wrong-clock",
-		EndWritesAgain:          "end-writes-again",
-		OneLife:                 "one-life",
-		ReplaceEnds:             "replace-ends",
-		RemoveEndedAtOnce:       "remove-ended-at-once",
-		AgreeWithoutDead:        "agree-without-dead",
-		AgreeWhileDown:          "agree-while-down",
-		ServeOlder:              "serve-older",
-		ReduceAtOnce:            "reduce-at-once",
-		NoMarkers:               "no-markers",
-		IgnoreSeen:              "ignore-seen",
-		SeekForgotten:           "seek-forgotten",
-		HintsLast:               "hints-last",
-		SearchOnce:              "search-once",
-		ChangeUnseen:            "change-unseen",
-		RelayAtOnce:             "relay-at-once",
-		VoteByOlderLayout:       "vote-by-older-layout",
-		ServeWithoutSites:       "serve-without-sites",
-		LeaveFilling:            "leave-filling",
-		CountAllSites:           "count-all-sites",
-		MixDecisions:            "mix-decisions",
-		RemoveKnownDisks:        "remove-known-disks",
-		ReuseSites:              "reuse-sites",
-		RemovalsEnd:             "removals-end",
-		ServeStrangers:          "serve-strangers",
-		BeginLate:               "begin-late",
-		IgnoreStandstill:        "ignore-standstill",
-		RepeatReplaced:          "repeat-replaced",
-		RepeatUnasked:           "repeat-unasked",
-		OverwriteOwnCopy:        "overwrite-own-copy",
-		OverwriteReplaced:       "overwrite-replaced",
-		RefuseForeignResult:     "refuse-foreign-result",
-		ForgetCounts:            "forget-counts",
-		CountAgain:              "count-again",
-		ContinueShare:           "continue-share",
-		DeleteHalf:              "delete-half",
-		CarryHidesShares:        "carry-hides-shares",
-		TrimOthers:              "trim-others",
-		TrimVolatile:            "trim-volatile",
-	}
-}

@@ -1,25 +1,36 @@
 package bug_test
 
 import (
+	"os"
+	"regexp"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 )
 
-func TestNamesAreDistinct(t *testing.T) {
-	seen := map[string]bug.Bug{bug.None.String(): bug.None}
-	for _, b := range bug.All() {
-		name := b.String()
-		if other, ok := seen[name]; ok {
-			t.Errorf("bugs %d and %d have the same name %q", other, b, name)
-		}
-		if name == "unknown bug" {
-			t.Errorf("bug %d has no name", b)
-		}
-		seen[name] = b
+// declared returns the bugs in bug.go, None excluded.
+func declared(t *testing.T) (all []bug.Bug) {
+	t.Helper()
+	source, err := os.ReadFile("bug.go")
+	if err != nil {
+		t.Fatal(err)
 	}
-	if got := bug.Bug(-1).String(); got != "unknown bug" {
-		t.Errorf("an unknown bug is called %q", got)
+	for _, m := range regexp.MustCompile(`= "(.+)"`).FindAllSubmatch(source, -1) {
+		all = append(all, bug.Bug(m[1]))
+	}
+	if len(all) == 0 {
+		t.Fatal("bug.go declares no bug")
+	}
+	return all
+}
+
+func TestNamesAreDistinct(t *testing.T) {
+	seen := map[bug.Bug]bool{}
+	for _, b := range declared(t) {
+		if seen[b] {
+			t.Errorf("two bugs have the name %q", b)
+		}
+		seen[b] = true
 	}
 }
 

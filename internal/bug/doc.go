@@ -6,7 +6,7 @@
 // for the whole process with Set. The simulator must then report a violation within a limited
 // number of seeds.
 //
-// To add a bug, add a constant and its name in bug.go, the branch in the machine, and a line to
+// To add a bug, add a constant in bug.go, the branch in the machine, and a line to
 // the list in internal/testkit/sim/bugs_test.go.
 //
 // This package imports no other package of this module.

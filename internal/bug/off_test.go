@@ -9,7 +9,8 @@ import (
 )
 
 func TestNoBugIsOnInANormalBuild(t *testing.T) {
-	for _, b := range bug.All() {
+	all := declared(t)
+	for _, b := range all {
 		if bug.On(b) {
 			t.Errorf("%v is on", b)
 		}

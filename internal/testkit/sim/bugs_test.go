@@ -3,6 +3,8 @@
 package sim_test
 
 import (
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -83,13 +85,18 @@ func TestSeededBugs(t *testing.T) {
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,
 		bug.RemoveKnownDisks, bug.ReuseSites, bug.RemovalsEnd, bug.ServeStrangers,
 	}
-	for _, b := range bug.All() {
+	source, err := os.ReadFile("../../bug/bug.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, declared := range regexp.MustCompile(`= "(.+)"`).FindAllSubmatch(source, -1) {
+		b := bug.Bug(declared[1])
 		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(list, func(s seeded) bool { return s.bug == b }) {
 			t.Errorf("the bug %v is in neither list", b)
 		}
 	}
 	for _, s := range list {
-		t.Run(s.bug.String(), func(t *testing.T) {
+		t.Run(string(s.bug), func(t *testing.T) {
 			bug.Set(s.bug)
 			s.mustBeFound(t)
 		})
