@@ -39,10 +39,10 @@ func ReadBuild() Build {
 	return b
 }
 
-func buildFamilies() []family {
+func buildFamilies(r *Reading) []family {
 	return []family{
 		gauges("build_info", "Always 1; the labels describe the program.",
-			[]string{"version", "revision", "goversion"}, func(r *Reading, emit emitValue) {
+			[]string{"version", "revision", "goversion"}, func(emit emitValue) {
 				emit(1, r.Build.Version, r.Build.Revision, r.Build.Go)
 			}),
 	}

@@ -1,12 +1,6 @@
 package metrics
 
-import (
-	"github.com/dynamo-kv/dynamo/internal/core"
-)
-
-func circuitStates() []core.CircuitState {
-	return []core.CircuitState{core.CircuitClosed, core.CircuitOpen, core.CircuitHalfOpen}
-}
+import "github.com/dynamo-kv/dynamo/internal/core"
 
 // forEachPeer calls f for each peer that has not left.
 func forEachPeer(r *Reading, f func(m *core.MemberStatus)) {
@@ -17,18 +11,18 @@ func forEachPeer(r *Reading, f func(m *core.MemberStatus)) {
 	}
 }
 
-func callFamilies() []family {
+func callFamilies(r *Reading) []family {
 	return []family{
 		gauges("circuit_breaker_state", "1 for the current state of the breaker for this peer, otherwise 0.",
-			[]string{"peer", "state"}, func(r *Reading, emit emitValue) {
+			[]string{"peer", "state"}, func(emit emitValue) {
 				forEachPeer(r, func(m *core.MemberStatus) {
-					for _, s := range circuitStates() {
+					for _, s := range []core.CircuitState{core.CircuitClosed, core.CircuitOpen, core.CircuitHalfOpen} {
 						emit(boolValue(m.Circuit.State == s), string(m.ID), s.String())
 					}
 				})
 			}),
 		counters("circuit_breaker_transitions_total", "Changes of the breaker's state.",
-			[]string{"peer", "to"}, func(r *Reading, emit emitValue) {
+			[]string{"peer", "to"}, func(emit emitValue) {
 				forEachPeer(r, func(m *core.MemberStatus) {
 					emit(float64(m.Changes.Closed), string(m.ID), core.CircuitClosed.String())
 					emit(float64(m.Changes.Opened), string(m.ID), core.CircuitOpen.String())
@@ -36,7 +30,7 @@ func callFamilies() []family {
 				})
 			}),
 		gauges("peer_latency_percentile_seconds", "Latency of the latest calls to this peer; 0 means unknown.",
-			[]string{"peer", "percentile"}, func(r *Reading, emit emitValue) {
+			[]string{"peer", "percentile"}, func(emit emitValue) {
 				forEachPeer(r, func(m *core.MemberStatus) {
 					emit(m.P95.Seconds(), string(m.ID), "95")
 					emit(m.P99.Seconds(), string(m.ID), "99")
@@ -45,15 +39,13 @@ func callFamilies() []family {
 		// This metric is kept for existing users. Its label quantile is reserved for
 		// summaries.
 		gauges("peer_latency_seconds", "Deprecated: the same as dynamo_peer_latency_percentile_seconds.",
-			[]string{"peer", "quantile"}, func(r *Reading, emit emitValue) {
+			[]string{"peer", "quantile"}, func(emit emitValue) {
 				forEachPeer(r, func(m *core.MemberStatus) {
 					emit(m.P95.Seconds(), string(m.ID), "0.95")
 					emit(m.P99.Seconds(), string(m.ID), "0.99")
 				})
 			}),
-		counter("call_retries_total", "Calls that were repeated after a failure.",
-			func(r *Reading) uint64 { return r.Counters.Calls.Retries }),
-		counter("latency_probes_total", "Reads that only measured the latency of an owner.",
-			func(r *Reading) uint64 { return r.Counters.Calls.Probes }),
+		counter("call_retries_total", r.Counters.Calls.Retries, "Calls that were repeated after a failure."),
+		counter("latency_probes_total", r.Counters.Calls.Probes, "Reads that only measured the latency of an owner."),
 	}
 }

@@ -11,22 +11,16 @@ type Connections struct {
 	LastPlain time.Time
 }
 
-func connectionFamilies() []family {
+func connectionFamilies(r *Reading) []family {
 	return []family{
-		gauge("client_connections", "Open client connections, over HTTP and gRPC.",
-			func(r *Reading) float64 { return float64(r.Connections.Open) }),
-		gauge("client_connections_limit", "Limit for client connections; 0 means no limit.",
-			func(r *Reading) float64 { return float64(r.Connections.Limit) }),
-		counter("client_connections_closed_total", "Idle client connections that were closed to make room for new ones.",
-			func(r *Reading) uint64 { return r.Connections.Closed }),
-		gauge("last_plain_connection_time_seconds", "When a connection without TLS was last open, in seconds since 1970; 0 means never.",
-			func(r *Reading) float64 { return unix(r.Connections.LastPlain) }),
-		gauge("certificate_end_time_seconds", "When others stop to accept the certificate of this node, in seconds since 1970; 0 means that there is none.",
-			func(r *Reading) float64 { return unix(r.TLS.Until) }),
-		gauge("certificate_files_unusable", "1 if certificate files have changed and cannot be used, so that the node keeps its certificate, otherwise 0.",
-			func(r *Reading) float64 { return boolValue(r.TLS.Fault != "") }),
-		counter("log_dropped_total", "Log lines that were dropped because the reader of the node's output was too slow or gone.",
-			func(r *Reading) uint64 { return r.LogDropped }),
+		gauge("client_connections", r.Connections.Open, "Open client connections, over HTTP and gRPC."),
+		gauge("client_connections_limit", r.Connections.Limit, "Limit for client connections; 0 means no limit."),
+		counter("client_connections_closed_total", r.Connections.Closed, "Idle client connections that were closed to make room for new ones."),
+		gauge("last_plain_connection_time_seconds", unix(r.Connections.LastPlain), "When a connection without TLS was last open, in seconds since 1970; 0 means never."),
+		gauge("certificate_end_time_seconds", unix(r.TLS.Until), "When others stop to accept the certificate of this node, in seconds since 1970; 0 means that there is none."),
+		gauge("certificate_files_unusable", boolValue(r.TLS.Fault != ""), "1 if certificate files have changed and cannot be used, so that the node keeps its certificate, otherwise 0."),
+		counter("wrong_secrets_total", r.Users.Wrong, "Requests of clients that were refused because the name or the secret of the user is wrong."),
+		counter("log_dropped_total", r.LogDropped, "Log lines that were dropped because the reader of the node's output was too slow or gone."),
 	}
 }
 

@@ -44,25 +44,23 @@ type Reading struct {
 	Buckets []time.Duration
 }
 
-// families returns all metrics.
-func families() []family {
+// families returns all metrics of a reading. Each reading has the same ones, in the same order.
+func families(r *Reading) []family {
 	return slices.Concat(
-		requestFamilies(),
-		clusterFamilies(),
-		callFamilies(),
-		hintFamilies(),
-		repairFamilies(),
-		forgettingFamilies(),
-		limitFamilies(),
-		admissionFamilies(),
-		storageFamilies(),
-		keyFamilies(),
-		userFamilies(),
-		damageFamilies(),
-		transportFamilies(),
-		connectionFamilies(),
-		buildFamilies(),
-		processFamilies(),
+		requestFamilies(r),
+		clusterFamilies(r),
+		callFamilies(r),
+		hintFamilies(r),
+		repairFamilies(r),
+		forgettingFamilies(r),
+		limitFamilies(r),
+		admissionFamilies(r),
+		storageFamilies(r),
+		damageFamilies(r),
+		transportFamilies(r),
+		connectionFamilies(r),
+		buildFamilies(r),
+		processFamilies(r),
 	)
 }
 
@@ -73,10 +71,8 @@ type family struct {
 	labels     []string
 	// read emits the series of a gauge or counter, and durations those of a histogram. One of
 	// them is set. They emit all possible series, even those that are still 0.
-	read      func(r *Reading, emit emitValue)
-	durations func(r *Reading, emit emitHistogram)
-
-	desc *prometheus.Desc
+	read      func(emit emitValue)
+	durations func(emit emitHistogram)
 }
 
 // emitValue emits a series. labels has the values of the family's labels.
@@ -85,59 +81,77 @@ type emitValue func(value float64, labels ...string)
 // emitHistogram emits a series that is a histogram.
 type emitHistogram func(h *histogram.Histogram, labels ...string)
 
+// number is the type of a figure.
+type number interface {
+	int | int64 | uint64 | float64
+}
+
 // gauge returns a gauge without labels.
-func gauge(name, help string, value func(*Reading) float64) family {
-	return family{
-		name: name, help: help, kind: prometheus.GaugeValue,
-		read: func(r *Reading, emit emitValue) { emit(value(r)) },
-	}
+func gauge[N number](name string, value N, help string) family {
+	return gauges(name, help, nil, func(emit emitValue) { emit(float64(value)) })
 }
 
 // counter returns a counter without labels.
-func counter(name, help string, value func(*Reading) uint64) family {
-	return family{
-		name: name, help: help, kind: prometheus.CounterValue,
-		read: func(r *Reading, emit emitValue) { emit(float64(value(r))) },
-	}
+func counter(name string, value uint64, help string) family {
+	return counters(name, help, nil, func(emit emitValue) { emit(float64(value)) })
+}
+
+// duration returns a histogram of durations without labels.
+func duration(name string, h *histogram.Histogram, help string) family {
+	return durations(name, help, nil, func(emit emitHistogram) { emit(h) })
+}
+
+// gaugesBy returns a gauge with one label. series has the figure for each value of the label.
+func gaugesBy[N number](name, help, label string, series map[string]N) family {
+	return gauges(name, help, []string{label}, func(emit emitValue) {
+		for value, n := range series {
+			emit(float64(n), value)
+		}
+	})
+}
+
+// countersBy is gaugesBy for a counter.
+func countersBy(name, help, label string, series map[string]uint64) family {
+	f := gaugesBy(name, help, label, series)
+	f.kind = prometheus.CounterValue
+	return f
 }
 
 // gauges returns a gauge with labels.
-func gauges(name, help string, labels []string, read func(*Reading, emitValue)) family {
+func gauges(name, help string, labels []string, read func(emitValue)) family {
 	return family{name: name, help: help, kind: prometheus.GaugeValue, labels: labels, read: read}
 }
 
 // counters returns a counter with labels.
-func counters(name, help string, labels []string, read func(*Reading, emitValue)) family {
+func counters(name, help string, labels []string, read func(emitValue)) family {
 	return family{name: name, help: help, kind: prometheus.CounterValue, labels: labels, read: read}
 }
 
-// durations returns a histogram of durations.
-func durations(name, help string, labels []string, read func(*Reading, emitHistogram)) family {
+// durations returns a histogram of durations with labels.
+func durations(name, help string, labels []string, read func(emitHistogram)) family {
 	return family{name: name, help: help, labels: labels, durations: read}
 }
 
 // Collector is a prometheus.Collector for the metrics of a node.
 type Collector struct {
-	read     func() (*Reading, bool)
-	families []family
+	read  func() (*Reading, bool)
+	descs []*prometheus.Desc // in the order of families
 }
 
 // New returns a collector. Each scrape calls read. If read returns false, there are no
 // metrics.
 func New(read func() (*Reading, bool)) *Collector {
-	c := &Collector{read: read, families: families()}
-	for i := range c.families {
-		f := &c.families[i]
-		f.name = "dynamo_" + f.name
-		f.desc = prometheus.NewDesc(f.name, f.help, f.labels, nil)
+	c := &Collector{read: read}
+	for _, f := range families(&Reading{}) {
+		c.descs = append(c.descs, prometheus.NewDesc("dynamo_"+f.name, f.help, f.labels, nil))
 	}
 	return c
 }
 
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(to chan<- *prometheus.Desc) {
-	for i := range c.families {
-		to <- c.families[i].desc
+	for _, desc := range c.descs {
+		to <- desc
 	}
 }
 
@@ -148,19 +162,18 @@ func (c *Collector) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	empty := histogram.New(r.Buckets)
-	for i := range c.families {
-		f := &c.families[i]
+	for i, f := range families(r) {
 		if f.durations != nil {
-			f.durations(r, func(h *histogram.Histogram, labels ...string) {
+			f.durations(func(h *histogram.Histogram, labels ...string) {
 				if len(h.Bounds()) == 0 {
 					h = &empty
 				}
-				to <- newDurations(f.desc, h, f.labels, labels)
+				to <- newDurations(c.descs[i], h, f.labels, labels)
 			})
 			continue
 		}
-		f.read(r, func(value float64, labels ...string) {
-			to <- prometheus.MustNewConstMetric(f.desc, f.kind, value, labels...)
+		f.read(func(value float64, labels ...string) {
+			to <- prometheus.MustNewConstMetric(c.descs[i], f.kind, value, labels...)
 		})
 	}
 }

@@ -18,16 +18,13 @@ func ReadProcess() Process {
 	return Process{Started: self.Started(), Peak: peak}
 }
 
-func processFamilies() []family {
+func processFamilies(r *Reading) []family {
+	started := 0.0
+	if !r.Process.Started.IsZero() {
+		started = float64(r.Process.Started.UnixNano()) / 1e9
+	}
 	return []family{
-		gauge("process_start_time_seconds", "Start time of the process, in seconds since 1970.",
-			func(r *Reading) float64 {
-				if r.Process.Started.IsZero() {
-					return 0
-				}
-				return float64(r.Process.Started.UnixNano()) / 1e9
-			}),
-		gauge("process_memory_peak_bytes", "Highest memory use of the process since its start; 0 means unknown.",
-			func(r *Reading) float64 { return float64(r.Process.Peak) }),
+		gauge("process_start_time_seconds", started, "Start time of the process, in seconds since 1970."),
+		gauge("process_memory_peak_bytes", r.Process.Peak, "Highest memory use of the process since its start; 0 means unknown."),
 	}
 }
