@@ -81,11 +81,11 @@ type Forget struct {
 	generation   uint32              // of the active removal's step; answers to earlier steps are ignored
 	durable      uint64              // the latest durable batch
 
-	ended      int64         // see endedBy
-	blockers   []blocker     // oldest first
-	scanPaused time.Duration // Mono, until which no scan runs because a member blocks removals
-	progress   core.Forgetting
-	next       time.Duration // Mono, when Tick is due
+	ended      int64           // see endedBy
+	blockers   []blocker       // oldest first
+	scanPaused time.Duration   // Mono, until which no scan runs because a member blocks removals
+	progress   core.Forgetting // without the blocker
+	next       time.Duration   // Mono, when Tick is due
 }
 
 // blocker is a member that stops removals, because it does not answer or refuses.
@@ -109,7 +109,13 @@ func New(c Config, local Local, tokens *Tokens, pool *admission.SlotPool) *Forge
 }
 
 // Progress returns the counters since the start, and the member that blocks removals.
-func (f *Forget) Progress() core.Forgetting { return f.progress }
+func (f *Forget) Progress() core.Forgetting {
+	p := f.progress
+	if len(f.blockers) > 0 {
+		p.Blocker, p.BlockedSince = f.blockers[0].node, f.blockers[0].since
+	}
+	return p
+}
 
 // SetView installs a new view. If the members or the layout have changed, it cancels all removals and
 // removes all tokens, because earlier answers are no longer valid.
@@ -129,7 +135,6 @@ func (f *Forget) SetView(now core.Now, v *core.View, out *core.Out) {
 		p, known := v.Peer(b.node)
 		return !known || p.Start != b.start
 	})
-	f.updateBlocker()
 	if !sameLayout {
 		f.planScans(now)
 	}
@@ -205,27 +210,23 @@ func (f *Forget) Durable(now core.Now, n uint64, out *core.Out) {
 // afterStep ends each step. It computes when the next one is due, and releases the slot, unless the next
 // step can start at once or the removal waits for an answer.
 func (f *Forget) afterStep(now core.Now) {
-	f.schedule()
+	f.next = f.nextStep()
 	if f.next > now.Mono && (f.active == nil || !f.active.awaitsAnswer()) {
 		f.pool.Release(now.Mono, &f.slot)
 	}
 }
 
-// schedule computes when the next step is due.
-func (f *Forget) schedule() {
-	f.next = core.Never
-	if f.active != nil {
-		f.next = f.active.nextDue()
-		return
+// nextStep returns when the next step is due.
+func (f *Forget) nextStep() time.Duration {
+	switch {
+	case f.active != nil:
+		return f.active.nextDue()
+	case len(f.ready) > 0:
+		return 0
+	case len(f.waiting) > 0:
+		return min(f.waiting[0].dueAt, f.scanDue())
 	}
-	if len(f.ready) > 0 {
-		f.next = 0
-		return
-	}
-	if len(f.waiting) > 0 {
-		f.next = f.waiting[0].dueAt
-	}
-	f.next = min(f.next, f.scanDue())
+	return f.scanDue()
 }
 
 // scanDue returns when the next step of a scan is due.
@@ -262,7 +263,6 @@ func (f *Forget) block(now core.Now, n id.Node) {
 	if !f.isBlocker(n) {
 		p, _ := f.view.Peer(n)
 		f.blockers = append(f.blockers, blocker{node: n, start: p.Start, since: now.Wall})
-		f.updateBlocker()
 	}
 }
 
@@ -270,17 +270,8 @@ func (f *Forget) block(now core.Now, n id.Node) {
 func (f *Forget) unblock(n id.Node) {
 	f.scanPaused = 0
 	f.blockers = slices.DeleteFunc(f.blockers, func(b blocker) bool { return b.node == n })
-	f.updateBlocker()
 }
 
 func (f *Forget) isBlocker(n id.Node) bool {
 	return slices.ContainsFunc(f.blockers, func(b blocker) bool { return b.node == n })
-}
-
-// updateBlocker shows the oldest blocker in the progress.
-func (f *Forget) updateBlocker() {
-	f.progress.Blocker, f.progress.BlockedSince = "", 0
-	if len(f.blockers) > 0 {
-		f.progress.Blocker, f.progress.BlockedSince = f.blockers[0].node, f.blockers[0].since
-	}
 }

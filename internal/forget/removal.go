@@ -2,6 +2,7 @@ package forget
 
 import (
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
@@ -229,7 +230,7 @@ func (f *Forget) retry(now core.Now, out *core.Out) {
 		if a.awaited {
 			f.caller.Failed(&a.call, peercall.NoReply, out)
 		}
-		if a.attempts >= f.attemptsFor(a.node) {
+		if a.attempts >= maxAttempts || f.isBlocker(a.node) {
 			f.block(now, a.node)
 			if bug.On(bug.ReapWithoutSilent) {
 				a.answered = true
@@ -241,13 +242,6 @@ func (f *Forget) retry(now core.Now, out *core.Out) {
 		f.send(now, r, a, out)
 	}
 	f.advance(now, out)
-}
-
-func (f *Forget) attemptsFor(n id.Node) int {
-	if f.isBlocker(n) {
-		return 1
-	}
-	return maxAttempts
 }
 
 // Deliver handles a member's answer.
@@ -267,11 +261,8 @@ func (f *Forget) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 			return
 		}
 	case *core.Refused:
-		f.caller.Refused(&a.call)
+		f.caller.RefusedBy(&a.call, e, out)
 		a.awaited, a.due = false, now.Mono+retryPause
-		if f.view.Stamp().Older(e.Stamp) && !f.view.IsForeign(e.From) {
-			out.Reports = append(out.Reports, core.PeerReport{Peer: e.From, Ahead: e.Stamp})
-		}
 		f.afterStep(now)
 		return
 	default:
@@ -357,10 +348,7 @@ func (f *Forget) skipDeleted(r *removal) {
 func (f *Forget) enqueue(r *removal, next step, due time.Duration) {
 	f.active = nil
 	r.step, r.participants, r.dueAt = next, nil, due
-	at := len(f.waiting)
-	for at > 0 && f.waiting[at-1].dueAt > due {
-		at--
-	}
+	at := sort.Search(len(f.waiting), func(i int) bool { return f.waiting[i].dueAt > due })
 	f.waiting = slices.Insert(f.waiting, at, r)
 	f.progress.Waiting += len(r.keys)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
@@ -122,7 +123,7 @@ func (f *Forget) scan(now core.Now, out *core.Out) {
 	if done {
 		f.endScan(now)
 	}
-	if done || f.anyFull() {
+	if done || slices.ContainsFunc(f.batches[:], func(b batch) bool { return b.full() }) {
 		f.makeReady(partition)
 	}
 	if len(f.ready) > 0 {
@@ -150,10 +151,6 @@ func (f *Forget) check(now core.Now, item core.Item) {
 	}
 }
 
-func (f *Forget) anyFull() bool {
-	return slices.ContainsFunc(f.batches[:], func(b batch) bool { return b.full() })
-}
-
 // makeReady turns the batches of a partition into removals.
 func (f *Forget) makeReady(p ring.Partition) {
 	for k := range kinds {
@@ -168,11 +165,6 @@ func (f *Forget) makeReady(p ring.Partition) {
 func (f *Forget) endScan(now core.Now) {
 	s := f.scans[0]
 	s.after, s.part, s.due = nil, 0, now.Mono+f.config.Interval
-	at, _ := slices.BinarySearchFunc(f.scans[1:], s.due, func(s scan, due time.Duration) int {
-		if s.due <= due {
-			return -1
-		}
-		return 1
-	})
+	at := sort.Search(len(f.scans)-1, func(i int) bool { return f.scans[1+i].due > s.due })
 	f.scans = slices.Insert(f.scans[1:], at, s)
 }

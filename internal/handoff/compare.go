@@ -8,7 +8,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/merkle"
-	"github.com/dynamo-kv/dynamo/internal/peercall"
 )
 
 // After a layout change the owners usually have all keys that this node does not own any more.
@@ -65,24 +64,16 @@ func (h *Handoff) askForLists(now core.Now, owners []id.Node, out *core.Out) {
 	}
 }
 
-// askForList asks one owner, if the breaker allows it.
+// askForList asks one owner.
 func (h *Handoff) askForList(now core.Now, t *target, out *core.Out) {
-	if h.caller.Open(t.node) {
-		t.due = now.Mono + retryPause
-		return
-	}
-	q := &h.pushes
-	h.caller.Try(&t.call, t.node)
-	t.due = now.Mono + h.answerTimeout(t.node)<<min(t.tries, maxDoublings)
-	h.pool.Charge(now.Mono, &h.pushSlot, admission.MessageCost+admission.ItemCost*len(q.window))
-	out.Sends = append(out.Sends, h.envelope(t.node, q.partitions[0], listReqSlot, q.generation, t.due, q.list))
+	h.callOwner(now, listReqSlot, t, admission.ItemCost*len(h.pushes.window), h.pushes.list, out)
 }
 
 // listAnswered processes the list of an owner, and sends it what it lacks. An owner that refuses
 // to list its keys gets all of them.
 func (h *Handoff) listAnswered(now core.Now, e *core.Envelope, out *core.Out) {
-	t := findTarget(h.pushes.lists, e.From)
-	if t == nil || t.acked {
+	t := findAwaited(h.pushes.lists, e.From)
+	if t == nil {
 		return
 	}
 	switch m := e.Msg.(type) {
@@ -94,20 +85,11 @@ func (h *Handoff) listAnswered(now core.Now, e *core.Envelope, out *core.Out) {
 			}
 		}
 	case *core.Refused:
-		h.caller.Refused(&t.call)
-		h.reportNewerStamp(e, out)
+		h.caller.RefusedBy(&t.call, e, out)
 	default:
 		return
 	}
 	t.acked = true
 	h.pushTo(now, e.From, out)
 	h.continuePushes(now, out)
-}
-
-// listFailed processes the report that a request for a list was never sent.
-func (h *Handoff) listFailed(now core.Now, owner id.Node, out *core.Out) {
-	if t := findTarget(h.pushes.lists, owner); t != nil && !t.acked {
-		h.caller.Failed(&t.call, peercall.NotSent, out)
-		t.due = now.Mono + retryPause
-	}
 }

@@ -46,8 +46,7 @@ func (h *Handoff) countCopies(p ring.Partition, hasMissed, accepts func(id.Node)
 // accepts reports whether a node will probably store its hints soon: it can be reached, and has not
 // failed to do so twice in a row.
 func (h *Handoff) accepts(n id.Node) bool {
-	i, paused := h.findPause(n)
-	return h.isReachable(n) && (!paused || h.hints.pauses[i].tries < 2)
+	return h.isReachable(n) && h.hints.pauses[n].tries < 2
 }
 
 // moreKeepers returns the fallbacks that get a key as a hint for an owner, because too few nodes have

@@ -111,6 +111,7 @@ func New(c Config, local Local, pool *admission.SlotPool) *Handoff {
 		// wait.
 		caller: peercall.New(backoff.Policy{}, nil),
 		view:   &core.View{Self: c.Self},
+		hints:  deliveries{pauses: make(map[id.Node]pause)},
 	}
 }
 
@@ -169,7 +170,7 @@ func (h *Handoff) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	case slot == listReqSlot:
 		h.listAnswered(now, e, out)
 	case slot >= pushReqSlot:
-		h.pushAnswered(now, slot-pushReqSlot, e, out)
+		h.pushAnswered(now, slot, e, out)
 	default:
 		h.pullAnswered(now, ring.Partition(slot), e, out)
 	}
@@ -188,10 +189,8 @@ func (h *Handoff) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 		out.Reports = append(out.Reports, core.PeerReport{Peer: e.To, Failed: 1})
 	case slot >= hintReqSlot:
 		h.hintFailed(now, slot-hintReqSlot, e.To, out)
-	case slot == listReqSlot:
-		h.listFailed(now, e.To, out)
 	case slot >= pushReqSlot:
-		h.pushFailed(now, slot-pushReqSlot, e.To, out)
+		h.pushFailed(now, slot, e.To, out)
 	default:
 		h.pullFailed(now, ring.Partition(slot), e.To, out)
 	}
@@ -215,24 +214,11 @@ func (h *Handoff) reqID(slot, generation uint32) core.ReqID {
 	return core.NewReqID(h.config.Shard, core.MachineHandoff, slot, generation)
 }
 
-// Durable is called when batch n of this shard and all earlier ones are durable.
-func (h *Handoff) Durable(now core.Now, n uint64, out *core.Out) {
-	h.pullsDurable(now, n, out)
-}
-
 func (h *Handoff) envelope(to id.Node, p ring.Partition, slot, generation uint32, deadline time.Duration, m core.Message) core.Envelope {
 	return core.Envelope{
 		From: h.config.Self, To: to, Cluster: h.view.Cluster, Start: h.config.Start,
 		Req:       h.reqID(slot, generation),
 		Partition: p, Stamp: h.view.Stamp(), Deadline: deadline, Msg: m,
-	}
-}
-
-// reportNewerStamp reports to Control that a peer has newer layouts, if that was why it
-// refused.
-func (h *Handoff) reportNewerStamp(e *core.Envelope, out *core.Out) {
-	if h.view.Stamp().Older(e.Stamp) && !h.view.IsForeign(e.From) {
-		out.Reports = append(out.Reports, core.PeerReport{Peer: e.From, Ahead: e.Stamp})
 	}
 }
 
@@ -273,11 +259,4 @@ func (h *Handoff) sendReport(now core.Now, out *core.Out) {
 		Shard: h.config.Shard, Stamp: h.view.Stamp(), Synced: h.synced,
 		Pulls: h.plannedPulls, PullsLeft: left, Moved: h.moved, UnownedPartitions: len(h.pushes.partitions), Alarms: h.reportedAlarms, Hints: h.reportedHints,
 	})
-}
-
-// eachPartition calls f for each partition of this shard.
-func (h *Handoff) eachPartition(l *ring.Layout, f func(p ring.Partition)) {
-	for p := h.config.Shard; p < l.Partitions(); p += h.config.Shards {
-		f(ring.Partition(p))
-	}
 }

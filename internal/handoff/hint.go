@@ -1,7 +1,6 @@
 package handoff
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -79,7 +78,6 @@ type delivery struct {
 
 // pause is the time in which no hints are sent to an owner.
 type pause struct {
-	node  id.Node
 	until time.Duration
 	tries int
 }
@@ -152,17 +150,22 @@ func (h *Handoff) hintAnsweredLate(now core.Now, e *core.Envelope, out *core.Out
 	if hint == nil || !isStoredBy(e.Msg, hint.passedOn) || e.Req != h.reqID(e.Req.Slot(), h.hints.late.generation) {
 		return
 	}
-	t := findTarget(hint.peers, e.From)
-	if t == nil || t.acked {
+	t := findAwaited(hint.peers, e.From)
+	if t == nil {
 		return
 	}
-	t.acked = true
-	h.caller.Answered(now.Mono, &t.call, 0, out)
-	h.endPause(e.From)
+	h.acknowledge(now, t, out)
 	if allAcked(hint.peers) {
 		delete(h.hints.late.deliveries, slot)
 		h.completeHint(now, hint, out)
 	}
+}
+
+// acknowledge notes that a target has stored its set, and ends its pause.
+func (h *Handoff) acknowledge(now core.Now, t *target, out *core.Out) {
+	t.acked = true
+	h.caller.Answered(now.Mono, &t.call, 0, out)
+	delete(h.hints.pauses, t.node)
 }
 
 // growingPause returns the pause after a failure, which doubles with each earlier one.
@@ -170,31 +173,17 @@ func growingPause(earlier int) time.Duration {
 	return min(retryPause<<min(earlier, 10), maxHintPause)
 }
 
-// findPause returns the position of an owner's pause in the sorted list, and whether it is
-// there.
-func (h *Handoff) findPause(n id.Node) (int, bool) {
-	return slices.BinarySearchFunc(h.hints.pauses, n, func(p pause, n id.Node) int { return cmp.Compare(p.node, n) })
-}
-
 // pauseOwner stops hints to an owner for a pause that doubles each time. Failures during a
 // pause do not extend it.
 func (h *Handoff) pauseOwner(now core.Now, n id.Node) {
 	d := &h.hints
-	i, found := h.findPause(n)
-	if !found {
-		d.pauses = slices.Insert(d.pauses, i, pause{node: n})
-	}
-	p := &d.pauses[i]
+	p := d.pauses[n]
 	if p.until <= now.Mono {
 		p.until = now.Mono + growingPause(p.tries)
 		p.tries++
+		d.pauses[n] = p
 	}
 	d.retryAt = min(d.retryAt, p.until)
-}
-
-// endPause ends an owner's pause.
-func (h *Handoff) endPause(n id.Node) {
-	h.hints.pauses = slices.DeleteFunc(h.hints.pauses, func(p pause) bool { return p.node == n })
 }
 
 // postponeHint leaves a hint to the next sweep.
@@ -252,11 +241,11 @@ func (h *Handoff) isReachable(n id.Node) bool {
 
 // isPaused reports whether a node gets no hints now. A sweep begins at the end of the pause.
 func (h *Handoff) isPaused(now core.Now, n id.Node) bool {
-	i, found := h.findPause(n)
-	if !found || h.hints.pauses[i].until <= now.Mono {
+	until := h.hints.pauses[n].until
+	if until <= now.Mono {
 		return false
 	}
-	h.hints.retryAt = min(h.hints.retryAt, h.hints.pauses[i].until)
+	h.hints.retryAt = min(h.hints.retryAt, until)
 	return true
 }
 
@@ -378,33 +367,33 @@ func (h *Handoff) sendHint(now core.Now, slot uint32, hint *delivery, t *target,
 	}
 }
 
+// awaited returns a hint of the window and the target whose answer is missing. The target is nil if none is.
+func (d *deliveries) awaited(slot uint32, n id.Node) (*delivery, *target) {
+	if int(slot) >= len(d.window) || d.window[slot] == nil {
+		return nil, nil
+	}
+	return d.window[slot], findAwaited(d.window[slot].peers, n)
+}
+
 // hintAnswered processes an owner's acknowledgement or refusal.
 func (h *Handoff) hintAnswered(now core.Now, slot uint32, e *core.Envelope, out *core.Out) {
-	d := &h.hints
-	if int(slot) >= len(d.window) || d.window[slot] == nil {
-		return
-	}
-	hint := d.window[slot]
-	t := findTarget(hint.peers, e.From)
-	if t == nil || t.acked {
+	hint, t := h.hints.awaited(slot, e.From)
+	if t == nil {
 		return
 	}
 	_, refused := e.Msg.(*core.Refused)
 	switch {
 	case refused:
-		h.caller.Refused(&t.call)
-		h.reportNewerStamp(e, out)
+		h.caller.RefusedBy(&t.call, e, out)
 		h.pauseOwner(now, e.From)
 		h.postponeHint(now, slot)
 	case isStoredBy(e.Msg, hint.passedOn):
-		h.caller.Answered(now.Mono, &t.call, 0, out)
-		h.endPause(e.From)
-		t.acked = true
+		h.acknowledge(now, t, out)
 		if !allAcked(hint.peers) {
 			return
 		}
 		h.completeHint(now, hint, out)
-		d.window[slot] = nil
+		h.hints.window[slot] = nil
 	default:
 		return
 	}
@@ -413,12 +402,8 @@ func (h *Handoff) hintAnswered(now core.Now, slot uint32, e *core.Envelope, out 
 
 // hintFailed processes the report that a hint was never sent.
 func (h *Handoff) hintFailed(now core.Now, slot uint32, peer id.Node, out *core.Out) {
-	d := &h.hints
-	if int(slot) >= len(d.window) || d.window[slot] == nil {
-		return
-	}
-	t := findTarget(d.window[slot].peers, peer)
-	if t == nil || t.acked {
+	_, t := h.hints.awaited(slot, peer)
+	if t == nil {
 		return
 	}
 	h.caller.Failed(&t.call, peercall.NotSent, out)

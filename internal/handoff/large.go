@@ -53,16 +53,6 @@ type largeKeys struct {
 // isHint reports whether the key is a hint, and not a push.
 func (k *largeKey) isHint() bool { return k.owner != "" }
 
-// findLarge returns the entry of a large key, or nil.
-func (h *Handoff) findLarge(key core.Key, owner id.Node) *largeKey {
-	for _, k := range h.large.keys {
-		if k.owner == owner && k.key.Equal(key) {
-			return k
-		}
-	}
-	return nil
-}
-
 // countLarge returns the number of large hints for an owner, or of large pushes if the owner
 // is empty.
 func (h *Handoff) countLarge(owner id.Node) (n int) {
@@ -83,25 +73,20 @@ func (h *Handoff) canAddLarge(owner id.Node) bool {
 // addLarge adds a large key to the list. It copies the key, which may share its memory with
 // the large set.
 func (h *Handoff) addLarge(k *largeKey) {
-	if h.findLarge(k.key, k.owner) == nil {
+	if !slices.ContainsFunc(h.large.keys, func(o *largeKey) bool { return o.owner == k.owner && o.key.Equal(k.key) }) {
 		k.key = core.NewKey(k.key.Bytes())
 		h.large.keys = append(h.large.keys, k)
 	}
 }
 
-// countLargeHints returns the number of large hints of a partition for an owner.
-func (h *Handoff) countLargeHints(p ring.Partition, owner id.Node) (n uint64) {
+// countLargeIn is countLarge for the keys of one partition.
+func (h *Handoff) countLargeIn(p ring.Partition, owner id.Node) (n uint64) {
 	for _, k := range h.large.keys {
 		if k.partition == p && k.owner == owner {
 			n++
 		}
 	}
 	return n
-}
-
-// hasLargePush reports whether a large key of a partition is still being pushed.
-func (h *Handoff) hasLargePush(p ring.Partition) bool {
-	return slices.ContainsFunc(h.large.keys, func(k *largeKey) bool { return !k.isHint() && k.partition == p })
 }
 
 // largeBytesTo returns the number of bytes in large sets that are being sent to a node. Small
@@ -344,8 +329,7 @@ func (h *Handoff) largeAnswered(now core.Now, e *core.Envelope, out *core.Out) {
 		return
 	}
 	if _, refused := e.Msg.(*core.Refused); refused {
-		h.caller.Refused(&t.call)
-		h.reportNewerStamp(e, out)
+		h.caller.RefusedBy(&t.call, e, out)
 		if k.passedOn {
 			h.pauseOwner(now, e.From)
 			h.passOnAgain(now, k)
@@ -357,9 +341,7 @@ func (h *Handoff) largeAnswered(now core.Now, e *core.Envelope, out *core.Out) {
 	if !isStoredBy(e.Msg, k.passedOn) {
 		return
 	}
-	h.caller.Answered(now.Mono, &t.call, 0, out)
-	h.endPause(e.From)
-	t.acked = true
+	h.acknowledge(now, t, out)
 	if h.isComplete(k) {
 		h.completeLarge(now, k, out)
 	}

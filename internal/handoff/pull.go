@@ -1,6 +1,7 @@
 package handoff
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -56,11 +57,11 @@ func (h *Handoff) planPulls(now core.Now, before core.Stamp) {
 	if h.view.Layouts.Phase == core.PhaseCopy && !bug.On(bug.GrowWithoutCopy) {
 		old := live[0]
 		all := h.mustCatchUp(old, newest)
-		h.eachPartition(newest, func(p ring.Partition) {
+		for p := ring.Partition(h.config.Shard); int(p) < newest.Partitions(); p += ring.Partition(h.config.Shards) {
 			if newest.Owns(h.config.Self, p) && (all || !old.Owns(h.config.Self, p)) {
 				h.pulls = append(h.pulls, h.newPull(old, p))
 			}
-		})
+		}
 		h.plannedPulls = len(h.pulls)
 	}
 	h.endPulls(now)
@@ -329,8 +330,7 @@ func (h *Handoff) pullAnswered(now core.Now, partition ring.Partition, e *core.E
 		h.storeChunk(now, p, i, m, out)
 	case *core.Refused:
 		if current {
-			h.caller.Refused(&p.call)
-			h.reportNewerStamp(e, out)
+			h.caller.RefusedBy(&p.call, e, out)
 			h.tryNextSource(now, p)
 		}
 	}
@@ -363,7 +363,8 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 		batch = max(batch, f)
 		h.moved += uint64(item.Key.Len() + item.Set.Size())
 	}
-	h.chargePull(now, p, cost)
+	// A late chunk has no slot any more. The next pull with the first slot pauses for it.
+	h.pool.Charge(now.Mono, cmp.Or(p.slot, &h.pullSlots[0]), cost)
 	s := &p.sources[from]
 	s.done = m.Done
 	if end := lastCovered(m); s.after.Compare(end) < 0 {
@@ -381,18 +382,9 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 	}
 }
 
-// chargePull charges the cost of a chunk. A late chunk has no slot any more, so its cost goes
-// to the first slot, and the next pull with that slot pauses for it.
-func (h *Handoff) chargePull(now core.Now, p *pull, cost int) {
-	slot := p.slot
-	if slot == nil {
-		slot = &h.pullSlots[0]
-	}
-	h.pool.Charge(now.Mono, slot, cost)
-}
-
-// pullsDurable continues the pulls whose chunks are durable now.
-func (h *Handoff) pullsDurable(now core.Now, n uint64, out *core.Out) {
+// Durable is called when batch n of this shard and all earlier ones are durable. It continues the
+// pulls that waited for them.
+func (h *Handoff) Durable(now core.Now, n uint64, out *core.Out) {
 	durable := func(p *pull) bool { return p.state == syncing && p.batch <= n }
 	for i := slices.IndexFunc(h.pulls, durable); i >= 0; i = slices.IndexFunc(h.pulls, durable) {
 		h.chunkDurable(now, h.pulls[i], out)

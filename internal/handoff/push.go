@@ -66,6 +66,25 @@ func findTarget(peers []target, n id.Node) *target {
 	return nil
 }
 
+// findAwaited returns the target for a node whose acknowledgement is missing, or nil.
+func findAwaited(peers []target, n id.Node) *target {
+	if t := findTarget(peers, n); t != nil && !t.acked {
+		return t
+	}
+	return nil
+}
+
+// awaited returns the target whose answer to the request with this slot is missing, or nil.
+func (q *pushes) awaited(slot uint32, n id.Node) *target {
+	if slot == listReqSlot {
+		return findAwaited(q.lists, n)
+	}
+	if i := int(slot - pushReqSlot); i < len(q.window) && q.window[i] != nil {
+		return findAwaited(q.window[i].peers, n)
+	}
+	return nil
+}
+
 // allAcked reports whether all targets have acknowledged the set.
 func allAcked(peers []target) bool {
 	return !slices.ContainsFunc(peers, func(t target) bool { return !t.acked })
@@ -88,15 +107,15 @@ func (h *Handoff) planPushes(now core.Now, out *core.Out) {
 	h.pool.Release(now.Mono, &h.pushSlot)
 	h.pushes = pushes{generation: h.pushes.generation + 1}
 	l := h.view.ReadLayout()
-	h.eachPartition(l, func(p ring.Partition) {
+	for p := ring.Partition(h.config.Shard); int(p) < l.Partitions(); p += ring.Partition(h.config.Shards) {
 		if h.Owns(p) {
-			return
+			continue
 		}
 		first, last := l.Range(p)
 		if held, _ := h.local.Holds(first, last, out); held {
 			h.pushes.partitions = append(h.pushes.partitions, p)
 		}
-	})
+	}
 }
 
 // Owns reports whether this node owns p in any live layout.
@@ -196,18 +215,24 @@ func (h *Handoff) pushTo(now core.Now, owner id.Node, out *core.Out) {
 	}
 }
 
-// sendPush sends a key to one of its owners, if the breaker allows it.
+// sendPush sends a key to one of its owners.
 func (h *Handoff) sendPush(now core.Now, slot uint32, p *push, t *target, out *core.Out) {
+	if h.callOwner(now, pushReqSlot+slot, t, p.set.Size(), &core.Apply{Key: p.key, Set: p.set}, out) {
+		h.moved += uint64(p.key.Len() + p.set.Size())
+	}
+}
+
+// callOwner sends a request about the window, and reports whether the breaker has allowed it.
+func (h *Handoff) callOwner(now core.Now, slot uint32, t *target, cost int, m core.Message, out *core.Out) bool {
 	if h.caller.Open(t.node) {
 		t.due = now.Mono + retryPause
-		return
+		return false
 	}
 	h.caller.Try(&t.call, t.node)
 	t.due = now.Mono + h.answerTimeout(t.node)<<min(t.tries, maxDoublings)
-	h.pool.Charge(now.Mono, &h.pushSlot, admission.MessageCost+p.set.Size())
-	h.moved += uint64(p.key.Len() + p.set.Size())
-	partition := h.pushes.partitions[0]
-	out.Sends = append(out.Sends, h.envelope(t.node, partition, pushReqSlot+slot, h.pushes.generation, t.due, &core.Apply{Key: p.key, Set: p.set}))
+	h.pool.Charge(now.Mono, &h.pushSlot, admission.MessageCost+cost)
+	out.Sends = append(out.Sends, h.envelope(t.node, h.pushes.partitions[0], slot, h.pushes.generation, t.due, m))
+	return true
 }
 
 // answerTimeout returns how long a node has for its answer to a small set. Large sets that are
@@ -230,8 +255,9 @@ func (h *Handoff) liveOwners(p ring.Partition) (peers []id.Node) {
 // partition.
 func (h *Handoff) fillPushWindow(now core.Now, out *core.Out) {
 	q := &h.pushes
-	switch partition := q.partitions[0]; {
-	case q.done && h.hasLargePush(partition):
+	partition := q.partitions[0]
+	switch {
+	case q.done && h.countLargeIn(partition, "") > 0:
 		q.due = core.Never // until the large keys are pushed, see endLarge
 		h.pool.Release(now.Mono, &h.pushSlot)
 		return
@@ -246,7 +272,6 @@ func (h *Handoff) fillPushWindow(now core.Now, out *core.Out) {
 	if !h.pool.MayStep(now.Mono, &h.pushSlot) {
 		return
 	}
-	partition := q.partitions[0]
 	first, last := h.view.ReadLayout().Range(partition)
 	items, done, batch := h.local.Chunk(first, last, q.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
 	if batch != 0 {
@@ -289,13 +314,8 @@ func (h *Handoff) endPushPartition(now core.Now) {
 
 // pushAnswered processes an owner's acknowledgement or refusal.
 func (h *Handoff) pushAnswered(now core.Now, slot uint32, e *core.Envelope, out *core.Out) {
-	q := &h.pushes
-	if int(slot) >= len(q.window) || q.window[slot] == nil {
-		return
-	}
-	p := q.window[slot]
-	t := findTarget(p.peers, e.From)
-	if t == nil || t.acked {
+	t := h.pushes.awaited(slot, e.From)
+	if t == nil {
 		return
 	}
 	switch e.Msg.(type) {
@@ -304,8 +324,7 @@ func (h *Handoff) pushAnswered(now core.Now, slot uint32, e *core.Envelope, out 
 		t.acked = true
 		h.continuePushes(now, out)
 	case *core.Refused:
-		h.caller.Refused(&t.call)
-		h.reportNewerStamp(e, out)
+		h.caller.RefusedBy(&t.call, e, out)
 		t.due = now.Mono + retryPause
 	}
 }
@@ -343,12 +362,9 @@ func (h *Handoff) completePushes(now core.Now, out *core.Out) bool {
 	return true
 }
 
-// pushFailed processes the report that a push was never sent.
+// pushFailed processes the report that a push or the request for a list was never sent.
 func (h *Handoff) pushFailed(now core.Now, slot uint32, peer id.Node, out *core.Out) {
-	if int(slot) >= len(h.pushes.window) || h.pushes.window[slot] == nil {
-		return
-	}
-	if t := findTarget(h.pushes.window[slot].peers, peer); t != nil && !t.acked {
+	if t := h.pushes.awaited(slot, peer); t != nil {
 		h.caller.Failed(&t.call, peercall.NotSent, out)
 		t.due = now.Mono + retryPause
 	}

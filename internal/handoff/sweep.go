@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -32,20 +33,20 @@ const (
 // cannot take them now.
 type deliveries struct {
 	sweeping    bool
-	due         time.Duration  // when the next sweep begins, or the current one continues
-	endedAt     time.Duration  // when the last sweep ended
-	partition   ring.Partition // current partition of the sweep; all earlier ones are done
-	next        core.Key       // first key of the next window; zero: the first one of the partition
-	window      []*delivery    // sent hints; nil when one is complete or postponed
-	generation  uint32         // of the window; answers to earlier windows are ignored, except those in late
-	late        lateWindow     // the last hints without an answer in time
-	revision    uint64         // HintRevision at the beginning of the sweep
-	retryAt     time.Duration  // when the hints that this sweep has skipped can be sent
-	fullSweep   bool           // the sweep also reads partitions whose owners cannot take hints
-	fullSweepAt time.Duration  // when the last full sweep began
-	copySweep   bool           // the sweep also reads partitions that may have keys with too few copies
-	copySweepAt time.Duration  // when the last such sweep began
-	pauses      []pause        // of owners that do not answer, sorted by node
+	due         time.Duration     // when the next sweep begins, or the current one continues
+	endedAt     time.Duration     // when the last sweep ended
+	partition   ring.Partition    // current partition of the sweep; all earlier ones are done
+	next        core.Key          // first key of the next window; zero: the first one of the partition
+	window      []*delivery       // sent hints; nil when one is complete or postponed
+	generation  uint32            // of the window; answers to earlier windows are ignored, except those in late
+	late        lateWindow        // the last hints without an answer in time
+	revision    uint64            // HintRevision at the beginning of the sweep
+	retryAt     time.Duration     // when the hints that this sweep has skipped can be sent
+	fullSweep   bool              // the sweep also reads partitions whose owners cannot take hints
+	fullSweepAt time.Duration     // when the last full sweep began
+	copySweep   bool              // the sweep also reads partitions that may have keys with too few copies
+	copySweepAt time.Duration     // when the last such sweep began
+	pauses      map[id.Node]pause // of owners that do not answer; never iterated
 }
 
 // resumeHints begins a sweep if owners have returned: they are alive again, have restarted, or
@@ -64,7 +65,7 @@ func (h *Handoff) resumeHints(now core.Now, before *core.View, out *core.Out) {
 		if !isCallable(&p) || known && isCallable(&old) && old.Addr == p.Addr && old.Start == p.Start {
 			continue
 		}
-		h.endPause(p.ID)
+		delete(d.pauses, p.ID)
 		changed = true
 	}
 	if changed {
@@ -210,7 +211,7 @@ func (h *Handoff) nextPartition(now core.Now) (ring.Partition, bool) {
 			return 0, false
 		}
 		if h.hints.fullSweep || slices.ContainsFunc(pending, func(n core.HintsPending) bool {
-			return n.Keys > h.countLargeHints(hinted, n.Target) && h.canReceive(now, hinted, n.Target)
+			return n.Keys > h.countLargeIn(hinted, n.Target) && h.canReceive(now, hinted, n.Target)
 		}) || h.hints.copySweep && h.mayCopy(now, hinted, pending) {
 			return hinted, true
 		}

@@ -127,6 +127,14 @@ func (t *unreported) addSuccess(generation uint32) {
 // Refused ends a call that the peer has refused. That is neither a success nor a failure.
 func (c *Caller) Refused(call *Call) { call.pending = false }
 
+// RefusedBy is Refused for the answer e. If a peer of this site has newer layouts, it reports that to Control.
+func (c *Caller) RefusedBy(call *Call, e *core.Envelope, out *core.Out) {
+	c.Refused(call)
+	if c.view.Stamp().Older(e.Stamp) && !c.view.IsForeign(e.From) {
+		out.Reports = append(out.Reports, core.PeerReport{Peer: e.From, Ahead: e.Stamp})
+	}
+}
+
 // Retry records a failed try of a call that may be repeated. It returns when the next try is
 // due, which is before limit. If there is none, it ends the call and ok is false.
 func (c *Caller) Retry(now time.Duration, call *Call, reason Reason, limit time.Duration, out *core.Out) (at time.Duration, ok bool) {

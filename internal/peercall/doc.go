@@ -9,6 +9,7 @@
 //	caller.Try(&call, peer)                       // before each try is sent
 //	caller.Answered(now, &call, latency, out)     // the peer has done it
 //	caller.Refused(&call)                         // the peer has refused it
+//	caller.RefusedBy(&call, answer, out)          // the same, and the peer may have newer layouts
 //	caller.Retry(now, &call, reason, limit, out)  // a try has failed; returns when the next one is due
 //	caller.Failed(&call, reason, out)             // the try has failed, and there is no other
 //	caller.Dropped(&call, out)                    // nobody needs the answer any more
