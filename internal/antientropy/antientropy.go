@@ -209,29 +209,18 @@ func (a *AntiEntropy) Next() (time.Duration, bool) {
 
 // Deliver handles a peer's answer.
 func (a *AntiEntropy) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	x := a.exchange
-	if x == nil || e.From != x.peer.node {
-		return
+	if r := a.awaited(e.Req, e.From); r != nil {
+		a.answered(now, r, e, out)
+		a.advance(now, out)
 	}
-	if r := x.find(e.Req); r == nil || !r.pending {
-		return
-	}
-	a.answered(now, e, out)
-	a.advance(now, out)
 }
 
 // SendFailed handles a request that was not sent. The exchange ends, because the peer cannot be
 // reached.
 func (a *AntiEntropy) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	x := a.exchange
-	if e.Reply || x == nil || e.To != x.peer.node {
-		return
+	if r := a.awaited(e.Req, e.To); r != nil && !e.Reply {
+		a.failed(now, r, peercall.NotSent, out)
 	}
-	r := x.find(e.Req)
-	if r == nil || !r.pending {
-		return
-	}
-	a.failed(now, r, peercall.NotSent, out)
 }
 
 // Report returns the progress of this shard. changed is true if Control should get it now.

@@ -63,24 +63,34 @@ type request struct {
 	envelope core.Envelope
 }
 
-// find returns the request with an ID, or nil.
-func (x *exchange) find(id core.ReqID) *request {
-	r := &x.treeRequest
-	if n := int(id.Slot()); n >= firstKeySlot && n < firstKeySlot+windowKeys {
-		r = &x.keys[n-firstKeySlot].request
-	}
-	if r.envelope.Req != id {
+// awaited returns the pending request to a node with this ID, or nil.
+func (a *AntiEntropy) awaited(req core.ReqID, n id.Node) *request {
+	if a.exchange == nil || n != a.exchange.peer.node {
 		return nil
 	}
-	return r
+	for r := range a.exchange.pending {
+		if r.envelope.Req == req {
+			return r
+		}
+	}
+	return nil
+}
+
+// pending yields the pending requests, in the order of their slots.
+func (x *exchange) pending(yield func(*request) bool) {
+	if x.treeRequest.pending && !yield(&x.treeRequest) {
+		return
+	}
+	for i := range x.keys {
+		if r := &x.keys[i].request; r.pending && !yield(r) {
+			return
+		}
+	}
 }
 
 // unresolved returns the partitions that must be compared again, in ascending order.
 func (x *exchange) unresolved() []ring.Partition {
-	var left []ring.Partition
-	for _, of := range [][]ring.Partition{x.todo, x.comparing, x.differing, x.skipped} {
-		left = append(left, of...)
-	}
+	left := slices.Concat(x.todo, x.comparing, x.differing, x.skipped)
 	if x.dirty {
 		left = append(left, x.dirtyAgain...)
 	}
@@ -131,10 +141,8 @@ func (a *AntiEntropy) try(now core.Now, r *request, out *core.Out) {
 func (a *AntiEntropy) answerTimeout(r *request) time.Duration {
 	x := a.exchange
 	bytes := 0
-	for i := range x.keys {
-		if x.keys[i].pending {
-			bytes += x.keys[i].size
-		}
+	for other := range x.pending {
+		bytes += other.size
 	}
 	doublings := x.peer.timeouts
 	if r != &x.treeRequest {
@@ -145,15 +153,9 @@ func (a *AntiEntropy) answerTimeout(r *request) time.Duration {
 
 // exchangeDue returns when the current exchange needs a Tick.
 func (a *AntiEntropy) exchangeDue() time.Duration {
-	x := a.exchange
 	at := core.Never
-	if x.treeRequest.pending {
-		at = x.treeRequest.due
-	}
-	for i := range x.keys {
-		if r := &x.keys[i].request; r.pending {
-			at = min(at, r.due)
-		}
+	for r := range a.exchange.pending {
+		at = min(at, r.due)
 	}
 	if a.paused {
 		at = min(at, a.pool.PausedUntil(&a.slot))
@@ -175,44 +177,31 @@ func (a *AntiEntropy) mayContinue(now core.Now) bool {
 	return !a.paused
 }
 
-// expireRequests handles all requests that are due. The exchange ends if the peer does not answer
-// any retry.
+// expireRequests retries the requests that are due. The exchange ends if the peer does not answer
+// any retry. A set is not sent again when it is older than a message may be, because its tombstones
+// may have been removed since (docs/design.md, "Message age").
 func (a *AntiEntropy) expireRequests(now core.Now, out *core.Out) {
-	x := a.exchange
-	if !a.expireRequest(now, &x.treeRequest, out) {
-		return
-	}
-	for i := range x.keys {
-		if !a.expireRequest(now, &x.keys[i].request, out) {
-			return
+	for r := range a.exchange.pending {
+		switch {
+		case r.due > now.Mono:
+		case r.retrying:
+			a.try(now, r, out) // its breaker is closed, or the exchange would have ended
+		default:
+			r.tries++
+			from := now.Mono
+			if r != &a.exchange.treeRequest {
+				from += r.timeout // the answer may be a large set that still arrives
+			}
+			at, again := a.caller.Retry(from, &r.call, peercall.NoReply, r.began+id.MaxMessageAge, out)
+			if !again {
+				a.counters.Failed++
+				a.exchange.peer.timeouts++
+				a.end(now, retryPause)
+				return
+			}
+			r.retrying, r.due = true, at
 		}
 	}
-}
-
-// expireRequest retries a request that is due, and returns false if the exchange has ended. A set
-// is not sent again when it is older than a message may be, because its tombstones may have been
-// removed since (docs/design.md, "Message age").
-func (a *AntiEntropy) expireRequest(now core.Now, r *request, out *core.Out) bool {
-	switch {
-	case !r.pending || r.due > now.Mono:
-	case r.retrying:
-		a.try(now, r, out) // its breaker is closed, or the exchange would have ended
-	default:
-		r.tries++
-		from := now.Mono
-		if r != &a.exchange.treeRequest {
-			from += r.timeout // the answer may be a large set that still arrives
-		}
-		at, again := a.caller.Retry(from, &r.call, peercall.NoReply, r.began+id.MaxMessageAge, out)
-		if !again {
-			a.counters.Failed++
-			a.exchange.peer.timeouts++
-			a.end(now, retryPause)
-			return false
-		}
-		r.retrying, r.due = true, at
-	}
-	return true
 }
 
 // failed ends the exchange because the peer cannot be reached or gave an invalid answer.
@@ -279,16 +268,13 @@ func (a *AntiEntropy) compareRoots(now core.Now, out *core.Out) {
 }
 
 // answered handles the answer to a pending request.
-func (a *AntiEntropy) answered(now core.Now, e *core.Envelope, out *core.Out) {
+func (a *AntiEntropy) answered(now core.Now, r *request, e *core.Envelope, out *core.Out) {
 	x := a.exchange
-	r := x.find(e.Req)
 	n := int(e.Req.Slot()) - firstKeySlot
-	if m, ok := e.Msg.(*core.Refused); ok {
+	switch m := e.Msg.(type) {
+	case *core.Refused:
 		a.caller.Refused(&r.call)
 		a.refused(now, n, m, e, out)
-		return
-	}
-	switch m := e.Msg.(type) {
 	case *core.TreeDiffer:
 		if asked, ok := r.envelope.Msg.(*core.TreeCompare); ok {
 			a.completed(now, r, out)
@@ -362,33 +348,21 @@ func (a *AntiEntropy) nodesDiffer(asked *core.TreeCompare, m *core.TreeDiffer) {
 // routed by it.
 func (a *AntiEntropy) rootsDiffer(m *core.TreeDiffer) {
 	x := a.exchange
-	nodes := make([]uint32, len(x.comparing))
-	for i, p := range x.comparing {
-		nodes[i] = uint32(p)
-	}
-	elsewhere := intersect(m.Elsewhere, nodes[1:])
-	for _, n := range intersect(m.Differ, nodes) {
-		x.differing = append(x.differing, ring.Partition(n))
-		a.totals.Differing++
+	if differing := intersect(m.Differ, x.comparing); len(differing) > 0 {
+		x.differing = append(x.differing, differing...)
+		a.totals.Differing += uint64(len(differing))
 		a.changed = true
 	}
-	for _, n := range intersect(m.Unknown, nodes) {
-		x.skipped = append(x.skipped, ring.Partition(n))
-	}
-	again := make([]ring.Partition, 0, len(elsewhere)+len(x.todo))
-	for _, n := range elsewhere {
-		again = append(again, ring.Partition(n))
-	}
-	x.todo, x.comparing = append(again, x.todo...), nil
+	x.skipped = append(x.skipped, intersect(m.Unknown, x.comparing)...)
+	x.todo, x.comparing = append(intersect(m.Elsewhere, x.comparing[1:]), x.todo...), nil
 }
 
 // intersect returns the nodes that are also in asked, without duplicates. Both lists are in
 // ascending order, unless the peer sends an invalid one.
-func intersect(nodes, asked []uint32) []uint32 {
-	var in []uint32
+func intersect[N ~uint32](nodes []uint32, asked []N) (in []N) {
 	for _, n := range nodes {
-		if _, ok := slices.BinarySearch(asked, n); ok && (len(in) == 0 || in[len(in)-1] < n) {
-			in = append(in, n)
+		if _, ok := slices.BinarySearch(asked, N(n)); ok && (len(in) == 0 || in[len(in)-1] < N(n)) {
+			in = append(in, N(n))
 		}
 	}
 	return in
