@@ -19,19 +19,14 @@ func (r *Replica) Damaged(d core.Damage, out *core.Out) {
 		if r.rewriteCached(key, out) {
 			continue
 		}
-		var err error
 		switch {
-		case core.IsDataKey(key) && r.trees.find(r.trees.partitionAt(core.DataPosition(key))) != nil:
-			_, _, _, err = r.getRecord(key)
-		case core.IsHintKey(key) && r.hints.inShard(r.hints.partitionAt(core.DataPosition(key)), r.config):
-			_, _, _, err = r.loadHint(key, out)
+		case core.IsDataKey(key) && r.trees.find(r.trees.partitionAt(core.DataPosition(key))) != nil,
+			core.IsHintKey(key) && r.hints.inShard(r.hints.partitionAt(core.DataPosition(key)), r.config):
+			r.load(key, out)
 		case core.IsDueKey(key):
 			r.restoreDue(key, out)
 		case core.IsTallyKey(key) && r.hints.inShard(core.TallyPartition(key), r.config):
 			r.restoreTally(core.TallyPartition(key), out)
-		}
-		if err != nil {
-			r.fail(key, err, out)
 		}
 	}
 }
@@ -74,18 +69,23 @@ func (r *Replica) checkEverything(out *core.Out) {
 	}
 }
 
-// getRecord returns this node's record of a data key, as overlay.get does. If the disk
-// has lost the record, the key has none, as after the loss of the whole disk: the next
-// write takes a new epoch, and the other owners still have the data. The hash tree
-// still counts the lost record, so it is rebuilt. Otherwise anti-entropy would find no
-// difference.
-func (r *Replica) getRecord(dataKey []byte) (rec record, found bool, batch uint64, err error) {
-	rec, found, batch, err = r.store.get(dataKey)
-	if errors.Is(err, core.ErrDamaged) {
-		r.noteLost(dataKey)
-		return record{}, false, 0, nil
+// load returns a data or hint record, as overlay.get does. If the store fails, it sets out.Failed,
+// and all results are zero. If the disk has lost the record, the key has none, as after the loss of
+// the whole disk.
+func (r *Replica) load(storeKey []byte, out *core.Out) (rec record, found bool, batch uint64, ok bool) {
+	rec, found, batch, err := r.store.get(storeKey)
+	switch {
+	case err == nil:
+	case !errors.Is(err, core.ErrDamaged):
+		r.fail(core.ClientKey(storeKey), err, out)
+		return record{}, false, 0, false
+	case core.IsHintKey(storeKey):
+		r.removeLostHint(storeKey, out)
+		batch = r.store.batch
+	default:
+		r.noteLost(storeKey)
 	}
-	return rec, found, batch, err
+	return rec, found, batch, true
 }
 
 // maxLost limits the keys that are remembered as lost. A key is remembered so that
@@ -93,7 +93,9 @@ func (r *Replica) getRecord(dataKey []byte) (rec record, found bool, batch uint6
 // forgotten, and some trees may be rebuilt again.
 const maxLost = 4096
 
-// noteLost remembers a lost record and rebuilds its hash tree.
+// noteLost remembers a lost data record. The next write takes a new epoch, and the other owners
+// still have the data. The hash tree still counts the lost record, so it is rebuilt. Otherwise
+// anti-entropy would find no difference.
 func (r *Replica) noteLost(dataKey []byte) {
 	if r.lostKeys[string(dataKey)] {
 		return
@@ -105,22 +107,15 @@ func (r *Replica) noteLost(dataKey []byte) {
 	r.rebuildTree(r.trees.partitionAt(core.DataPosition(dataKey)))
 }
 
-// loadHint returns a hint record as overlay.get does. If the disk has lost the record,
-// the key has none, as after the loss of the whole disk. The owners that it was for get
-// the write from each other, or from other fallbacks. The record is removed, so that it
-// does not come back if the disk can read it again, and the hints of its partition are
-// counted.
-func (r *Replica) loadHint(hintKey []byte, out *core.Out) (rec record, found bool, batch uint64, err error) {
-	rec, found, batch, err = r.store.get(hintKey)
-	if !errors.Is(err, core.ErrDamaged) {
-		return rec, found, batch, err
-	}
+// removeLostHint removes a lost hint record, so that it does not come back if the disk can read it
+// again, and counts the hints of its partition. The owners that it was for get the write from each
+// other, or from other fallbacks.
+func (r *Replica) removeLostHint(hintKey []byte, out *core.Out) {
 	r.hints.report.Lost++
 	r.store.remove(hintKey, out)
 	p := r.hints.partitionAt(core.DataPosition(hintKey))
 	r.recount(p, out)
 	r.hints.markDirty(p) // the record may have been a marker, whose owner lacks a write
-	return r.store.get(hintKey)
 }
 
 // inShard reports whether a partition belongs to this shard. It is false for all before

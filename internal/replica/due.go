@@ -35,23 +35,23 @@ type dueIndex struct {
 	rebuild bool             // toIndex is built again, whatever the marks say
 }
 
-// due has the times of a record's entries in Unix nanoseconds, or never.
-type due struct{ end, ended, deleted, clock int64 }
+// due has the times of a record's entries by their kind, in Unix nanoseconds, or never.
+type due [core.DueClock + 1]int64
 
 // dueOf returns the entries of a record with this set.
 func dueOf(storeKey []byte, set version.Siblings) due {
-	d := due{never, never, never, never}
+	d := due{never, never, never, never, never}
 	set = set.Resolved()
 	if core.IsHintKey(storeKey) {
 		for i := range set.Versions {
 			if v := &set.Versions[i]; v.Expires != 0 && v.IsLive() {
-				d.end = min(d.end, v.Expires)
+				d[core.DueEnd] = min(d[core.DueEnd], v.Expires)
 			}
 		}
 		return d
 	}
 	if set.Clock.Len() > id.PruneClockEntries && set.Unused() > 0 {
-		d.clock = 0
+		d[core.DueClock] = 0
 	}
 	latest, left, tombstones := int64(0), false, false
 	for i := range set.Versions {
@@ -64,37 +64,19 @@ func dueOf(storeKey []byte, set version.Siblings) due {
 		default:
 			left = true
 			if v.Expires != 0 {
-				d.end = min(d.end, v.Expires)
+				d[core.DueEnd] = min(d[core.DueEnd], v.Expires)
 			}
 		}
 	}
 	switch {
 	case len(set.Versions) == 0, left:
 	case tombstones:
-		d.deleted = latest
+		d[core.DueDeleted] = latest
 	default:
-		d.ended = latest
+		d[core.DueEnded] = latest
 	}
 	return d
 }
-
-// entry returns the time of the entry of a kind.
-func (d *due) entry(kind core.DueKind) int64 {
-	switch kind {
-	case core.DueEnd:
-		return d.end
-	case core.DueEnded:
-		return d.ended
-	case core.DueDeleted:
-		return d.deleted
-	case core.DueClock:
-		return d.clock
-	case core.DueMark:
-	}
-	return never
-}
-
-var dueKinds = [...]core.DueKind{core.DueEnd, core.DueEnded, core.DueDeleted, core.DueClock} //nolint:gochecknoglobals // never written
 
 // open must be called with the number of partitions before the first write.
 func (x *dueIndex) open(partitions int, c Config) {
@@ -115,23 +97,18 @@ func (r *Replica) updateDue(storeKey []byte, before, after version.Siblings, out
 		return
 	}
 	p := r.hints.partitionAt(core.DataPosition(storeKey))
-	for _, kind := range dueKinds {
-		if was := old.entry(kind); was != d.entry(kind) && was != never {
-			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, kind, was, storeKey), Delete: true})
+	for kind, at := range old {
+		if at != d[kind] && at != never {
+			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueKind(kind), at, storeKey), Delete: true})
 		}
 	}
-	r.addDue(p, storeKey, d, old, out)
-}
-
-// addDue adds the entries of a record, except for those in old.
-func (r *Replica) addDue(p ring.Partition, storeKey []byte, d, old due, out *core.Out) {
-	for _, kind := range dueKinds {
-		if at := d.entry(kind); at != old.entry(kind) && at != never {
-			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, kind, at, storeKey)})
+	for kind, at := range d {
+		if at != old[kind] && at != never {
+			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueKind(kind), at, storeKey)})
 		}
 	}
-	if d.end != old.end && d.end != never {
-		r.due.addEnd(int(p)/r.config.Shards, d.end)
+	if d[core.DueEnd] != old[core.DueEnd] && d[core.DueEnd] != never {
+		r.due.addEnd(int(p)/r.config.Shards, d[core.DueEnd])
 	}
 }
 
@@ -215,27 +192,18 @@ func (r *Replica) scanEnds(p ring.Partition, first, until int64, limit core.Limi
 // dropEnded handles one entry of the kind DueEnd, and returns the size of the record.
 func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int) {
 	_, _, at, storeKey, _ := core.ParseDueKey(entry)
-	var rec record
-	var found bool
-	var err error
-	hint := core.IsHintKey(storeKey)
-	if hint {
-		rec, found, _, err = r.loadHint(storeKey, out)
-	} else {
-		rec, found, _, err = r.getRecord(storeKey)
-	}
-	if err != nil {
-		r.fail(core.ClientKey(storeKey), err, out)
+	rec, found, _, ok := r.load(storeKey, out)
+	if !ok {
 		return 0
 	}
-	if !found || max(0, dueOf(storeKey, rec.set).end) != at {
+	if !found || max(0, dueOf(storeKey, rec.set)[core.DueEnd]) != at {
 		// The record was changed in this batch, or the disk has lost it.
 		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
 		return rec.set.Size()
 	}
 	after := rec
 	r.due.dropped++
-	if hint {
+	if core.IsHintKey(storeKey) {
 		// The hint stays, because its owner may still have what the value replaced (scenario ended-hint).
 		if after.set = rec.set.Drop(until); bug.On(bug.RemoveEndedHints) {
 			after.owners = nil
@@ -280,12 +248,11 @@ func (r *Replica) DueItems(p ring.Partition, kind core.DueKind, first, last int6
 	size := 0
 	for i, entry := range entries {
 		_, _, at, storeKey, _ := core.ParseDueKey(entry)
-		rec, found, _, err := r.getRecord(storeKey)
-		if err != nil {
-			r.fail(core.ClientKey(storeKey), err, out)
+		rec, found, _, ok := r.load(storeKey, out)
+		if !ok {
 			return nil, nil
 		}
-		if d := dueOf(storeKey, rec.set); !found || max(0, d.entry(kind)) != at {
+		if !found || max(0, dueOf(storeKey, rec.set)[kind]) != at {
 			out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true}) // as in dropEnded
 			continue
 		}
@@ -318,15 +285,14 @@ func (r *Replica) BuildDue(limit core.Limit, out *core.Out) (bytes int) {
 		case core.IsHintKey(x.cursor):
 			_, to = core.HintRange(r.hints.span(p))
 		}
-		found, next, _, err := r.store.scan(x.cursor, to, limit)
-		if err != nil {
-			r.fail(x.cursor, err, out)
+		found, next, _, ok := r.scan(x.cursor, to, limit, out)
+		if !ok {
 			break
 		}
 		for i := range found {
 			e := &found[i]
 			bytes += len(e.key) + e.record.set.Size()
-			r.addDue(p, e.key, dueOf(e.key, e.record.set), due{never, never, never, never}, out)
+			r.updateDue(e.key, version.Siblings{}, e.record.set, out)
 		}
 		switch {
 		case next != nil:

@@ -142,12 +142,8 @@ func (r *Replica) getHint(key core.Key, out *core.Out) (rec record, batch uint64
 		// The removal of a hint may still be pending, but nobody needs to wait for it.
 		return record{}, 0, true
 	}
-	rec, _, batch, err := r.loadHint(key.Hint(), out)
-	if err != nil {
-		r.fail(key.Bytes(), err, out)
-		return record{}, 0, false
-	}
-	return rec, batch, true
+	rec, _, batch, ok = r.load(key.Hint(), out)
+	return rec, batch, ok
 }
 
 // putHint replaces the hint record of a key and updates the tally. If after has no
@@ -301,9 +297,8 @@ func (r *Replica) Hint(now core.Now, m *core.Hint, owned bool, out *core.Out) (b
 
 // hintAtOwner does what Hint does on an owner of the key.
 func (r *Replica) hintAtOwner(now core.Now, m *core.Hint, before record, batch uint64, out *core.Out) (uint64, core.Refusal) {
-	replica, _, _, err := r.getRecord(m.Key.Data())
-	if err != nil {
-		r.fail(m.Key.Bytes(), err, out)
+	replica, _, _, ok := r.load(m.Key.Data(), out)
+	if !ok {
 		return 0, 0
 	}
 	if _, err := version.Merge(replica.set, m.Set); err != nil {
@@ -385,10 +380,7 @@ func (r *Replica) HoldsHint(key core.Key, out *core.Out) (held bool, batch uint6
 	if !r.hints.mayHave(key) {
 		return false, r.store.cache.batchOf(hintKey) // the hint may have just been removed
 	}
-	_, held, batch, err := r.loadHint(hintKey, out)
-	if err != nil {
-		r.fail(key.Bytes(), err, out)
-	}
+	_, held, batch, _ = r.load(hintKey, out)
 	return held, batch
 }
 
@@ -416,19 +408,18 @@ func (r *Replica) HintsFor(key core.Key, n id.Node) bool {
 
 // deliverySet returns the set that an owner must store before its hint can be removed.
 // It has the siblings of the hint, and this node's replica if an owner has a marker.
-func (r *Replica) deliverySet(key core.Key, rec record) (version.Siblings, error) {
+// ok is false if the store fails.
+func (r *Replica) deliverySet(key core.Key, rec record, out *core.Out) (set version.Siblings, ok bool) {
 	if !slices.ContainsFunc(rec.owners, func(o core.HintOwner) bool { return o.Since != 0 }) {
-		return rec.set, nil
+		return rec.set, true
 	}
-	replica, _, _, err := r.getRecord(key.Data())
+	replica, _, _, ok := r.load(key.Data(), out)
+	set, err := version.Merge(rec.set, replica.set)
 	if err != nil {
-		return version.Siblings{}, err
+		r.Conflict() // the hint breaks an invariant; the owner will refuse it
+		set = rec.set
 	}
-	if set, err := version.Merge(rec.set, replica.set); err == nil {
-		return set, nil
-	}
-	r.Conflict() // the hint breaks an invariant; the owner will refuse it
-	return rec.set, nil
+	return set, ok
 }
 
 // RemoveHint removes n from the key's hint when n has durably stored set. It reports
@@ -464,9 +455,8 @@ func (r *Replica) storedHint(key core.Key, n id.Node, set version.Siblings, out 
 	if _, known := findOwner(rec.owners, n); !known {
 		return record{}, true
 	}
-	required, err := r.deliverySet(key, rec)
-	if err != nil {
-		r.fail(key.Bytes(), err, out)
+	required, ok := r.deliverySet(key, rec, out)
+	if !ok {
 		return record{}, false
 	}
 	return rec, set.Stores(required) || bug.On(bug.StaleHintAck)
@@ -568,9 +558,8 @@ func (r *Replica) HintChunk(first, last ring.Position, at core.Key, limit core.L
 	if !at.IsZero() {
 		from = at.Hint()
 	}
-	found, more, _, err := r.store.scan(from, to, limit)
-	if err != nil {
-		r.fail(at.Bytes(), err, out)
+	found, more, _, ok := r.scan(from, to, limit, out)
+	if !ok {
 		return nil, core.Key{}
 	}
 	size := 0
@@ -579,9 +568,8 @@ func (r *Replica) HintChunk(first, last ring.Position, at core.Key, limit core.L
 		if len(items) > 0 && size >= limit.Bytes {
 			return items, key
 		}
-		set, err := r.deliverySet(key, e.record)
-		if err != nil {
-			r.fail(key.Bytes(), err, out)
+		set, ok := r.deliverySet(key, e.record, out)
+		if !ok {
 			return nil, core.Key{}
 		}
 		items = append(items, core.HintItem{Key: key, Owners: e.record.owners, Set: set})

@@ -61,7 +61,7 @@ func (k *largeKey) fill(b *testing.B) {
 	for i, node := range []id.Node{"a", "b", "c"}[:k.writers] {
 		r := largeReplica(b, node, record{set: k.set}, false)
 		mustWrite(b, r, k.update(byte(i+1), types.MaxFields), new(core.Out))
-		rec, _, _, _ := r.getRecord(core.NewKey("k").Data())
+		rec, _, _, _ := r.load(core.NewKey("k").Data(), new(core.Out))
 		if k.set = rec.set; i == 0 {
 			k.epoch = rec.epoch
 		}

@@ -338,7 +338,7 @@ func TestDataIsDroppedAtTheEndOfItsLife(t *testing.T) {
 		t.Errorf("before the end: %v, the next end is %d", a.read(), a.NextEnd())
 	}
 	a.drop(200)
-	if d := dueOf(core.NewKey("k").Data(), a.read()); len(a.read().Live()) != 0 || d != (due{never, 200, never, never}) {
+	if d := dueOf(core.NewKey("k").Data(), a.read()); len(a.read().Live()) != 0 || d != (due{never, never, 200, never, never}) {
 		t.Errorf("after the end: %v, due %+v", a.read(), d)
 	}
 }

@@ -23,19 +23,11 @@ func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (
 	if !m.After.IsZero() {
 		from = append(slices.Clip(storeKey(m.After)), 0)
 	}
-	for from != nil && page.Through.IsZero() {
-		// A scan may find only keys whose removal is pending. Then continue behind them.
-		found, next, f, err := r.store.scan(from, to, m.Limit)
-		if err != nil {
-			r.fail(m.After.Bytes(), err, out)
-			return core.Page{}, 0
-		}
-		if len(found) > 0 {
-			page.Items, page.Through = listed(found, &m.ListOptions), core.KeyAt(found[len(found)-1].key)
-		}
-		batch, from = max(batch, f), next
+	found, done, batch := r.scanSome(from, to, m.Limit, out)
+	if len(found) > 0 {
+		page.Items, page.Through = listed(found, &m.ListOptions), core.KeyAt(found[len(found)-1].key)
 	}
-	page.Done = from == nil
+	page.Done = done
 	return page, batch
 }
 

@@ -64,11 +64,11 @@ func decodeOwners(b []byte) (owners []core.HintOwner, rest []byte, err error) {
 }
 
 func decodeOwner(b []byte) (o core.HintOwner, rest []byte, err error) {
-	if len(b) < 1 || len(b) < 1+int(b[0])+1 {
+	name, b, ok := cutName(b)
+	if !ok || len(b) == 0 {
 		return o, nil, fmt.Errorf("stored hint ends within its owners")
 	}
-	name, b := b[1:1+b[0]], b[1+b[0]:]
-	if o.Node, err = id.ParseNode(string(name)); err != nil {
+	if o.Node, err = id.ParseNode(name); err != nil {
 		return o, nil, fmt.Errorf("stored hint: %w", err)
 	}
 	flags, b := b[0], b[1:]
@@ -86,6 +86,15 @@ func decodeOwner(b []byte) (o core.HintOwner, rest []byte, err error) {
 		return o, nil, fmt.Errorf("stored hint has a marker of %s without a time", o.Node)
 	}
 	return o, b[8:], nil
+}
+
+// cutName returns the name at the start of b, which follows a byte with its length.
+func cutName(b []byte) (name string, rest []byte, ok bool) {
+	if len(b) == 0 || len(b) <= int(b[0]) {
+		return "", nil, false
+	}
+	end := 1 + int(b[0])
+	return string(b[1:end]), b[end:], true
 }
 
 // findOwner returns the index of n in owners, or the index at which to insert it.

@@ -47,6 +47,17 @@ func TestRecordFormat(t *testing.T) {
 	}
 }
 
+// TestLongestNameIsRefused checks that the highest length of a node's name is an error like other damage.
+func TestLongestNameIsRefused(t *testing.T) {
+	name := "\xff" + strings.Repeat("n", 255) + "\x01"
+	if _, err := decodeRecord(append([]byte{RecordFormat, EncodingRaw, flagOwners, 1}, name...)); err == nil {
+		t.Error("the hint is accepted")
+	}
+	if _, err := decodeTally(append([]byte{tallyFormat, 1, 1, 1}, name...)); err == nil {
+		t.Error("the tally is accepted")
+	}
+}
+
 // TestNewerFormatsAreRefused checks that records of newer versions are not misread.
 func TestNewerFormatsAreRefused(t *testing.T) {
 	sound, _ := record{set: setOf("n1", "value")}.encode()

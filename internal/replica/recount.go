@@ -63,9 +63,8 @@ func (r *Replica) recount(p ring.Partition, out *core.Out) {
 	h := &r.hints
 	t := tally{partition: p}
 	for from, to := core.HintRange(h.span(p)); from != nil; {
-		found, next, _, err := r.store.scan(from, to, core.Limit{Keys: recountKeys, Bytes: recountBytes})
-		if err != nil {
-			r.fail(core.ClientKey(from), err, out)
+		found, next, _, ok := r.scan(from, to, core.Limit{Keys: recountKeys, Bytes: recountBytes}, out)
+		if !ok {
 			return
 		}
 		for _, e := range found {

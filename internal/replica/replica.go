@@ -86,11 +86,7 @@ func (r *Replica) Durable(n uint64) { r.store.durable(n) }
 // Read returns the siblings of a key, and the batch that makes them durable. The set is
 // empty if the key is missing. If the store fails, it sets out.Failed.
 func (r *Replica) Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64) {
-	rec, _, batch, err := r.getRecord(key.Data())
-	if err != nil {
-		r.fail(key.Bytes(), err, out)
-		return version.Siblings{}, 0
-	}
+	rec, _, batch, _ := r.load(key.Data(), out)
 	if bug.On(bug.ReadUndurable) {
 		return rec.set, 0
 	}
@@ -118,9 +114,8 @@ func (r *Replica) Apply(key core.Key, set version.Siblings, out *core.Out) (batc
 func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had version.Siblings, batch uint64, why core.Refusal) {
 	set = set.Without(r.dropped(key))
 	dataKey := key.Data()
-	rec, _, batch, err := r.getRecord(dataKey)
-	if err != nil {
-		r.fail(key.Bytes(), err, out)
+	rec, _, batch, ok := r.load(dataKey, out)
+	if !ok {
 		return had, 0, 0
 	}
 	had = rec.set
@@ -183,9 +178,8 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 	}
 	w.Context = w.Context.Without(r.dropped(w.Key))
 	dataKey := w.Key.Data()
-	rec, _, batch, err := r.getRecord(dataKey)
-	if err != nil {
-		r.fail(w.Key.Bytes(), err, out)
+	rec, _, batch, ok := r.load(dataKey, out)
+	if !ok {
 		return core.LocalResult{Code: core.CodeStopped}
 	}
 	if after, minted, ok := r.findEarlier(rec, &w); ok {
@@ -260,11 +254,7 @@ func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
 // entry is removed, the record loses its actor too (scenario pruned-own-entry).
 func (r *Replica) Prune(key core.Key, set version.Siblings, out *core.Out) int {
 	dataKey := key.Data()
-	rec, found, batch, err := r.getRecord(dataKey)
-	if err != nil {
-		r.fail(key.Bytes(), err, out)
-		return 0
-	}
+	rec, found, batch, _ := r.load(dataKey, out)
 	unused := rec.set.Unused()
 	if !found || batch != 0 || unused == 0 || !rec.set.Equal(set) {
 		return 0
@@ -290,11 +280,7 @@ func (r *Replica) putPruned(dataKey []byte, rec record, pruned version.Siblings,
 // docs/design.md, "Forgetting", that no node has a version of them.
 func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
 	dataKey := key.Data()
-	rec, found, _, err := r.getRecord(dataKey)
-	if err != nil {
-		r.fail(key.Bytes(), err, out)
-		return 0
-	}
+	rec, found, _, _ := r.load(dataKey, out)
 	pruned := rec.set.Without(entries)
 	actors := rec.set.Unused() - pruned.Unused()
 	if found && actors > 0 {
@@ -308,13 +294,9 @@ func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
 // durably stored the set.
 func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool {
 	dataKey := key.Data()
-	rec, found, batch, err := r.getRecord(dataKey)
-	if err != nil {
-		r.fail(key.Bytes(), err, out)
-		return false
-	}
+	rec, found, batch, ok := r.load(dataKey, out)
 	if !found {
-		return true
+		return ok
 	}
 	if batch != 0 || !rec.set.Equal(set) {
 		return false
@@ -333,19 +315,11 @@ func (r *Replica) Chunk(first, last ring.Position, after core.Key, limit core.Li
 	if !after.IsZero() {
 		from = append(slices.Clip(after.Data()), 0)
 	}
-	for from != nil && len(items) == 0 {
-		// A scan may find only keys whose removal is pending. Then continue behind them.
-		found, next, f, err := r.store.scan(from, to, limit)
-		if err != nil {
-			r.fail(after.Bytes(), err, out)
-			return nil, false, 0
-		}
-		for _, e := range found {
-			items = append(items, core.Item{Key: core.KeyAt(e.key), Set: e.record.set})
-		}
-		batch, from = max(batch, f), next
+	found, done, batch := r.scanSome(from, to, limit, out)
+	for _, e := range found {
+		items = append(items, core.Item{Key: core.KeyAt(e.key), Set: e.record.set})
 	}
-	return items, from == nil, batch
+	return items, done, batch
 }
 
 // Holds reports whether there is a replica at the positions first to last. batch makes
@@ -357,23 +331,40 @@ func (r *Replica) Holds(first, last ring.Position, out *core.Out) (held bool, ba
 
 // holds reports whether there is a record in [from, to).
 func (r *Replica) holds(from, to []byte, out *core.Out) (held bool, batch uint64) {
-	for from != nil && !held {
-		// A scan may find only a key whose removal is pending. Then continue behind it.
-		found, next, f, err := r.store.scan(from, to, core.Limit{Keys: 1, Bytes: 1})
-		if err != nil {
-			r.fail(core.ClientKey(from), err, out)
-			return false, 0
-		}
-		held, batch, from = len(found) > 0, max(batch, f), next
+	found, _, batch := r.scanSome(from, to, core.Limit{Keys: 1, Bytes: 1}, out)
+	return len(found) > 0, batch
+}
+
+// scan returns data or hint records, as overlay.scan does. If the store fails, it sets out.Failed.
+func (r *Replica) scan(from, to []byte, limit core.Limit, out *core.Out) (found []keyedRecord, next []byte, batch uint64, ok bool) {
+	found, next, batch, err := r.store.scan(from, to, limit)
+	if err != nil {
+		r.failAt(core.DataPosition(from), err, out)
 	}
-	return held, batch
+	return found, next, batch, err == nil
+}
+
+// scanSome scans until it finds a record, because one scan may find only keys whose removal is
+// pending. done means that no more records follow.
+func (r *Replica) scanSome(from, to []byte, limit core.Limit, out *core.Out) (found []keyedRecord, done bool, batch uint64) {
+	for from != nil && len(found) == 0 {
+		records, next, pending, ok := r.scan(from, to, limit, out)
+		if !ok {
+			return nil, false, 0
+		}
+		found, from, batch = records, next, max(batch, pending)
+	}
+	return found, from == nil, batch
 }
 
 // fail adds an error of the store to out.Failed, which stops the node.
-func (r *Replica) fail(key []byte, err error, out *core.Out) {
+func (r *Replica) fail(key []byte, err error, out *core.Out) { r.failAt(ring.Hash(key), err, out) }
+
+// failAt is fail for a position.
+func (r *Replica) failAt(at ring.Position, err error, out *core.Out) {
 	if out.Failed == nil {
 		// The log may be readable for people who must not see keys.
-		out.Failed = fmt.Errorf("reading the record at position %016x: %w", uint64(ring.Hash(key)), err)
+		out.Failed = fmt.Errorf("reading the record at position %016x: %w", uint64(at), err)
 	} else {
 		out.Failed = errors.Join(out.Failed, err)
 	}

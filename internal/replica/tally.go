@@ -58,16 +58,16 @@ func decodeTally(b []byte) (t tally, err error) {
 		return tally{}, fmt.Errorf("stored hint tally has %d targets; at most %d are allowed", count, maxOwners)
 	}
 	for i := uint64(0); i < count && err == nil; i++ {
-		if len(b) < 1 || len(b) < 1+int(b[0]) {
+		name, rest, ok := cutName(b)
+		if !ok {
 			return tally{}, fmt.Errorf("stored hint tally ends within its targets")
 		}
-		name := b[1 : 1+b[0]]
-		b = b[1+b[0]:]
+		b = rest
 		p := core.HintsPending{Keys: number()}
 		if err != nil {
 			break
 		}
-		if p.Target, err = id.ParseNode(string(name)); err != nil {
+		if p.Target, err = id.ParseNode(name); err != nil {
 			return tally{}, fmt.Errorf("stored hint tally: %w", err)
 		}
 		if p.Keys == 0 || i > 0 && t.pending[i-1].Target >= p.Target {

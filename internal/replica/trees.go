@@ -219,10 +219,6 @@ func (r *Replica) loadTree(p ring.Partition, pt *partitionTree, out *core.Out) {
 	} // otherwise it has another format: the tree is built, and the next write removes this one
 }
 
-func encodeSavedTree(t *merkle.Tree, bits uint8) []byte {
-	return t.AppendBinary([]byte{treeFormat, bits})
-}
-
 func decodeSavedTree(b []byte, bits uint8) (*merkle.Tree, error) {
 	if len(b) < 2 || b[0] != treeFormat || b[1] != bits {
 		return nil, fmt.Errorf("saved hash tree of %d bytes does not have format %d for %d partitions", len(b), treeFormat, uint64(1)<<bits)
@@ -277,9 +273,8 @@ func (r *Replica) buildTree(p ring.Partition, pt *partitionTree, limit *core.Lim
 	if pt.unfinished == nil {
 		pt.unfinished, pt.cursor = new(merkle.Tree), from
 	}
-	found, next, _, err := r.store.scan(pt.cursor, to, *limit)
-	if err != nil {
-		r.fail(core.ClientKey(pt.cursor), err, out)
+	found, next, _, ok := r.scan(pt.cursor, to, *limit, out)
+	if !ok {
 		return false
 	}
 	for i := range found {
@@ -320,9 +315,8 @@ func (r *Replica) Bucket(p ring.Partition, leaf int, after core.Key, limit *core
 	if bytes.Compare(from, to) >= 0 {
 		return nil, false
 	}
-	found, next, _, err := r.store.scan(from, to, *limit)
-	if err != nil {
-		r.fail(core.ClientKey(from), err, out)
+	found, next, _, ok := r.scan(from, to, *limit, out)
+	if !ok {
 		return nil, false
 	}
 	var sum merkle.Hash
@@ -394,7 +388,7 @@ func (r *Replica) SaveTrees(out *core.Out) (more bool) {
 		complete := pt.tree != nil && pt.unfinished == nil && !pt.tree.Root().IsZero()
 		switch {
 		case complete && pt.saved != savedValid:
-			b := encodeSavedTree(pt.tree, t.partitionBits)
+			b := pt.tree.AppendBinary([]byte{treeFormat, t.partitionBits})
 			out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Value: b})
 			pt.saved = savedValid
 			size += len(b)
