@@ -76,8 +76,6 @@ func (p *SlotPool) Unlimit(now time.Duration) {
 func (p *SlotPool) MayStep(now time.Duration, s *Slot) bool {
 	p.update(now)
 	switch s.state {
-	case offered:
-		s.state = held
 	case unpaid: // it gives up the slot when the cost is paid
 		s.state, s.paused = held, s.paused || p.Contended()
 	case held:
@@ -90,7 +88,7 @@ func (p *SlotPool) MayStep(now time.Duration, s *Slot) bool {
 		}
 	case idle:
 		p.enqueue(now, s)
-	case waiting:
+	case waiting, offered:
 	}
 	if s.state == offered {
 		s.state = held

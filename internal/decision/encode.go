@@ -33,21 +33,12 @@ var ErrInvalid = errors.New("invalid decisions")
 func (s *State) AppendBinary(b []byte) []byte {
 	b = append(b, formatVersion)
 	b = binary.AppendUvarint(b, s.Number)
-	b = binary.AppendUvarint(b, uint64(len(s.Voters)))
-	for _, d := range s.Voters {
-		b = appendDisk(b, d)
-	}
-	b = binary.AppendUvarint(b, uint64(len(s.Leaving)))
-	for _, l := range s.Leaving {
-		b = appendString(appendDisk(b, l.Disk), string(l.Replacement))
-	}
-	b = binary.AppendUvarint(b, uint64(len(s.Removed)))
-	for _, r := range s.Removed {
-		b = binary.AppendUvarint(appendBool(appendDisk(b, r.Disk), r.Forced), r.Until)
-	}
-	for _, n := range []int{s.Replicas, s.Quorums.R, s.Quorums.W} {
-		b = binary.AppendUvarint(b, uint64(n))
-	}
+	b = appendList(b, s.Voters, appendDisk)
+	b = appendList(b, s.Leaving, func(b []byte, l Leaving) []byte { return appendString(appendDisk(b, l.Disk), string(l.Replacement)) })
+	b = appendList(b, s.Removed, func(b []byte, r Removal) []byte {
+		return binary.AppendUvarint(appendBool(appendDisk(b, r.Disk), r.Forced), r.Until)
+	})
+	b = appendNumbers(b, s.Replicas, s.Quorums.R, s.Quorums.W)
 	b = appendName(appendName(b, s.Moved), s.Cancelled)
 	b = appendString(b, string(s.Stop.Node))
 	b = binary.AppendUvarint(b, s.Stop.Start)
@@ -56,38 +47,39 @@ func (s *State) AppendBinary(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(s.Format))
 	}
 	if s.Home != "" { // the format is above 0 then
-		b = binary.AppendUvarint(appendString(b, s.Home), uint64(len(s.Sites)))
-		for i := range s.Sites {
-			b = s.Sites[i].append(b)
-		}
+		b = appendList(appendString(b, s.Home), s.Sites, appendSite)
 		if len(s.RemovedSites) > 0 {
-			b = binary.AppendUvarint(b, uint64(len(s.RemovedSites)))
-			for _, r := range s.RemovedSites {
-				b = appendString(appendString(b, r.Name), r.Datacentre)
-			}
+			b = appendList(b, s.RemovedSites, func(b []byte, r RemovedSite) []byte { return appendString(appendString(b, r.Name), r.Datacentre) })
 		}
 	}
 	return b
 }
 
-func (s *Site) append(b []byte) []byte {
-	b = appendString(b, s.Datacentre)
-	for _, n := range []int{s.Replicas, s.Quorums.R, s.Quorums.W, len(s.Founders)} {
-		b = binary.AppendUvarint(b, uint64(n))
-	}
-	for _, d := range s.Founders {
-		b = appendDisk(b, d)
-	}
-	return appendName(b, s.Layout)
+func appendSite(b []byte, s Site) []byte {
+	b = appendNumbers(appendString(b, s.Datacentre), s.Replicas, s.Quorums.R, s.Quorums.W)
+	return appendName(appendList(b, s.Founders, appendDisk), s.Layout)
 }
 
 // AppendBinary appends the encoded votes to b.
 func (v *Votes) AppendBinary(b []byte) []byte {
 	b = append(b, formatVersion)
-	for _, n := range []uint64{v.Number, v.Promised.Round, v.Promised.Start, v.Accepted.Round, v.Accepted.Start} {
-		b = binary.AppendUvarint(b, n)
-	}
+	b = appendNumbers(b, v.Number, v.Promised.Round, v.Promised.Start, v.Accepted.Round, v.Accepted.Start)
 	return v.Value.AppendBinary(b)
+}
+
+func appendList[T any](b []byte, list []T, appendOne func([]byte, T) []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for _, one := range list {
+		b = appendOne(b, one)
+	}
+	return b
+}
+
+func appendNumbers[N int | uint64](b []byte, numbers ...N) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, uint64(n))
+	}
+	return b
 }
 
 func appendDisk(b []byte, d Disk) []byte {

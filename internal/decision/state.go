@@ -94,7 +94,7 @@ func (s *Site) Name() string {
 	if bug.On(bug.ReuseSites) {
 		return s.Datacentre
 	}
-	return fmt.Sprintf("%016x%016x", s.Layout.Number, xxhash.Sum64(s.append(nil)))
+	return fmt.Sprintf("%016x%016x", s.Layout.Number, xxhash.Sum64(appendSite(nil, *s)))
 }
 
 func (s *Site) equal(o *Site) bool {

@@ -1,9 +1,6 @@
 package kv
 
-import (
-	"fmt"
-	"strings"
-)
+import "fmt"
 
 // Outcome says whether a failed write may have been stored.
 type Outcome string
@@ -28,21 +25,14 @@ type Error struct {
 
 // Error returns the operation, the kind, the detail and the request ID.
 func (e *Error) Error() string {
-	var b strings.Builder
-	b.WriteString("dynamo: ")
-	b.WriteString(e.Op)
-	b.WriteString(": ")
-	b.WriteString(e.Kind.Error())
+	s := "dynamo: " + e.Op + ": " + e.Kind.Error()
 	if e.Detail != "" {
-		b.WriteString(": ")
-		b.WriteString(e.Detail)
+		s += ": " + e.Detail
 	}
 	if e.RequestID != "" {
-		b.WriteString(" (request ")
-		b.WriteString(e.RequestID)
-		b.WriteString(")")
+		s += " (request " + e.RequestID + ")"
 	}
-	return b.String()
+	return s
 }
 
 // Unwrap returns the kind, and the cause if there is one.

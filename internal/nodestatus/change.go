@@ -65,8 +65,7 @@ func PlanOf(from, to *ring.Layout, r Rates) Plan {
 	}
 	out.LeastBytes = &sum
 	if r.Second > 0 {
-		seconds := (most + r.Second - 1) / r.Second
-		out.Seconds = &seconds
+		out.Seconds = new((most + r.Second - 1) / r.Second)
 	}
 	return out
 }

@@ -142,8 +142,7 @@ func nodesOf(st *core.ClusterStatus) []Node {
 			ID: string(m.ID), Status: m.Status.String(), State: stateOf(st, &m.Member), Partitions: loads[m.ID], Delivered: m.Delivered,
 		}
 		if next != nil {
-			load := nextLoads[m.ID]
-			out[i].NextPartitions = &load
+			out[i].NextPartitions = new(nextLoads[m.ID])
 		}
 		if l, ok := st.Decisions.FindLeaving(m.ID); ok {
 			out[i].Replacement = string(l.Replacement)
