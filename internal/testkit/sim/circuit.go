@@ -119,7 +119,6 @@ func (w *world) checkCallAllowed(p *process, l *loop, e *core.Envelope) {
 		return
 	}
 	if peer, _ := l.view.Peer(e.To); peer.Circuit.State != core.CircuitClosed {
-		kind, _ := describe(e.Msg)
-		w.fail("breaker", "%v sends %v to %v, whose breaker is %v", p.id, kind, e.To, peer.Circuit.State)
+		w.fail("breaker", "%v sends %T to %v, whose breaker is %v", p.id, e.Msg, e.To, peer.Circuit.State)
 	}
 }

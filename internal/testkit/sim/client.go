@@ -31,7 +31,7 @@ type client struct {
 	pipelined   bool
 	outstanding int
 	busyUntil   time.Duration    // end of its latest burst
-	scheduled   bool             // an evClient is in the queue
+	scheduled   bool             // its next operation is planned
 	blindPuts   int              // puts without context that it must still send
 	datacentre  string           // whose nodes it uses; empty: all
 	places      *rand.Rand       // draws when it moves to another datacentre
@@ -70,8 +70,9 @@ type operation struct {
 
 // attempt is one request for an operation.
 type attempt struct {
+	number    int // its index in all attempts, and the ID of the request
 	operation *operation
-	node      int
+	node      *process
 	gen       uint32 // of the process that has received it
 	sent      bool   // a process has received it
 	answered  bool   // the process has answered
@@ -113,7 +114,7 @@ func (w *world) wakeClient(c *client, after time.Duration) {
 		return
 	}
 	c.scheduled = true
-	w.queue.push(event{at: w.now + after, kind: evClient, node: int32(c.index)})
+	w.queue.push(w.now+after, func() { w.runClient(c) })
 }
 
 // runClient begins the client's next operation, unless its burst is over.
@@ -299,8 +300,7 @@ func (w *world) startOperation(o *operation) {
 	}
 	o.lossEvents, o.apart = w.lossEvents, w.hasSites()
 	w.report.Stats.operation(o)
-	w.startAttempt(o)
-	o.site = w.readSite(w.nodes[w.attempts[len(w.attempts)-1].node])
+	o.site = w.readSite(w.startAttempt(o).node)
 	w.noteEarlier(o)
 }
 
@@ -326,19 +326,24 @@ func (w *world) noteEarlier(o *operation) {
 }
 
 // startAttempt sends a request for an operation to some node, which may not be an owner.
-func (w *world) startAttempt(o *operation) {
+func (w *world) startAttempt(o *operation) *attempt {
+	p := w.chooseNode(o.client)
+	arrives := w.now + drawTime(o.client.rng, 2*w.plan.Latency)
+	a := w.newAttempt(o, p, arrives)
+	w.arriveAt(p, arrives, func() { w.submit(a) })
+	w.queue.push(a.deadline+answerGrace, func() { w.expireAttempt(a) })
+	return a
+}
+
+// newAttempt records a request for an operation, which arrives at a node at a point in time.
+func (w *world) newAttempt(o *operation, p *process, arrives time.Duration) *attempt {
 	o.attempts++
 	if o.write != nil {
 		o.write.attempts++
 	}
-	p := w.chooseNode(o.client)
-	n := int64(len(w.attempts))
-	a := &attempt{operation: o, node: p.index, gen: p.gen, began: w.now}
+	a := &attempt{number: len(w.attempts), operation: o, node: p, gen: p.gen, began: w.now, deadline: arrives + o.timeout}
 	w.attempts = append(w.attempts, a)
-	after := drawTime(o.client.rng, 2*w.plan.Latency)
-	a.deadline = w.now + after + o.timeout
-	w.queue.push(event{at: w.now + after, kind: evRequest, node: int32(p.index), n: n})
-	w.queue.push(event{at: a.deadline + answerGrace, kind: evExpire, n: n})
+	return a
 }
 
 // chooseNode draws a node that clients know: one that has joined or, less often, one that still
@@ -365,17 +370,16 @@ func (w *world) chooseNode(c *client) *process {
 }
 
 // submit delivers the request of an attempt to its node.
-func (w *world) submit(p *process, n int64) {
-	a := w.attempts[n]
+func (w *world) submit(a *attempt) {
+	p, o := a.node, a.operation
 	if !p.up { // the connection is refused
 		w.finishAttempt(a, &core.Result{Code: core.CodeStopped, Outcome: core.NotWritten})
 		return
 	}
-	o := a.operation
 	a.gen, a.sent = p.gen, true
 	r := &core.Request{
-		Req: core.ReqID(n), Op: o.op, Key: core.NewKey(o.key.key), Options: o.options,
-		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(n),
+		Req: core.ReqID(a.number), Op: o.op, Key: core.NewKey(o.key.key), Options: o.options,
+		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number),
 	}
 	if o.write != nil {
 		if r.Update = o.write.update; r.Update == nil {
@@ -395,7 +399,7 @@ func (w *world) submit(p *process, n int64) {
 	if o.op == core.OpList {
 		w.listRequest(r)
 	}
-	w.input(p, w.shardOf(p, o.key.key), input{kind: inSubmit, req: r})
+	w.input(p, w.shardOf(p, o.key.key), r)
 }
 
 // namesLimits reports whether the client says until when a write may begin, as the Go client does. The others are like
@@ -426,7 +430,7 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 		w.changeAnswered(p, r)
 		return
 	}
-	if int(r.Request.Req) >= len(w.attempts) || w.attempts[r.Request.Req].node != p.index || w.attempts[r.Request.Req].gen != p.gen {
+	if int(r.Request.Req) >= len(w.attempts) || w.attempts[r.Request.Req].node != p || w.attempts[r.Request.Req].gen != p.gen {
 		w.fail("reply", "%v answers request %d, which it has not received", p.id, uint64(r.Request.Req))
 		return
 	}
@@ -451,19 +455,18 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 		return
 	}
 	result := r.Result
-	w.queue.push(event{at: w.now + drawTime(w.clientRng, 2*w.plan.Latency), kind: evReply, n: int64(r.Request.Req), result: &result})
+	w.queue.push(w.now+drawTime(w.clientRng, 2*w.plan.Latency), func() { w.finishAttempt(a, &result) })
 }
 
 // expireAttempt ends an attempt at the client's timeout. A node that was up all the time must
 // have answered.
-func (w *world) expireAttempt(n int64) {
-	a := w.attempts[n]
+func (w *world) expireAttempt(a *attempt) {
 	if a.done {
 		return
 	}
-	p := w.nodes[a.node]
+	p := a.node
 	if a.sent && !a.answered && p.up && p.gen == a.gen && p.lastStallEnd < a.deadline-a.operation.timeout {
-		w.fail("deadline", "%v has not answered %v of %s, request %d, by its deadline", p.id, a.operation.op, a.operation.key.key, n)
+		w.fail("deadline", "%v has not answered %v of %s, request %d, by its deadline", p.id, a.operation.op, a.operation.key.key, a.number)
 	}
 	w.finishAttempt(a, &core.Result{Code: core.CodeTimeout, Outcome: core.Unknown})
 }
@@ -476,7 +479,7 @@ func (w *world) breakConnections(p *process) {
 		if a.done && n == w.oldestAttempt {
 			w.oldestAttempt++
 		}
-		if !a.done && a.sent && a.node == p.index && !a.answered && w.clientRng.IntN(2) == 0 {
+		if !a.done && a.sent && a.node == p && !a.answered && w.clientRng.IntN(2) == 0 {
 			w.finishAttempt(a, &core.Result{Code: core.CodeStopped, Outcome: core.Unknown})
 		}
 	}

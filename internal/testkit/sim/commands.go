@@ -391,12 +391,10 @@ func (w *world) continueCommand(p *process, a *attempt, r *core.Result) bool {
 	a.done = true
 	next.lossEvents, next.apart, next.site = w.lossEvents, w.hasSites(), w.readSite(p)
 	w.report.Stats.operation(next)
-	next.attempts, next.write.attempts = 1, 1
-	n := int64(len(w.attempts))
-	w.attempts = append(w.attempts, &attempt{operation: next, node: p.index, gen: p.gen, began: w.now, deadline: w.now + next.timeout})
-	w.queue.push(event{at: w.now + next.timeout + answerGrace, kind: evExpire, n: n})
+	following := w.newAttempt(next, p, w.now)
+	w.queue.push(following.deadline+answerGrace, func() { w.expireAttempt(following) })
 	w.noteEarlier(next)
-	w.submit(p, n)
+	w.submit(following)
 	return true
 }
 

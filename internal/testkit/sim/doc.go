@@ -5,8 +5,8 @@
 // # The model
 //
 // One goroutine handles a queue of events. They are ordered by time, then by a random
-// tie-break, then by number. A process has one event loop for Control and one for each shard. A
-// loop takes its inputs, steps its machine and commits the writes, which takes virtual time.
+// tie-break. A process has one event loop for Control and one for each shard. A loop takes its
+// inputs, steps its machine and commits the writes, which takes virtual time.
 //
 // The network delays, loses, repeats and reorders messages, and can be cut in one direction or
 // both. After a crash a disk has everything that was synced and some prefix of the rest. The

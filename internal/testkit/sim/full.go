@@ -26,7 +26,6 @@ type SpaceStats struct {
 	NotWritten uint64 // client writes that were refused because no node had space
 	Unknown    uint64 // the same, after some nodes had stored them
 	Shrunk     uint64 // records from which full nodes have removed values
-	Measured   uint64 // times that a shard got a measurement
 }
 
 // drawFull adds full disks to half of the runs with anti-entropy, which repairs what a full
@@ -68,7 +67,7 @@ func (w *world) sendSpaceReport(p *process) {
 			r.Left = min(r.Left, diskBytes/20+uint64(f.Share*diskBytes))
 		}
 	}
-	w.input(p, controlLoop, input{kind: inSpace, space: r})
+	w.input(p, controlLoop, r)
 }
 
 // sendSpaceReports does so for all nodes that a fault affects.
@@ -83,7 +82,7 @@ func (w *world) sendSpaceReports(f *Fault) {
 // checkSpace checks the writes of a full shard. It may remove records, and change records
 // without making them larger.
 func (w *world) checkSpace(p *process, l *loop, wr core.Write, earlier []core.Write) {
-	if l.view == nil || l.view.Space == nil || l.view.Space.State != core.SpaceFull || wr.Delete {
+	if l.view == nil || l.view.Space == nil || l.view.Space.State != core.SpaceFull {
 		return
 	}
 	before := w.recordOf(p, wr.Key, earlier)

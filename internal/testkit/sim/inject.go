@@ -15,7 +15,7 @@ func (w *world) scheduleFault(i int) {
 		return
 	}
 	w.waitingFaults = append(w.waitingFaults, i)
-	w.queue.push(event{at: w.now + f.On.maxWait(), kind: evFaultStart, n: int64(i)})
+	w.queue.push(w.now+f.On.maxWait(), func() { w.startFault(i) })
 }
 
 // fireTrigger starts the faults that wait for t, after a random delay up to within. A commit
@@ -29,7 +29,7 @@ func (w *world) fireTrigger(t trigger, p *process, within time.Duration) {
 		if f.Kind == Away { // before the node can send its unowned keys to their owners
 			within = min(within, w.plan.Latency)
 		}
-		w.queue.push(event{at: w.now + drawTime(w.rng, within), kind: evFaultStart, n: int64(i)})
+		w.queue.push(w.now+drawTime(w.rng, within), func() { w.startFault(i) })
 		return true
 	})
 }
@@ -64,7 +64,7 @@ func (w *world) startFault(i int) {
 	w.activeFaults = append(w.activeFaults, i)
 	w.updateNetwork()
 	w.sendSpaceReports(f)
-	w.queue.push(event{at: w.now + f.For, kind: evHeal, n: int64(i)})
+	w.queue.push(w.now+f.For, func() { w.healFault(i) })
 }
 
 // applyFault applies the effect of a fault to the nodes, and reports whether it affects any.
@@ -228,7 +228,7 @@ func (w *world) sendView(p *process) {
 		}
 	}
 	for i := range p.shards {
-		w.input(p, i, input{kind: inView, view: &v})
+		w.input(p, i, &v)
 	}
 }
 
@@ -265,7 +265,7 @@ func (w *world) startNextNode() bool {
 	w.startedNodes++
 	w.start(p)
 	if p.index > 0 && w.plan.Seeds[p.index] == joinByCall {
-		w.queue.push(event{at: w.now + drawTime(w.rng, time.Second), kind: evJoin, node: int32(p.index)})
+		w.queue.push(w.now+drawTime(w.rng, time.Second), func() { w.callJoin(p) })
 	}
 	return true
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -13,6 +14,7 @@ import (
 
 // machine is what an event loop steps: a node.Shard or a node.Control.
 type machine interface {
+	Submit(now core.Now, r *core.Request, out *core.Out)
 	Deliver(now core.Now, e *core.Envelope, out *core.Out)
 	SendFailed(now core.Now, e *core.Envelope, out *core.Out)
 	Durable(now core.Now, batch uint64, out *core.Out)
@@ -21,46 +23,16 @@ type machine interface {
 	EndBatch() uint64
 }
 
-// inputKind is the kind of an input.
-type inputKind uint8
+// input is one input of an event loop: a *core.Request, a *core.Envelope, a *core.View, one of the reports for
+// Control, or one of the types below.
+type input any
 
-const (
-	inSubmit inputKind = iota
-	inDeliver
-	inSendFailed
-	inDurable
-	inView
-	inReport
-	inShard
-	inTick
-	inBegin
-	inJoin
-	inLoad
-	inSpace
+type (
+	sendFailed   struct{ *core.Envelope }
+	batchDurable uint64
+	tick         struct{}
+	begin        struct{}
 )
-
-// String returns the name of the method that takes the input.
-func (k inputKind) String() string {
-	names := [...]string{"Submit", "Deliver", "SendFailed", "Durable", "SetView", "Report", "Shard", "Tick", "Begin", "Join", "Load", "MeasuredSpace"}
-	if int(k) < len(names) {
-		return names[k]
-	}
-	return "?"
-}
-
-// input is one input of an event loop. The kind determines which fields are used.
-type input struct {
-	kind   inputKind
-	env    *core.Envelope
-	req    *core.Request
-	join   *core.Request
-	view   *core.View
-	report core.PeerReport
-	shard  core.ShardReport
-	load   core.LoadReport
-	space  core.SpaceReport
-	batch  uint64
-}
 
 // loop models an event loop of a process.
 type loop struct {
@@ -72,7 +44,7 @@ type loop struct {
 	queue          []input
 	head           int // index of the first input in queue that was not handled
 	drainScheduled bool
-	timerAt        time.Duration // time of the next evTimer; core.Never: none
+	timerAt        time.Duration // time of the next timer; core.Never: none
 	out            core.Out
 
 	// pending has the batches that are not yet durable, oldest first.
@@ -88,22 +60,8 @@ type loop struct {
 type pendingBatch struct {
 	batch     uint64
 	diskBatch uint64 // the batch is durable when the disk has synced this one of its own batches
-	hasWrites bool   // the machine must be told when the batch is durable
 	sends     []core.Envelope
 	replies   []core.Reply
-}
-
-// outLengths has the lengths of an Out's slices before a step.
-type outLengths struct {
-	writes, sends, sendsHeld, replies, repliesHeld, statuses int
-	spans, spansHeld, reached                                int
-}
-
-func (b *outLengths) measure(out *core.Out) {
-	b.writes, b.sends, b.sendsHeld = len(out.Writes), len(out.Sends), len(out.SendsHeld)
-	b.replies, b.repliesHeld = len(out.Replies), len(out.RepliesHeld)
-	b.statuses, b.reached = len(out.Statuses), len(out.Reached)
-	b.spans, b.spansHeld = len(out.Spans), len(out.SpansHeld)
 }
 
 // input adds an input to a loop's queue.
@@ -121,8 +79,7 @@ func (w *world) scheduleDrain(p *process, l *loop) {
 	}
 	l.drainScheduled = true
 	after := time.Microsecond + time.Duration(w.rng.ExpFloat64()*float64(10*time.Microsecond))
-	at := max(w.now, p.stalledUntil) + after
-	w.queue.push(event{at: at, kind: evDrain, node: int32(p.index), loop: int32(l.index), gen: p.gen})
+	w.inProcess(p, max(w.now, p.stalledUntil)+after, func() { w.drain(p, l) })
 }
 
 // drain steps the machine with the queued inputs, at most node.MaxDrain, and carries out the
@@ -134,19 +91,18 @@ func (w *world) drain(p *process, l *loop) {
 		return
 	}
 	now := core.Now{Mono: w.mono(p), Wall: w.wall(p), Resumed: p.resumed}
-	out := &l.out
-	out.Reset()
+	l.out.Reset()
 	for range min(len(l.queue)-l.head, node.MaxDrain) {
 		in := l.queue[l.head]
-		l.queue[l.head] = input{}
+		l.queue[l.head] = nil
 		l.head++
-		w.step(p, l, now, &in)
+		w.step(p, l, now, in)
 	}
 	if l.head == len(l.queue) {
 		l.queue, l.head = l.queue[:0], 0
 	}
 	if at, ok := l.machine.Next(); ok && at <= now.Mono {
-		w.step(p, l, now, &input{kind: inTick})
+		w.step(p, l, now, tick{})
 	}
 	gen := p.gen
 	w.carryOut(p, l)
@@ -168,130 +124,108 @@ func (w *world) setTimer(p *process, l *loop) {
 	at := max(p.born+next, w.now+time.Microsecond)
 	if at < l.timerAt {
 		l.timerAt = at
-		w.queue.push(event{at: at, kind: evTimer, node: int32(p.index), loop: int32(l.index), gen: p.gen})
+		w.inProcess(p, at, func() {
+			if l.timerAt == at { // otherwise an earlier timer has replaced it
+				l.timerAt = core.Never
+				w.scheduleDrain(p, l)
+			}
+		})
 	}
 }
 
 // step gives one input to the machine, and checks the effects.
-func (w *world) step(p *process, l *loop, now core.Now, in *input) {
-	out := &l.out
-	var before outLengths
-	before.measure(out)
-	w.trace.begin(w.now, p.index, l.index, in.kind)
-	w.trace.input(in)
-	w.printInput(p, l, in)
-	switch in.kind {
-	case inDeliver:
-		l.machine.Deliver(now, in.env, out)
-	case inSendFailed:
-		l.machine.SendFailed(now, in.env, out)
-	case inDurable:
-		w.releaseBatches(p, l, in.batch)
-		l.machine.Durable(now, in.batch, out)
-	case inTick:
+func (w *world) step(p *process, l *loop, now core.Now, in input) {
+	out, before := &l.out, l.out
+	w.trace.step(w.now, p, l, in)
+	switch in := in.(type) {
+	case *core.Request:
+		w.trace.add(in)
+		l.machine.Submit(now, in, out)
+	case *core.Envelope:
+		l.machine.Deliver(now, in, out)
+	case sendFailed:
+		l.machine.SendFailed(now, in.Envelope, out)
+	case batchDurable:
+		w.releaseBatches(p, l, uint64(in))
+		l.machine.Durable(now, uint64(in), out)
+	case tick:
 		l.machine.Tick(now, out)
-	case inSubmit, inView:
-		w.stepShard(l, now, in)
-	case inReport, inShard, inLoad, inSpace, inBegin, inJoin:
-		w.stepControl(p, l, now, in)
+	case *core.View:
+		l.view = in
+		l.shard.SetView(now, in, out)
+	case core.PeerReport:
+		l.control.Report(now, []core.PeerReport{in}, out)
+	case core.ShardReport:
+		l.control.Shard(now, in, out)
+	case core.LoadReport:
+		l.control.Load(now, in)
+	case core.SpaceReport:
+		l.control.MeasuredSpace(now, in)
+	case begin:
+		l.control.Begin(now, out)
+		w.noteDiskCheck(p)
+	default:
+		panic(fmt.Sprintf("sim: %T is no input", in))
 	}
-	w.trace.effects(out, &before)
-	w.trace.end()
 	w.checkEffects(p, l, now, &before)
 }
 
-func (w *world) stepShard(l *loop, now core.Now, in *input) {
-	if in.kind == inSubmit {
-		l.shard.Submit(now, in.req, &l.out)
-		return
-	}
-	l.view = in.view
-	if in.view.Space != nil {
-		w.report.Stats.Space.Measured++
-	}
-	l.shard.SetView(now, in.view, &l.out)
-}
-
-func (w *world) stepControl(p *process, l *loop, now core.Now, in *input) {
-	switch in.kind {
-	case inReport:
-		l.control.Report(now, []core.PeerReport{in.report}, &l.out)
-	case inShard:
-		l.control.Shard(now, in.shard, &l.out)
-	case inLoad:
-		l.control.Load(now, in.load)
-	case inSpace:
-		l.control.MeasuredSpace(now, in.space)
-	case inBegin:
-		l.control.Begin(now, &l.out)
-		w.noteDiskCheck(p)
-	case inJoin:
-		l.control.Submit(now, in.join, &l.out)
-	case inSubmit, inDeliver, inSendFailed, inDurable, inView, inTick:
-		panic(fmt.Sprintf("sim: stepControl cannot handle %v", in.kind))
-	}
-}
-
-// checkEffects checks the effects of one step, and records the versions that were minted.
-func (w *world) checkEffects(p *process, l *loop, now core.Now, before *outLengths) {
+// checkEffects checks the effects that a step has added to those before it, and records the versions that were minted.
+func (w *world) checkEffects(p *process, l *loop, now core.Now, before *core.Out) {
 	out := &l.out
-	for i := before.sends; i < len(out.Sends); i++ {
+	for i := len(before.Sends); i < len(out.Sends); i++ {
 		w.checkEnvelope(p, now, &out.Sends[i])
 		w.checkCallAllowed(p, l, &out.Sends[i])
 		w.checkOldDiskSend(p, l, &out.Sends[i])
 	}
-	for i := before.sendsHeld; i < len(out.SendsHeld); i++ {
+	for i := len(before.SendsHeld); i < len(out.SendsHeld); i++ {
 		w.checkEnvelope(p, now, &out.SendsHeld[i])
 		w.checkOldDiskSend(p, l, &out.SendsHeld[i])
 	}
 	w.checkSlots(p)
-	w.checkSpans(p, now, out.Spans[before.spans:])
-	w.checkSpans(p, now, out.SpansHeld[before.spansHeld:])
-	if l.shard == nil {
-		return
-	}
-	for i, wr := range out.Writes[before.writes:] {
-		if core.IsDataKey(wr.Key) || core.IsHintKey(wr.Key) {
-			w.checkSpace(p, l, wr, out.Writes[:before.writes+i])
-		}
-		switch {
-		case !core.IsDataKey(wr.Key) && !core.IsHintKey(wr.Key):
+	w.checkSpans(p, now, out.Spans[len(before.Spans):])
+	w.checkSpans(p, now, out.SpansHeld[len(before.SpansHeld):])
+	for i := len(before.Writes); i < len(out.Writes); i++ {
+		switch wr := out.Writes[i]; {
+		case l.shard == nil, !core.IsDataKey(wr.Key) && !core.IsHintKey(wr.Key):
 		case wr.Delete:
 			w.history.recordRemoved(p, l, wr.Key)
 		default:
+			w.checkSpace(p, l, wr, out.Writes[:i])
 			w.history.recordWritten(p, l, wr.Key, wr.Value)
 		}
 	}
 }
 
 func (w *world) checkEnvelope(p *process, now core.Now, e *core.Envelope) {
-	kind, _ := describe(e.Msg)
 	w.checkTrace(p, e)
-	if r, ok := e.Msg.(*core.Refused); ok && r.Why == core.RefusedHintsFull {
-		w.report.Stats.Hints.Refused++
-	} else if ok && r.Why == core.RefusedStorageFull {
-		w.report.Stats.Space.Refused++
-	}
-	if f, ok := e.Msg.(*core.Forward); ok && f.Limit != 0 {
-		v := version.Version{WriteID: f.Options.WriteID, Tombstone: f.Op == core.OpDelete, Data: f.Argument()}
-		if wr := w.history.writeOf(w.history.byKey[f.Key.String()], &v); wr != nil {
+	switch m := e.Msg.(type) {
+	case *core.Refused:
+		if m.Why == core.RefusedHintsFull {
+			w.report.Stats.Hints.Refused++
+		}
+		if m.Why == core.RefusedStorageFull {
+			w.report.Stats.Space.Refused++
+		}
+	case *core.Forward:
+		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == core.OpDelete, Data: m.Argument()}
+		if wr := w.history.writeOf(w.history.byKey[m.Key.String()], &v); wr != nil && m.Limit != 0 {
 			wr.forwarded = true
 		}
-	}
-	if kind == msgRelayed {
+	case *core.Relayed:
 		w.report.Stats.Sites.Relayed++
 	}
 	switch {
 	case e.From != p.id:
-		w.fail("envelope", "%v sends %v as %v", p.id, kind, e.From)
+		w.fail("envelope", "%v sends %T as %v", p.id, e.Msg, e.From)
 	case e.To == "" && e.Addr == "":
-		w.fail("envelope", "%v sends %v to nobody", p.id, kind)
-	case kind == 0:
-		w.fail("envelope", "%v sends a message of an unknown kind to %v", p.id, e.To)
+		w.fail("envelope", "%v sends %T to nobody", p.id, e.Msg)
+	case e.Msg == nil:
+		w.fail("envelope", "%v sends an empty envelope to %v", p.id, e.To)
 	case e.Deadline > now.Mono+id.MaxMessageAge:
-		w.fail("envelope", "%v sends %v to %v with a deadline %v away; at most %v is allowed", p.id, kind, e.To, e.Deadline-now.Mono, id.MaxMessageAge)
+		w.fail("envelope", "%v sends %T to %v with a deadline %v away; at most %v is allowed", p.id, e.Msg, e.To, e.Deadline-now.Mono, id.MaxMessageAge)
 	case e.Deadline <= 0:
-		w.fail("envelope", "%v sends %v to %v without a deadline", p.id, kind, e.To)
+		w.fail("envelope", "%v sends %T to %v without a deadline", p.id, e.Msg, e.To)
 	}
 }
 
@@ -300,6 +234,7 @@ func (w *world) checkEnvelope(p *process, now core.Now, e *core.Envelope) {
 func (w *world) carryOut(p *process, l *loop) {
 	out := &l.out
 	n := l.machine.EndBatch()
+	w.trace.add(out)
 	if errors.Is(out.Failed, core.ErrOldDisk) {
 		w.setDiskAside(p)
 		return
@@ -314,14 +249,9 @@ func (w *world) carryOut(p *process, l *loop) {
 		return
 	}
 	w.commit(p, l, n)
-	for i := range out.Sends {
-		w.send(p, l, &out.Sends[i])
-	}
-	for i := range out.Replies {
-		w.handleReply(p, &out.Replies[i])
-	}
+	w.sendAll(p, l, out.Sends, out.Replies)
 	for _, r := range out.Reports {
-		w.input(p, controlLoop, input{kind: inReport, report: r})
+		w.input(p, controlLoop, r)
 	}
 	for _, r := range out.Shards {
 		if r.Forgetting.Cancelled < l.cancelledRounds {
@@ -329,12 +259,12 @@ func (w *world) carryOut(p *process, l *loop) {
 		}
 		w.report.Stats.Cancelled += r.Forgetting.Cancelled - l.cancelledRounds
 		l.cancelledRounds = r.Forgetting.Cancelled
-		w.input(p, controlLoop, input{kind: inShard, shard: r})
+		w.input(p, controlLoop, r)
 	}
 	for _, r := range out.Loads {
 		w.report.Stats.SlotWaits += r.Waits - l.slotWaits
 		l.slotWaits = r.Waits
-		w.input(p, controlLoop, input{kind: inLoad, load: r})
+		w.input(p, controlLoop, r)
 	}
 	if l.control == nil {
 		return
@@ -343,6 +273,7 @@ func (w *world) carryOut(p *process, l *loop) {
 		if v.Agreed != core.FormatNewest {
 			w.fail("format", "%v serves with the format %d, although its cluster was formed with %d", p.id, v.Agreed, core.FormatNewest)
 		}
+		w.trace.add(v)
 		w.noteView(p, v)
 		w.noteSlots(v)
 		l.view = v
@@ -365,12 +296,9 @@ func (w *world) commit(p *process, l *loop, n uint64) {
 	if len(out.Writes)+len(out.SendsHeld)+len(out.RepliesHeld) == 0 {
 		return
 	}
-	f := pendingBatch{batch: n, diskBatch: l.diskBatch, hasWrites: len(out.Writes) > 0}
-	f.sends = append(f.sends, out.SendsHeld...)
-	f.replies = append(f.replies, out.RepliesHeld...)
-	l.pending = append(l.pending, f)
+	l.pending = append(l.pending, pendingBatch{batch: n, diskBatch: l.diskBatch, sends: slices.Clone(out.SendsHeld), replies: slices.Clone(out.RepliesHeld)})
 	if l.diskBatch <= p.disk.Synced() {
-		w.input(p, l.index, input{kind: inDurable, batch: n})
+		w.input(p, l.index, batchDurable(n))
 		return
 	}
 	w.startFsync(p)
@@ -378,19 +306,20 @@ func (w *world) commit(p *process, l *loop, n uint64) {
 
 // releaseBatches sends the messages and replies that waited for batch n or an earlier one.
 func (w *world) releaseBatches(p *process, l *loop, n uint64) {
-	done := 0
-	for done < len(l.pending) && l.pending[done].batch <= n {
-		f := &l.pending[done]
-		for i := range f.sends {
-			w.send(p, l, &f.sends[i])
-		}
-		for i := range f.replies {
-			w.handleReply(p, &f.replies[i])
-		}
-		l.pending[done] = pendingBatch{}
-		done++
+	for len(l.pending) > 0 && l.pending[0].batch <= n {
+		w.sendAll(p, l, l.pending[0].sends, l.pending[0].replies)
+		l.pending = l.pending[1:]
 	}
-	l.pending = l.pending[done:]
+}
+
+// sendAll sends messages to peers, and replies to clients.
+func (w *world) sendAll(p *process, l *loop, sends []core.Envelope, replies []core.Reply) {
+	for i := range sends {
+		w.send(p, l, &sends[i])
+	}
+	for i := range replies {
+		w.handleReply(p, &replies[i])
+	}
 }
 
 // startFsync begins an fsync of all committed batches, unless one is running. The next fsync
@@ -400,8 +329,8 @@ func (w *world) startFsync(p *process) {
 		return
 	}
 	p.syncing = true
-	at := w.now + w.fsyncTime(p)
-	w.queue.push(event{at: at, kind: evFsync, node: int32(p.index), gen: p.gen, n: int64(p.disk.Last())})
+	last := p.disk.Last()
+	w.inProcess(p, w.now+w.fsyncTime(p), func() { w.fsyncDone(p, last) })
 }
 
 // fsyncTime draws the duration of an fsync. A few take much longer, as on real disks.
@@ -421,21 +350,16 @@ func (w *world) fsyncDone(p *process, number uint64) {
 	p.syncing = false
 	p.disk.Sync(number)
 	w.noteSynced(p)
-	for i := -1; i < len(p.shards); i++ {
-		index := i
-		if i < 0 {
-			index = controlLoop
-		}
-		l := p.loop(index)
+	for index := controlLoop; index < len(p.shards); index++ {
 		latest := uint64(0)
-		for _, f := range l.pending {
+		for _, f := range p.loop(index).pending {
 			if f.diskBatch > p.disk.Synced() {
 				break
 			}
 			latest = f.batch
 		}
 		if latest > 0 {
-			w.input(p, index, input{kind: inDurable, batch: latest})
+			w.input(p, index, batchDurable(latest))
 		}
 	}
 	w.startFsync(p)

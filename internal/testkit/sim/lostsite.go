@@ -50,13 +50,12 @@ func (w *world) loseSite(i int, f *Fault) bool {
 		p.downBy = i
 		o.datacentre = w.datacentre(p.id)
 	}
-	w.operators = append(w.operators, o)
-	w.queue.push(event{at: w.now, kind: evOperator, n: int64(len(w.operators) - 1)})
+	w.addOperator(o)
 	return true
 }
 
 // operateLoss does the next step after the loss of a datacentre.
-func (w *world) operateLoss(o *operator, n int64) {
+func (w *world) operateLoss(o *operator) {
 	switch o.state {
 	case opAsking:
 		if w.healing || o.asked > maxSiteRemovals {
@@ -68,7 +67,7 @@ func (w *world) operateLoss(o *operator, n int64) {
 			}
 			return
 		}
-		w.askChange(o, n)
+		w.askChange(o)
 	case opAway:
 		for _, p := range w.lostNodes(o) {
 			if !p.created || !p.joined {
@@ -77,7 +76,7 @@ func (w *world) operateLoss(o *operator, n int64) {
 		}
 		o.state = opReturning
 	case opReturning:
-		w.askChange(o, n)
+		w.askChange(o)
 	case opLeaving, opDone:
 	}
 }
@@ -118,9 +117,8 @@ func (w *world) lossAnswered(o *operator) {
 	}
 	for _, p := range lost {
 		each := &operator{fault: o.fault, kind: Remove, node: p, within: o.within + drawTime(w.rng, 10*time.Second)}
-		w.operators = append(w.operators, each)
+		w.addOperator(each)
 		w.removeNode(each)
-		w.queue.push(event{at: w.now, kind: evOperator, n: int64(len(w.operators) - 1)})
 	}
 	o.state = opAway
 }

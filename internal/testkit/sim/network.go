@@ -123,7 +123,8 @@ func payload(m core.Message) int {
 func (w *world) send(p *process, l *loop, e *core.Envelope) {
 	e.Instance = p.instance
 	if e.To == p.id {
-		w.route(p, e)
+		c := *e
+		w.route(p, &c)
 		return
 	}
 	n := &w.net
@@ -168,19 +169,19 @@ func (w *world) send(p *process, l *loop, e *core.Envelope) {
 	if bulk > w.plan.Latency { // it may delay the requests of clients
 		w.lastDisturbance = max(w.lastDisturbance, w.now+bulk)
 	}
-	w.deliverAfter(to, e, remaining, min(bulk+transit, maxTransit))
+	w.deliverAfter(w.nodes[to], e, remaining, min(bulk+transit, maxTransit))
 	if n.duplicate > 0 && n.rng.Float64() < n.duplicate {
 		n.stats.Duplicated++
-		w.deliverAfter(to, e, remaining, min(n.transit()+drawTime(n.rng, n.duplicateDelay), maxTransit))
+		w.deliverAfter(w.nodes[to], e, remaining, min(n.transit()+drawTime(n.rng, n.duplicateDelay), maxTransit))
 	}
 }
 
 // deliverAfter plans the arrival of a copy of a message. In transit its deadline is the
 // remaining time.
-func (w *world) deliverAfter(to int, e *core.Envelope, remaining, after time.Duration) {
+func (w *world) deliverAfter(to *process, e *core.Envelope, remaining, after time.Duration) {
 	c := *e
 	c.Deadline = remaining
-	w.queue.push(event{at: w.now + after, kind: evArrive, node: int32(to), env: &c})
+	w.arriveAt(to, w.now+after, func() { w.receive(to, &c) })
 }
 
 // failSend tells the sender of a request that it was not sent. Replies fail without notice.
@@ -189,7 +190,7 @@ func (w *world) failSend(p *process, e *core.Envelope, after time.Duration) {
 		return
 	}
 	c := *e
-	w.queue.push(event{at: w.now + after, kind: evRefused, node: int32(p.index), gen: p.gen, env: &c})
+	w.inProcess(p, w.now+after, func() { w.input(p, senderOf(&c, len(p.shards)), sendFailed{&c}) })
 }
 
 // receive delivers a message to the process that runs now. It may have started after the
@@ -204,12 +205,7 @@ func (w *world) receive(p *process, e *core.Envelope) {
 	w.route(p, e)
 }
 
-// route adds a message to the queue of its event loop.
+// route adds a message to the queue of its event loop, which keeps it.
 func (w *world) route(p *process, e *core.Envelope) {
-	c := *e
-	i := node.Route(&c, len(p.shards))
-	if i < 0 {
-		i = controlLoop
-	}
-	w.input(p, i, input{kind: inDeliver, env: &c})
+	w.input(p, max(node.Route(e, len(p.shards)), controlLoop), e)
 }

@@ -25,6 +25,7 @@ import (
 
 // operator carries out one fault of the kinds Leave, Remove and Cancel.
 type operator struct {
+	index  int // among all operators
 	fault  int
 	kind   FaultKind
 	node   *process // nil for Cancel
@@ -106,9 +107,15 @@ func (w *world) startOperator(i int, f *Fault) bool {
 		w.crash(o.node)
 		o.node.downBy = i
 	}
-	w.operators = append(w.operators, o)
-	w.queue.push(event{at: w.now, kind: evOperator, n: int64(len(w.operators) - 1)})
+	w.addOperator(o)
 	return true
+}
+
+// addOperator lets an operator begin at once.
+func (w *world) addOperator(o *operator) {
+	o.index = len(w.operators)
+	w.operators = append(w.operators, o)
+	w.queue.push(w.now, func() { w.operate(o) })
 }
 
 // mayGoAway reports whether an operator may take a node away now. Enough others must remain,
@@ -129,19 +136,18 @@ func (w *world) mayGoAway(p *process) bool {
 }
 
 // operate does the next step of an operator, if it is due.
-func (w *world) operate(n int64) {
-	o := w.operators[n]
+func (w *world) operate(o *operator) {
 	if o.state == opDone {
 		return
 	}
-	w.queue.push(event{at: w.now + operatorPause, kind: evOperator, n: n})
+	w.queue.push(w.now+operatorPause, func() { w.operate(o) })
 	if o.kind == Lose {
-		w.operateLoss(o, n)
+		w.operateLoss(o)
 		return
 	}
 	switch o.state {
 	case opAsking:
-		w.askChange(o, n)
+		w.askChange(o)
 	case opLeaving:
 		w.checkLeft(o)
 	case opAway:
@@ -158,7 +164,7 @@ func (w *world) operate(n int64) {
 
 // askChange sends the change to a random member. When all faults have ended, an operator whose
 // change was not decided gives up.
-func (w *world) askChange(o *operator, n int64) {
+func (w *world) askChange(o *operator) {
 	if o.kind == Remove && (w.healing || o.asked > maxRemovals) {
 		w.endOperator(o)
 		if !o.node.up && o.node.created {
@@ -190,9 +196,9 @@ func (w *world) askChange(o *operator, n int64) {
 		c.Kind = core.CancelChange
 	}
 	o.asked++
-	req := changeReq | core.ReqID(n)<<16 | core.ReqID(o.asked)
+	req := changeReq | core.ReqID(o.index)<<16 | core.ReqID(o.asked)
 	w.trace.printf(w.now, "an operator asks %v to %v %v %v", p.id, c.Kind, c.Nodes, c.Copies)
-	w.input(p, controlLoop, input{kind: inJoin, join: &core.Request{Req: req, Op: core.OpChange, Change: c, Deadline: w.mono(p) + operatorPause}})
+	w.input(p, controlLoop, &core.Request{Req: req, Op: core.OpChange, Change: c, Deadline: w.mono(p) + operatorPause})
 }
 
 // changeAnswered handles the answer to an operator.
@@ -383,7 +389,7 @@ func (w *world) letJoin() {
 		if first := i == 0 || w.crossesLink(0, i); first && p.up && p.ctl != nil && len(p.ctl.control.Status().Decisions.Leaving) > 0 {
 			w.nextLetJoin = w.now + 5*operatorPause
 			w.operators = append(w.operators, &operator{kind: Cancel, state: opDone})
-			w.askChange(&operator{kind: Cancel, datacentre: w.datacentre(p.id)}, int64(len(w.operators)-1))
+			w.askChange(&operator{index: len(w.operators) - 1, kind: Cancel, datacentre: w.datacentre(p.id)})
 			return
 		}
 	}

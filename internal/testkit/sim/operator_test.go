@@ -10,8 +10,7 @@ func TestCancelledLeaveEnds(t *testing.T) {
 	for leave.state == opAsking {
 		s.runUntil(s.now + operatorPause/100)
 	}
-	s.operators = append(s.operators, &operator{kind: Cancel, datacentre: "us"})
-	s.operate(int64(len(s.operators) - 1))
+	s.addOperator(&operator{kind: Cancel, datacentre: "us"})
 	s.runUntil(s.now + 10*operatorPause)
 	if s.report.Stats.Operators.Cancelled != 1 {
 		t.Fatal("the leave is not cancelled")

@@ -18,7 +18,7 @@ func TestQueueOrdersEvents(t *testing.T) {
 		times := rapid.SliceOf(rapid.IntRange(0, 20)).Draw(t, "times")
 		taken := 0
 		for i, at := range times {
-			q.push(event{at: time.Duration(at), n: int64(i)})
+			q.push(time.Duration(at), nil)
 			if i%5 == 4 { // pops must not change the order of the others
 				q.pop()
 				taken++
@@ -29,7 +29,7 @@ func TestQueueOrdersEvents(t *testing.T) {
 			e := q.pop()
 			taken++
 			if n > 0 && !last.before(&e) {
-				t.Fatalf("event %d at %v came before event %d at %v", last.n, last.at, e.n, e.at)
+				t.Fatalf("event %x at %v came before event %x at %v", last.tie, last.at, e.tie, e.at)
 			}
 			last = e
 		}
@@ -45,9 +45,9 @@ func TestTiesDependOnTheSeed(t *testing.T) {
 	first := make(map[int64]int)
 	for seed := range uint64(64) {
 		q := eventQueue{seed: seed}
-		q.push(event{n: 1})
-		q.push(event{n: 2})
-		first[q.pop().n]++
+		q.push(0, func() { first[1]++ })
+		q.push(0, func() { first[2]++ })
+		q.pop().do()
 	}
 	if first[1] < 10 || first[2] < 10 {
 		t.Errorf("of two events at the same time, the first one came first %d times, the second one %d times", first[1], first[2])

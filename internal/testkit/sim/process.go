@@ -168,7 +168,7 @@ func (w *world) start(p *process) {
 	p.ctl = &loop{index: controlLoop, machine: c, control: c, timerAt: core.Never}
 	w.trace.printf(w.now, "%v starts (start %d, address %s)", p.id, p.starts, p.addr)
 	w.sendSpaceReport(p)
-	w.input(p, controlLoop, input{kind: inBegin})
+	w.input(p, controlLoop, begin{})
 }
 
 // recordCache is the size of a shard's record cache. It has space for a dozen records, which is
@@ -251,9 +251,9 @@ func (w *world) callJoin(p *process) {
 	}
 	if p.up && w.cluster != 0 {
 		j := &core.Request{Req: joinReq, Op: core.OpJoin, Seeds: w.seedsOf(p), Deadline: w.mono(p) + joinTimeout}
-		w.input(p, controlLoop, input{kind: inJoin, join: j})
+		w.input(p, controlLoop, j)
 	}
-	w.queue.push(event{at: w.now + joinTimeout + time.Second, kind: evJoin, node: int32(p.index)})
+	w.queue.push(w.now+joinTimeout+time.Second, func() { w.callJoin(p) })
 }
 
 // joinTimeout is the deadline of a Join request.

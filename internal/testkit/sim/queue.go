@@ -1,59 +1,20 @@
 package sim
 
-import (
-	"time"
+import "time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-)
-
-// eventKind is the kind of an event.
-type eventKind uint8
-
-const (
-	evDrain      eventKind = iota // an event loop handles its inputs
-	evTimer                       // a machine's timer expires
-	evArrive                      // a message reaches its receiver
-	evRefused                     // a sender learns that a message was not sent
-	evFsync                       // an fsync completes
-	evFault                       // a fault begins, or begins to wait for its trigger
-	evFaultStart                  // a triggered fault begins
-	evHeal                        // a fault ends
-	evBurst                       // a burst begins
-	evClient                      // a client begins its next operation
-	evRequest                     // a client's request reaches a node
-	evReply                       // a node's answer reaches a client
-	evExpire                      // a client stops waiting for an answer
-	evJoin                        // a node gets a Join request
-	evCopy                        // a disk is copied, for a fault that restores it later
-	evOperator                    // an operator looks at the cluster
-)
-
-// event is an entry of the queue. The kind determines which fields are used.
+// event is something that happens at a point in time.
 type event struct {
-	at     time.Duration
-	tie    uint64 // random, so that the order of events at the same time varies between seeds
-	seq    uint64 // makes the order total
-	kind   eventKind
-	node   int32  // index of a process, or of a client
-	loop   int32  // index of a loop
-	gen    uint32 // of the process: it ignores events of an earlier process
-	n      int64  // index of a fault, burst or attempt, or number of a batch
-	env    *core.Envelope
-	result *core.Result // of an evReply
+	at time.Duration
+	// tie is random, so that the order of events at the same time varies between seeds. No two
+	// events have the same one.
+	tie uint64
+	do  func()
 }
 
-func (e *event) before(o *event) bool {
-	if e.at != o.at {
-		return e.at < o.at
-	}
-	if e.tie != o.tie {
-		return e.tie < o.tie
-	}
-	return e.seq < o.seq
-}
+func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.tie < o.tie }
 
-// eventQueue is a heap in which each entry has four children. Events are large, and this heap
-// moves them less often than a binary one.
+// eventQueue is a heap in which each entry has four children. It moves events less often than a
+// binary one.
 type eventQueue struct {
 	heap []event
 	seq  uint64
@@ -61,10 +22,9 @@ type eventQueue struct {
 }
 
 // push adds an event. Its tie-break depends on the seed and the event's number.
-func (q *eventQueue) push(e event) {
+func (q *eventQueue) push(at time.Duration, do func()) {
 	q.seq++
-	e.seq = q.seq
-	e.tie = mix(q.seed ^ q.seq)
+	e := event{at: at, tie: mix(q.seed ^ q.seq), do: do}
 	q.heap = append(q.heap, e)
 	i := len(q.heap) - 1
 	for i > 0 {
@@ -116,7 +76,7 @@ func (q *eventQueue) sink(e event) {
 
 func (q *eventQueue) empty() bool { return len(q.heap) == 0 }
 
-// mix is the finalizer of SplitMix64, a hash of 64 bits.
+// mix is the finalizer of SplitMix64, a hash of 64 bits without collisions.
 func mix(x uint64) uint64 {
 	x += 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9

@@ -75,7 +75,7 @@ func Run(plan *Plan, trace io.Writer) *Report {
 	w := newWorld(plan, trace)
 	w.run()
 	r := w.report
-	r.TraceHash, r.Steps = w.trace.digest.Sum64(), w.trace.steps
+	r.TraceHash, r.Steps = w.trace.hash, w.trace.steps
 	w.collectStats()
 	if plan.ExpiryShare > 0 {
 		r.Stats.WithEnds = 1
@@ -158,13 +158,13 @@ func (w *world) begin() {
 		w.startNextNode()
 	}
 	for i, f := range w.plan.Faults {
-		w.queue.push(event{at: w.plan.Warmup + f.At, kind: evFault, n: int64(i)})
+		w.queue.push(w.plan.Warmup+f.At, func() { w.scheduleFault(i) })
 		if f.Kind == Restore {
-			w.queue.push(event{at: w.plan.Warmup + f.At - f.By, kind: evCopy, n: int64(i)})
+			w.queue.push(w.plan.Warmup+f.At-f.By, func() { w.copyDisk(i) })
 		}
 	}
-	for i, b := range w.plan.Bursts {
-		w.queue.push(event{at: w.plan.Warmup + b.At, kind: evBurst, n: int64(i)})
+	for _, b := range w.plan.Bursts {
+		w.queue.push(w.plan.Warmup+b.At, func() { w.startBurst(b) })
 	}
 }
 
@@ -173,81 +173,30 @@ func (w *world) runUntil(end time.Duration) {
 	for !w.queue.empty() && w.queue.heap[0].at <= end && !w.aborted {
 		e := w.queue.pop()
 		w.now = e.at
-		w.handleEvent(&e)
+		e.do()
 	}
 	w.now = max(w.now, end)
 }
 
-func (w *world) handleEvent(e *event) {
-	switch e.kind {
-	case evFault:
-		w.scheduleFault(int(e.n))
-		return
-	case evCopy:
-		w.copyDisk(int(e.n))
-		return
-	case evFaultStart:
-		w.startFault(int(e.n))
-		return
-	case evHeal:
-		w.healFault(int(e.n))
-		return
-	case evBurst:
-		w.startBurst(w.plan.Bursts[e.n])
-		return
-	case evClient:
-		w.runClient(w.clients[e.node])
-		return
-	case evReply:
-		w.finishAttempt(w.attempts[e.n], e.result)
-		return
-	case evExpire:
-		w.expireAttempt(e.n)
-		return
-	case evOperator:
-		w.operate(e.n)
-		return
-	case evArrive, evRequest, evJoin, evDrain, evTimer, evRefused, evFsync:
-	}
-	p := w.nodes[e.node]
-	if p.up && w.now < p.pausedUntil && (e.kind == evArrive || e.kind == evRequest) {
-		later := *e
-		later.at = p.pausedUntil
-		w.queue.push(later)
-		return
-	}
-	switch e.kind {
-	case evArrive:
-		w.receive(p, e.env)
-	case evRequest:
-		w.submit(p, e.n)
-	case evJoin:
-		w.callJoin(p)
-	case evDrain, evTimer, evRefused, evFsync:
-		if p.up && p.gen == e.gen {
-			w.handleProcessEvent(p, e)
+// inProcess plans an event of a process. It does not happen if the process ends before.
+func (w *world) inProcess(p *process, at time.Duration, do func()) {
+	gen := p.gen
+	w.queue.push(at, func() {
+		if p.up && p.gen == gen {
+			do()
 		}
-	case evCopy, evOperator, evFault, evFaultStart, evHeal, evBurst, evClient, evReply, evExpire:
-	}
+	})
 }
 
-// handleProcessEvent handles an event of a process that still runs.
-func (w *world) handleProcessEvent(p *process, e *event) {
-	switch e.kind {
-	case evDrain:
-		w.drain(p, p.loop(int(e.loop)))
-	case evTimer:
-		l := p.loop(int(e.loop))
-		if l.timerAt == e.at {
-			l.timerAt = core.Never
-			w.scheduleDrain(p, l)
+// arriveAt plans the arrival of a message or request at a node. During a pause of its process, it waits in the socket.
+func (w *world) arriveAt(p *process, at time.Duration, do func()) {
+	w.queue.push(at, func() {
+		if p.up && w.now < p.pausedUntil {
+			w.arriveAt(p, p.pausedUntil, do)
+			return
 		}
-	case evRefused:
-		w.input(p, senderOf(e.env, len(p.shards)), input{kind: inSendFailed, env: e.env})
-	case evFsync:
-		w.fsyncDone(p, uint64(e.n))
-	case evArrive, evRequest, evJoin, evCopy, evOperator, evFault, evFaultStart, evHeal, evBurst, evClient, evReply, evExpire:
-	}
+		do()
+	})
 }
 
 // senderOf returns the index of the event loop that has sent a request.
@@ -339,43 +288,6 @@ func (w *world) collectStats() {
 			s.MintedTwice++
 		}
 	}
-}
-
-// printInput writes the input of a step to the text trace.
-func (w *world) printInput(p *process, l *loop, in *input) {
-	if w.trace.out == nil {
-		return
-	}
-	loop := "control"
-	if l.index != controlLoop {
-		loop = fmt.Sprintf("shard %d", l.index)
-	}
-	what := ""
-	switch in.kind {
-	case inDeliver, inSendFailed:
-		what = envelopeText(in.env)
-	case inSubmit:
-		r := in.req
-		what = fmt.Sprintf("%v %s req %d context %v overwrite %v R=%d W=%d id %v blocking %v",
-			r.Op, r.Key, uint64(r.Req), r.Context, r.Options.Overwrite, r.Options.R, r.Options.W, r.Options.WriteID, r.Options.Repair == core.RepairBlocking)
-	case inDurable:
-		what = fmt.Sprint(in.batch)
-	case inView:
-		what = fmt.Sprintf("%v %v", in.view.Stamp(), in.view.Budget)
-		if in.view.Space != nil {
-			what += fmt.Sprintf(" %+v", *in.view.Space)
-		}
-	case inReport:
-		what = fmt.Sprintf("%+v", in.report)
-	case inShard:
-		what = fmt.Sprintf("%+v", in.shard)
-	case inLoad:
-		what = fmt.Sprintf("%+v", in.load)
-	case inSpace:
-		what = fmt.Sprintf("%+v", in.space)
-	case inTick, inBegin, inJoin:
-	}
-	w.trace.printf(w.now, "%v %s %v %s", p.id, loop, in.kind, what)
 }
 
 func sortedKeys(m map[string]uint64) []string { return slices.Sorted(maps.Keys(m)) }

@@ -11,20 +11,13 @@ const traceEvery = 16
 
 // traceOf returns the trace of attempt n, or nil if it is not traced. It uses no random
 // numbers, so that traces do not change a run.
-func traceOf(n int64) *core.Trace {
+func traceOf(n int) *core.Trace {
 	if n%traceEvery != 0 {
 		return nil
 	}
 	t := &core.Trace{Span: core.SpanID{7: 1}}
 	binary.BigEndian.PutUint64(t.ID[8:], uint64(n)+1)
 	return t
-}
-
-// span adds a span to the digest.
-func (t *tracer) span(s *core.Span) {
-	t.numbers(uint64(s.Kind), binary.BigEndian.Uint64(s.Trace.Span[:]), binary.BigEndian.Uint64(s.Parent[:]), uint64(s.Begin), uint64(s.End))
-	t.text(s.Name)
-	t.text(s.Failed)
 }
 
 // checkSpans checks that spans belong to the trace of a client, have a parent, and do not end
