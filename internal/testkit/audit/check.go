@@ -16,20 +16,9 @@ type Replica struct {
 // Converged reports whether exactly n nodes have the key and their sets are equal, or no node
 // has it.
 func Converged(replicas []Replica, n int) bool {
-	var first version.Siblings
-	holders := 0
-	for _, c := range replicas {
-		switch {
-		case c.Set.IsEmpty():
-			continue
-		case holders == 0:
-			first = c.Set
-		case !c.Set.Equal(first):
-			return false
-		}
-		holders++
-	}
-	return holders == 0 || holders == n
+	c := checker{log: &Log{n: n}, replicas: replicas}
+	c.mergeReplicas()
+	return len(c.problems) == 0
 }
 
 // Problem is a broken promise.
@@ -56,8 +45,8 @@ type Problem struct {
 //   - convergence: exactly N nodes have the key, and their sets are equal.
 func (l *Log) Check(final func(key string) []Replica) (problems []Problem) {
 	l.strictReads = 0
-	for _, k := range l.keys {
-		c := &checker{log: l, key: k.key, ops: k.ops, replicas: final(k.key)}
+	for _, key := range l.keys {
+		c := &checker{log: l, key: key, ops: l.byKey[key], replicas: final(key)}
 		problems = append(problems, c.check()...)
 	}
 	return problems

@@ -7,10 +7,9 @@ import "github.com/dynamo-kv/dynamo/internal/version"
 // dot.
 type VersionGraph struct {
 	replaced []Set
-	byDot    map[version.Dot]int // never iterated, so that results do not depend on the order
 	// byActor has the version of each counter of an actor, beginning with counter 1; -1: none.
-	// It is never iterated.
-	byActor map[version.Actor]*[]int
+	// It is never iterated, so that results do not depend on the order.
+	byActor map[version.Actor][]int
 }
 
 // Add adds a version and returns its index. replaced must be transitive: it has the versions
@@ -20,33 +19,28 @@ func (g *VersionGraph) Add(replaced Set) int {
 	return len(g.replaced) - 1
 }
 
-// Len returns the number of versions.
-func (g *VersionGraph) Len() int { return len(g.replaced) }
-
 // Replaced returns all versions that version i replaces, directly or through others.
 func (g *VersionGraph) Replaced(i int) Set { return g.replaced[i] }
 
 // Name sets the dot of version i.
 func (g *VersionGraph) Name(i int, d version.Dot) {
-	if g.byDot == nil {
-		g.byDot, g.byActor = make(map[version.Dot]int), make(map[version.Actor]*[]int)
+	if g.byActor == nil {
+		g.byActor = make(map[version.Actor][]int)
 	}
-	g.byDot[d] = i
 	counters := g.byActor[d.Actor]
-	if counters == nil {
-		counters = new([]int)
-		g.byActor[d.Actor] = counters
+	for uint64(len(counters)) < d.Counter {
+		counters = append(counters, -1)
 	}
-	for uint64(len(*counters)) < d.Counter {
-		*counters = append(*counters, -1)
-	}
-	(*counters)[d.Counter-1] = i
+	counters[d.Counter-1], g.byActor[d.Actor] = i, counters
 }
 
 // At returns the version with this dot.
 func (g *VersionGraph) At(d version.Dot) (i int, ok bool) {
-	i, ok = g.byDot[d]
-	return i, ok
+	counters := g.byActor[d.Actor]
+	if d.Counter == 0 || d.Counter > uint64(len(counters)) {
+		return -1, false
+	}
+	return counters[d.Counter-1], counters[d.Counter-1] >= 0
 }
 
 // CoveredBy returns the versions that a clock covers. unknown is the number of covered dots
@@ -54,10 +48,8 @@ func (g *VersionGraph) At(d version.Dot) (i int, ok bool) {
 func (g *VersionGraph) CoveredBy(c version.Clock) (covered Set, unknown uint64) {
 	covered = make(Set, (len(g.replaced)+63)/64)
 	take := func(a version.Actor, from, to uint64) {
-		var known []int
-		if counters := g.byActor[a]; counters != nil {
-			known = (*counters)[min(from-1, uint64(len(*counters))):min(to, uint64(len(*counters)))]
-		}
+		counters := g.byActor[a]
+		known := counters[min(from-1, uint64(len(counters))):min(to, uint64(len(counters)))]
 		unknown += to - from + 1 - uint64(len(known))
 		for _, i := range known {
 			if i < 0 {

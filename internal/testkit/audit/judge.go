@@ -87,7 +87,9 @@ func (j *Judge) Check(now time.Duration, certain Set, typ types.Type, fields []t
 		problems = append(problems, Problem{Promise: promise, Detail: fmt.Sprintf(format, args...)})
 	}
 	v := verdicts{Judge: j, now: now, certain: certain}
-	v.findGone()
+	for i := range j.Changes {
+		v.gone = append(v.gone, v.whyEnded(i))
+	}
 	for i, c := range j.Changes {
 		for n := range c.Adds {
 			item := &c.Adds[n]
@@ -149,13 +151,6 @@ type verdicts struct {
 	now     time.Duration
 	certain Set
 	gone    []string // by index: why all that the change has added is gone; empty: it may be there
-}
-
-func (v *verdicts) findGone() {
-	v.gone = make([]string, len(v.Changes))
-	for i := range v.Changes {
-		v.gone[i] = v.whyEnded(i)
-	}
 }
 
 // precedes reports whether a write has ended before another one began.

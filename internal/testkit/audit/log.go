@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -31,14 +32,8 @@ type Log struct {
 	clock       int    // grows with each begin and end of an operation
 	strictReads int    // strict reads that had to find a write
 	ops         []*Op
-	keys        []*keyLog          // in the order of their first operations
-	byKey       map[string]*keyLog // never iterated, so that results do not depend on the order
-}
-
-// keyLog has the operations on one key, in the order in which they began.
-type keyLog struct {
-	key string
-	ops []*Op
+	keys        []string         // in the order of their first operations
+	byKey       map[string][]*Op // in the order in which they began; never iterated, so that results do not depend on the order
 }
 
 // Op is one operation of a client on one key.
@@ -67,7 +62,7 @@ type Op struct {
 // NewLog returns an empty log for a cluster with n owners per key. The seed makes its write IDs
 // different from those of other logs.
 func NewLog(n int, seed uint64) *Log {
-	return &Log{n: n, seed: seed, byKey: make(map[string]*keyLog)}
+	return &Log{n: n, seed: seed, byKey: make(map[string][]*Op)}
 }
 
 // Read records the beginning of a read.
@@ -118,13 +113,10 @@ func (l *Log) begin(o *Op) *Op {
 		binary.BigEndian.PutUint64(o.ID[8:], uint64(o.number)+1)
 	}
 	l.ops = append(l.ops, o)
-	k := l.byKey[o.Key]
-	if k == nil {
-		k = &keyLog{key: o.Key}
-		l.keys, l.byKey[o.Key] = append(l.keys, k), k
+	if o.index = len(l.byKey[o.Key]); o.index == 0 {
+		l.keys = append(l.keys, o.Key)
 	}
-	o.index = len(k.ops)
-	k.ops = append(k.ops, o)
+	l.byKey[o.Key] = append(l.byKey[o.Key], o)
 	return o
 }
 
@@ -162,22 +154,12 @@ func (o *Op) SentContext() (c version.Clock, ok bool) {
 func (l *Log) Len() int { return len(l.ops) }
 
 // Keys returns all keys, in the order of their first operations.
-func (l *Log) Keys() []string {
-	keys := make([]string, len(l.keys))
-	for i, k := range l.keys {
-		keys[i] = k.key
-	}
-	return keys
-}
+func (l *Log) Keys() []string { return slices.Clone(l.keys) }
 
 // History lists the operations on a key as text, one per line, to find the cause of a problem.
 func (l *Log) History(key string) string {
 	var b strings.Builder
-	k := l.byKey[key]
-	if k == nil {
-		return ""
-	}
-	for _, o := range k.ops {
+	for _, o := range l.byKey[key] {
 		fmt.Fprintf(&b, "%d-%d: %v\n", o.start, o.end, o)
 	}
 	return b.String()

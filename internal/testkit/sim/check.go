@@ -7,14 +7,16 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/replica"
-	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
+// succeeded reports whether a read has a result, which may be that there is no value, or a write is acknowledged.
+func succeeded(r *core.Result) bool { return r.Code == core.CodeOK || r.Code == core.CodeNotFound }
+
 // getDone checks the result of a get.
 func (h *history) getDone(o *operation, r *core.Result) {
-	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+	if !succeeded(r) {
 		if o.final {
 			h.w.fail("convergence", "a get of %s from all owners fails after all faults have ended: %v", o.key.key, r.Code)
 		}
@@ -40,11 +42,7 @@ func (h *history) getDone(o *operation, r *core.Result) {
 	} else if live := len(r.Set.Live()) > 0; live != (r.Code == core.CodeOK) {
 		h.w.fail("reply", "a get of %s answers %v with live versions: %v", k.key, r.Code, live)
 	}
-	if !isReduced(r) {
-		h.checkStrictRead("a get that asked", o, covered)
-		h.checkMonotonic(o, covered)
-	}
-	h.checkSession(o, r, covered)
+	h.checkCovered(o, r, covered)
 	if !h.w.mayServeOldDisk() {
 		h.checkNotForgotten("a get", k, shown)
 	}
@@ -52,9 +50,16 @@ func (h *history) getDone(o *operation, r *core.Result) {
 	if o.final {
 		h.w.finalReads[k.index] = shown
 	}
-	c := &clientContext{clock: r.Context, seen: covered}
-	o.client.contexts[k.index] = c
-	k.addContext(c)
+}
+
+// checkCovered checks that a get covers all that it must, and gives its context to the client.
+func (h *history) checkCovered(o *operation, r *core.Result, covered audit.Set) {
+	if !isReduced(r) {
+		h.checkStrictRead("a get that asked", o, covered)
+		h.checkMonotonic(o, covered)
+	}
+	h.checkSession(o, r, covered)
+	o.addContext(&clientContext{clock: r.Context, seen: covered})
 }
 
 // checkStrictRead checks that an operation has seen the writes that it must see.
@@ -75,12 +80,12 @@ func (h *history) writeDone(o *operation, r *core.Result) {
 	wr.ended = h.w.now
 	switch {
 	case r.Outcome == core.Written:
-		wr.outcome = acknowledged
+		wr.outcome = audit.Done
 		h.writeAcknowledged(o, r)
 	case o.possiblyWritten || r.Outcome != core.NotWritten:
-		wr.outcome = unknown
+		wr.outcome = audit.Unknown
 	default:
-		wr.outcome = notWritten
+		wr.outcome = audit.NotWritten
 		if len(wr.mints) > 0 {
 			h.w.fail("phantom", "write %d to %s was minted as %v, but its client is told that it is not written",
 				wr.number, k.key, k.mints[wr.mints[0]].dot)
@@ -138,8 +143,7 @@ func (h *history) writeAcknowledged(o *operation, r *core.Result) {
 	if !reduced && !repeated {
 		h.checkStrictRead("a delete or update that asked", o, c.seen)
 	}
-	o.client.contexts[k.index] = c
-	k.addContext(c)
+	o.addContext(c)
 }
 
 // checkAvailable checks that requests succeed while no fault is active. The only allowed
@@ -157,7 +161,7 @@ func (w *world) checkAvailable(p *process, a *attempt, r *core.Result) {
 		return
 	}
 	w.report.Stats.Undisturbed++
-	if r.Code == core.CodeOK || r.Code == core.CodeNotFound || r.Code == core.CodeTooManySiblings ||
+	if succeeded(r) || r.Code == core.CodeTooManySiblings ||
 		r.Code == core.CodeWrongClock || r.Code == core.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil) ||
 		r.Code == core.CodeStale && w.plan.Datacentres != nil { // what its client has seen may not have crossed the link
 		return
@@ -202,10 +206,7 @@ func (w *world) checkLayouts() []siteLayout {
 func (w *world) whyUnsettled() string {
 	var firsts [maxSites]*core.View
 	var members [maxSites]int
-	for _, p := range w.nodes {
-		if !p.created {
-			continue
-		}
+	for p := range w.members() {
 		if !p.up || p.view == nil || !p.joined {
 			return fmt.Sprintf("%v is not in the cluster", p.id)
 		}
@@ -237,15 +238,18 @@ func (w *world) whyUnsettled() string {
 
 // whyUnfinished says which node has still something to do, or returns "".
 func (w *world) whyUnfinished() string {
-	for _, p := range w.nodes {
-		if !p.created {
-			continue
+	for p := range w.members() {
+		for _, row := range w.dataRows(p) {
+			if l, key := p.view.Layouts.Live[0], core.ClientKey(row.key); !l.Owns(p.id, l.Partition(key)) {
+				return fmt.Sprintf("%v still has %s, which it does not own", p.id, key)
+			}
 		}
-		if key := w.unownedKey(p.view.Layouts.Live[0], p); key != "" {
-			return fmt.Sprintf("%v still has %s, which it does not own", p.id, key)
-		}
-		if key, owners := w.pendingHint(p); key != "" {
-			return fmt.Sprintf("%v still has a hint or marker of %s for %v", p.id, key, owners)
+		if rows := w.hintRows(p); len(rows) > 0 {
+			owners, _, err := replica.StoredHint(rows[0].value)
+			if err != nil {
+				w.fail("store", "%v has an invalid hint record: %v", p.id, err)
+			}
+			return fmt.Sprintf("%v still has a hint or marker of %s for %+v", p.id, core.ClientKey(rows[0].key), owners)
 		}
 		for _, peer := range p.view.Peers {
 			if q := w.nodes[peerIndex(peer.ID)]; peer.Addr != q.addr || peer.Start != q.start {
@@ -265,16 +269,6 @@ func (w *world) whyUnfinished() string {
 // peerIndex returns the index of the node with this ID.
 func peerIndex(n id.Node) int { return int(n[1] - '1') }
 
-// unownedKey returns a key that p has and does not own in layout l, or "".
-func (w *world) unownedKey(l *ring.Layout, p *process) string {
-	for _, row := range w.dataRows(p) {
-		if key := core.ClientKey(row.key); !l.Owns(p.id, l.Partition(key)) {
-			return string(key)
-		}
-	}
-	return ""
-}
-
 // dataRows returns the records of clients' keys on p's disk.
 func (w *world) dataRows(p *process) table {
 	return p.disk.data.between(core.AllData())
@@ -289,10 +283,7 @@ type ownerCopy struct {
 // ownerCopies returns the replicas of the owners, by index of the key.
 func (w *world) ownerCopies() [][]ownerCopy {
 	stored := make([][]ownerCopy, len(w.history.keys))
-	for _, p := range w.nodes {
-		if !p.created {
-			continue
-		}
+	for p := range w.members() {
 		for _, row := range w.dataRows(p) {
 			set, err := replica.StoredSet(row.value)
 			k := w.history.byKey[string(core.ClientKey(row.key))]

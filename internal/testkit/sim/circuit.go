@@ -7,26 +7,15 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/backoff"
 	"github.com/dynamo-kv/dynamo/internal/breaker"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/node"
 )
-
-// CallOptions are the options for calls between nodes.
-type CallOptions struct {
-	Breaker    breaker.Config // zero: no breaker ever opens
-	Retry      backoff.Policy // zero: calls are not retried
-	Select     bool
-	ProbeShare float64
-	ReadAll    bool
-	ReadHedge  bool
-}
 
 // drawCalls chooses the options for calls. In most runs there are breakers and retries.
 func (p *Plan) drawCalls(rng *rand.Rand) {
 	c := &p.Calls
 	if rng.IntN(8) > 0 {
-		c.Breaker = breaker.Default()
-		c.Breaker.Failures = pick(rng, 3, 5)
-		c.Breaker.Reset = pick(rng, 3*time.Second, 10*time.Second, 30*time.Second)
+		p.Breaker = breaker.Default()
+		p.Breaker.Failures = pick(rng, 3, 5)
+		p.Breaker.Reset = pick(rng, 3*time.Second, 10*time.Second, 30*time.Second)
 	}
 	if rng.IntN(8) > 0 {
 		c.Retry = backoff.Default()
@@ -35,13 +24,6 @@ func (p *Plan) drawCalls(rng *rand.Rand) {
 	c.ProbeShare = pick(rng, 0, 0.01, 0.1)
 	c.ReadAll = rng.IntN(4) == 0
 	c.ReadHedge = rng.IntN(4) > 0
-}
-
-// apply sets the options of a node.
-func (c *CallOptions) apply(o *node.Options) {
-	o.Breaker, o.Coordinator.Retry = c.Breaker, c.Retry
-	o.Coordinator.Select, o.Coordinator.ProbeShare = c.Select, c.ProbeShare
-	o.Coordinator.ReadAll, o.Coordinator.ReadHedge = c.ReadAll, c.ReadHedge
 }
 
 // BreakerStats counts the changes of breakers.
@@ -54,7 +36,7 @@ type BreakerStats struct {
 // half-open and its probes are answered. It allows for two more tries, because probes from
 // before the healing and other messages may be lost.
 func (w *world) breakerTimeout() time.Duration {
-	b := w.plan.Calls.Breaker
+	b := w.plan.Breaker
 	if b.Failures == 0 {
 		return 0
 	}
@@ -67,7 +49,6 @@ func (w *world) checkBreakers(p *process, v *core.View) {
 	for i := range v.Peers {
 		peer := &v.Peers[i]
 		q := w.nodes[peerIndex(peer.ID)]
-		w.countBreakerChange(p, peer)
 		since := &p.breakerOpenSince[q.index]
 		switch {
 		case peer.Circuit.State == core.CircuitClosed:
@@ -83,21 +64,13 @@ func (w *world) checkBreakers(p *process, v *core.View) {
 	}
 }
 
-// countBreakerChange counts a change of a breaker since the previous view.
-func (w *world) countBreakerChange(p *process, peer *core.Peer) {
-	before := core.Circuit{}
-	if p.view != nil {
-		old, _ := p.view.Peer(peer.ID)
-		before = old.Circuit
-	}
-	s := &w.report.Stats.Breakers
-	if peer.Circuit.State == before.State {
-		return
-	}
-	switch peer.Circuit.State {
+// count counts a change of a breaker.
+func (s *BreakerStats) count(before, after core.CircuitState) {
+	switch after {
+	case before:
 	case core.CircuitOpen:
 		s.Opened++
-		if before.State == core.CircuitHalfOpen {
+		if before == core.CircuitHalfOpen {
 			s.Reopened++
 		}
 	case core.CircuitHalfOpen:

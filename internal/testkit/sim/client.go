@@ -81,19 +81,15 @@ type attempt struct {
 	done      bool          // the client no longer waits for it
 }
 
-func newClients(p *Plan) []*client {
-	var cs []*client
+func newClients(p *Plan) (all []*client) {
 	for i := range p.Clients {
-		cs = append(cs, &client{
-			index: i, rng: core.Stream(p.Seed, "sim/client/"+string(rune('a'+i))),
-			ends: core.Stream(p.Seed, "sim/ends/"+string(rune('a'+i))), seen: core.Stream(p.Seed, "sim/seen/"+string(rune('a'+i))),
-			places:    core.Stream(p.Seed, "sim/places/"+string(rune('a'+i))),
-			types:     core.Stream(p.Seed, "sim/types/"+string(rune('a'+i))),
-			commands:  core.Stream(p.Seed, "sim/commands/"+string(rune('a'+i))),
-			pipelined: i < p.Pipelined, contexts: make([]*clientContext, p.countKeys()),
+		stream := func(name string) *rand.Rand { return core.Stream(p.Seed, "sim/"+name+"/"+string(rune('a'+i))) }
+		all = append(all, &client{
+			index: i, pipelined: i < p.Pipelined, contexts: make([]*clientContext, p.countKeys()),
+			rng: stream("client"), ends: stream("ends"), seen: stream("seen"), places: stream("places"), types: stream("types"), commands: stream("commands"),
 		})
 	}
-	return cs
+	return all
 }
 
 // startBurst lets all clients work for a while.
@@ -531,8 +527,7 @@ func (w *world) continueClient(o *operation, r *core.Result) {
 	if o.final {
 		return
 	}
-	found := r.Code == core.CodeOK || r.Code == core.CodeNotFound
-	if o.readModifyWrite && found && !w.healing {
+	if o.readModifyWrite && succeeded(r) && !w.healing {
 		w.startOperation(c.put(w, o.key, c.contexts[o.key.index], c.rng.IntN(8) == 0))
 		return
 	}

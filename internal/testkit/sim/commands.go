@@ -263,7 +263,7 @@ func (d *drawing) value(change audit.Change) *operation {
 // hasCounted reports whether the key has been a counter or a map of counters. Clients must not write to these with a
 // context (docs/http-api.md, "Counters, sets and maps").
 func (d *drawing) hasCounted() bool {
-	return slices.ContainsFunc(d.k.mixed.writes, func(wr *write) bool { return wr.counts() && wr.outcome != notWritten })
+	return slices.ContainsFunc(d.k.mixed.writes, func(wr *write) bool { return wr.counts() && wr.outcome != audit.NotWritten })
 }
 
 func (d *drawing) put(context *clientContext, ends time.Duration) *operation {
@@ -381,7 +381,7 @@ func (d *drawing) end(ends time.Duration, previous bool) *operation {
 // one. Then the client has no answer yet.
 func (w *world) continueCommand(p *process, a *attempt, r *core.Result) bool {
 	o := a.operation
-	if o.next == nil || a.done || r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+	if o.next == nil || a.done || !succeeded(r) {
 		return false
 	}
 	next := o.next(r)

@@ -80,15 +80,13 @@ func (p *Plan) drawSites(rng *rand.Rand) {
 // drawLink divides the cluster, and cuts the link several times.
 func (p *Plan) drawLink(rng *rand.Rand) {
 	p.Faults = append(p.Faults, Fault{At: drawTime(rng, pick(rng, 10*time.Second, p.Length/2)), Kind: Divide})
-	for range 1 + int(p.Length*cutsPerHour/time.Hour) {
+	for range 1 + p.times(cutsPerHour) {
 		f := Fault{At: drawTime(rng, p.Length), Kind: Cut}
 		f.For = min(pick(rng, drawTime(rng, time.Minute), drawTime(rng, 15*time.Minute), p.Length), p.Length-f.At)
 		p.Faults = append(p.Faults, f)
 		p.Bursts = append(p.Bursts, p.drawBurst(rng, f.At, time.Second+drawTime(rng, 10*time.Second)), p.drawBurst(rng, f.At+f.For, 5*time.Second))
 	}
 	p.drawLostSite(rng)
-	p.sortFaults()
-	p.sortBursts()
 }
 
 // cutsPerHour is the number of cuts of the link.
@@ -210,13 +208,14 @@ func (w *world) transitTo(from, to int) (d time.Duration, lost bool) {
 	return min(d+w.plan.Link.Latency, maxTransit), !w.healing && w.net.rng.Float64() < w.plan.Link.Loss
 }
 
-// cutLink cuts the link between the datacentres.
-func (w *world) cutLink() {
-	for a := range maxNodes {
-		for b := range maxNodes {
-			w.net.cut[a][b] = w.net.cut[a][b] || w.crossesLink(a, b)
+// nodesOf returns the nodes of a datacentre, as bits.
+func (p *Plan) nodesOf(datacentre string) (nodes uint32) {
+	for i := range p.Nodes {
+		if p.datacentreOf(i) == datacentre {
+			nodes |= 1 << i
 		}
 	}
+	return nodes
 }
 
 // linkWorks reports whether two nodes could reach each other all the time since a point in time, as far as the link
@@ -242,10 +241,7 @@ func (w *world) whyUndivided() string {
 		}
 		return ""
 	}
-	for _, p := range w.nodes {
-		if !p.created {
-			continue
-		}
+	for p := range w.members() {
 		for _, q := range w.nodes {
 			if q.created && (p.site == q.site) == w.crossesLink(p.index, q.index) {
 				return fmt.Sprintf("%v in %s has site %q, and %v in %s has %q", p.id, w.datacentre(p.id), w.sites[p.site].name, q.id, w.datacentre(q.id), w.sites[q.site].name)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // places is a cluster whose two datacentres have their own copies, with a link of 100 ms and no faults.
@@ -105,7 +106,7 @@ func TestCutDatacentresGoOn(t *testing.T) {
 			t.Errorf("%v does not serve", p.id)
 		}
 	}
-	if a.outcome != acknowledged || b.outcome != acknowledged {
+	if a.outcome != audit.Done || b.outcome != audit.Done {
 		t.Errorf("the outcomes are %d and %d", a.outcome, b.outcome)
 	}
 	s.heal()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"sort"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 )
@@ -49,8 +48,6 @@ type record struct {
 	undo   []core.Write // the changes that revert the writes, in the same order
 }
 
-func (r *record) isComplete() bool { return len(r.writes) == r.length }
-
 // NewDisk returns an empty disk.
 func NewDisk() *Disk { return &Disk{} }
 
@@ -70,24 +67,13 @@ func (d *Disk) Scan(from, to []byte, limit core.Limit, f func(key, value []byte)
 	if d.down {
 		return nil, ErrDown
 	}
-	i, _ := d.data.find(from)
-	keys, size := 0, 0
-	for ; i < len(d.data); i++ {
-		e := d.data[i]
-		if to != nil && bytes.Compare(e.key, to) >= 0 {
-			return nil, nil
-		}
-		if keys > 0 && (keys >= limit.Keys || size >= limit.Bytes) {
+	size, more := 0, true
+	for n, e := range d.data.between(from, to) {
+		if !more || n > 0 && (n >= limit.Keys || size >= limit.Bytes) {
 			return e.key, nil
 		}
-		keys++
 		size += len(e.key) + len(e.value)
-		if !f(e.key, e.value) {
-			if i+1 < len(d.data) && (to == nil || bytes.Compare(d.data[i+1].key, to) < 0) {
-				return d.data[i+1].key, nil
-			}
-			return nil, nil
-		}
+		more = f(e.key, e.value)
 	}
 	return nil, nil
 }
@@ -124,12 +110,7 @@ func (d *Disk) Sync(number uint64) {
 	}
 	d.stats.Fsyncs++
 	d.synced = min(number, d.number)
-	keep := 0
-	for keep < len(d.log) && d.log[keep].number <= d.synced {
-		d.log[keep] = record{}
-		keep++
-	}
-	d.log = d.log[keep:]
+	d.log = slices.DeleteFunc(d.log, func(r record) bool { return r.number <= d.synced })
 }
 
 // Crash cuts the power. rng decides how many unsynced batches survive, and whether a part of
@@ -145,22 +126,14 @@ func (d *Disk) Crash(rng *rand.Rand) {
 		keep = rng.IntN(keep + 1)
 	}
 	for i := len(d.log) - 1; i >= keep; i-- {
-		d.revert(&d.log[i])
+		d.data.revert(&d.log[i])
+		d.stats.Dropped++
 	}
 	if keep < len(d.log) && d.log[keep].length > 0 && rng.IntN(2) == 0 {
 		d.tear(rng, keep)
 		keep++
 	}
-	clear(d.log[keep:])
 	d.log = d.log[:keep]
-}
-
-// revert undoes a batch. The caller must revert the newest batch first.
-func (d *Disk) revert(r *record) {
-	for _, undo := range slices.Backward(r.undo) {
-		d.data.apply(undo)
-	}
-	d.stats.Dropped++
 }
 
 // tear applies some writes of a reverted batch again, as if only they had reached the disk.
@@ -181,18 +154,28 @@ func (d *Disk) Recover() {
 	}
 	d.down = false
 	for i := range d.log {
-		r := &d.log[i]
-		if r.isComplete() {
+		if r := &d.log[i]; len(r.writes) == r.length {
 			d.stats.Survived++
-			continue
-		}
-		for _, undo := range slices.Backward(r.undo) {
-			d.data.apply(undo)
+		} else {
+			d.data.revert(r)
 		}
 	}
-	clear(d.log)
-	d.log = d.log[:0]
+	d.log = nil
 	d.synced = d.number
+}
+
+// durable returns a copy of the synced data.
+func (d *Disk) durable() table {
+	data := slices.Clone(d.data)
+	for i := range slices.Backward(d.log) {
+		data.revert(&d.log[i])
+	}
+	return data
+}
+
+// replace replaces the data of a disk whose process has ended. The numbers of batches continue.
+func (d *Disk) replace(data table) {
+	d.data, d.log, d.synced = slices.Clone(data), nil, d.number
 }
 
 // Stats returns the counts since the disk was created.
@@ -205,15 +188,17 @@ type table []row
 type row struct{ key, value []byte }
 
 func (t table) find(key []byte) (int, bool) {
-	i := sort.Search(len(t), func(i int) bool { return bytes.Compare(t[i].key, key) >= 0 })
-	return i, i < len(t) && bytes.Equal(t[i].key, key)
+	return slices.BinarySearchFunc(t, key, func(r row, key []byte) int { return bytes.Compare(r.key, key) })
 }
 
-// between returns the rows from the key from up to, but not including, the key to.
+// between returns the rows from the key from up to, but not including, the key to. A nil to means the end of all keys.
 func (t table) between(from, to []byte) table {
-	a, _ := t.find(from)
-	b, _ := t.find(to)
-	return t[a:b]
+	if to != nil {
+		end, _ := t.find(to)
+		t = t[:end]
+	}
+	first, _ := t.find(from)
+	return t[first:]
 }
 
 // apply makes a change and returns the change that reverts it.
@@ -225,16 +210,19 @@ func (t *table) apply(w core.Write) (undo core.Write) {
 	}
 	switch {
 	case w.Delete && found:
-		copy((*t)[i:], (*t)[i+1:])
-		(*t)[len(*t)-1] = row{}
-		*t = (*t)[:len(*t)-1]
+		*t = slices.Delete(*t, i, i+1)
 	case w.Delete:
 	case found:
 		(*t)[i].value = w.Value
 	default:
-		*t = append(*t, row{})
-		copy((*t)[i+1:], (*t)[i:])
-		(*t)[i] = row{key: w.Key, value: w.Value}
+		*t = slices.Insert(*t, i, row{key: w.Key, value: w.Value})
 	}
 	return undo
+}
+
+// revert undoes a batch. The caller must revert the newest batch first.
+func (t *table) revert(r *record) {
+	for _, undo := range slices.Backward(r.undo) {
+		t.apply(undo)
+	}
 }

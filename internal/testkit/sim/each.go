@@ -13,9 +13,6 @@ import (
 // eachShare is the number of operations of which one needs a quorum in each datacentre.
 const eachShare = 5
 
-// EachStats counts operations that had a quorum in each datacentre.
-type EachStats struct{ Reads, Writes uint64 }
-
 // drawEach decides whether an operation needs a quorum in each datacentre.
 func (w *world) drawEach(o *operation) {
 	if w.plan.Datacentres == nil || o.client.places.IntN(eachShare) > 0 {
@@ -58,12 +55,7 @@ func (h *history) mustSee(o *operation, r int) (must audit.Set) {
 
 // countEach counts an operation that had a quorum in each datacentre.
 func (w *world) countEach(o *operation) {
-	if len(w.sitesOf(o)) < 2 {
-		return
-	}
-	if o.write == nil {
-		w.report.Stats.Each.Reads++
-	} else {
-		w.report.Stats.Each.Writes++
+	if len(w.sitesOf(o)) > 1 {
+		w.report.Stats.Each.count(o)
 	}
 }

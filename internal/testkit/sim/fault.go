@@ -10,7 +10,7 @@ import (
 type FaultKind uint8
 
 // The kinds of faults. To add one, add a constant and its name here, its probability to
-// drawAnyFault, and its effect to applyFault and healFault.
+// drawAnyFault, and its effect to applyToNode and healFault, or to updateNetwork.
 const (
 	// Crash cuts the power of some nodes.
 	Crash FaultKind = iota
@@ -71,62 +71,12 @@ const (
 
 // String returns the name of the kind.
 func (k FaultKind) String() string {
-	switch k {
-	case Crash:
-		return "crash"
-	case Restart:
-		return "restart"
-	case Blackout:
-		return "blackout"
-	case Halves:
-		return "halves"
-	case Isolate:
-		return "isolate"
-	case OneWay:
-		return "one-way"
-	case Loss:
-		return "loss"
-	case Duplicate:
-		return "duplicate"
-	case Reorder:
-		return "reorder"
-	case SlowDisk:
-		return "slow-disk"
-	case Skew:
-		return "skew"
-	case Stall:
-		return "stall"
-	case Misjudge:
-		return "misjudge"
-	case Reweigh:
-		return "reweigh"
-	case Grow:
-		return "grow"
-	case Away:
-		return "away"
-	case Wipe:
-		return "wipe"
-	case Restore:
-		return "restore"
-	case Full:
-		return "full"
-	case Leave:
-		return "leave"
-	case Remove:
-		return "remove"
-	case Cancel:
-		return "cancel"
-	case Divide:
-		return "divide"
-	case Cut:
-		return "cut"
-	case Lose:
-		return "lose"
-	case Pause:
-		return "pause"
-	case faultKinds:
-	}
-	return "unknown"
+	return [faultKinds]string{
+		Crash: "crash", Restart: "restart", Blackout: "blackout", Halves: "halves", Isolate: "isolate", OneWay: "one-way", Loss: "loss",
+		Duplicate: "duplicate", Reorder: "reorder", SlowDisk: "slow-disk", Skew: "skew", Stall: "stall", Misjudge: "misjudge", Reweigh: "reweigh",
+		Grow: "grow", Away: "away", Wipe: "wipe", Restore: "restore", Full: "full", Leave: "leave", Remove: "remove",
+		Cancel: "cancel", Divide: "divide", Cut: "cut", Lose: "lose", Pause: "pause",
+	}[k]
 }
 
 // trigger is an event that a fault waits for. Faults at other times are often harmless. If the
@@ -142,17 +92,7 @@ const (
 
 // String returns the name of the trigger.
 func (t trigger) String() string {
-	switch t {
-	case noTrigger:
-		return "nothing"
-	case onCommit:
-		return "commit"
-	case onCopy:
-		return "copy"
-	case onMoved:
-		return "moved"
-	}
-	return "unknown"
+	return [...]string{noTrigger: "nothing", onCommit: "commit", onCopy: "copy", onMoved: "moved"}[t]
 }
 
 // maxWait returns how long a fault waits for the trigger.

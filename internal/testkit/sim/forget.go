@@ -119,12 +119,7 @@ func (w *world) checkReplacedGone(p *process, k *keyHistory, set version.Sibling
 
 // hasDot reports whether a set has a version with this dot.
 func hasDot(set version.Siblings, d version.Dot) bool {
-	for i := range set.Versions {
-		if set.Versions[i].Dot == d {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Dot == d })
 }
 
 // checkNotForgotten checks that no forgotten value is returned. One that has ended reads as deleted, and an owner that
@@ -162,7 +157,7 @@ func (w *world) checkForgetting() {
 	const pause = time.Minute // of the searches, if a member did not answer just before
 	w.runUntil(w.now + w.plan.forgetTime() + pause)
 	for _, o := range equal {
-		if o.write.outcome == acknowledged {
+		if o.write.outcome == audit.Done {
 			w.checkForgotten(o.key, o.write.tombstone)
 		}
 	}
@@ -189,7 +184,7 @@ func (w *world) writeAll(blind bool, f func(e ending) (write, remove bool)) []*o
 			continue // the key has had enough values
 		}
 		o.final, o.timeout = true, w.plan.RequestTimeout
-		o.options.W = min(w.plan.N, w.countMembers())
+		o.options.W = w.allOwners()
 		o.options.R = o.options.W // some overwrite the key instead, after a read of their own
 		o.write.required = o.options.W
 		w.startOperation(o)
@@ -203,10 +198,7 @@ func (w *world) writeAll(blind bool, f func(e ending) (write, remove bool)) []*o
 // and any other key must not have many unused clock entries. Entries may go in several steps,
 // each of which takes another forgetTime.
 func (w *world) checkForgotten(k *keyHistory, deleted bool) {
-	for _, p := range w.nodes {
-		if !p.created {
-			continue
-		}
+	for p := range w.members() {
 		switch set := p.latest[k.index]; {
 		case deleted && !set.IsEmpty():
 			w.fail("forgetting", "%v still has %s, although all owners have long had the same tombstone: %v", p.id, k.key, set.Clock)

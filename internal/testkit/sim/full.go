@@ -31,7 +31,7 @@ type SpaceStats struct {
 // drawFull adds full disks to half of the runs with anti-entropy, which repairs what a full
 // node could not store. It has random numbers of its own, so that the other runs do not change.
 func (p *Plan) drawFull(rng *rand.Rand) {
-	count := int(time.Duration(pick(rng, 0, 0, 8, 16)) * p.Length / time.Hour)
+	count := p.times(pick(rng, 0, 0, 8, 16))
 	if p.HintsOnly || p.AntiEntropy == 0 || count == 0 {
 		return
 	}
@@ -51,8 +51,6 @@ func (p *Plan) drawFull(rng *rand.Rand) {
 		p.Faults = append(p.Faults, f)
 		p.Bursts = append(p.Bursts, p.drawBurst(rng, f.At, time.Second+drawTime(rng, min(f.For, 6*time.Second)+3*time.Second)))
 	}
-	p.sortFaults()
-	p.sortBursts()
 }
 
 // sendSpaceReport tells a process how much space its disk has.
@@ -63,20 +61,11 @@ func (w *world) sendSpaceReport(p *process) {
 	r := core.SpaceReport{Left: diskBytes, Total: diskBytes}
 	for _, i := range w.activeFaults {
 		f := &w.plan.Faults[i]
-		if f.Kind == Full && f.Nodes&(1<<p.index) != 0 {
+		if f.Kind == Full && p.isIn(f.Nodes) {
 			r.Left = min(r.Left, diskBytes/20+uint64(f.Share*diskBytes))
 		}
 	}
 	w.input(p, controlLoop, r)
-}
-
-// sendSpaceReports does so for all nodes that a fault affects.
-func (w *world) sendSpaceReports(f *Fault) {
-	for _, p := range w.nodes {
-		if f.Kind == Full && f.Nodes&(1<<p.index) != 0 {
-			w.sendSpaceReport(p)
-		}
-	}
 }
 
 // checkSpace checks the writes of a full shard. It may remove records, and change records
@@ -117,15 +106,4 @@ func countLive(value []byte) int {
 		set, _ = replica.StoredSet(value)
 	}
 	return len(set.Live())
-}
-
-// countStorageFull counts a client's write that has failed because nodes were full.
-func (s *Stats) countStorageFull(r *core.Result) {
-	switch {
-	case r.Code != core.CodeStorageFull:
-	case r.Outcome == core.NotWritten:
-		s.Space.NotWritten++
-	default:
-		s.Space.Unknown++
-	}
 }

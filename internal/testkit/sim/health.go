@@ -8,7 +8,6 @@ import (
 
 // checkHealth checks in a new view that no running node is dead, unless there were faults.
 func (w *world) checkHealth(p *process, v *core.View) {
-	w.countStatuses(p, v)
 	if !w.undisturbedSince(w.now) || !p.joined {
 		return
 	}
@@ -20,27 +19,25 @@ func (w *world) checkHealth(p *process, v *core.View) {
 	}
 }
 
-// countStatuses counts the changes of statuses since the previous view.
-func (w *world) countStatuses(p *process, v *core.View) {
+// countChanges counts the changes of statuses and breakers since the previous view.
+func (w *world) countChanges(p *process, v *core.View) {
 	for i := range v.Peers {
-		peer := &v.Peers[i]
-		before := core.NoStatus
+		peer, s := &v.Peers[i], &w.report.Stats
+		var before core.Peer
 		if p.view != nil {
-			old, _ := p.view.Peer(peer.ID)
-			before = old.Status
+			before, _ = p.view.Peer(peer.ID)
 		}
-		if peer.Status == before {
-			continue
-		}
-		switch up := w.nodes[peerIndex(peer.ID)].up; {
-		case peer.Status == core.Dead && up:
-			w.report.Stats.DeadButUp++
+		s.Breakers.count(before.Circuit.State, peer.Circuit.State)
+		switch {
+		case peer.Status == before.Status:
+		case peer.Status == core.Dead && w.nodes[peerIndex(peer.ID)].up:
+			s.DeadButUp++
 		case peer.Status == core.Dead:
-			w.report.Stats.DeadAndDown++
+			s.DeadAndDown++
 		case peer.Status == core.Suspected:
-			w.report.Stats.Suspected++
-		case before != core.NoStatus:
-			w.report.Stats.AliveAgain++
+			s.Suspected++
+		case before.Status != core.NoStatus:
+			s.AliveAgain++
 		}
 	}
 }

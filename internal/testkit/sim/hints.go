@@ -47,19 +47,16 @@ type HintStats struct {
 	Expired      uint64 // expired markers
 	Refused      uint64
 	Minted       uint64 // versions that fallbacks have minted into their hints
-	Writes       uint64 // writes with votes of fallbacks
-	Reads        uint64 // reads with votes of fallbacks
 	EqualByHints uint64 // keys that became equal at all owners by hints alone
 }
 
 // recoverHints reads the hint records on a disk after a crash.
 func (w *world) recoverHints(p *process) {
 	n := len(w.history.keys)
-	ever := p.hints.everDurable
-	if ever == nil {
-		ever = make([]version.Clock, n)
+	if p.hints.everDurable == nil {
+		p.hints.everDurable = make([]version.Clock, n)
 	}
-	p.hints = hintState{current: make([]storedHint, n), durable: make([]version.Siblings, n), everDurable: ever}
+	p.hints.current, p.hints.durable = make([]storedHint, n), make([]version.Siblings, n)
 	for i := range p.durable {
 		p.hints.everDurable[i] = p.hints.everDurable[i].Join(p.durable[i].Clock)
 	}
@@ -78,23 +75,6 @@ func (w *world) recoverHints(p *process) {
 // hintRows returns the hint records on p's disk.
 func (w *world) hintRows(p *process) table {
 	return p.disk.data.between(core.AllHints())
-}
-
-// pendingHint returns a key for which p has a hint or marker, and its owners. key is "" if
-// there is none.
-func (w *world) pendingHint(p *process) (key string, owners []id.Node) {
-	rows := w.hintRows(p)
-	if len(rows) == 0 {
-		return "", nil
-	}
-	stored, _, err := replica.StoredHint(rows[0].value)
-	if err != nil {
-		w.fail("store", "%v has an invalid hint record: %v", p.id, err)
-	}
-	for _, o := range stored {
-		owners = append(owners, o.Node)
-	}
-	return string(core.ClientKey(rows[0].key)), owners
 }
 
 // hintChanged checks a change of a hint record, or its removal if value is nil. An owner that
@@ -174,11 +154,7 @@ func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.No
 		return
 	}
 	for _, layout := range l.view.Layouts.Live {
-		all := true
-		for _, n := range layout.Owners(layout.Partition(k.key)) {
-			all = all && has(n)
-		}
-		if all {
+		if !slices.ContainsFunc(layout.Owners(layout.Partition(k.key)), func(n id.Node) bool { return !has(n) }) {
 			return
 		}
 	}
@@ -192,12 +168,15 @@ func (p *process) keeps(k *keyHistory, versions version.Clock) bool {
 
 // checkTallies compares the tallies of each node with its hint records.
 func (w *world) checkTallies() {
-	for _, p := range w.nodes {
-		if !p.created {
-			continue
+	for p := range w.members() {
+		var records, counted, bytes uint64
+		for _, row := range p.disk.data.between(core.AllHintTallies()) {
+			n, size, err := replica.StoredTally(row.value)
+			if err != nil {
+				w.fail("store", "%v has an invalid hint tally: %v", p.id, err)
+			}
+			records, counted = records+n, counted+size
 		}
-		counted, records := w.countedHints(p)
-		var bytes uint64
 		for _, row := range w.hintRows(p) {
 			bytes += uint64(len(row.key) + len(row.value))
 		}
@@ -205,18 +184,6 @@ func (w *world) checkTallies() {
 			w.fail("hints", "%v has counted %d hint records with %d bytes, but it has %d with %d bytes", p.id, records, counted, n, bytes)
 		}
 	}
-}
-
-// countedHints returns the sum of the tallies on p's disk.
-func (w *world) countedHints(p *process) (bytes, records uint64) {
-	for _, row := range p.disk.data.between(core.AllHintTallies()) {
-		n, size, err := replica.StoredTally(row.value)
-		if err != nil {
-			w.fail("store", "%v has an invalid hint tally: %v", p.id, err)
-		}
-		records, bytes = records+n, bytes+size
-	}
-	return bytes, records
 }
 
 // checkHintsSuffice checks all keys with checkEqualByHints when the cluster has settled.

@@ -86,16 +86,6 @@ type mint struct {
 	carried bool
 }
 
-// outcome is what a client knows about the result of its write.
-type outcome uint8
-
-const (
-	unfinished   outcome = iota
-	acknowledged         // the client was told that it is written
-	notWritten           // the client was told that it is not written
-	unknown
-)
-
 // write is one write of a client, with all its attempts.
 type write struct {
 	number    int
@@ -108,8 +98,8 @@ type write struct {
 	update    *types.Update // of a counter, set or map; nil: the write replaces the whole key
 	began     time.Duration
 	ended     time.Duration // when the client got the outcome
+	outcome   audit.Outcome // Unknown until then
 	required  int           // effective W
-	outcome   outcome
 	attempts  int           // sent by the client
 	mints     []int         // indexes in the key's mints
 	change    *audit.Change // of a mixed key
@@ -195,13 +185,13 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 		if v.Dropped {
 			h.w.report.Stats.Dropped++
 		}
-		if at, ok := k.At(v.Dot); ok {
-			h.checkSameData(p, k, at, v)
-		} else {
+		if at, ok := k.At(v.Dot); !ok {
 			h.noteMint(p, k, &set, v)
 			if hint {
 				h.w.report.Stats.Hints.Minted++
 			}
+		} else if m := &k.mints[at]; !m.matches(v) {
+			h.w.fail("equal dots", "%v has other data for %v of %s: write %v instead of write %d", p.id, v.Dot, k.key, v.WriteID, m.write.number)
 		}
 	}
 }
@@ -236,14 +226,6 @@ func (p *process) noteRecord(k *keyHistory, hint bool, set version.Siblings) {
 	p.unsynced = append(p.unsynced, unsynced{batch: p.disk.Last() + 1, key: k.index, hint: hint, set: set})
 }
 
-// checkSameData checks that a version has the same data as when its dot was minted.
-func (h *history) checkSameData(p *process, k *keyHistory, at int, v *version.Version) {
-	if m := &k.mints[at]; !m.matches(v) {
-		h.w.fail("equal dots", "%v has other data for %v of %s: write %v instead of write %d",
-			p.id, v.Dot, k.key, v.WriteID, m.write.number)
-	}
-}
-
 func versionSum(v *version.Version) uint64 {
 	sum := xxhash.Sum64(v.Data) ^ mix(uint64(v.Timestamp)) ^ mix(uint64(v.Expires)+3) ^ mix(uint64(v.Life)+4) ^
 		mix(binary.BigEndian.Uint64(v.WriteID[:8])+1) ^ mix(binary.BigEndian.Uint64(v.WriteID[8:])+2)
@@ -262,12 +244,12 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	wr := h.writeOf(k, v)
 	if wr == nil {
 		h.w.fail("phantom", "%v mints %v of %s, which no client wrote", p.id, v.Dot, k.key)
-		wr = &write{number: -1, key: k, outcome: unknown}
+		wr = &write{number: -1, key: k}
 	}
-	if wr.outcome == notWritten {
+	if wr.outcome == audit.NotWritten {
 		h.w.fail("phantom", "%v mints write %d to %s after its client was told that it is not written", p.id, wr.number, k.key)
 	}
-	if wr.outcome == acknowledged && !wr.mayBeLate {
+	if wr.outcome == audit.Done && !wr.mayBeLate {
 		h.w.fail("late", "%v mints write %d to %s after its client was told that it is written", p.id, wr.number, k.key)
 	}
 	m := mint{
@@ -306,7 +288,9 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 		h.w.report.Stats.Recreated++
 	}
 	k.written = h.w.now
-	wr.mints = append(wr.mints, k.add(m, past))
+	at := k.Add(past)
+	k.Name(at, m.dot)
+	k.mints, wr.mints = append(k.mints, m), append(wr.mints, at)
 	h.w.trace.printf(h.w.now, "  minted %v of %s for write %d, context %v, overwrite %v", v.Dot, k.key, wr.number, wr.context != nil, wr.overwrite)
 }
 
@@ -323,14 +307,6 @@ func (h *history) earlierMint(p *process, wr *write, m *mint) int {
 		}
 	}
 	return -1
-}
-
-// add adds a mint. past has everything that the write had seen, directly or through others.
-func (k *keyHistory) add(m mint, past audit.Set) int {
-	i := k.Add(past)
-	k.Name(i, m.dot)
-	k.mints = append(k.mints, m)
-	return i
 }
 
 // mayBeReplaced reports whether a version of a write may have been replaced, or has an end. The history of a mixed key
@@ -375,7 +351,7 @@ func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (show
 		if k.mixed == nil && !m.matches(v) { // readers see the end of the life in its versions
 			h.w.fail("equal dots", "%s of %s has other data for %v", who, k.key, v.Dot)
 		}
-		if m.write.outcome == notWritten {
+		if m.write.outcome == audit.NotWritten {
 			h.w.fail("phantom", "%s of %s has write %d, whose client was told that it is not written", who, k.key, m.write.number)
 		}
 		shown.Add(at)
@@ -400,9 +376,10 @@ func (h *history) checkContext(who string, k *keyHistory, clock version.Clock, s
 	}
 }
 
-// addContext stores a context, so that other clients can use it.
-func (k *keyHistory) addContext(c *clientContext) {
-	k.contexts[k.nextContext%len(k.contexts)] = c
+// addContext stores the context that an operation has returned, so that its client and others can use it.
+func (o *operation) addContext(c *clientContext) {
+	k := o.key
+	o.client.contexts[k.index], k.contexts[k.nextContext%len(k.contexts)] = c, c
 	k.nextContext++
 }
 

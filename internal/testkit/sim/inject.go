@@ -23,7 +23,7 @@ func (w *world) scheduleFault(i int) {
 func (w *world) fireTrigger(t trigger, p *process, within time.Duration) {
 	w.waitingFaults = slices.DeleteFunc(w.waitingFaults, func(i int) bool {
 		f := &w.plan.Faults[i]
-		if f.On != t || t == onCommit && f.Nodes&(1<<p.index) == 0 {
+		if f.On != t || t == onCommit && !p.isIn(f.Nodes) {
 			return false
 		}
 		if f.Kind == Away { // before the node can send its unowned keys to their owners
@@ -63,13 +63,17 @@ func (w *world) startFault(i int) {
 	}
 	w.activeFaults = append(w.activeFaults, i)
 	w.updateNetwork()
-	w.sendSpaceReports(f)
+	for _, p := range w.nodes {
+		if f.Kind == Full && p.isIn(f.Nodes) {
+			w.sendSpaceReport(p)
+		}
+	}
 	w.queue.push(w.now+f.For, func() { w.healFault(i) })
 }
 
 // applyFault applies the effect of a fault to the nodes, and reports whether it affects any.
 // updateNetwork applies the effects on the network.
-func (w *world) applyFault(i int, f *Fault) bool {
+func (w *world) applyFault(i int, f *Fault) (affected bool) {
 	switch f.Kind {
 	case Loss, Duplicate, Reorder, Cut:
 		return true
@@ -78,62 +82,57 @@ func (w *world) applyFault(i int, f *Fault) bool {
 	case Lose:
 		return w.loseSite(i, f)
 	case Grow:
-		affected := false
 		for range f.Count {
 			affected = w.startNextNode() || affected
 		}
-		return affected
-	case Crash, Restart, Reweigh, Blackout, Halves, Isolate, OneWay, SlowDisk, Skew, Stall, Pause, Misjudge, Away, Wipe, Restore, Full, faultKinds:
-	}
-	affected := false
-	for _, p := range w.nodes {
-		if f.Nodes&(1<<p.index) == 0 || !p.created {
-			continue
+	default:
+		for p := range w.membersIn(f.Nodes) {
+			affected = w.applyToNode(i, f, p) || affected
 		}
-		switch f.Kind {
-		case Crash, Blackout, Away:
-			if !p.up {
-				continue
-			}
-			w.crash(p)
-			p.downBy = i
-		case Restart, Reweigh:
-			if !p.up {
-				continue
-			}
-			w.stop(p)
-			if f.Kind == Reweigh {
-				p.weight, w.layoutsChange = p.weight%maxWeight+1, true
-			}
-			p.downBy = i
-		case SlowDisk:
-			p.slowDisk += f.By
-		case Skew:
-			p.skew += f.By
-			w.skewCount++
-			w.largeSkew = w.largeSkew || f.By > maxHarmlessSkew
-		case Stall, Pause:
-			if f.Kind == Pause {
-				p.pausedUntil = max(p.pausedUntil, w.now+f.For)
-			}
-			p.stalledUntil = max(p.stalledUntil, w.now+f.For)
-			p.lastStallEnd = p.stalledUntil
-			if f.For >= core.MinStandstill {
-				p.resumed = p.stalledUntil - p.born
-			}
-		case Misjudge:
-			w.setFalseStatuses(p, f)
-		case Wipe, Restore:
-			if !w.loseDisk(i, f, p) {
-				continue
-			}
-			p.downBy = i
-		case Full: // startFault sends the new space reports
-		case Halves, Isolate, OneWay, Loss, Duplicate, Reorder, Grow, Leave, Remove, Cancel, Divide, Cut, Lose, faultKinds:
-		}
-		affected = true
 	}
 	return affected
+}
+
+// applyToNode applies a fault to one of its nodes, and reports whether it affects the node.
+func (w *world) applyToNode(i int, f *Fault, p *process) bool {
+	switch f.Kind {
+	case Crash, Blackout, Away:
+		if !p.up {
+			return false
+		}
+		w.crash(p)
+		p.downBy = i
+	case Restart, Reweigh:
+		if !p.up {
+			return false
+		}
+		w.stop(p)
+		if f.Kind == Reweigh {
+			p.weight, w.layoutsChange = p.weight%maxWeight+1, true
+		}
+		p.downBy = i
+	case Wipe, Restore:
+		return w.loseDisk(i, f, p)
+	case SlowDisk:
+		p.slowDisk += f.By
+	case Skew:
+		p.skew += f.By
+		w.skewCount++
+		w.largeSkew = w.largeSkew || f.By > maxHarmlessSkew
+	case Stall, Pause:
+		if f.Kind == Pause {
+			p.pausedUntil = max(p.pausedUntil, w.now+f.For)
+		}
+		p.stalledUntil = max(p.stalledUntil, w.now+f.For)
+		p.lastStallEnd = p.stalledUntil
+		if f.For >= core.MinStandstill {
+			p.resumed = p.stalledUntil - p.born
+		}
+	case Misjudge:
+		w.setFalseStatuses(p, f)
+	default: // startFault updates the network, and the free space
+	}
+	return true
 }
 
 // recoveryTime returns how long after a fault requests may still fail: the longest delays and
@@ -181,10 +180,7 @@ func (w *world) healFault(i int) {
 	}
 	w.trace.printf(w.now, "fault ends: %v", f)
 	w.updateNetwork()
-	for _, p := range w.nodes {
-		if f.Nodes&(1<<p.index) == 0 || !p.created {
-			continue
-		}
+	for p := range w.membersIn(f.Nodes) {
 		switch f.Kind {
 		case Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore:
 			if !p.up && p.downBy == i && !w.isAway(p) {
@@ -199,7 +195,7 @@ func (w *world) healFault(i int) {
 			w.sendView(p)
 		case Full:
 			w.sendSpaceReport(p)
-		case Stall, Pause, Halves, Isolate, OneWay, Loss, Duplicate, Reorder, Grow, Leave, Remove, Cancel, Divide, Cut, Lose, faultKinds:
+		default:
 		}
 	}
 }
@@ -248,12 +244,7 @@ func (w *world) restart(p *process) {
 // allJoined reports whether no node is joining. A joining node knows its seeds only by their
 // first addresses.
 func (w *world) allJoined() bool {
-	for _, p := range w.nodes {
-		if p.created && !p.joined {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.created && !p.joined })
 }
 
 // startNextNode starts the next node and reports whether there was one.
@@ -272,12 +263,7 @@ func (w *world) startNextNode() bool {
 
 // layoutChanging reports whether any node has two live layouts.
 func (w *world) layoutChanging() bool {
-	for _, p := range w.nodes {
-		if p.view != nil && len(p.view.Layouts.Live) > 1 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.nodes, func(p *process) bool { return p.view != nil && len(p.view.Layouts.Live) > 1 })
 }
 
 // updateNetwork applies the effects of all active faults to the network.
@@ -303,8 +289,8 @@ func (w *world) updateNetwork() {
 		case Reorder:
 			n.reorder, n.reorderDelay = max(n.reorder, f.Share), max(n.reorderDelay, f.By)
 		case Cut:
-			w.cutLink()
-		case Crash, Restart, Reweigh, Blackout, SlowDisk, Skew, Stall, Pause, Misjudge, Grow, Away, Wipe, Restore, Full, Leave, Remove, Cancel, Divide, Lose, faultKinds:
+			n.cutLinks(w.plan.nodesOf("eu"), true)
+		default:
 		}
 	}
 }
@@ -331,10 +317,7 @@ func (w *world) heal() {
 	}
 	w.activeFaults = nil
 	w.updateNetwork()
-	for _, p := range w.nodes {
-		if !p.created {
-			continue
-		}
+	for p := range w.members() {
 		p.slowDisk, p.skew, p.stalledUntil, p.pausedUntil = 0, 0, 0, 0
 		p.resumed = min(p.resumed, w.mono(p))
 		p.falseStatuses = [maxNodes]core.Status{}

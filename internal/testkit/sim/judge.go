@@ -34,14 +34,12 @@ func (p *Plan) drawCommands(rng *rand.Rand) {
 
 // drawPauses lets nodes stand still while requests of clients and messages wait in their sockets.
 func (p *Plan) drawPauses(rng *rand.Rand) {
-	for range int(time.Duration(pick(rng, 0, 6, 20)) * p.Length / time.Hour) {
+	for range p.times(pick(rng, 0, 6, 20)) {
 		at, node := drawTime(rng, p.Length), rng.IntN(p.Nodes)
 		length := min(100*time.Millisecond+drawTime(rng, pick(rng, time.Second, 12*time.Second)), p.Length-at)
 		p.Faults = append(p.Faults, Fault{At: at, For: length, Kind: Pause, Nodes: 1 << node})
 		p.Bursts = append(p.Bursts, Burst{At: max(0, at-time.Second), For: length + 2*time.Second, Focused: rng.IntN(2) == 0, Key: rng.IntN(p.Keys), Node: node})
 	}
-	p.sortFaults()
-	p.sortBursts()
 }
 
 // wrongStart is by how much the clocks of some nodes are wrong when they start: by more than farEnd.
@@ -49,7 +47,7 @@ const wrongStart = 5 * time.Hour
 
 // drawWrongStarts lets nodes start with wrong clocks, as before a time service has set them.
 func (p *Plan) drawWrongStarts(rng *rand.Rand) {
-	count := int(time.Duration(pick(rng, 0, 0, 6)) * p.Length / time.Hour)
+	count := p.times(pick(rng, 0, 0, 6))
 	if p.HintsOnly {
 		return
 	}
@@ -61,8 +59,6 @@ func (p *Plan) drawWrongStarts(rng *rand.Rand) {
 			Fault{At: at, For: length, Kind: Skew, Nodes: 1 << node, By: pick(rng, -wrongStart, wrongStart)})
 		p.Bursts = append(p.Bursts, Burst{At: at, For: length, Focused: true, Key: rng.IntN(p.Keys), Node: node})
 	}
-	p.sortFaults()
-	p.sortBursts()
 }
 
 func (p *Plan) addMixedKeys() { p.MixedKeys = mixedAtOnce * max(1, int(p.Length/mixedTurn)) }
@@ -83,26 +79,17 @@ const judgeError = core.MaxClockError + 2*longestRequest
 // judgedChange returns what the judge must know of a write. final says that no node will execute it any more.
 func (w *world) judgedChange(wr *write, final bool) *audit.Change {
 	c := *wr.change
-	c.Began, c.Ended, c.Outcome, c.Seen = wr.began, wr.ended, audit.Unknown, wr.key.writesOf(wr.found)
-	c.Partly = wr.key.writesWithOthers(wr.found)
-	switch wr.outcome {
-	case acknowledged:
-		c.Outcome = audit.Done
-	case notWritten:
+	c.Began, c.Ended, c.Outcome = wr.began, wr.ended, wr.outcome
+	c.Seen, c.Partly = wr.key.writesOf(wr.found), wr.key.writesWithOthers(wr.found)
+	switch {
+	case wr.outcome != audit.Unknown:
+	case !final:
+		c.Ended = core.Never
+	case len(wr.mints) == 0:
 		c.Outcome = audit.NotWritten
-	case unfinished, unknown:
-		switch {
-		case !final:
-			c.Ended = core.Never
-		case len(wr.mints) == 0:
-			c.Outcome = audit.NotWritten
-		}
-		for _, i := range wr.mints {
-			c.Ended = max(c.Ended, wr.key.mints[i].minted)
-		}
 	}
-	if wr.mayBeLate {
-		for _, i := range wr.mints {
+	for _, i := range wr.mints {
+		if wr.outcome == audit.Unknown || wr.mayBeLate {
 			c.Ended = max(c.Ended, wr.key.mints[i].minted)
 		}
 	}
@@ -121,11 +108,10 @@ func (h *history) judge(who string, k *keyHistory, final bool, certain audit.Set
 	}
 	for i, wr := range k.mixed.writes {
 		j.Changes = append(j.Changes, h.w.judgedChange(wr, final))
-		if final && wr.outcome == acknowledged {
+		if final && wr.outcome == audit.Done {
 			certain.Add(i)
 		}
 	}
-	h.w.report.Stats.Judged++
 	problems := j.Check(h.w.now, certain, typ, fields)
 	if len(problems) == 0 {
 		return
@@ -203,17 +189,10 @@ func (h *history) mixedGetDone(o *operation, r *core.Result) {
 		typ, fields := contentOf(r.Set, int64(epoch+h.w.now))
 		h.judge("a get", k, false, found, typ, fields)
 	}
-	if !isReduced(r) {
-		h.checkStrictRead("a get that asked", o, covered)
-		h.checkMonotonic(o, covered)
-	}
-	h.checkSession(o, r, covered)
+	h.checkCovered(o, r, covered)
 	if o.final {
 		h.w.finalReads[k.index], _ = h.lookUp("a get", k, &r.Set)
 	}
-	c := &clientContext{clock: r.Context, seen: covered}
-	o.client.contexts[k.index] = c
-	k.addContext(c)
 }
 
 // noteFound records which changes a write has certainly found.

@@ -235,17 +235,16 @@ func (w *world) carryOut(p *process, l *loop) {
 	out := &l.out
 	n := l.machine.EndBatch()
 	w.trace.add(out)
-	if errors.Is(out.Failed, core.ErrOldDisk) {
+	switch {
+	case errors.Is(out.Failed, core.ErrOldDisk):
 		w.setDiskAside(p)
-		return
-	}
-	if isRemoved(out.Failed) {
+	case errors.Is(out.Failed, core.ErrRemoved):
 		w.setRemovedAside(p)
-		return
-	}
-	if out.Failed != nil {
+	case out.Failed != nil:
 		w.fail("store", "%v: loop %d failed: %v", p.id, l.index, out.Failed)
 		w.aborted = true
+	}
+	if out.Failed != nil {
 		return
 	}
 	w.commit(p, l, n)

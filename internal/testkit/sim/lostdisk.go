@@ -62,7 +62,7 @@ type LostDiskStats struct {
 // drawLostDisks adds lost disks to two fifths of the runs that have anti-entropy and more than
 // one replica. It has random numbers of its own, so that the other runs do not change.
 func (p *Plan) drawLostDisks(rng, clocks *rand.Rand) {
-	count := int(time.Duration(pick(rng, 0, 0, 0, 8, 16)) * p.Length / time.Hour)
+	count := p.times(pick(rng, 0, 0, 0, 8, 16))
 	if p.HintsOnly || p.AntiEntropy == 0 || p.N == 1 || count == 0 {
 		return
 	}
@@ -86,8 +86,6 @@ func (p *Plan) drawLostDisks(rng, clocks *rand.Rand) {
 			p.Bursts = append(p.Bursts, p.drawBurst(rng, max(0, at), time.Second+drawTime(rng, 4*time.Second)))
 		}
 	}
-	p.sortFaults()
-	p.sortBursts()
 }
 
 // clock returns the fault for a machine whose clock was restored with the disk. Its clock shows
@@ -110,7 +108,7 @@ func drawAge(rng *rand.Rand) time.Duration {
 // copyDisk makes the copy that fault i will restore.
 func (w *world) copyDisk(i int) {
 	for _, p := range w.nodes {
-		if w.plan.Faults[i].Nodes&(1<<p.index) != 0 && p.up && p.joined {
+		if p.isIn(w.plan.Faults[i].Nodes) && p.up && p.joined {
 			w.trace.printf(w.now, "the disk of %v is copied", p.id)
 			w.diskCopies[i] = &diskCopy{data: p.disk.durable(), instance: p.instance}
 		}
@@ -130,6 +128,7 @@ func (w *world) loseDisk(i int, f *Fault, p *process) bool {
 	} else {
 		w.stop(p)
 	}
+	p.downBy = i
 	s := &w.report.Stats.LostDisks
 	switch {
 	case f.Kind == Wipe:
@@ -263,7 +262,6 @@ func (w *world) setDiskAside(p *process) {
 	w.report.Stats.LostDisks.KeysKept += uint64(len(kept))
 	w.trace.printf(w.now, "%v sets its data aside and keeps %d keys", p.id, len(kept))
 	w.checkSetAside(p, kept)
-	p.disk.down = true
 	w.startEmpty(p, seeds, kept)
 	w.lastDisturbance = w.now
 	w.start(p)
@@ -430,12 +428,9 @@ func (w *world) layoutsInUse() []*ring.Layout {
 // usesOlderLayout reports whether a node whose disk was lost uses an older layout than before.
 // It may then accept requests that it had refused for good.
 func (w *world) usesOlderLayout() bool {
-	for _, p := range w.nodes {
-		if p.up && p.view != nil && (p.stamp.Older(p.lostDisk.newestStamp) || p.lostDisk.undivided) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.nodes, func(p *process) bool {
+		return p.up && p.view != nil && (p.stamp.Older(p.lostDisk.newestStamp) || p.lostDisk.undivided)
+	})
 }
 
 // noteLayoutRegained records that a node uses its newest layout from before the loss of its
@@ -458,24 +453,6 @@ func (w *world) noteDiskCheck(p *process) {
 // not an old copy. It serves no data until then.
 func (p *process) waitsForDiskCheck() bool {
 	return p.up && p.view == nil && p.ctl != nil && strings.HasPrefix(p.ctl.control.Status().WaitsFor, "confirmation that its disk")
-}
-
-// durable returns a copy of the synced data.
-func (d *Disk) durable() table {
-	data := slices.Clone(d.data)
-	for i := range slices.Backward(d.log) {
-		for _, undo := range slices.Backward(d.log[i].undo) {
-			data.apply(undo)
-		}
-	}
-	return data
-}
-
-// replace replaces the data of a disk whose machine is down. The numbers of batches continue.
-func (d *Disk) replace(data table) {
-	d.data = slices.Clone(data)
-	d.log = d.log[:0]
-	d.synced = d.number
 }
 
 // String lists the counts.

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -17,12 +18,7 @@ const maxSiteRemovals = 120
 // drawLostSite lets a datacentre be lost in a third of the runs.
 func (p *Plan) drawLostSite(rng *rand.Rand) {
 	f := Fault{At: p.Length/4 + drawTime(rng, p.Length/2), For: drawDuration(rng), Kind: Lose}
-	lost := pick(rng, "eu", "us")
-	for i := range p.Nodes {
-		if p.Datacentres[i] == lost {
-			f.Nodes |= 1 << i
-		}
-	}
+	f.Nodes = p.nodesOf(pick(rng, "eu", "us"))
 	if rng.IntN(3) == 0 {
 		p.Faults = append(p.Faults, f)
 	}
@@ -31,19 +27,12 @@ func (p *Plan) drawLostSite(rng *rand.Rand) {
 // loseSite cuts the power of all nodes of a datacentre, if the other one can go on with its own copies.
 func (w *world) loseSite(i int, f *Fault) bool {
 	w.updateRestored()
-	if !w.hasSites() || w.operatorsActive() {
+	incomplete := func(p *process) bool { return p.created && (!p.joined || p.lostDisk.notRestored) }
+	if !w.hasSites() || w.operatorsActive() || slices.ContainsFunc(w.nodes, incomplete) {
 		return false
 	}
-	for _, p := range w.nodes {
-		if p.created && (!p.joined || p.lostDisk.notRestored) {
-			return false
-		}
-	}
 	o := &operator{fault: i, kind: Lose, within: f.For}
-	for _, p := range w.nodes {
-		if f.Nodes&(1<<p.index) == 0 || !p.created {
-			continue
-		}
+	for p := range w.membersIn(f.Nodes) {
 		if p.up {
 			w.crash(p)
 		}
@@ -69,12 +58,9 @@ func (w *world) operateLoss(o *operator) {
 		}
 		w.askChange(o)
 	case opAway:
-		for _, p := range w.lostNodes(o) {
-			if !p.created || !p.joined {
-				return
-			}
+		if !slices.ContainsFunc(w.lostNodes(o), func(p *process) bool { return !p.created || !p.joined }) {
+			o.state = opReturning
 		}
-		o.state = opReturning
 	case opReturning:
 		w.askChange(o)
 	case opLeaving, opDone:
@@ -84,7 +70,7 @@ func (w *world) operateLoss(o *operator) {
 // lostNodes returns the nodes of a datacentre that was lost.
 func (w *world) lostNodes(o *operator) (all []*process) {
 	for _, p := range w.nodes {
-		if w.plan.Faults[o.fault].Nodes&(1<<p.index) != 0 && p.starts > 0 {
+		if p.isIn(w.plan.Faults[o.fault].Nodes) && p.starts > 0 {
 			all = append(all, p)
 		}
 	}

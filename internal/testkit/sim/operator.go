@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -75,7 +74,7 @@ func (s *OperatorStats) String() string {
 // drawOperators adds operators to two fifths of the runs. It has random numbers of its own, so
 // that the other runs do not change.
 func (p *Plan) drawOperators(rng *rand.Rand) {
-	count := int(time.Duration(pick(rng, 0, 0, 0, 4, 10)) * p.Length / time.Hour)
+	count := p.times(pick(rng, 0, 0, 0, 4, 10))
 	if p.HintsOnly || p.AntiEntropy == 0 || p.N == 1 {
 		return
 	}
@@ -87,15 +86,13 @@ func (p *Plan) drawOperators(rng *rand.Rand) {
 		p.Faults = append(p.Faults, f)
 		p.Bursts = append(p.Bursts, p.drawBurst(rng, f.At, time.Second+drawTime(rng, 6*time.Second)))
 	}
-	p.sortFaults()
-	p.sortBursts()
 }
 
 // startOperator begins a fault of an operator, and reports whether that is possible now.
 func (w *world) startOperator(i int, f *Fault) bool {
 	o := &operator{fault: i, kind: f.Kind, within: f.For}
 	for _, p := range w.nodes {
-		if f.Nodes&(1<<p.index) != 0 {
+		if p.isIn(f.Nodes) {
 			o.node = p
 		}
 	}
@@ -127,12 +124,8 @@ func (w *world) mayGoAway(p *process) bool {
 			members++
 		}
 	}
-	for _, o := range w.operators {
-		if o.node != nil && o.state != opDone {
-			return false
-		}
-	}
-	return p.up && p.created && p.joined && p.index != 0 && members > 2 && w.mayLoseDisk(p)
+	busy := slices.ContainsFunc(w.operators, func(o *operator) bool { return o.node != nil && o.state != opDone })
+	return !busy && p.up && p.created && p.joined && p.index != 0 && members > 2 && w.mayLoseDisk(p)
 }
 
 // operate does the next step of an operator, if it is due.
@@ -242,9 +235,6 @@ func (w *world) removeNode(o *operator) {
 		w.endOperator(o)
 		return
 	}
-	o.old = diskCopy{data: p.disk.durable(), instance: p.instance}
-	p.disk.down = true
-	w.startEmpty(p, w.memberAddrs(p), nil)
 	w.takeAway(o)
 }
 
@@ -256,22 +246,16 @@ func (w *world) checkLeft(o *operator) {
 		return
 	}
 	st := p.ctl.control.Status()
-	for _, m := range st.Members {
-		if m.ID == p.id && m.State == core.Left {
-			w.report.Stats.Operators.Left++
-			seeds := w.memberAddrs(p)
-			w.stop(p)
-			for _, k := range w.history.keys {
-				if clock := p.durableClock(k.index); !clock.IsEmpty() {
-					w.fail("leaving", "%v has left and still has %s with %v", p.id, k.key, clock)
-				}
+	if slices.ContainsFunc(st.Members, func(m core.MemberStatus) bool { return m.ID == p.id && m.State == core.Left }) {
+		w.report.Stats.Operators.Left++
+		w.stop(p)
+		for _, k := range w.history.keys {
+			if clock := p.durableClock(k.index); !clock.IsEmpty() {
+				w.fail("leaving", "%v has left and still has %s with %v", p.id, k.key, clock)
 			}
-			o.old = diskCopy{data: p.disk.durable(), instance: p.instance}
-			p.disk.down = true
-			w.startEmpty(p, seeds, nil)
-			w.takeAway(o)
-			return
 		}
+		w.takeAway(o)
+		return
 	}
 	knows := p.site != o.site || st.Decisions.Number >= o.decided // a new site counts its decisions from 1
 	if knows && !st.Decisions.IsLeaving(decision.Disk{Node: p.id, Instance: p.instance}) {
@@ -279,20 +263,19 @@ func (w *world) checkLeft(o *operator) {
 	}
 }
 
+// takeAway takes a node that has ended out of the cluster. The operator keeps a copy of its disk.
 func (w *world) takeAway(o *operator) {
-	o.node.created, o.node.joined = false, false
+	p := o.node
+	o.old = diskCopy{data: p.disk.durable(), instance: p.instance}
+	w.startEmpty(p, w.memberAddrs(p), nil)
+	p.created = false
 	o.state, o.next = opAway, w.now+o.within
 	w.lastDisturbance = w.now
 }
 
 // operatorsActive reports whether an operator is at work.
 func (w *world) operatorsActive() bool {
-	for _, o := range w.operators {
-		if o.state != opDone {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.operators, func(o *operator) bool { return o.state != opDone })
 }
 
 func (w *world) endOperator(o *operator) {
@@ -301,12 +284,7 @@ func (w *world) endOperator(o *operator) {
 
 // isAway reports whether an operator has taken a node out of the cluster.
 func (w *world) isAway(p *process) bool {
-	for _, o := range w.operators {
-		if o.node == p && o.state == opAway {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.operators, func(o *operator) bool { return o.node == p && o.state == opAway })
 }
 
 // memberAddrs returns the addresses of the running members.
@@ -360,7 +338,6 @@ func (w *world) setRemovedAside(p *process) {
 	w.trace.printf(w.now, "%v was removed, and sets its data aside", p.id)
 	p.disk.Sync(p.disk.Last())
 	w.endProcess(p)
-	p.disk.down = true
 	if p.outsider {
 		p.outsider, p.instance = false, p.nextInstance
 		w.replaceDisk(p, nil) // members that had not heard of its removal may have written to it
@@ -371,19 +348,12 @@ func (w *world) setRemovedAside(p *process) {
 	w.start(p)
 }
 
-// isRemoved reports whether a failure of a process means that its disk was removed.
-func isRemoved(err error) bool { return errors.Is(err, core.ErrRemoved) }
-
 // letJoin asks a member to cancel once more if nodes that joined have no partitions because of
 // an earlier cancellation.
 func (w *world) letJoin() {
-	if len(w.operators) == 0 || w.now < w.nextLetJoin {
+	leaves := func(o *operator) bool { return o.kind == Leave && o.state < opReturning }
+	if len(w.operators) == 0 || w.now < w.nextLetJoin || slices.ContainsFunc(w.operators, leaves) {
 		return
-	}
-	for _, o := range w.operators {
-		if o.kind == Leave && o.state < opReturning {
-			return
-		}
 	}
 	for i, p := range w.nodes {
 		if first := i == 0 || w.crossesLink(0, i); first && p.up && p.ctl != nil && len(p.ctl.control.Status().Decisions.Leaving) > 0 {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
+	"github.com/dynamo-kv/dynamo/internal/breaker"
+	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 )
@@ -77,16 +79,17 @@ type ClusterPlan struct {
 	PeerTimeout    time.Duration
 	// AntiEntropy is the interval in which owners compare their replicas; 0: never.
 	AntiEntropy   time.Duration
-	Calls         CallOptions
-	RepairBytes   uint64        // memory limit for read repairs of a node; 0: reads repair nothing
-	BlockingShare float64       // share of gets with blocking repair
-	Seeds         []joinStyle   // how each node joins, by index
-	Datacentres   []string      // by index; nil: there is only one
-	Link          Link          // between the datacentres
-	Zones         []string      // by index
-	Weights       []uint32      // by index
-	TTL           time.Duration // of tombstones
-	ReapInterval  time.Duration // interval in which each partition is searched for keys to forget
+	Breaker       breaker.Config     // zero: no breaker ever opens
+	Calls         coordinator.Config // only how coordinators choose, repeat and hedge their calls
+	RepairBytes   uint64             // memory limit for read repairs of a node; 0: reads repair nothing
+	BlockingShare float64            // share of gets with blocking repair
+	Seeds         []joinStyle        // how each node joins, by index
+	Datacentres   []string           // by index; nil: there is only one
+	Link          Link               // between the datacentres
+	Zones         []string           // by index
+	Weights       []uint32           // by index
+	TTL           time.Duration      // of tombstones
+	ReapInterval  time.Duration      // interval in which each partition is searched for keys to forget
 }
 
 // ClientPlan says what the clients of a run do, and when.
@@ -158,6 +161,8 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	if divided {
 		p.drawLink(sites)
 	}
+	p.sortFaults()
+	slices.SortStableFunc(p.Bursts, func(a, b Burst) int { return cmp.Compare(a.At, b.At) })
 	return p
 }
 
@@ -259,7 +264,7 @@ func (p *Plan) drawClients(rng *rand.Rand) {
 // changes.
 func (p *Plan) drawFaults(rng *rand.Rand) {
 	p.drawKinds(rng)
-	count := max(1, int(p.Length*faultsPerHour/time.Hour))
+	count := max(1, p.times(faultsPerHour))
 	for range count {
 		at := drawTime(rng, p.Length)
 		p.addFault(rng, p.drawFault(rng, at))
@@ -292,10 +297,8 @@ func (p *Plan) sortFaults() {
 	}
 }
 
-// sortBursts sorts the bursts by time.
-func (p *Plan) sortBursts() {
-	slices.SortStableFunc(p.Bursts, func(a, b Burst) int { return cmp.Compare(a.At, b.At) })
-}
+// times returns how often something happens in the run that happens perHour times in an hour.
+func (p *Plan) times(perHour int) int { return int(time.Duration(perHour) * p.Length / time.Hour) }
 
 // drawKinds chooses the kinds of faults for this run: all or only some. Some faults hide the
 // effects of others, so it is useful to have them apart.
@@ -473,10 +476,9 @@ func (p *Plan) drawBursts(rng *rand.Rand) {
 		}
 		p.Bursts = append(p.Bursts, b)
 	}
-	for range max(1, int(p.Length*burstsPerHour/time.Hour)) {
+	for range max(1, p.times(burstsPerHour)) {
 		p.Bursts = append(p.Bursts, p.drawBurst(rng, drawTime(rng, p.Length), drawTime(rng, 3*time.Second)))
 	}
-	p.sortBursts()
 }
 
 func (p *Plan) drawBurst(rng *rand.Rand, at, length time.Duration) Burst {

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/node"
@@ -73,6 +72,9 @@ type peerOpinions struct {
 	breakerOpenSince [maxNodes]time.Duration // since when the breaker for a peer is not closed, by index; 0: it is closed
 }
 
+// isIn reports whether the node is in a set of bits.
+func (p *process) isIn(nodes uint32) bool { return nodes&(1<<p.index) != 0 }
+
 func (p *process) loop(index int) *loop {
 	if index == controlLoop {
 		return p.ctl
@@ -88,6 +90,7 @@ func (w *world) noteView(p *process, v *core.View) {
 		return
 	}
 	w.noteClock(p, v)
+	w.countChanges(p, v)
 	w.checkHealth(p, v)
 	w.checkBreakers(p, v)
 	w.checkOldDiskView(p)
@@ -188,12 +191,11 @@ func (w *world) options(p *process) node.Options {
 		AntiEntropyInterval: w.plan.AntiEntropy,
 		TombstoneTTL:        w.plan.TTL, TombstoneInterval: w.plan.ReapInterval,
 		Admit: w.plan.LimitBackground, Admission: w.plan.Admission,
-		Coordinator: coordinator.Config{
-			R: w.plan.R, W: w.plan.W, MinR: w.plan.MinR, MinW: w.plan.MinW, Strict: w.plan.Strict, RepairBytes: w.plan.RepairBytes,
-			PeerTimeout: w.plan.PeerTimeout,
-		},
+		Breaker: w.plan.Breaker, Coordinator: w.plan.Calls,
 	}
-	w.plan.Calls.apply(&o)
+	c := &o.Coordinator
+	c.R, c.W, c.MinR, c.MinW, c.Strict = w.plan.R, w.plan.W, w.plan.MinR, w.plan.MinW, w.plan.Strict
+	c.RepairBytes, c.PeerTimeout = w.plan.RepairBytes, w.plan.PeerTimeout
 	if p.index > 0 && w.plan.Seeds[p.index] == joinBySeeds {
 		o.Seeds = w.seedsOf(p)
 	}
@@ -234,8 +236,7 @@ func (w *world) stop(p *process) {
 // endProcess removes the process. Some of its clients notice that at once, the others at their
 // deadlines.
 func (w *world) endProcess(p *process) {
-	w.addTreeStats(p)
-	w.addRepairStats(p)
+	w.addShardStats(p)
 	p.up, p.downSince = false, w.now
 	p.gen++
 	p.view = nil
@@ -267,9 +268,6 @@ const joinReq = core.ReqID(1<<64 - 1)
 func (w *world) fail(checker, format string, args ...any) {
 	v := Violation{Checker: checker, At: w.now, What: fmt.Sprintf(format, args...)}
 	w.trace.printf(w.now, "VIOLATION %v", v)
-	if w.violationCounts == nil {
-		w.violationCounts = make(map[string]int)
-	}
 	if w.violationCounts[checker]++; w.violationCounts[checker] <= maxViolations {
 		w.report.Violations = append(w.report.Violations, v)
 	}

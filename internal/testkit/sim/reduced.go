@@ -6,9 +6,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 )
 
-// ReducedStats counts operations that succeeded with a reduced quorum.
-type ReducedStats struct{ Reads, Writes uint64 }
-
 // drawReduced lets quorums be reduced in a quarter of the runs.
 func (p *Plan) drawReduced(rng *rand.Rand) {
 	if rng.IntN(4) == 0 {
@@ -19,7 +16,7 @@ func (p *Plan) drawReduced(rng *rand.Rand) {
 // isReduced reports whether a result is a success with a reduced quorum. It is outside the promises of strict
 // quorums.
 func isReduced(r *core.Result) bool {
-	return (r.Code == core.CodeOK || r.Code == core.CodeNotFound) && r.Acknowledged < r.Required
+	return succeeded(r) && r.Acknowledged < r.Required
 }
 
 // mayReduce reports whether an operation may have a reduced quorum.

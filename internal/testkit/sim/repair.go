@@ -10,9 +10,9 @@ import (
 
 // RepairStats counts read repairs.
 type RepairStats struct {
-	Sent, Own, Dropped, Waited uint64
-	Blocking                   uint64 // answered blocking reads
-	Checked                    uint64 // reads that had to find the result of an earlier blocking read
+	core.RepairReport
+	Blocking uint64 // answered blocking reads
+	Checked  uint64 // reads that had to find the result of an earlier blocking read
 }
 
 // drawRepair chooses the memory for read repairs: enough in most runs, little in some, and none
@@ -22,14 +22,6 @@ func (p *Plan) drawRepair(rng *rand.Rand) {
 	p.BlockingShare = pick(rng, 0, 0.1, 0.5)
 	if p.HintsOnly {
 		p.RepairBytes, p.BlockingShare = 0, 0
-	}
-}
-
-// addRepairStats adds the counts of a process that ends.
-func (w *world) addRepairStats(p *process) {
-	for _, l := range p.shards {
-		r := l.shard.Repairs()
-		add(&w.report.Stats.Repairs, &RepairStats{Sent: r.Sent, Own: r.Own, Dropped: r.Dropped, Waited: r.Waited})
 	}
 }
 
@@ -119,7 +111,7 @@ func (w *world) checkBlockingRead(p *process, o *operation, r *core.Result) {
 	if o.lossEvents != w.lossEvents {
 		return // an owner may have acknowledged it before it lost its disk
 	}
-	if l == nil || o.options.Repair != core.RepairBlocking || r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+	if l == nil || o.options.Repair != core.RepairBlocking || !succeeded(r) {
 		return
 	}
 	k, holders := o.key, 0

@@ -2,7 +2,9 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,12 +41,9 @@ func (r *Report) Failed() bool { return len(r.Violations) > 0 }
 
 // Checkers returns the names of the checkers that have found violations, in the order of their
 // first ones.
-func (r *Report) Checkers() []string {
-	var names []string
-	seen := make(map[string]bool)
+func (r *Report) Checkers() (names []string) {
 	for _, v := range r.Violations {
-		if !seen[v.Checker] {
-			seen[v.Checker] = true
+		if !slices.Contains(names, v.Checker) {
 			names = append(names, v.Checker)
 		}
 	}
@@ -71,8 +70,9 @@ type Stats struct {
 	FaultStats
 	HealthStats
 
-	Reduced   ReducedStats
-	Each      EachStats
+	Fallbacks ReadsAndWrites // with votes of fallbacks
+	Reduced   ReadsAndWrites // that succeeded with a reduced quorum
+	Each      ReadsAndWrites // that had a quorum in each datacentre
 	Sessions  SessionStats
 	Types     TypeStats
 	LostDisks LostDiskStats
@@ -85,6 +85,17 @@ type Stats struct {
 	Disk      DiskStats
 	Trees     TreeStats
 	Repairs   RepairStats
+}
+
+// ReadsAndWrites counts operations.
+type ReadsAndWrites struct{ Reads, Writes uint64 }
+
+func (n *ReadsAndWrites) count(o *operation) {
+	if o.write == nil {
+		n.Reads++
+	} else {
+		n.Writes++
+	}
 }
 
 // ClientStats counts the operations of clients and their results.
@@ -100,7 +111,6 @@ type ClientStats struct {
 	Dropped     uint64 // records that were stored with a dropped value
 	Undisturbed uint64 // answers without a recent fault, which must be successful
 	Siblings    uint64 // gets that found more than one version
-	Judged      uint64 // times that the content of a mixed key was judged
 }
 
 // ForgetStats counts the removals of deleted keys and of clock entries.
@@ -156,22 +166,19 @@ func (s *Stats) result(o *operation, r *core.Result) {
 	if s.Results == nil {
 		s.Results = make(map[string]uint64)
 	}
-	if r.Fallbacks > 0 && (r.Code == core.CodeOK || r.Code == core.CodeNotFound) {
-		if o.write == nil {
-			s.Hints.Reads++
-		} else {
-			s.Hints.Writes++
-		}
+	if r.Fallbacks > 0 && succeeded(r) {
+		s.Fallbacks.count(o)
 	}
 	switch {
-	case isReduced(r) && o.write == nil:
-		s.Reduced.Reads++
 	case isReduced(r):
-		s.Reduced.Writes++
+		s.Reduced.count(o)
 	case r.Code == core.CodeStale:
 		s.Sessions.Stale++
+	case r.Code == core.CodeStorageFull && r.Outcome == core.NotWritten:
+		s.Space.NotWritten++
+	case r.Code == core.CodeStorageFull:
+		s.Space.Unknown++
 	}
-	s.countStorageFull(r)
 	name := o.op.String() + " " + r.Code.String()
 	if o.write != nil && r.Outcome != core.Written {
 		name += " " + r.Outcome.String()
@@ -264,7 +271,7 @@ func (s *Stats) String() string {
 	line("breakers", "%d opened, %d half-open, %d closed again, %d opened again after a probe",
 		s.Breakers.Opened, s.Breakers.HalfOpened, s.Breakers.Closed, s.Breakers.Reopened)
 	line("hints", "%d stored, %d markers, %d removed, %d markers expired, %d refused at the limit, %d versions minted into hints; %d writes and %d reads with votes of fallbacks; %d keys equal by hints alone",
-		s.Hints.Stored, s.Hints.Marked, s.Hints.Removed, s.Hints.Expired, s.Hints.Refused, s.Hints.Minted, s.Hints.Writes, s.Hints.Reads, s.Hints.EqualByHints)
+		s.Hints.Stored, s.Hints.Marked, s.Hints.Removed, s.Hints.Expired, s.Hints.Refused, s.Hints.Minted, s.Fallbacks.Writes, s.Fallbacks.Reads, s.Hints.EqualByHints)
 	line("disk space", "%d sets and hints refused by full nodes, %d writes refused, %d with an unknown outcome; %d records from which full nodes removed values",
 		s.Space.Refused, s.Space.NotWritten, s.Space.Unknown, s.Space.Shrunk)
 	line("disks", "%d batches, %d fsyncs, %d crashes, %d unsynced batches dropped, %d kept, %d torn tails",
@@ -285,7 +292,7 @@ func (s *Stats) String() string {
 // counts lists counts in one line, sorted by name.
 func counts(m map[string]uint64) string {
 	var parts []string
-	for _, name := range sortedKeys(m) {
+	for _, name := range slices.Sorted(maps.Keys(m)) {
 		parts = append(parts, fmt.Sprintf("%s %d", name, m[name]))
 	}
 	return strings.Join(parts, ", ")

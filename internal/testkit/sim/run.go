@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 	"io"
-	"maps"
+	"iter"
 	"math/bits"
 	"math/rand/v2"
 	"runtime/debug"
@@ -91,7 +91,7 @@ func newWorld(plan *Plan, trace io.Writer) *world {
 		plan: plan, report: &Report{Plan: plan}, trace: newTracer(trace),
 		queue: eventQueue{seed: plan.Seed}, net: newNetwork(plan),
 		rng: core.Stream(plan.Seed, "sim/world"), clientRng: core.Stream(plan.Seed, "sim/replies"),
-		clients: newClients(plan), finalReads: make(map[int]audit.Set),
+		clients: newClients(plan), finalReads: make(map[int]audit.Set), violationCounts: make(map[string]int),
 		faultState:    faultState{faultStarted: make([]bool, len(plan.Faults)), diskCopies: make(map[int]*diskCopy)},
 		layoutsChange: plan.NoWarmup || plan.Nodes > plan.Initial || plan.Datacentres != nil,
 		sites:         make([]siteState, 1),
@@ -237,18 +237,13 @@ func (w *world) waitUntilSettled() {
 
 // clientsIdle reports whether no client waits for an answer.
 func (w *world) clientsIdle() bool {
-	for _, c := range w.clients {
-		if c.outstanding > 0 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(w.clients, func(c *client) bool { return c.outstanding > 0 })
 }
 
 // readAll reads every key from all of its owners.
 func (w *world) readAll() {
 	c := w.clients[0]
-	replicas := min(w.plan.N, w.countMembers())
+	replicas := w.allOwners()
 	for _, k := range w.history.keys {
 		o := &operation{client: c, key: k, op: core.OpGet, timeout: w.plan.RequestTimeout, final: true, r: replicas}
 		o.options.R, o.options.Typed = replicas, k.isTyped() || k.mixed != nil
@@ -257,15 +252,22 @@ func (w *world) readAll() {
 	w.runUntil(w.now + w.plan.RequestTimeout + time.Second)
 }
 
-// countMembers returns the number of nodes that belong to the cluster.
-func (w *world) countMembers() (n int) {
-	for _, p := range w.nodes {
-		if p.created {
-			n++
+// members returns the nodes that belong to the cluster, also those that are down.
+func (w *world) members() iter.Seq[*process] { return w.membersIn(1<<maxNodes - 1) }
+
+// membersIn returns those of them that are in a set of bits.
+func (w *world) membersIn(nodes uint32) iter.Seq[*process] {
+	return func(yield func(*process) bool) {
+		for _, p := range w.nodes {
+			if p.created && p.isIn(nodes) && !yield(p) {
+				return
+			}
 		}
 	}
-	return n
 }
+
+// allOwners returns the R or W that all owners of a key make up.
+func (w *world) allOwners() int { return min(w.plan.N, len(slices.Collect(w.members()))) }
 
 // collectStats adds the counts of all parts to the report.
 func (w *world) collectStats() {
@@ -274,8 +276,7 @@ func (w *world) collectStats() {
 	s.Network = w.net.stats
 	for _, p := range w.nodes {
 		add(&s.Disk, &p.disk.stats)
-		w.addTreeStats(p)
-		w.addRepairStats(p)
+		w.addShardStats(p)
 		if p.joined {
 			s.Joined++
 		}
@@ -289,5 +290,3 @@ func (w *world) collectStats() {
 		}
 	}
 }
-
-func sortedKeys(m map[string]uint64) []string { return slices.Sorted(maps.Keys(m)) }

@@ -281,7 +281,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"hints refused at the limit": s.Hints.Refused, "versions minted into hints": s.Hints.Minted,
 		"sets refused by full nodes": s.Space.Refused, "writes refused because nodes were full": s.Space.NotWritten,
 		"deletes on full nodes":          s.Space.Shrunk,
-		"writes with votes of fallbacks": s.Hints.Writes, "reads with votes of fallbacks": s.Hints.Reads,
+		"writes with votes of fallbacks": s.Fallbacks.Writes, "reads with votes of fallbacks": s.Fallbacks.Reads,
 		"read repairs": s.Repairs.Sent, "read repairs of the own copy": s.Repairs.Own, "read repairs dropped": s.Repairs.Dropped,
 		"reads with a reduced quorum": s.Reduced.Reads, "writes with a reduced quorum": s.Reduced.Writes,
 		"reads with a quorum in each datacentre": s.Each.Reads, "writes with a quorum in each datacentre": s.Each.Writes,

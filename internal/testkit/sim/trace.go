@@ -133,7 +133,7 @@ func envelopeText(e *core.Envelope) string {
 	return b.String()
 }
 
-// shortened returns what the text shows of a field of a message. It leaves out the data of clients, and hashes of trees.
+// shortened returns what the text shows of a field of a message. Of data and hashes it shows only the length.
 func shortened(field any) any {
 	switch v := field.(type) {
 	case version.Siblings:
@@ -142,7 +142,9 @@ func shortened(field any) any {
 		return fmt.Sprint(v.Code, v.Outcome, v.Context)
 	case core.GossipState:
 		return gossipText(&v)
-	case []byte, []core.Item, []core.TreeHash:
+	case core.Page:
+		return fmt.Sprintf("(%d), done %v", len(v.Items), v.Done)
+	case []byte, []core.Item, []core.TreeHash, []core.KeyHash:
 		return fmt.Sprintf("(%d)", reflect.ValueOf(v).Len())
 	case *types.Update:
 		return v.Type

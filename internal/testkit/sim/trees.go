@@ -20,15 +20,13 @@ type TreeStats struct {
 	ConvergeTime time.Duration
 }
 
-// addTreeStats adds the counts of a process that ends, and reports hash trees that did not
+// addShardStats adds the counts of a process that ends, and reports hash trees that did not
 // match their data.
-func (w *world) addTreeStats(p *process) {
+func (w *world) addShardStats(p *process) {
 	for _, l := range p.shards {
-		r := l.shard.Trees()
-		add(&w.report.Stats.Trees, &TreeStats{
-			Exchanges: r.Exchanges, Differing: r.Differing, Repaired: r.Repaired,
-			Built: r.Built, Loaded: r.Loaded,
-		})
+		r, repairs := l.shard.Trees(), l.shard.Repairs()
+		add(&w.report.Stats.Trees, &TreeStats{Exchanges: r.Exchanges, Differing: r.Differing, Repaired: r.Repaired, Built: r.Built, Loaded: r.Loaded})
+		add(&w.report.Stats.Repairs.RepairReport, &repairs)
 		if r.Wrong > 0 {
 			w.fail("trees", "%v has found %d hash trees that do not match their data", p.id, r.Wrong)
 		}

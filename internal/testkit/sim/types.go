@@ -265,7 +265,7 @@ func (h *history) checkIncrements(k *keyHistory, e *expectation) {
 	h.w.report.Stats.Types.Removed += uint64(e.removed.Count())
 	for i := range k.mints {
 		m := &k.mints[i]
-		if !m.write.counts() || m.write.outcome != acknowledged || e.counted.Has(i) || k.lost.Has(i) {
+		if !m.write.counts() || m.write.outcome != audit.Done || e.counted.Has(i) || k.lost.Has(i) {
 			continue
 		}
 		if !slices.ContainsFunc(k.mints, func(o mint) bool { return o.mayRemove(m) }) {
@@ -281,7 +281,7 @@ func (m *mint) mayRemove(increment *mint) bool {
 	if wr.counts() || !wr.replacesAll() && m.field() != increment.field() {
 		return false
 	}
-	return wr.ended == 0 || wr.outcome == unknown || max(wr.ended, m.minted) >= increment.write.began
+	return wr.outcome == audit.Unknown || max(wr.ended, m.minted) >= increment.write.began
 }
 
 // numberOf returns the value of a put to a counter, set or map.
