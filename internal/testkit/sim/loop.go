@@ -139,7 +139,6 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 	w.trace.step(w.now, p, l, in)
 	switch in := in.(type) {
 	case *core.Request:
-		w.trace.add(in)
 		l.machine.Submit(now, in, out)
 	case *core.Envelope:
 		l.machine.Deliver(now, in, out)
@@ -272,7 +271,6 @@ func (w *world) carryOut(p *process, l *loop) {
 		if v.Agreed != core.FormatNewest {
 			w.fail("format", "%v serves with the format %d, although its cluster was formed with %d", p.id, v.Agreed, core.FormatNewest)
 		}
-		w.trace.add(v)
 		w.noteView(p, v)
 		w.noteSlots(v)
 		l.view = v

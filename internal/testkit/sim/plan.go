@@ -39,6 +39,9 @@ type Plan struct {
 	Seed   uint64
 	Length time.Duration // duration of the part with faults; settling and checking follow
 
+	// Hashed asks for Report.TraceHash. It does not change the run, but makes it slower.
+	Hashed bool
+
 	ClusterPlan
 	ClientPlan
 

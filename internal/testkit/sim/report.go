@@ -31,7 +31,7 @@ func (v Violation) String() string {
 type Report struct {
 	Plan       *Plan
 	Violations []Violation
-	TraceHash  uint64
+	TraceHash  uint64 // of all inputs and effects, if Plan.Hashed is set
 	Steps      uint64
 	Stats      Stats
 }

@@ -88,7 +88,7 @@ func Run(plan *Plan, trace io.Writer) *Report {
 
 func newWorld(plan *Plan, trace io.Writer) *world {
 	w := &world{
-		plan: plan, report: &Report{Plan: plan}, trace: newTracer(trace),
+		plan: plan, report: &Report{Plan: plan}, trace: newTracer(plan, trace),
 		queue: eventQueue{seed: plan.Seed}, net: newNetwork(plan),
 		rng: core.Stream(plan.Seed, "sim/world"), clientRng: core.Stream(plan.Seed, "sim/replies"),
 		clients: newClients(plan), finalReads: make(map[int]audit.Set), violationCounts: make(map[string]int),

@@ -103,6 +103,7 @@ func TestStampOfAnEarlierDisk(t *testing.T) {
 // TestSeed runs one seed and prints a summary.
 func TestSeed(t *testing.T) {
 	plan := only(t, newPlan(*seedFlag), *onlyFlag)
+	plan.Hashed = true
 	var text io.Writer
 	if *traceFlag != "" {
 		f, err := os.Create(*traceFlag)
@@ -328,8 +329,9 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 func TestTraceHash(t *testing.T) {
 	seen := make(map[uint64]uint64)
 	for seed := range uint64(4) {
-		a := sim.Run(sim.NewPlan(seed, 20*time.Minute), nil)
-		b := sim.Run(sim.NewPlan(seed, 20*time.Minute), io.Discard)
+		p, q := sim.NewPlan(seed, 20*time.Minute), sim.NewPlan(seed, 20*time.Minute)
+		p.Hashed, q.Hashed = true, true
+		a, b := sim.Run(p, nil), sim.Run(q, io.Discard)
 		if a.TraceHash != b.TraceHash || a.Steps != b.Steps {
 			t.Errorf("seed %d: %d steps with the trace %016x, then %d with %016x", seed, a.Steps, a.TraceHash, b.Steps, b.TraceHash)
 		}

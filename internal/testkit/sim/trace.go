@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"reflect"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,26 +19,29 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// tracer hashes when each step happens, the requests of clients, and all effects and views of the machines, so that two
-// runs of a seed can be compared exactly. It can also write the steps as text.
+// tracer can hash every step and its effects, so that two runs of a seed can be compared exactly.
+// It can also write the steps as text.
 type tracer struct {
-	hash  uint64
-	steps uint64
-	out   *bufio.Writer // nil: no text is written
+	steps  uint64
+	hashes bool // see Plan.Hashed
+	hash   uint64
+	out    *bufio.Writer // nil: no text is written
 }
 
-func newTracer(w io.Writer) *tracer {
-	if w == nil {
-		return &tracer{}
+func newTracer(plan *Plan, w io.Writer) *tracer {
+	t := &tracer{hashes: plan.Hashed}
+	if w != nil {
+		t.out = bufio.NewWriterSize(w, 1<<20)
 	}
-	return &tracer{out: bufio.NewWriterSize(w, 1<<20)}
+	return t
 }
 
 // step records that a loop gives an input to its machine.
 func (t *tracer) step(at time.Duration, p *process, l *loop, in input) {
 	t.steps++
-	t.number(uint64(at))
-	t.number(uint64(p.index<<8 + l.index))
+	if t.hashes {
+		t.add([]any{at, p.index, l.index, reflect.TypeOf(in).String(), in})
+	}
 	switch {
 	case t.out == nil:
 	case l.index == controlLoop:
@@ -49,21 +54,24 @@ func (t *tracer) step(at time.Duration, p *process, l *loop, in input) {
 func (t *tracer) number(n uint64) { t.hash = mix(t.hash ^ n) }
 
 // add adds a value to the hash, with all that it points to.
-func (t *tracer) add(v any) { t.walk(reflect.ValueOf(v)) }
+func (t *tracer) add(v any) {
+	if t.hashes {
+		t.walk(reflect.ValueOf(v))
+	}
+}
 
 func (t *tracer) walk(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Bool:
-		if v.Bool() {
-			t.hash++
-		}
-		t.number(0)
+		t.number(xxhash.Sum64String(strconv.FormatBool(v.Bool())))
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
 		t.number(uint64(v.Int()))
+	case reflect.Float32, reflect.Float64:
+		t.number(math.Float64bits(v.Float()))
 	case reflect.String:
 		t.number(xxhash.Sum64String(v.String()))
 	case reflect.Struct:
-		for i := range v.NumField() {
+		for i := range v.NumField() { //nolint:modernize // Fields would also look up the name and type of each field
 			t.walk(v.Field(i))
 		}
 	case reflect.Slice, reflect.Array:
