@@ -11,7 +11,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
 )
 
-
 // Peers are the connections to other nodes. A node sends with one protocol and receives with all
 // of them, because the others may use another one.
 type Peers struct {
