@@ -60,10 +60,8 @@ func (r *request) voteOf(l *ring.Layout, owner id.Node) vote {
 	if own == done {
 		return yes
 	}
-	if r.sloppy && r.unreachable(owner) {
-		if v := r.fallbackVote(l, owner); v != no {
-			return v
-		}
+	if v := r.fallbackVote(l, owner); v != no && r.sloppy && r.unreachable(owner) {
+		return v
 	}
 	if own == failed || own == skipped {
 		return no
