@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,7 +132,7 @@ func settle(s store) error {
 	)
 	last := -1.0
 	for range longest / interval {
-		used, err := totalSeconds(s.pids())
+		used, err := cpuSeconds(s.pids()...)
 		if err != nil {
 			return err
 		}
@@ -188,9 +189,7 @@ func (l load) run(callers []caller, op string, length time.Duration) result {
 	for _, r := range results {
 		whole.done = append(whole.done, r.done...)
 		whole.errors += r.errors
-		if whole.err == nil {
-			whole.err = r.err
-		}
+		whole.err = cmp.Or(whole.err, r.err)
 	}
 	return whole
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -13,29 +14,19 @@ import (
 	"time"
 )
 
-// processSeconds returns the CPU time of a process, which the kernel counts in ticks of 10 ms.
-func processSeconds(pid int) (float64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, fmt.Errorf("a server has ended: %w", err)
-	}
-	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+2:]))
-	user, err := strconv.ParseFloat(fields[11], 64)
-	if err != nil {
-		return 0, err
-	}
-	system, err := strconv.ParseFloat(fields[12], 64)
-	return (user + system) / 100, err
-}
-
-// totalSeconds returns the CPU time of some processes.
-func totalSeconds(pids []int) (total float64, err error) {
+// cpuSeconds returns the CPU time of some processes, which the kernel counts in ticks of 10 ms.
+func cpuSeconds(pids ...int) (total float64, err error) {
 	for _, pid := range pids {
-		seconds, err := processSeconds(pid)
+		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		if err != nil {
+			return 0, fmt.Errorf("a server has ended: %w", err)
+		}
+		fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+2:]))
+		var user, system float64
+		if _, err := fmt.Sscan(fields[11]+" "+fields[12], &user, &system); err != nil {
 			return 0, err
 		}
-		total += seconds
+		total += (user + system) / 100
 	}
 	return total, nil
 }
@@ -49,10 +40,10 @@ type usage struct {
 }
 
 func readUsage(servers []int) (u usage, err error) {
-	if u.servers, err = totalSeconds(servers); err != nil {
+	if u.servers, err = cpuSeconds(servers...); err != nil {
 		return u, err
 	}
-	if u.client, err = processSeconds(os.Getpid()); err != nil {
+	if u.client, err = cpuSeconds(os.Getpid()); err != nil {
 		return u, err
 	}
 	b, err := os.ReadFile("/proc/stat")
@@ -65,32 +56,26 @@ func readUsage(servers []int) (u usage, err error) {
 	return u, err
 }
 
-// memoryMiB returns the resident memory of a process, or 0 if it cannot be read.
-func memoryMiB(pid int) float64 {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0
-	}
+// procField returns the value of the first line "name: value" in a file of /proc, or nothing.
+func procField(file, name string) string {
+	b, _ := os.ReadFile(file) // empty with an error
 	for l := range strings.Lines(string(b)) {
-		if f := strings.Fields(l); len(f) > 1 && f[0] == "VmRSS:" {
-			kib, _ := strconv.ParseFloat(f[1], 64)
-			return kib / 1024
+		if key, value, _ := strings.Cut(l, ":"); strings.TrimSpace(key) == name {
+			return strings.TrimSpace(value)
 		}
 	}
-	return 0
+	return ""
+}
+
+// memoryMiB returns the resident memory of a process, or 0 if it cannot be read.
+func memoryMiB(pid int) float64 {
+	kib, _ := strconv.ParseFloat(strings.TrimSuffix(procField(fmt.Sprintf("/proc/%d/status", pid), "VmRSS"), " kB"), 64)
+	return kib / 1024
 }
 
 // machineName describes the machine for the results.
 func machineName() string {
-	model := runtime.GOARCH
-	if b, err := os.ReadFile("/proc/cpuinfo"); err == nil {
-		for l := range strings.Lines(string(b)) {
-			if name, value, ok := strings.Cut(l, ":"); ok && strings.TrimSpace(name) == "model name" {
-				model = strings.TrimSpace(value)
-				break
-			}
-		}
-	}
+	model := cmp.Or(procField("/proc/cpuinfo", "model name"), runtime.GOARCH)
 	return fmt.Sprintf("%d cores of %s, %s, %s", runtime.NumCPU(), model, runtime.GOOS, runtime.Version())
 }
 

@@ -97,7 +97,7 @@ func (c *command) run() error {
 
 // runServer runs a server until a signal ends this process.
 func (c *command) runServer() error {
-	serve := servers()[c.serve]
+	serve := map[string]func(config) error{"etcd37": serveEtcd, "nats": serveNATS, "quorum": serveQuorum}[c.serve]
 	if serve == nil {
 		return fmt.Errorf("unknown server %q", c.serve)
 	}
@@ -169,9 +169,7 @@ func (c *command) print(all rounds) error {
 		sizes[p.size] = true
 	}
 	for _, size := range slices.Sorted(maps.Keys(sizes)) {
-		fmt.Fprintf(&out, "Values of %d bytes:\n\n", size)
-		all.writeComparisons(&out, size)
-		out.WriteString("\n")
+		fmt.Fprintf(&out, "Values of %d bytes:\n\n%s\n", size, all.compare(size))
 	}
 	all.writeMedians(&out)
 	_, err := os.Stdout.WriteString(out.String())

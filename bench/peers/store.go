@@ -1,8 +1,6 @@
 package main
 
-import (
-	"context"
-)
+import "context"
 
 // store is a replicated store that runs as three server processes on loopback. To add one, write
 // a file with its type, which embeds processes, and add it to stores.
@@ -51,12 +49,4 @@ type config struct {
 	addrs   []string
 	dir     string
 	variant string
-}
-
-func servers() map[string]func(config) error {
-	return map[string]func(config) error{
-		"etcd37": serveEtcd,
-		"nats":   serveNATS,
-		"quorum": serveQuorum,
-	}
 }

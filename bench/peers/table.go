@@ -105,24 +105,21 @@ func comparisons() []comparison {
 	}
 }
 
-// writeComparisons prints the comparisons as a Markdown table, or says that there are none.
-func (r rounds) writeComparisons(out *strings.Builder, size int) {
-	const head = "| callers | case | ours | beside | theirs | ratio |\n|--:|---|--:|---|--:|--:|\n"
-	start := out.Len()
+// compare returns the comparisons as a Markdown table, or says that there are none.
+func (r rounds) compare(size int) string {
+	var rows strings.Builder
 	for _, c := range comparisons() {
 		ours := r.median(phaseOf{c.ours, c.op, size, c.callers}, c.figure)
 		theirs := r.median(phaseOf{c.theirs, c.op, size, c.callers}, c.figure)
 		if ours > 0 && theirs > 0 {
-			if out.Len() == start {
-				out.WriteString(head)
-			}
-			fmt.Fprintf(out, "| %d | %s | %.4g %s | `%s` | %.4g %s | %.2f × |\n",
+			fmt.Fprintf(&rows, "| %d | %s | %.4g %s | `%s` | %.4g %s | %.2f × |\n",
 				c.callers, c.text, ours, c.unit, c.theirs, theirs, c.unit, ours/theirs)
 		}
 	}
-	if out.Len() == start {
-		fmt.Fprintln(out, "No case has figures of both stores.")
+	if rows.Len() == 0 {
+		return "No case has figures of both stores.\n"
 	}
+	return "| callers | case | ours | beside | theirs | ratio |\n|--:|---|--:|---|--:|--:|\n" + rows.String()
 }
 
 // writeMedians prints the medians of all phases as a Markdown table.
