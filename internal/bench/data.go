@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 )
 
 // keyName returns the key with number i. All keys have the same length.
@@ -34,38 +35,32 @@ func (v values) next(random *rand.Rand) []byte {
 // inserts assigns numbers to new keys. It knows up to which number all inserts have ended,
 // so that reads only ask for keys that exist.
 type inserts struct {
-	mu    sync.Mutex
-	next  uint64          // number of the next key
-	done  uint64          // all inserts below this number have ended, even if they failed
+	next atomic.Uint64 // number of the next key
+	done atomic.Uint64 // all inserts below this number have ended, even if they failed
+
+	mu    sync.Mutex      // guards ended, and changes of done
 	ended map[uint64]bool // ended inserts from done on; at most one for each caller
 }
 
 func newInserts(from uint64) *inserts {
-	return &inserts{next: from, done: from, ended: map[uint64]bool{}}
+	n := &inserts{ended: map[uint64]bool{}}
+	n.next.Store(from)
+	n.done.Store(from)
+	return n
 }
 
 // begin returns the number of a new key.
-func (n *inserts) begin() uint64 {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.next++
-	return n.next - 1
-}
+func (n *inserts) begin() uint64 { return n.next.Add(1) - 1 }
 
 // end ends the insert of key i.
 func (n *inserts) end(i uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.ended[i] = true
-	for n.ended[n.done] {
-		delete(n.ended, n.done)
-		n.done++
+	for ; n.ended[n.count()]; n.done.Add(1) {
+		delete(n.ended, n.count())
 	}
 }
 
 // count returns the number below which all inserts have ended.
-func (n *inserts) count() uint64 {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.done
-}
+func (n *inserts) count() uint64 { return n.done.Load() }

@@ -186,8 +186,11 @@ func (l *Load) Run(interrupted context.Context, p Plan) (*Result, error) {
 	var events sync.WaitGroup
 	for _, e := range p.Events {
 		events.Go(func() {
-			if err := r.runEvent(ctx, e); err != nil {
-				cancel(err)
+			if !waitUntil(ctx, r.start.Add(e.At)) {
+				return
+			}
+			if err := e.Do(ctx, func(name string) { r.segments.mark(name, time.Now()) }); err != nil {
+				cancel(err) // it has no effect if the run has ended meanwhile
 			}
 		})
 	}
@@ -205,28 +208,12 @@ func (l *Load) Run(interrupted context.Context, p Plan) (*Result, error) {
 	return r.result(err != nil), err
 }
 
-// runEvent waits until an event is due and runs it. If the run ends meanwhile, it returns no
-// error.
-func (r *run) runEvent(ctx context.Context, e Event) error {
-	if !waitUntil(ctx, r.start.Add(e.At)) {
-		return nil
-	}
-	err := e.Do(ctx, func(name string) { r.segments.mark(name, time.Now()) })
-	if ctx.Err() == nil {
-		return err
-	}
-	return nil
-}
-
 // runCallers runs work for each caller and collects the timeline, until all callers have
 // returned.
 func (r *run) runCallers(ctx context.Context, work func(context.Context, *caller)) {
-	stop, stopped := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(stopped)
-		r.collectTimeline(stop)
-	}()
-	var wg sync.WaitGroup
+	var timeline, wg sync.WaitGroup
+	stop := make(chan struct{})
+	timeline.Go(func() { r.collectTimeline(stop) })
 	for i := range r.opts.Callers {
 		random := func(purpose uint64) *rand.Rand {
 			return rand.New(rand.NewPCG(r.opts.Seed, r.runs<<32|uint64(i)<<1|purpose))
@@ -239,7 +226,7 @@ func (r *run) runCallers(ctx context.Context, work func(context.Context, *caller
 	}
 	wg.Wait()
 	close(stop)
-	<-stopped
+	timeline.Wait()
 }
 
 // collectTimeline adds points to the timeline and reports the progress, until stop is closed.
@@ -320,10 +307,8 @@ func waitUntil(ctx context.Context, t time.Time) bool {
 	if wait <= 0 {
 		return ctx.Err() == nil
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(wait):
 		return true
 	case <-ctx.Done():
 		return false
@@ -339,15 +324,7 @@ func (c *caller) runNext(ctx context.Context, due, sent time.Time) {
 		c.inserts.end(i)
 		return
 	}
-	_ = c.do(ctx, op, c.keys.Next(c.existing()), due, sent) // errors are counted
-}
-
-// existing returns the number of keys to read from. Only Latest reads new keys.
-func (c *caller) existing() uint64 {
-	if c.opts.Distribution != keys.Latest {
-		return c.opts.Keys
-	}
-	return c.inserts.count()
+	_ = c.do(ctx, op, c.keys.Next(c.inserts.count()), due, sent) // errors are counted
 }
 
 // do runs an operation on key i and records its result. If the run ends meanwhile, it

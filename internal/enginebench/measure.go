@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -105,10 +104,16 @@ func (w *worker) value() []byte {
 	return w.pool[at : at+w.o.ValueBytes : at+w.o.ValueBytes]
 }
 
+// commit commits a batch and waits for the result. Without a batch and with core.Sync, it waits until all earlier
+// commits are durable.
+func (w *worker) commit(batch []core.Write, d core.Durability) error {
+	w.e.Commit(batch, d, w.callback)
+	return <-w.done
+}
+
 func put(d core.Durability) func(*worker) (int, error) {
 	return func(w *worker) (int, error) {
-		w.e.Commit([]core.Write{{Key: key(w.rng.Uint64N(w.o.Keys)), Value: w.value()}}, d, w.callback)
-		return 1, <-w.done
+		return 1, w.commit([]core.Write{{Key: key(w.rng.Uint64N(w.o.Keys)), Value: w.value()}}, d)
 	}
 }
 
@@ -143,7 +148,8 @@ func Measure(ctx context.Context, o Options, progress func(stage string)) (r Rep
 	}()
 	progress("writing the keys")
 	pool := newPool(o.ValueBytes)
-	if err := fill(ctx, newWorker(e, &o, pool, 0)); err != nil {
+	w := newWorker(e, &o, pool, 0)
+	if err := fill(ctx, w); err != nil {
 		return r, nil, fmt.Errorf("writing the keys: %w", err)
 	}
 	for _, l := range loads() {
@@ -154,7 +160,7 @@ func Measure(ctx context.Context, o Options, progress func(stage string)) (r Rep
 		}
 		r.Loads = append(r.Loads, f)
 	}
-	if err := awaitDurable(e); err != nil {
+	if err := w.commit(nil, core.Sync); err != nil {
 		return r, nil, err
 	}
 	r.Stalled = e.Stats().Stalled.Seconds()
@@ -176,12 +182,11 @@ func fill(ctx context.Context, w *worker) error {
 		for n := first; n < min(first+chunk, w.o.Keys); n++ {
 			batch = append(batch, core.Write{Key: key(n), Value: w.value()})
 		}
-		w.e.Commit(batch, core.NoSync, w.callback)
-		if err := <-w.done; err != nil {
+		if err := w.commit(batch, core.NoSync); err != nil {
 			return err
 		}
 	}
-	return awaitDurable(w.e)
+	return w.commit(nil, core.Sync)
 }
 
 // timedShare is the share of calls whose latency is measured: one in 16. Reading the clock for
@@ -193,29 +198,26 @@ func (l *load) measure(ctx context.Context, e storage.Engine, o *Options, pool [
 	runCtx, cancel := context.WithTimeout(ctx, o.Length)
 	defer cancel()
 	var (
-		operations atomic.Int64
-		mu         sync.Mutex
-		failed     error
-		latencies  = newHistogram()
-		workers    sync.WaitGroup
+		mu      sync.Mutex // guards f, latencies and failed
+		failed  error
+		workers sync.WaitGroup
 	)
+	f, latencies := Figures{Name: l.name}, newHistogram()
 	start, startCPU := time.Now(), self.CPU()
 	for n := range l.workers {
 		workers.Go(func() {
 			n, own, err := l.work(runCtx, newWorker(e, o, pool, uint64(n)+1))
-			operations.Add(n)
 			mu.Lock()
 			defer mu.Unlock()
+			f.Operations += n
 			latencies.Merge(own)
 			failed = errors.Join(failed, err)
 		})
 	}
 	workers.Wait()
 	elapsed, cpu := time.Since(start), self.CPU()-startCPU
-	f := Figures{
-		Name: l.name, Operations: operations.Load(), Rate: float64(operations.Load()) / elapsed.Seconds(),
-		P50: float64(latencies.ValueAtQuantile(50)) / 1e3, P99: float64(latencies.ValueAtQuantile(99)) / 1e3,
-	}
+	f.Rate = float64(f.Operations) / elapsed.Seconds()
+	f.P50, f.P99 = float64(latencies.ValueAtQuantile(50))/1e3, float64(latencies.ValueAtQuantile(99))/1e3
 	if f.Operations > 0 {
 		f.CPU = float64(cpu.Nanoseconds()) / 1e3 / float64(f.Operations)
 	}

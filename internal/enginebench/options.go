@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 )
@@ -42,13 +41,6 @@ func (o *Options) open() (storage.Engine, error) {
 
 // key returns the key with number n. The order of keys differs from that of their numbers.
 func key(n uint64) []byte { return fmt.Appendf(nil, "bench/%016x", n*0x9e3779b97f4a7c15) }
-
-// awaitDurable waits until all earlier commits are durable.
-func awaitDurable(e storage.Engine) error {
-	done := make(chan error, 1)
-	e.Commit(nil, core.Sync, func(err error) { done <- err })
-	return <-done
-}
 
 // diskBytes returns the total size of all files below dir.
 func diskBytes(dir string) (n int64) {

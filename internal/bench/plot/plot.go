@@ -38,30 +38,30 @@ const (
 // series is one line of a panel.
 type series struct {
 	name, colour string
-	value        func(bench.Point) float64
-}
-
-func latencies() []series {
-	return []series{
-		{"p50", blue, func(p bench.Point) float64 { return p.P50 }},
-		{"p99", orange, func(p bench.Point) float64 { return p.P99 }},
-		{"p99.9", purple, func(p bench.Point) float64 { return p.P999 }},
-	}
+	values       []float64 // at each point
 }
 
 // SVG returns the image.
 func SVG(c Chart) []byte {
-	d := drawing{end: 1}
+	d := drawing{points: c.Points, end: 1}
+	var rate, errors, p50, p99, p999 []float64
+	last := 0.0 // the interval of a point begins at the previous one
 	for _, p := range c.Points {
-		d.end = max(d.end, p.Seconds)
+		failed := 0.0
+		if p.Seconds > last {
+			failed = float64(p.Errors) / (p.Seconds - last)
+		}
+		d.end, last = max(d.end, p.Seconds), p.Seconds
+		rate, errors = append(rate, p.Rate), append(errors, failed)
+		p50, p99, p999 = append(p50, p.P50), append(p99, p.P99), append(p999, p.P999)
 	}
 	d.printf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`,
 		width, height, width, height)
 	d.printf(`<rect width="%d" height="%d" fill="%s"/>`, width, height, paper)
 	d.text(left, 24, "start", ink, `font-size="13"`, c.Title)
 	d.drawTimeAxis()
-	d.drawRates(c.Points)
-	d.drawLatencies(c.Points)
+	d.drawRates([]series{{"operations", blue, rate}, {"errors", red, errors}})
+	d.drawLatencies([]series{{"p50", blue, p50}, {"p99", orange, p99}, {"p99.9", purple, p999}})
 	d.drawMarks(c.Marks)
 	d.printf(`</svg>`)
 	return d.Bytes()
@@ -70,7 +70,8 @@ func SVG(c Chart) []byte {
 // drawing is an unfinished image.
 type drawing struct {
 	bytes.Buffer
-	end float64 // end of the time axis, in seconds
+	points []bench.Point
+	end    float64 // end of the time axis, in seconds
 }
 
 func (d *drawing) printf(format string, args ...any) {
@@ -122,52 +123,34 @@ func roundStep(least float64) float64 {
 func number(f float64) string { return strconv.FormatFloat(f, 'g', 6, 64) }
 
 // drawRates draws the upper panel, with operations and errors a second.
-func (d *drawing) drawRates(points []bench.Point) {
-	lines := []series{
-		{"operations", blue, func(p bench.Point) float64 { return p.Rate }},
-		{"errors", red, errorRate(points)},
-	}
+func (d *drawing) drawRates(lines []series) {
 	most := 1.0
-	for _, p := range points {
-		for _, l := range lines {
-			most = max(most, l.value(p))
+	for _, l := range lines {
+		for _, v := range l.values {
+			most = max(most, v)
 		}
 	}
 	step := roundStep(most / 4)
 	top := math.Ceil(most/step) * step
 	y := func(v float64) float64 { return ratesBottom - (ratesBottom-ratesTop)*v/top }
 	for v := 0.0; v <= top+step/1000; v += step {
-		d.line(left, y(v), width-right, y(v), faint, "")
-		d.text(left-8, y(v)+4, "end", ink, "", number(v))
+		d.drawLevel(v, y)
 	}
-	d.drawCaption(ratesTop, "throughput, operations a second", lines)
-	for _, l := range lines {
-		d.drawCurve(points, l, y)
-	}
+	d.drawSeries(ratesTop, "throughput, operations a second", lines, y)
 }
 
-// errorRate returns a function for the errors a second at a point. The interval of a point
-// begins at the previous one.
-func errorRate(points []bench.Point) func(bench.Point) float64 {
-	length := make(map[float64]float64, len(points))
-	last := 0.0
-	for _, p := range points {
-		length[p.Seconds], last = p.Seconds-last, p.Seconds
-	}
-	return func(p bench.Point) float64 {
-		if length[p.Seconds] <= 0 {
-			return 0
-		}
-		return float64(p.Errors) / length[p.Seconds]
-	}
+// drawLevel draws the grid line and the label of a value. y returns the vertical position of a value.
+func (d *drawing) drawLevel(v float64, y func(float64) float64) {
+	d.line(left, y(v), width-right, y(v), faint, "")
+	d.text(left-8, y(v)+4, "end", ink, "", number(v))
 }
 
 // drawLatencies draws the lower panel, which has a logarithmic axis.
-func (d *drawing) drawLatencies(points []bench.Point) {
+func (d *drawing) drawLatencies(lines []series) {
 	least, most := math.Inf(1), 0.0
-	for _, p := range points {
-		for _, l := range latencies() {
-			if v := l.value(p); v > 0 {
+	for _, l := range lines {
+		for _, v := range l.values {
+			if v > 0 {
 				least, most = min(least, v), max(most, v)
 			}
 		}
@@ -184,18 +167,13 @@ func (d *drawing) drawLatencies(points []bench.Point) {
 		return latenciesBottom - (latenciesBottom-latenciesTop)*(math.Log10(v)-from)/(to-from)
 	}
 	for e := from; e <= to; e++ {
-		v := math.Pow(10, e)
-		d.line(left, y(v), width-right, y(v), faint, "")
-		d.text(left-8, y(v)+4, "end", ink, "", number(v))
+		d.drawLevel(math.Pow(10, e), y)
 	}
-	d.drawCaption(latenciesTop, "latency, milliseconds, logarithmic", latencies())
-	for _, l := range latencies() {
-		d.drawCurve(points, l, y)
-	}
+	d.drawSeries(latenciesTop, "latency, milliseconds, logarithmic", lines, y)
 }
 
-// drawCaption draws the title of a panel and the legend of its lines.
-func (d *drawing) drawCaption(top float64, title string, lines []series) {
+// drawSeries draws the title of a panel, its legend and its lines.
+func (d *drawing) drawSeries(top float64, title string, lines []series, y func(float64) float64) {
 	d.text(left, top-10, "start", ink, `font-weight="bold"`, title)
 	at := float64(width - right)
 	for _, l := range slices.Backward(lines) {
@@ -204,23 +182,21 @@ func (d *drawing) drawCaption(top float64, title string, lines []series) {
 		d.line(at-18, top-14, at, top-14, l.colour, `stroke-width="3"`)
 		at -= 32
 	}
+	for _, l := range lines {
+		d.drawCurve(l, y)
+	}
 }
 
 // drawCurve draws a line through the points, with gaps where y returns NaN.
-func (d *drawing) drawCurve(points []bench.Point, l series, y func(float64) float64) {
-	path, connected := []byte(nil), false
-	for _, p := range points {
-		at := y(l.value(p))
-		if math.IsNaN(at) {
-			connected = false
+func (d *drawing) drawCurve(l series, y func(float64) float64) {
+	path, command := []byte(nil), "M"
+	for i, v := range l.values {
+		if math.IsNaN(y(v)) {
+			command = "M"
 			continue
 		}
-		command := "L"
-		if !connected {
-			command = "M"
-		}
-		path = fmt.Appendf(path, "%s%.1f %.1f", command, d.x(p.Seconds), at)
-		connected = true
+		path = fmt.Appendf(path, "%s%.1f %.1f", command, d.x(d.points[i].Seconds), y(v))
+		command = "L"
 	}
 	d.printf(`<path d="%s" fill="none" stroke="%s" stroke-width="1.5"/>`, path, l.colour)
 }
