@@ -19,8 +19,8 @@ func (c *checker) compare() {
 	c.reportSiblings()
 	c.reportCluster()
 	c.compareTrees()
-	c.compareHints()
-	c.countUnowned()
+	c.reportHints()
+	c.comparePartitions()
 	c.sortDamage()
 }
 
@@ -43,12 +43,12 @@ func (c *checker) reportCluster() {
 		r.Cluster = fmt.Sprintf("%016x", s.Cluster)
 		for _, name := range []string{"members", "layouts"} {
 			if !c.controlRecords[name] {
-				c.add(finding{Damage: Damage{Record: controlRecordName(name), What: "it is missing, although the node has joined a cluster", Cost: CostStore}})
+				c.add(Damage{Record: controlRecordName(name), What: "it is missing, although the node has joined a cluster", Cost: CostStore})
 			}
 		}
 	}
 	if !c.controlRecords["identity"] && r.Data.Keys+r.Data.Deleted > 0 {
-		c.add(finding{Damage: Damage{Record: controlRecordName("identity"), What: "it is missing, so the cluster of the stored keys is unknown", Cost: CostStore}})
+		c.add(Damage{Record: controlRecordName("identity"), What: "it is missing, so the cluster of the stored keys is unknown", Cost: CostStore})
 	}
 	if s.Stamp != 0 {
 		r.Stamped = new(time.Unix(0, int64(min(s.Stamp, math.MaxInt64))).UTC())
@@ -68,15 +68,6 @@ func controlRecordName(control string) string { return recordName(core.ControlKe
 
 // newest returns the newest live layout, or nil if there is none or it is unreadable.
 func (c *checker) newest() *ring.Layout { return c.stored.Layouts.Newest() }
-
-// partition returns the partition of a position, or nil if the layout is unknown.
-func (c *checker) partition(p ring.Position) *uint32 {
-	l := c.newest()
-	if l == nil {
-		return nil
-	}
-	return new(uint32(l.At(p)))
-}
 
 // sumSlots returns the sums over a partition of a layout with 1<<b partitions. intact
 // reports that none of its keys is lost.
@@ -115,11 +106,11 @@ func (c *checker) compareTrees() {
 }
 
 func (c *checker) addTreeDamage(p ring.Partition, what string) {
-	c.add(finding{Damage: Damage{Record: recordName(core.TreeKey(p)), Partition: new(uint32(p)), What: what, Cost: CostRecord}})
+	c.add(Damage{Record: recordName(core.TreeKey(p)), Partition: new(uint32(p)), What: what, Cost: CostRecord})
 }
 
-// compareHints compares the tallies of hints with the hints.
-func (c *checker) compareHints() {
+// reportHints adds the hints and the owners that they are for to the report.
+func (c *checker) reportHints() {
 	h := &c.report.Hints
 	for i := range c.slots {
 		h.Records += c.slots[i].hints
@@ -140,48 +131,32 @@ func (c *checker) compareHints() {
 		p := &h.Pending[i]
 		if target := st.HintTarget(id.Node(p.Target)); target != p.Target {
 			p.Target = target
-		} else if !c.member(target) {
+		} else if !slices.ContainsFunc(c.report.Members, func(m Member) bool { return m.ID == target }) {
 			c.note("%d hints are for %s, which is not a member; the node delivers them to the current owners", p.Keys, target)
 		}
 	}
+}
+
+// comparePartitions compares the tally of each partition with its hints, and counts the unowned
+// keys. They are not damage, because the node sends them to their owners when it runs.
+func (c *checker) comparePartitions() {
 	l := c.newest()
 	if l == nil {
 		return
 	}
 	for p := range ring.Partition(l.Partitions()) {
-		sum, _ := c.sumSlots(p, bitsOf(l))
-		if is := (savedTally{sum.hints, sum.hintBytes}); is != c.tallies[p] {
-			t := c.tallies[p]
-			c.add(finding{Damage: Damage{
+		sum, _ := c.sumSlots(p, uint8(bits.TrailingZeros(uint(l.Partitions()))))
+		if t := c.tallies[p]; t != (savedTally{sum.hints, sum.hintBytes}) {
+			c.add(Damage{
 				Record: recordName(core.HintTallyKey(p)), Partition: new(uint32(p)), Cost: CostStore,
-				What: fmt.Sprintf("it counts %d hints of %d bytes, but there are %d of %d", t.records, t.bytes, is.records, is.bytes),
-			}})
+				What: fmt.Sprintf("it counts %d hints of %d bytes, but there are %d of %d", t.records, t.bytes, sum.hints, sum.hintBytes),
+			})
 		}
-	}
-}
-
-func (c *checker) member(target string) bool {
-	return slices.ContainsFunc(c.report.Members, func(m Member) bool { return m.ID == target })
-}
-
-// bitsOf returns b for a layout with 1<<b partitions.
-func bitsOf(l *ring.Layout) uint8 { return uint8(bits.TrailingZeros(uint(l.Partitions()))) }
-
-// countUnowned counts the unowned keys. They are not damage, because the node sends
-// them to their owners when it runs.
-func (c *checker) countUnowned() {
-	l := c.newest()
-	if l == nil {
-		return
-	}
-	self := id.Node(c.report.Node)
-	for p := range ring.Partition(l.Partitions()) {
-		if c.stored.Layouts.Owns(self, p) {
+		if c.stored.Layouts.Owns(id.Node(c.report.Node), p) {
 			c.report.Layout.Owned++
-			continue
+		} else {
+			c.report.Data.UnownedKeys += sum.keys
 		}
-		sum, _ := c.sumSlots(p, bitsOf(l))
-		c.report.Data.UnownedKeys += sum.keys
 	}
 	if n := c.report.Data.UnownedKeys; n > 0 {
 		c.note("%d keys are unowned; the node sends them to their owners when it runs", n)

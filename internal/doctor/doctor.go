@@ -56,7 +56,6 @@ type checker struct {
 
 	stored         stored.State
 	controlRecords map[string]bool // names of the control records that exist
-	damage         []finding       // findings until the layout is known
 	slots          [slots]slot
 	lostSlots      map[uint16]bool // slots with lost keys, whose saved trees cannot match
 	trees          map[ring.Partition]savedTree
@@ -64,12 +63,6 @@ type checker struct {
 	pending        map[string]*Pending
 	siblingCounts  [len(siblingSizes)]uint64
 	scratch        []byte
-}
-
-// finding is damage, and the position of its key.
-type finding struct {
-	Damage
-	position *ring.Position // nil if there is no key
 }
 
 // slots is the number of the finest partitions that a layout can have.
@@ -97,6 +90,7 @@ type savedTally struct{ records, bytes uint64 }
 
 func newChecker(o Options) *checker {
 	c := &checker{
+		report:         Report{Dir: o.Dir},
 		progress:       o.Progress,
 		controlRecords: make(map[string]bool),
 		lostSlots:      make(map[uint16]bool),
@@ -107,8 +101,6 @@ func newChecker(o Options) *checker {
 	if c.progress == nil {
 		c.progress = func(Progress) {}
 	}
-	c.report.Worst = CostNothing
-	c.report.Dir = o.Dir
 	return c
 }
 
@@ -131,42 +123,36 @@ func (c *checker) note(format string, args ...any) {
 
 // Fault implements storage.Examiner.
 func (c *checker) Fault(f storage.Fault) {
-	d := Damage{File: f.File, What: f.What, Cost: costOf(f.Cost)}
+	d := Damage{File: f.File, What: f.What, Cost: costs()[f.Cost]}
 	if f.Offset >= 0 {
 		d.Offset = &f.Offset
 	}
 	if f.Key == nil {
-		c.add(finding{Damage: d})
+		c.add(d)
 		return
 	}
 	c.addRecordDamage(f.Key, d)
 }
 
-// costOf converts a cost of package storage.
-func costOf(c storage.Cost) Cost {
-	switch c {
-	case storage.CostRecord:
-		return CostRecord
-	case storage.CostStore:
-		return CostStore
-	case storage.CostNothing:
-	}
-	return CostNothing
+// costs returns the costs from the lowest to the highest. The index is the cost in package storage.
+func costs() []Cost {
+	return []Cost{storage.CostNothing: CostNothing, storage.CostRecord: CostRecord, storage.CostStore: CostStore}
 }
 
-// rank orders the costs, from the lowest to the highest.
-func (c Cost) rank() int { return slices.Index([]Cost{CostNothing, CostRecord, CostStore}, c) }
+// rank orders the costs, from the lowest to the highest. The empty cost is below all.
+func (c Cost) rank() int { return slices.Index(costs(), c) }
 
-// add adds damage to the findings.
-func (c *checker) add(f finding) {
-	if f.Cost.rank() > c.report.Worst.rank() {
-		c.report.Worst = f.Cost
+// add adds damage to the report.
+func (c *checker) add(d Damage) {
+	r := &c.report
+	if d.Cost.rank() > r.Worst.rank() {
+		r.Worst = d.Cost
 	}
-	if len(c.damage) == MaxDamage {
-		c.report.MoreDamage++
+	if len(r.Damage) == MaxDamage {
+		r.MoreDamage++
 		return
 	}
-	c.damage = append(c.damage, f)
+	r.Damage = append(r.Damage, d)
 }
 
 // setIdentity adds the identity of the directory to the report.
@@ -189,28 +175,23 @@ func (c *checker) setIdentity(d storage.Directory) {
 	if d.Unlocked {
 		c.note("there is no lock file, as in a copy, so a node could have started during the check")
 	}
-	for i := range c.damage {
-		f := &c.damage[i]
-		if f.File != "" {
+	for i := range r.Damage {
+		if f := &r.Damage[i]; f.File != "" {
 			f.File = filepath.ToSlash(filepath.Join(d.Identity.Engine, f.File))
 		}
 	}
 }
 
-// sortDamage adds the findings to the report, the highest cost first.
+// sortDamage sorts the damage, the highest cost first, and adds the partitions of the keys.
 func (c *checker) sortDamage() {
 	r := &c.report
-	slices.SortStableFunc(c.damage, func(a, b finding) int {
+	slices.SortStableFunc(r.Damage, func(a, b Damage) int {
 		return cmp.Or(cmp.Compare(b.Cost.rank(), a.Cost.rank()), cmp.Compare(a.File, b.File))
 	})
-	for _, f := range c.damage {
-		if f.position != nil {
-			f.Partition = c.partition(*f.position)
+	for i, d := range r.Damage {
+		if l := c.newest(); l != nil && d.position != nil {
+			r.Damage[i].Partition = new(uint32(l.At(*d.position)))
 		}
-		r.Damage = append(r.Damage, f.Damage)
 	}
 	r.Healthy = len(r.Damage) == 0
-	if r.Healthy {
-		r.Worst = ""
-	}
 }

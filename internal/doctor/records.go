@@ -194,29 +194,28 @@ func checkDue(key []byte) error {
 // owners, and a saved tree or an entry of the due index is built again. Other records have no
 // certain copy, so the node stops.
 func (c *checker) addRecordDamage(key []byte, d Damage) {
-	f := finding{Damage: d}
-	f.Record = recordName(key)
+	d.Record = recordName(key)
 	data, hint := core.IsDataKey(key), core.IsHintKey(key)
 	if (data || hint) && checkKey(key) == nil {
-		f.Key = strconv.Quote(string(core.ClientKey(key)))
-		f.position = new(core.DataPosition(key))
+		d.Key = strconv.Quote(string(core.ClientKey(key)))
+		d.position = new(core.DataPosition(key))
 	}
 	p, isTree := core.TreePartition(key)
 	if isTree {
-		f.Partition = new(uint32(p))
+		d.Partition = new(uint32(p))
 	}
 	if data && len(key) > core.KeyHeaderBytes {
 		c.lostSlots[slotOf(key)] = true
 	}
 	if isTree || core.IsDueKey(key) {
-		f.Cost = CostNothing
+		d.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data {
-		f.Cost = CostStore
+		d.Cost = CostStore
 	}
 	if storedName, ok := core.ControlName(key); ok {
 		c.controlRecords[storedName] = true // it exists, although it is damaged
 	}
-	c.add(f)
+	c.add(d)
 }
 
 // maxNameBytes limits how much of an unknown key is shown.

@@ -1,6 +1,10 @@
 package doctor
 
-import "time"
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/ring"
+)
 
 // Report is the result of a check.
 type Report struct {
@@ -68,6 +72,8 @@ type Damage struct {
 	Partition *uint32 `json:"partition,omitempty"`
 	What      string  `json:"what"`
 	Cost      Cost    `json:"cost"`
+
+	position *ring.Position // of the key, which gives the partition when the layout is known; nil if there is no key
 }
 
 // Member is a member of the cluster, as the node knew it.
