@@ -113,12 +113,8 @@ func isLive(v *version.Version, at int64) bool { return v.IsLive() && !v.Ended(a
 // frame has a kind of its own, and the type of each value (1 byte) follows after all values. Programs that do not know
 // this refuse the block.
 func (c *Codec) AppendBlock(b []byte, block *Block) []byte {
-	var sections [2][]byte
 	sizes := block.sizes()
-	for i := range sections {
-		sections[i] = make([]byte, 0, sizes[i])
-	}
-	keys, values := appendBytes(sections[0], block.Through.Bytes()), sections[1]
+	keys, values := appendBytes(make([]byte, 0, sizes[0]), block.Through.Bytes()), make([]byte, 0, sizes[1])
 	var all []byte // the types of all values
 	kind := kindBlock
 	for i := range block.Records {

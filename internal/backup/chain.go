@@ -50,12 +50,14 @@ func (c chain) checkLink() error {
 		f.File, f.Since, before.File, before.ID)
 }
 
-// checkStart checks that the first file has everything.
-func (c chain) checkStart() error {
-	if len(c) > 0 && c[0].Since != "" {
-		return fmt.Errorf("%s has only the changes since the backup %s; name that file before it", c[0].File, c[0].Since)
+// openWhole is like openChain, and also checks that the first file has everything.
+func openWhole(c *Codec, paths []string) (chain, error) {
+	files, err := openChain(c, paths)
+	if len(files) > 0 && files[0].Since != "" {
+		err = fmt.Errorf("%s has only the changes since the backup %s; name that file before it", files[0].File, files[0].Since)
+		return nil, errors.Join(err, files.close())
 	}
-	return nil
+	return files, err
 }
 
 func (c chain) close() (err error) {

@@ -45,15 +45,14 @@ func Check(ctx context.Context, paths []string, progress func(done, total int64)
 		total += f.Bytes
 	}
 	for _, f := range files {
-		for p := range f.Partitions {
+		for p := range ring.Partition(f.Partitions) {
 			if ctx.Err() != nil {
 				return nil, errors.Join(context.Cause(ctx), files.close())
 			}
-			places := f.part(ring.Partition(p))
-			for c := f.newCursor(ring.Partition(p), core.Key{}, false, r.add); len(c.records) > 0; {
+			for c := f.newCursor(p, core.Key{}, false, r.add); len(c.records) > 0; {
 				c.next()
 			}
-			for _, at := range places {
+			for _, at := range f.part(p) {
 				done += int64(at.size)
 			}
 			progress(done, total)

@@ -267,9 +267,9 @@ func TestWrongOrder(t *testing.T) {
 		{"at most 100", make([]string, 101)},
 		{"no such file", []string{paths[0] + "x"}},
 	} {
-		files, err := openChain(c, tt.files)
+		files, err := openWhole(c, tt.files)
 		if err == nil {
-			err = errors.Join(files.checkStart(), files.close())
+			err = files.close()
 		}
 		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("got %v, want %q", err, tt.want)

@@ -1,54 +1,36 @@
 package backup
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
-// changed has what programs make of the signature, and other known files, with the reason.
-func changed() []struct{ begin, why string } {
-	const (
-		text    = "it was saved as text, which has changed its bytes; copy it again as a binary file"
-		utf16   = "it was saved as UTF-16 text, as PowerShell does with '>'; name the file as an argument of dynamo backup instead"
-		lines   = "its line ends were converted; copy it again as a binary file"
-		packed  = "it is compressed by another program; decompress it first"
-		encoded = "it is encoded in base64; decode it first"
-	)
-	name := signature[1 : len(signature)-len("\r\n\x1a\n")]
-	return []struct{ begin, why string }{
-		{"\x89" + name + "\n", lines},
-		{"\x89" + name + "\r\r", lines},
-		{"\x89" + name + "\r\n\x1a\r\n", lines},
-		{"\x89" + name + "\r\x1a", lines},
-		{"\xef\xbb\xbf", text},
-		{"\xef\xbf\xbd" + name, text}, // the first byte is no UTF-8
-		{"\xc2\x89" + name, text},     // it was taken for Latin-1
-		{"\xe2\x80\xb0" + name, text}, // and for Windows-1252
-		{"\x09" + name, text},         // the highest bit is gone
-		{"?" + name, text},
-		{name, text},
-		{"\xff\xfe", utf16},
-		{"\xfe\xff", utf16},
-		{"\x1f\x8b", packed},
-		{"\x28\xb5\x2f\xfd", packed},
-		{"BZh", packed},
-		{"\xfd7zXZ", packed},
-		{"PK\x03\x04", packed},
-		{"iWR5bmFtbyBiYWNr", encoded},
-	}
-}
-
-// describe says why a file that begins with these bytes is no backup.
+// describe says why a file that begins with these bytes is no backup. It knows what programs make of the signature,
+// and some other files.
 func describe(begin []byte) string {
-	if len(begin) == 0 {
+	text, name := string(begin), signature[1:len(signature)-len("\r\n\x1a\n")]
+	begins := func(prefixes ...string) bool {
+		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(text, p) })
+	}
+	switch {
+	case text == "":
 		return "it is empty"
-	}
-	for _, c := range changed() {
-		if strings.HasPrefix(string(begin), c.begin) {
-			return c.why
-		}
-	}
-	if strings.HasPrefix(signature, string(begin)) {
+	case begins("\x89"+name+"\n", "\x89"+name+"\r\r", "\x89"+name+"\r\n\x1a\r\n", "\x89"+name+"\r\x1a"):
+		return "its line ends were converted; copy it again as a binary file"
+	case begins("\xef\xbb\xbf", "?"+name, name),
+		begins("\xef\xbf\xbd" + name),                // the first byte is no UTF-8
+		begins("\xc2\x89"+name, "\xe2\x80\xb0"+name), // it was taken for Latin-1 or Windows-1252
+		begins("\x09" + name):                        // the highest bit is gone
+		return "it was saved as text, which has changed its bytes; copy it again as a binary file"
+	case begins("\xff\xfe", "\xfe\xff"):
+		return "it was saved as UTF-16 text, as PowerShell does with '>'; name the file as an argument of dynamo backup instead"
+	case begins("\x1f\x8b", "\x28\xb5\x2f\xfd", "BZh", "\xfd7zXZ", "PK\x03\x04"):
+		return "it is compressed by another program; decompress it first"
+	case begins("iWR5bmFtbyBiYWNr"):
+		return "it is encoded in base64; decode it first"
+	case strings.HasPrefix(signature, text):
 		return errCut.Error()
-	}
-	if strings.Trim(string(begin), "\x00") == "" {
+	case strings.Trim(text, "\x00") == "":
 		return "it begins with zeros; the disk or the copy has lost its contents"
 	}
 	return "it is not a backup of this database"

@@ -39,13 +39,8 @@ func (e invalidError) Unwrap() error { return e.error }
 
 func (invalidError) Is(target error) bool { return target == ErrInvalid }
 
-// invalid returns err as one that wraps ErrInvalid, or nil.
-func invalid(err error) error {
-	if err == nil {
-		return nil
-	}
-	return invalidError{err}
-}
+// invalid returns err as one that wraps ErrInvalid.
+func invalid(err error) error { return invalidError{err} }
 
 // Head says what a backup has.
 type Head struct {

@@ -85,10 +85,7 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 		r.addRead(int64(size))
 		return &r.result, share(ctx, o.Nodes, writersPerNode, r.batches(r.stream(in)), r.write)
 	}
-	files, err := openChain(r.codec, o.Paths)
-	if err == nil {
-		err = files.checkStart()
-	}
+	files, err := openWhole(r.codec, o.Paths)
 	if err != nil {
 		return &r.result, invalid(err)
 	}
@@ -102,8 +99,7 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 // merged returns the newest records of a chain.
 func (r *restoring) merged(files chain) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for i := range files[0].Partitions {
-			p := ring.Partition(i)
+		for p := range ring.Partition(files[0].Partitions) {
 			records := files.records(p, core.Key{}, false, r.addDamage)
 			for rec, ok := records.next(); ok; rec, ok = records.next() {
 				if !yield(rec) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"net/url"
 	"slices"
 	"strconv"
@@ -59,20 +58,13 @@ type piece struct {
 }
 
 // Take reads all data of a cluster into a backup.
-func Take(ctx context.Context, o *TakeOptions) (Info, error) {
+func Take(ctx context.Context, o *TakeOptions) (info Info, err error) {
 	codec := NewCodec(maxSectionBytes)
-	since, err := openChain(codec, o.Since)
-	if err == nil {
-		err = since.checkStart()
-	}
+	since, err := openWhole(codec, o.Since)
 	if err != nil {
 		return Info{}, invalid(err)
 	}
-	info, err := takeSince(ctx, o, codec, since)
-	return info, errors.Join(err, since.close())
-}
-
-func takeSince(ctx context.Context, o *TakeOptions, codec *Codec, since chain) (Info, error) {
+	defer func() { err = errors.Join(err, since.close()) }()
 	head := Head{
 		ID: newID(), Cluster: o.Status.Cluster, Partitions: o.Status.Layout.Partitions, Nodes: len(o.Status.Members), Began: time.Now().UTC(),
 	}
@@ -99,8 +91,7 @@ func takeSince(ctx context.Context, o *TakeOptions, codec *Codec, since chain) (
 		return Info{}, invalid(err)
 	}
 	t.to = to
-	info, err := t.run(ctx)
-	if err == nil {
+	if info, err = t.run(ctx); err == nil {
 		err = errors.Join(f.Sync(), safefile.SyncName(o.Path))
 	}
 	return info, errors.Join(err, f.Close())
@@ -108,25 +99,19 @@ func takeSince(ctx context.Context, o *TakeOptions, codec *Codec, since chain) (
 
 // run takes all partitions that are not complete, and ends the file.
 func (t *taking) run(ctx context.Context) (Info, error) {
-	if err := share(ctx, t.Nodes, readersPerNode, t.pieces(), t.take); err != nil {
+	var left []piece
+	for p, reached := range t.to.parts {
+		if !reached.done {
+			left = append(left, piece{partition: ring.Partition(p), part: reached})
+		}
+	}
+	if err := share(ctx, t.Nodes, readersPerNode, slices.Values(left), t.take); err != nil {
 		return Info{}, err
 	}
 	if err := t.to.finish(time.Now().UTC()); err != nil {
 		return Info{}, err
 	}
 	return Info{File: t.Path, Head: t.to.head, Totals: t.to.totals, Bytes: t.to.offset}, nil
-}
-
-// pieces returns the work that is left.
-func (t *taking) pieces() iter.Seq[piece] {
-	parts := slices.Clone(t.to.parts) // because they change while the work is done
-	return func(yield func(piece) bool) {
-		for p, reached := range parts {
-			if !reached.done && !yield(piece{partition: ring.Partition(p), part: reached}) {
-				return
-			}
-		}
-	}
 }
 
 // take takes the rest of a partition from a node.
@@ -186,19 +171,20 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 			return answer.Close()
 		}
 		if err == nil {
-			p.part, err = t.add(&f, p)
+			err = t.add(&f, p)
 		}
 	}
 	return errors.Join(fmt.Errorf("%s: %w", addr, noEOF(err)), answer.Close())
 }
 
 // add writes a block.
-func (t *taking) add(f *frame, p *piece) (part, error) {
+func (t *taking) add(f *frame, p *piece) error {
 	reached, err := t.to.add(f, p.partition)
 	if err != nil {
-		return p.part, err
+		return err
 	}
+	p.part = reached
 	t.Nodes.noteSuccess()
 	t.Progress(t.to.progress())
-	return reached, nil
+	return nil
 }

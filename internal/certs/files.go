@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -204,12 +205,7 @@ func endOf(c *tls.Config) time.Time {
 	}
 	var end time.Time
 	for _, one := range chains {
-		first := one[0].NotAfter
-		for _, cert := range one {
-			if cert.NotAfter.Before(first) {
-				first = cert.NotAfter
-			}
-		}
+		first := slices.MinFunc(one, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 		if first.After(end) {
 			end = first
 		}

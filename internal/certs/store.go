@@ -41,9 +41,7 @@ type Store struct {
 
 // Open reads the files. The caller has checked which of them are set.
 func Open(o Options) (*Store, error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Store{options: o, checked: time.Now()}
 	t, err := o.Files.read()
 	if err != nil {
