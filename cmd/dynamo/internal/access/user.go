@@ -186,10 +186,7 @@ func newUserList() *cobra.Command {
 		for _, u := range file.Users() {
 			listed = append(listed, listedUser{u.Name, u.Hash != "", strings.Fields(u.Rights.String())})
 		}
-		if asJSON {
-			return cli.PrintJSON(cmd, map[string][]listedUser{"users": listed})
-		}
-		return cli.Write(cmd, userTable(listed))
+		return cli.PrintResult(cmd, asJSON, map[string][]listedUser{"users": listed}, userTable(listed))
 	}
 	return cmd
 }

@@ -118,10 +118,7 @@ func (b *engineBench) run(cmd *cobra.Command) error {
 		reports = append(reports, r)
 	}
 	p.End()
-	if b.asJSON {
-		return cli.PrintJSON(cmd, map[string][]enginebench.Report{"engines": reports})
-	}
-	return cli.Write(cmd, enginebench.Table(reports))
+	return cli.PrintResult(cmd, b.asJSON, map[string][]enginebench.Report{"engines": reports}, enginebench.Table(reports))
 }
 
 // measure measures one engine in child processes.

@@ -32,7 +32,14 @@ func (b *benchmark) watch(ctx context.Context, report *bench.Report, run func() 
 // print prints the report and then writes the plot, so that the report is printed even if
 // the plot fails.
 func (b *benchmark) print(cmd *cobra.Command, r *bench.Report) error {
-	if err := b.printReport(cmd, r); err != nil || b.plot == "" {
+	var result any = r
+	if b.timeline {
+		result = struct {
+			*bench.Report
+			Timeline []bench.Point `json:"timeline"`
+		}{r, r.Timeline}
+	}
+	if err := cli.PrintResult(cmd, b.asJSON, result, r.Table()); err != nil || b.plot == "" {
 		return err
 	}
 	image := plot.SVG(plot.Chart{Title: r.Title(), Points: r.Timeline, Marks: r.Marks})
@@ -40,19 +47,6 @@ func (b *benchmark) print(cmd *cobra.Command, r *bench.Report) error {
 		return cli.Exitf(cli.ExitUsage, "write the plot: %w", err)
 	}
 	return nil
-}
-
-func (b *benchmark) printReport(cmd *cobra.Command, r *bench.Report) error {
-	if !b.asJSON {
-		return cli.Write(cmd, r.Table())
-	}
-	if b.timeline {
-		return cli.PrintJSON(cmd, struct {
-			*bench.Report
-			Timeline []bench.Point `json:"timeline"`
-		}{r, r.Timeline})
-	}
-	return cli.PrintJSON(cmd, r)
 }
 
 // ofLoad returns the function that shows the progress of a phase of dynamo bench, which

@@ -98,39 +98,26 @@ func (s *faults) register(f *pflag.FlagSet) {
 // check checks the faults and their times.
 func (s *faults) check(f *pflag.FlagSet, b *benchmark) error {
 	some := s.kill != 0 || s.restart != 0 || s.stop != 0 || s.resume != 0
-	if s.node == "" {
-		s.node = fmt.Sprintf("n%d", b.self.nodes)
-	}
-	switch {
-	case some && !b.self.on:
-		return errors.New("a fault needs a node of --self")
-	case some && b.phase == phaseLoad:
-		return errors.New("a fault needs a run, but the phase is load; use all")
-	case s.kill != 0 && s.stop != 0:
-		return errors.New("--kill-at and --stop-at exclude each other; a run has only one fault")
-	case s.restart != 0 && s.kill == 0:
-		return fmt.Errorf("restart-at is %v; it needs --kill-at", s.restart)
-	case s.resume != 0 && s.stop == 0:
-		return fmt.Errorf("cont-at is %v; it needs --stop-at", s.resume)
-	case s.restart != 0 && s.restart <= s.kill:
-		return fmt.Errorf("restart-at is %v; it must be later than kill-at, which is %v", s.restart, s.kill)
-	case s.resume != 0 && s.resume <= s.stop:
-		return fmt.Errorf("cont-at is %v; it must be later than stop-at, which is %v", s.resume, s.stop)
-	case !some && (f.Changed("fault-node") || f.Changed("settle")):
-		return errors.New("--fault-node and --settle need --kill-at or --stop-at")
-	case s.settle < minBenchLength || s.settle > maxBenchLength:
-		return fmt.Errorf("settle is %v; it must be between %v and %v", s.settle, minBenchLength, maxBenchLength)
-	}
+	s.node = cmp.Or(s.node, fmt.Sprintf("n%d", b.self.nodes))
+	err := cmp.Or(
+		cli.Require(!some || b.self.on, "a fault needs a node of --self"),
+		cli.Require(!some || b.phase != phaseLoad, "a fault needs a run, but the phase is load; use all"),
+		cli.Require(s.kill == 0 || s.stop == 0, "--kill-at and --stop-at exclude each other; a run has only one fault"),
+		cli.Require(s.restart == 0 || s.kill != 0, "restart-at is %v; it needs --kill-at", s.restart),
+		cli.Require(s.resume == 0 || s.stop != 0, "cont-at is %v; it needs --stop-at", s.resume),
+		cli.Require(s.restart == 0 || s.restart > s.kill, "restart-at is %v; it must be later than kill-at, which is %v", s.restart, s.kill),
+		cli.Require(s.resume == 0 || s.resume > s.stop, "cont-at is %v; it must be later than stop-at, which is %v", s.resume, s.stop),
+		cli.Require(some || !f.Changed("fault-node") && !f.Changed("settle"), "--fault-node and --settle need --kill-at or --stop-at"),
+		cli.Between("settle", s.settle, minBenchLength, maxBenchLength),
+	)
 	for _, at := range []time.Duration{s.kill, s.restart, s.stop, s.resume} {
-		if at < 0 || at >= b.duration {
-			return fmt.Errorf("a fault is at %v; it must be within the run, which lasts %v", at, b.duration)
-		}
+		err = cmp.Or(err, cli.Require(at >= 0 && at < b.duration, "a fault is at %v; it must be within the run, which lasts %v", at, b.duration))
 	}
 	known := !some
 	for i := range min(b.self.nodes, maxBenchNodes) {
 		known = known || s.node == fmt.Sprintf("n%d", i+1)
 	}
-	return cli.Require(known, "fault-node is %q; it must be between n1 and n%d", s.node, b.self.nodes)
+	return cmp.Or(err, cli.Require(known, "fault-node is %q; it must be between n1 and n%d", s.node, b.self.nodes))
 }
 
 // events returns the faults as events of a run.
@@ -157,16 +144,10 @@ func (s *faults) events(c *procs.Temporary) []bench.Event {
 		mark(n.ID + " serves")
 		return nil
 	}
-	var events []bench.Event
-	for _, e := range []bench.Event{
+	return slices.DeleteFunc([]bench.Event{
 		{At: s.kill, Do: simple("killed", n.Kill)},
 		{At: s.restart, Do: restart},
 		{At: s.stop, Do: simple("stopped", n.Suspend)},
 		{At: s.resume, Do: simple("resumed", n.Resume)},
-	} {
-		if e.At > 0 {
-			events = append(events, e)
-		}
-	}
-	return events
+	}, func(e bench.Event) bool { return e.At == 0 })
 }

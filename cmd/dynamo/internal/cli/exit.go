@@ -59,10 +59,7 @@ func Exitf(code int, format string, args ...any) error {
 
 // Usagef returns an error about a command line, with a hint to the help.
 func Usagef(cmd *cobra.Command, format string, args ...any) error {
-	return &Error{
-		Code: ExitUsage, Err: fmt.Errorf(format, args...),
-		Hint: fmt.Sprintf("Run '%s --help' for help.", cmd.CommandPath()),
-	}
+	return Usage(cmd, fmt.Errorf(format, args...))
 }
 
 // Exit adds an exit code to an error. It returns nil for nil.
@@ -78,7 +75,7 @@ func Usage(cmd *cobra.Command, err error) error {
 	if err == nil {
 		return nil
 	}
-	return Usagef(cmd, "%w", err)
+	return &Error{Code: ExitUsage, Err: err, Hint: fmt.Sprintf("Run '%s --help' for help.", cmd.CommandPath())}
 }
 
 // CodeOf returns the exit code that an error has, or ExitOK if it has none.

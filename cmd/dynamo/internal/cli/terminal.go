@@ -45,3 +45,11 @@ func PrintJSON(cmd *cobra.Command, v any) error {
 	}
 	return Write(cmd, append(b, '\n'))
 }
+
+// PrintResult prints a result as JSON if asJSON is set, and otherwise its text.
+func PrintResult(cmd *cobra.Command, asJSON bool, result any, text string) error {
+	if asJSON {
+		return PrintJSON(cmd, result)
+	}
+	return Write(cmd, text)
+}

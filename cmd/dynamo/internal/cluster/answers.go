@@ -86,35 +86,20 @@ func (l *layoutAnswer) text(coloured bool) string {
 func (l *layoutAnswer) rows() [][]string {
 	changes := slices.ContainsFunc(l.Nodes, func(n nodestatus.Node) bool { return n.NextPartitions != nil })
 	replaces := slices.ContainsFunc(l.Nodes, func(n nodestatus.Node) bool { return n.Replacement != "" })
-	header := []string{"NODE", "STATUS", "STATE", "PARTITIONS"}
-	if l.Datacentre != "" {
-		header = slices.Insert(header, 1, "DATACENTRE")
-	}
-	if changes {
-		header = append(header, "NEXT", "COPIED")
-	}
-	if replaces {
-		header = append(header, "REPLACED BY")
-	}
-	rows := [][]string{header}
+	rows := [][]string{{"NODE", "DATACENTRE", "STATUS", "STATE", "PARTITIONS", "NEXT", "COPIED", "REPLACED BY"}}
 	for i := range l.Nodes {
-		n := &l.Nodes[i]
-		row := []string{n.ID, shownStatus(n.Status), n.State, strconv.Itoa(n.Partitions)}
-		if l.Datacentre != "" {
-			row = slices.Insert(row, 1, n.Datacentre)
+		n, next := &l.Nodes[i], "-"
+		if n.NextPartitions != nil {
+			next = strconv.Itoa(*n.NextPartitions)
 		}
-		if changes {
-			next := "-"
-			if n.NextPartitions != nil {
-				next = strconv.Itoa(*n.NextPartitions)
-			}
-			row = append(row, next, l.copiedBy(n))
-		}
-		if replaces {
-			row = append(row, cmp.Or(n.Replacement, "-"))
-		}
-		rows = append(rows, row)
+		rows = append(rows, []string{
+			n.ID, n.Datacentre, shownStatus(n.Status), n.State, strconv.Itoa(n.Partitions), next, l.copiedBy(n), cmp.Or(n.Replacement, "-"),
+		})
 	}
+	onlyIf(l.Datacentre != "", rows, "DATACENTRE")
+	onlyIf(changes, rows, "NEXT")
+	onlyIf(changes, rows, "COPIED")
+	onlyIf(replaces, rows, "REPLACED BY")
 	return rows
 }
 
@@ -133,19 +118,14 @@ func (l *layoutAnswer) copiedBy(n *nodestatus.Node) string {
 }
 
 // notes returns who is waited for, and which nodes may stop.
-func (l *layoutAnswer) notes() []string {
-	var notes []string
+func (l *layoutAnswer) notes() (notes noteList) {
 	for _, w := range l.WaitsFor {
 		notes = append(notes, "the cluster waits for "+w.Node+": "+w.Why+l.advice(w.Node))
 	}
-	for i := range l.Nodes {
-		if n := &l.Nodes[i]; n.State == "left" && n.Status != "dead" {
-			notes = append(notes, n.ID+" has left and may be stopped")
-		}
+	for _, n := range l.Nodes {
+		notes.when(n.State == "left" && n.Status != "dead", "%s has left and may be stopped", n.ID)
 	}
-	if l.MayStop.Node != "" {
-		notes = append(notes, stopText(l.MayStop))
-	}
+	notes.when(l.MayStop.Node != "", "%s", stopText(l.MayStop))
 	return notes
 }
 

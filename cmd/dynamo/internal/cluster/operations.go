@@ -246,17 +246,14 @@ func post(path string, query url.Values) *nodehttp.Request {
 }
 
 // finish waits for the end of the change if the flags say so, and prints how far it is.
-func (o *operation) finish(cmd *cobra.Command, c *change, estimate time.Duration) error {
+func (o *operation) finish(cmd *cobra.Command, c *change, estimate time.Duration) (err error) {
 	var l layoutAnswer
-	done := false
+	done := o.wait.on
 	if o.wait.on {
-		var err error
 		if l, _, err = o.awaitLayout(cmd, &c.goal, estimate); err != nil || o.JSON {
 			return err
 		}
-		done = true
-	} else if now, _, err := o.layout(cmd.Context()); err == nil { // otherwise the change runs all the same
-		l = now
+	} else if l, _, err = o.layout(cmd.Context()); err == nil { // otherwise the change runs all the same
 		done, _ = c.goal.reached(&l)
 	}
 	text := c.done

@@ -73,11 +73,15 @@ func (st *status) text(coloured bool) string {
 	}
 	b.Paint(cli.Yellow, append(st.notes(), st.certificate()...)...)
 	b.Linef("")
-	rows := [][]string{{"NODE", "ADDRESS", "ZONE", "STATUS", "STATE", "PARTITIONS"}}
+	rows := [][]string{{"NODE", "ADDRESS", "DATACENTRE", "ZONE", "STATUS", "STATE", "PARTITIONS"}}
+	named := false
 	for _, m := range st.Members {
-		rows = append(rows, []string{m.ID, m.Address, cmp.Or(m.Zone, "-"), shownStatus(m.Status), m.State, strconv.Itoa(m.Partitions)})
+		named = named || m.Datacentre != ""
+		rows = append(rows, []string{
+			m.ID, m.Address, cmp.Or(m.Datacentre, "-"), cmp.Or(m.Zone, "-"), shownStatus(m.Status), m.State, strconv.Itoa(m.Partitions),
+		})
 	}
-	st.addDatacentres(rows)
+	onlyIf(named, rows, "DATACENTRE")
 	b.Table(rows)
 	return b.String()
 }
@@ -90,19 +94,14 @@ func shownStatus(status string) string {
 	return status
 }
 
-// addDatacentres adds a column for the data centres, if a member has one.
-func (st *status) addDatacentres(rows [][]string) {
-	named := false
-	for _, m := range st.Members {
-		named = named || m.Datacentre != ""
-	}
-	if !named {
+// onlyIf removes the column with this heading from a table, unless it is needed.
+func onlyIf(needed bool, rows [][]string, heading string) {
+	if needed {
 		return
 	}
-	const column = 2 // before the zone, which is part of the data centre
-	rows[0] = slices.Insert(rows[0], column, "DATACENTRE")
-	for i, m := range st.Members {
-		rows[i+1] = slices.Insert(rows[i+1], column, cmp.Or(m.Datacentre, "-"))
+	column := slices.Index(rows[0], heading)
+	for i := range rows {
+		rows[i] = slices.Delete(rows[i], column, column+1)
 	}
 }
 
@@ -123,92 +122,63 @@ func (st *status) antiEntropy() string {
 	return line
 }
 
+// noteList has the lines about what needs attention.
+type noteList []string
+
+// when adds a note if its condition holds.
+func (n *noteList) when(holds bool, format string, args ...any) {
+	if holds {
+		*n = append(*n, fmt.Sprintf(format, args...))
+	}
+}
+
 // notes returns what needs attention.
-func (st *status) notes() []string {
-	var notes []string
-	if !st.Serving {
-		notes = append(notes, "this node is not ready; it waits for "+st.WaitsFor)
-	}
-	if st.RemovedBy != "" {
-		notes = append(notes, fmt.Sprintf("%s and others have removed this node with --force, and refuse its messages; to join them, start it with an empty data directory", st.RemovedBy))
-	}
-	if st.NotJoined != "" {
-		notes = append(notes, st.NotJoined)
-	}
-	if st.UnderReplicated {
-		notes = append(notes, fmt.Sprintf("under-replicated: fewer than %s", cli.Plural(st.Layout.Replicas, "node")))
-	}
-	if st.Transition.Left > 0 {
-		notes = append(notes, fmt.Sprintf("this node copies partitions of the new layout: %d of %s left",
-			st.Transition.Left, cli.Plural(st.Transition.Pulls, "partition")))
-	}
-	if len(st.Transition.Blocked) > 0 {
-		notes = append(notes, "the layout change waits for these nodes: "+strings.Join(st.Transition.Blocked, ", "))
-	}
+func (st *status) notes() (n noteList) {
+	t, h, b, room, blocker := &st.Transition, &st.Hints, &st.Background, &st.Room, &st.Forgetting.BlockedBy
+	n.when(!st.Serving, "this node is not ready; it waits for %s", st.WaitsFor)
+	n.when(st.RemovedBy != "",
+		"%s and others have removed this node with --force, and refuse its messages; to join them, start it with an empty data directory", st.RemovedBy)
+	n.when(st.NotJoined != "", "%s", st.NotJoined)
+	n.when(st.UnderReplicated, "under-replicated: fewer than %s", cli.Plural(st.Layout.Replicas, "node"))
+	n.when(t.Left > 0, "this node copies partitions of the new layout: %d of %s left", t.Left, cli.Plural(t.Pulls, "partition"))
+	n.when(len(t.Blocked) > 0, "the layout change waits for these nodes: %s", strings.Join(t.Blocked, ", "))
 	for _, m := range st.Members {
-		if m.State == "left" && m.Status == "alive" {
-			notes = append(notes, m.ID+" has left and may be stopped")
-		}
-		if m.TooOld {
-			notes = append(notes, m.ID+" runs a release that is too old for this cluster, and is refused; install the release of the other nodes")
-		}
+		n.when(m.State == "left" && m.Status == "alive", "%s has left and may be stopped", m.ID)
+		n.when(m.TooOld, "%s runs a release that is too old for this cluster, and is refused; install the release of the other nodes", m.ID)
 	}
-	notes = append(notes, st.clock()...)
-	if st.UnownedPartitions > 0 {
-		notes = append(notes, fmt.Sprintf("this node has unowned keys in %s", cli.Plural(st.UnownedPartitions, "partition")))
-	}
+	n = append(n, st.clock()...)
+	n.when(st.UnownedPartitions > 0, "this node has unowned keys in %s", cli.Plural(st.UnownedPartitions, "partition"))
 	for _, m := range st.Members {
-		if m.Breaker == "open" || m.Breaker == "half-open" {
-			notes = append(notes, fmt.Sprintf("this node does not call %s after repeated failures: the circuit breaker is %s", m.ID, m.Breaker))
-		}
+		n.when(m.Breaker == "open" || m.Breaker == "half-open",
+			"this node does not call %s after repeated failures: the circuit breaker is %s", m.ID, m.Breaker)
 	}
-	for _, p := range st.Hints.Pending {
-		notes = append(notes, fmt.Sprintf("this node has hints with %s for %s", cli.Plural(p.Keys, "key"), p.Target))
+	for _, p := range h.Pending {
+		n = append(n, fmt.Sprintf("this node has hints with %s for %s", cli.Plural(p.Keys, "key"), p.Target))
 	}
-	if st.Hints.Refused > 0 {
-		notes = append(notes, fmt.Sprintf("the space for hints is or was full: %s of %s, %d refused",
-			storage.Size(st.Hints.Bytes), storage.Size(st.Hints.MaxBytes), st.Hints.Refused))
-	}
-	if n := st.ReadRepair.Dropped; n > 0 {
-		notes = append(notes, fmt.Sprintf("the memory for read repair was full: %d repairs are left to anti-entropy", n))
-	}
-	if b := &st.Background; b.Throttled {
-		notes = append(notes, fmt.Sprintf("background work is reduced because requests are slow: p99 %.0f ms, threshold %.0f ms, %d of %s",
-			b.P99, b.Threshold, b.Slots, cli.Plural(b.MaxSlots, "slot")))
-	}
-	switch r := &st.Room; r.State {
-	case "full":
-		notes = append(notes, fmt.Sprintf("this node is full: %s of %s are free, and below %s it refuses writes except deletes",
-			storage.Size(r.Free), storage.Size(r.Total), storage.Size(r.FullAt)))
-	case "low":
-		notes = append(notes, fmt.Sprintf("this node has little space left: %s of %s are free, and below %s it is full",
-			storage.Size(r.Free), storage.Size(r.Total), storage.Size(r.FullAt)))
-	}
-	if by := st.Forgetting.BlockedBy; by.ID != "" {
-		notes = append(notes, fmt.Sprintf("tombstones are not removed: since %s node %s has not confirmed them",
-			by.Since.Format(time.RFC3339), by.ID))
-	}
-	return notes
+	n.when(h.Refused > 0, "the space for hints is or was full: %s of %s, %d refused", storage.Size(h.Bytes), storage.Size(h.MaxBytes), h.Refused)
+	n.when(st.ReadRepair.Dropped > 0, "the memory for read repair was full: %d repairs are left to anti-entropy", st.ReadRepair.Dropped)
+	n.when(b.Throttled, "background work is reduced because requests are slow: p99 %.0f ms, threshold %.0f ms, %d of %s",
+		b.P99, b.Threshold, b.Slots, cli.Plural(b.MaxSlots, "slot"))
+	free := fmt.Sprintf("%s of %s are free, and below %s", storage.Size(room.Free), storage.Size(room.Total), storage.Size(room.FullAt))
+	n.when(room.State == "full", "this node is full: %s it refuses writes except deletes", free)
+	n.when(room.State == "low", "this node has little space left: %s it is full", free)
+	n.when(blocker.ID != "", "tombstones are not removed: since %s node %s has not confirmed them", blocker.Since.Format(time.RFC3339), blocker.ID)
+	return n
 }
 
 // certificate returns notes about the certificate of the node, and about connections without TLS.
-func (st *status) certificate() (notes []string) {
+func (st *status) certificate() (n noteList) {
 	const soon = 14 * 24 * time.Hour // as in the alert DynamoCertificateEnds
 	t := &st.TLS
-	if !t.Until.IsZero() && time.Until(t.Until) < soon {
-		notes = append(notes, "the certificate ends soon or has ended; renew it with 'dynamo cert', or with the authority that has issued it")
+	n.when(!t.Until.IsZero() && time.Until(t.Until) < soon,
+		"the certificate ends soon or has ended; renew it with 'dynamo cert', or with the authority that has issued it")
+	n.when(t.Fault != "", "the certificate files have changed and cannot be used, so the node keeps its certificate: %s", t.Fault)
+	last := "there was none since the start"
+	if !t.LastPlain.IsZero() {
+		last = "the last one was open at " + t.LastPlain.Format(time.RFC3339)
 	}
-	if t.Fault != "" {
-		notes = append(notes, "the certificate files have changed and cannot be used, so the node keeps its certificate: "+t.Fault)
-	}
-	if t.Optional {
-		last := "there was none since the start"
-		if !t.LastPlain.IsZero() {
-			last = "the last one was open at " + t.LastPlain.Format(time.RFC3339)
-		}
-		notes = append(notes, "this node also accepts connections without TLS; "+last)
-	}
-	return notes
+	n.when(t.Optional, "this node also accepts connections without TLS; %s", last)
+	return n
 }
 
 // clock returns a note about a wrong clock, or none.

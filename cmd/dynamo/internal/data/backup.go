@@ -116,10 +116,7 @@ func takeBackup(cmd *cobra.Command, q *remote.Node, path string, since []string)
 		cmd.SetOut(cmd.ErrOrStderr())
 		info.File = "standard output"
 	}
-	if q.JSON {
-		return cli.PrintJSON(cmd, &info)
-	}
-	return cli.Printf(cmd, "%s\n", infoText(&info))
+	return cli.PrintResult(cmd, q.JSON, &info, infoText(&info)+"\n")
 }
 
 // infoText describes a complete backup.
@@ -150,16 +147,13 @@ func checkBackups(cmd *cobra.Command, paths []string, asJSON bool) error {
 		return cli.Exit(cli.ExitUsage, err)
 	case err != nil:
 		return cli.Exit(cli.ExitDamaged, err)
-	case asJSON:
-		err = cli.PrintJSON(cmd, report)
-	default:
-		var b cli.Page
-		for i := range report.Files {
-			b.Linef("%s", infoText(&report.Files[i]))
-		}
-		listDamage(&b, &report.Damages)
-		err = cli.Write(cmd, b.String())
 	}
+	var b cli.Page
+	for i := range report.Files {
+		b.Linef("%s", infoText(&report.Files[i]))
+	}
+	listDamage(&b, &report.Damages)
+	err = cli.PrintResult(cmd, asJSON, report, b.String())
 	if n := len(report.Damage) + report.MoreDamage; err == nil && n > 0 {
 		return cli.Exitf(cli.ExitDamaged, "%s damaged", cli.Plural(n, "part"))
 	}

@@ -55,11 +55,7 @@ func examine(cmd *cobra.Command, o doctor.Options, asJSON bool) error {
 	if err != nil {
 		return cli.Exit(cli.ExitUsage, err)
 	}
-	if asJSON {
-		err = cli.PrintJSON(cmd, report)
-	} else {
-		err = cli.Write(cmd, diagnosis{report}.text(cli.Colours(cmd.OutOrStdout())))
-	}
+	err = cli.PrintResult(cmd, asJSON, report, diagnosis{report}.text(cli.Colours(cmd.OutOrStdout())))
 	if err == nil && !report.Healthy {
 		return cli.Exitf(cli.ExitDamaged, "%s: %s damaged", o.Dir, cli.Plural(len(report.Damage)+report.MoreDamage, "place"))
 	}

@@ -16,11 +16,9 @@ import (
 
 // migration has the flags of dynamo migrate.
 type migration struct {
-	from, to    string
-	keyFile     string
-	decrypt     bool
-	keep, abort bool
-	log         cli.Logging
+	options migrate.Options
+	abort   bool
+	log     cli.Logging
 }
 
 // newMigrate returns the command dynamo migrate.
@@ -56,11 +54,11 @@ files.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return m.run(cmd, args[0]) },
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringVar(&m.to, "to", "", "new engine")
-	cmd.Flags().StringVar(&m.from, "from", "", "old engine; the command fails if the directory has another one (default: any)")
-	cmd.Flags().StringVar(&m.keyFile, "encryption-key-file", "", "file with the keys of encrypted data; encrypts the copy")
-	cmd.Flags().BoolVar(&m.decrypt, "decrypt", false, "do not encrypt the copy of encrypted data")
-	cmd.Flags().BoolVar(&m.keep, "keep", false, "keep the files of the old engine, as aside-INSTANCE-ENGINE-migrated in DIR")
+	cmd.Flags().StringVar(&m.options.To, "to", "", "new engine")
+	cmd.Flags().StringVar(&m.options.From, "from", "", "old engine; the command fails if the directory has another one (default: any)")
+	cmd.Flags().StringVar(&m.options.KeyFile, "encryption-key-file", "", "file with the keys of encrypted data; encrypts the copy")
+	cmd.Flags().BoolVar(&m.options.Decrypt, "decrypt", false, "do not encrypt the copy of encrypted data")
+	cmd.Flags().BoolVar(&m.options.Keep, "keep", false, "keep the files of the old engine, as aside-INSTANCE-ENGINE-migrated in DIR")
 	cmd.Flags().BoolVar(&m.abort, "abort", false, "cancel an interrupted migration and remove its copy")
 	m.log.Register(cmd)
 	return cmd
@@ -72,13 +70,14 @@ func (m *migration) run(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	o := migrate.Options{Dir: dir, From: m.from, To: m.to, KeyFile: m.keyFile, Decrypt: m.decrypt, Keep: m.keep, Logger: logger}
+	o := m.options
+	o.Dir, o.Logger = dir, logger
 	switch {
-	case m.abort && (m.from != "" || m.to != "" || m.keep || m.decrypt):
+	case m.abort && (o.From != "" || o.To != "" || o.Keep || o.Decrypt):
 		return cli.Usagef(cmd, "--abort cannot be used with --from, --to, --decrypt or --keep")
 	case m.abort:
-		return m.runAbort(cmd, o)
-	case m.to == "":
+		return abortMigration(cmd, o)
+	case o.To == "":
 		return cli.Usagef(cmd, "set the new engine with --to, such as --to pebble")
 	}
 	p := cli.NewProgress(cmd.ErrOrStderr())
@@ -88,11 +87,11 @@ func (m *migration) run(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return migrationError(err)
 	}
-	return cli.Write(cmd, migrationReport(result, m.keyFile))
+	return cli.Write(cmd, migrationReport(result, o.KeyFile))
 }
 
-// runAbort cancels an interrupted migration.
-func (m *migration) runAbort(cmd *cobra.Command, o migrate.Options) error {
+// abortMigration cancels an interrupted migration.
+func abortMigration(cmd *cobra.Command, o migrate.Options) error {
 	was, err := migrate.Abort(o, engines.Drivers()...)
 	if err != nil {
 		return migrationError(err)

@@ -79,11 +79,7 @@ func (r *restoration) run(cmd *cobra.Command, paths []string) error {
 	if errors.Is(err, backup.ErrInvalid) {
 		return transferError(err, "")
 	}
-	if r.JSON {
-		err = errors.Join(err, cli.PrintJSON(cmd, result))
-	} else {
-		err = errors.Join(err, cli.Write(cmd, r.text(result)))
-	}
+	err = errors.Join(err, cli.PrintResult(cmd, r.JSON, result, r.text(result)))
 	switch damaged, failed := len(result.Damage)+result.MoreDamage, len(result.Failed)+result.MoreFailed; {
 	case err != nil:
 		return transferError(err, "run the same command again to continue")

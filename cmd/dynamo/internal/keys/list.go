@@ -2,6 +2,7 @@ package keys
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -171,13 +172,10 @@ func (k *keyList) text(keys []listedKey) []byte {
 	var b bytes.Buffer
 	lines := json.NewEncoder(&b)
 	for i := range keys {
-		switch key := &keys[i]; {
-		case k.JSON:
+		if key := &keys[i]; k.JSON {
 			_ = lines.Encode(key) // cannot fail for a plain struct
-		case key.Key != "":
-			b.WriteString(keyText(key.Key) + "\n")
-		default:
-			b.WriteString(keyText(string(key.KeyBase64)) + "\n")
+		} else {
+			b.WriteString(keyText(cmp.Or(key.Key, string(key.KeyBase64))) + "\n")
 		}
 	}
 	return b.Bytes()
@@ -209,10 +207,8 @@ func (k *keyList) showProgress() {
 func (k *keyList) finish(cmd *cobra.Command) error {
 	k.shown.End()
 	switch {
-	case k.count && k.JSON:
-		return cli.PrintJSON(cmd, map[string]int{"count": k.found})
 	case k.count:
-		return cli.Printf(cmd, "%d\n", k.found)
+		return cli.PrintResult(cmd, k.JSON, map[string]int{"count": k.found}, fmt.Sprintln(k.found))
 	case k.cursor != "":
 		k.shown.Say("There may be more keys: " + k.rest())
 	}

@@ -134,19 +134,8 @@ func (s *nodeSettings) runNode(cmd *cobra.Command, node *dynamo.Node, debug *deb
 	if err := debug.printAddr(cmd); err != nil {
 		return err
 	}
-	served, err := waitServing(cmd, node)
-	if err != nil {
+	if err := s.announce(cmd, node); err != nil {
 		return err
-	}
-	if served {
-		st := node.Status()
-		err := cli.Printf(cmd, "node %s serves cluster %s, layout %d\n", node.ID(), st.Cluster, st.Layout.Version)
-		if err != nil {
-			return err
-		}
-		if note := clusterMismatch(st.Layout, s.config); note != "" {
-			s.config.Logger.Warn(note)
-		}
 	}
 	select {
 	case <-cmd.Context().Done():
@@ -174,29 +163,33 @@ func clusterMismatch(l dynamo.Layout, c *dynamo.Config) string {
 	return strings.Join(faults, ", ") + "; the cluster keeps its value; set the same on this node"
 }
 
-// waitServing waits until the node serves, and prints what it waits for if that takes long.
-// It returns false if the node or the command ends before that.
-func waitServing(cmd *cobra.Command, node *dynamo.Node) (bool, error) {
+// announce waits until the node serves and says so. It prints what the node waits for if that takes long.
+// It also returns if the node or the command ends before that.
+func (s *nodeSettings) announce(cmd *cobra.Command, node *dynamo.Node) error {
 	ticker := time.NewTicker(servingPoll)
 	defer ticker.Stop()
 	said, next := "", time.Now().Add(waitingPause)
 	for {
 		st := node.Status()
 		if st.Serving {
-			return true, nil
+			err := cli.Printf(cmd, "node %s serves cluster %s, layout %d\n", node.ID(), st.Cluster, st.Layout.Version)
+			if note := clusterMismatch(st.Layout, s.config); note != "" {
+				s.config.Logger.Warn(note)
+			}
+			return err
 		}
 		if st.WaitsFor != said && time.Now().After(next) {
 			said, next = st.WaitsFor, time.Now().Add(waitingRepeat)
 			if err := cli.Printf(cmd, "node %s waits for %s\n", node.ID(), said); err != nil {
-				return false, err
+				return err
 			}
 		}
 		select {
 		case <-ticker.C:
 		case <-node.Done():
-			return false, nil
+			return nil
 		case <-cmd.Context().Done():
-			return false, nil
+			return nil
 		}
 	}
 }

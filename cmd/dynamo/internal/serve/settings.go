@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -105,18 +104,23 @@ func itemsOf(text string) (items []string) {
 // commandOnly returns the flags that cannot be set in a file or in the environment.
 func commandOnly() []string { return []string{"config", "print-config", "help"} }
 
+// settingFlags returns the other flags.
+func settingFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !slices.Contains(commandOnly(), f.Name) {
+			flags = append(flags, f)
+		}
+	})
+	return flags
+}
+
 // Flags returns the flags for the settings of a node, for a command that passes them to dynamo serve.
 // check returns the faults of their values.
 func Flags() (flags []*pflag.Flag, check func() error) {
 	var s nodeSettings
 	cmd := &cobra.Command{}
 	s.register(cmd)
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if !slices.Contains(commandOnly(), f.Name) {
-			flags = append(flags, f)
-		}
-	})
-	return flags, func() error {
+	return settingFlags(cmd), func() error {
 		if err := s.config.Validate(); err != nil {
 			return errors.New(explainConfig(err))
 		}
@@ -136,17 +140,16 @@ func (s *nodeSettings) load(cmd *cobra.Command) error {
 	if path, ok := os.LookupEnv(cli.EnvPrefix + "CONFIG"); ok && !s.given["config"] {
 		s.file = path
 	}
-	flags := maps.Clone(s.given)
 	if s.file != "" {
 		values, err := readFile(s.file)
 		if err != nil {
 			return cli.Usage(cmd, err)
 		}
-		if err := s.apply(cmd.Flags(), values, flags); err != nil {
+		if err := s.apply(cmd.Flags(), values); err != nil {
 			return cli.Usagef(cmd, "%s: %v", s.file, err)
 		}
 	}
-	if err := s.apply(cmd.Flags(), environment, flags); err != nil {
+	if err := s.apply(cmd.Flags(), environment); err != nil {
 		return cli.Usagef(cmd, "the environment: %v", err)
 	}
 	s.lowerWords()
@@ -188,47 +191,35 @@ func readEnvironment(flags *pflag.FlagSet, environment []string) (values []setti
 	return values, unknown
 }
 
-// apply sets the flags that are not in given.
-func (s *nodeSettings) apply(flags *pflag.FlagSet, values []setting, given map[string]bool) error {
+// apply sets the flags that are not on the command line.
+func (s *nodeSettings) apply(flags *pflag.FlagSet, values []setting) error {
 	var faults []error
 	for i := range values {
 		v := &values[i]
-		f := flags.Lookup(v.name)
-		if errors.Is(v.err, errNested) {
+		switch f := flags.Lookup(v.name); {
+		case errors.Is(v.err, errNested):
 			faults = append(faults, v.errorf("%s: %w", v.name, v.err))
-			continue
-		}
-		if f == nil || slices.Contains(commandOnly(), v.name) {
+		case f == nil || slices.Contains(commandOnly(), v.name):
 			faults = append(faults, v.errorf("there is no setting %q; settings have the names of the flags of 'dynamo serve'", v.name))
-			continue
+		case !f.Changed: // only the command line sets this
+			if err := set(f, v); err != nil {
+				faults = append(faults, v.errorf("%w", err))
+			}
+			s.given[v.name] = true
 		}
-		if given[v.name] {
-			continue
-		}
-		if err := set(f, v); err != nil {
-			faults = append(faults, v.errorf("%w", err))
-		}
-		s.given[v.name] = true
 	}
 	return errors.Join(faults...)
 }
 
 // set replaces the value of a flag, including that of a list.
 func set(f *pflag.Flag, v *setting) error {
-	if v.err != nil {
+	list, isList := f.Value.(pflag.SliceValue)
+	switch {
+	case v.err != nil:
 		return fmt.Errorf("%s: %w", f.Name, v.err)
-	}
-	list, ok := f.Value.(pflag.SliceValue)
-	if !ok {
-		if v.list {
-			return fmt.Errorf("%s is a list; it must be a single value", f.Name)
-		}
-		if f.Value.Set(v.text) != nil {
-			return cli.BadValue(f, v.text)
-		}
-		return nil
-	}
-	if list.Replace(itemsOf(v.text)) != nil {
+	case v.list && !isList:
+		return fmt.Errorf("%s is a list; it must be a single value", f.Name)
+	case isList && list.Replace(itemsOf(v.text)) != nil, !isList && f.Value.Set(v.text) != nil:
 		return cli.BadValue(f, v.text)
 	}
 	return nil
@@ -260,19 +251,13 @@ func withFlags(all []settings.Setting, text string) string {
 // yaml returns the settings as a file for --config.
 func (s *nodeSettings) yaml(cmd *cobra.Command) ([]byte, error) {
 	doc := &yamlv3.Node{Kind: yamlv3.MappingNode}
-	var err error
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if slices.Contains(commandOnly(), f.Name) || err != nil {
-			return
-		}
+	for _, f := range settingFlags(cmd) {
 		var value yamlv3.Node
-		if err = value.Encode(valueOf(f)); err == nil {
-			key := &yamlv3.Node{Kind: yamlv3.ScalarNode, Value: f.Name, HeadComment: "# " + f.Usage}
-			doc.Content = append(doc.Content, key, &value)
+		if err := value.Encode(valueOf(f)); err != nil {
+			return nil, err
 		}
-	})
-	if err != nil {
-		return nil, err
+		key := &yamlv3.Node{Kind: yamlv3.ScalarNode, Value: f.Name, HeadComment: "# " + f.Usage}
+		doc.Content = append(doc.Content, key, &value)
 	}
 	var out bytes.Buffer
 	e := yamlv3.NewEncoder(&out)
