@@ -21,7 +21,7 @@ const metaAuthorization = "authorization"
 // guarded registers services whose methods first check what the client may do.
 type guarded struct {
 	grpc.ServiceRegistrar
-	service *service
+	service *Service
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
@@ -54,7 +54,7 @@ func (g guarded) RegisterService(d *grpc.ServiceDesc, impl any) {
 }
 
 // admit returns the error of a call that its client may not make.
-func (s *service) admit(ctx context.Context, path string, message any) error {
+func (s *Service) admit(ctx context.Context, path string, message any) error {
 	err := s.check(ctx, s.sessionOf(ctx), path, keysIn(message))
 	if err == nil {
 		return nil
@@ -66,7 +66,7 @@ func (s *service) admit(ctx context.Context, path string, message any) error {
 }
 
 // check returns a *rules.Refused if a client may not make a call with this path.
-func (s *service) check(ctx context.Context, of *users.Session, path, keys string) error {
+func (s *Service) check(ctx context.Context, of *users.Session, path, keys string) error {
 	if of == nil {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (s *service) check(ctx context.Context, of *users.Session, path, keys strin
 }
 
 // sessionOf returns a session for the client of a call.
-func (s *service) sessionOf(ctx context.Context) *users.Session {
+func (s *Service) sessionOf(ctx context.Context) *users.Session {
 	var c users.Client
 	if values := metadata.ValueFromIncomingContext(ctx, metaAuthorization); len(values) > 0 {
 		c.Authorization = values[0]
@@ -93,7 +93,7 @@ func (s *service) sessionOf(ctx context.Context) *users.Session {
 }
 
 // sessionOn returns a session for the client of a connection with frames.
-func (s *service) sessionOn(c net.Conn) *users.Session {
+func (s *Service) sessionOn(c net.Conn) *users.Session {
 	return s.Users.Session(users.Client{Certificate: users.NameOf(c), Addr: c.RemoteAddr().String()})
 }
 

@@ -61,7 +61,7 @@ func TestEachMethodHasItsNeed(t *testing.T) {
 	}
 	ops := new(dynamov1.Request).ProtoReflect().Descriptor().Oneofs().ByName("op").Fields()
 	f := &fake{}
-	s := newService(Options{Backend: f, Limits: testLimits, Users: withUsers(t), Logger: slog.New(slog.DiscardHandler)})
+	s := New(Options{Backend: f, Limits: testLimits, Users: withUsers(t), Logger: slog.New(slog.DiscardHandler)})
 	for i := range ops.Len() {
 		m := new(dynamov1.Request)
 		one := m.ProtoReflect().Mutable(ops.Get(i)).Message()

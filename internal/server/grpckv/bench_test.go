@@ -44,7 +44,7 @@ func received(tb testing.TB, op core.Op, size int) (once func()) {
 		f.reply.Result = core.Result{Code: core.CodeOK, Outcome: core.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
 	}
 	message := messageOf(tb, op, size)
-	service := newService(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+	service := New(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	s := unsent(service)
 	var d decoder
 	to := new(nowhere)

@@ -127,7 +127,7 @@ func TestDecodeRefuses(t *testing.T) {
 // to the memory of the message or of the decoder, which are reused.
 func TestRequestsOutliveTheirMessage(t *testing.T) {
 	f := &fake{holds: true}
-	s := newService(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+	s := New(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	session := unsent(s)
 	seen := version.NewContext([]byte("k"), dotted("a").Clock)
 	large := strings.Repeat("v", 8<<10)

@@ -57,7 +57,7 @@ func (e *encoder) add(c *call) {
 	case c.page != nil:
 		s.reply.Result = &dynamov1.Reply_Keys{Keys: c.page}
 	case c.request.Op == core.OpUpdate:
-		s.reply.Result = &dynamov1.Reply_Updated{Updated: updatedOf(&c.result)}
+		s.reply.Result = &dynamov1.Reply_Updated{Updated: updatedOf(&c.request, c.result)}
 	case c.request.Options.Typed:
 		s.reply.Result = &dynamov1.Reply_Fields{Fields: fieldsOf(&c.result, c.names)}
 	case c.request.Op == core.OpGet:
@@ -106,10 +106,10 @@ func (e *encoder) encode(alloc func(size int) []byte) {
 	e.scratch = e.scratch[:0]
 }
 
-// got returns the reply to a unary Get call.
-func (e *encoder) got(q *core.Request, r core.Result) *dynamov1.GetReply {
+// gotOf returns the reply to a unary Get call.
+func gotOf(q *core.Request, r core.Result) *dynamov1.GetReply {
 	s := newSlot()
-	e.gotInto(s, q, r)
+	new(encoder).gotInto(s, q, r)
 	return &s.got
 }
 
@@ -128,10 +128,10 @@ func (e *encoder) gotInto(s *slot, q *core.Request, r core.Result) {
 	s.got.Replicas, s.got.Fallbacks, s.got.Required = uint32(r.Acknowledged), uint32(r.Fallbacks), uint32(r.Required)
 }
 
-// written returns the reply to a unary Put or Delete call.
-func (e *encoder) written(q *core.Request, r core.Result) *dynamov1.WriteReply {
+// writtenOf returns the reply to a unary Put or Delete call.
+func writtenOf(q *core.Request, r core.Result) *dynamov1.WriteReply {
 	s := newSlot()
-	e.writtenInto(s, q, r)
+	new(encoder).writtenInto(s, q, r)
 	return &s.written
 }
 

@@ -38,7 +38,7 @@ type framed struct{ *frame.Conn }
 func (f *framed) Next() ([]byte, error) { return f.NextWithin(time.Now(), silentFor, silentFor/6) }
 
 // serveFrames serves the requests of one connection until it ends.
-func (s *service) serveFrames(conn net.Conn) {
+func (s *Service) serveFrames(conn net.Conn) {
 	over := &framed{Conn: frame.NewConn(conn, maxFrame)}
 	if err := s.handshake(over); err != nil {
 		return
@@ -65,7 +65,7 @@ func (s *service) serveFrames(conn net.Conn) {
 
 // handshake reads the client's preface, which the listener has checked, and sends the ID of the
 // cluster and the node's datacentre.
-func (s *service) handshake(over *framed) error {
+func (s *Service) handshake(over *framed) error {
 	if _, err := io.ReadFull(over.Conn.Conn, make([]byte, len(frame.ClientPreface))); err != nil {
 		return err
 	}

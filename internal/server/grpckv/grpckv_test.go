@@ -149,7 +149,7 @@ type caller struct {
 }
 
 // start serves a backend. It returns a client with the default codec of protobuf.
-func start(tb testing.TB, f *fake) (caller, *service) {
+func start(tb testing.TB, f *fake) (caller, *Service) {
 	tb.Helper()
 	f.changed = make(chan struct{})
 	var config net.ListenConfig
@@ -157,9 +157,9 @@ func start(tb testing.TB, f *fake) (caller, *service) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	s := newService(Options{Backend: f, Limits: testLimits, Stopping: f.stopping, Connections: &f.uses, Logger: slog.New(slog.DiscardHandler)})
+	s := New(Options{Backend: f, Limits: testLimits, Stopping: f.stopping, Connections: &f.uses, Logger: slog.New(slog.DiscardHandler)})
 	to := grpc.NewServer(grpc.ForceServerCodecV2(frame.Codec{}), grpc.WaitForHandlers(true), grpc.MaxRecvMsgSize(64<<20))
-	(&Service{s}).Register(to)
+	s.Register(to)
 	served := make(chan error, 1)
 	go func() { served <- to.Serve(ln) }()
 	conn, err := grpc.NewClient(ln.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -10,7 +10,7 @@ import (
 )
 
 // Keys handles a unary call.
-func (s *service) Keys(ctx context.Context, m *dynamov1.KeysRequest) (*dynamov1.KeysReply, error) {
+func (s *Service) Keys(ctx context.Context, m *dynamov1.KeysRequest) (*dynamov1.KeysReply, error) {
 	defer s.markIdle(s.markBusy(ctx))
 	o, traceparent := incoming(ctx)
 	q := core.Request{Op: core.OpList}
@@ -30,7 +30,7 @@ func (s *service) Keys(ctx context.Context, m *dynamov1.KeysRequest) (*dynamov1.
 }
 
 // parseKeys returns the query of a request.
-func (s *service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
+func (s *Service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
 	quorum, err := quorumOf(m.Quorum)
 	if err != nil {
 		return rules.KeysQuery{}, err
@@ -43,7 +43,7 @@ func (s *service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
 }
 
 // listPage returns a page of keys, or a failure.
-func (s *service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.KeysReply, core.Result, *failure) {
+func (s *Service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.KeysReply, core.Result, *failure) {
 	if !s.lists.TryAcquire(1) {
 		r := overloaded()
 		return nil, r, failed(core.OpList, r)
@@ -75,7 +75,7 @@ func (t *session) acceptKeys(ctx context.Context, r *dynamov1.Request, m *dynamo
 	case err != nil:
 		c.refuse(refusal(core.OpList, err))
 	case t.service.isStopping():
-		c.refuse(failed(core.OpList, stopped()))
+		c.refuse(failed(core.OpList, core.NotExecuted(core.CodeStopped)))
 	default:
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
 		t.lists.Go(func() {
@@ -105,7 +105,7 @@ func (c *call) list(ctx context.Context, q rules.KeysQuery) core.Flusher {
 }
 
 // defaultTimeout returns the timeout of a request that sets none.
-func (s *service) defaultTimeout(q *core.Request) time.Duration {
+func (s *Service) defaultTimeout(q *core.Request) time.Duration {
 	if q.Op == core.OpList {
 		return rules.KeysTimeout
 	}

@@ -156,7 +156,7 @@ func TestManyLists(t *testing.T) {
 // TestListsEndWithTheirSession checks that the end of a connection ends its pages, and that nothing
 // refers to the session after it.
 func TestListsEndWithTheirSession(t *testing.T) {
-	s := newService(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+	s := New(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	begun := make(chan struct{})
 	s.list = func(ctx context.Context, _ rules.Backend, _ rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 		close(begun)
@@ -180,7 +180,7 @@ func TestListsEndWithTheirSession(t *testing.T) {
 
 // A page of keys does not refer to the memory of its request, which is reused.
 func TestListsOutliveTheirMessage(t *testing.T) {
-	s := newService(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+	s := New(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	message := requestsOf(t, &dynamov1.Request{Op: &dynamov1.Request_Keys{Keys: &dynamov1.KeysRequest{Prefix: []byte("prefix"), Cursor: []byte("cursor")}}})
 	var d decoder
 	requests, err := d.decode(message)

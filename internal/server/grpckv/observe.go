@@ -72,7 +72,7 @@ func (o *requestInfo) name() string {
 
 // startTrace starts the trace of the request, if the node traces it, and measures the
 // duration if it is logged.
-func (s *service) startTrace(ctx context.Context, o *requestInfo, q *core.Request, traceparent string) {
+func (s *Service) startTrace(ctx context.Context, o *requestInfo, q *core.Request, traceparent string) {
 	if s.Tracer != nil {
 		q.Trace, o.end = s.Tracer.Begin(ctx, q.Op, traceparent, o.requestID)
 	}
@@ -89,7 +89,7 @@ func (o *requestInfo) endTrace(r core.Result) {
 }
 
 // logs reports whether the end of a call is logged. Logging may block.
-func (s *service) logs(ctx context.Context, c *call) bool {
+func (s *Service) logs(ctx context.Context, c *call) bool {
 	if c.failure != nil {
 		return s.Logger.Enabled(ctx, c.failure.level())
 	}
@@ -106,7 +106,7 @@ func (f *failure) level() slog.Level {
 }
 
 // logFailure logs a failed request. Faults of the client have the level debug, others info.
-func (s *service) logFailure(ctx context.Context, o *requestInfo, q *core.Request, f *failure) {
+func (s *Service) logFailure(ctx context.Context, o *requestInfo, q *core.Request, f *failure) {
 	level := f.level()
 	if !s.Logger.Enabled(ctx, level) {
 		return
@@ -117,7 +117,7 @@ func (s *service) logFailure(ctx context.Context, o *requestInfo, q *core.Reques
 }
 
 // logDone logs a completed request with the level debug.
-func (s *service) logDone(ctx context.Context, o *requestInfo, q *core.Request, r core.Result) {
+func (s *Service) logDone(ctx context.Context, o *requestInfo, q *core.Request, r core.Result) {
 	if o.started.IsZero() {
 		return
 	}

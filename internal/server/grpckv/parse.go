@@ -28,7 +28,7 @@ func parseKey(q *core.Request, m keyed) (err error) {
 	return err
 }
 
-func (s *service) parseGet(q *core.Request, m *dynamov1.GetRequest) error {
+func (s *Service) parseGet(q *core.Request, m *dynamov1.GetRequest) error {
 	q.Op, q.Options.R = core.OpGet, int(m.R)
 	if m.BlockingRepair {
 		q.Options.Repair = core.RepairBlocking
@@ -39,7 +39,7 @@ func (s *service) parseGet(q *core.Request, m *dynamov1.GetRequest) error {
 	return cmp.Or(parseContext(q, m.Seen), s.Limits.Check(q))
 }
 
-func (s *service) parsePut(q *core.Request, m *dynamov1.PutRequest) (err error) {
+func (s *Service) parsePut(q *core.Request, m *dynamov1.PutRequest) (err error) {
 	q.Op, q.Value = core.OpPut, m.Value
 	if m.Ttl != 0 || m.Expires != 0 {
 		l := kv.Lifetime{TTL: time.Duration(min(m.Ttl, math.MaxInt64))}
@@ -53,7 +53,7 @@ func (s *service) parsePut(q *core.Request, m *dynamov1.PutRequest) (err error) 
 	return s.parseWrite(q, m)
 }
 
-func (s *service) parseDelete(q *core.Request, m *dynamov1.DeleteRequest) error {
+func (s *Service) parseDelete(q *core.Request, m *dynamov1.DeleteRequest) error {
 	q.Op = core.OpDelete
 	return s.parseWrite(q, m)
 }
@@ -67,7 +67,7 @@ type write interface {
 	GetWriteId() []byte
 }
 
-func (s *service) parseWrite(q *core.Request, m write) error {
+func (s *Service) parseWrite(q *core.Request, m write) error {
 	q.Options.W, q.Options.Overwrite = int(m.GetW()), m.GetOverwrite()
 	if err := parseKey(q, m); err != nil {
 		return err
@@ -89,20 +89,20 @@ func parseContext(q *core.Request, token []byte) error {
 	return err
 }
 
-func quorumOf(k dynamov1.QuorumKind) (core.Quorum, error) {
-	switch k {
-	case dynamov1.QuorumKind_QUORUM_KIND_UNSPECIFIED:
-		return core.QuorumDefault, nil
-	case dynamov1.QuorumKind_QUORUM_KIND_SLOPPY:
-		return core.QuorumSloppy, nil
-	case dynamov1.QuorumKind_QUORUM_KIND_LOCAL:
-		return core.QuorumLocal, nil
-	case dynamov1.QuorumKind_QUORUM_KIND_EACH:
-		return core.QuorumEach, nil
-	case dynamov1.QuorumKind_QUORUM_KIND_STRICT:
-		return core.QuorumStrict, nil
+// known converts an enum of the API to the type of the node, which has the same numbers. It returns 0 for a number that
+// is negative or above last.
+func known[E ~int32, T ~uint8](e E, last T) T {
+	if e < 0 || e > E(last) {
+		return 0
 	}
-	return 0, rules.Invalidf("quorum is %d; it must be between 0 and %d: as configured, sloppy, strict, local or each", k, dynamov1.QuorumKind_QUORUM_KIND_EACH)
+	return T(e)
+}
+
+func quorumOf(k dynamov1.QuorumKind) (core.Quorum, error) {
+	if k < 0 || k > dynamov1.QuorumKind_QUORUM_KIND_EACH {
+		return 0, rules.Invalidf("quorum is %d; it must be between 0 and %d: as configured, sloppy, strict, local or each", k, dynamov1.QuorumKind_QUORUM_KIND_EACH)
+	}
+	return core.Quorum(k), nil // the numbers are the same
 }
 
 // parseWriteID adds a write ID to q, unless it is empty.
@@ -121,7 +121,7 @@ func parseWriteID(q *core.Request, b []byte) error {
 
 // timeoutOf returns the timeout of a request in a stream, which the client sends in
 // nanoseconds.
-func (s *service) timeoutOf(q *core.Request, ns uint64) (time.Duration, error) {
+func (s *Service) timeoutOf(q *core.Request, ns uint64) (time.Duration, error) {
 	if ns == 0 {
 		return s.defaultTimeout(q), nil
 	}

@@ -42,8 +42,9 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// service implements dynamo.v1.KV, dynamo.v1.Lists and dynamo.v1.Types. It is safe for concurrent use.
-type service struct {
+// Service serves clients over gRPC and frames. It implements dynamo.v1.KV, dynamo.v1.Lists and dynamo.v1.Types, and is
+// safe for concurrent use.
+type Service struct {
 	dynamov1.UnimplementedKVServer
 	dynamov1.UnimplementedListsServer
 	dynamov1.UnimplementedTypesServer
@@ -58,122 +59,103 @@ type service struct {
 	open       rules.Sessions[*session] // sessions of these connections
 }
 
-// Service serves clients over gRPC and frames.
-type Service struct{ service *service }
-
 // New returns a service.
-func New(o Options) *Service { return &Service{newService(o)} }
+func New(o Options) *Service {
+	s := &Service{Options: o, overloaded: newRefusals(), list: rules.ListKeys, lists: semaphore.NewWeighted(maxLists)}
+	s.framed = frame.NewServer(s.serveFrames)
+	return s
+}
 
 // Register adds the service to a gRPC server. The server must use frame.Codec.
 func (s *Service) Register(to grpc.ServiceRegistrar) {
-	if s.service.Users != nil {
-		to = guarded{to, s.service}
+	if s.Users != nil {
+		to = guarded{to, s}
 	}
-	dynamov1.RegisterKVServer(to, s.service)
-	dynamov1.RegisterListsServer(to, s.service)
-	dynamov1.RegisterTypesServer(to, s.service)
+	dynamov1.RegisterKVServer(to, s)
+	dynamov1.RegisterListsServer(to, s)
+	dynamov1.RegisterTypesServer(to, s)
 }
 
 // ServeFrames serves the connections that ln accepts, until Close or until ln is closed.
 // Each connection must begin with frame.ClientPreface.
-func (s *Service) ServeFrames(ln net.Listener) error { return s.service.framed.Serve(ln) }
+func (s *Service) ServeFrames(ln net.Listener) error { return s.framed.Serve(ln) }
 
 // Leave tells all clients that use frames that the node is stopping. It does not wait.
 func (s *Service) Leave() {
-	for _, t := range s.service.open.Leave() {
+	for _, t := range s.open.Leave() {
 		t.announceStop()
 	}
 }
 
 // Close closes the connections that use frames.
-func (s *Service) Close() { s.service.framed.Close() }
-
-func newService(o Options) *service {
-	s := &service{Options: o, overloaded: newRefusals(), list: rules.ListKeys, lists: semaphore.NewWeighted(maxLists)}
-	s.framed = frame.NewServer(s.serveFrames)
-	return s
-}
+func (s *Service) Close() { s.framed.Close() }
 
 // Get handles a unary call.
-func (s *service) Get(ctx context.Context, m *dynamov1.GetRequest) (*dynamov1.GetReply, error) {
+func (s *Service) Get(ctx context.Context, m *dynamov1.GetRequest) (*dynamov1.GetReply, error) {
 	var q core.Request
-	r, err := s.do(ctx, &q, s.parseGet(&q, m))
-	if err != nil {
-		return nil, err
-	}
-	var e encoder
-	return e.got(&q, r), nil
+	return unary(ctx, s, &q, s.parseGet(&q, m), gotOf)
 }
 
 // Put handles a unary call.
-func (s *service) Put(ctx context.Context, m *dynamov1.PutRequest) (*dynamov1.WriteReply, error) {
+func (s *Service) Put(ctx context.Context, m *dynamov1.PutRequest) (*dynamov1.WriteReply, error) {
 	var q core.Request
-	return s.write(ctx, &q, s.parsePut(&q, m))
+	return unary(ctx, s, &q, s.parsePut(&q, m), writtenOf)
 }
 
 // Delete handles a unary call.
-func (s *service) Delete(ctx context.Context, m *dynamov1.DeleteRequest) (*dynamov1.WriteReply, error) {
+func (s *Service) Delete(ctx context.Context, m *dynamov1.DeleteRequest) (*dynamov1.WriteReply, error) {
 	var q core.Request
-	return s.write(ctx, &q, s.parseDelete(&q, m))
-}
-
-// write executes a put or a delete, unless refused is set.
-func (s *service) write(ctx context.Context, q *core.Request, refused error) (*dynamov1.WriteReply, error) {
-	r, err := s.do(ctx, q, refused)
-	if err != nil {
-		return nil, err
-	}
-	var e encoder
-	return e.written(q, r), nil
+	return unary(ctx, s, &q, s.parseDelete(&q, m), writtenOf)
 }
 
 // now returns the time that clients get with their replies, or 0.
-func (s *service) now() int64 {
+func (s *Service) now() int64 {
 	if s.Clock == nil {
 		return 0
 	}
 	return int64(s.Clock())
 }
 
-// do executes the request of a unary call. refused is the error of its parser, or nil.
-func (s *service) do(ctx context.Context, q *core.Request, refused error) (core.Result, error) {
+// unary executes the request of a unary call, and converts its result with reply. refused is the error of its parser, or
+// nil.
+func unary[R any](ctx context.Context, s *Service, q *core.Request, refused error, reply func(*core.Request, core.Result) *R) (*R, error) {
 	defer s.markIdle(s.markBusy(ctx))
 	o, traceparent := incoming(ctx)
 	if refused != nil {
-		return core.Result{}, s.fail(ctx, &o, q, refusal(q.Op, refused))
+		return nil, s.fail(ctx, &o, q, refusal(q.Op, refused))
 	}
 	if !q.Options.WriteID.IsZero() { // a single call cannot say whether it is the first one
 		q.Options.Repeat = core.RepeatNamed
 	}
 	need := sizeOf(q)
 	if !s.memory.Reserve(0, need) {
-		return core.Result{}, s.fail(ctx, &o, q, failed(q.Op, overloaded()))
+		return nil, s.fail(ctx, &o, q, failed(q.Op, overloaded()))
 	}
 	defer s.memory.Release(need)
 	s.startTrace(ctx, &o, q, traceparent)
 	r := s.Backend.Do(ctx, q, s.callTimeout(ctx, q))
 	o.endTrace(r)
 	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
-		return r, s.fail(ctx, &o, q, failed(q.Op, r))
+		return nil, s.fail(ctx, &o, q, failed(q.Op, r))
 	}
 	if q.Op == core.OpGet {
 		if most := maxReply(ctx); replySize(q, &r) > most {
-			return r, s.fail(ctx, &o, q, tooLarge(most))
+			return nil, s.fail(ctx, &o, q, tooLarge(most))
 		}
 	}
 	s.logDone(ctx, &o, q, r)
-	return r, nil
+	return reply(q, r), nil
 }
 
 // fail logs a failure and returns it as the error of a unary call.
-func (s *service) fail(ctx context.Context, o *requestInfo, q *core.Request, f *failure) error {
+func (s *Service) fail(ctx context.Context, o *requestInfo, q *core.Request, f *failure) error {
 	f.RequestId = o.name()
 	s.logFailure(ctx, o, q, f)
 	return f.status()
 }
 
 // callTimeout returns the timeout of a unary call.
-func (s *service) callTimeout(ctx context.Context, q *core.Request) time.Duration {
+func (s *Service) callTimeout(ctx context.Context, q *core.Request) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return s.defaultTimeout(q)

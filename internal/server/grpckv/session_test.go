@@ -16,11 +16,11 @@ import (
 
 // idle returns a session that neither receives nor sends.
 func idle() *session {
-	return unsent(newService(Options{Limits: testLimits, Logger: slog.New(slog.DiscardHandler)}))
+	return unsent(New(Options{Limits: testLimits, Logger: slog.New(slog.DiscardHandler)}))
 }
 
 // unsent returns a session that does not send replies. The test calls its Next.
-func unsent(s *service) *session {
+func unsent(s *Service) *session {
 	t := s.newSession(context.Background(), usualMessage, new(nowhere), nil)
 	t.sender.End()
 	return t

@@ -42,7 +42,7 @@ type rejection struct {
 // session serves the requests of one stream or connection. Its goroutine receives requests.
 // The goroutine that completes a request sends the reply. See frame.Sender.
 type session struct {
-	service  *service
+	service  *Service
 	ctx      context.Context //nolint:containedctx // for logs; ends with the connection
 	maxReply int64           // largest reply to a read, in bytes
 	access   *users.Session  // says what the client may do; only the receiving goroutine uses it
@@ -81,14 +81,14 @@ type carrier interface {
 	More() bool
 }
 
-func (s *service) newSession(ctx context.Context, maxReply int64, over carrier, access *users.Session) *session {
+func (s *Service) newSession(ctx context.Context, maxReply int64, over carrier, access *users.Session) *session {
 	t := &session{service: s, ctx: ctx, maxReply: maxReply, access: access, answered: make(chan struct{}, 1), encoder: encoder{overloaded: s.overloaded}}
 	t.sender = frame.NewSender(over, t)
 	return t
 }
 
 // Stream serves a stream of requests.
-func (s *service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dynamov1.Replies]) error {
+func (s *Service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dynamov1.Replies]) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	over := frame.NewStreamed(stream, cancel)
@@ -238,7 +238,7 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	case code != core.CodeOK:
 		c.refuse(failed(q.Op, core.NotExecuted(code)))
 	case t.service.isStopping():
-		c.refuse(failed(q.Op, stopped()))
+		c.refuse(failed(q.Op, core.NotExecuted(core.CodeStopped)))
 	case !c.reserve(sizeOf(&q)):
 		c.refuse(failed(q.Op, overloaded()))
 	default:
@@ -259,7 +259,7 @@ func (c *call) reserve(n int64) bool {
 }
 
 // read parses a request and returns its timeout.
-func (s *service) read(q *core.Request, r *dynamov1.Request) (time.Duration, error) {
+func (s *Service) read(q *core.Request, r *dynamov1.Request) (time.Duration, error) {
 	if err := s.parse(q, r); err != nil {
 		return 0, err
 	}
@@ -273,7 +273,7 @@ func (s *service) read(q *core.Request, r *dynamov1.Request) (time.Duration, err
 	return s.timeoutOf(q, r.Timeout)
 }
 
-func (s *service) parse(q *core.Request, r *dynamov1.Request) error {
+func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 	switch op := r.Op.(type) {
 	case *dynamov1.Request_Get:
 		return s.parseGet(q, op.Get)

@@ -118,7 +118,7 @@ func wantEnd(t *testing.T, stream ends) {
 }
 
 // wantFree waits until no request holds memory.
-func wantFree(t *testing.T, s *service) {
+func wantFree(t *testing.T, s *Service) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -361,7 +361,7 @@ func (w *wired) SendMsg(m any) error {
 func FuzzStream(f *testing.F) {
 	f.Fuzz(func(t *testing.T, message []byte) {
 		b := &fake{result: found(dotted("a", "b"))}
-		s := newService(Options{Backend: b, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+		s := New(Options{Backend: b, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 		var d decoder
 		sent, err := d.decode(message)
 		valid := err == nil
@@ -422,7 +422,7 @@ func TestEncoderKeepsNothing(t *testing.T) {
 
 // A context belongs to a key, so it is not looked at if the key is invalid.
 func TestContextWithoutKey(t *testing.T) {
-	s := newService(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+	s := New(Options{Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	seen := version.NewContext([]byte("k"), dotted("a").Clock).AppendBinary(nil)
 	for _, err := range []error{
 		s.parseGet(new(core.Request), &dynamov1.GetRequest{Seen: seen}),

@@ -17,7 +17,7 @@ import (
 )
 
 // Topology handles a unary call.
-func (s *service) Topology(ctx context.Context, _ *dynamov1.TopologyRequest) (*dynamov1.TopologyReply, error) {
+func (s *Service) Topology(ctx context.Context, _ *dynamov1.TopologyRequest) (*dynamov1.TopologyReply, error) {
 	defer s.markIdle(s.markBusy(ctx))
 	st := s.Backend.Status()
 	if st.Layouts.Reading() == nil {
@@ -28,7 +28,7 @@ func (s *service) Topology(ctx context.Context, _ *dynamov1.TopologyRequest) (*d
 
 // Watch sends the topology as soon as there is one, and again after each change, until the
 // client or the node ends the call.
-func (s *service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreamingServer[dynamov1.TopologyReply]) error {
+func (s *Service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreamingServer[dynamov1.TopologyReply]) error {
 	s.markIdle(s.markBusy(stream.Context())) // marks the connection as one of a client, without a request
 	var sent []byte
 	var sentStatus core.ClusterStatus // the status that sent was made from
@@ -56,7 +56,7 @@ func (s *service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreaming
 		select {
 		case <-changed:
 		case <-s.Stopping:
-			return errStopping()
+			return status.Error(codes.Unavailable, "the node is stopping; use another node")
 		case <-stream.Context().Done():
 			return status.FromContextError(stream.Context().Err()).Err()
 		}
@@ -125,13 +125,8 @@ func servedBy(m, self *core.MemberStatus, own string) string {
 }
 
 func healthOf(self bool, s core.Status) dynamov1.NodeHealth {
-	switch {
-	case self || s == core.Alive:
-		return dynamov1.NodeHealth_NODE_HEALTH_ALIVE
-	case s == core.Suspected:
-		return dynamov1.NodeHealth_NODE_HEALTH_SUSPECTED
-	case s == core.Dead:
-		return dynamov1.NodeHealth_NODE_HEALTH_DEAD
+	if self {
+		s = core.Alive
 	}
-	return dynamov1.NodeHealth_NODE_HEALTH_UNSPECIFIED
+	return dynamov1.NodeHealth(s) // the numbers are the same
 }

@@ -58,7 +58,7 @@ func TestRejectedOnArrival(t *testing.T) {
 // replies are sent. Otherwise a client that reads no replies could make the node store any
 // number of them.
 func TestRejectedRequestsCount(t *testing.T) {
-	s := newService(Options{Backend: &fake{full: map[string]bool{"k": true}}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+	s := New(Options{Backend: &fake{full: map[string]bool{"k": true}}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	session := unsent(s)
 	var all []*dynamov1.Request
 	for n := range uint64(maxRequests) {
@@ -93,7 +93,7 @@ func BenchmarkReject(b *testing.B) {
 	for name, full := range map[string]bool{"on arrival": true, "after start": false} {
 		b.Run(name, func(b *testing.B) {
 			f := &rejecting{fake{result: overloaded()}, full}
-			s := newService(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+			s := New(Options{Backend: f, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 			session, to := unsent(s), new(nowhere)
 			var d decoder
 			b.ReportAllocs()
