@@ -39,7 +39,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, pattern string) b
 		if len(allowed) == 0 {
 			s.unknownPath(w, r)
 		} else {
-			s.notAllowed(w, r, strings.Join(allowed, ", "))
+			s.fail(w, r, notAllowed(w, r, allowed...))
 		}
 		return false
 	}
@@ -62,11 +62,8 @@ func authorizationIn(h http.Header) string { return strings.Join(h["Authorizatio
 func keysIn(r *http.Request, pattern string) (keys string, err error) {
 	switch pattern {
 	case keyPrefix, countersPrefix, setsPrefix, mapsPrefix, explainPrefix:
-		key, err := unescapeKey(strings.TrimPrefix(r.URL.EscapedPath(), pattern))
-		if err != nil {
-			return "", err
-		}
-		return key.String(), nil
+		key, err := parseKey(r.URL.EscapedPath())
+		return key.String(), err
 	case keysPath:
 		given := slices.Sorted(maps.Keys(r.URL.Query())) // unknown ones are refused after the check of the user
 		err = eachParam(r.URL.RawQuery, given, "", func(name, value string) error {

@@ -28,19 +28,14 @@ type changeRoute struct {
 
 // changeRoutes returns the paths that change the cluster.
 func changeRoutes() map[string]changeRoute {
-	routes := map[string]changeRoute{
-		"/v1/leave":            {core.LeaveNode, []string{"node"}},
-		"/v1/remove":           {core.RemoveNodes, []string{"node", "datacentre", "force"}},
-		"/v1/replace":          {core.ReplaceNode, []string{"node", "with", "force"}},
-		layoutPath:             {core.SetReplicas, []string{"replicas", "r", "w"}},
-		layoutPath + "/cancel": {core.CancelChange, nil},
+	return map[string]changeRoute{
+		"/v1/leave":            {core.LeaveNode, []string{"node", "dry_run", "timeout"}},
+		"/v1/remove":           {core.RemoveNodes, []string{"node", "datacentre", "force", "dry_run", "timeout"}},
+		"/v1/replace":          {core.ReplaceNode, []string{"node", "with", "force", "dry_run", "timeout"}},
+		"/v1/may-stop":         {core.StopNode, []string{"node", "timeout"}},
+		layoutPath:             {core.SetReplicas, []string{"replicas", "r", "w", "dry_run", "timeout"}},
+		layoutPath + "/cancel": {core.CancelChange, []string{"dry_run", "timeout"}},
 	}
-	for path, r := range routes {
-		r.parameters = append(r.parameters, "dry_run", "timeout")
-		routes[path] = r
-	}
-	routes["/v1/may-stop"] = changeRoute{core.StopNode, []string{"node", "timeout"}}
-	return routes
 }
 
 // change handles a request that changes the cluster.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/rules"
@@ -35,6 +36,22 @@ type failure struct {
 	Required     *int   `json:"required,omitempty"`
 	Outcome      string `json:"outcome,omitempty"` // for writes only
 	RequestID    string `json:"request_id"`
+}
+
+// failureJSON is the body of an error response.
+type failureJSON struct {
+	Error failure `json:"error"`
+}
+
+// notAllowed returns the response to a request whose method is not allowed for its path, and sets the header Allow.
+func notAllowed(w http.ResponseWriter, r *http.Request, methods ...string) failure {
+	allowed := strings.Join(methods, ", ")
+	w.Header().Set("Allow", allowed)
+	return failure{
+		status:  http.StatusMethodNotAllowed,
+		Code:    codeMethodNotAllowed,
+		Message: "the method " + r.Method + " is not allowed for this path; use " + allowed,
+	}
 }
 
 // refusal returns the response to a request that was not executed.
@@ -90,9 +107,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, f failure) {
 	if f.retry {
 		w.Header().Set("Retry-After", retryAfter)
 	}
-	s.writeJSON(w, f.status, struct {
-		Error failure `json:"error"`
-	}{f})
+	s.writeJSON(w, f.status, failureJSON{f})
 }
 
 // writeJSON sends v as JSON.

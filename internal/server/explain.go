@@ -10,10 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -54,10 +52,9 @@ const (
 // explainJSON is the body of /v1/explain/{key}. It says which nodes own the key and what
 // each of them stores.
 type explainJSON struct {
-	Key       string `json:"key,omitempty"`
-	KeyBase64 []byte `json:"key_base64,omitempty"` // instead of key, if the key is not UTF-8
-	Node      string `json:"node"`                 // the node that was asked
-	Position  string `json:"position"`             // of the key's hash on the ring, as 16 hexadecimal digits
+	keyJSON
+	Node      string `json:"node"`     // the node that was asked
+	Position  string `json:"position"` // of the key's hash on the ring, as 16 hexadecimal digits
 	Partition int    `json:"partition"`
 	// Layouts has the live layouts, the oldest first. There are two during a layout change.
 	Layouts []ownersJSON `json:"layouts"`
@@ -164,8 +161,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	st := s.Backend.Status()
-	view := core.View{Layouts: st.Layouts}
-	l := view.ReadLayout()
+	l := st.Layouts.Reading()
 	if l == nil {
 		s.fail(w, r, failed(core.OpGet, core.Result{Code: core.CodeNotReady}))
 		return
@@ -196,7 +192,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 
 // parseExplain parses the key and the query of an explain request.
 func (s *Server) parseExplain(r *http.Request) (key core.Key, own bool, timeout time.Duration, err error) {
-	if key, err = unescapeKey(strings.TrimPrefix(r.URL.EscapedPath(), explainPrefix)); err == nil {
+	if key, err = parseKey(r.URL.EscapedPath()); err == nil {
 		own, timeout, err = parseAsk(r.URL.RawQuery, s.Limits.Timeout)
 	}
 	return key, own, timeout, err
@@ -226,12 +222,7 @@ func newExplain(st *core.ClusterStatus, read *ring.Layout, key core.Key) *explai
 	p := newest.At(key.Position())
 	out := &explainJSON{
 		Node: string(st.Self), Position: fmt.Sprintf("%016x", uint64(key.Position())), Partition: int(p),
-		Phase: st.Layouts.Phase.String(),
-	}
-	if utf8.Valid(key.Bytes()) {
-		out.Key = key.String()
-	} else {
-		out.KeyBase64 = key.Bytes()
+		keyJSON: keyOf(key.Bytes()), Phase: st.Layouts.Phase.String(),
 	}
 	for _, l := range live {
 		out.Layouts = append(out.Layouts, ownersJSON{Version: l.Name().Number, Name: l.Name().String(), Owners: l.Owners(p)})
@@ -272,20 +263,18 @@ type nodeQuery struct {
 func (s *Server) askNodes(ctx context.Context, st *core.ClusterStatus, out *explainJSON, q nodeQuery) {
 	var asked sync.WaitGroup
 	for i := range out.Nodes {
-		held := &out.Nodes[i]
-		if held.ID != string(st.Self) {
-			asked.Go(func() {
-				var err error
-				if held.Held, err = s.fetch(ctx, held.Address, q); err != nil {
-					held.Error = err.Error()
-				}
-			})
-			continue
-		}
 		asked.Go(func() {
-			var code core.Code
-			if held.Held, code = s.ownCopy(ctx, st, q.key, q.timeout); code != core.CodeOK {
-				held.Error = rules.Explain(core.OpGet, core.Result{Code: code})
+			n := &out.Nodes[i]
+			if n.ID == string(st.Self) {
+				var code core.Code
+				if n.Held, code = s.ownCopy(ctx, st, q.key, q.timeout); code != core.CodeOK {
+					n.Error = rules.Explain(core.OpGet, core.Result{Code: code})
+				}
+				return
+			}
+			n.Held = new(copyJSON)
+			if err := s.ask(ctx, n.Address, explainPrefix, q, maxCopy, n.Held); err != nil {
+				n.Held, n.Error = nil, err.Error()
 			}
 		})
 	}
@@ -319,23 +308,14 @@ func (s *Server) ownCopy(ctx context.Context, st *core.ClusterStatus, key core.K
 	return out, core.CodeOK
 }
 
-// fetch asks another node for its own replica.
-func (s *Server) fetch(ctx context.Context, addr string, q nodeQuery) (*copyJSON, error) {
-	out := new(copyJSON)
-	if err := s.ask(ctx, addr, explainPrefix, q.key.String(), q, maxCopy, out); err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // ask gets the JSON of a path, which a key may follow, from another node, which answers only for
 // itself. The answer may have up to limit bytes.
-func (s *Server) ask(ctx context.Context, addr, path, key string, q nodeQuery, limit int64, to any) error {
+func (s *Server) ask(ctx context.Context, addr, path string, q nodeQuery, limit int64, to any) error {
 	if addr == "" {
 		return errors.New("the address of the node is unknown")
 	}
 	r := &nodehttp.Request{
-		Addr: addr, Path: peerPrefix + path, Key: key, Header: map[string]string{HeaderRequestID: q.requestID},
+		Addr: addr, Path: peerPrefix + path, Key: q.key.String(), Header: map[string]string{HeaderRequestID: q.requestID},
 		Query: url.Values{"own": {"true"}, "timeout": {q.timeout.String()}}.Encode(),
 	}
 	a, err := s.Peers.Do(ctx, r, limit)
@@ -381,14 +361,12 @@ func countMissing(nodes []nodeJSON) {
 		if nodes[i].Held == nil {
 			continue
 		}
-		sets := []*setJSON{&nodes[i].Held.Copy}
-		if nodes[i].Held.Hint != nil {
-			sets = append(sets, &nodes[i].Held.Hint.Kept)
+		siblings := nodes[i].Held.Copy.Siblings
+		if hint := nodes[i].Held.Hint; hint != nil {
+			siblings = slices.Concat(siblings, hint.Kept.Siblings)
 		}
-		for _, s := range sets {
-			for j := range s.Siblings {
-				all[s.Siblings[j].Dot] = true
-			}
+		for j := range siblings {
+			all[siblings[j].Dot] = true
 		}
 	}
 	for i := range nodes {
@@ -420,11 +398,8 @@ func setOf(set version.Siblings, now int64) setJSON {
 	for i, at := range listed {
 		v := &resolved.Versions[at]
 		out.Siblings[i] = siblingJSON{
-			Dot: dotOf(v.Dot), Clock: vectorOf(set.ClockOf(at)), Timestamp: time.Unix(0, v.Timestamp).UTC(),
+			Dot: dotOf(v.Dot), Clock: vectorOf(set.ClockOf(at)), Timestamp: time.Unix(0, v.Timestamp).UTC(), Expires: optionalTime(v.Expires),
 			Tombstone: v.Tombstone, SetsEnd: v.Kind == version.End, Ended: v.Ended(now), Dropped: v.Dropped, Bytes: len(v.Data),
-		}
-		if v.Expires != 0 {
-			out.Siblings[i].Expires = time.Unix(0, v.Expires).UTC()
 		}
 		if !v.WriteID.IsZero() {
 			out.Siblings[i].WriteID = v.WriteID.String()
@@ -475,12 +450,17 @@ func describe(set version.Siblings, now int64) *contentJSON {
 func hintOf(st *core.ClusterStatus, h *core.HintItem, now int64) *hintJSON {
 	out := &hintJSON{Owners: make([]hintOwnerJSON, len(h.Owners)), Kept: setOf(h.Set, now)}
 	for i, o := range h.Owners {
-		out.Owners[i] = hintOwnerJSON{ID: st.HintTarget(o.Node), Data: o.Data}
-		if o.Since != 0 {
-			out.Owners[i].Since = time.Unix(0, o.Since).UTC()
-		}
+		out.Owners[i] = hintOwnerJSON{ID: st.HintTarget(o.Node), Data: o.Data, Since: optionalTime(o.Since)}
 	}
 	return out
+}
+
+// optionalTime converts Unix nanoseconds, of which 0 means none.
+func optionalTime(ns int64) time.Time {
+	if ns == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, ns).UTC()
 }
 
 func vectorOf(c version.Clock) map[string]uint64 {

@@ -34,7 +34,7 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
-	st := s.Backend.Status()
+	st, certificate := s.Backend.Status(), s.TLS()
 	out := healthJSON{Status: "serving", Node: string(st.Self), NotJoined: st.NotJoined}
 	healthy := true
 	switch {
@@ -42,11 +42,13 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 		healthy, out.Status = false, "stopping"
 	case !st.Serving:
 		healthy, out.Status, out.WaitsFor = false, "waiting", st.WaitsFor
-	case s.invalidCertificate() != "":
-		healthy, out.Status, out.WaitsFor = false, "waiting", "a valid certificate: "+s.invalidCertificate()
+	case certificate.Invalid != "" && !certificate.Optional: // clients cannot connect
+		healthy, out.Status, out.WaitsFor = false, "waiting", "a valid certificate: "+certificate.Invalid
 	default:
-		out.Room, out.Isolated = roomOf(st.Space), st.Isolated
-		if st.Isolated {
+		if st.Space.State != core.SpacePlenty { // a full node still serves reads, and passes writes to other nodes
+			out.Room = st.Space.State.String()
+		}
+		if out.Isolated = st.Isolated; out.Isolated {
 			out.Reason = "this node cannot reach any other member; requests that need one fail"
 		}
 	}
@@ -64,23 +66,9 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	s.writeJSON(w, http.StatusServiceUnavailable, out)
 }
 
-// invalidCertificate returns why clients cannot connect because of the node's certificate, or nothing.
-func (s *Server) invalidCertificate() string {
-	if s.TLS == nil {
-		return ""
-	}
-	if state := s.TLS(); !state.Optional {
-		return state.Invalid
-	}
-	return ""
-}
-
 // parsePeers returns how many other members must be reachable, or 0 if the query does not
 // say. It ignores other parameters.
 func parsePeers(rawQuery string) (int, error) {
-	if rawQuery == "" {
-		return 0, nil
-	}
 	values, err := url.ParseQuery(rawQuery)
 	if err != nil || !values.Has("peers") {
 		return 0, nil //nolint:nilerr // it has no peers that could be read
@@ -90,13 +78,4 @@ func parsePeers(rawQuery string) (int, error) {
 		return 0, rules.Invalidf("peers is %q; it must be between 0 and %d, the number of other members that must be reachable", values.Get("peers"), id.MaxMembers-1)
 	}
 	return n, nil
-}
-
-// roomOf returns the state of the storage space for /health. It is empty while there is
-// enough. A full node still serves reads, and passes writes to other nodes.
-func roomOf(r core.SpaceStatus) string {
-	if r.State == core.SpacePlenty {
-		return ""
-	}
-	return r.State.String()
 }

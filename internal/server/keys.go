@@ -55,13 +55,16 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 func keysOf(page rules.KeysPage) keysJSON {
 	out := keysJSON{Keys: make([]keyJSON, len(page.Keys)), Cursor: page.Cursor}
 	for i, key := range page.Keys {
-		if utf8.Valid(key) {
-			out.Keys[i].Key = string(key)
-		} else {
-			out.Keys[i].KeyBase64 = key
-		}
+		out.Keys[i] = keyOf(key)
 	}
 	return out
+}
+
+func keyOf(key []byte) keyJSON {
+	if utf8.Valid(key) {
+		return keyJSON{Key: string(key)}
+	}
+	return keyJSON{KeyBase64: key}
 }
 
 // parseKeys parses the query of a list of keys.

@@ -32,15 +32,12 @@ func (s *Server) accept(w http.ResponseWriter, r *http.Request, op core.Op, adju
 	return c, err == nil
 }
 
-func (s *Server) get(w http.ResponseWriter, r *http.Request) {
-	if c, ok := s.accept(w, r, core.OpGet, nil); ok {
-		s.answer(w, r, &c.Request, s.do(w, r, c))
-	}
-}
-
-func (s *Server) delete(w http.ResponseWriter, r *http.Request) {
-	if c, ok := s.accept(w, r, core.OpDelete, nil); ok {
-		s.answer(w, r, &c.Request, s.do(w, r, c))
+// withoutBody returns the handler of a get or a delete. adjust is as for accept.
+func (s *Server) withoutBody(op core.Op, adjust func(*keyRequest) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if c, ok := s.accept(w, r, op, adjust); ok {
+			s.answer(w, r, &c.Request, s.do(w, r, c))
+		}
 	}
 }
 

@@ -60,7 +60,7 @@ func (s *Server) askProgress(ctx context.Context, st *core.ClusterStatus, out *n
 			}
 			defer s.progressAsks.Release(1)
 			var said nodestatus.Progress
-			if s.ask(ctx, st.Members[at].Addr, layoutPath, "", q, maxProgress, &said) == nil {
+			if s.ask(ctx, st.Members[at].Addr, layoutPath, q, maxProgress, &said) == nil {
 				addOwn(&out.Nodes[at], wait, &said)
 			}
 		})

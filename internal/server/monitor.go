@@ -34,8 +34,7 @@ type liveJSON struct {
 func Live(node string, working func(context.Context) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !isRead(r.Method) {
-			w.Header().Set("Allow", "GET, HEAD")
-			refuse(w, http.StatusMethodNotAllowed, codeMethodNotAllowed, "the method "+r.Method+" is not allowed for this path; use GET, HEAD")
+			refuse(w, notAllowed(w, r, http.MethodGet, http.MethodHead))
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), stepTimeout)
@@ -69,7 +68,7 @@ func NewMonitor(routes map[string]http.Handler, idle time.Duration, logger *slog
 				route.ServeHTTP(w, r)
 				return
 			}
-			refuse(w, http.StatusNotFound, codeNoSuchPath, "unknown path; this address has only "+paths)
+			refuse(w, failure{status: http.StatusNotFound, Code: codeNoSuchPath, Message: "unknown path; this address has only " + paths})
 		}),
 		ReadTimeout:    headerTimeout,
 		WriteTimeout:   scrapeTimeout,
@@ -80,10 +79,9 @@ func NewMonitor(routes map[string]http.Handler, idle time.Duration, logger *slog
 }
 
 // refuse sends an error response.
-func refuse(w http.ResponseWriter, status int, code, message string) {
-	respond(w, status, struct {
-		Error failure `json:"error"`
-	}{failure{Code: code, Message: message, RequestID: w.Header().Get(HeaderRequestID)}})
+func refuse(w http.ResponseWriter, f failure) {
+	f.RequestID = w.Header().Get(HeaderRequestID)
+	respond(w, f.status, failureJSON{f})
 }
 
 // respond sends v as JSON.

@@ -28,15 +28,10 @@ const (
 const keyPrefix = "/v1/kv/"
 
 // parseKey returns the key of an escaped path. It changes no bytes: a '+' stays a '+', and
-// dots and slashes are not cleaned.
+// dots and slashes are not cleaned. The HTTP API reports every fault of a key as an invalid
+// request, also its length.
 func parseKey(escapedPath string) (core.Key, error) {
-	return unescapeKey(strings.TrimPrefix(escapedPath, patternOf(escapedPath)))
-}
-
-// unescapeKey returns the key of a percent-encoded string. The HTTP API reports every fault
-// of a key as an invalid request, also its length.
-func unescapeKey(escaped string) (core.Key, error) {
-	unescaped, err := url.PathUnescape(escaped)
+	unescaped, err := url.PathUnescape(strings.TrimPrefix(escapedPath, patternOf(escapedPath)))
 	if err != nil {
 		return core.Key{}, rules.Invalidf("the key in the path is not percent-encoded: %v; write each byte that is not a letter, "+
 			"digit or one of - . _ ~ as %%XX", err)
@@ -86,18 +81,10 @@ func eachParam(rawQuery string, names []string, repeatable string, f func(name, 
 		}
 	}
 	for name := range values { // any of them may be reported
-		return rules.Invalidf("the query parameter %q is unknown; it must be %s", name, alternatives(names))
+		last := len(names) - 1
+		return rules.Invalidf("the query parameter %q is unknown; it must be %s or %s", name, strings.Join(names[:last], ", "), names[last])
 	}
 	return nil
-}
-
-// alternatives joins names with commas and a last "or".
-func alternatives(names []string) string {
-	last := len(names) - 1
-	if last == 0 {
-		return names[0]
-	}
-	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
 func (s *Server) parseParam(p *params, name, value string) (err error) {

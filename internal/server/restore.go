@@ -55,12 +55,7 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.restores.Release(1)
-	q, err := parseRestoration(r.URL.RawQuery)
-	if err != nil {
-		s.fail(w, r, refusal(core.OpPut, err))
-		return
-	}
-	block, err := s.readBody(w, r)
+	q, block, err := s.parseRestoration(w, r)
 	if err != nil {
 		s.fail(w, r, refusal(core.OpPut, err))
 		return
@@ -68,17 +63,17 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 	s.writeJSON(w, http.StatusOK, s.restoreAll(r.Context(), q, block.Records))
 }
 
-func parseRestoration(query string) (q restoration, err error) {
-	err = eachParam(query, []string{"replace", "dry_run"}, "", func(name, value string) (err error) {
-		switch name {
-		case "replace":
-			q.replace, err = parseFlag(name, value)
-		case "dry_run":
-			q.dryRun, err = parseFlag(name, value)
-		}
+// parseRestoration parses the query, and then reads the body.
+func (s *Server) parseRestoration(w http.ResponseWriter, r *http.Request) (q restoration, block *backup.Block, err error) {
+	flags := map[string]*bool{"replace": &q.replace, "dry_run": &q.dryRun}
+	err = eachParam(r.URL.RawQuery, []string{"replace", "dry_run"}, "", func(name, value string) (err error) {
+		*flags[name], err = parseFlag(name, value)
 		return err
 	})
-	return q, err
+	if err == nil {
+		block, err = s.readBody(w, r)
+	}
+	return q, block, err
 }
 
 // restoreAll writes records, many at once.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/backup"
+	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -31,7 +32,7 @@ func read(handle http.HandlerFunc, more ...method) route {
 // beginning of others. Package users has what each of them needs.
 func (s *Server) newRoutes() map[string]route {
 	routes := map[string]route{
-		keyPrefix:          read(s.get, method{http.MethodPut, s.put}, method{http.MethodDelete, s.delete}),
+		keyPrefix:          read(s.withoutBody(core.OpGet, nil), method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(core.OpDelete, nil)}),
 		explainPrefix:      read(s.explain),
 		keysPath:           read(s.keys),
 		statusPath:         read(s.status),
@@ -42,7 +43,7 @@ func (s *Server) newRoutes() map[string]route {
 	for path, typ := range map[string]types.Type{countersPrefix: types.Value, setsPrefix: types.Set, mapsPrefix: types.Map} {
 		routes[path] = read(func(w http.ResponseWriter, r *http.Request) { s.getTyped(w, r, typ) },
 			method{http.MethodPost, func(w http.ResponseWriter, r *http.Request) { s.update(w, r, typ) }},
-			method{http.MethodDelete, s.deleteTyped})
+			method{http.MethodDelete, s.withoutBody(core.OpDelete, overwriteWithoutContext)})
 	}
 	for path, change := range changeRoutes() {
 		routes[path] = append(routes[path], method{http.MethodPost, func(w http.ResponseWriter, r *http.Request) { s.change(w, r, change) }})
@@ -62,7 +63,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, methods route) {
 	for _, m := range methods {
 		allowed = append(allowed, m.name)
 	}
-	s.notAllowed(w, r, strings.Join(allowed, ", "))
+	s.fail(w, r, notAllowed(w, r, allowed...))
 }
 
 // PeerPaths returns the paths at which a node asks others what a client wants to know. It has checked the client, so

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"math"
 	"net"
 	"net/http"
 	"slices"
@@ -71,10 +72,13 @@ type Server struct {
 	routes   map[string]route // by the results of patternOf
 	paths    string           // the served paths, for the error about an unknown path
 	bodies   budget
-	running  requestTracker
 	explains *semaphore.Weighted
 	http     *http.Server
 	stopping atomic.Bool // set by Announce
+
+	// Each running request of a client holds one unit of running. Stop sets stopped and takes all units.
+	running *semaphore.Weighted
+	stopped atomic.Bool
 
 	progressAsks *semaphore.Weighted
 
@@ -88,10 +92,14 @@ type Server struct {
 
 // New returns a server that does not listen yet.
 func New(o Options) *Server {
+	if o.TLS == nil {
+		o.TLS = func() nodestatus.TLS { return nodestatus.TLS{} }
+	}
 	s := &Server{
 		Options: o, bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),
 		codec: backup.NewCodec(maxTransferBytes), transfers: semaphore.NewWeighted(maxTransfers), restores: semaphore.NewWeighted(maxTransfers),
 		anything: []string{"application/octet-stream"}, noSniff: []string{"nosniff"}, noStore: []string{"no-store"},
+		running: semaphore.NewWeighted(math.MaxInt64),
 	}
 	s.routes = s.newRoutes()
 	others := slices.Sorted(maps.Keys(o.Others))
@@ -130,7 +138,9 @@ func (s *Server) Serve(l net.Listener) error {
 // some time earlier, so that clients can use other nodes.
 func (s *Server) Stop(ctx context.Context) error {
 	s.Announce()
-	s.running.stop(ctx)
+	if !s.stopped.Swap(true) {
+		_ = s.running.Acquire(ctx, math.MaxInt64) // if ctx ends, Close cuts the requests that are left
+	}
 	err := s.http.Shutdown(ctx)
 	if err == nil {
 		return nil
@@ -162,11 +172,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serve(w, r, read(s.health))
 		return
 	}
-	if !s.running.start() {
+	if s.stopped.Load() || !s.running.TryAcquire(1) {
 		s.fail(w, r, failed(opOf(r), core.NotExecuted(core.CodeStopped)))
 		return
 	}
-	defer s.running.end()
+	defer s.running.Release(1)
 	if route, ok := s.routes[pattern]; ok {
 		s.serve(w, r, route)
 		return
@@ -180,15 +190,5 @@ func (s *Server) unknownPath(w http.ResponseWriter, r *http.Request) {
 		status:  http.StatusNotFound,
 		Code:    codeNoSuchPath,
 		Message: "unknown path; use PUT, GET or DELETE /v1/kv/{key} with a percent-encoded key, " + s.paths,
-	})
-}
-
-// notAllowed refuses a request whose method is not allowed for its path.
-func (s *Server) notAllowed(w http.ResponseWriter, r *http.Request, allowed string) {
-	w.Header().Set("Allow", allowed)
-	s.fail(w, r, failure{
-		status:  http.StatusMethodNotAllowed,
-		Code:    codeMethodNotAllowed,
-		Message: "the method " + r.Method + " is not allowed for this path; use " + allowed,
 	})
 }

@@ -9,9 +9,7 @@ import (
 
 func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	out := nodestatus.Of(s.Backend.Status(), time.UTC)
-	if s.TLS != nil {
-		out.TLS = s.TLS()
-	}
+	out.TLS = s.TLS()
 	s.writeJSON(w, http.StatusOK, out)
 }
 

@@ -48,15 +48,11 @@ func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type
 	s.writeJSON(answerByProgress(w, rules.DataBytes(result.Set)), http.StatusOK, body)
 }
 
-// deleteTyped deletes a key, whatever its type is. Without a context it deletes all versions that it finds.
-func (s *Server) deleteTyped(w http.ResponseWriter, r *http.Request) {
-	c, ok := s.accept(w, r, core.OpDelete, func(c *keyRequest) error {
-		c.Options.Overwrite = c.Options.Overwrite || !c.HasContext
-		return nil
-	})
-	if ok {
-		s.answer(w, r, &c.Request, s.do(w, r, c))
-	}
+// overwriteWithoutContext makes the delete of a counter, set or map remove all versions that it finds, unless it has a
+// context.
+func overwriteWithoutContext(c *keyRequest) error {
+	c.Options.Overwrite = c.Options.Overwrite || !c.HasContext
+	return nil
 }
 
 // update changes a counter, set or map.

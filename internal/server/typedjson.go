@@ -108,40 +108,28 @@ const (
 // parseUpdate parses the body of a change. A counter without a body gets 1 more.
 func parseUpdate(typ types.Type, body []byte) (types.Update, error) {
 	c := changes{Update: types.Update{Type: typ}}
-	switch typ {
-	case types.Set:
+	switch {
+	case typ == types.Set:
 		var in setChangeJSON
-		if err := parseBody(body, &in, setExample); err != nil {
-			return c.Update, err
-		}
+		c.err = parseBody(body, &in, setExample)
 		c.names(types.Put, in.Add, in.AddBase64)
 		c.names(types.Remove, in.Remove, in.RemoveBase64)
-	case types.Map:
+	case typ == types.Map:
 		var in mapChangeJSON
-		if err := parseBody(body, &in, mapExample); err != nil {
-			return c.Update, err
-		}
+		c.err = parseBody(body, &in, mapExample)
 		c.fields(&in)
+	case len(body) == 0:
+		c.add(types.Change{Action: types.Add, Number: 1})
 	default:
-		one := int64(1)
-		in := counterChangeJSON{Add: &one}
-		if len(body) > 0 {
-			in.Add = nil
-			if err := parseBody(body, &in, counterExample); err != nil {
-				return c.Update, err
-			}
-		}
-		if in.Add != nil {
+		var in counterChangeJSON
+		if c.err = parseBody(body, &in, counterExample); in.Add != nil {
 			c.add(types.Change{Action: types.Add, Number: *in.Add})
 		}
 	}
-	if c.err != nil {
-		return c.Update, c.err
+	if err := c.Check(); c.err == nil && err != nil {
+		c.err = rules.Invalidf("%v", err)
 	}
-	if err := c.Check(); err != nil {
-		return c.Update, rules.Invalidf("%v", err)
-	}
-	return c.Update, nil
+	return c.Update, c.err
 }
 
 // parseBody parses JSON without unknown fields.
