@@ -79,7 +79,7 @@ func (r *rpcClient) put(n *Node, key string, v rpc.Version) error {
 
 func (r *rpcClient) hint(n *Node, original, key string, v rpc.Version) {
 	r.t.Helper()
-	got, err := callRPC[rpc.HintReply](r, n, rpc.HintPath, &rpc.HintRequest{
+	got, err := callRPC[rpc.PutReply](r, n, rpc.HintPath, &rpc.HintRequest{
 		OriginalNode: original, Key: rpc.KeyOf([]byte(key)), Versions: rpc.Versions{Value: &v},
 	})
 	if err != nil || !got.Success {

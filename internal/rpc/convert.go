@@ -23,39 +23,28 @@ const byHand = "by-hand"
 
 // parse decodes and checks the key.
 func (k *Key) parse() (core.Key, error) {
-	key, err := k.decode()
-	if err != nil {
-		return core.Key{}, err
-	}
-	return core.ParseKey(key)
-}
-
-// decode returns the bytes of the key.
-func (k *Key) decode() ([]byte, error) {
 	switch {
 	case (k.Key == nil) == (k.KeyBase64 == nil):
-		return nil, errors.New("the key must be in either key or key_base64")
+		return core.Key{}, errors.New("the key must be in either key or key_base64")
 	case k.Key != nil && strings.ContainsRune(*k.Key, utf8.RuneError):
 		// JSON decoders replace half of a surrogate pair by U+FFFD.
-		return nil, errors.New("the key has U+FFFD or half of a surrogate pair; use key_base64")
+		return core.Key{}, errors.New("the key has U+FFFD or half of a surrogate pair; use key_base64")
 	case k.Key != nil:
-		return []byte(*k.Key), nil
+		return core.ParseKey(*k.Key)
 	}
 	key, err := base64.StdEncoding.DecodeString(*k.KeyBase64)
 	if err != nil {
-		return nil, fmt.Errorf("key_base64 is not base64 with padding: %w", err)
+		return core.Key{}, fmt.Errorf("key_base64 is not base64 with padding: %w", err)
 	}
-	return key, nil
+	return core.ParseKey(key)
 }
 
 // KeyOf returns a key for a request.
 func KeyOf(key []byte) Key {
 	if isText(key) {
-		text := string(key)
-		return Key{Key: &text}
+		return Key{Key: new(string(key))}
 	}
-	coded := base64.StdEncoding.EncodeToString(key)
-	return Key{KeyBase64: &coded}
+	return Key{KeyBase64: new(base64.StdEncoding.EncodeToString(key))}
 }
 
 // isText reports whether the key can be a JSON string without loss.
@@ -66,8 +55,7 @@ func isText(key []byte) bool {
 // SetOf returns a sibling set for a request. Converting it back with set gives the same
 // sibling set.
 func SetOf(s version.Siblings) Versions {
-	clock := clockOf(s.Clock)
-	return Versions{Versions: versionsOf(s), Clock: &clock}
+	return Versions{Versions: versionsOf(s), Clock: new(clockOf(s.Clock))}
 }
 
 // set returns the sibling set of a request for key. It satisfies the invariants of package
@@ -165,17 +153,12 @@ func (v *Version) withoutDot() (out version.Version, err error) {
 	if len(v.Data) > id.MaxValueBytes {
 		return out, fmt.Errorf("the value has %d bytes; the limit is %d", len(v.Data), id.MaxValueBytes)
 	}
-	switch v.Kind {
-	case "":
-	case kindPart:
-		out.Kind = version.Part
-	case kindCount:
-		out.Kind = version.Count
-	case kindEnd:
-		out.Kind = version.End
-	default:
+	names := kindNames()
+	kind := slices.Index(names[:], v.Kind)
+	if kind < 0 {
 		return out, fmt.Errorf("the kind is %q; it must be %s, %s or %s, or missing for a value", excerpt(v.Kind), kindPart, kindCount, kindEnd)
 	}
+	out.Kind = version.Kind(kind)
 	if v.Life != "" {
 		life, err := strconv.ParseUint(v.Life, 16, 64)
 		if err != nil || life == 0 {
@@ -219,6 +202,11 @@ const (
 	kindCount = "count"
 	kindEnd   = "end"
 )
+
+// kindNames returns these names by kind.
+func kindNames() [version.End + 1]string {
+	return [...]string{version.Part: kindPart, version.Count: kindCount, version.End: kindEnd}
+}
 
 // dot returns the dot, checked.
 func (d *Dot) dot() (version.Dot, error) {
@@ -274,26 +262,17 @@ func versionsOf(set version.Siblings) []Version {
 	out := make([]Version, len(set.Versions))
 	for i := range set.Versions {
 		v := &set.Versions[i]
-		dot := dotOf(v.Dot)
 		out[i] = Version{
 			Data:        orEmpty(v.Data),
 			VectorClock: clockOf(set.ClockOf(i)).Vector,
 			Timestamp:   Time{time.Unix(0, v.Timestamp).UTC()},
 			IsTombstone: v.Tombstone,
 			IsDropped:   v.Dropped,
-			Dot:         &dot,
-		}
-		switch v.Kind {
-		case version.Value:
-		case version.Part:
-			out[i].Kind = kindPart
-		case version.Count:
-			out[i].Kind = kindCount
-		case version.End:
-			out[i].Kind = kindEnd
+			Kind:        kindNames()[v.Kind],
+			Dot:         new(dotOf(v.Dot)),
 		}
 		if v.Life != 0 {
-			out[i].Life = fmt.Sprintf("%016x", uint64(v.Life))
+			out[i].Life = digits(uint64(v.Life))
 		}
 		if v.Expires != 0 {
 			out[i].Expires = Time{time.Unix(0, v.Expires).UTC()}

@@ -56,7 +56,7 @@ func (h *Handler) Routes() map[string]http.Handler {
 			return GetReply{Values: []Version{}, Clock: clockOf(version.Clock{}), Error: message}
 		}),
 		PutPath:    route(h, maxSetBody, parsePut, h.put, func(message string) any { return PutReply{Error: message} }),
-		HintPath:   route(h, maxSetBody, parseHint, h.hint, func(message string) any { return HintReply{Error: message} }),
+		HintPath:   route(h, maxSetBody, parseHint, h.hint, func(message string) any { return PutReply{Error: message} }),
 		GossipPath: route(h, maxGossipBody, parseGossip, h.gossip, func(message string) any { return GossipReply{Members: []Member{}, Error: message} }),
 		SyncPath:   route(h, maxKeyBody, parseSync, h.sync, func(message string) any { return SyncReply{Differences: []string{}, Error: message} }),
 	}
@@ -192,17 +192,14 @@ func parseHint(raw []byte) (change, error) {
 }
 
 func parseChange(k *Key, v *Versions) (c change, err error) {
-	if c.key, err = k.parse(); err != nil {
-		return change{}, err
+	if c.key, err = k.parse(); err == nil {
+		c.set, err = v.set(c.key.Bytes())
 	}
-	if c.set, err = v.set(c.key.Bytes()); err != nil {
-		return change{}, err
-	}
-	return c, nil
+	return c, err
 }
 
 func (h *Handler) put(ctx context.Context, c change) answer {
-	return h.store(ctx, c.key, &core.Apply{Key: c.key, Set: c.set}, PutReply{Success: true})
+	return h.store(ctx, c.key, &core.Apply{Key: c.key, Set: c.set})
 }
 
 // hint stores a hint for another node. If the owner is this node, it is a put.
@@ -211,15 +208,15 @@ func (h *Handler) hint(ctx context.Context, c change) answer {
 	if c.original == h.backend.Status().Self {
 		m = &core.Apply{Key: c.key, Set: c.set}
 	}
-	return h.store(ctx, c.key, m, HintReply{Success: true})
+	return h.store(ctx, c.key, m)
 }
 
 // store passes a message to the node and answers when its effects are durable.
-func (h *Handler) store(ctx context.Context, key core.Key, m core.Message, success any) answer {
+func (h *Handler) store(ctx context.Context, key core.Key, m core.Message) answer {
 	reply, code := h.backend.Ask(ctx, h.backend.Status().Self, key, m, localTimeout)
 	switch reply := reply.(type) {
 	case *core.Applied, *core.Hinted:
-		return done(success)
+		return done(PutReply{Success: true})
 	case *core.Refused:
 		return refused(reply.Why)
 	}
@@ -251,15 +248,11 @@ type gossipUpdate struct {
 	members []core.Member // empty if a record is missing, or that of the sender
 }
 
-func parseGossip(raw []byte) (gossipUpdate, error) {
+func parseGossip(raw []byte) (out gossipUpdate, err error) {
 	var q GossipRequest
 	if err := decode(raw, &q, `{"from_node": "n2", "members": []}`); err != nil {
 		return gossipUpdate{}, err
 	}
-	return q.check()
-}
-
-func (q *GossipRequest) check() (out gossipUpdate, err error) {
 	if out.from, err = id.ParseNode(q.FromNode); err != nil {
 		return gossipUpdate{}, fmt.Errorf("from_node: %w", err)
 	}
@@ -333,10 +326,6 @@ func parseSync(raw []byte) (syncQuery, error) {
 	if err := decode(raw, &q, `{"key_range": {"start": "0000000000000000", "end": "ffffffffffffffff"}, "tree_root": ""}`); err != nil {
 		return syncQuery{}, err
 	}
-	return q.check()
-}
-
-func (q *SyncRequest) check() (syncQuery, error) {
 	first, err := parseDigits("start", q.KeyRange.Start, 0)
 	if err != nil {
 		return syncQuery{}, err

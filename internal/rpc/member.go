@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -30,10 +31,10 @@ func membersOf(st *core.ClusterStatus, at time.Time) []Member {
 
 // tokensOf returns the partitions of each owner in the newest layout, in ascending order.
 func tokensOf(layouts core.LayoutState) map[id.Node][]uint32 {
-	if len(layouts.Live) == 0 {
+	newest := layouts.Newest()
+	if newest == nil {
 		return nil
 	}
-	newest := layouts.Live[len(layouts.Live)-1]
 	tokens := make(map[id.Node][]uint32, len(newest.Members()))
 	for p := range newest.Partitions() {
 		for _, n := range newest.Owners(ring.Partition(p)) {
@@ -70,28 +71,16 @@ func (m *Member) record() (out core.Member, err error) {
 	out.Addr, out.Heartbeat = m.Address, m.Heartbeat
 	out.Zone, out.Datacentre, out.Weight = r.Zone, r.Datacentre, r.Weight
 	out.Incarnation, out.Changed = r.Incarnation, r.Changed
-	if err := checkRecord(&out); err != nil {
-		return out, fmt.Errorf("member %s: %w", m.NodeID, err)
-	}
-	if out.State, err = parseEnum("state", r.State, core.Joining, core.Left); err != nil {
-		return out, fmt.Errorf("member %s: %w", m.NodeID, err)
-	}
-	if out.Stamp.Phase, err = parseEnum("phase", r.Phase, core.PhaseNone, core.PhaseDone); err != nil {
-		return out, fmt.Errorf("member %s: %w", m.NodeID, err)
-	}
 	out.Stamp.Layout.Number, out.Synced.Number = r.Layout.Number, r.Synced.Number
-	for _, n := range []struct {
-		what, digits string
-		to           *uint64
-	}{
-		{"instance", r.Instance, &out.Instance},
-		{"start", r.Start, &out.Start},
-		{"the digest of layout", r.Layout.Digest, &out.Stamp.Layout.Digest},
-		{"the digest of synced", r.Synced.Digest, &out.Synced.Digest},
-	} {
-		if *n.to, err = parseDigits(n.what, n.digits, 0); err != nil {
-			return out, fmt.Errorf("member %s: %w", m.NodeID, err)
-		}
+	var faults [6]error // the first one is reported
+	out.State, faults[0] = parseEnum("state", r.State, core.Joining, core.Left)
+	out.Stamp.Phase, faults[1] = parseEnum("phase", r.Phase, core.PhaseNone, core.PhaseDone)
+	out.Instance, faults[2] = parseDigits("instance", r.Instance, 0)
+	out.Start, faults[3] = parseDigits("start", r.Start, 0)
+	out.Stamp.Layout.Digest, faults[4] = parseDigits("the digest of layout", r.Layout.Digest, 0)
+	out.Synced.Digest, faults[5] = parseDigits("the digest of synced", r.Synced.Digest, 0)
+	if err := cmp.Or(checkRecord(&out), cmp.Or(faults[:]...)); err != nil {
+		return out, fmt.Errorf("member %s: %w", m.NodeID, err)
 	}
 	return out, nil
 }
@@ -123,13 +112,11 @@ func parseEnum[T interface {
 	String() string
 }](what, s string, first, last T,
 ) (T, error) {
+	var known []string
 	for v := first; v <= last; v++ {
 		if v.String() == s {
 			return v, nil
 		}
-	}
-	known := make([]string, 0, last-first+1)
-	for v := first; v <= last; v++ {
 		known = append(known, v.String())
 	}
 	return 0, fmt.Errorf("the %s is %q; it must be one of %s", what, excerpt(s), strings.Join(known, ", "))

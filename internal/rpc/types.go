@@ -51,8 +51,8 @@ type PutRequest struct {
 	Versions
 }
 
-// PutReply says whether the node durably stores the versions, or newer ones that replace
-// them.
+// PutReply says whether the node durably stores the versions of a put or a hint, or newer ones
+// that replace them.
 type PutReply struct {
 	Success bool   `json:"success"`
 	Error   string `json:"error,omitempty"`
@@ -64,12 +64,6 @@ type HintRequest struct {
 	OriginalNode string `json:"original_node"`
 	Key
 	Versions
-}
-
-// HintReply says whether the node durably stores the hint.
-type HintReply struct {
-	Success bool   `json:"success"`
-	Error   string `json:"error,omitempty"`
 }
 
 // GossipRequest sends member records to a node. FromNode need not be a member.
