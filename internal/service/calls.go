@@ -62,14 +62,17 @@ func (s *Service) Await(ctx context.Context, ready func(core.ClusterStatus) bool
 // Join makes the node a member of the cluster at these addresses, and waits until it has the
 // layout. The reply says whether this was possible.
 func (s *Service) Join(seeds []string) (core.Reply, error) {
-	ctx := context.Background()
 	p, err := s.running()
 	for err == nil {
-		reply := p.Runtime.Join(ctx, seeds, joinTimeout)
+		reply := p.Runtime.Join(context.Background(), seeds, joinTimeout)
 		if reply.Result.Code != core.CodeStopped {
 			return reply, nil
 		}
-		p, err = s.next(ctx, p)
+		select {
+		case <-p.replaced:
+		case <-s.done:
+		}
+		p, err = s.running()
 	}
 	return core.Reply{}, err
 }

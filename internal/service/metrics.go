@@ -42,19 +42,15 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 // logDropped returns the number of lines that the log handler has dropped, if the handler has a
 // method that counts them.
 func (s *Service) logDropped() uint64 {
-	if s.options.Logger == nil {
-		return 0
+	if h, ok := s.options.Logger.Handler().(interface{ Dropped() uint64 }); ok {
+		return h.Dropped()
 	}
-	h, ok := s.options.Logger.Handler().(interface{ Dropped() uint64 })
-	if !ok {
-		return 0
-	}
-	return h.Dropped()
+	return 0
 }
 
 // monitorRoutes returns the routes that the address for monitoring has too.
 func (s *Service) monitorRoutes() map[string]http.Handler {
-	routes := map[string]http.Handler{"/live": s.live()}
+	routes := map[string]http.Handler{"/live": server.Live(string(s.id), s.working)}
 	if s.options.Buckets != nil {
 		routes["/metrics"] = metrics.Handler(s.metrics, s.logger)
 	}

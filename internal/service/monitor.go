@@ -79,9 +79,6 @@ func (m *monitor) stop() error {
 	return err
 }
 
-// live returns the handler of /live.
-func (s *Service) live() http.Handler { return server.Live(string(s.id), s.working) }
-
 // working returns an error if the process must be restarted, because it no longer works.
 func (s *Service) working(ctx context.Context) error {
 	if err := s.Err(); err != nil {

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -72,16 +73,16 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 	if err != nil {
 		return nil, err
 	}
-	redisListener, err := s.listenRedis(forRedis)
-	if err != nil {
-		return nil, errors.Join(err, listener.Close())
-	}
 	p := &Parts{
 		addr: reachableAddr(s.options.Advertise, s.options.Addr, listener.Addr()), bound: listener.Addr().String(),
 		start: random(), delay: s.options.StopDelay,
 		leaving: make(chan struct{}), replaced: make(chan struct{}), failed: make(chan error, 1),
 	}
-	if redisListener != nil {
+	var redisListener net.Listener
+	if forRedis != "" {
+		if redisListener, err = s.listen(forRedis); err != nil {
+			return nil, errors.Join(fmt.Errorf("the address for clients of Redis: %w", err), listener.Close())
+		}
 		p.forRedis = redisListener.Addr().String()
 	}
 	if err := s.open(p, seeds); err != nil {
@@ -176,7 +177,7 @@ func (s *Service) spaceMeter(engine storage.Engine) runtime.Meter {
 // serve starts the servers for peers and clients.
 func (s *Service) serve(p *Parts, listener net.Listener) {
 	o := &s.options
-	p.client = s.peerClient()
+	p.client = nodehttp.New(nodehttp.Options{Dial: s.dialPeer, IdlePerNode: 2, MaxIdle: 16}) // it has few requests, all on behalf of users
 	p.Mux = mux.New(s.withTLS(listener), s.connectionLimits(), s.logger)
 	var tracer rules.Tracer
 	if p.tracer != nil {
@@ -282,10 +283,8 @@ func (p *Parts) announceStop() {
 	p.http.Announce()
 	hadClients := p.Mux.HadClients()
 	if hadClients {
-		delay := time.NewTimer(p.delay)
-		defer delay.Stop()
 		select {
-		case <-delay.C:
+		case <-time.After(p.delay):
 		case <-p.Runtime.Done(): // it has failed, so no request can be answered
 		}
 	}
@@ -296,11 +295,9 @@ func (p *Parts) announceStop() {
 		p.grpc.Leave()
 		p.redis.Leave()
 	}
-	limit := time.NewTimer(LeaveTime)
-	defer limit.Stop()
 	select {
 	case <-p.Mux.NoClients():
-	case <-limit.C:
+	case <-time.After(LeaveTime):
 	case <-p.Runtime.Done():
 	}
 }
@@ -316,25 +313,7 @@ func (s *Service) listen(addr string) (net.Listener, error) {
 	if s.options.Listen != nil {
 		return s.options.Listen(addr)
 	}
-	return listenTCP(addr)
-}
-
-// listenRedis listens on the additional address for clients of Redis. It returns nil if there is none.
-func (s *Service) listenRedis(addr string) (net.Listener, error) {
-	if addr == "" {
-		return nil, nil
-	}
-	l, err := s.listen(addr)
-	if err != nil {
-		return nil, fmt.Errorf("the address for clients of Redis: %w", err)
-	}
-	return l, nil
-}
-
-// listenTCP listens on addr.
-func listenTCP(addr string) (net.Listener, error) {
-	var config net.ListenConfig
-	l, err := config.Listen(context.Background(), "tcp", addr)
+	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("%s is in use; stop the program that listens there, or use another port, such as 0 for a free one: %w", addr, err)
 	}
@@ -344,10 +323,7 @@ func listenTCP(addr string) (net.Listener, error) {
 // reachableAddr returns the address at which others reach the node: advertise, or else addr. Port
 // 0 becomes the port of the listener.
 func reachableAddr(advertise, addr string, listener net.Addr) string {
-	if advertise == "" {
-		advertise = addr
-	}
-	host, port, err := net.SplitHostPort(advertise)
+	host, port, err := net.SplitHostPort(cmp.Or(advertise, addr))
 	if err != nil {
 		return listener.String() // not possible, since both addresses were checked
 	}

@@ -1,7 +1,7 @@
 package service
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -57,10 +57,8 @@ type Service struct {
 
 // New returns a Service that is not started. It reads the files with certificates.
 func New(o Options) (*Service, error) {
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	logger := o.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
 	if o.Storage.KeyFile != "" {
 		logger = slog.New(withoutKeys{logger.Handler()})
 	}
@@ -266,16 +264,4 @@ func (s *Service) running() (*Parts, error) {
 		return nil, kv.ErrNotReady
 	}
 	return p, nil
-}
-
-// next waits until other parts have replaced p, and returns them.
-func (s *Service) next(ctx context.Context, p *Parts) (*Parts, error) {
-	select {
-	case <-p.replaced:
-		return s.parts.Load(), nil
-	case <-s.done:
-		return nil, kv.ErrStopped
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/mux"
@@ -109,12 +108,6 @@ func (s *Service) dialPeer(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	return secure, nil
-}
-
-// peerClient returns the HTTP client for requests to other nodes on behalf of a user. There are
-// few of these, so it keeps few connections.
-func (s *Service) peerClient() *nodehttp.Client {
-	return nodehttp.New(nodehttp.Options{Dial: s.dialPeer, IdlePerNode: 2, MaxIdle: 16})
 }
 
 // TLS returns what the node knows of its certificate, and of connections without TLS.
