@@ -90,14 +90,22 @@ type QuorumError = kv.QuorumError
 
 // refused returns the error of a request that was not executed.
 func refused(op core.Op, err error) *Error {
-	e := &Error{Op: op.String(), Kind: ErrInvalidRequest, Detail: err.Error()}
+	e := &Error{Op: op.String(), Kind: ErrInvalidRequest, Outcome: outcomeOf(op, core.NotWritten), Detail: err.Error()}
 	if r, ok := errors.AsType[*rules.Refused](err); ok {
 		e.Kind = r.Code.Info().Err
 	}
-	if op.IsWrite() {
-		e.Outcome = NotWritten
-	}
 	return e
+}
+
+// outcomeOf returns the outcome of a failed request. Only writes have one.
+func outcomeOf(op core.Op, o core.Outcome) Outcome {
+	switch {
+	case !op.IsWrite():
+		return ""
+	case o == core.Unknown:
+		return Unknown
+	}
+	return NotWritten
 }
 
 // failed returns the error of a result, or nil if it is a success. ctx is the caller's.
@@ -105,13 +113,7 @@ func failed(ctx context.Context, op core.Op, r core.Result) *Error {
 	if r.Code == core.CodeOK {
 		return nil
 	}
-	e := &Error{Op: op.String(), Kind: r.Code.Info().Err, Detail: rules.Explain(op, r)}
-	if op.IsWrite() {
-		e.Outcome = NotWritten
-		if r.Outcome == core.Unknown {
-			e.Outcome = Unknown
-		}
-	}
+	e := &Error{Op: op.String(), Kind: r.Code.Info().Err, Outcome: outcomeOf(op, r.Outcome), Detail: rules.Explain(op, r)}
 	switch r.Code {
 	case core.CodeQuorum, core.CodeTimeout:
 		e.Cause = &QuorumError{Acknowledged: r.Acknowledged, Required: r.Required, Outcome: e.Outcome}

@@ -94,9 +94,7 @@ func (n *Node) do(ctx context.Context, r *request) (core.Result, error) {
 	result, err := n.service.Do(ctx, &r.Request, within(ctx, cmp.Or(r.timeout, r.limits.DefaultTimeout(&r.Request))))
 	if err != nil {
 		e := n.unavailable(r.Op.String(), err)
-		if r.Op.IsWrite() {
-			e.Outcome = NotWritten
-		}
+		e.Outcome = outcomeOf(r.Op, core.NotWritten)
 		return core.Result{}, e
 	}
 	if r.met != nil {

@@ -2,7 +2,6 @@ package dynamo
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -33,21 +32,22 @@ type LayoutWait struct {
 // before, the error says what is missing.
 func (n *Node) AwaitLayout(ctx context.Context, progress func(LayoutProgress)) error {
 	var last LayoutProgress
-	err := n.service.Await(ctx, func(st core.ClusterStatus) bool {
+	return n.await(ctx, "await layout", func(st core.ClusterStatus) string {
 		p := progressOf(&st)
 		if progress != nil && (p.Version != last.Version || p.Phase != last.Phase || !slices.Equal(p.WaitsFor, last.WaitsFor)) {
 			progress(p)
 		}
 		last = p
-		return st.Layouts.Phase == core.PhaseDone && len(p.WaitsFor) == 0
+		switch {
+		case len(p.WaitsFor) > 1:
+			return "waiting for " + p.WaitsFor[0].Node + ": " + p.WaitsFor[0].Why + ", and for others"
+		case len(p.WaitsFor) == 1:
+			return "waiting for " + p.WaitsFor[0].Node + ": " + p.WaitsFor[0].Why
+		case st.Layouts.Phase != core.PhaseDone:
+			return "the phase of the layout is " + p.Phase
+		}
+		return ""
 	})
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, ctx.Err()):
-		return &Error{Op: "await layout", Kind: endOf(ctx), Detail: last.missing(), Cause: err}
-	}
-	return n.unavailable("await layout", err)
 }
 
 func progressOf(st *core.ClusterStatus) LayoutProgress {
@@ -59,16 +59,4 @@ func progressOf(st *core.ClusterStatus) LayoutProgress {
 		p.WaitsFor = append(p.WaitsFor, LayoutWait{string(w.Node), w.Why})
 	}
 	return p
-}
-
-// missing says what a layout change waits for.
-func (p *LayoutProgress) missing() string {
-	if len(p.WaitsFor) == 0 {
-		return "the phase of the layout is " + p.Phase
-	}
-	text := "waiting for " + p.WaitsFor[0].Node + ": " + p.WaitsFor[0].Why
-	if len(p.WaitsFor) > 1 {
-		text += ", and for others"
-	}
-	return text
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/credentials"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/service"
 )
@@ -59,9 +60,9 @@ func checkNode(name, listenAddr string, cfg *Config) (id.Node, error) {
 			"AdvertiseAddr is empty and the node listens on all interfaces (%q); "+
 				"set it to the host:port at which other nodes reach this one, with port 0 for the listening port", listenAddr)
 	}
-	if err := checkUsers(cfg.Users, listenAddr, cfg.NodeCertificates && !cfg.TLSOptional); err != nil {
-		f = append(f, err)
-	}
+	f.check(cfg.Users == "" || cfg.NodeCertificates && !cfg.TLSOptional || credentials.IsLoopback(listenAddr),
+		"Users is set, but nodes need no certificate, so everybody who reaches this node could act as another node; "+
+			"demand node certificates, or listen on loopback only")
 	if err := cfg.Validate(); err != nil {
 		return "", errors.Join(err, errors.Join(f...))
 	}
@@ -135,19 +136,22 @@ func (n *Node) Join(seeds []string) error {
 // Ready waits until the node serves, its layout has N owners, and no partition is being copied.
 // From then on the cluster tolerates the loss of N-W nodes for writes, and of N-R nodes for reads.
 // If ctx ends before, the error says what is missing.
-func (n *Node) Ready(ctx context.Context) error {
-	missing := ""
+func (n *Node) Ready(ctx context.Context) error { return n.await(ctx, "ready", notReady) }
+
+// await waits until missing, which says what the status of the node lacks, returns nothing.
+func (n *Node) await(ctx context.Context, op string, missing func(core.ClusterStatus) string) error {
+	detail := ""
 	err := n.service.Await(ctx, func(st core.ClusterStatus) bool {
-		missing = notReady(st)
-		return missing == ""
+		detail = missing(st)
+		return detail == ""
 	})
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, ctx.Err()):
-		return &Error{Op: "ready", Kind: endOf(ctx), Detail: missing, Cause: err}
+		return &Error{Op: op, Kind: endOf(ctx), Detail: detail, Cause: err}
 	}
-	return n.unavailable("ready", err)
+	return n.unavailable(op, err)
 }
 
 // Status returns what the node knows of its cluster. Before Start and after Stop it says that the

@@ -1,6 +1,7 @@
 package dynamo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -71,19 +72,22 @@ func Quorums(r, w int) ChangeOption {
 }
 
 // setErr stores the first error.
-func (c *clusterChange) setErr(err error) {
-	if c.err == nil {
-		c.err = err
-	}
-}
+func (c *clusterChange) setErr(err error) { c.err = cmp.Or(c.err, err) }
 
 // node returns the ID of a node that an argument names.
 func (c *clusterChange) node(name string) id.Node {
 	n, err := id.ParseNode(name)
-	if err != nil {
-		c.setErr(err)
-	}
+	c.setErr(err)
 	return n
+}
+
+// changeOf returns a change that is about these nodes.
+func changeOf(kind core.ChangeKind, nodes ...string) *clusterChange {
+	c := &clusterChange{Change: core.Change{Kind: kind}}
+	for _, name := range nodes {
+		c.Nodes = append(c.Nodes, c.node(name))
+	}
+	return c
 }
 
 // Leave makes a node, which may be this one, give its data to the others. After it, and after
@@ -94,9 +98,7 @@ func (c *clusterChange) node(name string) id.Node {
 // them can be repeated. The error is ErrChangeRefused if the change is not possible, ErrQuorum if
 // too few nodes have agreed, ErrInvalidRequest, ErrNotReady or ErrStopped.
 func (n *Node) Leave(ctx context.Context, node string, options ...ChangeOption) (*ChangeResult, error) {
-	c := &clusterChange{Change: core.Change{Kind: core.LeaveNode}}
-	c.Nodes = []id.Node{c.node(node)}
-	return n.change(ctx, c, options)
+	return n.change(ctx, changeOf(core.LeaveNode, node), options)
 }
 
 // Remove removes nodes that are lost for good. The others make new copies of their data. Their data
@@ -106,18 +108,13 @@ func (n *Node) Leave(ctx context.Context, node string, options ...ChangeOption) 
 // It is refused if acknowledged writes may be lost, unless [Force] is set. If half of the nodes or
 // more are lost, name all of them, with Force.
 func (n *Node) Remove(ctx context.Context, nodes []string, options ...ChangeOption) (*ChangeResult, error) {
-	c := &clusterChange{Change: core.Change{Kind: core.RemoveNodes}}
-	for _, node := range nodes {
-		c.Nodes = append(c.Nodes, c.node(node))
-	}
-	return n.change(ctx, c, options)
+	return n.change(ctx, changeOf(core.RemoveNodes, nodes...), options)
 }
 
 // Replace gives all partitions of a node to another one, which must have none: start it with
 // Config.Spare. Nothing else moves. The old node leaves, or is removed if it is dead.
 func (n *Node) Replace(ctx context.Context, old, replacement string, options ...ChangeOption) (*ChangeResult, error) {
-	c := &clusterChange{Change: core.Change{Kind: core.ReplaceNode}}
-	c.Nodes = []id.Node{c.node(old)}
+	c := changeOf(core.ReplaceNode, old)
 	c.Replacement = c.node(replacement)
 	return n.change(ctx, c, options)
 }
@@ -132,7 +129,7 @@ func (n *Node) SetReplicas(ctx context.Context, replicas int, options ...ChangeO
 // leaving. What was removed stays removed. If all partitions are copied already, they move back as
 // in any other change.
 func (n *Node) CancelChange(ctx context.Context, options ...ChangeOption) (*ChangeResult, error) {
-	return n.change(ctx, &clusterChange{Change: core.Change{Kind: core.CancelChange}}, options)
+	return n.change(ctx, changeOf(core.CancelChange), options)
 }
 
 // MayStop asks whether a node can stop for a while, so that every key keeps its quorums, and no
@@ -141,8 +138,7 @@ func (n *Node) CancelChange(ctx context.Context, options ...ChangeOption) (*Chan
 //
 // To restart all nodes, one after the other, call MayStop before each of them until it succeeds.
 func (n *Node) MayStop(ctx context.Context, node string) (until time.Time, err error) {
-	c := &clusterChange{Change: core.Change{Kind: core.StopNode}}
-	c.Nodes = []id.Node{c.node(node)}
+	c := changeOf(core.StopNode, node)
 	if _, err := n.change(ctx, c, nil); err != nil {
 		return time.Time{}, err
 	}
@@ -159,9 +155,7 @@ func (n *Node) change(ctx context.Context, c *clusterChange, options []ChangeOpt
 		o(c)
 	}
 	op := c.Kind.String()
-	if c.err == nil {
-		c.err = rules.CheckChange(&c.Change)
-	}
+	c.setErr(rules.CheckChange(&c.Change))
 	if c.err != nil {
 		return nil, &Error{Op: op, Kind: ErrInvalidRequest, Detail: c.err.Error()}
 	}

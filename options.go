@@ -1,6 +1,7 @@
 package dynamo
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -24,11 +25,7 @@ type request struct {
 }
 
 // setErr stores the first error.
-func (r *request) setErr(err error) {
-	if r.err == nil {
-		r.err = err
-	}
-}
+func (r *request) setErr(err error) { r.err = cmp.Or(r.err, err) }
 
 // Overwrite makes a write replace all values that a quorum has stored, without a context.
 // Concurrent writes through different nodes can still leave siblings.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"path/filepath"
 	"runtime"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/backoff"
@@ -34,17 +33,17 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) service.Options
 		Transport:   c.Transport, Origins: c.CORSOrigins,
 		TLS: c.TLS, CertFiles: certs.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA},
 		PeerRule:     certs.Rule{NodeCertificates: c.NodeCertificates, Plain: c.TLSOptional},
-		MeasureSpace: c.Room.Enabled, Buckets: c.buckets(), Logger: c.Logger,
+		MeasureSpace: c.Room.Enabled, Logger: c.Logger,
+	}
+	if c.Metrics.Enabled {
+		o.Buckets = c.Metrics.Buckets
 	}
 	if c.Sync == SyncInterval {
 		o.Runtime.Durability = core.NoSync
 	}
 	n := &o.Runtime.Node
 	n.Zone, n.Datacentre, n.Weight = c.Zone, c.Datacentre, c.Weight
-	n.Shards = c.Shards
-	if n.Shards == 0 {
-		n.Shards = min(max(2, runtime.GOMAXPROCS(0)), core.MaxShards-1)
-	}
+	n.Shards = cmp.Or(c.Shards, min(max(2, runtime.GOMAXPROCS(0)), core.MaxShards-1))
 	n.Coordinator = c.coordinatorConfig()
 	n.Partitions, n.N = c.Partitions, c.N
 	n.MaxHintBytes, n.RecordCacheBytes = uint64(c.MaxHintBytes), int(c.RecordCacheBytes)
@@ -91,12 +90,4 @@ func (c *Config) storageOptions(self id.Node) storage.Options {
 		Engine: c.StorageEngine, Dir: cmp.Or(c.StoragePath, filepath.Join("dynamo-data", string(self))), Node: self,
 		KeyFile: c.EncryptionKeyFile, CacheBytes: c.CacheBytes, MemoryBytes: c.MaxMemoryBytes, ScrubInterval: c.ScrubInterval,
 	}
-}
-
-// buckets returns the bounds of histograms, or nil if metrics are off.
-func (c *Config) buckets() []time.Duration {
-	if !c.Metrics.Enabled {
-		return nil
-	}
-	return c.Metrics.Buckets
 }
