@@ -9,12 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/transport"
 )
 
-// ask sends a small request.
-func (n *node) ask(t *testing.T, addr string, req uint64) {
-	t.Helper()
-	n.send(t, addr, n.request(req, &core.Read{Key: core.NewKey("k")}))
-}
-
 // A host name is resolved.
 func testHostNames(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
@@ -78,16 +72,9 @@ func testSuspendedReceiver(t *testing.T, network *loopback) {
 	b.awaitDelivered(t)
 	b.skew.Add(int64(transport.Silence + 1))
 	a.ask(t, b.Addr, 2)
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
-		a.ask(t, b.Addr, 3)
-		if e := soon(b.delivered); e != nil {
-			if e.Req == 2 {
-				t.Error("an envelope over a connection that is older than the pause is delivered")
-			}
-			return
-		}
+	if e := a.askUntil(t, b.Addr, 3, "delivered after the pause", b.delivered); e.Req == 2 {
+		t.Error("an envelope over a connection that is older than the pause is delivered")
 	}
-	t.Errorf("no request arrived within %s after the pause", patience)
 }
 
 // After a pause of the process, a node does not use its older connections. Otherwise it reuses them.

@@ -1,6 +1,8 @@
 package transporttest
 
 import (
+	"bytes"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -13,23 +15,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// siblings returns a set of versions with this number of bytes each.
-func siblings(versions, bytes int) version.Siblings {
+// siblings returns a set with a version for each value.
+func siblings(values ...[]byte) version.Siblings {
 	var s version.Siblings
 	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}
-	for i := range versions {
-		data := make([]byte, bytes)
-		data[0] = byte(i)
-		s, _ = s.Put(version.Clock{}, actor, version.Write{Data: data})
-	}
-	return s
-}
-
-// sharing returns a set of versions that share the same data.
-func sharing(versions int, data []byte) version.Siblings {
-	var s version.Siblings
-	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}
-	for range versions {
+	for _, data := range values {
 		s, _ = s.Put(version.Clock{}, actor, version.Write{Data: data})
 	}
 	return s
@@ -38,7 +28,7 @@ func sharing(versions int, data []byte) version.Siblings {
 // A request and its reply arrive unchanged.
 func testRequestAndReply(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	sent := a.request(7, &core.Apply{Key: core.NewKey("key"), Set: siblings(2, 100)})
+	sent := a.request(7, &core.Apply{Key: core.NewKey("key"), Set: siblings(make([]byte, 100), bytes.Repeat([]byte{1}, 100))})
 	sent.Partition = 3
 	sent.Stamp = core.Stamp{Layout: ring.Name{Number: 4, Digest: 5}, Phase: core.PhaseCopy}
 	a.send(t, b.Addr, sent)
@@ -110,7 +100,7 @@ func testEveryoneToEveryone(t *testing.T, network *loopback) {
 				for n := range each {
 					for j, to := range all {
 						req := uint64(((i*nodes+j)*goroutines+g)*each + n)
-						if i != j && !from.Send(to.Addr, from.request(req, &core.Apply{Key: core.NewKey("k"), Set: siblings(1, 100)})) {
+						if i != j && !from.Send(to.Addr, from.request(req, &core.Apply{Key: core.NewKey("k"), Set: siblings(make([]byte, 100))})) {
 							t.Errorf("envelope %d is not accepted", req)
 						}
 					}
@@ -159,14 +149,12 @@ func testDeadlinesAreCarried(t *testing.T, network *loopback) {
 // A set of 32 MiB arrives complete and does not delay messages to other nodes.
 func testLargeEnvelopes(t *testing.T, network *loopback) {
 	a, b, c := start(t, network, "", 0), start(t, network, "", 0), start(t, network, "", 0)
-	large := siblings(2, largeValue)
+	large := siblings(make([]byte, largeValue), bytes.Repeat([]byte{1}, largeValue))
 	sent := a.request(1, &core.Apply{Key: core.NewKey("k"), Set: large})
 	sent.Deadline = core.Never
 	a.send(t, b.Addr, sent)
-	a.send(t, c.Addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
-	if e := c.awaitDelivered(t); e.Req != 2 {
-		t.Errorf("envelope %d arrives, want 2", e.Req)
-	}
+	a.ask(t, c.Addr, 2)
+	c.expect(t, 2)
 	if e := b.awaitDelivered(t); e.Req != 1 || !e.Msg.(*core.Apply).Set.Equal(large) {
 		t.Errorf("envelope %d arrives, want 1 with the large set", e.Req)
 	}
@@ -181,7 +169,7 @@ func testLargeEnvelopes(t *testing.T, network *loopback) {
 // requests and as replies, several at a time.
 func testSetsOfThreeSides(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	set := sharing(3*id.MaxSetBytes/id.MaxValueBytes, make([]byte, largeValue))
+	set := siblings(slices.Repeat([][]byte{make([]byte, largeValue)}, 3*id.MaxSetBytes/id.MaxValueBytes)...)
 	a.send(t, b.Addr, a.request(1, &core.Apply{Key: core.NewKey("k"), Set: set}))
 	a.send(t, b.Addr, a.reply(2, &core.ReadReply{Set: set}))
 	for range 2 {
@@ -203,10 +191,10 @@ func testSetsOfThreeSides(t *testing.T, network *loopback) {
 func testSmallPassesLarge(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	const large, small = 1, 2
-	set := siblings(1, largeValue)
+	set := siblings(make([]byte, largeValue))
 	for began := time.Now(); ; {
 		a.send(t, b.Addr, a.request(large, &core.Apply{Key: core.NewKey("k"), Set: set}))
-		a.send(t, b.Addr, a.request(small, &core.Read{Key: core.NewKey("k")}))
+		a.ask(t, b.Addr, small)
 		first := b.awaitDelivered(t)
 		b.awaitDelivered(t)
 		if first.Req == small {
@@ -221,7 +209,7 @@ func testSmallPassesLarge(t *testing.T, network *loopback) {
 
 func testTooLargeIsRefused(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	set := sharing(wire.MaxEnvelopeBytes/id.MaxValueBytes+1, make([]byte, id.MaxValueBytes))
+	set := siblings(slices.Repeat([][]byte{make([]byte, id.MaxValueBytes)}, wire.MaxEnvelopeBytes/id.MaxValueBytes+1)...)
 	e := a.request(1, &core.Apply{Key: core.NewKey("k"), Set: set})
 	if wire.Size(e) <= wire.MaxEnvelopeBytes {
 		t.Fatal("the envelope is not too large")
@@ -232,16 +220,14 @@ func testTooLargeIsRefused(t *testing.T, network *loopback) {
 	if s := a.Stats(); s.Refused != 1 {
 		t.Errorf("the stats do not count it as refused: %+v", s)
 	}
-	a.send(t, b.Addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
-	if e := b.awaitDelivered(t); e.Req != 2 {
-		t.Errorf("envelope %d arrives", e.Req)
-	}
+	a.ask(t, b.Addr, 2)
+	b.expect(t, 2)
 }
 
 // A malformed message causes an error for its sender, and does not affect the node.
 func testHostileMessages(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	valid := encode(a.request(1, &core.Apply{Key: core.NewKey("k"), Set: siblings(1, 10)}))
+	valid := encode(a.request(1, &core.Apply{Key: core.NewKey("k"), Set: siblings(make([]byte, 10))}))
 	for name, m := range map[string][]byte{
 		"text":      []byte("GET / HTTP/1.1\r\n\r\n"),
 		"zeros":     make([]byte, 1000),
@@ -261,10 +247,8 @@ func testHostileMessages(t *testing.T, network *loopback) {
 		})
 	}
 	requireNone(t, "delivered", b.delivered)
-	a.send(t, b.Addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
-	if e := b.awaitDelivered(t); e.Req != 2 {
-		t.Errorf("envelope %d arrives", e.Req)
-	}
+	a.ask(t, b.Addr, 2)
+	b.expect(t, 2)
 }
 
 // Messages of an unknown kind, from a newer node, are skipped. The rest arrives.
@@ -280,9 +264,7 @@ func testUnknownMessages(t *testing.T, network *loopback) {
 	if err := network.Inject(t, b.Addr, newer); err != nil {
 		t.Errorf("the sender gets the error %v", err)
 	}
-	if e := b.awaitDelivered(t); e.Req != 5 {
-		t.Errorf("envelope %d arrives, want 5", e.Req)
-	}
+	b.expect(t, 5)
 	if s := b.Stats(); s.Unknown != 1 || s.Invalid != 0 {
 		t.Errorf("the stats count it as %+v", s)
 	}

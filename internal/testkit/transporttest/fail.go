@@ -3,6 +3,7 @@ package transporttest
 import (
 	"math/rand/v2"
 	"runtime"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,10 +20,8 @@ func testExpiredIsNotSent(t *testing.T, network *loopback) {
 	lateReply.Deadline = a.mono()
 	a.send(t, b.Addr, lateReply)
 	a.send(t, b.Addr, late)
-	a.send(t, b.Addr, a.request(3, &core.Read{Key: core.NewKey("k")}))
-	if e := b.awaitDelivered(t); e.Req != 3 {
-		t.Errorf("envelope %d is delivered after its deadline", e.Req)
-	}
+	a.ask(t, b.Addr, 3)
+	b.expect(t, 3)
 	if e := a.awaitFailed(t); e.Req != 1 {
 		t.Errorf("envelope %d comes back, want 1", e.Req)
 	}
@@ -53,28 +52,14 @@ func testRefusedComesBack(t *testing.T, network *loopback) {
 // Requests to a node that has stopped come back. After its restart it is reached again.
 func testRestartIsReached(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	a.send(t, b.Addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
+	a.ask(t, b.Addr, 1)
 	b.awaitDelivered(t)
 	b.Close()
 	// Messages in the connection are lost when a node stops. Soon after that, all requests
 	// come back.
-	deadline := time.Now().Add(patience)
-	for failed := false; !failed; {
-		a.send(t, b.Addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
-		failed = soon(a.failed) != nil
-		if time.Now().After(deadline) {
-			t.Fatalf("no request came back within %s after a node has stopped", patience)
-		}
-	}
-
+	a.askUntil(t, b.Addr, 2, "returned after the node has stopped", a.failed)
 	again := start(t, network, b.Addr, 0)
-	for arrived := false; !arrived; {
-		a.send(t, b.Addr, a.request(3, &core.Read{Key: core.NewKey("k")}))
-		arrived = soon(again.delivered) != nil
-		if time.Now().After(deadline) {
-			t.Fatalf("no request arrived within %s after a node was back", patience)
-		}
-	}
+	a.askUntil(t, b.Addr, 3, "delivered after the node is back", again.delivered)
 }
 
 // Reach ends the pause after failures, so that a node that is back is reached at once.
@@ -82,14 +67,12 @@ func testReachEndsAPause(t *testing.T, network *loopback) {
 	a := start(t, network, "", 0)
 	addr := network.Unused(t)
 	a.Reach(addr) // has no effect, because nothing was sent to the address
-	a.send(t, addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
+	a.ask(t, addr, 1)
 	a.awaitFailed(t)
 	b := start(t, network, addr, 0)
 	a.Reach(addr)
-	a.send(t, addr, a.request(2, &core.Read{Key: core.NewKey("k")}))
-	if e := b.awaitDelivered(t); e.Req != 2 {
-		t.Errorf("envelope %d arrives, want 2", e.Req)
-	}
+	a.ask(t, addr, 2)
+	b.expect(t, 2)
 	requireNone(t, "returned", a.failed)
 }
 
@@ -99,35 +82,21 @@ func testRedial(t *testing.T, network *loopback) {
 	a, b, c := start(t, network, "", 0), start(t, network, "", 0), start(t, network, "", 0)
 	a.Redial(name) // has no effect, because there is no connection
 	network.Point(name, b.Addr)
-	a.send(t, name, a.request(1, &core.Read{Key: core.NewKey("k")}))
+	a.ask(t, name, 1)
 	b.awaitDelivered(t)
 	network.Point(name, c.Addr)
-	a.send(t, name, a.request(2, &core.Read{Key: core.NewKey("k")}))
-	if e := b.awaitDelivered(t); e.Req != 2 {
-		t.Errorf("envelope %d arrives, want 2", e.Req)
-	}
+	a.ask(t, name, 2)
+	b.expect(t, 2)
 
 	a.Redial(name)
 	for req := range uint64(queued) {
-		a.send(t, name, a.request(req, &core.Read{Key: core.NewKey("k")}))
+		a.ask(t, name, req)
 	}
 	for req := range uint64(queued) {
-		if e := c.awaitDelivered(t); uint64(e.Req) != req {
-			t.Fatalf("got envelope %d, want %d", e.Req, req)
-		}
+		c.expect(t, req)
 	}
 	requireNone(t, "delivered to the old address", b.delivered)
 	requireNone(t, "returned", a.failed)
-}
-
-// soon returns the next envelope if it arrives within a short time, or else nil.
-func soon(c <-chan *core.Envelope) *core.Envelope {
-	select {
-	case e := <-c:
-		return e
-	case <-time.After(20 * time.Millisecond):
-		return nil
-	}
 }
 
 // fill sends to a node that does not read until its outbox is full. It returns the number
@@ -141,8 +110,7 @@ func fill(t *testing.T, a, b *node) uint64 {
 	for req := range uint64(atMost) {
 		data := make([]byte, size)
 		_, _ = noise.Read(data)
-		set := sharing(1, data)
-		if !a.Send(b.Addr, a.request(req, &core.Apply{Key: core.NewKey("k"), Set: set})) {
+		if !a.Send(b.Addr, a.request(req, &core.Apply{Key: core.NewKey("k"), Set: siblings(data)})) {
 			return req
 		}
 	}
@@ -153,16 +121,9 @@ func fill(t *testing.T, a, b *node) uint64 {
 // held returns a node whose handler blocks until release is called.
 func held(t *testing.T, network *loopback) (n *node, release func()) {
 	t.Helper()
-	r := newRecorder()
-	r.hold = make(chan struct{})
-	released := false
-	release = func() {
-		if !released {
-			close(r.hold)
-		}
-		released = true
-	}
-	n = startWith(t, network, "", 0, r)
+	n = start(t, network, "", 0)
+	n.hold.Lock()
+	release = sync.OnceFunc(n.hold.Unlock)
 	t.Cleanup(release) // runs before the node is closed, which waits for its handler
 	return n, release
 }
@@ -175,16 +136,14 @@ func testOutboxIsBounded(t *testing.T, network *loopback) {
 	if s := a.Stats(); s.Refused != 1 {
 		t.Errorf("the stats count %+v, want one refused", s)
 	}
-	a.send(t, c.Addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
+	a.ask(t, c.Addr, 1)
 	c.awaitDelivered(t)
 
 	release()
 	for req := range accepted {
-		if e := b.awaitDelivered(t); uint64(e.Req) != req {
-			t.Fatalf("got envelope %d, want %d", e.Req, req)
-		}
+		b.expect(t, req)
 	}
-	a.send(t, b.Addr, a.request(accepted, &core.Read{Key: core.NewKey("k")}))
+	a.ask(t, b.Addr, accepted)
 	b.awaitDelivered(t)
 }
 
@@ -194,16 +153,13 @@ func testCloseReturnsUnsent(t *testing.T, network *loopback) {
 	b, release := held(t, network)
 	accepted := fill(t, a, b)
 
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		a.Close()
-	}()
+	var closing sync.WaitGroup
+	closing.Go(a.Close)
 	for unused := network.Unused(t); a.Send(unused, a.reply(0, &core.Applied{})); {
 		runtime.Gosched() // until Close has started
 	}
 	release()
-	<-closed
+	closing.Wait()
 	b.Close()
 
 	failed := len(a.failed)
@@ -223,7 +179,7 @@ func testCloseReturnsUnsent(t *testing.T, network *loopback) {
 
 func testCloseIsFinal(t *testing.T, network *loopback) {
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
-	a.send(t, b.Addr, a.request(1, &core.Read{Key: core.NewKey("k")}))
+	a.ask(t, b.Addr, 1)
 	b.awaitDelivered(t)
 	a.Close()
 	a.Close()

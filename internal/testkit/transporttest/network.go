@@ -66,28 +66,17 @@ func Go(tb testing.TB, serve func() error, end func()) (stop func()) {
 type loopback struct {
 	Protocol
 	dials atomic.Int32 // attempts of all transports to connect
-
-	mu    sync.Mutex
-	addrs map[string]string
+	addrs sync.Map     // the address that a name points to
 }
 
 // Point makes name, which is a host and port, point to addr for all later connections.
-func (n *loopback) Point(name, addr string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.addrs == nil {
-		n.addrs = map[string]string{}
-	}
-	n.addrs[name] = addr
-}
+func (n *loopback) Point(name, addr string) { n.addrs.Store(name, addr) }
 
 // Dial connects to the address that addr points to, over TCP.
 func (n *loopback) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	n.mu.Lock()
-	if to, ok := n.addrs[addr]; ok {
-		addr = to
+	if to, ok := n.addrs.Load(addr); ok {
+		addr = to.(string)
 	}
-	n.mu.Unlock()
 	n.dials.Add(1)
 	var d net.Dialer
 	return d.DialContext(ctx, "tcp", addr)
@@ -106,11 +95,8 @@ func (*loopback) Unused(tb testing.TB) string {
 // Listen listens on addr, or on a free loopback port if addr is empty.
 func Listen(tb testing.TB, addr string) net.Listener {
 	tb.Helper()
-	if addr == "" {
-		addr = "127.0.0.1:0"
-	}
 	var config net.ListenConfig
-	ln, err := config.Listen(tb.Context(), "tcp", addr)
+	ln, err := config.Listen(tb.Context(), "tcp", cmp.Or(addr, "127.0.0.1:0"))
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package transporttest
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,20 +22,12 @@ const (
 // recorder is a handler that records its envelopes.
 type recorder struct {
 	delivered, failed chan *core.Envelope
-	hold              chan struct{} // Deliver waits until it is closed; may be nil
-}
-
-func newRecorder() *recorder {
-	return &recorder{
-		delivered: make(chan *core.Envelope, recorderSize),
-		failed:    make(chan *core.Envelope, recorderSize),
-	}
+	hold              sync.RWMutex // Deliver waits while a test holds it
 }
 
 func (r *recorder) Deliver(e *core.Envelope) {
-	if r.hold != nil {
-		<-r.hold
-	}
+	r.hold.RLock()
+	defer r.hold.RUnlock()
 	r.delivered <- e
 }
 
@@ -53,11 +46,7 @@ type node struct {
 // start returns a node whose clock is ahead by skew. It is closed at the end of the test.
 func start(t *testing.T, network *loopback, addr string, skew time.Duration) *node {
 	t.Helper()
-	return startWith(t, network, addr, skew, newRecorder())
-}
-
-func startWith(t *testing.T, network *loopback, addr string, skew time.Duration, r *recorder) *node {
-	t.Helper()
+	r := &recorder{delivered: make(chan *core.Envelope, recorderSize), failed: make(chan *core.Envelope, recorderSize)}
 	began := time.Now()
 	n := &node{recorder: r}
 	n.skew.Store(int64(skew))
@@ -89,17 +78,44 @@ func (n *node) send(t *testing.T, addr string, e *core.Envelope) {
 	}
 }
 
+// ask sends a small request.
+func (n *node) ask(t *testing.T, addr string, req uint64) {
+	t.Helper()
+	n.send(t, addr, n.request(req, &core.Read{Key: core.NewKey("k")}))
+}
+
+// askUntil repeats a request until c has an envelope, and returns that.
+func (n *node) askUntil(t *testing.T, addr string, req uint64, what string, c <-chan *core.Envelope) *core.Envelope {
+	t.Helper()
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
+		n.ask(t, addr, req)
+		select {
+		case e := <-c:
+			return e
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	t.Fatalf("no request is %s within %s", what, patience)
+	return nil
+}
+
 // await returns the next envelope of c.
 func await(t *testing.T, what string, c <-chan *core.Envelope) *core.Envelope {
 	t.Helper()
-	timeout := time.NewTimer(patience)
-	defer timeout.Stop()
 	select {
 	case e := <-c:
 		return e
-	case <-timeout.C:
+	case <-time.After(patience):
 		t.Fatalf("no envelope is %s after %s", what, patience)
 		return nil
+	}
+}
+
+// expect fails the test unless the next delivered envelope has this request number.
+func (n *node) expect(t *testing.T, req uint64) {
+	t.Helper()
+	if e := n.awaitDelivered(t); uint64(e.Req) != req {
+		t.Fatalf("envelope %d is delivered, want %d", e.Req, req)
 	}
 }
 
