@@ -1,6 +1,8 @@
 package memconn
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -9,23 +11,22 @@ import (
 	"time"
 )
 
-// conn is one end of a connection.
+// conn is one end of a connection. The network's mu guards it and its streams.
 type conn struct {
-	n             *Network
-	local, remote address
-	in, out       *stream
-	peer          *conn
-	deadlines     deadlines
-	dead          bool // closed, or its machine is off; guarded by the network's mu
+	n               *Network
+	local, remote   address
+	in, out         *stream
+	peer            *conn
+	readBy, writeBy time.Time // the deadlines; zero means none
+	dead            bool      // closed, or its machine is off
 }
 
 // stream is one direction of a connection.
 type stream struct {
-	mu      sync.Mutex
-	chunks  []chunk // sent and not read, oldest first
-	size    int     // bytes in chunks
-	ended   bool    // the sender has closed it
-	changed chan struct{}
+	chunks  []chunk    // sent and not read, oldest first
+	size    int        // bytes in chunks
+	ended   bool       // the sender has closed it
+	changed *sync.Cond // signalled when the stream, a deadline or the network changes
 }
 
 // chunk has the bytes of one write.
@@ -34,48 +35,39 @@ type chunk struct {
 	data []byte
 }
 
-func newStream() *stream { return &stream{changed: make(chan struct{})} }
-
-// signal wakes all goroutines that wait for a change. The caller holds mu.
-func (s *stream) signal() {
-	close(s.changed)
-	s.changed = make(chan struct{})
-}
-
 // Read implements net.Conn.
-func (c *conn) Read(b []byte) (int, error) {
+func (c *conn) Read(b []byte) (n int, err error) {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
 	for {
-		w := c.waits()
-		s := c.state()
-		if err := s.toRead(w.read); err != nil {
+		if c.peerGone() && !c.in.ended {
+			return 0, c.fail("read", syscall.ECONNRESET)
+		}
+		if err := c.usable(c.readBy); err != nil {
 			return 0, c.fail("read", err)
 		}
-		n, end, soon, changed := c.in.take(b, s.open)
+		open, until := c.n.open(c.remote.host, c.local.host), c.readBy
+		if open {
+			n = c.in.take(b)
+		}
 		switch {
 		case n > 0 || len(b) == 0:
 			return n, nil
-		case end:
+		case open && len(c.in.chunks) > 0:
+			if at := c.in.chunks[0].at; until.IsZero() || at.Before(until) {
+				until = at
+			}
+		case open && c.in.ended:
 			return 0, io.EOF
 		}
-		w.wait(w.read, changed, soon)
+		c.in.wait(until)
 	}
 }
 
-// take moves bytes that have arrived into b. If there are none, it returns when the next
-// ones arrive, if that is known.
-func (s *stream) take(b []byte, open bool) (n int, end bool, soon time.Time, changed <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	changed = s.changed
-	if !open {
-		return 0, false, soon, changed
-	}
-	for n < len(b) && len(s.chunks) > 0 {
+// take moves bytes that have arrived into b, and returns their number.
+func (s *stream) take(b []byte) (n int) {
+	for n < len(b) && len(s.chunks) > 0 && !time.Now().Before(s.chunks[0].at) {
 		first := &s.chunks[0]
-		if time.Now().Before(first.at) {
-			soon = first.at
-			break
-		}
 		m := copy(b[n:], first.data)
 		n += m
 		if first.data = first.data[m:]; len(first.data) == 0 {
@@ -84,82 +76,42 @@ func (s *stream) take(b []byte, open bool) (n int, end bool, soon time.Time, cha
 	}
 	if n > 0 {
 		s.size -= n
-		s.signal()
+		s.changed.Broadcast()
 	}
-	return n, s.ended && len(s.chunks) == 0, soon, changed
+	return n
 }
 
-// Write implements net.Conn.
+// Write implements net.Conn. It waits while the window is full.
 func (c *conn) Write(b []byte) (written int, err error) {
-	for len(b) > 0 {
-		w := c.waits()
-		if err := c.state().toWrite(w.write); err != nil {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	for written < len(b) {
+		if c.peerGone() {
+			return written, c.fail("write", syscall.EPIPE)
+		}
+		if err := c.usable(c.writeBy); err != nil {
 			return written, c.fail("write", err)
 		}
-		n, changed := c.out.put(b, c.n.latency)
-		written += n
-		b = b[n:]
-		if n > 0 {
+		n := min(len(b)-written, window-c.out.size)
+		if n == 0 {
+			c.out.wait(c.writeBy)
 			continue
 		}
-		w.wait(w.write, changed, time.Time{})
+		c.out.chunks = append(c.out.chunks, chunk{at: time.Now().Add(c.n.latency), data: bytes.Clone(b[written : written+n])})
+		c.out.size += n
+		c.out.changed.Broadcast()
+		written += n
 	}
 	return written, nil
 }
 
-// put adds as much of b as fits into the window.
-func (s *stream) put(b []byte, latency time.Duration) (n int, changed <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n = min(len(b), window-s.size)
-	if n > 0 {
-		s.chunks = append(s.chunks, chunk{at: time.Now().Add(latency), data: append([]byte(nil), b[:n]...)})
-		s.size += n
-		s.signal()
-	}
-	return n, s.changed
-}
+// peerGone reports whether the peer's end does not exist any more, and its machine says so.
+func (c *conn) peerGone() bool { return c.peer.dead && c.n.open(c.remote.host, c.local.host) }
 
-// state is the state of a connection, as one end sees it.
-type state struct {
-	dead   bool // this end is closed
-	open   bool // data from the peer arrives
-	gone   bool // the peer's end does not exist any more, and its machine says so
-	closed bool // the peer has closed its end; earlier data can still be read
-}
-
-// state returns the current state.
-func (c *conn) state() (s state) {
-	c.n.mu.Lock()
-	s.open = c.n.open(c.remote.host, c.local.host)
-	s.dead, s.gone = c.dead, c.peer.dead && s.open
-	c.n.mu.Unlock()
-	c.in.mu.Lock()
-	s.closed = c.in.ended
-	c.in.mu.Unlock()
-	return s
-}
-
-// toRead returns the error for a read, or nil.
-func (s state) toRead(deadline time.Time) error {
-	if s.gone && !s.closed {
-		return syscall.ECONNRESET
-	}
-	return s.either(deadline)
-}
-
-// toWrite returns the error for a write, or nil.
-func (s state) toWrite(deadline time.Time) error {
-	if s.gone {
-		return syscall.EPIPE
-	}
-	return s.either(deadline)
-}
-
-// either returns the errors that reads and writes have in common.
-func (s state) either(deadline time.Time) error {
+// usable returns an error if this end is closed, or if the deadline has passed.
+func (c *conn) usable(deadline time.Time) error {
 	switch {
-	case s.dead:
+	case c.dead:
 		return net.ErrClosed
 	case !deadline.IsZero() && !time.Now().Before(deadline):
 		return os.ErrDeadlineExceeded
@@ -167,53 +119,26 @@ func (s state) either(deadline time.Time) error {
 	return nil
 }
 
+// wait waits for a change, but at most until a time that is not zero.
+func (s *stream) wait(until time.Time) {
+	if !until.IsZero() {
+		defer time.AfterFunc(time.Until(until), func() { wake(s.changed) }).Stop()
+	}
+	s.changed.Wait()
+}
+
+// wake wakes the goroutines that wait for c. It takes the lock, so that it cannot miss one that is
+// about to wait.
+func wake(c *sync.Cond) {
+	c.L.Lock()
+	defer c.L.Unlock()
+	c.Broadcast()
+}
+
 // Close implements net.Conn. Data that was written still arrives.
 func (c *conn) Close() error {
-	c.out.mu.Lock()
-	c.out.ended = true
-	c.out.signal()
-	c.out.mu.Unlock()
-	c.n.change(func() { c.dead = true })
+	c.n.change(func() { c.out.ended, c.dead = true, true })
 	return nil
-}
-
-// waiter has the channels for changes, and the deadlines when the wait started.
-type waiter struct {
-	network, deadlines <-chan struct{}
-	read, write        time.Time
-}
-
-// waits returns a waiter for the connection.
-func (c *conn) waits() (w waiter) {
-	c.n.mu.Lock()
-	w.network = c.n.changed
-	c.n.mu.Unlock()
-	c.deadlines.mu.Lock()
-	defer c.deadlines.mu.Unlock()
-	w.deadlines = c.deadlines.changed
-	w.read, w.write = c.deadlines.read, c.deadlines.write
-	return w
-}
-
-// wait waits for a change, but at most until the deadline or the time soon. Either time may
-// be zero.
-func (w waiter) wait(deadline time.Time, changed <-chan struct{}, soon time.Time) {
-	until := deadline
-	if until.IsZero() || !soon.IsZero() && soon.Before(until) {
-		until = soon
-	}
-	var due <-chan time.Time
-	if !until.IsZero() {
-		t := time.NewTimer(time.Until(until))
-		defer t.Stop()
-		due = t.C
-	}
-	select {
-	case <-changed:
-	case <-w.network:
-	case <-w.deadlines:
-	case <-due:
-	}
 }
 
 // fail returns err as a net.OpError.
@@ -229,39 +154,23 @@ func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
 // SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(t time.Time) error {
-	c.deadlines.set(&t, &t)
-	return nil
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
 // SetReadDeadline implements net.Conn.
 func (c *conn) SetReadDeadline(t time.Time) error {
-	c.deadlines.set(&t, nil)
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	c.readBy = t
+	c.in.changed.Broadcast()
 	return nil
 }
 
 // SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(t time.Time) error {
-	c.deadlines.set(nil, &t)
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	c.writeBy = t
+	c.out.changed.Broadcast()
 	return nil
-}
-
-// deadlines has the deadlines of one end. Zero means none.
-type deadlines struct {
-	mu          sync.Mutex
-	read, write time.Time
-	changed     chan struct{} // closed and replaced at each change
-}
-
-// set changes the deadlines that are not nil.
-func (d *deadlines) set(read, write *time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if read != nil {
-		d.read = *read
-	}
-	if write != nil {
-		d.write = *write
-	}
-	close(d.changed)
-	d.changed = make(chan struct{})
 }

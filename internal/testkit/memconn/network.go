@@ -29,13 +29,13 @@ const (
 type Network struct {
 	latency time.Duration // the delay of all bytes
 
-	mu        sync.Mutex
+	mu        sync.Mutex           // guards the fields below, and all listeners and connections
 	listeners map[string]*listener // by address
 	conns     []*conn              // one end of each connection
 	cuts      map[direction]bool   // directions that are cut
 	off       map[string]bool      // machines that are off
 	nextPort  int
-	changed   chan struct{} // closed and replaced when one of the fields above changes
+	changed   sync.Cond // signalled when a waiting dial or Accept may be able to continue
 }
 
 // direction is one direction between two machines.
@@ -46,11 +46,12 @@ func New() *Network { return WithLatency(usualLatency) }
 
 // WithLatency is New for another delay.
 func WithLatency(latency time.Duration) *Network {
-	return &Network{
-		latency:   latency,
+	n := &Network{
+		latency: latency, nextPort: firstPort,
 		listeners: make(map[string]*listener), cuts: make(map[direction]bool), off: make(map[string]bool),
-		nextPort: firstPort, changed: make(chan struct{}),
 	}
+	n.changed.L = &n.mu
+	return n
 }
 
 // Cut delays all data from one machine to another until Heal.
@@ -100,9 +101,12 @@ func (n *Network) change(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f()
+	n.changed.Broadcast()
+	for _, c := range n.conns {
+		c.in.changed.Broadcast()
+		c.out.changed.Broadcast()
+	}
 	n.conns = slices.DeleteFunc(n.conns, func(c *conn) bool { return c.dead && c.peer.dead })
-	close(n.changed)
-	n.changed = make(chan struct{})
 }
 
 // open reports whether data from one machine arrives at another one. The caller holds mu.
@@ -117,7 +121,7 @@ func (n *Network) Listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &listener{n: n, host: host, wake: make(chan struct{}, 1)}
+	l := &listener{n: n, host: host}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if port == "0" {
@@ -129,8 +133,6 @@ func (n *Network) Listen(addr string) (net.Listener, error) {
 		return nil, &net.OpError{Op: "listen", Net: "mem", Addr: address{host, l.addr}, Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}
 	}
 	n.listeners[l.addr] = l
-	close(n.changed)
-	n.changed = make(chan struct{})
 	return l, nil
 }
 
@@ -149,29 +151,22 @@ func (n *Network) dial(ctx context.Context, from, addr string) (net.Conn, error)
 	fail := func(err error) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "mem", Addr: address{host, addr}, Err: err}
 	}
+	defer context.AfterFunc(ctx, func() { wake(&n.changed) })()
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	for {
-		n.mu.Lock()
-		changed, up := n.changed, !n.off[from]
 		answered := n.open(from, host) && n.open(host, from)
-		l := n.listeners[addr]
-		if up && answered && l != nil {
-			c := n.connect(from, l)
-			n.mu.Unlock()
-			l.notify()
-			return c, nil
-		}
-		n.mu.Unlock()
-		switch {
-		case !up:
+		switch l := n.listeners[addr]; {
+		case n.off[from]:
 			return fail(syscall.ENETDOWN)
+		case answered && l != nil:
+			return n.connect(from, l), nil
 		case answered:
 			return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		case ctx.Err() != nil:
 			return fail(ctx.Err())
 		}
+		n.changed.Wait()
 	}
 }
 
@@ -181,13 +176,13 @@ func (n *Network) connect(from string, l *listener) *conn {
 	here := address{from, net.JoinHostPort(from, strconv.Itoa(n.nextPort))}
 	n.nextPort++
 	there := address{l.host, l.addr}
-	out, in := newStream(), newStream()
+	out, in := &stream{changed: sync.NewCond(&n.mu)}, &stream{changed: sync.NewCond(&n.mu)}
 	a := &conn{n: n, local: here, remote: there, in: in, out: out}
 	b := &conn{n: n, local: there, remote: here, in: out, out: in, peer: a}
 	a.peer = b
-	a.deadlines.changed, b.deadlines.changed = make(chan struct{}), make(chan struct{})
 	n.conns = append(n.conns, a)
 	l.waiting = append(l.waiting, b)
+	n.changed.Broadcast()
 	return a
 }
 
@@ -201,57 +196,38 @@ func (a address) String() string { return a.addr }
 type listener struct {
 	n          *Network
 	host, addr string
-	wake       chan struct{} // capacity 1; signals that there may be a connection to accept
 
 	waiting []*conn // guarded by the network's mu, like closed
 	closed  bool
 }
 
-func (l *listener) notify() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
-}
-
 // Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
-	for {
-		l.n.mu.Lock()
-		changed := l.n.changed
-		var c *conn
-		if len(l.waiting) > 0 {
-			c = l.waiting[0]
-			l.waiting = l.waiting[1:]
-		}
-		closed := l.closed
-		l.n.mu.Unlock()
-		switch {
-		case closed:
-			return nil, &net.OpError{Op: "accept", Net: "mem", Addr: l.Addr(), Err: net.ErrClosed}
-		case c != nil:
-			return c, nil
-		}
-		select {
-		case <-l.wake:
-		case <-changed:
-		}
+	l.n.mu.Lock()
+	defer l.n.mu.Unlock()
+	for !l.closed && len(l.waiting) == 0 {
+		l.n.changed.Wait()
 	}
+	if l.closed {
+		return nil, &net.OpError{Op: "accept", Net: "mem", Addr: l.Addr(), Err: net.ErrClosed}
+	}
+	c := l.waiting[0]
+	l.waiting = l.waiting[1:]
+	return c, nil
 }
 
 // Close implements net.Listener.
 func (l *listener) Close() error {
-	var waiting []*conn
 	l.n.change(func() {
 		l.closed = true
-		waiting, l.waiting = l.waiting, nil
+		for _, c := range l.waiting {
+			c.out.ended, c.dead = true, true
+		}
+		l.waiting = nil
 		if l.n.listeners[l.addr] == l {
 			delete(l.n.listeners, l.addr)
 		}
 	})
-	for _, c := range waiting {
-		_ = c.Close() // it never fails
-	}
 	return nil
 }
 
