@@ -12,7 +12,6 @@ import (
 // limits, so that clients cannot displace peers.
 type conns struct {
 	mu          sync.Mutex // guards the fields below and some of conn
-	ended       bool       // Close was called
 	silent      list.List  // of net.Conn whose protocol is not known yet, oldest first
 	silentLimit int
 	clients     group
@@ -117,18 +116,6 @@ func (s *conns) notifyNoClients() {
 	}
 }
 
-// awaitNoClients returns a channel that is closed when no client is connected.
-func (s *conns) awaitNoClients() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.noClients == nil {
-		s.noClients = make(chan struct{})
-	}
-	done := s.noClients
-	s.notifyNoClients()
-	return done
-}
-
 // remove removes c from its group. The caller holds s.mu.
 func (s *conns) remove(c *conn) {
 	if c.group == nil {
@@ -165,17 +152,6 @@ func (s *conns) setRequests(c *conn, requests int) {
 	}
 }
 
-// setBusy records whether an HTTP/1.1 connection has a request.
-func (s *conns) setBusy(c *conn, busy bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if busy {
-		s.setRequests(c, 1)
-	} else {
-		s.setRequests(c, 0)
-	}
-}
-
 // begin records the start of a client's request over HTTP/2. After its first request such a
 // connection counts as that of a client.
 func (s *conns) begin(c *conn) {
@@ -195,13 +171,6 @@ func (s *conns) begin(c *conn) {
 	if victim != nil {
 		_ = victim.Close()
 	}
-}
-
-// end records the end of a client's request over HTTP/2.
-func (s *conns) end(c *conn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.setRequests(c, c.requests-1)
 }
 
 // closeIdleClient closes the client's connection that has been idle for longest.

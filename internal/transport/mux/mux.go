@@ -47,7 +47,6 @@ const (
 // Mux splits the connections of a listener by their protocol. It is safe for concurrent
 // use.
 type Mux struct {
-	ln           net.Listener
 	stopping     chan struct{} // closed by StopAccepting
 	stopErr      error         // of closing the listeners; valid after StopAccepting
 	stopOnce     sync.Once
@@ -57,8 +56,9 @@ type Mux struct {
 	frames       *listener // for connections from other nodes
 	clientFrames *listener
 	redis        *listener
-	added        []net.Listener // by Add; guarded by mu
+	ports        []net.Listener // of New and Add; guarded by mu
 	done         chan struct{}  // closed by Close
+	closeOnce    sync.Once
 	running      sync.WaitGroup
 	closedLog    transport.LogLimiter // limits the log lines about closed connections
 	refusedLog   transport.LogLimiter // limits those about failed TLS handshakes
@@ -67,7 +67,7 @@ type Mux struct {
 
 // New starts to split the connections of ln within the limits. It takes over ln.
 func New(ln net.Listener, limits Limits, logger *slog.Logger) *Mux {
-	m := &Mux{ln: ln, logger: logger, stopping: make(chan struct{}), done: make(chan struct{}), closedLog: transport.LogLimiter{Every: closedLogInterval}, refusedLog: transport.LogLimiter{Every: closedLogInterval}}
+	m := &Mux{ports: []net.Listener{ln}, logger: logger, stopping: make(chan struct{}), done: make(chan struct{}), closedLog: transport.LogLimiter{Every: closedLogInterval}, refusedLog: transport.LogLimiter{Every: closedLogInterval}}
 	m.silentLimit = limits.Silent
 	m.clients.limit, m.peers.limit, m.peers.readIsUse = limits.Clients, limits.Peers, true
 	m.http1, m.http2, m.frames, m.clientFrames, m.redis = newListener(m, ln), newListener(m, ln), newListener(m, ln), newListener(m, ln), newListener(m, ln)
@@ -87,7 +87,7 @@ func (m *Mux) Add(ln net.Listener) net.Listener {
 		return only
 	default:
 	}
-	m.added = append(m.added, ln)
+	m.ports = append(m.ports, ln)
 	m.accepting.Go(func() { m.accept(ln, only) })
 	return only
 }
@@ -117,10 +117,9 @@ func (m *Mux) Redis() net.Listener { return m.redis }
 func (m *Mux) StopAccepting() {
 	m.stopOnce.Do(func() {
 		m.mu.Lock()
-		close(m.stopping) // ends the changes of added
+		close(m.stopping) // ends the changes of ports
 		m.mu.Unlock()
-		m.stopErr = m.ln.Close()
-		for _, ln := range m.added {
+		for _, ln := range m.ports {
 			m.stopErr = errors.Join(m.stopErr, ln.Close())
 		}
 		m.accepting.Wait()
@@ -129,27 +128,19 @@ func (m *Mux) StopAccepting() {
 
 // Close stops listening, closes the connections that no listener has accepted yet, and
 // waits for all goroutines. It is idempotent.
-func (m *Mux) Close() error {
+func (m *Mux) Close() (err error) {
 	m.StopAccepting()
-	if !m.close() {
-		m.running.Wait()
-		return nil
-	}
-	close(m.done)
+	m.closeOnce.Do(func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		for e := m.silent.Front(); e != nil; e = e.Next() {
+			_ = e.Value.(net.Conn).Close()
+		}
+		close(m.done)
+		err = m.stopErr
+	})
 	m.running.Wait()
-	return m.stopErr
-}
-
-// close closes the silent connections and reports whether it was the first call.
-func (m *Mux) close() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	first := !m.ended
-	m.ended = true
-	for e := m.silent.Front(); e != nil; e = e.Next() {
-		_ = e.Value.(net.Conn).Close()
-	}
-	return first
+	return err
 }
 
 // Connections has counts for the connections of clients.
@@ -180,13 +171,28 @@ func (m *Mux) HadClients() bool {
 }
 
 // NoClients returns a channel that is closed when no client is connected.
-func (m *Mux) NoClients() <-chan struct{} { return m.awaitNoClients() }
+func (m *Mux) NoClients() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.noClients == nil {
+		m.noClients = make(chan struct{})
+	}
+	done := m.noClients
+	m.notifyNoClients()
+	return done
+}
 
 // ConnState must be called by the http.Server of HTTP1. It tells the Mux which connections
 // are idle and may be closed.
 func (m *Mux) ConnState(c net.Conn, state http.ConnState) {
 	if c, ok := c.(*conn); ok && (state == http.StateActive || state == http.StateIdle) {
-		m.setBusy(c, state == http.StateActive)
+		requests := 0
+		if state == http.StateActive {
+			requests = 1
+		}
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.setRequests(c, requests)
 	}
 }
 
@@ -201,7 +207,9 @@ func (m *Mux) BeginRequest(from net.Addr) {
 // EndRequest records the end of a request that BeginRequest has recorded.
 func (m *Mux) EndRequest(from net.Addr) {
 	if r, ok := from.(remote); ok {
-		m.end(r.conn)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.setRequests(r.conn, r.conn.requests-1)
 	}
 }
 
@@ -213,7 +221,8 @@ func (m *Mux) accept(ln net.Listener, only *listener) {
 		switch {
 		case err == nil:
 			pause = firstPause
-			m.add(c, only)
+			silent := m.addSilent(c)
+			m.running.Go(func() { m.route(c, silent, only) })
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
@@ -221,30 +230,14 @@ func (m *Mux) accept(ln net.Listener, only *listener) {
 				m.closeIdleClient() // the process uses more file descriptors than LimitsFor expects
 			}
 			m.logger.Warn("cannot accept connection", "addr", ln.Addr().String(), "pause", pause, "error", err)
-			if !m.wait(pause) {
+			select {
+			case <-time.After(pause):
+			case <-m.stopping:
 				return
 			}
 			pause = min(2*pause, lastPause)
 		}
 	}
-}
-
-// wait returns true after the pause, or false on StopAccepting.
-func (m *Mux) wait(pause time.Duration) bool {
-	t := time.NewTimer(pause)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-m.stopping:
-		return false
-	}
-}
-
-// add starts a goroutine that detects the protocol of c, unless only is not nil.
-func (m *Mux) add(c net.Conn, only *listener) {
-	silent := m.addSilent(c)
-	m.running.Go(func() { m.route(c, silent, only) })
 }
 
 // route passes c to only, or to the listener for its protocol.
@@ -304,15 +297,11 @@ func (m *Mux) detect(raw net.Conn, only *listener) (to *listener, c net.Conn, he
 	}
 	for to == nil {
 		n, err := c.Read(head[len(head):cap(head)])
+		if n == 0 {
+			return nil, c, nil, cmp.Or(err, io.ErrNoProgress)
+		}
 		head = head[:len(head)+n]
-		if n > 0 {
-			to = cmp.Or(only, m.listenerFor(string(head)))
-			continue
-		}
-		if err == nil {
-			err = io.ErrNoProgress
-		}
-		return nil, c, nil, err
+		to = cmp.Or(only, m.listenerFor(string(head)))
 	}
 	return to, c, head, c.SetReadDeadline(time.Time{})
 }
