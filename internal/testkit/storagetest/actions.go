@@ -1,6 +1,7 @@
 package storagetest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -101,13 +102,7 @@ func (a actScan) do(r *metaRun) error {
 		found = append(found, pair{string(k), string(v)})
 		return len(found) != a.stop
 	})
-	if err := errors.Join(err, inside, equal(found, want)); err != nil {
-		return err
-	}
-	if string(next) != string(wantNext) || (next == nil) != (wantNext == nil) {
-		return fmt.Errorf("next is %q, want %q", next, wantNext)
-	}
-	return nil
+	return errors.Join(err, inside, equal(found, want), equalNext(next, wantNext))
 }
 
 func (a actScan) String() string {
@@ -123,18 +118,8 @@ func (a actScan) String() string {
 type actPages struct{ limit core.Limit }
 
 func (a actPages) do(r *metaRun) error {
-	var found []pair
-	for from, more := []byte(nil), true; more; {
-		page, next, err := read(r.engine, from, nil, a.limit)
-		if err != nil {
-			return err
-		}
-		if more = next != nil; more && len(page) == 0 {
-			return fmt.Errorf("a page from %q is empty, but next is %q", from, next)
-		}
-		found, from = append(found, page...), next
-	}
-	return equal(found, r.model.pairs(nil, nil))
+	found, err := readPages(r.engine, a.limit, len(r.model))
+	return cmp.Or(err, equal(found, r.model.pairs(nil, nil)))
 }
 
 func (a actPages) String() string {
@@ -150,10 +135,7 @@ type actRace struct{ batches []actCommit }
 
 func (a actRace) do(r *metaRun) error {
 	first := r.current.batches() + 1
-	before := actCommit{[]core.Write{set(raceKey, "0")}, core.NoSync, false}
-	if err := before.do(r); err != nil {
-		return err
-	}
+	r.commit([]core.Write{set(raceKey, "0")}, core.NoSync)
 	batches := make([][]core.Write, len(a.batches))
 	for i, b := range a.batches {
 		batches[i] = append(slices.Clone(b.batch), set(raceKey, fmt.Sprint(i+1)))
@@ -187,13 +169,8 @@ func (r *metaRun) read(states []model, started, returned *atomic.Int64, ended <-
 		if err != nil {
 			return err
 		}
-		var n int64
-		_, err = fmt.Sscan(modelOf(found)[raceKey], &n)
-		if err != nil || n < least || n > most {
-			return fmt.Errorf("a reader sees batch %d (%w); %d commits had returned before, and %d had begun", n, err, least, most)
-		}
-		if err := equal(found, states[n].pairs(nil, nil)); err != nil {
-			return fmt.Errorf("a reader sees a part of batch %d: %w", n, err)
+		if _, err := checkPrefix(found, raceKey, int(least), int(most), func(n int) model { return states[n] }); err != nil {
+			return fmt.Errorf("a reader: %w", err)
 		}
 		select {
 		case <-ended:

@@ -30,9 +30,7 @@ func testCompletionOrder(t *testing.T, e storage.Engine) {
 					batch = nil
 				}
 				e.Commit(batch, d, func(err error) {
-					if err != nil {
-						t.Errorf("completion: %v", err)
-					}
+					check(t, "completion", err)
 					done <- i
 				})
 			}
@@ -57,9 +55,8 @@ func testCompletionOnce(t *testing.T, e storage.Engine) {
 			batch, d = batch[:i%3%2], core.Durability(i%2)
 		}
 		e.Commit(batch, d, func(err error) {
-			if times[i].Add(1); err != nil {
-				t.Errorf("completion: %v", err)
-			}
+			times[i].Add(1)
+			check(t, "completion", err)
 		})
 	}
 	mustClose(t, e)
@@ -78,9 +75,7 @@ func testCompletionOnce(t *testing.T, e storage.Engine) {
 func testEmptyBatch(t *testing.T, e storage.Engine) {
 	put(t, e, set("a", "1"))
 	put(t, e)
-	if err := storage.Commit(e, core.NoSync); err != nil {
-		t.Error(err)
-	}
+	check(t, "commit", storage.Commit(e, core.NoSync))
 	checkAll(t, e, []pair{{"a", "1"}})
 }
 
@@ -89,7 +84,7 @@ func testEmptyBatch(t *testing.T, e storage.Engine) {
 func testConcurrent(t *testing.T, e storage.Engine) {
 	const committers, commits = 8, 100
 	var writing, reading sync.WaitGroup
-	stop := make(chan struct{})
+	var finished atomic.Bool
 	for c := range committers {
 		writing.Go(func() {
 			for i := range commits {
@@ -106,12 +101,7 @@ func testConcurrent(t *testing.T, e storage.Engine) {
 	}
 	for range 2 {
 		reading.Go(func() {
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-				}
+			for !finished.Load() {
 				if n := len(all(t, e)); n > committers+1 {
 					t.Errorf("%d pairs, want at most %d", n, committers+1)
 				}
@@ -119,7 +109,7 @@ func testConcurrent(t *testing.T, e storage.Engine) {
 		})
 	}
 	writing.Wait()
-	close(stop)
+	finished.Store(true)
 	reading.Wait()
 	if n := len(all(t, e)); n != committers+1 {
 		t.Errorf("%d pairs, want %d", n, committers+1)
@@ -147,9 +137,7 @@ func testAtomic(t *testing.T, e storage.Engine) {
 		})
 	}
 	for i := range commits {
-		if err := storage.Commit(e, core.NoSync, write(fmt.Sprint(i))...); err != nil {
-			t.Errorf("commit: %v", err)
-		}
+		check(t, "commit", storage.Commit(e, core.NoSync, write(fmt.Sprint(i))...))
 	}
 	finished.Store(true)
 	wg.Wait()
@@ -199,9 +187,7 @@ func testCloseWaitsForScan(t *testing.T, e storage.Engine) {
 	_, err := e.Scan(nil, nil, everything(), func(k, v []byte) bool {
 		if len(found) == 0 {
 			closing.Go(func() {
-				if err := e.Close(); err != nil {
-					t.Errorf("close: %v", err)
-				}
+				check(t, "close", e.Close())
 				closed.Store(true)
 			})
 			for { // wait until Close has begun
@@ -217,12 +203,8 @@ func testCloseWaitsForScan(t *testing.T, e storage.Engine) {
 		return true
 	})
 	closing.Wait()
-	if err != nil {
-		t.Errorf("a scan that began before Close: %v", err)
-	}
-	if err := equal(found, pairs); err != nil {
-		t.Error(err)
-	}
+	check(t, "a scan that began before Close", err)
+	check(t, "a scan that began before Close", equal(found, pairs))
 }
 
 // testCloseRaces closes an engine twice and concurrently, while it is in use.
@@ -255,11 +237,7 @@ func testCloseRaces(t *testing.T, e storage.Engine) {
 		<-started
 	}
 	for range 2 {
-		closers.Go(func() {
-			if err := e.Close(); err != nil {
-				t.Errorf("close: %v", err)
-			}
-		})
+		closers.Go(func() { check(t, "close", e.Close()) })
 	}
 	closers.Wait()
 	users.Wait()

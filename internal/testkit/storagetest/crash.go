@@ -112,23 +112,9 @@ func (h *History) Check(e storage.Engine, least, most int) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if last, ok := modelOf(found)["last"]; ok {
-		_, err = fmt.Sscan(last, &n)
-	}
-	switch {
-	case err != nil:
-		return 0, fmt.Errorf("a damaged value: %w", err)
-	case n < least:
-		return n, fmt.Errorf("the last batch is %d, but %d were durable", n, least)
-	case n > most:
-		return n, fmt.Errorf("the last batch is %d, but only %d were committed", n, most)
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if err := equal(found, h.states[n].pairs(nil, nil)); err != nil {
-		return n, fmt.Errorf("the data is not that of batches 1 to %d: %w", n, err)
-	}
-	return n, nil
+	return checkPrefix(found, "last", least, most, func(n int) model { return h.states[n] })
 }
 
 // truncate removes all batches after the first n, because they were lost.
@@ -146,9 +132,7 @@ func openAfterCrash(t testing.TB, disk CrashDisk, h *History, least int) (storag
 	t.Helper()
 	e := disk.Open(t)
 	n, err := h.Check(e, least, h.Committed())
-	if err != nil {
-		t.Fatalf("after a crash: %v", err)
-	}
+	must(t, "after a crash", err)
 	return e, n
 }
 
@@ -199,9 +183,7 @@ func writeSome(t testing.TB, e storage.Engine, h *History, rng *rand.Rand) {
 		done := make(chan error, 1)
 		h.Commit(e, rng, d, size, done)
 		if rng.IntN(3) == 0 {
-			if err := <-done; err != nil {
-				t.Fatal(err)
-			}
+			must(t, "completion", <-done)
 		}
 	}
 }
@@ -272,14 +254,13 @@ func commitCounter(t *testing.T, e storage.Engine, caller int, sent, acked *atom
 		value := fmt.Sprint(i)
 		batch := []core.Write{set(fmt.Sprintf("%d/first", caller), value), set(fmt.Sprintf("%d/second", caller), value)}
 		e.Commit(batch, core.Sync, func(err error) {
-			switch {
-			case err == nil:
+			if err == nil {
 				acked.Store(i)
-			case !errors.Is(err, storage.ErrClosed) && !errors.Is(err, storage.ErrFailed):
-				t.Errorf("commit after the crash: %v", err)
+			} else {
 				stopped.Store(true)
-			default:
-				stopped.Store(true)
+				if !errors.Is(err, storage.ErrClosed) {
+					check(t, "commit after the crash", unlessFailed(err))
+				}
 			}
 			<-slots
 		})
@@ -343,9 +324,8 @@ func testCleanClose(t *testing.T, newDisk func(t testing.TB) CrashDisk) {
 		disk, h := newDisk(t), NewHistory()
 		for round := range 3 {
 			e := disk.Open(t)
-			if _, err := h.Check(e, h.Committed(), h.Committed()); err != nil {
-				t.Fatalf("after a clean close: %v", err)
-			}
+			_, err := h.Check(e, h.Committed(), h.Committed())
+			must(t, "after a clean close", err)
 			for range 20 {
 				h.Commit(e, rng, core.NoSync, 2000, nil)
 			}

@@ -1,6 +1,7 @@
 package storagetest
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -124,9 +125,7 @@ func CrashEverywhere(t *testing.T, open OpenOn, fileKind func(op faultfs.Op) str
 	for range 2 {
 		checkers.Go(func() {
 			for p := range c.cutPoints {
-				if err := p.check(open, c.history); err != nil {
-					t.Errorf("%v: %v", p, err)
-				}
+				check(t, p.String(), p.check(open, c.history))
 			}
 		})
 	}
@@ -134,9 +133,7 @@ func CrashEverywhere(t *testing.T, open OpenOn, fileKind func(op faultfs.Op) str
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range 2 {
 		e, identity, err := open(fs)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, "open", err)
 		c.setIdentity(identity)
 		script(t, e, c.history, rng)
 	}
@@ -151,25 +148,26 @@ func CrashEverywhere(t *testing.T, open OpenOn, fileKind func(op faultfs.Op) str
 	}
 }
 
-// script commits batches, some of them without a sync, and waits only for some. Then it
-// closes the engine.
-func script(t *testing.T, e storage.Engine, h *History, rng *rand.Rand) {
-	t.Helper()
-	const batches = 44
-	done := make(chan error, batches)
-	for i := range batches {
+// commitInGroups commits batches with values of up to size bytes, some of them without a sync. It
+// waits for the completions after each group of batches, and returns them.
+func commitInGroups(e storage.Engine, h *History, rng *rand.Rand, groups, perGroup, size int) (outcomes []error) {
+	done := make(chan error, groups*perGroup)
+	for i := range cap(done) {
 		d := core.Sync
 		if i%5 == 1 {
 			d = core.NoSync
 		}
-		h.Commit(e, rng, d, 3000, done)
-		if i%4 == 3 {
-			for range 4 {
-				if err := <-done; err != nil {
-					t.Fatal(err)
-				}
-			}
+		h.Commit(e, rng, d, size, done)
+		for (i+1)%perGroup == 0 && len(outcomes) <= i {
+			outcomes = append(outcomes, <-done)
 		}
 	}
+	return outcomes
+}
+
+// script commits batches, which must succeed, and closes the engine.
+func script(t *testing.T, e storage.Engine, h *History, rng *rand.Rand) {
+	t.Helper()
+	must(t, "commit", cmp.Or(commitInGroups(e, h, rng, 11, 4, 3000)...))
 	mustClose(t, e)
 }

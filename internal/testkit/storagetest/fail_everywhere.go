@@ -1,17 +1,16 @@
 package storagetest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -28,44 +27,32 @@ const (
 
 // faultyDisk is a disk that fails from one of its operations on.
 type faultyDisk struct {
-	disk  *faultfs.Disk
-	at    int64 // number of the first operation that fails
-	fault fault
+	disk   *faultfs.Disk
+	counts func(faultfs.Op) bool // selects the operations that are counted and can fail
+	at     int64                 // number of the first operation that fails
+	fault  fault
 
 	count          atomic.Int64
-	lateOperations atomic.Int64 // operations after the one that failed
-	mu             sync.Mutex
-	op             faultfs.Op // the operation that failed
+	lateOperations atomic.Int64               // changes of the disk after the operation that failed
+	op             atomic.Pointer[faultfs.Op] // the operation that failed
 }
 
-func (f *faultyDisk) fs() vfs.FS {
-	return faultfs.SplitWrites(faultfs.Watch(f.disk.FS(), f.onOperation))
-}
+func (f *faultyDisk) fs() vfs.FS { return faultfs.Watch(f.disk.FS(), f.onOperation) }
 
 func (f *faultyDisk) onOperation(op faultfs.Op) error {
-	if !faultfs.Mutates(op) {
-		return nil
-	}
-	if f.fault == diskFull && !faultfs.Fills(op) {
-		if f.reached() {
-			f.lateOperations.Add(1)
-		}
-		return nil
-	}
-	n := f.count.Add(1)
-	switch {
-	case n == f.at:
-		f.mu.Lock()
-		f.op = op
-		f.mu.Unlock()
-		return f.cause()
-	case n > f.at:
+	if f.reached() && faultfs.Mutates(op) {
 		f.lateOperations.Add(1)
-		if f.fault != failOnce {
-			return f.cause()
-		}
 	}
-	return nil
+	if !f.counts(op) {
+		return nil
+	}
+	switch n := f.count.Add(1); {
+	case n == f.at:
+		f.op.Store(&op)
+	case n < f.at || f.fault == failOnce:
+		return nil
+	}
+	return f.cause()
 }
 
 // cause returns the injected error.
@@ -79,18 +66,17 @@ func (f *faultyDisk) cause() error {
 // reached reports whether an operation has failed.
 func (f *faultyDisk) reached() bool { return f.count.Load() >= f.at }
 
+// failedOp returns the operation that failed, or the zero one.
+func (f *faultyDisk) failedOp() *faultfs.Op { return cmp.Or(f.op.Load(), &faultfs.Op{}) }
+
 func (f *faultyDisk) String() string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return fmt.Sprintf("failure of operation %d, %v of %s: %s", f.at, f.op.Kind, f.op.Path, f.fault)
+	return fmt.Sprintf("failure of operation %d, %v of %s: %s", f.at, f.failedOp().Kind, f.failedOp().Path, f.fault)
 }
 
 // removedFile reports whether the failed operation was the removal of an unused file,
 // which is not a failure of the engine.
 func (f *faultyDisk) removedFile() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.op.Kind == errorfs.OpRemove || f.op.Kind == errorfs.OpRemoveAll
+	return f.failedOp().Kind == errorfs.OpRemove || f.failedOp().Kind == errorfs.OpRemoveAll
 }
 
 // FailEverywhere runs a script many times. In each run another operation on the disk
@@ -99,60 +85,43 @@ func (f *faultyDisk) removedFile() bool {
 // restart it must have all durable data.
 func FailEverywhere(t *testing.T, open OpenOn) {
 	t.Helper()
-	runs := make(map[fault]int)
-	for _, kind := range []fault{failOnce, failAlways, diskFull} {
-		runs[kind] = failEach(t, open, kind)
-	}
-	t.Logf("runs by fault: %v", runs)
+	t.Logf("runs by fault: %v", map[fault]int64{
+		failOnce:   failEach(t, open, failOnce, faultfs.Mutates),
+		failAlways: failEach(t, open, failAlways, faultfs.Mutates),
+		diskFull:   failEach(t, open, diskFull, faultfs.Fills),
+	})
 }
 
-// failEach makes each operation fail in a run of its own, and returns the number of
+// failEach makes each operation that counts fail in a run of its own, and returns the number of
 // runs.
-func failEach(t *testing.T, open OpenOn, kind fault) (runs int) {
+func failEach(t *testing.T, open OpenOn, kind fault, counts func(faultfs.Op) bool) (runs int64) {
 	t.Helper()
-	for at := int64(1); ; at++ {
-		f := &faultyDisk{disk: faultfs.NewDisk(), at: at, fault: kind}
+	for ; ; runs++ {
+		f := &faultyDisk{disk: faultfs.NewDisk(), counts: counts, at: runs + 1, fault: kind}
 		h := NewHistory()
-		if err := runScriptWithFault(open, f, h); err != nil {
-			t.Errorf("%v: %v", f, err)
-		}
-		if err := checkNextStart(open, f.disk, h); err != nil {
-			t.Errorf("%v: next start: %v", f, err)
-		}
+		err := runScriptWithFault(open, f, h)
+		check(t, f.String(), err)
+		check(t, f.String()+": next start", checkNextStart(open, f.disk, h))
 		if !f.reached() {
 			return runs
 		}
-		runs++
 	}
 }
 
 // runScriptWithFault runs the script on a disk that fails.
 func runScriptWithFault(open OpenOn, f *faultyDisk, h *History) error {
-	const batches = 24
-	e, _, err := open(f.fs())
+	e, _, err := open(faultfs.SplitWrites(f.fs()))
 	if err != nil {
 		if !f.reached() {
 			return fmt.Errorf("open, before anything failed: %w", err)
 		}
 		return nil
 	}
-	rng := rand.New(rand.NewPCG(5, 6))
-	done := make(chan error, batches)
-	var outcomes []error
-	for i := range batches {
-		d := core.Sync
-		if i%5 == 1 {
-			d = core.NoSync
-		}
-		h.Commit(e, rng, d, 6000, done)
-		if i%3 == 2 {
-			outcomes = append(outcomes, <-done, <-done, <-done)
-		}
-	}
+	outcomes := commitInGroups(e, h, rand.New(rand.NewPCG(5, 6)), 8, 3, 6000)
 	if err := checkOutcomes(outcomes, f.cause()); err != nil {
 		return err
 	}
-	failed := outcomes[batches-1] != nil
+	failed := outcomes[len(outcomes)-1] != nil
 	said := f.lateOperations.Load() // earlier operations may have been in progress when the disk failed
 	if _, err := e.Get([]byte("last")); failed && !errors.Is(err, storage.ErrFailed) {
 		return fmt.Errorf("get after the failure: %s, want ErrFailed", fmt.Sprint(err))

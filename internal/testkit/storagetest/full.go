@@ -34,9 +34,7 @@ func fillUp(t *testing.T, limit int64, e storage.Engine) (taken int) {
 		if errors.Is(err, storage.ErrFull) {
 			return taken
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, "commit", err)
 	}
 	t.Fatalf("%d values of a fiftieth of the limit were accepted", taken)
 	return 0
@@ -78,16 +76,10 @@ func testContinuesWhenFull(t *testing.T, limit int64, e storage.Engine) {
 		"a removal":                {Key: []byte("key 02"), Delete: true},
 		"a removal of nothing":     {Key: []byte("absent"), Delete: true},
 	} {
-		if err := storage.Commit(e, core.Sync, w); err != nil {
-			t.Errorf("%s is refused: %v", name, err)
-		}
+		check(t, name+" is refused", storage.Commit(e, core.Sync, w))
 	}
-	if err := storage.Commit(e, core.Sync); err != nil {
-		t.Errorf("an empty batch is refused: %v", err)
-	}
-	if err := storage.Commit(e, core.Sync, set("another", value)); err != nil {
-		t.Errorf("a value that replaces a removed one is refused: %v", err)
-	}
+	check(t, "an empty batch is refused", storage.Commit(e, core.Sync))
+	check(t, "a value that replaces a removed one is refused", storage.Commit(e, core.Sync, set("another", value)))
 	if found := all(t, e); len(found) != n {
 		t.Errorf("%d keys exist, want %d", len(found), n)
 	}

@@ -20,9 +20,7 @@ func CommitDoesNotWait(t *testing.T, open OpenOn) {
 		}
 		return nil
 	}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, "open", err)
 	put(t, e, set("a", "0"))
 	gate.Lock()
 	done := make(chan error, 3)
@@ -33,17 +31,13 @@ func CommitDoesNotWait(t *testing.T, open OpenOn) {
 		}
 		e.Commit(batch, d, func(err error) { done <- err })
 	}
-	if err := equal(all(t, e), []pair{{"a", "3"}}); err != nil {
-		t.Errorf("before the sync: %v", err)
-	}
+	check(t, "before the sync", equal(all(t, e), []pair{{"a", "3"}}))
 	if n := len(done); n != 0 {
 		t.Errorf("%d completions before the sync", n)
 	}
 	gate.Unlock()
 	for range cap(done) {
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+		check(t, "completion", <-done)
 	}
 	mustClose(t, e)
 }

@@ -22,12 +22,46 @@ func set(key, value string) core.Write {
 
 func remove(key string) core.Write { return core.Write{Key: []byte(key), Delete: true} }
 
+// check reports an error to the test, which continues.
+func check(t testing.TB, what string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Errorf("%s: %v", what, err)
+	}
+}
+
+// must ends the test after an error.
+func must(t testing.TB, what string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%s: %v", what, err)
+	}
+}
+
+// numbered returns n pairs in order. The formats get the numbers from 0 to n-1.
+func numbered(n int, keyFormat, valueFormat string) []pair {
+	pairs := make([]pair, n)
+	for i := range pairs {
+		pairs[i] = pair{fmt.Sprintf(keyFormat, i), fmt.Sprintf(valueFormat, i)}
+	}
+	return pairs
+}
+
+// putPairs commits the pairs in one batch, and returns them.
+func putPairs(t testing.TB, e storage.Engine, pairs []pair) []pair {
+	t.Helper()
+	batch := make([]core.Write, len(pairs))
+	for i, p := range pairs {
+		batch[i] = set(p.key, p.value)
+	}
+	put(t, e, batch...)
+	return pairs
+}
+
 // put commits a batch without error.
 func put(t testing.TB, e storage.Engine, batch ...core.Write) {
 	t.Helper()
-	if err := storage.Commit(e, core.Sync, batch...); err != nil {
-		t.Fatalf("commit: %v", err)
-	}
+	must(t, "commit", storage.Commit(e, core.Sync, batch...))
 }
 
 // get returns the value of a key, and whether it exists. Like the other helpers that
@@ -63,13 +97,54 @@ func readAll(e storage.Engine) ([]pair, error) {
 	return found, err
 }
 
+// readPages is like readAll, but scans in pages. It gives up after more than most pairs.
+func readPages(e storage.Engine, limit core.Limit, most int) (found []pair, err error) {
+	for from, more := []byte(nil), true; more; {
+		page, next, err := read(e, from, nil, limit)
+		if err != nil {
+			return nil, err
+		}
+		if len(page) == 0 && (from != nil || next != nil) || len(found) > most {
+			return nil, fmt.Errorf("a page from %q is empty, or the scan never ends; next is %q", from, next)
+		}
+		found, from, more = append(found, page...), next, next != nil
+	}
+	return found, nil
+}
+
+// checkPrefix checks that the pairs are the content after batch n, for an n between least and most,
+// and returns n. Each batch writes its number to key. after returns the content after a batch.
+func checkPrefix(found []pair, key string, least, most int, after func(n int) model) (n int, err error) {
+	if last, ok := modelOf(found)[key]; ok {
+		_, err = fmt.Sscan(last, &n)
+	}
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("a damaged value: %w", err)
+	case n < least:
+		return n, fmt.Errorf("the last batch is %d, but %d must exist", n, least)
+	case n > most:
+		return n, fmt.Errorf("the last batch is %d, but only %d were committed", n, most)
+	}
+	if err := equal(found, after(n).pairs(nil, nil)); err != nil {
+		return n, fmt.Errorf("the data is not that of batches 1 to %d: %w", n, err)
+	}
+	return n, nil
+}
+
+// equalNext returns an error if a scan has returned another next key than it should.
+func equalNext(got, want []byte) error {
+	if string(got) != string(want) || (got == nil) != (want == nil) {
+		return fmt.Errorf("next is %q (nil: %v), want %q", got, got == nil, want)
+	}
+	return nil
+}
+
 // scan is like read, but reports an error to the test.
 func scan(t testing.TB, e storage.Engine, from, to []byte, limit core.Limit) ([]pair, []byte) {
 	t.Helper()
 	found, next, err := read(e, from, to, limit)
-	if err != nil {
-		t.Errorf("scan: %v", err)
-	}
+	check(t, "scan", err)
 	return found, next
 }
 
@@ -77,26 +152,20 @@ func scan(t testing.TB, e storage.Engine, from, to []byte, limit core.Limit) ([]
 func all(t testing.TB, e storage.Engine) []pair {
 	t.Helper()
 	found, err := readAll(e)
-	if err != nil {
-		t.Errorf("scan: %v", err)
-	}
+	check(t, "scan", err)
 	return found
 }
 
 // checkAll checks that the engine has exactly these pairs.
 func checkAll(t testing.TB, e storage.Engine, want []pair) {
 	t.Helper()
-	if err := equal(all(t, e), want); err != nil {
-		t.Error(err)
-	}
+	check(t, "content", equal(all(t, e), want))
 }
 
 // mustClose closes an engine that has not failed.
 func mustClose(t testing.TB, e storage.Engine) {
 	t.Helper()
-	if err := e.Close(); err != nil {
-		t.Fatalf("close: %v", err)
-	}
+	must(t, "close", e.Close())
 }
 
 // equal returns an error if the pairs differ.

@@ -24,9 +24,7 @@ func LieEverywhere(t *testing.T, open OpenOn) {
 		disk, h := faultfs.NewDisk(), NewHistory()
 		var syncs atomic.Int64
 		e, _, err := open(faultfs.SplitWrites(faultfs.LieAboutSyncs(disk.FS(), func() bool { return syncs.Add(1) >= from })))
-		if err != nil {
-			t.Fatalf("no syncs from number %d on: %v", from, err)
-		}
+		must(t, fmt.Sprintf("no syncs from number %d on", from), err)
 		script(t, e, h, rand.New(rand.NewPCG(9, 10)))
 		if syncs.Load() < from {
 			break

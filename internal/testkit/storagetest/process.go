@@ -1,7 +1,9 @@
 package storagetest
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"strings"
@@ -112,9 +114,8 @@ func runUntilKilled(t *testing.T, dir string, open func(t testing.TB, dir string
 	fmt.Println("begins")
 	var start uint64
 	var least int
-	if _, err := fmt.Sscan(os.Getenv(processStart)+" "+os.Getenv(processMinBatches), &start, &least); err != nil {
-		t.Fatal(err)
-	}
+	_, err := fmt.Sscan(os.Getenv(processStart)+" "+os.Getenv(processMinBatches), &start, &least)
+	must(t, "environment", err)
 	e := open(t, dir, start)
 	last := checkSteps(t, e, least)
 	if t.Failed() {
@@ -171,21 +172,18 @@ func commitForever(e storage.Engine, last int) {
 
 // checkSteps checks that the engine has a prefix of all steps, and at least minBatches
 // of them. It returns their number.
-func checkSteps(t *testing.T, e storage.Engine, least int) (last int) {
+func checkSteps(t *testing.T, e storage.Engine, least int) int {
 	t.Helper()
-	text, ok := get(t, e, "last")
-	if _, err := fmt.Sscan(text, &last); ok && err != nil {
-		t.Fatalf("a damaged value: %v", err)
-	}
-	if last < least {
-		t.Errorf("the last batch is %d, but %d were durable", last, least)
-	}
-	want := make(model)
-	for n := max(1, last-stepKeys+1); n <= last; n++ {
-		want = want.apply(step(n))
-	}
-	if err := equal(all(t, e), want.pairs(nil, nil)); err != nil {
-		t.Errorf("the data is not that of batches 1 to %d: %v", last, err)
+	last, err := checkPrefix(all(t, e), "last", least, math.MaxInt, func(last int) model {
+		want := make(model)
+		for n := max(1, last-stepKeys+1); n <= last; n++ {
+			want = want.apply(step(n))
+		}
+		return want
+	})
+	check(t, "after a kill", err)
+	if text, _ := get(t, e, "last"); cmp.Or(text, "0") != fmt.Sprint(last) {
+		t.Errorf("a get says that the last batch is %q, and a scan that it is %d", text, last)
 	}
 	return last
 }

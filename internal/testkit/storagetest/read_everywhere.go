@@ -1,11 +1,12 @@
 package storagetest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
-	"sync"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -22,20 +23,16 @@ func ReadFailEverywhere(t *testing.T, open OpenOn) {
 	t.Helper()
 	disk, h := faultfs.NewDisk(), NewHistory()
 	e, _, err := open(disk.FS())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, "open", err)
 	script(t, e, h, rand.New(rand.NewPCG(11, 12)))
 	var sum struct{ runs, refused, failed, damaged int }
-	for at := 1; ; at++ {
-		d := &failingReads{disk: disk.PowerCut(rand.New(rand.NewPCG(13, 14)), 100), at: at, broken: at%2 == 0}
+	for at := int64(1); ; at++ {
+		d := failRead(disk.PowerCut(rand.New(rand.NewPCG(13, 14)), 100), at, []fault{failAlways, failOnce}[at%2])
 		opened, damaged, err := d.readAll(open, h)
 		if err == nil {
 			err = d.checkRepaired(open, h, damaged)
 		}
-		if err != nil {
-			t.Fatalf("%v: %v", d, err)
-		}
+		must(t, d.String(), err)
 		if !d.reached() {
 			break
 		}
@@ -55,76 +52,39 @@ func ReadFailEverywhere(t *testing.T, open OpenOn) {
 	}
 }
 
-// failingReads is a disk with one failing read. If broken is true, all later reads fail
-// too. If at is 0, none fails.
+// failingReads is a disk whose reads fail.
 type failingReads struct {
-	disk   *faultfs.Disk
-	at     int
-	broken bool
+	faultyDisk
 	failed bool // the engine has failed
-
-	mu    sync.Mutex // guards the fields below
-	count int
-	op    faultfs.Op // the read that failed
 }
 
-func (d *failingReads) onOperation(op faultfs.Op) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !faultfs.Reads(op) {
-		return nil
-	}
-	d.count++
-	if d.at == 0 || d.count != d.at && (!d.broken || d.count < d.at) {
-		return nil
-	}
-	if d.count == d.at {
-		d.op = op
-	}
-	return faultfs.ErrInjected
-}
-
-func (d *failingReads) reached() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.count >= d.at
-}
-
-func (d *failingReads) String() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return fmt.Sprintf("failure of read %d, %v of %s, broken from then on: %v", d.at, d.op.Kind, d.op.Path, d.broken)
+// failRead returns a disk whose read with the number at fails.
+func failRead(disk *faultfs.Disk, at int64, kind fault) *failingReads {
+	return &failingReads{faultyDisk: faultyDisk{disk: disk, counts: faultfs.Reads, at: at, fault: kind}}
 }
 
 // readAll starts the engine, reads all data, and stops it.
 func (d *failingReads) readAll(open OpenOn, h *History) (opened bool, damaged map[string]bool, err error) {
-	e, _, err := open(faultfs.Watch(d.disk.FS(), d.onOperation))
+	e, _, err := open(d.fs())
 	if err != nil {
-		if !d.reached() || d.at == 0 {
+		if !d.reached() {
 			return false, nil, fmt.Errorf("open failed, but no read did: %w", err)
 		}
 		return false, nil, nil
 	}
 	damaged, err = d.compareAll(e, h.states[h.Committed()])
 	closeErr := e.Close()
-	switch {
-	case err != nil:
-	case errors.Is(closeErr, storage.ErrFailed):
-		d.failed = true
-		if d.at == 0 || !d.reached() {
-			err = closeErr
-		}
-	default:
-		err = closeErr
+	if errors.Is(closeErr, storage.ErrFailed) && d.reached() {
+		d.failed, closeErr = true, nil
 	}
-	return true, damaged, err
+	return true, damaged, cmp.Or(err, closeErr)
 }
 
 // checkRepaired starts the engine when the disk works again. Keys that were reported as
 // damaged must still be damaged, unless the engine failed before it could store that.
 // One failing read may damage only one record.
 func (d *failingReads) checkRepaired(open OpenOn, h *History, before map[string]bool) error {
-	works := &failingReads{disk: d.disk}
+	works := failRead(d.disk, math.MaxInt64, failOnce) // no run has so many reads
 	_, damaged, err := works.readAll(open, h)
 	if works.failed {
 		err = errors.Join(err, errors.New("the engine has failed"))
@@ -137,7 +97,7 @@ func (d *failingReads) checkRepaired(open OpenOn, h *History, before map[string]
 			return fmt.Errorf("after the repair of the disk, %q has a value, but was reported as damaged", key)
 		}
 	}
-	if len(damaged) > 1 && !d.broken {
+	if len(damaged) > 1 && d.fault == failOnce {
 		return fmt.Errorf("one failing read has damaged the keys %v", damaged)
 	}
 	return nil

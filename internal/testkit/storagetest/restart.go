@@ -24,9 +24,7 @@ func Restart(t *testing.T, s Subject) {
 			dir, rng := t.TempDir(), rand.New(rand.NewPCG(15, 16))
 			test(t, func() storage.Engine {
 				e, err := s.Open(dir, vfs.OS(), rng)
-				if err != nil {
-					t.Fatal(err)
-				}
+				must(t, "open", err)
 				return e
 			}, s.Durable)
 		})
@@ -38,17 +36,11 @@ func testCloseMakesDurable(t *testing.T, open func() storage.Engine, durable boo
 	want := make(model)
 	for start := range 5 {
 		e := open()
-		if err := equal(all(t, e), want.pairs(nil, nil)); err != nil {
-			t.Fatalf("start %d: %v", start, err)
-		}
+		must(t, fmt.Sprintf("start %d", start), equal(all(t, e), want.pairs(nil, nil)))
 		for i := range 50 {
 			batch := []core.Write{set(fmt.Sprintf("key %02d", (start*7+i*3)%60), fmt.Sprintf("%d/%d", start, i)), remove(fmt.Sprintf("key %02d", i))}
 			want = want.apply(batch)
-			e.Commit(batch, core.NoSync, func(err error) {
-				if err != nil {
-					t.Errorf("completion: %v", err)
-				}
-			})
+			e.Commit(batch, core.NoSync, func(err error) { check(t, "completion", err) })
 		}
 		mustClose(t, e)
 		if !durable {

@@ -77,9 +77,7 @@ func testVisibleAtReturn(t *testing.T, e storage.Engine) {
 			if got, _ := scan(t, e, []byte(key), nil, core.Limit{}); equal(got, []pair{{key, value}}) != nil {
 				t.Fatalf("directly after its commit, a scan from %q returns %v", key, got)
 			}
-			if err := <-done; err != nil {
-				t.Fatal(err)
-			}
+			must(t, "completion", <-done)
 		}
 	}
 }
@@ -146,18 +144,13 @@ func testEmptyKeyAlone(t *testing.T, e storage.Engine) {
 }
 
 func testAnyBytes(t *testing.T, e storage.Engine) {
-	var batch []core.Write
 	var want []pair
 	for first := range 256 {
 		key := string([]byte{byte(first), 0, 0xff})
-		batch = append(batch, set(key, key+key))
 		want = append(want, pair{key, key + key})
 	}
 	long := strings.Repeat("\xff", id.MaxKeyBytes+16)
-	batch = append(batch, set(long, "long"))
-	want = append(want, pair{long, "long"})
-	put(t, e, batch...)
-	checkAll(t, e, want)
+	checkAll(t, e, putPairs(t, e, append(want, pair{long, "long"})))
 }
 
 // testLargeValues writes the largest value that can be configured, and the largest
@@ -178,15 +171,7 @@ func testLargeValues(t *testing.T, e storage.Engine) {
 
 // testLargeBatch writes a batch that is larger than those of a shard.
 func testLargeBatch(t *testing.T, e storage.Engine) {
-	const writes = 1500
-	batch := make([]core.Write, 0, writes)
-	want := make([]pair, 0, writes)
-	for i := range writes {
-		p := pair{fmt.Sprintf("%05d", i), fmt.Sprint(i)}
-		batch, want = append(batch, set(p.key, p.value)), append(want, p)
-	}
-	put(t, e, batch...)
-	checkAll(t, e, want)
+	checkAll(t, e, putPairs(t, e, numbered(1500, "%05d", "%d")))
 }
 
 func testStats(t *testing.T, e storage.Engine) {

@@ -1,6 +1,8 @@
 package storagetest
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"testing"
@@ -13,15 +15,15 @@ import (
 // pairs.
 func fill(t *testing.T, e storage.Engine, n int) []pair {
 	t.Helper()
-	batch := make([]core.Write, 0, n)
-	pairs := make([]pair, 0, n)
-	for i := range n {
-		p := pair{fmt.Sprintf("%03d", i), fmt.Sprintf("%010d", i)}
-		pairs = append(pairs, p)
-		batch = append(batch, set(p.key, p.value))
+	return putPairs(t, e, numbered(n, "%03d", "%010d"))
+}
+
+// keyAt returns the next key of a scan that has returned the first n of the pairs.
+func keyAt(pairs []pair, n int) []byte {
+	if n == len(pairs) {
+		return nil
 	}
-	put(t, e, batch...)
-	return pairs
+	return []byte(pairs[n].key)
 }
 
 // pairBytes is the size of a pair of fill.
@@ -50,12 +52,7 @@ func testScanRanges(t *testing.T, e storage.Engine) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got, next := scan(t, e, test.from, test.to, everything())
-			if err := equal(got, test.want); err != nil {
-				t.Error(err)
-			}
-			if next != nil {
-				t.Errorf("next is %q, want nil", next)
-			}
+			check(t, "scan", errors.Join(equal(got, test.want), equalNext(next, nil)))
 		})
 	}
 }
@@ -80,15 +77,7 @@ func testScanLimits(t *testing.T, e storage.Engine) {
 	} {
 		t.Run(fmt.Sprintf("%+v", test.limit), func(t *testing.T) {
 			got, next := scan(t, e, nil, nil, test.limit)
-			if err := equal(got, pairs[:test.want]); err != nil {
-				t.Error(err)
-			}
-			switch {
-			case test.want == len(pairs) && next != nil:
-				t.Errorf("next is %q, want nil", next)
-			case test.want < len(pairs) && string(next) != pairs[test.want].key:
-				t.Errorf("next is %q, want %q", next, pairs[test.want].key)
-			}
+			check(t, "scan", errors.Join(equal(got, pairs[:test.want]), equalNext(next, keyAt(pairs, test.want))))
 		})
 	}
 	t.Run("at the end of the range", func(t *testing.T) {
@@ -106,19 +95,8 @@ func testScanResumes(t *testing.T, e storage.Engine) {
 		{Keys: 100, Bytes: 5 * pairBytes},
 		{},
 	} {
-		var got []pair
-		calls := 0
-		for from, more := []byte(nil), true; more; calls++ {
-			part, next := scan(t, e, from, nil, limit)
-			if len(part) == 0 || calls > len(pairs) {
-				t.Fatalf("%+v: a scan from %q returns nothing, or never ends", limit, from)
-			}
-			got = append(got, part...)
-			from, more = next, next != nil
-		}
-		if err := equal(got, pairs); err != nil {
-			t.Errorf("%+v: %v", limit, err)
-		}
+		got, err := readPages(e, limit, len(pairs))
+		check(t, fmt.Sprintf("%+v", limit), cmp.Or(err, equal(got, pairs)))
 	}
 }
 
@@ -133,12 +111,7 @@ func testScanStops(t *testing.T, e storage.Engine) {
 		if err != nil || shown != n {
 			t.Errorf("stopped after %d pairs, the scan returned %d, %v", n, shown, err)
 		}
-		switch {
-		case n == len(pairs) && next != nil:
-			t.Errorf("stopped after the last pair, next is %q, want nil", next)
-		case n < len(pairs) && string(next) != pairs[n].key:
-			t.Errorf("stopped after %d pairs, next is %q, want %q", n, next, pairs[n].key)
-		}
+		check(t, fmt.Sprintf("stopped after %d pairs", n), equalNext(next, keyAt(pairs, n)))
 	}
 }
 
@@ -153,9 +126,7 @@ func testScanCallsBack(t *testing.T, e storage.Engine) {
 		part, _ := scan(t, e, k, nil, core.Limit{})
 		return len(part) == 1 && part[0].key == string(k)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, "scan", err)
 	if n := len(all(t, e)); n != 2*len(pairs) {
 		t.Errorf("%d pairs after all %d were copied", n, len(pairs))
 	}
@@ -172,27 +143,20 @@ func testScanIsConsistent(t *testing.T, e storage.Engine) {
 		got = append(got, pair{string(k), string(v)})
 		return true
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := equal(got, pairs); err != nil {
-		t.Errorf("a scan returns changes that were committed after it began: %v", err)
-	}
+	must(t, "scan", err)
+	check(t, "a scan returns changes that were committed after it began", equal(got, pairs))
 }
 
 func testSlicesStayUnchanged(t *testing.T, e storage.Engine) {
 	pairs := fill(t, e, 100)
 	value, err := e.Get([]byte("007"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, "get", err)
 	var keys, values [][]byte
-	if _, err := e.Scan(nil, nil, everything(), func(k, v []byte) bool {
+	_, err = e.Scan(nil, nil, everything(), func(k, v []byte) bool {
 		keys, values = append(keys, k), append(values, v)
 		return true
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
+	must(t, "scan", err)
 	for i := range 100 {
 		put(t, e, set(fmt.Sprintf("%03d", i), "changed"), remove(fmt.Sprintf("%03d", (i*7)%100)))
 	}
@@ -203,27 +167,21 @@ func testSlicesStayUnchanged(t *testing.T, e storage.Engine) {
 	for i := range keys {
 		got = append(got, pair{string(keys[i]), string(values[i])})
 	}
-	if err := equal(got, pairs); err != nil {
-		t.Errorf("the slices that Scan returned have changed: %v", err)
-	}
+	check(t, "the slices that Scan returned have changed", equal(got, pairs))
 }
 
 // testBatchIsNotKept reuses one slice of writes, as shards do.
 func testBatchIsNotKept(t *testing.T, e storage.Engine) {
 	batch := make([]core.Write, 1)
 	done := make(chan error, 100)
-	var want []pair
-	for i := range cap(done) {
-		p := pair{fmt.Sprintf("%03d", i), fmt.Sprint(i)}
+	want := numbered(cap(done), "%03d", "%d")
+	for _, p := range want {
 		batch[0] = set(p.key, p.value)
 		e.Commit(batch, core.Sync, func(err error) { done <- err })
 		clear(batch)
-		want = append(want, p)
 	}
 	for range cap(done) {
-		if err := <-done; err != nil {
-			t.Fatal(err)
-		}
+		must(t, "completion", <-done)
 	}
 	checkAll(t, e, want)
 }

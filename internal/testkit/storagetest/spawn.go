@@ -19,12 +19,8 @@ func Spawn(t testing.TB, env []string, onLine func(line string, kill func()) boo
 	var other strings.Builder
 	cmd.Stderr = &other
 	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, "pipe", err)
+	must(t, "start", cmd.Start())
 	kill := func() { _ = cmd.Process.Kill() } // if the process has already ended, its state shows this
 	var lines []string
 	for s := bufio.NewScanner(stdout); s.Scan(); {
