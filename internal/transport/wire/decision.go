@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -45,18 +46,13 @@ func encodeVote(q *decision.Question) *dynamov1.Vote {
 }
 
 func vote(in *dynamov1.Vote) (core.Message, error) {
-	q := decision.Question{Ballot: ballot(in.Ballot)}
-	var err error
-	if q.Base, err = decisions(in.Base); err != nil {
-		return nil, err
+	base, baseErr := decisions(in.Base)
+	value, valueErr := decisions(in.Value)
+	err := cmp.Or(baseErr, valueErr)
+	if err == nil && value.Number != 0 && value.Number != base.Number+1 {
+		err = fmt.Errorf("a vote is about decision %d, which does not follow on %d", value.Number, base.Number)
 	}
-	if q.Value, err = decisions(in.Value); err != nil {
-		return nil, err
-	}
-	if q.Value.Number != 0 && q.Value.Number != q.Base.Number+1 {
-		return nil, fmt.Errorf("a vote is about decision %d, which does not follow on %d", q.Value.Number, q.Base.Number)
-	}
-	return &core.Vote{Question: q}, nil
+	return &core.Vote{Question: decision.Question{Ballot: ballot(in.Ballot), Base: base, Value: value}}, err
 }
 
 func encodeVoted(a *decision.Answer) *dynamov1.Voted {
@@ -67,15 +63,12 @@ func encodeVoted(a *decision.Answer) *dynamov1.Voted {
 }
 
 func voted(in *dynamov1.Voted) (core.Message, error) {
-	a := decision.Answer{
+	value, valueErr := decisions(in.Value)
+	decided, decidedErr := decisions(in.Decided)
+	return &core.Voted{Answer: decision.Answer{
 		Ballot: ballot(in.Ballot), Second: in.Second, Yes: in.Yes, Promised: ballot(in.Promised), Accepted: ballot(in.Accepted),
-	}
-	var err error
-	if a.Value, err = decisions(in.Value); err != nil {
-		return nil, err
-	}
-	a.Decided, err = decisions(in.Decided)
-	return &core.Voted{Answer: a}, err
+		Value: value, Decided: decided,
+	}}, cmp.Or(valueErr, decidedErr)
 }
 
 // decisionsOf decodes what a gossip message says about decisions and about forming a cluster.

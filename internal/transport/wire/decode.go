@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -63,75 +64,65 @@ func envelope(now time.Duration, in *dynamov1.Envelope) (*core.Envelope, error) 
 func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 	switch in := in.Message.(type) {
 	case *dynamov1.Envelope_Apply:
-		m, err = apply(in.Apply)
+		return asRequest(apply(in.Apply))
 	case *dynamov1.Envelope_Applied:
-		m, reply = &core.Applied{}, true
+		return asReply(&core.Applied{}, nil)
 	case *dynamov1.Envelope_Hint:
-		m, err = hint(in.Hint)
+		return asRequest(hint(in.Hint))
 	case *dynamov1.Envelope_Hinted:
-		m, reply = &core.Hinted{}, true
+		return asReply(&core.Hinted{}, nil)
 	case *dynamov1.Envelope_Relay:
-		m, err = relay(in.Relay)
+		return asRequest(relay(in.Relay))
 	case *dynamov1.Envelope_Relayed:
-		m, reply = &core.Relayed{}, true
+		return asReply(&core.Relayed{}, nil)
 	case *dynamov1.Envelope_Read:
-		m, err = read(in.Read)
+		return asRequest(read(in.Read))
 	case *dynamov1.Envelope_ReadReply:
-		reply = true
-		m, err = readReply(in.ReadReply)
+		return asReply(readReply(in.ReadReply))
 	case *dynamov1.Envelope_Refused:
-		reply = true
-		m, err = refused(in.Refused)
+		return asReply(refused(in.Refused))
 	case *dynamov1.Envelope_Forward:
-		m, err = forward(in.Forward)
+		return asRequest(forward(in.Forward))
 	case *dynamov1.Envelope_Forwarded:
-		reply = true
-		m, err = forwarded(in.Forwarded)
+		return asReply(forwarded(in.Forwarded))
 	case *dynamov1.Envelope_Gossip:
-		m, err = gossip(in.Gossip.State)
+		return asRequest(gossip(in.Gossip.State))
 	case *dynamov1.Envelope_GossipReply:
-		reply = true
-		m, err = gossipReply(in.GossipReply.State)
+		return asReply(gossipReply(in.GossipReply.State))
 	case *dynamov1.Envelope_Pull:
-		m, err = pull(in.Pull)
+		return asRequest(pull(in.Pull))
 	case *dynamov1.Envelope_PullReply:
-		reply = true
-		m, err = pullReply(in.PullReply)
+		return asReply(pullReply(in.PullReply))
 	case *dynamov1.Envelope_List:
-		m, err = list(in.List)
+		return asRequest(list(in.List))
 	case *dynamov1.Envelope_Listed:
-		reply = true
-		m, err = listed(in.Listed)
+		return asReply(listed(in.Listed))
 	case *dynamov1.Envelope_TreeCompare:
-		m, err = treeCompare(in.TreeCompare)
+		return asRequest(treeCompare(in.TreeCompare))
 	case *dynamov1.Envelope_TreeDiffer:
-		reply = true
-		m, err = treeDiffer(in.TreeDiffer)
+		return asReply(treeDiffer(in.TreeDiffer))
 	case *dynamov1.Envelope_BucketAsk:
-		m, err = bucketAsk(in.BucketAsk)
+		return asRequest(bucketAsk(in.BucketAsk))
 	case *dynamov1.Envelope_BucketReply:
-		reply = true
-		m, err = bucketReply(in.BucketReply)
+		return asReply(bucketReply(in.BucketReply))
 	case *dynamov1.Envelope_Confirm:
-		m, err = confirm(in.Confirm)
+		return asRequest(confirm(in.Confirm))
 	case *dynamov1.Envelope_Confirmed:
-		reply = true
-		m, err = confirmed(in.Confirmed)
+		return asReply(confirmed(in.Confirmed))
 	case *dynamov1.Envelope_Forget:
-		m, err = forget(in.Forget)
+		return asRequest(forget(in.Forget))
 	case *dynamov1.Envelope_Forgotten:
-		reply = true
-		m, err = forgotten(in.Forgotten)
+		return asReply(forgotten(in.Forgotten))
 	case *dynamov1.Envelope_Vote:
-		m, err = vote(in.Vote)
+		return asRequest(vote(in.Vote))
 	case *dynamov1.Envelope_Voted:
-		reply = true
-		m, err = voted(in.Voted)
-	default:
-		err = errUnknown
+		return asReply(voted(in.Voted))
 	}
-	return m, reply, err
+	return nil, false, errUnknown
 }
+
+func asRequest(m core.Message, err error) (core.Message, bool, error) { return m, false, err }
+func asReply(m core.Message, err error) (core.Message, bool, error)   { return m, true, err }
 
 func stamp(number, digest uint64, p dynamov1.Phase) (core.Stamp, error) {
 	phase, err := phase(p)
@@ -351,31 +342,34 @@ func pull(in *dynamov1.Pull) (core.Message, error) {
 }
 
 func pullReply(in *dynamov1.PullReply) (core.Message, error) {
-	through, err := after(in.Through)
-	if err != nil {
-		return nil, err
+	through, throughErr := after(in.Through)
+	all, itemsErr := items(in.Items)
+	return &core.PullReply{Items: all, Done: in.Done, Through: through}, cmp.Or(throughErr, itemsErr)
+}
+
+// each converts the elements of a list, and stops at the first error. It returns nil for an empty
+// list. convert gets the number of the element, from 1.
+func each[I, O any](in []I, convert func(n int, element I) (O, error)) (out []O, err error) {
+	if len(in) > 0 {
+		out = make([]O, len(in))
 	}
-	all, err := items(in.Items)
-	return &core.PullReply{Items: all, Done: in.Done, Through: through}, err
+	for i := range in {
+		if out[i], err = convert(i+1, in[i]); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
 }
 
 func items(in []*dynamov1.Item) ([]core.Item, error) {
-	if len(in) == 0 {
-		return nil, nil
-	}
-	out := make([]core.Item, len(in))
-	for i, item := range in {
-		key, err := core.ParseKey(item.Key)
-		if err != nil {
-			return nil, fmt.Errorf("item %d of %d: %w", i+1, len(in), err)
+	return each(in, func(n int, item *dynamov1.Item) (core.Item, error) {
+		key, keyErr := core.ParseKey(item.Key)
+		s, setErr := set(item.Set)
+		if err := cmp.Or(keyErr, setErr); err != nil {
+			return core.Item{}, fmt.Errorf("item %d of %d: %w", n, len(in), err)
 		}
-		s, err := set(item.Set)
-		if err != nil {
-			return nil, fmt.Errorf("item %d of %d: %w", i+1, len(in), err)
-		}
-		out[i] = core.Item{Key: key, Set: s}
-	}
-	return out, nil
+		return core.Item{Key: key, Set: s}, nil
+	})
 }
 
 func confirm(in *dynamov1.Confirm) (core.Message, error) {
@@ -400,15 +394,13 @@ func keyDigestsOf(in []*dynamov1.KeyDigest) ([]core.KeyDigest, error) {
 	if len(in) < 1 || len(in) > core.MaxForgetKeys {
 		return nil, fmt.Errorf("a round has %d keys; it must have 1 to %d", len(in), core.MaxForgetKeys)
 	}
-	out := make([]core.KeyDigest, len(in))
-	for i, k := range in {
+	return each(in, func(n int, k *dynamov1.KeyDigest) (core.KeyDigest, error) {
 		key, err := core.ParseKey(k.Key)
 		if err != nil {
-			return nil, fmt.Errorf("key %d of %d: %w", i+1, len(in), err)
+			err = fmt.Errorf("key %d of %d: %w", n, len(in), err)
 		}
-		out[i] = core.KeyDigest{Key: key, Digest: k.Digest}
-	}
-	return out, nil
+		return core.KeyDigest{Key: key, Digest: k.Digest}, err
+	})
 }
 
 // checkExcept checks the indexes of keys that an answer excludes.
@@ -435,30 +427,15 @@ func gossipReply(in *dynamov1.GossipState) (core.Message, error) {
 }
 
 func state(in *dynamov1.GossipState) (core.GossipState, error) {
-	out := core.GossipState{Cluster: in.GetCluster(), Format: core.Format(in.GetFormat()), DiskStamp: in.GetDiskStamp(), Remembers: in.GetRemembers(), Wall: in.GetWall()}
-	if n := len(in.GetMembers()); n > 0 {
-		out.Members = make([]core.Member, n)
+	members, membersErr := each(in.GetMembers(), func(_ int, m *dynamov1.Member) (core.Member, error) { return memberOf(m) })
+	live, layoutsErr := layouts(in)
+	digest, digestErr := digestOf(in)
+	wanted, wantsErr := wants(in)
+	out := core.GossipState{
+		Cluster: in.GetCluster(), Format: core.Format(in.GetFormat()), DiskStamp: in.GetDiskStamp(), Remembers: in.GetRemembers(), Wall: in.GetWall(),
+		Members: members, Layouts: live, Digest: digest, Wants: wanted,
 	}
-	for i, m := range in.GetMembers() {
-		var err error
-		if out.Members[i], err = memberOf(m); err != nil {
-			return core.GossipState{}, err
-		}
-	}
-	var err error
-	if out.Layouts, err = layouts(in); err != nil {
-		return core.GossipState{}, err
-	}
-	if out.Digest, err = digestOf(in); err != nil {
-		return core.GossipState{}, err
-	}
-	if out.Wants, err = wants(in); err != nil {
-		return core.GossipState{}, err
-	}
-	if err = siteOf(in, &out); err != nil {
-		return core.GossipState{}, err
-	}
-	err = decisionsOf(in, &out)
+	err := cmp.Or(membersErr, layoutsErr, digestErr, wantsErr, siteOf(in, &out), decisionsOf(in, &out))
 	return out, err
 }
 
@@ -515,14 +492,8 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 	if err := checkMember(in); err != nil {
 		return core.Member{}, fmt.Errorf("member %s: %w", node, err)
 	}
-	st, err := memberState(in.State)
-	if err != nil {
-		return core.Member{}, err
-	}
-	adopted, err := stamp(in.LayoutNumber, in.LayoutDigest, in.Phase)
-	if err != nil {
-		return core.Member{}, err
-	}
+	st, stateErr := memberState(in.State)
+	adopted, stampErr := stamp(in.LayoutNumber, in.LayoutDigest, in.Phase)
 	return core.Member{
 		ID:          node,
 		Addr:        in.Addr,
@@ -540,28 +511,21 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		State:       st,
 		Stamp:       adopted,
 		Synced:      ring.Name{Number: in.SyncedNumber, Digest: in.SyncedDigest},
-	}, nil
+	}, cmp.Or(stateErr, stampErr)
 }
 
 // checkMember checks the configured values of a member. If they were invalid, package ring
 // could not plan a layout.
 func checkMember(in *dynamov1.Member) error {
-	if err := checkText("address", in.Addr, 1, MaxAddrBytes); err != nil {
-		return err
-	}
-	if err := checkText("zone", in.Zone, 0, ring.MaxZoneBytes); err != nil {
-		return err
-	}
-	if err := checkText("datacentre", in.Datacentre, 0, ring.MaxZoneBytes); err != nil {
-		return err
-	}
-	if err := checkText("site", in.Site, 0, ring.MaxZoneBytes); err != nil {
-		return err
-	}
-	if in.Weight == 0 {
+	err := cmp.Or(
+		checkText("address", in.Addr, 1, MaxAddrBytes),
+		checkText("zone", in.Zone, 0, ring.MaxZoneBytes),
+		checkText("datacentre", in.Datacentre, 0, ring.MaxZoneBytes),
+		checkText("site", in.Site, 0, ring.MaxZoneBytes))
+	if err == nil && in.Weight == 0 {
 		return fmt.Errorf("the weight is 0; it must be between 1 and %d", uint32(math.MaxUint32))
 	}
-	return nil
+	return err
 }
 
 // checkText checks the length and the encoding of a text.

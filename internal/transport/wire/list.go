@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
@@ -50,10 +51,7 @@ func list(in *dynamov1.List) (core.Message, error) {
 }
 
 func listed(in *dynamov1.Listed) (core.Message, error) {
-	through, err := after(in.Through)
-	if err != nil {
-		return nil, err
-	}
-	all, err := items(in.Items)
-	return &core.Listed{Same: in.Same, Page: core.Page{Items: all, Through: through, Done: in.Done}}, err
+	through, throughErr := after(in.Through)
+	all, itemsErr := items(in.Items)
+	return &core.Listed{Same: in.Same, Page: core.Page{Items: all, Through: through, Done: in.Done}}, cmp.Or(throughErr, itemsErr)
 }

@@ -44,26 +44,23 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 		if num <= envelopeReadReply {
 			message = num
 		}
-		if num == envelopePullReply {
+		switch int32(num) {
+		case envelopePullReply:
 			return s.count(v, pullReplyItems, pullReplyItems)
-		}
-		if num == envelopeListed {
+		case envelopeListed:
 			return s.count(v, listedItems, listedItems)
-		}
-		if num == envelopeConfirm {
+		case envelopeConfirm:
 			return s.count(v, confirmKeys, confirmKeys)
-		}
-		if num == envelopeForget {
+		case envelopeForget:
 			return s.count(v, forgetKeys, forgetKeys)
-		}
-		if num == envelopeGossip || num == envelopeGossipReply {
+		case envelopeGossip, envelopeGossipReply:
 			return s.gossip(v)
-		}
-		if num == envelopeBucketReply {
+		case envelopeBucketReply:
 			return s.count(v, bucketReplyKeys, bucketReplyKeys)
-		}
-		if num >= envelopeTreeCompare && num <= envelopeBucketAsk && len(v) > maxTreeMessage {
-			return fmt.Errorf("a hash tree has %d bytes; the limit is %d", len(v), maxTreeMessage)
+		case envelopeTreeCompare, envelopeTreeDiffer, envelopeBucketAsk:
+			if len(v) > maxTreeMessage {
+				return fmt.Errorf("a hash tree has %d bytes; the limit is %d", len(v), maxTreeMessage)
+			}
 		}
 		return nil
 	})

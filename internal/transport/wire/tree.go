@@ -137,19 +137,15 @@ func bucketReply(in *dynamov1.BucketReply) (core.Message, error) {
 	if len(in.Keys) > core.MaxBucketKeys {
 		return nil, fmt.Errorf("a list has %d keys; the limit is %d", len(in.Keys), core.MaxBucketKeys)
 	}
-	out := &core.BucketReply{More: in.More}
-	if len(in.Keys) > 0 {
-		out.Keys = make([]core.KeyHash, len(in.Keys))
-	}
-	for i, k := range in.Keys {
+	keys, err := each(in.Keys, func(n int, k *dynamov1.KeyHash) (core.KeyHash, error) {
 		key, err := core.ParseKey(k.Key)
 		if err != nil {
-			return nil, fmt.Errorf("key %d of %d: %w", i+1, len(in.Keys), err)
+			return core.KeyHash{}, fmt.Errorf("key %d of %d: %w", n, len(in.Keys), err)
 		}
 		if len(k.Hash) != treeHashBytes {
-			return nil, fmt.Errorf("the hash of key %d of %d has %d bytes; it must have %d", i+1, len(in.Keys), len(k.Hash), treeHashBytes)
+			return core.KeyHash{}, fmt.Errorf("the hash of key %d of %d has %d bytes; it must have %d", n, len(in.Keys), len(k.Hash), treeHashBytes)
 		}
-		out.Keys[i] = core.KeyHash{Key: key, Hash: hashOf(k.Hash)}
-	}
-	return out, nil
+		return core.KeyHash{Key: key, Hash: hashOf(k.Hash)}, nil
+	})
+	return &core.BucketReply{Keys: keys, More: in.More}, err
 }
