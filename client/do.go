@@ -228,22 +228,24 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 		if !r.op.writes() || !a.node.timed.Load() || time.Since(a.sent) >= a.timeout {
 			return false
 		}
-		r.late++ // only the time to begin was over
-		return c.backsOff(r)
+		// Only the time to begin was over. The next attempt takes the place of one that could have waited, so it
+		// costs no budget.
+		r.late++
+		return r.backsOff()
 	case dynamov1.Reason_REASON_OVERLOADED:
-		return c.backsOff(r)
+		return r.backsOff() && (r.unanswered > 0 || c.budget.spend(r))
 	default:
 		return false
 	}
 }
 
 // backsOff reports whether the request continues with its open attempts, or else after a pause.
-func (c *Client) backsOff(r *request) bool {
+func (r *request) backsOff() bool {
 	if r.unanswered > 0 {
 		return true
 	}
 	r.pause(overloadBackoff())
-	return r.next.Before(r.deadline) && c.budget.spend(r)
+	return r.next.Before(r.deadline)
 }
 
 // unknownOperation is how the message begins with which nodes of older releases refuse an operation that

@@ -60,6 +60,16 @@ func TestLateWriteIsSentAgainWithMoreTime(t *testing.T) {
 	}
 }
 
+// When all nodes are slow, many writes are late at once and the retry budget is soon empty. Each of them would have
+// succeeded if it had been allowed to wait.
+func TestLateWriteNeedsNoRetryBudget(t *testing.T) {
+	_, c := startTimed(t, patient(), first(1, fails(dynamov1.Reason_REASON_TIMEOUT, notWritten), succeeds))
+	c.Spend()
+	if _, err := c.Put(t.Context(), key, []byte("v"), nil); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // The first node answers after the second one was asked. The caller gets its answer when the second one may no longer
 // begin the write.
 func TestAnswerWaitsWhileAnotherNodeMayBegin(t *testing.T) {
