@@ -305,11 +305,18 @@ func (w *world) returnNode(o *operator) {
 	o.state = opReturning
 	w.report.Stats.Operators.Returned++
 	w.lastDisturbance = w.now
-	if w.rng.IntN(2) == 0 {
+	if w.rng.IntN(2) == 0 || w.sites[p.site].gone && w.isSeedOfNewNode(p) {
 		w.start(p)
 		return
 	}
 	w.returnOldDisk(o)
+}
+
+// isSeedOfNewNode reports whether a node that has never joined may ask p. Behind a cut link it would join a datacentre
+// that was removed, and what clients write there is lost (seed 44001032 with two datacentres).
+func (w *world) isSeedOfNewNode(p *process) bool {
+	isNew := func(q *process) bool { return q != p && q.created && !q.joined && q.lostDisk.seeds == nil }
+	return p.index == 0 && slices.ContainsFunc(w.nodes, isNew)
 }
 
 // returnOldDisk starts a removed node on its old disk.
