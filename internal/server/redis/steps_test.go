@@ -78,19 +78,21 @@ func (b *stepper) wantWaiting(n int) {
 func (b *stepper) answer(want string, r core.Result) {
 	b.t.Helper()
 	b.wantWaiting(1)
-	if q := b.answerNext(r); fmt.Sprint(q.Op, " ", q.Key) != want {
-		b.t.Fatalf("the request is %v %v; want %s", q.Op, q.Key, want)
+	if got := b.answerNext(r); got != want {
+		b.t.Fatalf("the request is %s; want %s", got, want)
 	}
 }
 
-func (b *stepper) answerNext(r core.Result) *core.Request {
+// answerNext answers the next request, and returns its operation and key.
+func (b *stepper) answerNext(r core.Result) string {
 	q := <-b.waiting
+	name := fmt.Sprint(q.Op, " ", q.Key) // after the answer, the server may use q for the next step
 	go func() {
 		if f := q.To.Take(&core.Reply{Request: q, Result: r}); f != nil {
 			f.Flush()
 		}
 	}()
-	return q
+	return name
 }
 
 // wantReply checks how the next reply begins.
