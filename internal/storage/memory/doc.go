@@ -2,9 +2,9 @@
 // caches, and for clusters that rely on their replicas. After a restart, a node with
 // this engine is like one that lost its disk.
 //
-// The engine uses an ordered tree (tidwall/btree) with copy-on-write, so that scans
-// have a snapshot and do not block commits. There is nothing to sync, so each commit
-// completes before Commit returns.
+// A map finds the pair of a key, so that reads and overwrites search no tree. An ordered tree (tidwall/btree) with
+// copy-on-write has the same pairs, so that scans have a snapshot and do not block commits. There is nothing to sync, so
+// each commit completes before Commit returns.
 //
 // The memory can be limited. A batch that would exceed the limit is refused as a whole.
 // A node already refuses writes of clients before that.

@@ -1,9 +1,9 @@
 package memory
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/tidwall/btree"
@@ -12,51 +12,54 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
-// itemOverhead is the memory that the tree needs for a pair, without the key and the
-// value: two slice headers and a prefix, and half as much again, because nodes are two
-// thirds full on average.
-const itemOverhead = 84
+// pairOverhead is the memory for a pair, without the key and the value: 48 bytes for the pair, and its places in the tree
+// and in the map, which are two thirds full on average.
+const pairOverhead = 112
 
 // shortScan is the largest number of pairs that a scan collects without a copy of the tree. Background work reads
 // chunks of this size.
 const shortScan = 256
 
-// item is a stored pair. It shares its slices with the committed batch.
-type item struct {
-	// prefix has the first bytes of the key. Comparing prefixes is faster than
-	// comparing keys, which are spread over the memory.
-	prefix     uint64
-	key, value []byte
+// pair is a stored key. It shares its value with the committed batch.
+type pair struct {
+	key   string
+	value []byte // never nil
 }
 
-func newItem(key, value []byte) item { return item{prefix: prefixOf(key), key: key, value: value} }
+func (p *pair) size() int64 { return int64(len(p.key)+len(p.value)) + pairOverhead }
 
-// prefixOf returns the first eight bytes of a key, as a number. Shorter keys are padded
-// with zeros, so that different prefixes have the same order as their keys.
-func prefixOf(key []byte) uint64 {
-	if len(key) >= 8 {
-		return binary.BigEndian.Uint64(key)
-	}
+// item is a pair in the tree.
+type item struct {
+	// prefix has the first eight bytes of the key, padded with zeros, so different prefixes have the order of their keys.
+	// Comparing them is faster than comparing keys, which are spread over the memory.
+	prefix uint64
+	*pair
+}
+
+func itemOf(p *pair) item {
 	var b [8]byte
-	copy(b[:], key)
-	return binary.BigEndian.Uint64(b[:])
+	copy(b[:], p.key)
+	return item{binary.BigEndian.Uint64(b[:]), p}
 }
 
 func less(a, b item) bool {
 	if a.prefix != b.prefix {
 		return a.prefix < b.prefix
 	}
-	return bytes.Compare(a.key, b.key) < 0
+	return a.key < b.key
 }
 
 // Engine implements storage.Engine.
 type Engine struct {
-	calls   storage.CallTracker
-	mu      sync.RWMutex
-	tree    *btree.BTreeG[item] // nil when the engine is closed
-	bytes   int64               // size of all pairs, including itemOverhead
-	limit   int64               // of bytes; 0 means no limit
-	commits uint64
+	calls storage.CallTracker
+	limit int64 // of bytes; 0 means no limit
+
+	mu        sync.RWMutex        // guards the fields below
+	pairs     map[string]*pair    // nil when the engine is closed
+	tree      *btree.BTreeG[item] // has the same pairs
+	snapshots int                 // copies of the tree that scans use; while there are any, no pair is changed
+	bytes     int64               // size of all pairs
+	commits   uint64
 }
 
 var _ storage.Engine = (*Engine)(nil)
@@ -65,9 +68,9 @@ var _ storage.Engine = (*Engine)(nil)
 func New() *Engine { return NewLimited(0) }
 
 // NewLimited returns an empty engine with a memory limit in bytes. Keys, values and the
-// tree count. 0 means no limit.
+// indexes count. 0 means no limit.
 func NewLimited(bytes int64) *Engine {
-	return &Engine{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), limit: bytes}
+	return &Engine{pairs: map[string]*pair{}, tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), limit: bytes}
 }
 
 // Get implements core.Store.
@@ -78,11 +81,10 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 	defer e.calls.End()
 	e.mu.RLock()
 	defer e.mu.RUnlock()
-	found, ok := e.tree.Get(newItem(key, nil))
-	if !ok {
-		return nil, core.ErrNotFound
+	if p := e.pairs[string(key)]; p != nil {
+		return p.value, nil
 	}
-	return found.value, nil
+	return nil, core.ErrNotFound
 }
 
 // Scan implements core.Store.
@@ -92,19 +94,20 @@ func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byt
 	}
 	defer e.calls.End()
 	if found, next, ok := e.scanShort(from, to, limit); ok {
-		for i, it := range found {
-			if !f(it.key, it.value) && i+1 < len(found) {
-				return found[i+1].key, nil
+		for i, w := range found {
+			if !f(w.Key, w.Value) && i+1 < len(found) {
+				return found[i+1].Key, nil
 			}
 		}
 		return next, nil
 	}
-	return scan(e.snapshot(), from, to, limit, f), nil
+	defer e.endSnapshot()
+	return scan(e.beginSnapshot(), from, to, limit, f), nil
 }
 
 // scanShort returns the pairs of a scan if they are few. The tree is not copied for them: after each copy, writes
 // must copy all nodes that they change.
-func (e *Engine) scanShort(from, to []byte, limit core.Limit) (found []item, next []byte, ok bool) {
+func (e *Engine) scanShort(from, to []byte, limit core.Limit) (found []core.Write, next []byte, ok bool) {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	ok = true
@@ -112,7 +115,7 @@ func (e *Engine) scanShort(from, to []byte, limit core.Limit) (found []item, nex
 		if len(found) == shortScan {
 			ok = false
 		} else {
-			found = append(found, item{key: key, value: value})
+			found = append(found, core.Write{Key: key, Value: value})
 		}
 		return ok
 	})
@@ -123,27 +126,35 @@ func (e *Engine) scanShort(from, to []byte, limit core.Limit) (found []item, nex
 func scan(tree *btree.BTreeG[item], from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte) {
 	budget := storage.NewBudget(limit)
 	stopped := false
-	tree.Ascend(newItem(from, nil), func(i item) bool {
-		switch {
-		case to != nil && bytes.Compare(i.key, to) >= 0:
-			return false
-		case stopped, budget.Spent():
-			next = i.key
+	tree.Ascend(itemOf(&pair{key: string(from)}), func(i item) bool {
+		if to != nil && i.key >= string(to) {
 			return false
 		}
-		budget.Take(i.key, i.value)
-		stopped = !f(i.key, i.value)
+		key := []byte(i.key)
+		if stopped || budget.Spent() {
+			next = key
+			return false
+		}
+		budget.Take(key, i.value)
+		stopped = !f(key, i.value)
 		return true
 	})
 	return next
 }
 
-// snapshot returns a copy of the tree. The two share their nodes until one of them
-// changes.
-func (e *Engine) snapshot() *btree.BTreeG[item] {
+// beginSnapshot returns a copy of the tree, which does not change until endSnapshot. The two share their nodes until one
+// of them changes.
+func (e *Engine) beginSnapshot() *btree.BTreeG[item] {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.snapshots++
 	return e.tree.Copy()
+}
+
+func (e *Engine) endSnapshot() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.snapshots--
 }
 
 // Commit implements storage.Engine.
@@ -159,54 +170,73 @@ func (e *Engine) Commit(batch []core.Write, _ core.Durability, done func(error))
 func (e *Engine) apply(batch []core.Write) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	before, saved := e.bytes, e.copyIfFull(batch)
+	if e.mayExceedLimit(batch) {
+		if more := e.growth(batch); more > 0 && e.bytes+more > e.limit {
+			return fmt.Errorf("memory: %w: it uses %d of %d bytes, and the batch needs %d more", storage.ErrFull, e.bytes, e.limit, more)
+		}
+	}
 	for _, w := range batch {
 		e.write(w)
-	}
-	if saved != nil && e.bytes > e.limit && e.bytes > before {
-		err := fmt.Errorf("memory: %w: it uses %d of %d bytes, and the batch needs %d more", storage.ErrFull, before, e.limit, e.bytes-before)
-		e.tree, e.bytes = saved, before
-		return err
 	}
 	e.commits++
 	return nil
 }
 
-// copyIfFull returns a copy of the tree if the batch may exceed the limit, so that it
-// can be undone. Otherwise it returns nil.
-func (e *Engine) copyIfFull(batch []core.Write) *btree.BTreeG[item] {
-	if e.limit == 0 {
-		return nil
-	}
+// mayExceedLimit reports whether the batch would exceed the limit if it replaced nothing.
+func (e *Engine) mayExceedLimit(batch []core.Write) bool {
 	most := e.bytes
 	for _, w := range batch {
-		most += newItem(w.Key, w.Value).size()
+		most += sizeAfter(w)
 	}
-	if most <= e.limit {
-		return nil
+	return e.limit > 0 && most > e.limit
+}
+
+// growth returns by how many bytes the batch would increase the memory.
+func (e *Engine) growth(batch []core.Write) (bytes int64) {
+	seen := make(map[string]bool, len(batch))
+	for _, w := range slices.Backward(batch) { // the last write of a key counts
+		if seen[string(w.Key)] {
+			continue
+		}
+		seen[string(w.Key)] = true
+		bytes += sizeAfter(w)
+		if old := e.pairs[string(w.Key)]; old != nil {
+			bytes -= old.size()
+		}
 	}
-	return e.tree.Copy()
+	return bytes
+}
+
+// sizeAfter returns the memory that the key of a write needs after it.
+func sizeAfter(w core.Write) int64 {
+	if w.Delete {
+		return 0
+	}
+	return int64(len(w.Key)+len(w.Value)) + pairOverhead
 }
 
 func (e *Engine) write(w core.Write) {
-	var old item
-	var replaced bool
-	if w.Delete {
-		old, replaced = e.tree.Delete(newItem(w.Key, nil))
-	} else {
-		now := newItem(w.Key, w.Value)
-		if now.value == nil {
-			now.value = []byte{} // Get must not return nil for an empty value
-		}
-		old, replaced = e.tree.Set(now)
-		e.bytes += now.size()
-	}
-	if replaced {
+	old := e.pairs[string(w.Key)]
+	e.bytes += sizeAfter(w)
+	if old != nil {
 		e.bytes -= old.size()
 	}
+	if w.Value == nil {
+		w.Value = []byte{} // Get must not return nil for an empty value
+	}
+	switch {
+	case w.Delete && old == nil:
+	case w.Delete:
+		delete(e.pairs, old.key)
+		e.tree.Delete(itemOf(old))
+	case old != nil && e.snapshots == 0:
+		old.value = w.Value
+	default:
+		p := &pair{key: string(w.Key), value: w.Value}
+		e.pairs[p.key] = p
+		e.tree.Set(itemOf(p))
+	}
 }
-
-func (i item) size() int64 { return int64(len(i.key)+len(i.value)) + itemOverhead }
 
 // Stats implements storage.Engine.
 func (e *Engine) Stats() storage.Stats {
@@ -228,6 +258,6 @@ func (e *Engine) Close() error {
 	e.calls.Close()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.tree = nil
+	e.pairs, e.tree = nil, nil
 	return nil
 }

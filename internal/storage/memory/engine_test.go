@@ -1,6 +1,8 @@
 package memory_test
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -57,4 +59,46 @@ func TestFull(t *testing.T) {
 // TestUnreachedLimit runs the engine tests with a limit that is never reached.
 func TestUnreachedLimit(t *testing.T) {
 	storagetest.Run(t, func(testing.TB) storage.Engine { return memory.NewLimited(1 << 40) })
+}
+
+// A scan that is too long to be collected at once does not see the overwrites that are committed meanwhile.
+func TestLongScanSeesOneMoment(t *testing.T) {
+	e := memory.New()
+	writeAll := func(value string) {
+		batch := make([]core.Write, 1000)
+		for i := range batch {
+			batch[i] = core.Write{Key: fmt.Append(nil, i), Value: []byte(value)}
+		}
+		if err := storage.Commit(e, core.Sync, batch...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	writeAll("old")
+	for _, want := range []string{"old", "new"} {
+		n := 0
+		_, err := e.Scan(nil, nil, core.Limit{Keys: 2000, Bytes: 1 << 20}, func(_, value []byte) bool {
+			if n == 0 {
+				writeAll("new")
+			}
+			if string(value) == want {
+				n++
+			}
+			return true
+		})
+		if n != 1000 || err != nil {
+			t.Errorf("%d of 1000 values are %q, error %v", n, want, err)
+		}
+	}
+}
+
+// Only the last write of a key in a batch counts for the limit.
+func TestLimitCountsTheLastWriteOfAKey(t *testing.T) {
+	e := memory.NewLimited(1000)
+	small, large := core.Write{Key: []byte("k"), Value: make([]byte, 600)}, core.Write{Key: []byte("k"), Value: make([]byte, 2000)}
+	if err := storage.Commit(e, core.Sync, large, small, small); err != nil {
+		t.Errorf("a batch that ends with a small value: %v", err)
+	}
+	if err := storage.Commit(e, core.Sync, small, large); !errors.Is(err, storage.ErrFull) {
+		t.Errorf("a batch that ends with a large value: %v", err)
+	}
 }

@@ -46,7 +46,7 @@ func engineCosts() map[string]engine {
 		"lss":    {memory: 160 * mib, memoryPerKey: 80, keysInMemory: true, disk: 64 * mib, dataOnDisk: 1, grownData: 2, get: 0.4, put: 0.5},
 		"bolt":   {memory: 130 * mib, dataOnDisk: 1.7, grownData: 2.5, get: 0.1, put: 1.1},
 		"badger": {memory: 350 * mib, memoryPerKey: 8, dataOnDisk: 1, grownData: 4, get: 0.2, put: 0.7},
-		"memory": {memory: 120 * mib, memoryPerKey: 80, dataInMemory: 1.5, get: 0.1, put: 0.2},
+		"memory": {memory: 120 * mib, memoryPerKey: 112, dataInMemory: 1.5, get: 0.1, put: 0.2},
 	}
 }
 
