@@ -6,8 +6,8 @@ import (
 )
 
 // delayAcks returns a function that lets TCP acknowledge several messages at once. Otherwise it acknowledges each one
-// as soon as the process has read it, which costs a packet. The function must be called after each message, because
-// Linux returns to its default.
+// as soon as the process has read it, which costs a packet. The function must be called again after a pause,
+// because Linux returns to its default.
 func delayAcks(c net.Conn) func() {
 	for {
 		outer, ok := c.(interface{ NetConn() net.Conn })

@@ -9,6 +9,9 @@
 // Messages are compressed: those to nodes in other datacentres as a stream (compress.go), and others
 // with a dictionary (dictionary.go), which takes less time. The hello says whether the peer can read them.
 //
+// Few bytes travel back on a connection, so TCP would acknowledge each message with a packet of its own. On Linux, the
+// receiver lets it acknowledge several at once.
+//
 // A node of the first release does not know frames and answers with HTTP. The transport
 // then uses another carrier.
 //
@@ -25,5 +28,4 @@
 //     that does not fit its stream ends the connection.
 //   - An answer that no client waits for waits up to 25 ms for other messages to the same node, so
 //     that several share a packet.
-//   - On Linux, TCP acknowledges several messages at once.
 package framed

@@ -16,6 +16,10 @@ import (
 // sent two pings in this time.
 const silentFor = transport.Silence + transport.PingAfter
 
+// delayAcksFor is the time after which delayAcks is called again. Linux returns to its default when an acknowledgement
+// has waited for 40 ms.
+const delayAcksFor = 10 * time.Millisecond
+
 // NewServer returns a server that passes the messages of peers to t. Each connection must begin
 // with Preface.
 func NewServer(t *transport.Transport) *frame.Server {
@@ -25,7 +29,7 @@ func NewServer(t *transport.Transport) *frame.Server {
 		if err != nil {
 			return
 		}
-		in := incoming{to: to, conn: frame.NewConn(conn, maxFrame), unpackers: unpackers}
+		in := incoming{to: to, conn: frame.NewConn(conn, maxFrame), unpackers: unpackers, delayAcks: delayAcks(conn)}
 		to.Close(in.serve())
 	})
 }
@@ -37,7 +41,8 @@ type incoming struct {
 	unpackers *sync.Pool // of *unpacker
 	unpacker  *unpacker  // of the compressed stream; nil if there is none
 	local     expander   // of the messages from a peer in this datacentre
-	delayAcks func()     // see delayAcks; set together with unpacker
+	delayAcks func()     // see delayAcks
+	delayedAt time.Time  // of the latest call of delayAcks
 }
 
 // serve delivers the messages of the connection, and returns why it has ended.
@@ -61,7 +66,12 @@ func (in *incoming) handshake() error {
 
 // next receives the next message.
 func (in *incoming) next() error {
-	b, err := in.conn.NextWithin(time.Now(), silentFor, transport.PingAfter/2)
+	now := time.Now()
+	if now.Sub(in.delayedAt) >= delayAcksFor {
+		in.delayAcks()
+		in.delayedAt = now
+	}
+	b, err := in.conn.NextWithin(now, silentFor, transport.PingAfter/2)
 	if err != nil {
 		return err
 	}
@@ -98,9 +108,7 @@ func (in *incoming) unpack(b []byte) ([]byte, error) {
 	}
 	if in.unpacker == nil {
 		in.unpacker = in.unpackers.Get().(*unpacker)
-		in.delayAcks = delayAcks(in.conn.Conn)
 	}
-	in.delayAcks()
 	return in.unpacker.unpack(b)
 }
 
