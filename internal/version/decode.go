@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"unique"
 
 	"github.com/dynamo-kv/dynamo/internal/id"
 )
@@ -180,7 +181,8 @@ func (d *decoder) node(n byte, previous id.Node) id.Node {
 	if d.err != nil {
 		return ""
 	}
-	node, err := id.ParseNode(string(raw))
+	// Clocks share the memory of their node IDs. So comparing two of them does not wait for that memory.
+	node, err := id.ParseNode(unique.Make(string(raw)).Value())
 	if err != nil {
 		d.err = err
 	} else if node == previous {
