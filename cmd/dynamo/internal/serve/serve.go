@@ -77,6 +77,7 @@ func (s *nodeSettings) serve(cmd *cobra.Command) error {
 	s.config.Logger = logger
 	s.checkCaches(memory, logger)
 	limitMemory(memory)
+	defer tuneCollector(memory)()
 	node, err := dynamo.NewNode(s.id, s.listen, s.config)
 	if err != nil {
 		return cli.Usagef(cmd, "%s", explainConfig(err))
