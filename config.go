@@ -78,15 +78,17 @@ type Config struct {
 	// Only pebble and badger have such a cache. That of pebble includes its memory tables.
 	CacheBytes int64
 	// Cache of records that are in use, in bytes, between 1048576 and 1099511627776, or 0 (off);
-	// if it is not set, dynamo serve uses up to a 32nd of the memory (default 33554432).
+	// if it is not set, dynamo serve uses up to an eighth of the memory with pebble, and a 32nd
+	// with other engines (default 33554432).
 	//
-	// The engine does not read these records again, and the node does not decode them again. A
-	// record of 1 KiB needs 1.7 KiB.
+	// The engine does not read these records again. A record needs about 700 bytes besides its key
+	// and value. That holds for 32 MiB or an eighth of the cache, whichever is more. In the rest a
+	// record needs about 120 bytes, and is decoded when it is read.
 	RecordCacheBytes int64
 	// Limit for the data in the memory engine, in bytes, at least 1048576, or 0 (no limit).
 	//
-	// Each key needs about 72 bytes besides its data. Close to the limit the node is full, as
-	// Room describes. Other engines do not use it.
+	// A record needs about 180 bytes besides its key and value. Close to the limit the node is full,
+	// as Room describes. Other engines do not use it.
 	MaxMemoryBytes int64
 	// Time in which the lss engine reads and checks all stored data once, between 1m and 8760h,
 	// or 0 (off) (default 168h0m0s).

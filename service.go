@@ -47,7 +47,8 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) service.Options
 	n.Shards = cmp.Or(c.Shards, min(max(2, runtime.GOMAXPROCS(0)), core.MaxShards-1))
 	n.Coordinator = c.coordinatorConfig()
 	n.Partitions, n.N = c.Partitions, c.N
-	n.MaxHintBytes, n.RecordCacheBytes = uint64(c.MaxHintBytes), int(c.RecordCacheBytes)
+	n.MaxHintBytes = uint64(c.MaxHintBytes)
+	n.RecordCacheBytes, n.PackedCacheBytes = divideRecordCache(int(c.RecordCacheBytes))
 	n.GossipInterval = c.GossipInterval
 	n.SuspectPhi, n.DeadPhi = c.SuspectPhi, c.DeadPhi
 	n.AntiEntropyInterval = c.AntiEntropyInterval
@@ -91,4 +92,12 @@ func (c *Config) storageOptions(self id.Node) storage.Options {
 		Engine: engines.Canonical(c.StorageEngine), Dir: cmp.Or(c.StoragePath, filepath.Join("dynamo-data", string(self))), Node: self,
 		KeyFile: c.EncryptionKeyFile, CacheBytes: c.CacheBytes, MemoryBytes: c.MaxMemoryBytes, ScrubInterval: c.ScrubInterval,
 	}
+}
+
+// divideRecordCache divides the cache of records. Decoded records are the fastest to read, and packed ones need the least
+// memory. So only a small cache keeps all records decoded.
+func divideRecordCache(bytes int) (decoded, packed int) {
+	const small, decodedShare = 32 << 20, 8
+	decoded = max(min(bytes, small), bytes/decodedShare)
+	return decoded, bytes - decoded
 }

@@ -101,3 +101,11 @@ func differences(a, b reflect.Value, path string) (paths []string) {
 	}
 	return paths
 }
+
+func TestOnlyALargeRecordCachePacks(t *testing.T) {
+	for mib, want := range map[int]int{0: 0, 1: 1, 32: 32, 128: 32, 2048: 256} {
+		if decoded, packed := divideRecordCache(mib << 20); decoded != want<<20 || decoded+packed != mib<<20 {
+			t.Errorf("a cache of %d MiB has %d bytes for decoded records and %d for packed ones", mib, decoded, packed)
+		}
+	}
+}

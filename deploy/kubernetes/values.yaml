@@ -31,7 +31,7 @@ placement:
 # authority. The nodes' certificate must be for the names that docs/deploy.md lists. Empty: no TLS.
 tlsSecret: ""
 
-# The caches take a sixth of the memory limit.
+# The caches take a quarter of the memory limit.
 resources:
   requests:
     cpu: 500m

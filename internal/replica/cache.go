@@ -16,6 +16,9 @@ import "github.com/dynamo-kv/dynamo/internal/core"
 //
 // A record shares the memory of its stored value, not that of the message that it came
 // in. Otherwise a few records would keep messages with hundreds of others in memory.
+//
+// Evicted records move to packed. It may have an old record of a key that has an entry. So it is only read for keys
+// without an entry, and each key that loses its entry is replaced or removed there.
 type cache struct {
 	limit, size int            // bytes of the durable records (costOf); if limit is 0, none are kept
 	index       map[string]int // of the entry of each key
@@ -24,6 +27,7 @@ type cache struct {
 	hand        int
 	hits        uint64 // reads of durable records in the cache; reads of pending ones are not counted
 	misses      uint64
+	packed      packedCache
 }
 
 // cacheEntry is one record.
@@ -46,8 +50,8 @@ const (
 	maxEntryShare = 8
 )
 
-func newCache(limit int) cache {
-	return cache{limit: limit, index: make(map[string]int)}
+func newCache(limit, packedLimit int) cache {
+	return cache{limit: limit, index: make(map[string]int), packed: newPackedCache(packedLimit)}
 }
 
 // costOf returns the memory that a record takes in the cache, in bytes.
@@ -56,7 +60,7 @@ func costOf[K string | []byte](key K, value []byte) int { return len(key) + len(
 // get returns the entry of a key, or nil. Do not change the entry, and do not use it
 // after the next call.
 func (c *cache) get(key []byte) *cacheEntry {
-	e := c.find(key)
+	e := c.findOrUnpack(key)
 	switch {
 	case e == nil:
 		c.misses++
@@ -67,7 +71,26 @@ func (c *cache) get(key []byte) *cacheEntry {
 	return e
 }
 
-// find returns the same as get, but does not count as a read.
+// findOrUnpack returns the same as get, but does not count as a read.
+func (c *cache) findOrUnpack(key []byte) *cacheEntry {
+	if e := c.find(key); e != nil {
+		return e
+	}
+	value := c.packed.get(key)
+	if value == nil {
+		return nil
+	}
+	r, err := decodeRecord(value)
+	if err != nil {
+		return nil // the read of the engine reports it
+	}
+	return c.addDurable(key, value, r)
+}
+
+// dropPacked drops all packed records.
+func (c *cache) dropPacked() { c.packed = newPackedCache(c.packed.limit) }
+
+// find returns the entry that a key already has, or nil.
 func (c *cache) find(key []byte) *cacheEntry {
 	if i, ok := c.index[string(key)]; ok {
 		return &c.entries[i]
@@ -99,6 +122,7 @@ func (c *cache) markDurable(i int) {
 	e := &c.entries[i]
 	cost := costOf(e.key, e.value)
 	if e.deleted || cost > c.limit/maxEntryShare {
+		c.packed.remove(e.key)
 		c.release(i)
 		return
 	}
@@ -107,16 +131,18 @@ func (c *cache) markDurable(i int) {
 	c.evict(i)
 }
 
-// addDurable adds a durable record that was read from the engine, unless it is too
-// large. The record shares the memory of value.
-func (c *cache) addDurable(key, value []byte, r record) {
-	if cost := costOf(key, value); cost <= c.limit/maxEntryShare {
-		i := c.indexFor(key)
-		e := &c.entries[i]
-		e.value, e.record = value, r
-		c.size += cost
-		c.evict(i)
+// addDurable adds a durable record and returns its entry, or nil if it is too large. The record shares the memory of value.
+func (c *cache) addDurable(key, value []byte, r record) *cacheEntry {
+	cost := costOf(key, value)
+	if cost > c.limit/maxEntryShare {
+		return nil
 	}
+	i := c.indexFor(key)
+	e := &c.entries[i]
+	e.value, e.record = value, r
+	c.size += cost
+	c.evict(i)
+	return e
 }
 
 // indexFor returns the index of the key's entry, or of a new one. The caller must
@@ -134,7 +160,7 @@ func (c *cache) indexFor(key []byte) int {
 	return i
 }
 
-// keys returns all keys in the cache, in no particular order.
+// keys returns the keys of all entries, in no particular order.
 func (c *cache) keys() (keys [][]byte) {
 	for i := range c.entries {
 		if c.entries[i].key != "" {
@@ -173,6 +199,7 @@ func (c *cache) evict(except int) {
 			e.referenced = false
 		default:
 			c.size -= costOf(e.key, e.value)
+			c.packed.put(e.key, e.value)
 			c.release(c.hand)
 		}
 		c.hand = (c.hand + 1) % len(c.entries)
@@ -181,5 +208,5 @@ func (c *cache) evict(except int) {
 
 // counters returns the hits and misses since the start, and the size.
 func (c *cache) counters() core.CacheCounters {
-	return core.CacheCounters{Hits: c.hits, Misses: c.misses, Bytes: uint64(c.size)}
+	return core.CacheCounters{Hits: c.hits, Misses: c.misses, Bytes: uint64(c.size + c.packed.size())}
 }

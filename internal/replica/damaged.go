@@ -34,7 +34,7 @@ func (r *Replica) Damaged(d core.Damage, out *core.Out) {
 // rewriteCached writes a lost record again if it is in the cache. It reports whether it
 // is there.
 func (r *Replica) rewriteCached(key []byte, out *core.Out) bool {
-	cached := r.store.cache.find(key)
+	cached := r.store.cache.findOrUnpack(key)
 	if cached == nil {
 		return false
 	}
@@ -54,6 +54,7 @@ func (r *Replica) rewriteCached(key []byte, out *core.Out) bool {
 // checkEverything handles the loss of unknown records. It checks the cached records,
 // rebuilds all hash trees and the due index, and counts all hints.
 func (r *Replica) checkEverything(out *core.Out) {
+	r.store.cache.dropPacked() // checking millions of records would take minutes
 	for _, key := range r.store.cache.keys() {
 		r.rewriteCached(key, out)
 	}

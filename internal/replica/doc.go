@@ -13,6 +13,7 @@
 //	space.go                the limit of the storage space
 //	damaged.go, carry.go    lost records, and disks that are old copies
 //	overlay.go, cache.go    the store with the writes that are not durable yet
+//	packed.go               the records that the cache has evicted, in little memory
 //	record.go, owners.go    the formats on disk
 //	inspect.go              stored records, for tools and status output
 //
@@ -58,6 +59,8 @@
 //   - Each shard caches the records of keys in use, which saves a third of the CPU time of a get
 //     from pebble. With only the engine's cache, each read searches, copies and decodes. Cached
 //     records share no memory with messages, or each would keep a whole message.
+//   - Evicted records stay in memory, packed. A larger cache for the engine is no substitute: keys are hashed, so it
+//     keeps a whole block for each key in use, and pebble needs about 20 µs for a read even if it has all blocks.
 //   - On a full disk the replica decides what is stored, because only it knows whether a record
 //     shrinks. Deletes must work, since they free space. Overwrites of equal size must not, since
 //     engines append. Gossip about full nodes would be seconds late.

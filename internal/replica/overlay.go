@@ -26,8 +26,8 @@ type pendingWrite struct {
 	before version.Clock
 }
 
-func newOverlay(base core.Store, watch Watcher, cacheBytes int) overlay {
-	return overlay{base: base, watch: watch, batch: 1, cache: newCache(cacheBytes)}
+func newOverlay(base core.Store, c Config) overlay {
+	return overlay{base: base, watch: c.Watch, batch: 1, cache: newCache(c.CacheBytes, c.PackedBytes)}
 }
 
 // get returns the record of a store key, and the batch that makes this state durable,

@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// Config configures a Replica. CacheBytes and Watch are optional.
+// Config configures a Replica. CacheBytes, PackedBytes and Watch are optional.
 type Config struct {
 	Self  id.Node
 	Start uint64 // the random number of this start of the process
@@ -26,6 +26,8 @@ type Config struct {
 	// CacheBytes limits the memory for cached records of this shard. 0 disables the
 	// cache.
 	CacheBytes int
+	// PackedBytes limits the memory for the records that this cache has evicted. They are kept encoded.
+	PackedBytes int
 	// Watch is notified of each change. It may be nil.
 	Watch Watcher
 }
@@ -56,7 +58,7 @@ type Replica struct {
 
 // New returns a Replica for the content of base.
 func New(c Config, base core.Store) *Replica {
-	r := &Replica{config: c, store: newOverlay(base, c.Watch, c.CacheBytes), trees: trees{shard: c.Shard, shards: c.Shards}}
+	r := &Replica{config: c, store: newOverlay(base, c), trees: trees{shard: c.Shard, shards: c.Shards}}
 	r.SetSpace(nil)
 	return r
 }

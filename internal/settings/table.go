@@ -82,7 +82,7 @@ func storing() []Setting {
 		setting("CacheBytes", "cache-bytes", int64(storage.DefaultCacheBytes), caches,
 			"cache of the storage engine, in bytes, %s; if it is not set, dynamo serve uses up to an eighth of the memory"),
 		setting("RecordCacheBytes", "record-cache-bytes", int64(32<<20), orZero("off", caches),
-			"cache of records that are in use, in bytes, %s; if it is not set, dynamo serve uses up to a 32nd of the memory"),
+			"cache of records that are in use, in bytes, %s; if it is not set, dynamo serve uses up to an eighth of the memory with pebble, and a 32nd with other engines"),
 		setting("MaxMemoryBytes", "max-memory-bytes", int64(0), orZero("no limit", atLeast[int64](1<<20)),
 			"limit for the data in the memory engine, in bytes, %s"),
 		setting("ScrubInterval", "scrub-interval", 7*day, orZero("off", between(time.Minute, 365*day)),

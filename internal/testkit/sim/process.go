@@ -178,9 +178,9 @@ func (w *world) start(p *process) {
 	w.input(p, controlLoop, begin{})
 }
 
-// recordCache is the size of a shard's record cache. It has space for a dozen records, which is
-// less than most runs have, so that some reads miss it.
-const recordCache = 12 << 10
+// The sizes of a shard's caches for decoded and for packed records. Each has space for about ten, which is less than most
+// runs have, so that some reads miss both.
+const recordCache, packedCache = 8 << 10, 2 << 10
 
 func (w *world) options(p *process) node.Options {
 	rng := core.Stream(w.plan.Seed, "sim/start/"+strconv.Itoa(p.index)+"/"+strconv.Itoa(p.starts))
@@ -190,6 +190,7 @@ func (w *world) options(p *process) node.Options {
 		Partitions: w.plan.Partitions, N: w.plan.N,
 		MaxHintBytes:     w.plan.HintBytes,
 		RecordCacheBytes: recordCache * w.plan.Shards,
+		PackedCacheBytes: packedCache * w.plan.Shards,
 		GossipInterval:   w.plan.Gossip,
 		LayoutDelay:      w.plan.LayoutDelay, LayoutAuto: true,
 		AntiEntropyInterval: w.plan.AntiEntropy,

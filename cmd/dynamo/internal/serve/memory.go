@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// The caches use one eighth and one 32nd of the memory. Together that is about a sixth.
-	// The garbage collector needs as much again, and other programs may run on the machine.
-	cacheShare  = 8
-	recordShare = 32
+	// The engine's cache uses an eighth of the memory, and that of records a 32nd. With pebble it uses an eighth too, because
+	// a read of pebble costs as much as the rest of a request. The rest is for the garbage collector and the system's cache.
+	cacheShare        = 8
+	recordShare       = 32
+	pebbleRecordShare = 8
 	// With little memory the caches keep their default sizes, because the memory tables of pebble are part of its
 	// cache. But they never use more than a quarter and an eighth.
 	maxCacheShare  = 4
@@ -49,7 +50,11 @@ func (s *nodeSettings) sizeCaches(memory int64) {
 		s.config.CacheBytes = max(minCacheBytes, min(s.config.CacheBytes, memory/maxCacheShare), memory/cacheShare)
 	}
 	if !s.given["record-cache-bytes"] {
-		s.config.RecordCacheBytes = max(minCacheBytes, min(s.config.RecordCacheBytes, memory/maxRecordShare), memory/recordShare)
+		share := memory / recordShare
+		if s.config.StorageEngine == "pebble" {
+			share = memory / pebbleRecordShare
+		}
+		s.config.RecordCacheBytes = max(minCacheBytes, min(s.config.RecordCacheBytes, memory/maxRecordShare), share)
 	}
 }
 

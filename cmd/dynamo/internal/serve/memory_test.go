@@ -17,12 +17,13 @@ func TestCachesGrowWithTheMemory(t *testing.T) {
 		memory         int64
 		blocks, record int64
 	}{
-		"much":             {nil, 64 << 30, 8 << 30, 2 << 30},
+		"much":             {nil, 64 << 30, 8 << 30, 8 << 30},
+		"another engine":   {[]string{"--engine", "lss"}, 64 << 30, 8 << 30, 2 << 30},
 		"little":           {nil, 256 * mib, 64 * mib, 32 * mib},
 		"less":             {nil, 128 * mib, 32 * mib, 16 * mib},
 		"hardly any":       {nil, 4 * mib, mib, mib},
 		"nobody knows":     {nil, 0, 64 * mib, 32 * mib},
-		"one is set":       {[]string{"--cache-bytes", "2097152"}, 16 << 30, 2 * mib, 512 * mib},
+		"one is set":       {[]string{"--cache-bytes", "2097152"}, 16 << 30, 2 * mib, 2 << 30},
 		"the other is off": {[]string{"--config", writeConfig(t, "record-cache-bytes: 0")}, 16 << 30, 2 << 30, 0},
 		"all in memory":    {[]string{"--engine", "Memory"}, 16 << 30, 64 * mib, 32 * mib},
 	} {
