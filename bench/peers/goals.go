@@ -42,6 +42,7 @@ func goals() []goal {
 		rates("durable puts, 64 callers", "put", 64, "dynamo-lss", "redis-aof", ""),
 		{"CPU time of a put, 64 callers", measured{memory, "put", 64, serverTime}, measured{"quorum", "put", 64, serverTime}, "µs", "≤ 1.7"},
 		{"CPU time of a get with many keys", measured{manyKeysStore, "get", 64, serverTime}, measured{durable, "get", 64, serverTime}, "µs", "≤ 2"},
+		{"CPU time of a put with many keys", measured{manyKeysStore, "put", 64, serverTime}, measured{durable, "put", 64, serverTime}, "µs", ""},
 		{"p99.9 of puts at 70 %, and the mean", measured{memory, opPaced, 64, p999}, measured{memory, opPaced, 64, mean}, "ms", "≤ 10"},
 		{"p99.9 of puts at 70 %, and the mean", measured{durable, opPaced, 64, p999}, measured{durable, opPaced, 64, mean}, "ms", "≤ 10"},
 		{"p99 of GET with and without idle connections", measured{resp, opBesideIdle, 50, p99}, measured{resp, "get", 50, p99}, "ms", ""},
