@@ -2,16 +2,25 @@ package poll
 
 import (
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
 // maxReady limits the sockets that one call of epoll returns. A round makes no further call after so many reads.
 const maxReady = 64
 
+// maxSpare limits the goroutines that wait to run a poller. With new ones only, a node whose pipelines write a key twice would
+// spend a tenth of its time on growing their stacks.
+const maxSpare = 64
+
 // Group has some pollers, which start with their first connections. It is safe for concurrent use.
 type Group struct {
 	afterRound func()
 	running    sync.WaitGroup // all goroutines
+	toSpare    chan *poller   // spare goroutines wait for it
+	spare      atomic.Int32   // their number
+	closed     chan struct{}
+	endSpare   func() // closes closed
 
 	mu      sync.Mutex // guards the fields below
 	pollers []*poller  // nil elements have not started
@@ -21,7 +30,9 @@ type Group struct {
 // NewGroup returns a Group with n pollers. Each calls afterRound when it has read the connections that had data. Its
 // connections wait until afterRound returns.
 func NewGroup(n int, afterRound func()) *Group {
-	return &Group{afterRound: afterRound, pollers: make([]*poller, n)}
+	g := &Group{afterRound: afterRound, pollers: make([]*poller, n), toSpare: make(chan *poller), closed: make(chan struct{})}
+	g.endSpare = sync.OnceFunc(func() { close(g.closed) })
+	return g
 }
 
 // Watch returns the Watch of a connection that the caller reads. After Watch.Rest, read is called once, when the
@@ -50,9 +61,37 @@ func (g *Group) nextPoller() *poller {
 		}
 		p := &poller{group: g, sockets: sockets, watches: map[int32]*Watch{}}
 		g.pollers[g.next] = p
-		g.running.Go(p.run)
+		g.start(p)
 	}
 	return g.pollers[g.next]
+}
+
+// start runs a poller on a spare goroutine, or on a new one.
+func (g *Group) start(p *poller) {
+	select {
+	case g.toSpare <- p:
+	default:
+		g.running.Go(func() {
+			for p := p; p != nil; p = g.awaitPoller() {
+				p.run()
+			}
+		})
+	}
+}
+
+// awaitPoller makes the caller a spare goroutine, and returns its next poller. It returns nil if there are enough spare
+// goroutines, or when the group is closed.
+func (g *Group) awaitPoller() *poller {
+	defer g.spare.Add(-1)
+	if g.spare.Add(1) > maxSpare {
+		return nil
+	}
+	select {
+	case p := <-g.toSpare:
+		return p
+	case <-g.closed:
+		return nil
+	}
 }
 
 // Close ends the pollers and waits for all goroutines. All watches must have ended. It is idempotent.
@@ -65,6 +104,7 @@ func (g *Group) Close() {
 	}
 	clear(g.pollers)
 	g.mu.Unlock()
+	g.endSpare()
 	g.running.Wait()
 }
 
@@ -154,7 +194,7 @@ func (w *Watch) Detach() {
 	}
 	*w.taken, w.taken = true, nil
 	_ = w.poller.sockets.remove(w.conn) // a closed socket was removed by the system
-	w.poller.group.running.Go(w.poller.run)
+	w.poller.group.start(w.poller)
 }
 
 // Rest leaves the connection to the poller. If it returns true, the caller must return without using the connection again.

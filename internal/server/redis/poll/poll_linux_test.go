@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -26,7 +28,7 @@ func newFixture(t *testing.T) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fixture{t: t, ln: ln, events: make(chan string, 100)}
+	f := &fixture{t: t, ln: ln, events: make(chan string, 1000)}
 	read := false // in this round
 	f.group = NewGroup(1, func() {
 		if read {
@@ -161,6 +163,26 @@ func TestDetachedConnectionDelaysNoOther(t *testing.T) {
 	f.want("y") // and not b, because one goroutine at a time reads a connection
 	close(release)
 	f.want("b")
+}
+
+func TestGoroutinesOfDetachedConnectionsAreUsedAgain(t *testing.T) {
+	f := newFixture(t)
+	release := make(chan struct{})
+	pairs := make([]*pair, maxSpare+10)
+	for i := range pairs {
+		pairs[i] = f.connect(func(w *Watch) { w.Detach(); <-release })
+	}
+	for range 2 {
+		for _, p := range pairs {
+			p.send("a")
+			f.want("a")
+		}
+		eventually.Reaches(t, "the spare goroutines are used", f.group.spare.Load, func(n int32) bool { return n < maxSpare/2 })
+		for range pairs {
+			release <- struct{}{}
+		}
+		eventually.Reaches(t, "goroutines wait again", f.group.spare.Load, func(n int32) bool { return n == maxSpare })
+	}
 }
 
 func TestEndIsReported(t *testing.T) {
