@@ -50,8 +50,8 @@ func engineCosts() map[string]engine {
 	}
 }
 
-// cost is the CPU time that all nodes together need for a request, in microseconds. The figures are those of
-// docs/performance.md, for three copies, the Go client and 64 callers.
+// cost is the CPU time that all nodes together need for a request, in microseconds. The figures were measured with
+// bench/peers, for three copies, the Go client and 64 callers.
 type cost struct{ get, put float64 }
 
 // pebbleCost returns the cost with pebble, small values and small caches. It grows with the logarithm of the keys
