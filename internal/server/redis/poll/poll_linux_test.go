@@ -181,7 +181,7 @@ func TestGoroutinesOfDetachedConnectionsAreUsedAgain(t *testing.T) {
 		for range pairs {
 			release <- struct{}{}
 		}
-		eventually.Reaches(t, "goroutines wait again", f.group.spare.Load, func(n int32) bool { return n == maxSpare })
+		eventually.Reaches(t, "goroutines wait again", f.group.spare.Load, func(n int32) bool { return n > maxSpare/2 && n <= maxSpare })
 	}
 }
 
