@@ -184,11 +184,14 @@ func (e *Engine) apply(batch []core.Write) error {
 
 // mayExceedLimit reports whether the batch would exceed the limit if it replaced nothing.
 func (e *Engine) mayExceedLimit(batch []core.Write) bool {
+	if e.limit == 0 {
+		return false
+	}
 	most := e.bytes
 	for _, w := range batch {
 		most += sizeAfter(w)
 	}
-	return e.limit > 0 && most > e.limit
+	return most > e.limit
 }
 
 // growth returns by how many bytes the batch would increase the memory.
