@@ -81,9 +81,9 @@ type Config struct {
 	// if it is not set, dynamo serve uses up to an eighth of the memory with pebble, and a 32nd
 	// with other engines (default 33554432).
 	//
-	// The engine does not read these records again. A record needs about 700 bytes besides its key
-	// and value. That holds for 32 MiB or an eighth of the cache, whichever is more. In the rest a
-	// record needs about 120 bytes, and is decoded when it is read.
+	// The engine does not read these records again. Up to 32 MiB or an eighth of the cache,
+	// whichever is more, holds decoded records. Each needs about 700 bytes besides its key and
+	// value. The rest holds encoded records, which need about 120.
 	RecordCacheBytes int64
 	// Limit for the data in the memory engine, in bytes, at least 1048576, or 0 (no limit).
 	//

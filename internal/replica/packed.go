@@ -30,7 +30,7 @@ const (
 	slotAlign = 16
 	// indexBytes is the memory of an entry of the index.
 	indexBytes = 32
-	// maxSegmentBytes is the size of a segment with small records. Dropping one takes about 0.1 ms.
+	// maxSegmentBytes is the size of a segment with small records. It limits the records that a step drops at once.
 	maxSegmentBytes = 128 << 10
 )
 
@@ -73,7 +73,7 @@ func (c *packedCache) get(key []byte) []byte {
 	return nil
 }
 
-// put replaces the record of a key. It only removes the old one if the new one is too large.
+// put replaces the record of a key. If the new record is too large, the key has none afterwards.
 func (c *packedCache) put(key string, value []byte) {
 	hash, size := xxhash.Sum64String(key), slotHeader+len(key)+len(value)
 	if size > c.limit/maxEntryShare {

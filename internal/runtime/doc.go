@@ -25,8 +25,8 @@
 //     commits, syncs and messages. On two cores a durable put takes 89 µs of CPU time with two
 //     shards, and 97 µs with four. One shard takes 85 µs, but only because three nodes shared these
 //     cores.
-//   - Shards do not join their batches to one commit. A single shard, which is the most that this could gain, makes durable
-//     puts no faster with 8 or 64 callers.
+//   - Shards do not join their batches to one commit. A node with a single shard has such commits, and its durable puts
+//     are no faster with 8 or 64 callers.
 //   - A shard processes messages of peers before new client requests, which get at least an eighth
 //     of a drain. With one queue in the order of arrival, an overloaded shard would work on
 //     requests that have timed out.

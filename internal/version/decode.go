@@ -181,7 +181,7 @@ func (d *decoder) node(n byte, previous id.Node) id.Node {
 	if d.err != nil {
 		return ""
 	}
-	// Clocks share the memory of their node IDs. So comparing two of them does not wait for that memory.
+	// Clocks share the memory of their node IDs. So the IDs are in the processor's cache when clocks are compared.
 	node, err := id.ParseNode(unique.Make(string(raw)).Value())
 	if err != nil {
 		d.err = err

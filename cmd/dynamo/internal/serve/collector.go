@@ -11,10 +11,10 @@ import (
 // By default Go collects garbage whenever the heap has doubled. A busy node with few keys would then collect several times a
 // second, and one with large caches would need twice their memory.
 const (
-	// minGrowth is what the heap may grow by, however small it is, but not more than 1/minGrowthShare of the memory.
+	// Even a small heap may grow by minGrowth bytes, or by 1/minGrowthShare of the memory if that is less.
 	minGrowth      = 64 << 20
 	minGrowthShare = 32
-	// scanFactor lets the heap grow by this many times the bytes that a collection scans for pointers, which are its cost.
+	// The heap may grow by scanFactor times the bytes that a collection scans for pointers. So costly collections are rare.
 	scanFactor = 4
 	// minPercent and maxPercent limit this growth, as a share of the heap.
 	minPercent, maxPercent = 25, 100
@@ -62,5 +62,5 @@ func (t *collectorTuner) stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stopped = true
-	debug.SetGCPercent(maxPercent)
+	debug.SetGCPercent(maxPercent) // Go's default
 }

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// The engine's cache uses an eighth of the memory, and that of records a 32nd. With pebble it uses an eighth too, because
-	// a read of pebble costs as much as the rest of a request. The rest is for the garbage collector and the system's cache.
+	// The engine's cache uses an eighth of the memory. The cache of records uses a 32nd, or an eighth with pebble, whose reads
+	// cost as much as all other work for a request. The remaining memory is for garbage and for the system's cache of files.
 	cacheShare        = 8
 	recordShare       = 32
 	pebbleRecordShare = 8
