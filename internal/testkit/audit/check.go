@@ -3,6 +3,7 @@ package audit
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -78,7 +79,8 @@ type checker struct {
 
 // opFacts is what the complete log tells about an operation.
 type opFacts struct {
-	dots     []version.Dot // of a write; the one that its own context covers comes first
+	dots     []version.Dot // of a write; those that its own context covers come first
+	own      int           // of a write: the number of dots that its own context covers
 	versions []int         // of a write: one for each dot, then possibly one without a known dot
 	seen     Set           // the versions that the returned context stands for
 	shown    Set           // of a read: the versions of the returned values
@@ -110,19 +112,28 @@ func (c *checker) check() []Problem {
 	return c.problems
 }
 
-// nameAcknowledged finds the dot of each acknowledged write. It is the only dot that the
-// returned context has and the sent one lacks.
+// nameAcknowledged finds the dots of each acknowledged write: those that the returned context
+// has and the sent one lacks. There are several if a repeat has found that several nodes have
+// executed the write. No actor mints it twice, and no other write has its dots.
 func (c *checker) nameAcknowledged() {
+	writers := make(map[version.Dot]*Op)
 	for i, o := range c.ops {
 		if !o.Write || o.outcome != Done {
 			continue
 		}
 		sent, _ := o.SentContext()
 		dots := newDots(o.clock, sent)
-		if len(dots) != 1 || !o.clock.Dominates(sent) {
+		actors := make(map[version.Actor]bool)
+		for _, d := range dots {
+			if other := writers[d]; other != nil {
+				c.failf("contexts", "the writes %d and %d were both acknowledged with %v", other.number, o.number, d)
+			}
+			writers[d], actors[d.Actor] = o, true
+		}
+		if len(dots) == 0 || len(actors) < len(dots) || !o.clock.Dominates(sent) {
 			c.failf("contexts", "write %d was acknowledged with %v after it was sent with %v", o.number, o.clock, sent)
 		}
-		c.facts[i].dots = dots
+		c.facts[i].dots, c.facts[i].own = dots, len(dots)
 	}
 }
 
@@ -198,7 +209,7 @@ func (c *checker) nameFinal(final version.Siblings) {
 			c.failf("no phantom", "write %d, whose client was told that it is not written, is among the final siblings", c.ops[at].number)
 		}
 		f := &c.facts[at]
-		if len(f.dots) == 0 || f.dots[0] != v.Dot {
+		if !slices.Contains(f.dots, v.Dot) {
 			f.dots = append(f.dots, v.Dot)
 		}
 	}
@@ -223,7 +234,9 @@ func (c *checker) addWrite(i int) {
 	if o.outcome == Done && len(f.versions) > 0 {
 		c.acked.Add(f.versions[0])
 		f.seen = past.Clone()
-		f.seen.Add(f.versions[0])
+		for _, at := range f.versions[:f.own] {
+			f.seen.Add(at)
+		}
 	}
 }
 

@@ -130,6 +130,13 @@ func TestWriteMintedTwice(t *testing.T) {
 	s.log.WriteDone(twice, s.mint(twice, 2))
 	s.written(s.put(s.read()))
 	s.expect(three(s.set))
+
+	s = newStory(t)
+	twice = s.put(nil)
+	s.log.WriteDone(twice, s.mint(twice, 1).Join(s.mint(twice, 2))) // a repeat has found both
+	s.read()
+	s.written(s.put(twice))
+	s.expect(three(s.set))
 }
 
 // TestDeleteOfUnknownOutcome has a delete that may have removed what a client has read.
@@ -229,6 +236,19 @@ func TestBrokenPromises(t *testing.T) {
 			s.log.WriteDone(o, s.set.Clock)
 			return three(s.set)
 		}, []string{"contexts", "no lost write"}},
+		"the context of a put covers its sibling from another node": {func(s *story) []version.Siblings {
+			s.written(s.put(nil))
+			o := s.put(nil)
+			s.mint(o, 2)
+			s.log.WriteDone(o, s.set.Clock)
+			return three(s.set)
+		}, []string{"contexts", "no lost write"}},
+		"the context of a put does not cover it": {func(s *story) []version.Siblings {
+			o := s.put(nil)
+			s.mint(o, 1)
+			s.log.WriteDone(o, version.Clock{})
+			return three(s.set)
+		}, []string{"contexts"}},
 		"a clock covers a version that is neither present nor replaced": {func(s *story) []version.Siblings {
 			s.written(s.put(nil))
 			return three(version.Siblings{Clock: s.set.Clock})
