@@ -188,6 +188,8 @@ const (
 	IgnoreStandstill Bug = "ignore-standstill"
 	// RepeatReplaced: a repeated write is executed again if its version was replaced.
 	RepeatReplaced Bug = "repeat-replaced"
+	// RepeatWithoutDot: the context of a repeated write does not cover its version if that was replaced.
+	RepeatWithoutDot Bug = "repeat-without-dot"
 	// RepeatUnasked: the coordinator of a repeated write does not ask the other owners for it.
 	RepeatUnasked Bug = "repeat-unasked"
 	// OverwriteOwnCopy: an overwrite replaces only what its coordinator has.

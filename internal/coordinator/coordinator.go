@@ -41,8 +41,6 @@ type Local interface {
 	Write(w core.LocalWrite, out *core.Out) core.LocalResult
 	// Apply merges a set into the replica, which is durable after the batch, or says why not.
 	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
-	// WasReplaced reports whether a version of a write was replaced here lately.
-	WasReplaced(key core.Key, write version.WriteID) bool
 	// HasSpace reports whether this node accepts what takes disk space.
 	HasSpace() bool
 	// Conflict counts a peer's answer that breaks an invariant.

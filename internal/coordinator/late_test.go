@@ -13,7 +13,7 @@ import (
 func TestLateScenarios(t *testing.T) {
 	for name, run := range map[string]func(*testing.T) string{
 		"late-forward": lateForward, "late-after-read": lateAfterRead, "stood-still": stoodStill,
-		"repeat-elsewhere": repeatElsewhere, "repeat-replaced": repeatReplaced,
+		"repeat-elsewhere": repeatElsewhere, "repeat-replaced": repeatReplaced, "repeat-context": repeatContext,
 	} {
 		t.Run(name, func(t *testing.T) {
 			if bad := run(t); bad != "" {
@@ -116,7 +116,7 @@ func TestStandstillRefusesOnlyWritesThatMayHaveWaited(t *testing.T) {
 }
 
 // repeatAfter runs a repeated put. Another owner has executed it, and answers with what has become of it.
-func repeatAfter(t *testing.T, answer func(executed version.Siblings) *core.ReadReply) (values string) {
+func repeatAfter(t *testing.T, answer func(executed version.Siblings) *core.ReadReply) (values string, context version.Clock) {
 	t.Helper()
 	b := newBench(t, "a", 3)
 	r := b.put(true)
@@ -131,17 +131,18 @@ func repeatAfter(t *testing.T, answer func(executed version.Siblings) *core.Read
 	b.commit()
 	b.silent() // until W nodes have it
 	b.answer(e, &core.Applied{})
-	if got := b.result(); got.Outcome != core.Written {
+	got := b.result()
+	if got.Outcome != core.Written {
 		t.Errorf("%+v", got)
 	}
 	b.replica.Apply(r.Key, reply.Set, &b.out)
-	return b.values(r.Key)
+	return b.values(r.Key), got.Context
 }
 
 // C mints a put, B stores it, and C stops before it answers. The sender repeats the put at A, which has missed it.
 func repeatElsewhere(t *testing.T) string {
 	t.Helper()
-	if got := repeatAfter(t, func(s version.Siblings) *core.ReadReply { return &core.ReadReply{Set: s} }); got != "[first]" {
+	if got, _ := repeatAfter(t, func(s version.Siblings) *core.ReadReply { return &core.ReadReply{Set: s} }); got != "[first]" {
 		return "the key has " + got
 	}
 	return ""
@@ -150,11 +151,26 @@ func repeatElsewhere(t *testing.T) string {
 // As in repeatElsewhere, but another client has read the value and replaced it.
 func repeatReplaced(t *testing.T) string {
 	t.Helper()
-	got := repeatAfter(t, func(s version.Siblings) *core.ReadReply {
-		return &core.ReadReply{Set: mintedBy('b', s, s.Clock, version.Write{Data: []byte("newer")}), Replaced: true}
+	got, _ := repeatAfter(t, func(s version.Siblings) *core.ReadReply {
+		// An older release does not name the dots.
+		return &core.ReadReply{Set: mintedBy('b', s, s.Clock, version.Write{Data: []byte("newer")}), Replaced: &version.Clock{}}
 	})
 	if got != "[newer]" {
 		return "the key has " + got
+	}
+	return ""
+}
+
+// As in repeatReplaced. The client then reads with its context from an owner that has missed both writes.
+func repeatContext(t *testing.T) string {
+	t.Helper()
+	var first version.Clock
+	_, got := repeatAfter(t, func(s version.Siblings) *core.ReadReply {
+		first = s.Clock
+		return &core.ReadReply{Set: mintedBy('b', s, s.Clock, version.Write{Data: []byte("newer")}), Replaced: &first}
+	})
+	if !got.Equal(first) {
+		return fmt.Sprintf("the context is %v; the first execution has answered with %v", got, first)
 	}
 	return ""
 }

@@ -33,9 +33,9 @@ type reading struct {
 	hedge  time.Duration    // Mono, when one more owner is asked; core.Never: not
 
 	// These fields are for the read before a write.
-	giveUp   time.Duration // Mono, when the write goes on without a quorum; core.Never: it needs one
-	ended    verdict       // undecided until the write goes on
-	replaced bool          // a node has said that a version of the write was replaced
+	giveUp   time.Duration  // Mono, when the write goes on without a quorum; core.Never: it needs one
+	ended    verdict        // undecided until the write goes on
+	replaced *version.Clock // the dots of the write that nodes have replaced; nil: none
 }
 
 // askOwners asks the R fastest owners, this node among them if it is one, or all of them. Answers by an
@@ -86,7 +86,7 @@ func (r *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 	}
 	p.answer = reply.Set
 	if r.c.merge(&r.merged, reply.Set) {
-		r.replaced = r.replaced || reply.Replaced
+		r.replaced = core.JoinReplaced(r.replaced, reply.Replaced)
 		r.succeeded(now, p, out)
 		return
 	}

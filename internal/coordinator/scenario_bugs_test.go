@@ -38,6 +38,7 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"stood-still", bug.IgnoreStandstill, stoodStill},
 		{"repeat-elsewhere", bug.RepeatUnasked, repeatElsewhere},
 		{"repeat-replaced", bug.RepeatReplaced, repeatReplaced},
+		{"repeat-context", bug.RepeatWithoutDot, repeatContext},
 		{"overwrite-missed", bug.OverwriteOwnCopy, overwriteMissed},
 		{"overwrite-replaced", bug.OverwriteReplaced, overwriteReplaced},
 		{"foreign-result", bug.RefuseForeignResult, foreignResult},

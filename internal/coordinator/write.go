@@ -41,7 +41,7 @@ func (w *writing) mint(now core.Now, out *core.Out) {
 		return
 	}
 	local := core.LocalWrite{
-		For: w.hintsFor(), RefuseLongClock: w.forward.mayHandOver(), Earlier: w.earlier(),
+		For: w.hintsFor(), RefuseLongClock: w.forward.mayHandOver(), Earlier: w.earlier(), Replaced: w.read.replaced,
 		// Changes may come all the time, and a second version would replace those that have seen the first one.
 		RefuseParts: w.mayMiss() && w.read.ended == undecided,
 		Key:         w.Key, Context: w.Context, Overwrite: w.Options.Overwrite,
@@ -81,11 +81,8 @@ func (w *writing) mint(now core.Now, out *core.Out) {
 
 // earlier returns what is known of earlier executions of the write.
 func (w *writing) earlier() core.Earlier {
-	switch {
-	case w.repeat() == core.NoRepeat:
+	if w.repeat() == core.NoRepeat {
 		return core.EarlierUnknown
-	case (w.read.replaced || w.c.local.WasReplaced(w.Key, w.Options.WriteID)) && !bug.On(bug.RepeatReplaced):
-		return core.EarlierReplaced
 	}
 	return core.EarlierPossible
 }

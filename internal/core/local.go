@@ -1,6 +1,8 @@
 package core
 
 import (
+	"cmp"
+
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -41,6 +43,17 @@ type LocalWrite struct {
 	RefuseParts bool
 	// Earlier says what is known of earlier executions of the write.
 	Earlier Earlier
+	// Replaced has the dots of the write that other owners have replaced, as in ReadReply.
+	Replaced *version.Clock
+}
+
+// JoinReplaced joins what two owners know of the replaced versions of a write. It returns nil if both are nil.
+func JoinReplaced(a, b *version.Clock) *version.Clock {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	both := a.Join(*b)
+	return &both
 }
 
 // Earlier says what is known of earlier executions of a write.
@@ -50,10 +63,8 @@ type Earlier uint8
 const (
 	// EarlierUnknown: only the replica is searched for a version of the write.
 	EarlierUnknown Earlier = iota
-	// EarlierPossible: LocalWrite.Known is searched too.
+	// EarlierPossible: LocalWrite.Known is searched too. Nothing is minted either if an owner has replaced such a version.
 	EarlierPossible
-	// EarlierReplaced: an owner had a version of the write, which was replaced. Nothing is minted.
-	EarlierReplaced
 	// EarlierIncomplete: the version of an overwrite has missed others, so a second one replaces them all.
 	EarlierIncomplete
 )

@@ -105,8 +105,10 @@ type (
 	}
 	// ReadReply has the durable sibling set, which is empty if there is none.
 	ReadReply struct {
-		Set      version.Siblings
-		Replaced bool // answers Read.Write
+		Set version.Siblings
+		// Replaced answers Read.Write. It is nil if no version of the write was replaced. Otherwise it has their dots,
+		// except from older releases.
+		Replaced *version.Clock
 	}
 
 	// Forward asks an owner to coordinate a write. It must not be executed twice: the receiver

@@ -175,7 +175,7 @@ func (s *Shard) read(now core.Now, e *core.Envelope, m *core.Read, out *core.Out
 	}
 	set, batch := read(m.Key, out)
 	if out.Failed == nil {
-		s.reply(now, e, &core.ReadReply{Set: set, Replaced: s.replica.WasReplaced(m.Key, m.Write)}, batch, out)
+		s.reply(now, e, &core.ReadReply{Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock)}, batch, out)
 	}
 }
 

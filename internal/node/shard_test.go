@@ -196,7 +196,7 @@ func TestOwnerAnswersWithWhatTheCoordinatorMisses(t *testing.T) {
 		t.Errorf("a set that misses a value is answered with %+v", got)
 	}
 	replaced := func(write byte) bool {
-		return ask(&core.Read{Key: key, Write: version.WriteID{write}}).(*core.ReadReply).Replaced
+		return ask(&core.Read{Key: key, Write: version.WriteID{write}}).(*core.ReadReply).Replaced != nil
 	}
 	for minute, want := range []bool{true, false} {
 		b.now.Mono += id.MaxMessageAge

@@ -537,7 +537,7 @@ func hintRefusalCode(why core.Refusal) core.Code {
 // repeatHintWrite handles a write that was executed before. The request may
 // name further owners. This node votes for each of them, so the hint must be for them
 // too.
-func (r *Replica) repeatHintWrite(w core.LocalWrite, before, after record, minted version.Clock, batch uint64, out *core.Out) core.LocalResult {
+func (r *Replica) repeatHintWrite(w core.LocalWrite, before, after record, minted earlierVersions, batch uint64, out *core.Out) core.LocalResult {
 	after.owners = addHints(after.owners, &w)
 	if !slices.Equal(after.owners, before.owners) || !after.set.Equal(before.set) {
 		if why := r.putHint(w.Key, before, after, out); why != 0 {

@@ -2,10 +2,12 @@ package replica
 
 import (
 	"encoding/binary"
+	"slices"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -19,7 +21,7 @@ func TestReplacedWritesAreKeptForTwoGenerations(t *testing.T) {
 	expect := func(when string, want map[int]bool) {
 		t.Helper()
 		for n, want := range want {
-			if got := r.WasReplaced(key, write(n)); got != want {
+			if got := r.FindReplaced(key, write(n), version.Clock{}) != nil; got != want {
 				t.Errorf("%s: write %d was replaced: %v; want %v", when, n, got, want)
 			}
 		}
@@ -29,7 +31,7 @@ func TestReplacedWritesAreKeptForTwoGenerations(t *testing.T) {
 		r.replaced.add(key.Data(), []version.Version{{WriteID: write(n)}}, nil)
 	}
 	expect("after two full generations", map[int]bool{maxReplaced: false, maxReplaced + 1: true, last: true, last + 1: false})
-	if r.WasReplaced(core.NewKey("other"), write(last)) {
+	if r.FindReplaced(core.NewKey("other"), write(last), version.Clock{}) != nil {
 		t.Error("the write counts for another key")
 	}
 	r.ForgetReplaced(core.Now{})
@@ -37,4 +39,62 @@ func TestReplacedWritesAreKeptForTwoGenerations(t *testing.T) {
 	expect("after one turn", map[int]bool{last - 1: false, last: true})
 	r.ForgetReplaced(core.Now{Mono: id.MaxMessageAge})
 	expect("after two turns", map[int]bool{last: false})
+}
+
+// TestDotOfReplacedWrite checks that the clock of the key completes the 16 bytes that are kept.
+func TestDotOfReplacedWrite(t *testing.T) {
+	dot := func(node id.Node, seq, counter uint64) version.Dot {
+		return version.Dot{Actor: version.Actor{Node: node, Epoch: version.Epoch{Start: 1, Seq: seq}}, Counter: counter}
+	}
+	others := []version.Dot{dot("a", 2, 9), dot("b", 1, 9)}
+	for name, c := range map[string]struct {
+		replaced     version.Dot
+		vector, dots []version.Dot
+		covered      bool
+	}{
+		"latest":          {dot("b", 2, 5), []version.Dot{dot("b", 2, 5)}, nil, true},
+		"earlier":         {dot("b", 2, 5), []version.Dot{dot("b", 2, 8)}, nil, true},
+		"isolated":        {dot("b", 2, 5), nil, []version.Dot{dot("b", 2, 5), dot("b", 2, 7)}, true},
+		"above 32 bits":   {dot("b", 2, 3<<32+5), []version.Dot{dot("b", 2, 3<<32+8)}, nil, true},
+		"across 32 bits":  {dot("b", 2, 3<<32-1), []version.Dot{dot("b", 2, 3<<32+1)}, nil, true},
+		"pruned":          {dot("b", 2, 5), nil, nil, false},
+		"only older ones": {dot("b", 2, 5), []version.Dot{dot("b", 2, 4)}, nil, false},
+	} {
+		clock, err := version.NewClock(slices.Concat(others, c.vector), c.dots)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, key, write := new(Replica), core.NewKey("k"), version.WriteID{1}
+		r.replaced.add(key.Data(), []version.Version{{Dot: c.replaced, WriteID: write}}, nil)
+		var want version.Clock
+		if c.covered {
+			want = version.DotClock(c.replaced)
+		}
+		if got := r.FindReplaced(key, write, clock); got == nil || !got.Equal(want) {
+			t.Errorf("%s: the dots are %v; want %v", name, got, want)
+		}
+	}
+}
+
+// TestRepeatOfReplacedWrite checks that the context covers the write, and that of a put or delete nothing that came later.
+func TestRepeatOfReplacedWrite(t *testing.T) {
+	members := []types.Change{{Action: types.Put, Field: []byte("a")}, {Action: types.Put, Field: []byte("b")}}
+	for name, w := range map[string]core.LocalWrite{
+		"put":       {},
+		"delete":    {Write: version.Write{Tombstone: true}},
+		"overwrite": {Overwrite: true},
+		"change":    {Update: &types.Update{Type: types.Set, Changes: members}},
+	} {
+		h := newHarness(t)
+		w.Key, w.Write.ID, w.Earlier = core.NewKey("k"), version.WriteID{9}, core.EarlierPossible
+		first := h.Write(w, &h.out)
+		later := h.put("k", "later", first.Context)
+		want := first.Context
+		if w.Update != nil {
+			want = later.Context
+		}
+		if again := h.Write(w, &h.out); !again.Context.Equal(want) || !h.read().Equal(later.Set) {
+			t.Errorf("%s: the context is %v; want %v. The key has %v", name, again.Context, want, h.read())
+		}
+	}
 }

@@ -313,6 +313,19 @@ func TestIdempotencyKey(t *testing.T) {
 	}
 }
 
+// A repetition gets the context of the first attempt through any node, also after the value was replaced.
+func TestRepetitionOfReplacedWrite(t *testing.T) {
+	nodes := startCluster(t, 3, memoryConfig(3))
+	first := put(t, nodes[0], "k", "a", nil, dynamo.WithIdempotencyKey("order-17"))
+	put(t, nodes[1], "k", "b", first, dynamo.WithW(3), dynamo.Strict())
+	for _, n := range nodes {
+		if again := put(t, n, "k", "a", nil, dynamo.WithIdempotencyKey("order-17")); again.Token() != first.Token() {
+			t.Errorf("the context is %v, and %v after a repetition", first, again)
+		}
+		wantValues(t, get(t, n, "k"), "b")
+	}
+}
+
 // The node copies the slices of the caller, and the caller gets copies.
 func TestSlicesAreCopied(t *testing.T) {
 	n := startNode(t, "n1", memoryConfig(1))

@@ -2185,7 +2185,9 @@ type ReadReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Set   []byte                 `protobuf:"bytes,1,opt,name=set,proto3" json:"set,omitempty"`
 	// Replaced answers the write_id of a Read.
-	Replaced      bool `protobuf:"varint,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	Replaced bool `protobuf:"varint,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	// Replaced_dots is a clock with the dots of the replaced versions. Older releases do not send it.
+	ReplacedDots  []byte `protobuf:"bytes,3,opt,name=replaced_dots,json=replacedDots,proto3" json:"replaced_dots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2232,6 +2234,13 @@ func (x *ReadReply) GetReplaced() bool {
 		return x.Replaced
 	}
 	return false
+}
+
+func (x *ReadReply) GetReplacedDots() []byte {
+	if x != nil {
+		return x.ReplacedDots
+	}
+	return nil
 }
 
 // Forward asks an owner to coordinate a write.
@@ -5363,10 +5372,11 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04Read\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05hints\x18\x02 \x01(\bR\x05hints\x12\x19\n" +
-	"\bwrite_id\x18\x03 \x01(\fR\awriteId\"9\n" +
+	"\bwrite_id\x18\x03 \x01(\fR\awriteId\"^\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
-	"\breplaced\x18\x02 \x01(\bR\breplaced\"\xc0\x02\n" +
+	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
+	"\rreplaced_dots\x18\x03 \x01(\fR\freplacedDots\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +

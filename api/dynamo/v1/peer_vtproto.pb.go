@@ -1916,6 +1916,13 @@ func (m *ReadReply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.ReplacedDots) > 0 {
+		i -= len(m.ReplacedDots)
+		copy(dAtA[i:], m.ReplacedDots)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.ReplacedDots)))
+		i--
+		dAtA[i] = 0x1a
+	}
 	if m.Replaced {
 		i--
 		if m.Replaced {
@@ -5393,6 +5400,10 @@ func (m *ReadReply) SizeVT() (n int) {
 	}
 	if m.Replaced {
 		n += 2
+	}
+	l = len(m.ReplacedDots)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10225,6 +10236,40 @@ func (m *ReadReply) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Replaced = bool(v != 0)
+		case 3:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReplacedDots", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.ReplacedDots = append(m.ReplacedDots[:0], dAtA[iNdEx:postIndex]...)
+			if m.ReplacedDots == nil {
+				m.ReplacedDots = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

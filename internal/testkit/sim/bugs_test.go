@@ -62,6 +62,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.BeginLate, 20, []string{"late"}, []uint64{1}},
 		{bug.OverwriteOwnCopy, 200, []string{"stays gone"}, []uint64{144}},
 		{bug.EndWritesAgain, 20, []string{"not lost"}, []uint64{1}},
+		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
 	guarded := guardedBugs()

@@ -131,9 +131,7 @@ func (h *history) writeAcknowledged(o *operation, r *core.Result) {
 		repeated = sentTwice && c.seen.Count() == own
 		h.noteFound(o, r)
 	}
-	replaced := own == 0 && sentTwice && k.mayBeReplaced(wr) // before its repeat arrived
-	repeated = repeated || replaced
-	if own == 0 && !replaced && (wr.update == nil || r.Number > 0) {
+	if own == 0 && (wr.update == nil || r.Number > 0) {
 		h.w.fail("reply", "write %d to %s is acknowledged with a context that does not cover it", wr.number, k.key)
 	}
 	if wr.context != nil {

@@ -309,19 +309,6 @@ func (h *history) earlierMint(p *process, wr *write, m *mint) int {
 	return -1
 }
 
-// mayBeReplaced reports whether a version of a write may have been replaced, or has an end. The history of a mixed key
-// does not say what was replaced.
-func (k *keyHistory) mayBeReplaced(wr *write) bool {
-	for _, i := range wr.mints {
-		for later := i + 1; later < len(k.mints); later++ {
-			if k.mixed != nil || k.mints[i].ends != 0 || k.Replaced(later).Has(i) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // replacedBy returns what an overwrite has replaced. This is all that the clock of the
 // resulting set covers, except the versions in the set, and all that these had replaced in
 // turn. The node may never have heard of the latter, or have forgotten it.

@@ -216,7 +216,14 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	s, err := set(in.Set)
-	return &core.ReadReply{Set: s, Replaced: in.Replaced}, err
+	if err != nil || !in.Replaced {
+		return &core.ReadReply{Set: s}, err
+	}
+	var dots version.Clock
+	if len(in.ReplacedDots) > 0 {
+		dots, err = clock(in.ReplacedDots)
+	}
+	return &core.ReadReply{Set: s, Replaced: &dots}, err
 }
 
 func refused(in *dynamov1.Refused) (core.Message, error) {

@@ -82,7 +82,8 @@ func (c *Encoder) fill(now time.Duration, envelopes []core.Envelope) {
 func (c *Encoder) release(n int) {
 	for _, s := range c.slots[:n] {
 		s.envelope.Message = nil
-		s.apply.Key, s.apply.Set, s.read.Key, s.read.WriteId, s.reply.Set = nil, nil, nil, nil, nil
+		s.apply.Key, s.apply.Set, s.read.Key, s.read.WriteId = nil, nil, nil, nil
+		s.reply.Set, s.reply.ReplacedDots = nil, nil
 	}
 	clear(c.batch.Envelopes)
 	c.batch.Envelopes = c.batch.Envelopes[:0]
@@ -115,7 +116,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		s.read.Key, s.read.Hints, s.read.WriteId = m.Key.Bytes(), m.Hints, writeID(&m.Write)
 		out.Message = &s.readOf
 	case *core.ReadReply:
-		s.reply.Set, s.reply.Replaced = c.set(m.Set), m.Replaced
+		c.readReply(&s.reply, m)
 		out.Message = &s.replyOf
 	case *core.Refused:
 		out.Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: dynamov1.Refusal(m.Why), Attempt: m.Attempt, Clock: int64(m.Clock)}}
@@ -180,6 +181,14 @@ func (c *Encoder) set(s version.Siblings) []byte {
 	from := len(c.sets)
 	c.sets = s.AppendBinary(c.sets)
 	return c.sets[from:]
+}
+
+// readReply sets all fields of out, which an earlier message may have used.
+func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
+	out.Set, out.Replaced, out.ReplacedDots = c.set(m.Set), m.Replaced != nil, nil
+	if m.Replaced != nil {
+		out.ReplacedDots = c.clock(*m.Replaced)
+	}
 }
 
 // clock returns the encoding of k in the scratch memory.

@@ -87,7 +87,10 @@ func messageSize(m core.Message) int {
 	case *core.Read:
 		return 2*fieldBytes + m.Key.Len() + flagBytes + len(m.Write)
 	case *core.ReadReply:
-		return fieldBytes + m.Set.Size() + flagBytes
+		if m.Replaced != nil {
+			return 2*fieldBytes + m.Set.Size() + flagBytes + clockSize(*m.Replaced)
+		}
+		return fieldBytes + m.Set.Size()
 	case *core.Forward:
 		return forwardBytes + m.Key.Len() + m.Size() + clockSize(m.Context)
 	case *core.Forwarded:

@@ -248,3 +248,14 @@ func TestForwardedArguments(t *testing.T) {
 		}
 	}
 }
+
+// An older release says that a write was replaced, but not which dots it had. The write must still count as executed.
+func TestReplacedWithoutDots(t *testing.T) {
+	m, err := readReply(&dynamov1.ReadReply{Set: version.Siblings{}.AppendBinary(nil), Replaced: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := m.(*core.ReadReply).Replaced; got == nil || !got.IsEmpty() {
+		t.Errorf("the replaced dots are %v; want an empty clock", got)
+	}
+}
