@@ -55,7 +55,7 @@ func actorHash(a version.Actor) uint32 {
 	return uint32(xxhash.Sum64(append(b, a.Node...)))
 }
 
-// dotIn returns the dot of the version. ok is false if the clock does not cover it, because its entry was pruned.
+// dotIn returns the dot of the version. ok is false if the clock does not cover it.
 func (w replacedWrite) dotIn(c version.Clock) (_ version.Dot, ok bool) {
 	for _, d := range slices.Concat(c.Vector(), c.Dots()) {
 		if actorHash(d.Actor) == w.actor {
@@ -104,8 +104,9 @@ func (r *Replica) ForgetReplaced(now core.Now) {
 	}
 }
 
-// FindReplaced returns the dots of the versions of a write that were replaced here lately, or nil if none was. c is the
-// clock of the key.
+// FindReplaced returns the dots of the versions of a write that were replaced here lately, or nil if there are none. It
+// returns only dots that c covers, the clock of the key's replica or hint. A repeat is acknowledged when W nodes have
+// that set, which must therefore have what has replaced the write.
 func (r *Replica) FindReplaced(key core.Key, write version.WriteID, c version.Clock) (dots *version.Clock) {
 	if write.IsZero() {
 		return nil
@@ -116,11 +117,8 @@ func (r *Replica) FindReplaced(key core.Key, write version.WriteID, c version.Cl
 			if w.write != hash {
 				continue
 			}
-			if dots == nil {
-				dots = new(version.Clock)
-			}
 			if d, ok := w.dotIn(c); ok {
-				*dots = dots.With(d)
+				dots = core.JoinReplaced(dots, new(version.DotClock(d)))
 			}
 		}
 	}

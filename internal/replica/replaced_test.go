@@ -14,6 +14,8 @@ import (
 // TestReplacedWritesAreKeptForTwoGenerations checks both ends of a generation: its size and its age.
 func TestReplacedWritesAreKeptForTwoGenerations(t *testing.T) {
 	r, key := new(Replica), core.NewKey("k")
+	dot := version.Dot{Actor: version.Actor{Node: "a", Epoch: version.Epoch{Start: 1, Seq: 1}}, Counter: 1}
+	clock := version.DotClock(dot)
 	write := func(n int) (w version.WriteID) {
 		binary.BigEndian.PutUint64(w[:], uint64(n))
 		return w
@@ -21,17 +23,17 @@ func TestReplacedWritesAreKeptForTwoGenerations(t *testing.T) {
 	expect := func(when string, want map[int]bool) {
 		t.Helper()
 		for n, want := range want {
-			if got := r.FindReplaced(key, write(n), version.Clock{}) != nil; got != want {
+			if got := r.FindReplaced(key, write(n), clock) != nil; got != want {
 				t.Errorf("%s: write %d was replaced: %v; want %v", when, n, got, want)
 			}
 		}
 	}
 	const last = 2*maxReplaced + 1
 	for n := 1; n <= last; n++ {
-		r.replaced.add(key.Data(), []version.Version{{WriteID: write(n)}}, nil)
+		r.replaced.add(key.Data(), []version.Version{{Dot: dot, WriteID: write(n)}}, nil)
 	}
 	expect("after two full generations", map[int]bool{maxReplaced: false, maxReplaced + 1: true, last: true, last + 1: false})
-	if r.FindReplaced(core.NewKey("other"), write(last), version.Clock{}) != nil {
+	if r.FindReplaced(core.NewKey("other"), write(last), clock) != nil {
 		t.Error("the write counts for another key")
 	}
 	r.ForgetReplaced(core.Now{})
@@ -66,12 +68,9 @@ func TestDotOfReplacedWrite(t *testing.T) {
 		}
 		r, key, write := new(Replica), core.NewKey("k"), version.WriteID{1}
 		r.replaced.add(key.Data(), []version.Version{{Dot: c.replaced, WriteID: write}}, nil)
-		var want version.Clock
-		if c.covered {
-			want = version.DotClock(c.replaced)
-		}
-		if got := r.FindReplaced(key, write, clock); got == nil || !got.Equal(want) {
-			t.Errorf("%s: the dots are %v; want %v", name, got, want)
+		got := r.FindReplaced(key, write, clock)
+		if (got != nil) != c.covered || c.covered && !got.Equal(version.DotClock(c.replaced)) {
+			t.Errorf("%s: the dots are %v; %v was replaced", name, got, c.replaced)
 		}
 	}
 }
@@ -96,5 +95,18 @@ func TestRepeatOfReplacedWrite(t *testing.T) {
 		if again := h.Write(w, &h.out); !again.Context.Equal(want) || !h.read().Equal(later.Set) {
 			t.Errorf("%s: the context is %v; want %v. The key has %v", name, again.Context, want, h.read())
 		}
+	}
+}
+
+// An owner in a new layout may stand in for those of the old one. The other nodes then vote for its hint, so the hint must
+// have the write, whatever its replica has replaced.
+func TestRepeatIntoAHintThatLacksTheWrite(t *testing.T) {
+	h := newHintHarness(t, largeLimit)
+	h.fallbackPut("k", "earlier", "a")
+	w := core.LocalWrite{Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{9}}, Earlier: core.EarlierPossible}
+	h.put("k", "later", h.Write(w, &h.out).Context)
+	w.For = []id.Node{"a"}
+	if again := h.Write(w, &h.out); again.Context.IsEmpty() || !again.Set.Clock.Dominates(again.Context) {
+		t.Errorf("the write is acknowledged with the context %v, and the others get %v", again.Context, again.Set.Clock)
 	}
 }
