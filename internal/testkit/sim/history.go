@@ -108,6 +108,8 @@ type write struct {
 	// or its connection broke.
 	mayBeLate bool
 	found     audit.Set // the mints of a mixed key that it has certainly found
+	// firstReplaced is set if another write of a mixed key has replaced its first version.
+	firstReplaced bool
 }
 
 // clientContext is a context that a client got.
@@ -267,6 +269,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	var past audit.Set
 	switch {
 	case k.mixed != nil: // its clocks say what was replaced
+		k.noteReplacedWrites(wr, set)
 	case wr.update != nil:
 		past = k.replacedByUpdate(set, &m)
 		k.partial = k.partial || set.Size() > replica.WholeSetBytes

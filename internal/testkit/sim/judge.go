@@ -201,7 +201,8 @@ func (h *history) noteFound(o *operation, r *core.Result) {
 	switch {
 	case wr.change.OnlySeen: // see noteEarlier
 	case o.lossEvents != h.w.lossEvents, o.answeredIn != o.site, isReduced(r), h.w.plan.MinR > 0 && h.w.mayReduce(o):
-	case o.mayNotRead() && (wr.attempts > 1 || wr.forwarded) && wr.isFollowed(): // a limit in docs/design.md, "Overwrites"
+	case o.mayNotRead() && (wr.firstReplaced || (wr.attempts > 1 || wr.forwarded) && wr.isFollowed()):
+		// These are the limits in docs/design.md, "Overwrites".
 	default:
 		wr.found = o.mustFind
 	}
@@ -215,6 +216,18 @@ func (o *operation) mayNotRead() bool {
 // isFollowed reports whether another write of the key was minted after the first version of this one.
 func (wr *write) isFollowed() bool {
 	return len(wr.mints) > 0 && slices.ContainsFunc(wr.key.mints[wr.mints[0]:], func(m mint) bool { return m.write != wr })
+}
+
+// noteReplacedWrites marks the other writes whose first version a write has replaced. set is the key after that write.
+func (k *keyHistory) noteReplacedWrites(by *write, set *version.Siblings) {
+	for _, wr := range k.mixed.writes {
+		if wr == by || len(wr.mints) != 1 {
+			continue
+		}
+		first := k.mints[wr.mints[0]].dot
+		stays := slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Dot == first })
+		wr.firstReplaced = wr.firstReplaced || set.Clock.Covers(first) && !stays
+	}
 }
 
 // countKeys returns the number of keys of a run.

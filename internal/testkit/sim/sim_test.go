@@ -107,6 +107,18 @@ func TestLostWhileAnswered(t *testing.T) {
 	check(t, sim.Run(sim.NewDividedPlan(48003017, time.Hour), nil))
 }
 
+// TestRepeatAtAnOwnerThatStandsIn runs a seed in which a node executes a repeated write in its hint, after its replica has
+// replaced the first version.
+func TestRepeatAtAnOwnerThatStandsIn(t *testing.T) {
+	check(t, sim.Run(sim.NewPlan(48500239, time.Hour), nil))
+}
+
+// TestOverwriteReplacedEarly runs a seed in which a delete replaces an overwrite in one datacentre, before the other one has
+// answered with a value that both have missed. The judge must accept that this value stays.
+func TestOverwriteReplacedEarly(t *testing.T) {
+	check(t, sim.Run(sim.NewPlan(48500419, time.Hour), nil))
+}
+
 // TestSeed runs one seed and prints a summary.
 func TestSeed(t *testing.T) {
 	plan := only(t, newPlan(*seedFlag), *onlyFlag)
