@@ -309,7 +309,7 @@ func TestDamagedValue(t *testing.T) {
 	}
 }
 
-// churn writes ten keys n times in total, and deletes them.
+// churn writes ten keys n times in total, and deletes them. It does not wait for the merges that this causes.
 func churn(t testing.TB, e storage.Engine, n int) {
 	t.Helper()
 	value := strings.Repeat("churn ", 200)

@@ -89,9 +89,9 @@ func Names(t testing.TB, fs vfs.FS, dir, file string) bool {
 // Settle waits until all full segments are sealed.
 func Settle(e *Engine) { e.files.settle() }
 
-// settleMerged waits until all full segments are sealed and all mergeable ones are
+// SettleMerged waits until all full segments are sealed and all mergeable ones are
 // merged. The engine's options must admit all background work.
-func settleMerged(e *Engine) {
+func SettleMerged(e *Engine) {
 	for merges := ^uint64(0); merges != e.merges.Load(); {
 		merges = e.merges.Load()
 		e.files.settle()

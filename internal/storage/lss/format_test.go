@@ -227,7 +227,7 @@ func TestMemoryOfEngine(t *testing.T) {
 			o.Create = false
 			overwrite(t, e, n, 4)
 		}
-		settleMerged(e) // sealing and merging need buffers
+		SettleMerged(e) // sealing and merging need buffers
 		e.mu.Lock()
 		e.spareBuffers = nil
 		each := float64(heapBytes()-before)/float64(e.index.Len()) - keyBytes

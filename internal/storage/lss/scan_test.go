@@ -30,7 +30,7 @@ func TestScanOutlivesSegment(t *testing.T) {
 	e.mu.Unlock()
 	for e.hasSegment(found.seg) {
 		overwrite(t, e, 100, 10)
-		settleMerged(e)
+		SettleMerged(e)
 	}
 	e.mu.RLock()
 	value, buffered := e.bufferedValue(set.byID[found.seg], found)

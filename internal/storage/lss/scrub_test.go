@@ -291,14 +291,17 @@ func TestScrubContinuesWithinSegment(t *testing.T) {
 // TestOnDamage checks that OnDamage gets a lost key when a read, a scan or a merge
 // finds the damage, and at each start until the key is written again.
 func TestOnDamage(t *testing.T) {
-	finders := map[string]func(t *testing.T, e storage.Engine){
-		"read": func(_ *testing.T, e storage.Engine) { _, _ = e.Get([]byte("key 05")) },
-		"scan": func(t *testing.T, e storage.Engine) {
+	finders := map[string]func(t *testing.T, e *lss.Engine){
+		"read": func(_ *testing.T, e *lss.Engine) { _, _ = e.Get([]byte("key 05")) },
+		"scan": func(t *testing.T, e *lss.Engine) {
 			if _, err := e.Scan(nil, nil, core.Limit{Keys: 100, Bytes: 1 << 20}, func([]byte, []byte) bool { return true }); err != nil {
 				t.Error(err)
 			}
 		},
-		"merge": func(t *testing.T, e storage.Engine) { churn(t, e, 200) },
+		"merge": func(t *testing.T, e *lss.Engine) {
+			churn(t, e, 200)
+			lss.SettleMerged(e)
+		},
 	}
 	for name, find := range finders {
 		t.Run(name, func(t *testing.T) {
