@@ -35,7 +35,7 @@ type reading struct {
 	// These fields are for the read before a write.
 	giveUp   time.Duration  // Mono, when the write goes on without a quorum; core.Never: it needs one
 	ended    verdict        // undecided until the write goes on
-	replaced *version.Clock // the dots of the write that nodes have replaced; nil: none
+	replaced *version.Clock // the dots of the write's versions that nodes have replaced; nil: none
 }
 
 // askOwners asks the R fastest owners, this node among them if it is one, or all of them. Answers by an

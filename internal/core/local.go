@@ -43,7 +43,7 @@ type LocalWrite struct {
 	RefuseParts bool
 	// Earlier says what is known of earlier executions of the write.
 	Earlier Earlier
-	// Replaced has the dots of the write that other owners have replaced, as in ReadReply.
+	// Replaced has the dots of the write's versions that other owners have replaced, as in ReadReply.
 	Replaced *version.Clock
 }
 

@@ -106,8 +106,8 @@ type (
 	// ReadReply has the durable sibling set, which is empty if there is none.
 	ReadReply struct {
 		Set version.Siblings
-		// Replaced answers Read.Write. It is nil if no version of the write was replaced. Otherwise it has their dots,
-		// except from older releases.
+		// Replaced answers Read.Write. It has the dots of the write's replaced versions, and is nil if there are none.
+		// An older release does not name the dots, so its clock is empty.
 		Replaced *version.Clock
 	}
 

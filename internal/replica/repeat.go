@@ -8,8 +8,8 @@ import (
 
 // earlierVersions has the dots of the versions that earlier executions of a write have minted.
 type earlierVersions struct {
-	left     version.Clock
-	replaced *version.Clock // nil if no owner knows of a replaced one
+	left     version.Clock  // the versions that the key still has
+	replaced *version.Clock // the versions that were replaced; nil if no owner knows of one
 }
 
 // findEarlier returns a record with what other owners know, if this shows that the write was executed before.
@@ -73,8 +73,8 @@ func repeated(w *core.LocalWrite, set version.Siblings, minted earlierVersions, 
 // repeatedContext returns the context for a repeated write.
 //
 // It covers the versions of the write, also those that were replaced. Otherwise a read with this context could return
-// what the key had before the write (scenario repeat-context). Owners do not remember each replaced version of a change,
-// so its context is then the whole clock, as at its first execution.
+// what the key had before the write (scenario repeat-context). A change of a counter, set or map can have many versions,
+// and owners remember only some. If one was replaced, the context is the whole clock, as at the first execution.
 //
 // The context of a repeated overwrite must not cover more than the first one did. Its
 // request has the clock of a new quorum read, and the stored clock may cover versions

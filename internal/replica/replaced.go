@@ -104,9 +104,9 @@ func (r *Replica) ForgetReplaced(now core.Now) {
 	}
 }
 
-// FindReplaced returns the dots of the versions of a write that were replaced here lately, or nil if there are none. It
-// returns only dots that c covers, the clock of the key's replica or hint. A repeat is acknowledged when W nodes have
-// that set, which must therefore have what has replaced the write.
+// FindReplaced returns the dots of the versions of a write that were replaced here lately, or nil if there are none. c is
+// the clock of the key's replica or hint. Dots that it does not cover are left out: W nodes will vote for that set, and
+// their votes would not make the write or its replacement durable.
 func (r *Replica) FindReplaced(key core.Key, write version.WriteID, c version.Clock) (dots *version.Clock) {
 	if write.IsZero() {
 		return nil
