@@ -28,6 +28,9 @@ const (
 	// FormatGuarded adds guarded keys.
 	FormatGuarded Format = 8
 
+	// FormatFill adds owners that are not filled, and pulls of hints.
+	FormatFill Format = 9
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatGuarded
+	FormatNewest = FormatFill
 )

@@ -53,7 +53,8 @@ type (
 	// Listed has durable sibling sets. Same means that the receiver has the same ones, because the roots of
 	// both hash trees are equal. Then there is no Page.
 	Listed struct {
-		Same bool
+		Same     bool
+		Unfilled bool // as in ReadReply
 		Page
 	}
 )

@@ -88,6 +88,10 @@ type Member struct {
 	// votes; 0: it has lost none.
 	Renewed uint64
 	Copied  uint64 // digest of the decision.Guard whose partitions this member has all copied
+	Fill    Fill   // what its disk must still copy
+	// Compared is a digest of the members' disks, see DisksDigest. The member has compared its partitions with the other
+	// owners since it knows these disks. 0: it runs an older release, or compares nothing.
+	Compared uint64
 }
 
 // Disk returns the data directory of the member.

@@ -71,7 +71,9 @@ type (
 		Compare bool
 	}
 	// Applied says that the replica durably stores the set of an Apply, or newer versions.
-	Applied struct{}
+	Applied struct {
+		Unfilled bool // as in ReadReply; only set if the Apply has asked to compare
+	}
 
 	// Hint asks a fallback to store a sibling set for an owner that cannot be reached, and to
 	// make it durable. It may be repeated. Reply: Hinted.
@@ -109,6 +111,8 @@ type (
 		// Replaced answers Read.Write. It has the dots of the write's replaced versions, and is nil if there are none.
 		// An older release does not name the dots, so its clock is empty.
 		Replaced *version.Clock
+		// Unfilled says that the sender's disk has not copied the partition yet, so that it may lack acknowledged writes.
+		Unfilled bool
 	}
 
 	// Forward asks an owner to coordinate a write. It must not be executed twice: the receiver
@@ -136,23 +140,27 @@ type (
 		Clock  time.Duration // the Mono of the node that answers; 0: it is an older release
 	}
 
-	// Pull asks an old owner for the next part of a partition. The receiver must already have
+	// Pull asks an owner for the next part of a partition. The receiver must already have
 	// adopted the sender's layout. Reply: PullReply.
 	Pull struct {
-		Layout ring.Name // the layout in which the sender becomes an owner
+		Layout ring.Name // the sender's newest layout
 		After  Key       // continue after this key; none: from the beginning
 		// Known has the first half of the TreeHash of each key that the sender has after After,
 		// up to Until. The receiver omits these sets from its reply. Until is the zero key at
 		// the end of the partition. Receivers that read only FormatParts ignore both.
 		Known []uint64
 		Until Key
+		// Hints asks any member for its hints instead of its replicas. It refuses while it coordinates a request for the
+		// partition that is older than the sender's first Pull. This needs FormatFill.
+		Hints bool
 	}
 	// PullReply has durable sibling sets in the order of the store.
 	PullReply struct {
 		Items []Item
 		Done  bool // the partition has no more keys
 		// Through is the last key that the reply covers, if the request had Known.
-		Through Key
+		Through  Key
+		Unfilled bool // as in ReadReply
 	}
 
 	// Refused says that a request was not executed, and why.

@@ -277,6 +277,8 @@ type Result struct {
 	// Fallbacks is the number of fallbacks among Acknowledged. They have stored a write as a
 	// hint, or answered a read from their hints.
 	Fallbacks int
+	// Unfilled is the number of owners among Fallbacks. They have answered a read before they had copied the partition.
+	Unfilled int
 	// Set has the merged siblings that a get found, including tombstones.
 	Set version.Siblings
 	// Context is for a later write of the client.

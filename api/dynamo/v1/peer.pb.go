@@ -1984,7 +1984,9 @@ func (x *Apply) GetCompare() bool {
 
 // Applied says that durable state covers the sibling set.
 type Applied struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unfilled is the same as in ReadReply. It is set only if the Apply has asked to compare.
+	Unfilled      bool `protobuf:"varint,1,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2017,6 +2019,13 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
 	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Applied) GetUnfilled() bool {
+	if x != nil {
+		return x.Unfilled
+	}
+	return false
 }
 
 // Hint asks a fallback to store a sibling set for an owner that the sender cannot reach.
@@ -2187,7 +2196,9 @@ type ReadReply struct {
 	// Replaced answers the write_id of a Read.
 	Replaced bool `protobuf:"varint,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	// Replaced_dots is a clock with the dots of the replaced versions. Older releases do not send it.
-	ReplacedDots  []byte `protobuf:"bytes,3,opt,name=replaced_dots,json=replacedDots,proto3" json:"replaced_dots,omitempty"`
+	ReplacedDots []byte `protobuf:"bytes,3,opt,name=replaced_dots,json=replacedDots,proto3" json:"replaced_dots,omitempty"`
+	// Unfilled says that the sender's disk has not copied the partition yet. Older releases do not send it.
+	Unfilled      bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2241,6 +2252,13 @@ func (x *ReadReply) GetReplacedDots() []byte {
 		return x.ReplacedDots
 	}
 	return nil
+}
+
+func (x *ReadReply) GetUnfilled() bool {
+	if x != nil {
+		return x.Unfilled
+	}
+	return false
 }
 
 // Forward asks an owner to coordinate a write.
@@ -2442,7 +2460,7 @@ func (x *Forwarded) GetClock() int64 {
 	return 0
 }
 
-// Pull asks an owner in the old layout for the next chunk of the envelope's partition.
+// Pull asks an owner for the next chunk of the envelope's partition.
 type Pull struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	LayoutNumber uint64                 `protobuf:"varint,1,opt,name=layout_number,json=layoutNumber,proto3" json:"layout_number,omitempty"`
@@ -2452,8 +2470,10 @@ type Pull struct {
 	// Known has hashes of the keys that the sender has after that key, up to until or to the end,
 	// each with its sibling set. The receiver leaves these sets out of its reply. One that reads only
 	// format 2 sends all of them.
-	Known         []uint64 `protobuf:"fixed64,4,rep,packed,name=known,proto3" json:"known,omitempty"`
-	Until         []byte   `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`
+	Known []uint64 `protobuf:"fixed64,4,rep,packed,name=known,proto3" json:"known,omitempty"`
+	Until []byte   `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`
+	// Hints asks any member for its hints instead of its replicas. It needs format 9.
+	Hints         bool `protobuf:"varint,6,opt,name=hints,proto3" json:"hints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2523,6 +2543,13 @@ func (x *Pull) GetUntil() []byte {
 	return nil
 }
 
+func (x *Pull) GetHints() bool {
+	if x != nil {
+		return x.Hints
+	}
+	return false
+}
+
 // PullReply has a chunk of a partition, in the order of the store.
 type PullReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2531,7 +2558,9 @@ type PullReply struct {
 	Done bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
 	// Through is the last key that the chunk covers, if the request had hashes. It need not be in
 	// the chunk.
-	Through       []byte `protobuf:"bytes,3,opt,name=through,proto3" json:"through,omitempty"`
+	Through []byte `protobuf:"bytes,3,opt,name=through,proto3" json:"through,omitempty"`
+	// Unfilled is the same as in ReadReply.
+	Unfilled      bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2585,6 +2614,13 @@ func (x *PullReply) GetThrough() []byte {
 		return x.Through
 	}
 	return nil
+}
+
+func (x *PullReply) GetUnfilled() bool {
+	if x != nil {
+		return x.Unfilled
+	}
+	return false
 }
 
 // Item is one key with its sibling set.
@@ -2748,8 +2784,10 @@ type Listed struct {
 	// Done says that there are no more keys.
 	Done bool `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
 	// Same says that the receiver has the same sibling sets, because the roots are equal. Then the other
-	// fields are empty.
-	Same          bool `protobuf:"varint,4,opt,name=same,proto3" json:"same,omitempty"`
+	// fields above are empty.
+	Same bool `protobuf:"varint,4,opt,name=same,proto3" json:"same,omitempty"`
+	// Unfilled is the same as in ReadReply.
+	Unfilled      bool `protobuf:"varint,5,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2808,6 +2846,13 @@ func (x *Listed) GetDone() bool {
 func (x *Listed) GetSame() bool {
 	if x != nil {
 		return x.Same
+	}
+	return false
+}
+
+func (x *Listed) GetUnfilled() bool {
+	if x != nil {
+		return x.Unfilled
 	}
 	return false
 }
@@ -4881,7 +4926,12 @@ type Member struct {
 	// because its disk has lost votes. 0 means that it has lost none.
 	Renewed uint64 `protobuf:"fixed64,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	// Copied is the digest of the guard whose partitions the member has all copied.
-	Copied        uint64 `protobuf:"fixed64,21,opt,name=copied,proto3" json:"copied,omitempty"`
+	Copied uint64 `protobuf:"fixed64,21,opt,name=copied,proto3" json:"copied,omitempty"`
+	// Fill is absent if the member's disk has had nothing to copy since its start.
+	Fill *Fill `protobuf:"bytes,22,opt,name=fill,proto3" json:"fill,omitempty"`
+	// Compared is a digest of the members' disks. The member has compared its partitions with the
+	// other owners since it knows these disks. 0 comes from an older release.
+	Compared      uint64 `protobuf:"fixed64,23,opt,name=compared,proto3" json:"compared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5063,6 +5113,117 @@ func (x *Member) GetCopied() uint64 {
 	return 0
 }
 
+func (x *Member) GetFill() *Fill {
+	if x != nil {
+		return x.Fill
+	}
+	return nil
+}
+
+func (x *Member) GetCompared() uint64 {
+	if x != nil {
+		return x.Compared
+	}
+	return 0
+}
+
+// Fill is the progress of a new disk that copies the partitions of its node.
+type Fill struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Partitions is the number of partitions that were not filled, and left those that still are not.
+	Partitions uint32 `protobuf:"varint,1,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	Left       uint32 `protobuf:"varint,2,opt,name=left,proto3" json:"left,omitempty"`
+	// Bytes were copied since the start. Bytes_left is an estimate, and rate is in bytes per second.
+	Bytes     uint64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	BytesLeft uint64 `protobuf:"varint,4,opt,name=bytes_left,json=bytesLeft,proto3" json:"bytes_left,omitempty"`
+	Rate      uint64 `protobuf:"varint,5,opt,name=rate,proto3" json:"rate,omitempty"`
+	// Incomplete is the number of partitions that were copied from too few filled owners.
+	Incomplete uint32 `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// Waits_for is a member that must answer and does not, or empty.
+	WaitsFor      string `protobuf:"bytes,7,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fill) Reset() {
+	*x = Fill{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fill) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fill) ProtoMessage() {}
+
+func (x *Fill) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fill.ProtoReflect.Descriptor instead.
+func (*Fill) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *Fill) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *Fill) GetLeft() uint32 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *Fill) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Fill) GetBytesLeft() uint64 {
+	if x != nil {
+		return x.BytesLeft
+	}
+	return 0
+}
+
+func (x *Fill) GetRate() uint64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
+func (x *Fill) GetIncomplete() uint32 {
+	if x != nil {
+		return x.Incomplete
+	}
+	return 0
+}
+
+func (x *Fill) GetWaitsFor() string {
+	if x != nil {
+		return x.WaitsFor
+	}
+	return ""
+}
+
 // Options are the options of a request. A zero value means the node's setting.
 type Options struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -5083,7 +5244,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5095,7 +5256,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5108,7 +5269,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Options) GetR() uint32 {
@@ -5185,7 +5346,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5197,7 +5358,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5210,7 +5371,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Result) GetCode() Code {
@@ -5362,8 +5523,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05Apply\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x18\n" +
-	"\acompare\x18\x03 \x01(\bR\acompare\"\t\n" +
-	"\aApplied\"@\n" +
+	"\acompare\x18\x03 \x01(\bR\acompare\"%\n" +
+	"\aApplied\x12\x1a\n" +
+	"\bunfilled\x18\x01 \x01(\bR\bunfilled\"@\n" +
 	"\x04Hint\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x14\n" +
@@ -5372,11 +5534,12 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04Read\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05hints\x18\x02 \x01(\bR\x05hints\x12\x19\n" +
-	"\bwrite_id\x18\x03 \x01(\fR\awriteId\"^\n" +
+	"\bwrite_id\x18\x03 \x01(\fR\awriteId\"z\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
-	"\rreplaced_dots\x18\x03 \x01(\fR\freplacedDots\"\xc0\x02\n" +
+	"\rreplaced_dots\x18\x03 \x01(\fR\freplacedDots\x12\x1a\n" +
+	"\bunfilled\x18\x04 \x01(\bR\bunfilled\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +
@@ -5395,17 +5558,19 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\tForwarded\x12)\n" +
 	"\x06result\x18\x01 \x01(\v2\x11.dynamo.v1.ResultR\x06result\x12\x1c\n" +
 	"\tfallbacks\x18\x02 \x01(\rR\tfallbacks\x12\x14\n" +
-	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\x92\x01\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\xa8\x01\n" +
 	"\x04Pull\x12#\n" +
 	"\rlayout_number\x18\x01 \x01(\x04R\flayoutNumber\x12#\n" +
 	"\rlayout_digest\x18\x02 \x01(\x06R\flayoutDigest\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\fR\x05after\x12\x14\n" +
 	"\x05known\x18\x04 \x03(\x06R\x05known\x12\x14\n" +
-	"\x05until\x18\x05 \x01(\fR\x05until\"`\n" +
+	"\x05until\x18\x05 \x01(\fR\x05until\x12\x14\n" +
+	"\x05hints\x18\x06 \x01(\bR\x05hints\"|\n" +
 	"\tPullReply\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x18\n" +
-	"\athrough\x18\x03 \x01(\fR\athrough\"*\n" +
+	"\athrough\x18\x03 \x01(\fR\athrough\x12\x1a\n" +
+	"\bunfilled\x18\x04 \x01(\bR\bunfilled\"*\n" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\"\x9c\x01\n" +
@@ -5416,12 +5581,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04data\x18\x04 \x01(\bR\x04data\x12\x12\n" +
 	"\x04keys\x18\x05 \x01(\rR\x04keys\x12\x14\n" +
 	"\x05bytes\x18\x06 \x01(\rR\x05bytes\x12\x12\n" +
-	"\x04root\x18\a \x01(\fR\x04root\"q\n" +
+	"\x04root\x18\a \x01(\fR\x04root\"\x8d\x01\n" +
 	"\x06Listed\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x18\n" +
 	"\athrough\x18\x02 \x01(\fR\athrough\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\bR\x04done\x12\x12\n" +
-	"\x04same\x18\x04 \x01(\bR\x04same\"y\n" +
+	"\x04same\x18\x04 \x01(\bR\x04same\x12\x1a\n" +
+	"\bunfilled\x18\x05 \x01(\bR\bunfilled\"y\n" +
 	"\aConfirm\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x14\n" +
 	"\x05again\x18\x02 \x01(\bR\x05again\x12\x18\n" +
@@ -5569,7 +5735,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xe6\x04\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xa7\x05\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -5594,7 +5760,22 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\astopped\x18\x12 \x01(\bR\astopped\x12\x12\n" +
 	"\x04site\x18\x13 \x01(\tR\x04site\x12\x18\n" +
 	"\arenewed\x18\x14 \x01(\x06R\arenewed\x12\x16\n" +
-	"\x06copied\x18\x15 \x01(\x06R\x06copied\"\xea\x01\n" +
+	"\x06copied\x18\x15 \x01(\x06R\x06copied\x12#\n" +
+	"\x04fill\x18\x16 \x01(\v2\x0f.dynamo.v1.FillR\x04fill\x12\x1a\n" +
+	"\bcompared\x18\x17 \x01(\x06R\bcompared\"\xc0\x01\n" +
+	"\x04Fill\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x01 \x01(\rR\n" +
+	"partitions\x12\x12\n" +
+	"\x04left\x18\x02 \x01(\rR\x04left\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x1d\n" +
+	"\n" +
+	"bytes_left\x18\x04 \x01(\x04R\tbytesLeft\x12\x12\n" +
+	"\x04rate\x18\x05 \x01(\x04R\x04rate\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x06 \x01(\rR\n" +
+	"incomplete\x12\x1b\n" +
+	"\twaits_for\x18\a \x01(\tR\bwaitsFor\"\xea\x01\n" +
 	"\aOptions\x12\f\n" +
 	"\x01r\x18\x01 \x01(\rR\x01r\x12\f\n" +
 	"\x01w\x18\x02 \x01(\rR\x01w\x12)\n" +
@@ -5708,7 +5889,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -5772,8 +5953,9 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Bucket)(nil),        // 59: dynamo.v1.Bucket
 	(*RecordVersion)(nil), // 60: dynamo.v1.RecordVersion
 	(*Member)(nil),        // 61: dynamo.v1.Member
-	(*Options)(nil),       // 62: dynamo.v1.Options
-	(*Result)(nil),        // 63: dynamo.v1.Result
+	(*Fill)(nil),          // 62: dynamo.v1.Fill
+	(*Options)(nil),       // 63: dynamo.v1.Options
+	(*Result)(nil),        // 64: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
@@ -5818,8 +6000,8 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	49, // 39: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
 	19, // 40: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
 	2,  // 41: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	62, // 42: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	63, // 43: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	63, // 42: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	64, // 43: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
 	30, // 44: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
 	30, // 45: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
 	34, // 46: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
@@ -5849,17 +6031,18 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	0,  // 70: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
 	1,  // 71: dynamo.v1.Member.state:type_name -> dynamo.v1.State
 	0,  // 72: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	3,  // 73: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 74: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 75: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 76: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 77: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 78: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	78, // [78:79] is the sub-list for method output_type
-	77, // [77:78] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	62, // 73: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,  // 74: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,  // 75: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 76: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 77: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,  // 78: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,  // 79: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	79, // [79:80] is the sub-list for method output_type
+	78, // [78:79] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -5912,7 +6095,7 @@ func file_dynamo_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   55,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

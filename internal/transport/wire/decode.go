@@ -66,7 +66,7 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 	case *dynamov1.Envelope_Apply:
 		return asRequest(apply(in.Apply))
 	case *dynamov1.Envelope_Applied:
-		return asReply(&core.Applied{}, nil)
+		return asReply(&core.Applied{Unfilled: in.Applied.GetUnfilled()}, nil)
 	case *dynamov1.Envelope_Hint:
 		return asRequest(hint(in.Hint))
 	case *dynamov1.Envelope_Hinted:
@@ -217,13 +217,13 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	s, err := set(in.Set)
 	if err != nil || !in.Replaced {
-		return &core.ReadReply{Set: s}, err
+		return &core.ReadReply{Set: s, Unfilled: in.Unfilled}, err
 	}
 	var dots version.Clock
 	if len(in.ReplacedDots) > 0 {
 		dots, err = clock(in.ReplacedDots)
 	}
-	return &core.ReadReply{Set: s, Replaced: &dots}, err
+	return &core.ReadReply{Set: s, Replaced: &dots, Unfilled: in.Unfilled}, err
 }
 
 func refused(in *dynamov1.Refused) (core.Message, error) {
@@ -345,13 +345,13 @@ func pull(in *dynamov1.Pull) (core.Message, error) {
 		return nil, fmt.Errorf("the sender of a pull knows %d keys; the limit is %d", len(in.Known), core.MaxKnownKeys)
 	}
 	until, err := after(in.Until)
-	return &core.Pull{Layout: ring.Name{Number: in.LayoutNumber, Digest: in.LayoutDigest}, After: key, Known: in.Known, Until: until}, err
+	return &core.Pull{Layout: ring.Name{Number: in.LayoutNumber, Digest: in.LayoutDigest}, After: key, Known: in.Known, Until: until, Hints: in.Hints}, err
 }
 
 func pullReply(in *dynamov1.PullReply) (core.Message, error) {
 	through, throughErr := after(in.Through)
 	all, itemsErr := items(in.Items)
-	return &core.PullReply{Items: all, Done: in.Done, Through: through}, cmp.Or(throughErr, itemsErr)
+	return &core.PullReply{Items: all, Done: in.Done, Through: through, Unfilled: in.Unfilled}, cmp.Or(throughErr, itemsErr)
 }
 
 // each converts the elements of a list, and stops at the first error. It returns nil for an empty
@@ -501,6 +501,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 	}
 	st, stateErr := memberState(in.State)
 	adopted, stampErr := stamp(in.LayoutNumber, in.LayoutDigest, in.Phase)
+	progress, fillErr := fillOf(in.Fill)
 	return core.Member{
 		ID:          node,
 		Addr:        in.Addr,
@@ -517,10 +518,21 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Stopped:     in.Stopped,
 		Renewed:     in.Renewed,
 		Copied:      in.Copied,
+		Fill:        progress,
+		Compared:    in.Compared,
 		State:       st,
 		Stamp:       adopted,
 		Synced:      ring.Name{Number: in.SyncedNumber, Digest: in.SyncedDigest},
-	}, cmp.Or(stateErr, stampErr)
+	}, cmp.Or(stateErr, stampErr, fillErr)
+}
+
+// fillOf decodes the progress of a new disk. in may be nil.
+func fillOf(in *dynamov1.Fill) (core.Fill, error) {
+	f := core.Fill{
+		Partitions: in.GetPartitions(), Left: in.GetLeft(), Bytes: in.GetBytes(), BytesLeft: in.GetBytesLeft(), Rate: in.GetRate(),
+		Incomplete: in.GetIncomplete(), WaitsFor: id.Node(in.GetWaitsFor()),
+	}
+	return f, f.Check()
 }
 
 // checkMember checks the configured values of a member. If they were invalid, package ring

@@ -107,6 +107,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		s.apply.Key, s.apply.Set, s.apply.Compare = m.Key.Bytes(), c.set(m.Set), m.Compare
 		out.Message = &s.applyOf
 	case *core.Applied:
+		s.applied.Unfilled = m.Unfilled
 		out.Message = &s.appliedOf
 	case *core.Hint:
 		out.Message = &dynamov1.Envelope_Hint{Hint: &dynamov1.Hint{Key: m.Key.Bytes(), Set: c.set(m.Set), Owner: string(m.Owner)}}
@@ -131,7 +132,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	case *core.Pull:
 		out.Message = &dynamov1.Envelope_Pull{Pull: &dynamov1.Pull{
 			LayoutNumber: m.Layout.Number, LayoutDigest: m.Layout.Digest, After: m.After.Bytes(),
-			Known: m.Known, Until: m.Until.Bytes(),
+			Known: m.Known, Until: m.Until.Bytes(), Hints: m.Hints,
 		}}
 	case *core.PullReply:
 		out.Message = &dynamov1.Envelope_PullReply{PullReply: c.pullReply(m)}
@@ -185,7 +186,7 @@ func (c *Encoder) set(s version.Siblings) []byte {
 
 // readReply sets all fields of out, which an earlier message may have used.
 func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
-	out.Set, out.Replaced, out.ReplacedDots = c.set(m.Set), m.Replaced != nil, nil
+	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
 	if m.Replaced != nil {
 		out.ReplacedDots = c.clock(*m.Replaced)
 	}
@@ -251,7 +252,7 @@ func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
 }
 
 func (c *Encoder) pullReply(m *core.PullReply) *dynamov1.PullReply {
-	return &dynamov1.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items)}
+	return &dynamov1.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items), Unfilled: m.Unfilled}
 }
 
 func (c *Encoder) items(items []core.Item) []*dynamov1.Item {
@@ -320,5 +321,17 @@ func member(m *core.Member) *dynamov1.Member {
 		Site:         m.Site,
 		Renewed:      m.Renewed,
 		Copied:       m.Copied,
+		Fill:         fill(&m.Fill),
+		Compared:     m.Compared,
+	}
+}
+
+func fill(f *core.Fill) *dynamov1.Fill {
+	if *f == (core.Fill{}) {
+		return nil
+	}
+	return &dynamov1.Fill{
+		Partitions: f.Partitions, Left: f.Left, Bytes: f.Bytes, BytesLeft: f.BytesLeft, Rate: f.Rate,
+		Incomplete: f.Incomplete, WaitsFor: string(f.WaitsFor),
 	}
 }

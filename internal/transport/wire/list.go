@@ -23,7 +23,7 @@ func (c *Encoder) list(out *dynamov1.Envelope, m core.Message) {
 		}}
 	case *core.Listed:
 		out.Message = &dynamov1.Envelope_Listed{Listed: &dynamov1.Listed{
-			Items: c.items(m.Items), Through: m.Through.Bytes(), Done: m.Done, Same: m.Same,
+			Items: c.items(m.Items), Through: m.Through.Bytes(), Done: m.Done, Same: m.Same, Unfilled: m.Unfilled,
 		}}
 	}
 }
@@ -55,5 +55,5 @@ func listOptions(prefix []byte, data bool, keys, bytes uint32) (core.ListOptions
 func listed(in *dynamov1.Listed) (core.Message, error) {
 	through, throughErr := after(in.Through)
 	all, itemsErr := items(in.Items)
-	return &core.Listed{Same: in.Same, Page: core.Page{Items: all, Through: through, Done: in.Done}}, cmp.Or(throughErr, itemsErr)
+	return &core.Listed{Same: in.Same, Unfilled: in.Unfilled, Page: core.Page{Items: all, Through: through, Done: in.Done}}, cmp.Or(throughErr, itemsErr)
 }
