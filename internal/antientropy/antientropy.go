@@ -53,6 +53,8 @@ type Local interface {
 	Conflict()
 	// Tree returns the hash tree of a partition, or nil if it is not ready.
 	Tree(p ring.Partition) *merkle.Tree
+	// IsFilled reports whether this disk has copied a partition.
+	IsFilled(p ring.Partition) bool
 	// Bucket lists the keys of a leaf that follow after, and subtracts what it reads from the
 	// limit.
 	Bucket(p ring.Partition, leaf int, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool)
@@ -91,6 +93,7 @@ type AntiEntropy struct {
 	slot       admission.Slot // of the exchange
 	paused     bool           // the exchange waits only for its slot
 	buildSlot  admission.Slot // of building trees
+	disks      uint64         // the View.Disks for which the partitions are being compared, or were
 
 	counters core.AntiEntropyCounters
 	totals   core.TreeReport // only Exchanges, Differing and Repaired
@@ -138,8 +141,40 @@ func (a *AntiEntropy) SetView(now core.Now, v *core.View, out *core.Out) {
 		a.counters.Failed++
 		a.end(now, 0)
 	}
+	a.compareAfterLoss()
 	a.schedule()
 	a.Tick(now, out)
+}
+
+// compareAfterLoss marks all partitions as dirty when the members have other disks. A lost disk may have had hints,
+// and then nothing else says which owners lack these writes.
+func (a *AntiEntropy) compareAfterLoss() {
+	v, l := a.view, a.view.ReadLayout()
+	if v.Disks == a.disks || v.Layouts.Phase != core.PhaseDone || a.config.Interval == 0 {
+		return
+	}
+	first := a.disks == 0
+	a.disks = v.Disks
+	if !l.HasFallbacks() || first && v.Compared == v.Disks {
+		return
+	}
+	for p := a.config.Shard; p < l.Partitions(); p += a.config.Shards {
+		a.MarkDirty(ring.Partition(p))
+	}
+	for _, d := range a.dirty {
+		d.afterLoss = true
+	}
+}
+
+// Compared returns the View.Disks since which this shard has compared all its partitions with the other owners in its
+// site, or 0.
+func (a *AntiEntropy) Compared() uint64 {
+	for _, d := range a.dirty {
+		if d.afterLoss && slices.ContainsFunc(d.owners, func(n id.Node) bool { return !a.view.IsForeign(n) }) {
+			return 0
+		}
+	}
+	return a.disks
 }
 
 // MarkDirty notes that the replicas of a partition may differ, so that it is compared before

@@ -39,6 +39,7 @@ func (p *peer) compared() int {
 type dirty struct {
 	partition ring.Partition
 	owners    []id.Node // that it is not compared with yet
+	afterLoss bool      // see compareAfterLoss
 }
 
 // planPeers lists the peers of the current layout. Their first exchanges are spread over the
@@ -166,7 +167,7 @@ func (a *AntiEntropy) start(now core.Now) bool {
 	}
 	x.partitions = slices.Clone(partitions)
 	for _, p := range x.partitions {
-		if a.local.Tree(p) != nil {
+		if a.ownedTree(p) != nil {
 			x.todo = append(x.todo, p)
 		} else {
 			x.skipped = append(x.skipped, p)

@@ -38,9 +38,9 @@ func (a *AntiEntropy) mayRemove(e *core.Envelope) bool {
 }
 
 // ownedTree returns the hash tree of a partition, or nil if this node does not own the partition
-// or the tree is not ready.
+// or the tree is not ready. A partition that is not filled has none, because its pull is much cheaper.
 func (a *AntiEntropy) ownedTree(p ring.Partition) *merkle.Tree {
-	if !a.view.ReadLayout().Owns(a.config.Self, p) {
+	if !a.view.ReadLayout().Owns(a.config.Self, p) || !a.local.IsFilled(p) {
 		return nil
 	}
 	return a.local.Tree(p)

@@ -212,6 +212,38 @@ const (
 	TrimOthers Bug = "trim-others"
 	// TrimVolatile: a node removes what remains of its shares before their removal is on its disk.
 	TrimVolatile Bug = "trim-volatile"
+	// JoinFilled: a disk that joins a cluster counts as filled.
+	JoinFilled Bug = "join-filled"
+	// CountUnfilled: the answer of an owner that is not filled counts for a read like any other.
+	CountUnfilled Bug = "count-unfilled"
+	// CompareUnfilled: an overwrite is complete when owners that are not filled have answered.
+	CompareUnfilled Bug = "compare-unfilled"
+	// UnfilledSource: an owner that is not filled counts as one of the N-W+1 sources of a pull.
+	UnfilledSource Bug = "unfilled-source"
+	// SkipUnfilled: a pull without enough filled sources leaves out the other owners.
+	SkipUnfilled Bug = "skip-unfilled"
+	// SkipOtherSite: a pull without enough filled sources leaves out the other sites.
+	SkipOtherSite Bug = "skip-other-site"
+	// SkipHints: a pull leaves out the hints of the members.
+	SkipHints Bug = "skip-hints"
+	// SkipDeadHints: a new disk does not wait for the hints of members that are dead.
+	SkipDeadHints Bug = "skip-dead-hints"
+	// PullBesideOldVote: a new disk copies while a request may still count the vote of the old one.
+	PullBesideOldVote Bug = "pull-beside-old-vote"
+	// CursorAhead: the cursor of a pull is stored for a chunk that is not.
+	CursorAhead Bug = "cursor-ahead"
+	// ReapUnfilled: an owner that is not filled confirms the removal of a tombstone.
+	ReapUnfilled Bug = "reap-unfilled"
+	// StopBesideUnfilled: a node may stop although another owner is not filled.
+	StopBesideUnfilled Bug = "stop-beside-unfilled"
+	// StopUncompared: a node may stop before it has compared its partitions after another member's disk was lost.
+	StopUncompared Bug = "stop-uncompared"
+	// RemoveBesideUnfilled: a removal counts an owner that is not filled as a copy.
+	RemoveBesideUnfilled Bug = "remove-beside-unfilled"
+	// LeaveBesideUnfilled: a node gives its partitions away while another member is not filled.
+	LeaveBesideUnfilled Bug = "leave-beside-unfilled"
+	// ShrinkWithoutCopy: owners that stay copy nothing although fewer of them may miss a write.
+	ShrinkWithoutCopy Bug = "shrink-without-copy"
 	// GuardedVolatilePromise: an owner answers before its promise is durable.
 	GuardedVolatilePromise Bug = "guarded-volatile-promise"
 	// GuardedVolatileValue: an owner answers before the state that it has accepted is durable.

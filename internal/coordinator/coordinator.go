@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -43,6 +44,8 @@ type Local interface {
 	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
 	// HasSpace reports whether this node accepts what takes disk space.
 	HasSpace() bool
+	// IsFilled reports whether this disk has copied a partition.
+	IsFilled(p ring.Partition) bool
 	// Conflict counts a peer's answer that breaks an invariant.
 	Conflict()
 	// List reads a part of the replicas at these positions, or of the hints. The batch makes it durable.
@@ -118,6 +121,7 @@ type Coordinator struct {
 	attempts   uint32 // the number of the latest try of a forward, over all requests
 	clocks     remoteclock.Peers
 	full       map[id.Node]time.Duration // Mono until which a peer that lacks disk space gets no puts
+	firstPulls map[id.Node]firstPull
 	repairs    repairs
 	probes     probes
 	lists      lists
@@ -136,19 +140,20 @@ type batchWait struct {
 func New(c Config, s Shard, local Local) *Coordinator {
 	rng := core.Stream(s.Seed, "coordinator/"+strconv.Itoa(s.Index))
 	return &Coordinator{
-		config:   c,
-		shard:    s,
-		local:    local,
-		rng:      rng,
-		probes:   probes{rng: core.Stream(s.Seed, "coordinator/probes/"+strconv.Itoa(s.Index))},
-		caller:   peercall.New(c.Retry, rng),
-		view:     &core.View{Self: s.Self},
-		executed: executions{byKey: make(map[executionKey]*execution)},
-		clocks:   make(remoteclock.Peers),
-		full:     make(map[id.Node]time.Duration),
-		clock:    ownClock{unknownSince: core.Never},
-		lists:    lists{pool: cmp.Or(s.Slots, &admission.SlotPool{})},
-		limiter:  admission.NewRequestLimiter(c.PeerTimeout/fastShare, maxRequests+1),
+		config:     c,
+		shard:      s,
+		local:      local,
+		rng:        rng,
+		probes:     probes{rng: core.Stream(s.Seed, "coordinator/probes/"+strconv.Itoa(s.Index))},
+		caller:     peercall.New(c.Retry, rng),
+		view:       &core.View{Self: s.Self},
+		executed:   executions{byKey: make(map[executionKey]*execution)},
+		clocks:     make(remoteclock.Peers),
+		full:       make(map[id.Node]time.Duration),
+		firstPulls: make(map[id.Node]firstPull),
+		clock:      ownClock{unknownSince: core.Never},
+		lists:      lists{pool: cmp.Or(s.Slots, &admission.SlotPool{})},
+		limiter:    admission.NewRequestLimiter(c.PeerTimeout/fastShare, maxRequests+1),
 	}
 }
 
@@ -217,6 +222,7 @@ func (c *Coordinator) SetView(now core.Now, v *core.View, out *core.Out) {
 		return
 	}
 	c.clocks.Keep(func(n id.Node) bool { _, member := v.Peer(n); return member })
+	maps.DeleteFunc(c.firstPulls, func(n id.Node, _ firstPull) bool { _, member := v.Peer(n); return !member })
 	for _, r := range c.slots {
 		if r.task == nil {
 			continue

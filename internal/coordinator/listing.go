@@ -201,6 +201,7 @@ func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 		return
 	}
 	p.state = failed
+	l.noteAnswer(p, reply.Unfilled)
 	if valid {
 		p.state = done
 		l.c.caller.Answered(now.Mono, &p.call, 0, out) // a get is much faster

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -70,11 +71,38 @@ func (w *writing) isCompared(v verdict) bool {
 				awaited = true
 			}
 		}
-		if answered < l.ReadQuorum(w.c.config.R) && (awaited || v != won) {
+		need := l.ReadQuorum(w.c.config.R)
+		if answered-w.comparedSurplus(l, need) < need && (awaited || v != won) {
 			return false
 		}
 	}
 	return true
+}
+
+// comparedSurplus is surplus for the answers with which an overwrite compares its version.
+func (w *writing) comparedSurplus(l *ring.Layout, need int) int {
+	if !w.anyUnfilled || bug.On(bug.CompareUnfilled) {
+		return 0
+	}
+	return w.surplus(l, need)
+}
+
+// votesOfFilled corrects the votes of a strict overwrite that still compares. It may be complete with W answers, and
+// as many of these must be from filled owners as in a read.
+func (w *writing) votesOfFilled(v verdict, t tally) (verdict, tally) {
+	if v != won || w.sloppy || !w.compared.open || !w.anyUnfilled {
+		return v, t
+	}
+	for _, l := range w.layouts() {
+		filled := w.count(l)
+		filled.need = min(filled.need, filled.yes, l.ReadQuorum(w.c.config.R))
+		surplus := w.comparedSurplus(l, filled.need)
+		filled.yes, filled.no = filled.yes-surplus, filled.no+surplus
+		if filled.verdict() < v {
+			v, t = filled.verdict(), filled
+		}
+	}
+	return v, t
 }
 
 // endComparison mints a second version if the first one has missed anything. It reports whether the write goes on as

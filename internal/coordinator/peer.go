@@ -52,6 +52,7 @@ type peer struct {
 	due   time.Duration // of asked: when it counts as failed; of waiting and stale: when it is asked again
 
 	answer   version.Siblings // to a read
+	unfilled bool             // it was not filled when it answered
 	repaired bool             // it was sent what a read has found
 	forward  try              // the latest one
 	missed   bool             // a question to it has failed: fallbacks vote for it until it answers

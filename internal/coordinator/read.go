@@ -85,6 +85,7 @@ func (r *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 		return
 	}
 	p.answer = reply.Set
+	r.noteAnswer(p, reply.Unfilled)
 	if r.c.merge(&r.merged, reply.Set) {
 		r.replaced = core.JoinReplaced(r.replaced, reply.Replaced)
 		r.succeeded(now, p, out)
@@ -268,7 +269,7 @@ func (r *reading) askFurther(now core.Now, out *core.Out) (changed bool) {
 	return changed && !r.awaitsVotes() || before != done && r.local == done // this node has answered as a fallback
 }
 
-// expected counts the nodes that have answered or may soon.
+// expected counts the nodes that have answered or may soon, without those whose answers do not count.
 func (r *request) expected() (n int) {
 	if r.local == asked || r.local == done {
 		n++
@@ -278,7 +279,7 @@ func (r *request) expected() (n int) {
 			n++
 		}
 	}
-	return n
+	return n - r.readSurplus(r.c.view.ReadLayout())
 }
 
 // askNext asks one more node: an owner that is alive, then a fallback for one that is not, and last
@@ -369,8 +370,8 @@ func (r *reading) tick(now core.Now, out *core.Out) {
 	}
 }
 
-// rank sorts peers: those believed alive first, among them the fastest first, and those of which
-// nothing is known last, in their order.
+// rank sorts peers: those believed alive first, among them those that are filled, then the fastest, and
+// those of which nothing is known last, in their order.
 func (c *Coordinator) rank(peers []peer) {
 	slices.SortStableFunc(peers, func(a, b peer) int {
 		switch aliveA, aliveB := c.status(a.node) == core.Alive, c.status(b.node) == core.Alive; {
@@ -378,11 +379,17 @@ func (c *Coordinator) rank(peers []peer) {
 			return -1
 		case aliveB && !aliveA:
 			return 1
-		case !c.config.Select:
-			return 0
 		}
 		knownA, _ := c.view.Peer(a.node)
 		knownB, _ := c.view.Peer(b.node)
+		switch {
+		case knownB.Filling && !knownA.Filling:
+			return -1
+		case knownA.Filling && !knownB.Filling:
+			return 1
+		case !c.config.Select:
+			return 0
+		}
 		return latency.Compare(knownA.P99, knownB.P99)
 	})
 }

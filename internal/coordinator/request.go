@@ -66,6 +66,9 @@ type request struct {
 	fallbacks  fallbacks
 	local      state  // of this node's own replica: asked once it has the request, done once that is durable
 	localBatch uint64 // after which it is
+	// localUnfilled is set if this node was not filled when it read or wrote its replica. anyUnfilled is set if any node
+	// has answered so; without it, counting votes skips this question.
+	localUnfilled, anyUnfilled bool
 
 	// The tasks that can follow each other. Each keeps its results for the next ones.
 	read    reading
@@ -199,6 +202,7 @@ func (r *request) ownsRead() bool {
 // awaitLocal notes the batch after which this node's own replica is durable: nearly always the
 // latest, and an earlier one where a read finds a key that is being written.
 func (r *request) awaitLocal(batch uint64) {
+	r.noteOwnAnswer()
 	if batch == 0 {
 		r.local = done
 		return

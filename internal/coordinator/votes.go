@@ -32,6 +32,7 @@ type tally struct {
 	need, total int // of yes votes; of owners
 	yes, no     int
 	fallbacks   int // yes votes that fallbacks have given
+	unfilled    int // of these, those of owners that are not filled
 }
 
 func (t tally) verdict() verdict {
@@ -49,7 +50,7 @@ func (t tally) missing() int { return max(0, t.need-t.yes) }
 
 // result returns a result with these votes.
 func (t tally) result(code core.Code, outcome core.Outcome) core.Result {
-	return core.Result{Code: code, Outcome: outcome, Acknowledged: t.yes, Fallbacks: t.fallbacks, Required: t.need}
+	return core.Result{Code: code, Outcome: outcome, Acknowledged: t.yes, Fallbacks: t.fallbacks, Unfilled: t.unfilled, Required: t.need}
 }
 
 // voteOf returns the vote of an owner in l, and changes nothing. Each owner has one vote. It votes itself, or a
@@ -106,6 +107,7 @@ func (r *request) count(l *ring.Layout) tally {
 	if r.sloppy && (t.no > 0 || t.fallbacks > 0 || r.votesHere(l)) {
 		r.countSpare(l, &t)
 	}
+	r.discount(l, &t)
 	return t
 }
 

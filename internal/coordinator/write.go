@@ -146,9 +146,13 @@ func (w *writing) message(_ core.Now, p *peer) (core.Message, int) {
 
 func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out) {
 	switch m := m.(type) {
-	case *core.Applied, *core.Hinted:
+	case *core.Applied:
+		w.noteAnswer(p, m.Unfilled)
+		w.succeeded(now, p, out)
+	case *core.Hinted:
 		w.succeeded(now, p, out)
 	case *core.ReadReply:
+		w.noteAnswer(p, m.Unfilled)
 		if w.compare(m.Set) {
 			w.succeeded(now, p, out)
 			return
@@ -162,7 +166,7 @@ func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 // when all other owners have answered, or when too many requests wait for that.
 func (w *writing) settle(now core.Now, out *core.Out) {
 	if !w.replied {
-		verdict, t := w.votes()
+		verdict, t := w.votesOfFilled(w.votes())
 		result := w.result(verdict, t)
 		if verdict == lost && w.askSkipped(now, out) {
 			verdict = undecided
@@ -213,7 +217,7 @@ func (w *writing) result(v verdict, t tally) core.Result {
 }
 
 func (w *writing) expire(now core.Now, out *core.Out) {
-	r := w.result(w.votes())
+	r := w.result(w.votesOfFilled(w.votes()))
 	if !w.replied {
 		w.c.countQuorum(core.QuorumWrite, undecided, tally{})
 	}

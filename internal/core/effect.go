@@ -187,6 +187,9 @@ type ShardReport struct {
 	// Pulls counts the partitions that this shard gains in the current layout change, and
 	// PullsLeft those that it has not copied yet.
 	Pulls, PullsLeft int
+	Fill             Fill
+	// Compared is the View.Disks for which the shard has compared its partitions, or 0.
+	Compared uint64
 	// Moved counts the bytes of keys and values that this shard has fetched as a new owner, or
 	// sent because it owns them no longer.
 	Moved uint64

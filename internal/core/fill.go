@@ -2,10 +2,14 @@ package core
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
 // Fill is the progress of a new disk that copies the partitions which its node owns already
@@ -57,4 +61,17 @@ func (f Fill) Plus(o Fill) Fill {
 		Partitions: f.Partitions + o.Partitions, Left: f.Left + o.Left, Bytes: f.Bytes + o.Bytes, BytesLeft: f.BytesLeft + o.BytesLeft,
 		Rate: f.Rate + o.Rate, Incomplete: f.Incomplete + o.Incomplete, WaitsFor: cmp.Or(f.WaitsFor, o.WaitsFor),
 	}
+}
+
+// NeverCompared is the Member.Compared of a disk that has not compared its partitions yet.
+const NeverCompared = 1
+
+// DisksDigest returns a digest of the disks of a layout's members. It changes when one of them gets another disk, or is
+// removed. instance returns 0 for a node that is no member any more.
+func DisksDigest(l *ring.Layout, instance func(id.Node) uint64) uint64 {
+	var b []byte
+	for _, m := range l.Members() {
+		b = binary.BigEndian.AppendUint64(b, instance(m.ID))
+	}
+	return max(NeverCompared+1, xxhash.Sum64(b))
 }

@@ -1,7 +1,9 @@
 package core
 
 import (
+	"bytes"
 	"encoding/binary"
+	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -108,6 +110,16 @@ func rangeEnd(last ring.Position) []byte {
 func IsTallyKey(storeKey []byte) bool {
 	return len(storeKey) == 1+4 && storeKey[0] == prefixHintTally
 }
+
+// pullRecords is the beginning of the names of control records that the shards write: one for each partition that
+// this node copies or has copied. Older releases ignore control records that they do not know.
+const pullRecords = "pull-"
+
+// PullKey returns the store key of the record that says how far a partition is copied.
+func PullKey(p ring.Partition) []byte { return ControlKey(pullRecords + strconv.Itoa(int(p))) }
+
+// IsPullKey reports whether a store key is one of PullKey.
+func IsPullKey(storeKey []byte) bool { return bytes.HasPrefix(storeKey, ControlKey(pullRecords)) }
 
 // ControlName returns the name of Control's record at a store key. ok is false for other keys.
 func ControlName(storeKey []byte) (name string, ok bool) {

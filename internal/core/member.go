@@ -257,6 +257,11 @@ type View struct {
 	Gone []id.Node
 	// Leaving is set if this node must not store anything new, because it leaves the cluster.
 	Leaving bool
+	// Joined is set if this node's disk has joined a cluster that could have data. Only the partitions that it has copied
+	// are filled then.
+	Joined bool
+	// Disks is the DisksDigest of the members, and Compared that of this node's record.
+	Disks, Compared uint64
 	// Guard says who votes on guarded keys; nil: the cluster has had none. Acceptor is the disk with which this node
 	// votes; 0: it must not, because it may be an old copy.
 	Guard    *decision.Guard
@@ -274,6 +279,7 @@ type Peer struct {
 	Acceptor uint64 // see Member.Acceptor; 0: not known
 	Start    uint64
 	Status   Status
+	Filling  bool          // see Fill.IsFilling
 	P95      time.Duration // response times of recent requests; 0: not known
 	P99      time.Duration
 	Trip     time.Duration // round trip of the network; 0: not known, or short

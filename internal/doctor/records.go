@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/guarded"
+	"github.com/dynamo-kv/dynamo/internal/handoff"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/merkle"
 	"github.com/dynamo-kv/dynamo/internal/replica"
@@ -49,6 +50,8 @@ func (c *checker) checkRecord(key, value []byte) error {
 		return guarded.CheckTenure(value)
 	case isTree:
 		return c.checkTree(partition, value)
+	case core.IsPullKey(key):
+		return handoff.CheckProgress(value)
 	case isControl:
 		c.controlRecords[name] = true
 		return c.stored.Take(name, value)
@@ -217,7 +220,7 @@ func (c *checker) addRecordDamage(key []byte, d Damage) {
 	if data && len(key) > core.KeyHeaderBytes {
 		c.lostSlots[slotOf(key)] = true
 	}
-	if isTree || core.IsDueKey(key) {
+	if isTree || core.IsDueKey(key) || core.IsPullKey(key) {
 		d.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data && !core.IsGuardedKey(key) && !core.IsTenureKey(key) {
 		d.Cost = CostStore

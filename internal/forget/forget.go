@@ -29,6 +29,8 @@ type Local interface {
 	// DueItems returns the keys of a partition that the due index has for some times, after an earlier
 	// entry. next is nil at the end.
 	DueItems(p ring.Partition, kind core.DueKind, first, last int64, after []byte, limit core.Limit, out *core.Out) (items []core.Item, next []byte)
+	// IsFilled reports whether this disk has copied a partition.
+	IsFilled(p ring.Partition) bool
 	// Holds reports whether there is a replica of any key in a range.
 	Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64)
 	// HoldsHint reports whether there is a hint or marker for a key, and HoldsHints whether there is

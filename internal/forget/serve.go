@@ -80,6 +80,9 @@ func (f *Forget) confirm(now core.Now, p ring.Partition, removal uint64, again b
 // grantTokens stores a token for each key that this node confirms.
 func (f *Forget) grantTokens(now core.Now, p ring.Partition, removal uint64, keys []core.KeyDigest, out *core.Out) {
 	owner := f.layout.Owns(f.config.Self, p)
+	if owner && !f.local.IsFilled(p) && !bug.On(bug.ReapUnfilled) {
+		return // a chunk with a replaced version may still arrive (scenario reap-unfilled)
+	}
 	if !owner && f.holdsNothing(p, out) {
 		f.tokens.grantAll(p, removal)
 	}

@@ -61,6 +61,13 @@ type Local interface {
 	Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64)
 	// Remove removes a key if its set is still the same, and reports whether it did.
 	Remove(key core.Key, set version.Siblings, out *core.Out) bool
+	// List reads the next hints of a range of positions, if m asks for them.
+	List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64)
+	// IsFilled reports what SetFilled has set: whether this disk has copied a partition.
+	IsFilled(p ring.Partition) bool
+	SetFilled(p ring.Partition, filled bool)
+	// PullRecord returns what an earlier start has stored at core.PullKey, or nil.
+	PullRecord(p ring.Partition, out *core.Out) []byte
 	Alarms() core.Alarms
 	Hints
 }
@@ -82,11 +89,15 @@ type Handoff struct {
 	rng            *rand.Rand
 	caller         *peercall.Caller
 	view           *core.View
-	pullGeneration uint32 // incremented with each new layout state
+	pullGeneration uint32 // of the latest source
 	pulls          []*pull
+	blocked        []*pull                     // wait for nodes that cannot be reached
+	progress       map[ring.Partition]progress // as stored; never iterated
+	oldVotesEnd    time.Duration               // Mono until which a member may count a vote of this node's earlier disk; 0: that is over
+	fill           refills
 	pullSlots      [maxPulls]admission.Slot // background slots of pulls
 	pullLimit      int                      // maximum number of pulls at once, from 1 to maxPulls
-	plannedPulls   int                      // number of pulls at the beginning of this layout change
+	plannedPulls   int                      // number of partitions that this layout change must copy
 	synced         ring.Name                // the layout for which all pulls are complete
 	pushes         pushes
 	pushSlot       admission.Slot // background slot of pushes
@@ -123,13 +134,15 @@ func (h *Handoff) SetView(now core.Now, v *core.View, out *core.Out) {
 	h.caller.SetView(v)
 	h.resumeHints(now, old, out)
 	h.updateLarge(now, old)
-	if v.Stamp() == before {
-		h.skipRemoved(now, out)
+	if v.Cluster != old.Cluster {
+		h.loadProgress(now, out)
+	} else if v.Stamp() == before {
+		h.reviewPulls(now, old, out)
 		return
 	}
-	h.pullGeneration++
 	h.changed = true
-	h.planPulls(now, before)
+	h.planPulls(now, out)
+	h.reviewPulls(now, old, out)
 	h.planPushes(now, out)
 	h.Tick(now, out)
 }
@@ -161,6 +174,8 @@ func (h *Handoff) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	switch slot := e.Req.Slot(); {
 	case slot == largeReqSlot:
 		h.largeAnswered(now, e, out)
+	case slot < pushReqSlot:
+		h.pullAnswered(now, e, out)
 	case !h.isCurrent(e.Req):
 		if slot >= hintReqSlot {
 			h.hintAnsweredLate(now, e, out)
@@ -169,10 +184,8 @@ func (h *Handoff) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		h.hintAnswered(now, slot-hintReqSlot, e, out)
 	case slot == listReqSlot:
 		h.listAnswered(now, e, out)
-	case slot >= pushReqSlot:
-		h.pushAnswered(now, slot, e, out)
 	default:
-		h.pullAnswered(now, ring.Partition(slot), e, out)
+		h.pushAnswered(now, slot, e, out)
 	}
 	h.sendReport(now, out)
 }
@@ -185,27 +198,23 @@ func (h *Handoff) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 	switch slot := e.Req.Slot(); {
 	case slot == largeReqSlot:
 		h.largeFailed(now, e, out)
+	case slot < pushReqSlot:
+		h.pullFailed(now, e, out)
 	case !h.isCurrent(e.Req):
 		out.Reports = append(out.Reports, core.PeerReport{Peer: e.To, Failed: 1})
 	case slot >= hintReqSlot:
 		h.hintFailed(now, slot-hintReqSlot, e.To, out)
-	case slot >= pushReqSlot:
-		h.pushFailed(now, slot, e.To, out)
 	default:
-		h.pullFailed(now, ring.Partition(slot), e.To, out)
+		h.pushFailed(now, slot, e.To, out)
 	}
 }
 
-// isCurrent reports whether a request belongs to the current plan of pulls, or to the current
-// window of pushes or hints. It compares whole IDs, because they have fewer bits for the
-// generation than the counters.
+// isCurrent reports whether a request belongs to the current window of pushes or hints. It
+// compares whole IDs, because they have fewer bits for the generation than the counters.
 func (h *Handoff) isCurrent(req core.ReqID) bool {
-	slot, generation := req.Slot(), h.pullGeneration
-	switch {
-	case slot >= hintReqSlot:
+	slot, generation := req.Slot(), h.pushes.generation
+	if slot >= hintReqSlot {
 		generation = h.hints.generation
-	case slot >= pushReqSlot:
-		generation = h.pushes.generation
 	}
 	return req == h.reqID(slot, generation)
 }
@@ -249,14 +258,13 @@ func (h *Handoff) sendReport(now core.Now, out *core.Out) {
 	if !h.reportDue() && (!h.hintsChanged() || now.Mono < h.reportedAt+hintReportInterval) {
 		return
 	}
-	left := len(h.pulls)
-	if left > 0 && now.Mono < h.reportedAt+reportInterval && h.reportedAt != 0 {
+	if len(h.pulls) > 0 && now.Mono < h.reportedAt+reportInterval && h.reportedAt != 0 {
 		return
 	}
 	h.changed, h.reportedAt, h.reportedAlarms = false, now.Mono, h.local.Alarms()
 	h.reportedHints = h.local.Hints()
 	out.Shards = append(out.Shards, core.ShardReport{
 		Shard: h.config.Shard, Stamp: h.view.Stamp(), Synced: h.synced,
-		Pulls: h.plannedPulls, PullsLeft: left, Moved: h.moved, UnownedPartitions: len(h.pushes.partitions), Alarms: h.reportedAlarms, Hints: h.reportedHints,
+		Pulls: h.plannedPulls, PullsLeft: h.countGains(), Fill: h.fillReport(), Moved: h.moved, UnownedPartitions: len(h.pushes.partitions), Alarms: h.reportedAlarms, Hints: h.reportedHints,
 	})
 }

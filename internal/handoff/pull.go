@@ -13,25 +13,21 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
-// pull copies one partition to this node, which owns it in the next layout.
+// pull copies one partition to this node, chunk by chunk. sources.go says from whom.
 type pull struct {
 	partition ring.Partition
-	sources   []oldOwner // not yet pulled to the end; the first one is asked
-	needed    int        // number of sources that must still be pulled to the end, if so many are left
+	from      *ring.Layout // whose owners have the partition
+	gain      ring.Name    // the next layout, if its change waits for this pull; otherwise zero
+	refill    bool         // this node answers reads for the partition, and is not filled
+	stage     stage
+	sources   []source // of the stage; the first one is asked
+	share     float64  // of the partition that was copied at least once, from 0 to 1
 	state     pullState
 	call      peercall.Call   // for the requested chunk
 	timeouts  int             // chunks without an answer in time, minus later answers
 	batch     uint64          // after which the latest chunk is durable
 	due       time.Duration   // when to request the next chunk, or to give up the requested one
 	slot      *admission.Slot // background slot; nil: none is held or requested
-}
-
-// oldOwner is a source of a pull.
-type oldOwner struct {
-	node  id.Node
-	after core.Key // all keys that it has up to this one are durable here
-	done  bool     // it has no keys after that one
-	equal int      // how often its latest answers had few keys in a row, at most maxEqual
 }
 
 type pullState uint8
@@ -41,96 +37,6 @@ const (
 	requested                  // a chunk is requested, and given up at due
 	syncing                    // the chunk becomes durable
 )
-
-// planPulls lists the partitions that this shard copies in a layout change. After PhaseCopy
-// there is nothing to pull, because every member has reported that it is synced.
-func (h *Handoff) planPulls(now core.Now, before core.Stamp) {
-	live := h.view.Layouts.Live
-	newest := live[len(live)-1]
-	if before.Layout == newest.Name() && h.view.Layouts.Phase == core.PhaseCopy {
-		return // already planned
-	}
-	for _, p := range h.pulls {
-		h.releaseSlot(now, p)
-	}
-	h.pulls, h.plannedPulls, h.pullLimit = nil, 0, maxPulls
-	if h.view.Layouts.Phase == core.PhaseCopy && !bug.On(bug.GrowWithoutCopy) {
-		old := live[0]
-		all := h.mustCatchUp(old, newest)
-		for p := ring.Partition(h.config.Shard); int(p) < newest.Partitions(); p += ring.Partition(h.config.Shards) {
-			if newest.Owns(h.config.Self, p) && (all || !old.Owns(h.config.Self, p)) {
-				h.pulls = append(h.pulls, h.newPull(old, p))
-			}
-		}
-		h.plannedPulls = len(h.pulls)
-	}
-	h.endPulls(now)
-}
-
-// mustCatchUp reports whether owners that stay must copy their partitions too. Otherwise a read
-// by the next layout could ask only owners that have missed a write by the old one (scenario
-// read-gap-stay). If N and R stay the same, reads could already miss such a write.
-func (h *Handoff) mustCatchUp(old, next *ring.Layout) bool {
-	n, r := old.OwnerCount(), next.ReadQuorum(h.config.R)
-	changed := n != next.OwnerCount() || r != old.ReadQuorum(h.config.R)
-	return changed && r+old.WriteQuorum(h.config.W) <= n && !bug.On(bug.StayWithoutCopy)
-}
-
-// newPull returns the pull of a partition from its owners in the old layout.
-func (h *Handoff) newPull(old *ring.Layout, partition ring.Partition) *pull {
-	p := &pull{partition: partition, needed: old.OwnerCount() - old.WriteQuorum(h.config.W) + 1}
-	if bug.On(bug.PullFromOne) {
-		p.needed = 1
-	}
-	for _, n := range old.Owners(partition) {
-		if n == h.config.Self {
-			p.needed-- // this node counts as one of the old owners
-		} else {
-			p.sources = append(p.sources, oldOwner{node: n})
-		}
-	}
-	h.rng.Shuffle(len(p.sources), func(i, j int) { p.sources[i], p.sources[j] = p.sources[j], p.sources[i] })
-	return p
-}
-
-// isRemoved reports whether an old owner was removed from the cluster.
-func (h *Handoff) isRemoved(n id.Node) bool { return slices.Contains(h.view.Gone, n) }
-
-// isCopied reports whether enough sources were pulled to the end, or no more are left.
-func (h *Handoff) isCopied(p *pull) bool {
-	return p.needed <= 0 || !slices.ContainsFunc(p.sources, func(s oldOwner) bool { return !h.isRemoved(s.node) })
-}
-
-// skipRemoved stops waiting for old owners that were removed during the layout change.
-func (h *Handoff) skipRemoved(now core.Now, out *core.Out) {
-	if len(h.pulls) == 0 {
-		return
-	}
-	for _, p := range h.pulls {
-		if p.state == requested && h.isRemoved(p.sources[0].node) {
-			h.caller.Dropped(&p.call, out)
-			p.state, p.due = waiting, now.Mono
-		}
-	}
-	h.endPulls(now)
-}
-
-// endPulls removes the pulls that are complete. When none is left, this node has copied the
-// newest layout.
-func (h *Handoff) endPulls(now core.Now) {
-	before := len(h.pulls)
-	h.pulls = slices.DeleteFunc(h.pulls, func(p *pull) bool {
-		done := p.state != syncing && h.isCopied(p)
-		if done {
-			h.releaseSlot(now, p)
-		}
-		return done
-	})
-	h.changed = h.changed || len(h.pulls) < before
-	if len(h.pulls) == 0 {
-		h.synced = h.view.Layouts.Newest().Name()
-	}
-}
 
 // allowedPulls returns the pulls that may run now. Those beyond pullLimit wait.
 func (h *Handoff) allowedPulls() []*pull { return h.pulls[:min(len(h.pulls), h.pullLimit)] }
@@ -142,6 +48,9 @@ func (h *Handoff) startedPulls() []*pull { return h.pulls[:min(len(h.pulls), max
 // nextPull returns when a pull is due.
 func (h *Handoff) nextPull() time.Duration {
 	at := core.Never
+	if h.oldVotesEnd != 0 && len(h.blocked) > 0 {
+		at = h.oldVotesEnd
+	}
 	for i, p := range h.startedPulls() {
 		switch {
 		case p.state == waiting && i < h.pullLimit:
@@ -155,6 +64,10 @@ func (h *Handoff) nextPull() time.Duration {
 
 // tickPulls requests the chunks that are due, and gives up those that did not arrive in time.
 func (h *Handoff) tickPulls(now core.Now, out *core.Out) {
+	if h.oldVotesEnd != 0 && h.oldVotesEnd <= now.Mono {
+		h.oldVotesEnd = 0
+		h.reviewPulls(now, h.view, out)
+	}
 	limit := h.pullLimit
 	for i, p := range slices.Clone(h.startedPulls()) {
 		switch {
@@ -201,14 +114,17 @@ func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 		p.state, p.due = waiting, now.Mono+spacePause
 		return
 	}
-	if i := slices.IndexFunc(p.sources, func(s oldOwner) bool { return !h.isRemoved(s.node) }); i > 0 {
-		p.sources[0], p.sources[i] = p.sources[i], p.sources[0]
-	}
-	if h.caller.Open(p.sources[0].node) {
-		h.tryNextSource(now, p)
+	p.state, p.due = waiting, now.Mono
+	if h.advance(p) { // the view has changed while it waited for a chunk
+		h.endPulls(now, out)
 		return
 	}
-	p.state, p.due = waiting, now.Mono
+	i := h.nextSource(p)
+	if i < 0 {
+		h.block(now, p)
+		return
+	}
+	p.sources[0], p.sources[i] = p.sources[i], p.sources[0]
 	if p.slot == nil {
 		p.slot = h.freeSlot()
 	}
@@ -216,16 +132,24 @@ func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 		return
 	}
 	from := &p.sources[0]
-	m := &core.Pull{Layout: h.view.Stamp().Layout, After: from.after}
-	batch := h.addKnown(p.partition, from.equal, m, out)
+	m := &core.Pull{Layout: h.view.Stamp().Layout, After: from.after, Hints: from.kind == hintsOfMember}
+	batch := uint64(0)
+	if !m.Hints {
+		batch = h.addKnown(p.partition, from.equal, m, out)
+	}
 	if out.Failed != nil {
 		return
 	}
 	h.pool.Charge(now.Mono, p.slot, admission.ItemCost*len(m.Known))
 	h.caller.Try(&p.call, from.node)
 	p.state, p.due = requested, now.Mono+chunkTime(p.timeouts)
-	request := h.envelope(from.node, p.partition, uint32(p.partition), h.pullGeneration, p.due, m)
+	request := h.envelope(from.node, p.partition, uint32(p.partition), from.generation, p.due, m)
 	out.SendAfter(batch, &request)
+	if bug.On(bug.CursorAhead) && !m.Hints {
+		ahead := *p
+		ahead.sources = append([]source{{node: from.node, kind: from.kind, done: true}}, p.sources[1:]...)
+		h.saveCursors(&ahead, out)
+	}
 	if p.timeouts > 0 { // the chunk may take long; it is charged when it arrives
 		h.releaseSlot(now, p)
 	}
@@ -292,26 +216,26 @@ func (h *Handoff) tryNextSource(now core.Now, p *pull) {
 	p.state, p.due = waiting, now.Mono+retryPause
 }
 
-// findPull returns the pull of a partition, or nil.
-func (h *Handoff) findPull(p ring.Partition) *pull {
-	for _, pull := range h.pulls {
-		if pull.partition == p {
-			return pull
+// findSource returns the pull and the index of the source that a request to a node was for. The pull is nil if
+// it is over, or has other sources.
+func (h *Handoff) findSource(req core.ReqID, n id.Node) (*pull, int) {
+	for _, p := range h.pulls {
+		if uint32(p.partition) != req.Slot() {
+			continue
+		}
+		if i := slices.IndexFunc(p.sources, func(s source) bool { return s.node == n && h.reqID(req.Slot(), s.generation) == req }); i >= 0 {
+			return p, i
 		}
 	}
-	return nil
+	return nil, 0
 }
 
 // pullAnswered processes a chunk, or the refusal of one. A chunk counts however late it
 // arrives, and from each source. It was requested only after all earlier ones of its source
 // were durable here, so all keys up to its end have been pulled.
-func (h *Handoff) pullAnswered(now core.Now, partition ring.Partition, e *core.Envelope, out *core.Out) {
-	p := h.findPull(partition)
-	if p == nil {
-		return
-	}
-	i := slices.IndexFunc(p.sources, func(s oldOwner) bool { return s.node == e.From })
-	if i < 0 {
+func (h *Handoff) pullAnswered(now core.Now, e *core.Envelope, out *core.Out) {
+	p, i := h.findSource(e.Req, e.From)
+	if p == nil || p.sources[i].done {
 		return
 	}
 	current := p.state == requested && i == 0
@@ -361,12 +285,16 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 			return
 		}
 		batch = max(batch, f)
-		h.moved += uint64(item.Key.Len() + item.Set.Size())
+		size := uint64(item.Key.Len() + item.Set.Size())
+		h.moved += size
+		if p.refill {
+			h.fill.bytes += size
+		}
 	}
 	// A late chunk has no slot any more. The next pull with the first slot pauses for it.
 	h.pool.Charge(now.Mono, cmp.Or(p.slot, &h.pullSlots[0]), cost)
 	s := &p.sources[from]
-	s.done = m.Done
+	s.done, s.unfilled = m.Done, s.unfilled || m.Unfilled
 	if end := lastCovered(m); s.after.Compare(end) < 0 {
 		s.after = end
 	}
@@ -375,6 +303,8 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 	} else {
 		s.equal = 0
 	}
+	h.noteShare(p, s)
+	h.saveCursors(p, out)
 	p.sources[0], p.sources[from] = p.sources[from], p.sources[0]
 	p.state, p.batch = syncing, max(p.batch, batch)
 	if p.batch == 0 {
@@ -396,12 +326,9 @@ func (h *Handoff) Durable(now core.Now, n uint64, out *core.Out) {
 // source, or not at all, if it is complete.
 func (h *Handoff) chunkDurable(now core.Now, p *pull, out *core.Out) {
 	p.state, p.due, p.batch = waiting, now.Mono, 0
-	left := slices.DeleteFunc(p.sources, func(s oldOwner) bool { return s.done })
-	p.needed -= len(p.sources) - len(left)
-	p.sources = left
 	switch {
-	case h.isCopied(p):
-		h.endPulls(now)
+	case h.advance(p):
+		h.endPulls(now, out)
 		h.tickPulls(now, out) // the next pull may begin
 	case slices.Contains(h.allowedPulls(), p):
 		h.requestChunk(now, p, out)
@@ -411,8 +338,8 @@ func (h *Handoff) chunkDurable(now core.Now, p *pull, out *core.Out) {
 }
 
 // pullFailed processes the report that the request for a chunk was never sent.
-func (h *Handoff) pullFailed(now core.Now, partition ring.Partition, peer id.Node, out *core.Out) {
-	if p := h.findPull(partition); p != nil && p.state == requested && p.sources[0].node == peer {
+func (h *Handoff) pullFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	if p, i := h.findSource(e.Req, e.To); p != nil && p.state == requested && i == 0 {
 		h.caller.Failed(&p.call, peercall.NotSent, out)
 		h.tryNextSource(now, p)
 	}

@@ -8,17 +8,21 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
-// Serve answers the request of a new owner for a chunk. The caller has checked its cluster,
-// deadline and stamp. A node that no longer owns the partition may have removed some of it.
+// Serve answers a request for a chunk. The caller has checked its cluster, deadline and stamp. A
+// node that no longer owns the partition may have removed some of it, and serves only its hints.
 func (h *Handoff) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	m := e.Msg.(*core.Pull)
 	reply := h.view.Answer(e, now.Mono+id.MaxMessageAge, nil)
-	if !h.hasAdopted(e.From, m.Layout) || int(e.Partition) >= h.view.ReadLayout().Partitions() || !slices.Contains(h.liveOwners(e.Partition), h.config.Self) {
+	if !h.hasAdopted(e.From, m.Layout) || int(e.Partition) >= h.view.ReadLayout().Partitions() || !m.Hints && !h.Owns(e.Partition) {
 		reply.Msg = &core.Refused{Why: core.RefusedBehind}
 		out.Sends = append(out.Sends, reply)
 		return
 	}
-	chunk, batch := h.chunkFor(e.Partition, m, out)
+	read := h.chunkFor
+	if m.Hints {
+		read = h.hintsFor
+	}
+	chunk, batch := read(e.Partition, m, out)
 	if out.Failed != nil {
 		return
 	}
@@ -36,12 +40,20 @@ func (h *Handoff) hasAdopted(n id.Node, layout ring.Name) bool {
 	return h.view.Stamp().Layout == layout
 }
 
+// hintsFor returns the next hints of a partition, whoever they are for. The batch makes them durable.
+func (h *Handoff) hintsFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, batch uint64) {
+	first, last := h.view.ReadLayout().Range(p)
+	options := core.ListOptions{Data: true, Limit: core.Limit{Keys: chunkKeys, Bytes: chunkBytes}}
+	page, batch := h.local.List(first, last, &core.List{After: m.After, Hints: true, ListOptions: options}, out)
+	return &core.PullReply{Items: page.Items, Done: page.Done, Through: page.Through}, batch
+}
+
 // chunkFor returns the next chunk of a partition, without the sets that the new owner has. The
 // batch makes it durable. If the new owner has most of the keys, one chunk covers many of them.
 func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, batch uint64) {
 	first, last := h.view.ReadLayout().Range(p)
 	known := slices.Sorted(slices.Values(m.Known))
-	chunk = &core.PullReply{Through: m.After}
+	chunk = &core.PullReply{Through: m.After, Unfilled: !h.local.IsFilled(p)}
 	left := core.Limit{Keys: chunkKeys, Bytes: chunkBytes}
 	for range 1 << maxEqual {
 		items, done, f := h.local.Chunk(first, last, chunk.Through, left, out)

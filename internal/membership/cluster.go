@@ -51,6 +51,7 @@ func (m *Machine) joinCluster(now core.Now, state *core.GossipState) {
 	m.topology.Join(state)
 	m.roster.Join(now, state)
 	m.forgetCluster(now, state.Remembers)
+	m.filling.Reset(!m.topology.Forming())
 	m.health.JudgeClock(now)
 	m.gossip.Schedule(now)
 	if m.topology.LacksSite() {

@@ -61,6 +61,9 @@ type Config struct {
 	// reads by the old layout can no longer succeed.
 	R, W int
 
+	// AntiEntropy says that the shards compare their partitions with other owners.
+	AntiEntropy bool
+
 	GossipInterval time.Duration
 	// SuspectPhi and DeadPhi are the thresholds of failure detection. 0 means the
 	// default.

@@ -17,6 +17,7 @@
 //	layouts   the next layout, and the end of each phase
 //	voting    the votes on the next decision
 //	guarding  which disks vote on guarded keys
+//	filling   what this disk must still copy and compare
 //	upkeep    the decisions that need no operator
 //	joining   seeds, Join requests, and the start of equal new nodes
 //

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/histogram"
 	"github.com/dynamo-kv/dynamo/internal/membership/diskage"
+	"github.com/dynamo-kv/dynamo/internal/membership/filling"
 	"github.com/dynamo-kv/dynamo/internal/membership/gossip"
 	"github.com/dynamo-kv/dynamo/internal/membership/guarding"
 	"github.com/dynamo-kv/dynamo/internal/membership/health"
@@ -38,6 +39,7 @@ type Machine struct {
 	planner  *layouts.Planner
 	voting   *voting.Voting
 	guarding *guarding.Guarding
+	filling  *filling.Filling
 	upkeep   *upkeep.Upkeep
 	joiner   *joining.Joiner
 
@@ -75,6 +77,7 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 		s.Left, m.topology, m.health, m.roster, count)
 	m.voting = voting.New(s.Votes, m.topology, m.roster, m.gossip, m.rng, count)
 	m.guarding = guarding.New(s.Guard, m.topology, m.roster, m.disk)
+	m.filling = filling.New(s.Fill, cfg.AntiEntropy, m.topology, m.roster)
 	m.upkeep = upkeep.New(m.topology, m.health, m.roster, m.disk, m.planner, m.voting, m.guarding)
 	m.joiner = joining.New(joining.Config{GossipInterval: cfg.GossipInterval, Seeds: cfg.Seeds, Expect: cfg.Expect, Spare: cfg.Spare},
 		store, m.topology, m.health, m.roster, m.gossip, m.rng, count)
@@ -111,6 +114,7 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 	m.now = now.Mono
 	m.health.Advance(now, out)
 	m.guarding.Advance(m.planner.Reports)
+	m.filling.Advance(now, m.planner.Reports)
 	m.planner.UpdateSelf(m.guarding.Newest.Guard.Has(m.cfg.Self))
 	m.changeSite(now)
 	m.planner.AdvancePhase()

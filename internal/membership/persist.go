@@ -8,7 +8,7 @@ import (
 
 // written tells which state is in the store, or on its way there.
 type written struct {
-	identity, members, layouts, sites, decisions, votes, ownVotes, guard revision.Seen
+	identity, members, layouts, sites, decisions, votes, ownVotes, guard, fill revision.Seen
 
 	left    bool
 	indexed stored.Indexed // of this start
@@ -43,6 +43,9 @@ func (m *Machine) persist(now core.Now, out *core.Out) {
 	if w.guard.Update(m.guarding.Stored) {
 		m.batches.guard = batch
 		stored.WriteGuard(out, m.guarding.Newest)
+	}
+	if w.fill.Update(m.filling.Revision) && inCluster {
+		stored.Write(out, stored.FillRecord, stored.EncodeFill(m.filling.Disk))
 	}
 	if w.left != m.planner.HasLeft {
 		w.left = m.planner.HasLeft
@@ -108,6 +111,7 @@ func (m *Machine) Restore(now core.Now, out *core.Out) {
 		m.topology.SetLayouts(m.topology.Layouts)
 		m.disk.StampSoon(now)
 		m.written.decisions.Forget()
+		m.written.fill.Forget()
 		if m.guarding.Newest.Guard != nil {
 			m.written.guard.Forget()
 		}

@@ -19,7 +19,7 @@ func (m *Machine) View() *core.View {
 	if !m.started || !m.disk.Serving && !bug.On(bug.ServeBeforeConfirmation) || len(t.Published.Live) == 0 || !r.IsPublished() || t.Forming() || t.LacksSite() {
 		return nil
 	}
-	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, m.health.Revision, r.Revision.Members, m.disk.Revision, m.guarding.Revision) {
+	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, m.health.Revision, r.Revision.Members, r.Revision.Filling, m.disk.Revision, m.guarding.Revision, m.filling.Revision) {
 		return nil
 	}
 	v := &core.View{
@@ -28,6 +28,7 @@ func (m *Machine) View() *core.View {
 		Leaving: t.Decisions.IsLeaving(r.Self.Disk()), Indexed: m.written.indexed.Base, Removed: t.RemovedInstances(),
 		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedSites) > 0 }),
 		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(),
+		Joined: m.filling.Disk.Joined, Disks: m.filling.Disks(), Compared: r.Self.Compared,
 		Peers: make([]core.Peer, 0, len(r.Peers)),
 	}
 	for _, l := range t.Published.Live {
@@ -51,6 +52,7 @@ func (m *Machine) View() *core.View {
 // be an old copy, to one whose program is too old, and to one whose address this node has now.
 func (m *Machine) peerView(p *roster.Peer) core.Peer {
 	v := p.Health.View()
+	v.Filling = p.Record.Fill.IsFilling()
 	if m.guarding.Published.Guard != nil && !p.Record.Stamp.IsZero() { // a stored record lacks Renewed
 		v.Acceptor = p.Record.Acceptor().Instance
 	}

@@ -51,6 +51,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		LayoutAuto:     o.LayoutAuto,
 		ForceServe:     o.ForceServe,
 		Buckets:        o.Buckets,
+		AntiEntropy:    o.AntiEntropyInterval > 0,
 		Seeds:          o.Seeds,
 	}, store)
 	if err != nil {

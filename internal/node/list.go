@@ -9,13 +9,14 @@ func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out
 		s.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 		return
 	}
+	unfilled := !m.Hints && !s.replica.IsFilled(e.Partition)
 	if root, _ := s.replica.Content(e.Partition); !m.Hints && root == m.Root && root != (core.TreeHash{}) {
-		s.reply(now, e, &core.Listed{Same: true}, s.replica.NextBatch(), out) // a part of this may not be durable yet
+		s.reply(now, e, &core.Listed{Same: true, Unfilled: unfilled}, s.replica.NextBatch(), out) // a part of this may not be durable yet
 		return
 	}
 	first, last := l.Range(e.Partition)
 	page, batch := s.replica.List(first, last, m, out)
 	if out.Failed == nil {
-		s.reply(now, e, &core.Listed{Page: page}, batch, out)
+		s.reply(now, e, &core.Listed{Page: page, Unfilled: unfilled}, batch, out)
 	}
 }

@@ -159,7 +159,7 @@ func (s *Shard) deliverRequest(now core.Now, e *core.Envelope, out *core.Out) {
 	case *core.List:
 		s.list(now, e, m, out)
 	case *core.Pull:
-		s.handoff.Serve(now, e, out)
+		s.pull(now, e, m, out)
 	case *core.TreeCompare, *core.BucketAsk:
 		s.antientropy.Serve(now, e, out)
 	case *core.Confirm, *core.Forget:
@@ -175,8 +175,19 @@ func (s *Shard) read(now core.Now, e *core.Envelope, m *core.Read, out *core.Out
 	}
 	set, batch := read(m.Key, out)
 	if out.Failed == nil {
-		s.reply(now, e, &core.ReadReply{Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock)}, batch, out)
+		unfilled := !m.Hints && !s.replica.IsFilled(e.Partition)
+		s.reply(now, e, &core.ReadReply{Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock), Unfilled: unfilled}, batch, out)
 	}
+}
+
+// pull answers with a chunk. The sender may have a new disk, and a request here may still count the vote of
+// its old one. Such a write could reach the other owners after they were read, so the sender must wait.
+func (s *Shard) pull(now core.Now, e *core.Envelope, m *core.Pull, out *core.Out) {
+	if m.Hints && s.coordinator.MayCountOldVote(now, e) {
+		s.reply(now, e, &core.Refused{Why: core.RefusedBehind}, 0, out)
+		return
+	}
+	s.handoff.Serve(now, e, out)
 }
 
 // hint stores a hint, and acknowledges it when it is durable. A node that leaves stores none, because
@@ -211,9 +222,10 @@ func (s *Shard) apply(now core.Now, e *core.Envelope, m *core.Apply, out *core.O
 		s.reply(now, e, &core.Refused{Why: why}, 0, out)
 	default:
 		s.handoff.Stored(e.Partition)
-		var answer core.Message = &core.Applied{}
+		unfilled := m.Compare && !s.replica.IsFilled(e.Partition)
+		var answer core.Message = &core.Applied{Unfilled: unfilled}
 		if m.Compare && !m.Set.Covers(had) {
-			answer = &core.ReadReply{Set: had}
+			answer = &core.ReadReply{Set: had, Unfilled: unfilled}
 		}
 		s.reply(now, e, answer, batch, out)
 	}
@@ -307,17 +319,18 @@ func (s *Shard) report(now core.Now, out *core.Out) {
 	s.reportLoad(now, out)
 	trees, changed := s.antientropy.Report(now)
 	repairs, repaired := s.coordinator.Repairs(now)
-	forgetting := s.forget.Progress()
+	forgetting, compared := s.forget.Progress(), s.antientropy.Compared()
 	needs, guarded := s.coordinator.NeedsFormat(), s.guarded.Report(now)
 	if guarded.Needs != 0 && s.view.Agreed < core.FormatGuarded {
 		needs = core.FormatGuarded
 	}
-	changed = changed || repaired || forgetting != s.lastReport.Forgetting || needs != s.lastReport.NeedsFormat || guarded != s.lastReport.Guarded
+	changed = changed || repaired || forgetting != s.lastReport.Forgetting || needs != s.lastReport.NeedsFormat || guarded != s.lastReport.Guarded ||
+		compared != s.lastReport.Compared
 	if n := len(out.Shards); n > 0 {
 		s.lastReport = out.Shards[n-1]
 	}
 	s.lastReport.Trees, s.lastReport.Repairs, s.lastReport.Forgetting = trees, repairs, forgetting
-	s.lastReport.NeedsFormat, s.lastReport.Guarded = needs, guarded
+	s.lastReport.NeedsFormat, s.lastReport.Guarded, s.lastReport.Compared = needs, guarded, compared
 	switch n := len(out.Shards); {
 	case n > 0:
 		out.Shards[n-1] = s.lastReport

@@ -54,6 +54,7 @@ type Replica struct {
 	space    space
 	replaced replacedWrites
 	lostKeys map[string]bool // data keys whose records the disk has lost; see maxLost
+	unfilled []bool          // by partition; see IsFilled
 }
 
 // New returns a Replica for the content of base.

@@ -83,6 +83,12 @@ func (l *Layout) WriteQuorum(configured int) int {
 	return min(cmp.Or(l.quorums.W, configured), l.ownerCount)
 }
 
+// Overlap returns N−W+1: of so many owners, at least one has stored a write that W owners have acknowledged.
+func (l *Layout) Overlap(configuredW int) int { return l.ownerCount - l.WriteQuorum(configuredW) + 1 }
+
+// HasFallbacks reports whether partitions have members that are not their owners.
+func (l *Layout) HasFallbacks() bool { return len(l.members) > l.ownerCount }
+
 // WithQuorums returns the same layout with other quorums. Both must be from 1 to N, or zero.
 func (l *Layout) WithQuorums(q Quorums) (*Layout, error) {
 	if err := q.check(l.replicas); err != nil {

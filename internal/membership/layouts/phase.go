@@ -45,8 +45,9 @@ func (pl *Planner) goBack() {
 }
 
 // AllSynced reports whether each member of the layout has copied all partitions that it
-// gained in this layout.
+// gained in this layout, and is filled if the change waits for that.
 func (pl *Planner) AllSynced(l *ring.Layout) bool {
+	mustBeFilled := WaitsForFilled(pl.topology.Layouts.Live[0], l, &pl.topology.Decisions)
 	for _, member := range l.Members() {
 		rec, ok := pl.roster.Record(member.ID)
 		if !ok && pl.roster.IsGone(member.ID, l) {
@@ -55,7 +56,7 @@ func (pl *Planner) AllSynced(l *ring.Layout) bool {
 		if bug.On(bug.SyncedByNumber) && ok && rec.Synced.Number == l.Name().Number {
 			continue
 		}
-		if !ok || rec.Synced != l.Name() {
+		if !ok || rec.Synced != l.Name() || mustBeFilled && rec.Fill.IsFilling() {
 			return false
 		}
 	}

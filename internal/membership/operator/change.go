@@ -14,10 +14,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
-// stopTime is how long a node may take from the permission to stop until its end. If it still
-// runs then, others may stop.
-const stopTime = 2 * time.Minute
-
 // Apply returns the decisions after an operator's change, and notes about it. st is the state
 // of the cluster, and wall the present time. If the change is not possible, refusal says why.
 func Apply(st *core.ClusterStatus, wall time.Duration, c *core.Change, s decision.State) (next decision.State, notes []string, refusal string) {
@@ -235,21 +231,35 @@ func (a *applier) mayLose() bool {
 	}
 	text := fmt.Sprintf("%d partitions lose up to %d of their copies, so some acknowledged writes may be lost", partitions, worst)
 	if !a.change.Force {
-		a.refuse("%s; start the missing nodes again, or use --force if they are lost for good", text)
+		a.refuse("%s%s; start the missing nodes again, or use --force if they are lost for good", text, a.describeUnfilled())
 		return false
 	}
 	a.note("%s", text)
 	return true
 }
 
-// isLost reports whether an owner was removed or does not answer.
+// describeUnfilled names the members that count as lost because they are not filled, or returns "".
+func (a *applier) describeUnfilled() string {
+	var names []string
+	for i := range a.st.Members {
+		if m := &a.st.Members[i]; m.Fill.IsFilling() {
+			names = append(names, string(m.ID))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (a new disk is no copy until it is filled: %s)", strings.Join(names, ", "))
+}
+
+// isLost reports whether an owner was removed, does not answer, or is not filled.
 func (a *applier) isLost(n id.Node) bool {
 	m := a.st.Member(n)
 	if m == nil {
 		return true
 	}
 	_, removed := a.state.FindRemoved(m.Disk())
-	return removed || m.Status == core.Dead
+	return removed || m.Status == core.Dead || m.Fill.IsFilling() && !bug.On(bug.RemoveBesideUnfilled)
 }
 
 // replace gives the partitions of one node to another one, which must have none.
@@ -299,80 +309,6 @@ func (a *applier) noteZones(old id.Node, to core.MemberStatus) {
 	if before, after := a.layout.Uneven(), next.Uneven(); after > before {
 		a.note("the copies of %d partitions will be in fewer zones than possible, because %s is in zone %q", after, to.ID, to.Zone)
 	}
-}
-
-// stop lets a node stop for a short time, if the cluster can be without it.
-func (a *applier) stop(n id.Node) {
-	m, ok := a.find(n)
-	if !ok {
-		return
-	}
-	if by := a.state.Stop; by.Node != "" && by.Node != n && a.mayStillStop(by) {
-		a.refuse("%s may stop until %s; wait until it is back", by.Node, time.Unix(0, by.Until).UTC().Format(time.RFC3339))
-		return
-	}
-	switch {
-	case m.Status != core.Alive && !m.Stopped:
-		a.refuse("%s does not answer", n)
-	case a.st.Layouts.Phase != core.PhaseDone:
-		a.refuse("partitions are being copied to new owners; wait until the layout is stable")
-	case !m.Delivered:
-		a.refuse("%s stores writes that other nodes have missed, and may be the only one that has them; wait until the others have got them", n)
-	case !a.hasQuorumsWithout(n), !a.hasMajoritiesWithout(n):
-	default:
-		a.state.Stop = decision.Stop{Node: n, Start: m.Start, Until: int64(a.wall + stopTime)}
-	}
-}
-
-// mayStillStop reports whether a node that may stop has not returned yet. It has returned when it can
-// be reached too: its name may still lead to the address that it had before.
-func (a *applier) mayStillStop(s decision.Stop) bool {
-	m := a.st.Member(s.Node)
-	if m == nil {
-		return false
-	}
-	if m.Start != s.Start { // it has restarted
-		return m.Status != core.Alive || !m.Reached
-	}
-	return int64(a.wall) < s.Until || m.Stopped
-}
-
-// hasQuorumsWithout reports whether each partition keeps its quorums without a node.
-func (a *applier) hasQuorumsWithout(n id.Node) bool {
-	for _, l := range a.st.Layouts.Live {
-		need := max(l.ReadQuorum(a.st.Quorums.R), l.WriteQuorum(a.st.Quorums.W))
-		for p := range l.Partitions() {
-			owners, alive := l.Owners(ring.Partition(p)), 0
-			if !slices.Contains(owners, n) {
-				continue
-			}
-			var missing []string
-			for _, o := range owners {
-				switch m := a.st.Member(o); {
-				case o == n:
-				case m != nil && m.Status == core.Alive:
-					alive++
-				default:
-					missing = append(missing, string(o))
-				}
-			}
-			if alive < need {
-				a.refuse("partition %d would have %d of the %d owners that requests need%s", p, alive, need, whileMissing(missing))
-				return false
-			}
-		}
-	}
-	return true
-}
-
-func whileMissing(nodes []string) string {
-	if len(nodes) == 0 {
-		return ""
-	}
-	if len(nodes) == 1 {
-		return ", because " + nodes[0] + " does not answer"
-	}
-	return ", because these nodes do not answer: " + strings.Join(nodes, ", ")
 }
 
 // setReplicas changes the number of copies.

@@ -67,6 +67,9 @@ func (w *waits) copying(old, next *ring.Layout) {
 		return // the phase ends in a moment
 	}
 	for _, m := range w.members(next) {
+		if m.Fill.IsFilling() && layouts.WaitsForFilled(old, next, &w.st.Decisions) {
+			w.add(m, describeFilling(m)+", and no node may give its copies away until then", "has a new disk that is not filled")
+		}
 		if m.Synced == next.Name() {
 			continue
 		}
@@ -104,9 +107,9 @@ func (w *waits) filling(l *ring.Layout) bool {
 }
 
 // sources adds the old owners that do not answer, if too few others have all writes of a
-// partition that moves. Package handoff needs N-W+1 old owners.
+// partition that moves. Package handoff needs N-W+1 old owners that are filled, or else all.
 func (w *waits) sources(old, next *ring.Layout) {
-	need := old.OwnerCount() - old.WriteQuorum(w.st.Quorums.W) + 1
+	need := old.Overlap(w.st.Quorums.W)
 	known := make(map[id.Node]*core.MemberStatus)
 	for _, m := range w.members(old) {
 		known[m.ID] = m
@@ -116,18 +119,19 @@ func (w *waits) sources(old, next *ring.Layout) {
 			continue
 		}
 		var silent []*core.MemberStatus
-		left := 0
+		filled := 0
 		for _, o := range old.Owners(move.Partition) {
 			m := known[o]
 			if m == nil {
 				continue // it was removed, and nobody waits for it
 			}
-			left++
 			if m.Status != core.Alive {
 				silent = append(silent, m)
+			} else if !m.Fill.IsFilling() {
+				filled++
 			}
 		}
-		if left-len(silent) >= min(need, left) {
+		if filled >= need {
 			continue
 		}
 		for _, m := range silent {

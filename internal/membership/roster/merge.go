@@ -123,6 +123,9 @@ func (r *Roster) replaceRecord(now core.Now, p *Peer, rec core.Member) {
 		rec.Site != old.Site || rec.Zone != old.Zone || rec.Weight != old.Weight {
 		r.Revision.Members++
 	}
+	if rec.Fill.IsFilling() != old.Fill.IsFilling() {
+		r.Revision.Filling++
+	}
 	if PersistentPart(rec) != PersistentPart(old) {
 		r.Revision.Stored++
 	}
@@ -132,7 +135,7 @@ func (r *Roster) replaceRecord(now core.Now, p *Peer, rec core.Member) {
 // PersistentPart returns the record without the fields that are not persisted.
 func PersistentPart(rec core.Member) core.Member {
 	rec.Heartbeat, rec.Changed, rec.Stamp, rec.Synced = 0, 0, core.Stamp{}, ring.Name{}
-	rec.Renewed, rec.Copied = 0, 0
+	rec.Renewed, rec.Copied, rec.Fill, rec.Compared = 0, 0, core.Fill{}, 0
 	return rec
 }
 

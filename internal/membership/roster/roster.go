@@ -58,6 +58,7 @@ type Revisions struct {
 	Records  uint64 // any record, also this node's own
 	Stored   uint64 // the cluster, or the fields of a peer's record that outlast a restart
 	Members  uint64 // who the peers are: process, address, state, site, zone and weight
+	Filling  uint64 // which peers are not filled
 	Identity uint64 // this node's cluster, site and incarnation
 	News     uint64 // what peers must learn soon: this node's own record, and new members
 }

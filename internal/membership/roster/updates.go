@@ -14,7 +14,7 @@ const (
 	maxRecordBytes = 16 << 10
 
 	// recordBytes is the maximum encoded size of a record without its strings.
-	recordBytes = 170
+	recordBytes = 235
 
 	// minUpdateSends is how often a node sends a new record in the smallest cluster. See
 	// updateSends.
@@ -47,7 +47,7 @@ func (r *Roster) AppendRecords(members []core.Member, add []*core.Member) []core
 
 // recordSize returns the maximum encoded size of a record.
 func recordSize(rec *core.Member) int {
-	return recordBytes + len(rec.ID) + len(rec.Addr) + len(rec.Zone) + len(rec.Datacentre) + len(rec.Site)
+	return recordBytes + len(rec.ID) + len(rec.Addr) + len(rec.Zone) + len(rec.Datacentre) + len(rec.Site) + len(rec.Fill.WaitsFor)
 }
 
 // updateSends returns how often a node sends a new record as an update. Each message to a

@@ -210,6 +210,38 @@ func decodeGuard(b []byte) (g Guard, err error) {
 	return g, d.err
 }
 
+// Fill is the record about what the disk lacks.
+type Fill struct {
+	Joined   bool   // as in core.View
+	Filling  bool   // partitions are not filled
+	Compared uint64 // as in core.Member, or 0
+}
+
+// The flags of a stored Fill.
+const (
+	fillJoined = 1 << iota
+	fillFilling
+)
+
+// EncodeFill encodes FillRecord.
+func EncodeFill(f Fill) []byte {
+	flags := uint64(0)
+	if f.Joined {
+		flags |= fillJoined
+	}
+	if f.Filling {
+		flags |= fillFilling
+	}
+	return encodeNumbers(flags, f.Compared)
+}
+
+func decodeFill(b []byte) (Fill, error) {
+	d := newDecoder(b, FillRecord)
+	flags := d.uvarint(fillJoined | fillFilling)
+	f := Fill{Joined: flags&fillJoined != 0, Filling: flags&fillFilling != 0, Compared: d.uvarint(math.MaxUint64)}
+	return f, d.end()
+}
+
 // EncodeHeard encodes HeardRecord.
 func EncodeHeard(stamp uint64) []byte { return encodeNumbers(stamp) }
 

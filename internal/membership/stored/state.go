@@ -24,6 +24,7 @@ const (
 	LeftRecord      = "left" // exists when the node has left the cluster
 	SitesRecord     = "sites"
 	GuardRecord     = "guard" // exists when the cluster has had guarded keys
+	FillRecord      = "fill"  // disks of older releases have none
 )
 
 // ErrDamaged is wrapped by all errors about unreadable records in the store.
@@ -39,6 +40,7 @@ type State struct {
 	Votes     decision.Votes
 	Left      bool
 	Guard     Guard
+	Fill      Fill
 	Stamp     uint64             // newest disk stamp in Unix nanoseconds; 0: none
 	Remembers map[id.Node]uint64 // newest known disk stamps of the other members
 	Heard     uint64             // newest disk stamp that peers may have received, if HasHeard
@@ -76,6 +78,8 @@ func (s *State) Take(name string, value []byte) (err error) {
 		err = s.takeSites(value)
 	case GuardRecord:
 		s.Guard, err = decodeGuard(value)
+	case FillRecord:
+		s.Fill, err = decodeFill(value)
 	case LeftRecord:
 		s.Left = true
 	default:
@@ -105,7 +109,7 @@ func Load(store core.Store) (*State, error) {
 	if err := topology.CheckFormat(&s.Decisions); err != nil {
 		return nil, err
 	}
-	err := s.read(store, VotesRecord, LeftRecord, SitesRecord, GuardRecord)
+	err := s.read(store, VotesRecord, LeftRecord, SitesRecord, GuardRecord, FillRecord)
 	for i := range s.Members {
 		s.Members[i].Site = s.memberSites[s.Members[i].ID]
 	}

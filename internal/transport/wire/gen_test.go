@@ -159,7 +159,7 @@ func genResult(t *rapid.T) core.Result {
 }
 
 func genPullReply(t *rapid.T) *core.PullReply {
-	m := &core.PullReply{Done: rapid.Bool().Draw(t, "done"), Through: genAfter(t)}
+	m := &core.PullReply{Done: rapid.Bool().Draw(t, "done"), Through: genAfter(t), Unfilled: rapid.Bool().Draw(t, "unfilled")}
 	for range rapid.IntRange(0, 3).Draw(t, "items") {
 		m.Items = append(m.Items, core.Item{Key: genKey(t), Set: genSet(t)})
 	}
@@ -185,8 +185,21 @@ func genMember(t *rapid.T) core.Member {
 		Stopped:     rapid.Bool().Draw(t, "stopped"),
 		Renewed:     rapid.Uint64().Draw(t, "renewed"),
 		Copied:      rapid.Uint64().Draw(t, "copied"),
+		Fill:        genFill(t),
+		Compared:    rapid.Uint64().Draw(t, "compared"),
 		Site:        rapid.StringN(0, 10, ring.MaxZoneBytes).Draw(t, "site"),
 	}
+}
+
+func genFill(t *rapid.T) (f core.Fill) {
+	if rapid.Bool().Draw(t, "filled") {
+		return f
+	}
+	f.Partitions = rapid.Uint32Range(0, id.MaxPartitions).Draw(t, "partitions")
+	f.Left, f.Incomplete = rapid.Uint32Range(0, f.Partitions).Draw(t, "left"), rapid.Uint32().Draw(t, "incomplete")
+	f.Bytes, f.BytesLeft, f.Rate = rapid.Uint64().Draw(t, "bytes"), rapid.Uint64().Draw(t, "bytes left"), rapid.Uint64().Draw(t, "rate")
+	f.WaitsFor = rapid.SampledFrom([]id.Node{"", "n1"}).Draw(t, "waits for")
+	return f
 }
 
 func genState(t *rapid.T) core.GossipState {
@@ -310,18 +323,18 @@ func genMessage(t *rapid.T) core.Message {
 	case 0:
 		return &core.Apply{Key: genKey(t), Set: genSet(t), Compare: rapid.Bool().Draw(t, "compare")}
 	case 1:
-		return &core.Applied{}
+		return &core.Applied{Unfilled: rapid.Bool().Draw(t, "unfilled")}
 	case 2:
 		return &core.Read{Key: genKey(t), Hints: rapid.Bool().Draw(t, "hints"), Write: version.WriteID{rapid.Byte().Draw(t, "write")}}
 	case 3:
-		return &core.ReadReply{Set: genSet(t), Replaced: rapid.Ptr(rapid.Custom(genClock), true).Draw(t, "replaced")}
+		return &core.ReadReply{Set: genSet(t), Replaced: rapid.Ptr(rapid.Custom(genClock), true).Draw(t, "replaced"), Unfilled: rapid.Bool().Draw(t, "unfilled")}
 	case 4:
 		return genForward(t)
 	case 5:
 		return &core.Forwarded{Result: genResult(t), Clock: time.Duration(rapid.Int64().Draw(t, "clock"))}
 	case 6:
 		known := rapid.SliceOfN(rapid.Uint64(), 1, 9).Draw(t, "known")
-		return &core.Pull{Layout: genName(t), After: genAfter(t), Known: known, Until: genAfter(t)}
+		return &core.Pull{Layout: genName(t), After: genAfter(t), Known: known, Until: genAfter(t), Hints: rapid.Bool().Draw(t, "hints")}
 	case 7:
 		return genPullReply(t)
 	case 8:
@@ -372,7 +385,7 @@ func genMessage(t *rapid.T) core.Message {
 		return genList(t)
 	case 23:
 		p := genPullReply(t)
-		return &core.Listed{Same: rapid.Bool().Draw(t, "same"), Page: core.Page{Items: p.Items, Through: p.Through, Done: p.Done}}
+		return &core.Listed{Same: rapid.Bool().Draw(t, "same"), Unfilled: p.Unfilled, Page: core.Page{Items: p.Items, Through: p.Through, Done: p.Done}}
 	}
 	return &core.GossipReply{State: genState(t)}
 }
@@ -469,7 +482,8 @@ func samples(tb testing.TB) []core.Message {
 			ID: "n1", Addr: "127.0.0.1:7171", Zone: "z", Datacentre: "d", Weight: 1, Instance: 2, Start: 3,
 			Incarnation: 4, Heartbeat: 5, Changed: 3, State: core.Active,
 			Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Synced: name,
-			Delivered: true, Stopped: true, Site: "us", Renewed: 6, Copied: 7,
+			Delivered: true, Stopped: true, Site: "us", Renewed: 6, Copied: 7, Compared: 8,
+			Fill: core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2"},
 		}},
 		Layouts: core.LayoutState{Live: liveLayouts(tb, 2, 3), Phase: core.PhaseCopy},
 		Digest: core.Digest{
@@ -484,9 +498,9 @@ func samples(tb testing.TB) []core.Message {
 	}
 	return append([]core.Message{
 		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true},
-		&core.Applied{},
+		&core.Applied{Unfilled: true},
 		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID},
-		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot))},
+		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true},
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Limit: time.Hour, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),
@@ -495,10 +509,10 @@ func samples(tb testing.TB) []core.Message {
 		&core.Forwarded{Result: core.Result{
 			Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
 		}, Clock: time.Minute},
-		&core.Pull{Layout: name, After: core.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: core.NewKey("kez")},
-		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez")},
+		&core.Pull{Layout: name, After: core.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: core.NewKey("kez"), Hints: true},
+		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez"), Unfilled: true},
 		&core.List{After: core.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
-		&core.Listed{Same: true, Page: core.Page{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Through: core.NewKey("kez"), Done: true}},
+		&core.Listed{Same: true, Unfilled: true, Page: core.Page{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Through: core.NewKey("kez"), Done: true}},
 		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute},
 		&core.Hint{Key: core.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},
