@@ -35,6 +35,8 @@ const (
 	HintWithoutAck Bug = "hint-without-ack"
 	// HintsExpire: hints expire like markers.
 	HintsExpire Bug = "hints-expire"
+	// PassToFewer: a node that leaves removes a hint that fewer than W other nodes have taken.
+	PassToFewer Bug = "pass-to-fewer"
 	// TwoHintRecords: a hint loses its siblings with one of its owners, and keeps its actor.
 	TwoHintRecords Bug = "two-hint-records"
 	// EpochFromMerge: a record that a merge has created takes its actor from the clock.

@@ -51,9 +51,10 @@
 //
 // A node that leaves writes no client's value into its hints. As soon as the newest layout is
 // without it, it passes each hint whose owner cannot be reached to W other nodes, and removes its
-// own when theirs are durable. It removes markers when it has no keys of the partition any more:
-// the owners that can be reached have these keys by then, and anti-entropy repairs the others. Its
-// pushes do not wait for owners that cannot be reached, if W others have the key.
+// own when theirs are durable. While fewer can take the hint, it keeps it. It removes markers
+// when it has no keys of the partition any more: the owners that can be reached have these keys by
+// then, and anti-entropy repairs the others. Its pushes do not wait for owners that cannot be
+// reached, if W others have the key.
 //
 // # Decisions
 //

@@ -3,6 +3,7 @@ package handoff
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
@@ -24,20 +25,24 @@ func (h *Handoff) mustPassOn(p ring.Partition, owner id.Node) bool {
 }
 
 // successors returns the nodes that will keep the hints of a partition for an owner. Each of them may have
-// the write already, so it takes W of them to be sure that as many copies remain. It returns fewer if fewer
-// can be reached. Fallbacks come before owners, and a node that refuses hints is taken only if there is no other.
+// the write already, so it takes W of them to be sure that as many copies remain. It returns none if fewer
+// can be reached (scenario one-successor). Fallbacks come before owners, and nodes that refuse hints come last.
 func (h *Handoff) successors(now core.Now, p ring.Partition, owner id.Node) []id.Node {
-	want := h.view.ReadLayout().WriteQuorum(h.config.W)
+	want := 0
+	for _, l := range h.view.Layouts.Live {
+		want = max(want, l.WriteQuorum(h.config.W))
+	}
 	nodes := h.keepers(now, p, owner, want)
 	for _, n := range h.liveOwners(p) {
 		if n != owner && h.view.Layouts.Newest().Has(n) && h.canCallNow(now, n) {
 			nodes = append(nodes, n)
 		}
 	}
-	if !slices.ContainsFunc(nodes, h.accepts) {
-		return nodes[:min(1, len(nodes))]
+	if len(nodes) < want && !bug.On(bug.PassToFewer) {
+		return nil
 	}
-	nodes = slices.DeleteFunc(nodes, func(n id.Node) bool { return !h.accepts(n) })
+	refusing := slices.DeleteFunc(slices.Clone(nodes), h.accepts)
+	nodes = append(slices.DeleteFunc(nodes, func(n id.Node) bool { return !h.accepts(n) }), refusing...)
 	return nodes[:min(want, len(nodes))]
 }
 

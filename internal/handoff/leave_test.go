@@ -100,6 +100,34 @@ func TestLeavingNodeKeepsTheNumberOfCopies(t *testing.T) {
 	}
 }
 
+// TestLeavingNodeWaitsForWNodes checks that a node that leaves keeps a hint while only one node can take it,
+// because the others are down or refuse it.
+func TestLeavingNodeWaitsForWNodes(t *testing.T) {
+	l := newLeaver(t)
+	l.update(l.list[0], l.list[2], l.list[3], l.list[4])
+	l.hint(l.key, l.list[0], 10)
+	l.run()
+	l.update(l.list[0], l.list[3], l.list[4])
+	for range 300 {
+		sent := l.f.sent
+		l.f.sent = nil
+		for _, e := range sent {
+			if e.To == l.list[1] {
+				l.f.reply(e, &core.Hinted{})
+			} else {
+				l.f.reply(e, &core.Refused{Why: core.RefusedHintsFull})
+			}
+		}
+		l.f.tick(100 * time.Millisecond)
+	}
+	if l.f.replica.Hints().Records != 1 {
+		t.Fatal("the hint is removed, and only one node has taken it")
+	}
+	l.update(l.list[0], l.list[4])
+	l.run()
+	l.expectEmpty("with two nodes that take hints")
+}
+
 // TestPassedHintRemainsUntilStored checks that a hint which is passed on is removed only when
 // the other node has stored exactly this set as a hint. A node that refuses it is followed by
 // the next one.

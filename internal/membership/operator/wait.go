@@ -201,6 +201,19 @@ func (w *waits) leaving() {
 			keeps = w.describeRest()
 		}
 		w.add(m, keeps, "may store writes that other nodes have missed")
+		w.successors(m.ID, w.st.Layouts.Live[0])
+	}
+}
+
+// successors adds the members that do not answer, if fewer than W others can take the writes of a node that leaves.
+func (w *waits) successors(leaving id.Node, l *ring.Layout) {
+	members, need := w.members(l), l.WriteQuorum(w.st.Quorums.W)
+	silent := slices.DeleteFunc(slices.Clone(members), func(m *core.MemberStatus) bool { return m.Status == core.Alive })
+	if len(members)-len(silent) >= need {
+		return
+	}
+	for _, m := range silent {
+		w.add(m, "", fmt.Sprintf("%s must give each write that it still stores to its owner or to %d other nodes", leaving, need))
 	}
 }
 

@@ -143,6 +143,15 @@ func TestWaits(t *testing.T) {
 			},
 			[]core.Wait{{Node: "n4", Why: "it still stores keys of 2 partitions for their new owners, and 7 keys with writes that n1, n2 missed"}},
 		},
+		"too few nodes can take the hints of a node that leaves": {
+			core.LayoutState{Live: []*ring.Layout{three}, Phase: core.PhaseDone},
+			func(st *core.ClusterStatus) { leaves(st); sync(st); die(st, 1); die(st, 2) },
+			[]core.Wait{
+				{Node: "n4", Why: "it still stores writes for other nodes"},
+				{Node: "n2", Why: "it does not answer, and n4 must give each write that it still stores to its owner or to 2 other nodes"},
+				{Node: "n3", Why: "it does not answer, and n4 must give each write that it still stores to its owner or to 2 other nodes"},
+			},
+		},
 		"a node has left": {
 			core.LayoutState{Live: []*ring.Layout{three}, Phase: core.PhaseDone},
 			func(st *core.ClusterStatus) { leaves(st); sync(st); st.Members[3].State = core.Left },

@@ -117,7 +117,7 @@ func (w *world) hintChanged(p *process, l *loop, k *keyHistory, value []byte) {
 
 // checkHintRemoved checks that a hint for an owner is removed only when the owner durably has
 // the data. If the owner has lost the partition, all current owners must have it. A node may also
-// pass the hint on to another one, which then has a hint for this owner.
+// pass the hint on to another one, which then has a hint for this owner. If it leaves, W others must have the data.
 func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.Node, kept version.Clock) {
 	if site := l.view.FindSiteOwner(owner); site != nil && !l.view.Layouts.Owns(owner, l.view.ReadLayout().Partition(k.key)) {
 		w.checkRelayed(p, k, site, kept)
@@ -137,20 +137,27 @@ func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.No
 		return
 	}
 	passedOn := func(q *process) bool {
-		if q != p && q.lostDisk.covered != nil && q.lostDisk.covered[k.index].Dominates(kept) {
+		switch {
+		case q == p:
+			return false
+		case q.lostDisk.covered != nil && q.lostDisk.covered[k.index].Dominates(kept):
 			return true // it may have lost its disk while its answer was on the way
+		case l.view.Leaving:
+			return q.takesPart() && q.keeps(k, kept)
 		}
-		return q != p && q.takesPart() && (has(q.id) || q.hints.durable[k.index].Clock.Dominates(kept)) &&
-			(l.view.Leaving || q.hints.current[k.index].find(owner) != core.HintOwner{Node: owner})
+		return q.takesPart() && (has(q.id) || q.hints.durable[k.index].Clock.Dominates(kept)) &&
+			q.hints.current[k.index].find(owner) != core.HintOwner{Node: owner}
 	}
-	if slices.ContainsFunc(w.nodes, passedOn) {
-		// If fewer than W nodes could take it, there are fewer copies, as after the loss of a disk.
-		others := slices.DeleteFunc(slices.Clone(w.nodes), func(q *process) bool { return !passedOn(q) || !q.keeps(k, kept) })
-		if l.view.Leaving && len(others) < l.view.ReadLayout().WriteQuorum(w.plan.W) {
-			mints, _ := k.CoveredBy(kept)
-			k.notRestored.AddAll(mints)
-			p.lostDisk.notRestored = true
+	need := 1
+	if l.view.Leaving {
+		need = l.view.ReadLayout().WriteQuorum(w.plan.W)
+	}
+	for _, q := range w.nodes {
+		if passedOn(q) {
+			need--
 		}
+	}
+	if need <= 0 {
 		return
 	}
 	for _, layout := range l.view.Layouts.Live {

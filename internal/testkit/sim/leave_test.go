@@ -1,0 +1,111 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/bug"
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+func leaveScenarios() []coretest.Scenario {
+	return []coretest.Scenario{
+		{Name: "one-successor", Bug: bug.PassToFewer, Run: oneSuccessor},
+	}
+}
+
+func TestLeaveScenarios(t *testing.T) { coretest.RunScenarios(t, leaveScenarios()) }
+
+// stage is a cluster in which a scenario chooses each request and fault.
+type stage struct {
+	*Cluster
+	t *testing.T
+}
+
+func (s stage) run(d time.Duration) { s.RunUntil(s.Now() + d) }
+
+// await runs until something has happened.
+func (s stage) await(what string, happened func() bool) {
+	s.t.Helper()
+	for end := s.Now() + 10*time.Minute; !happened(); s.RunUntil(s.Next()) {
+		if s.Now() > end {
+			s.t.Fatalf("%s has not happened", what)
+		}
+	}
+}
+
+// do sends a request, and returns the code of its result.
+func (s stage) do(r Request) (code core.Code) {
+	s.t.Helper()
+	done := false
+	if err := s.Submit(r, func(res *core.Result) { code, done = res.Code, true }); err != nil {
+		s.t.Fatal(err)
+	}
+	s.await("the answer", func() bool { return done })
+	return code
+}
+
+// leave tells a node to leave, and returns when that is decided. Nobody stops the node, and it joins again when the
+// faults end.
+func (s stage) leave(node int) {
+	s.t.Helper()
+	o := &operator{kind: Leave, node: s.w.nodes[node]}
+	s.w.layoutsChange = true
+	s.w.addOperator(o)
+	s.await("the decision", func() bool { return o.state != opAsking })
+	s.w.endOperator(o)
+}
+
+// delayPlans restarts nodes with a layout delay that lets two changes share a layout.
+func (s stage) delayPlans(nodes []int) {
+	s.w.plan.LayoutDelay = time.Minute
+	for _, n := range nodes {
+		s.cutPower(s.w.nodes[n])
+		s.w.start(s.w.nodes[n])
+	}
+	s.run(10 * time.Second)
+}
+
+// cut cuts or mends the links between a node and some others.
+func (s stage) cut(node int, others []int, cut bool) {
+	for _, other := range others {
+		s.SetCut(node, other, cut)
+	}
+}
+
+// violations ends all faults, and returns what the checkers have found.
+func (s stage) violations() string {
+	if s.Check(); len(s.Violations()) == 0 {
+		return ""
+	}
+	return fmt.Sprint(s.Violations())
+}
+
+// oneSuccessor plays the scenario one-successor: x is on its owner A, and in a hint of F. F leaves, and reaches
+// only A. Then A loses its disk. G connects A with the others, and takes no hints because it leaves too.
+func oneSuccessor(t *testing.T) string {
+	t.Helper()
+	s := stage{NewCluster(1, 5, nil), t}
+	var list []int
+	for _, n := range s.Layout().AppendPreference(nil, s.Layout().Partition([]byte("k")), -1) {
+		list = append(list, peerIndex(n))
+	}
+	a, b, c, f, g := list[0], list[1], list[2], list[3], list[4]
+	s.delayPlans(list)
+	s.cut(a, []int{b, c, g}, true)
+	s.cut(f, []int{b, c, g}, true)
+	if code := s.do(Request{Node: a, Op: core.OpPut, Key: "k", Value: "x"}); code != core.CodeOK {
+		t.Fatalf("the put ends with %v", code)
+	}
+	s.leave(g)
+	s.SetCut(a, g, false)
+	s.leave(f)
+	s.await("the next layout", func() bool { return !s.w.nodes[f].view.Layouts.Newest().Has(s.w.nodes[f].id) })
+	s.run(time.Minute)
+	if err := s.Wipe(a); err != nil {
+		return err.Error()
+	}
+	return s.violations()
+}
