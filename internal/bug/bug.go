@@ -85,6 +85,12 @@ const (
 	RetireAtOnce Bug = "retire-at-once"
 	// SyncedByNumber: copies count for every layout with the same number.
 	SyncedByNumber Bug = "synced-by-number"
+	// PlanAlone: a node uses the layout that it has planned without a decision.
+	PlanAlone Bug = "plan-alone"
+	// PlanBehind: a node plans from a layout although it knows that reads have moved to a later one.
+	PlanBehind Bug = "plan-behind"
+	// MoveReplacedPlan: reads move to a layout although the voters have allowed a later plan.
+	MoveReplacedPlan Bug = "move-replaced-plan"
 	// ServeOldDisk: a disk is served whatever the age of its disk stamp.
 	ServeOldDisk Bug = "serve-old-disk"
 	// ServeBeforeConfirmation: a node with an old disk stamp serves before its peers have

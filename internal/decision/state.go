@@ -27,8 +27,8 @@ type State struct {
 	Replicas int
 	Quorums  ring.Quorums
 	// Moved is the newest layout whose owners may answer reads. Until it is decided, the
-	// change to a layout can be cancelled. Cancelled is the latest layout for which that was
-	// done.
+	// change to a layout can be cancelled. Reads never move to a layout whose name is Cancelled
+	// or lower: an operator has cancelled it, or a later plan has replaced it. Both only grow.
 	Moved, Cancelled ring.Name
 	Stop             Stop
 	// Format is the oldest core.Format that a member may read. Nodes with older programs are
@@ -164,6 +164,36 @@ func (s State) WithRemovalsOf(o *State) State {
 		s = s.WithRemovedSite(r)
 	}
 	return s
+}
+
+// WithPlan returns the state in which nodes may use a planned layout, and all plans with lower names are cancelled.
+// It needs no field of its own, so releases that plan without a decision keep it too.
+func (s State) WithPlan(plan ring.Name) State {
+	s.Cancelled = previous(plan)
+	return s
+}
+
+// AllowsPlan reports whether a layout is the latest plan that was decided.
+func (s *State) AllowsPlan(plan ring.Name) bool { return s.Cancelled == previous(plan) }
+
+// HasReplaced reports whether a later plan was decided.
+func (s *State) HasReplaced(plan ring.Name) bool { return plan.Compare(s.Cancelled) < 0 }
+
+// HasMovedPast reports whether reads have moved to a later layout.
+func (s *State) HasMovedPast(layout ring.Name) bool { return layout.Compare(s.Moved) < 0 }
+
+// IsOpen reports whether reads may still move to a planned layout.
+func (s *State) IsOpen(plan ring.Name) bool {
+	return s.Moved.Compare(plan) < 0 && (s.Cancelled.Compare(plan) < 0 || bug.On(bug.MoveReplacedPlan))
+}
+
+// previous returns the highest name below n.
+func previous(n ring.Name) ring.Name {
+	if n.Digest == 0 {
+		n.Number--
+	}
+	n.Digest--
+	return n
 }
 
 // compareNodes orders disks by their nodes.

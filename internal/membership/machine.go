@@ -115,11 +115,11 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 	m.changeSite(now)
 	m.planner.AdvancePhase()
 	m.advanceFounding(now, out)
+	m.planner.Plan(now, m.disk.Confirmed)
 	if m.roster.CanSend() {
 		m.upkeep.Advance(now)
 		m.voting.Advance(now, &m.upkeep.Wanted, out)
 	}
-	m.planner.Plan(now, m.disk.Confirmed)
 	m.joiner.FinishJoins(now, out)
 	m.disk.Advance(now)
 	m.persist(now, out)

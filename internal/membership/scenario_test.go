@@ -32,7 +32,6 @@ import (
 //	copy NAME, restore NAME             copy the durable state of a node's disk, and restore it
 //	status [NAME…]                      show the status of the nodes
 //	agree                               show whether all running nodes use the same layout
-//	forks number=N                      show whether the highest of the layouts with this number won
 //	counters NAME
 //
 // The address of node n1 is n1:1, and a seed n1 means this address. n1/2 is the second
@@ -112,8 +111,6 @@ func (p *player) command(d *datadriven.TestData) {
 		p.showStatus(d)
 	case "alias":
 		p.aliases[d.CmdArgs[1].Key] = p.node(d).cfg.Addr
-	case "forks":
-		p.showForks(d)
 	case "agree":
 		p.showAgreement()
 	case "counters":
@@ -402,30 +399,6 @@ func (p *player) showAgreement() {
 		fmt.Fprintf(&p.output, " %s", m.ID)
 	}
 	p.output.WriteByte('\n')
-}
-
-// showForks shows how many nodes use the highest of all layouts with a number. It does
-// not show which layout that is.
-func (p *player) showForks(d *datadriven.TestData) {
-	var number uint64
-	d.ScanArgs(p.t, "number", &number)
-	forks := 0
-	var largest ring.Name
-	for _, name := range p.names {
-		if name.Number == number {
-			forks++
-			if largest.Compare(name) < 0 {
-				largest = name
-			}
-		}
-	}
-	followers := 0
-	for _, n := range p.nodes {
-		if n.machine.Status().Layouts.Live[0].Name() == largest {
-			followers++
-		}
-	}
-	fmt.Fprintf(&p.output, "%d layouts with number %d; %d of %d nodes use the highest\n", forks, number, followers, len(p.nodes))
 }
 
 // anonymous replaces the names of clusters in a text by C1, C2 and so on.

@@ -13,11 +13,14 @@
 //   - A node plans the next layout when the members differ from those of the current
 //     layout, and have not changed for some time. This time is LayoutDelay × (1 + the
 //     node's rank in the layout), so that usually one node plans. Equal inputs give
-//     equal layouts. If two nodes plan different layouts, the higher name wins, and
-//     the next plan includes the missing members.
+//     equal layouts.
 //   - A node plans only if it hears from more than half of the layout's members, and
-//     none of these has a newer layout. Otherwise a node with an old layout could
-//     replace the current one, because its plan would have a higher number.
+//     none of these has a newer layout or newer decisions. It does not plan from a
+//     layout that is older than the one to which the voters have moved reads.
+//   - A plan becomes live when the voters have allowed it. This decision cancels all
+//     plans with lower names. So no plan from an older layout has a higher name than
+//     the layout that answers reads, and the highest name may always win.
+//   - A node whose plan was replaced, and that does not get the later one, plans again.
 //   - PhaseCopy ends when each member of the new layout has reported the new layout's
 //     name as Synced, and the voters have decided that its owners answer reads.
 //   - PhaseMoved ends when N-R+1 old owners of each partition refuse reads by the old

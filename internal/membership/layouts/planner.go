@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/membership/health"
 	"github.com/dynamo-kv/dynamo/internal/membership/revision"
@@ -29,6 +30,10 @@ type Planner struct {
 	// again.
 	HasLeft bool
 	PlanAt  time.Duration // when to plan a layout; core.Never: not needed
+	// Proposed is the layout that this node has planned, until the voters have decided on it.
+	// Revision counts its changes.
+	Proposed *ring.Layout
+	Revision uint64
 
 	cfg      Config
 	topology *topology.Topology
@@ -40,9 +45,10 @@ type Planner struct {
 	satisfied   bool          // the current layout has the wanted members and copies
 	wantedSince time.Duration // time of the latest change of wanted or of the published layouts
 
-	wantedInputs revision.Seen // of wanted and satisfied
-	published    revision.Seen // the layouts of wantedSince
-	phaseInputs  revision.Seen // of the latest check whether the phase can end
+	wantedInputs   revision.Seen // of wanted and satisfied
+	proposalInputs revision.Seen // of Proposed
+	published      revision.Seen // the layouts of wantedSince
+	phaseInputs    revision.Seen // of the latest check whether the phase can end
 }
 
 // New returns a Planner. hasLeft is what the store says.
@@ -56,7 +62,8 @@ func New(cfg Config, hasLeft bool, t *topology.Topology, h *health.Monitor, r *r
 // ForgetReports forgets the reports of the shards, because this node has another cluster.
 func (pl *Planner) ForgetReports() { clear(pl.Reports) }
 
-// Plan plans the next layout when it is due. A node whose disk is not confirmed plans none.
+// Plan plans the next layout when it is due, and makes it live when the voters allow it. A node
+// whose disk is not confirmed plans none.
 func (pl *Planner) Plan(now core.Now, diskConfirmed bool) {
 	t := pl.topology
 	if pl.published.Update(t.Revision.Published) {
@@ -68,30 +75,68 @@ func (pl *Planner) Plan(now core.Now, diskConfirmed bool) {
 		}
 		pl.satisfied = len(t.Layouts.Live) == 0 || IsWanted(t.Layouts.Live[0], pl.wanted, &t.Decisions)
 	}
+	if pl.proposalInputs.Update(t.Revision.Layouts, t.Revision.Decisions) && pl.Proposed != nil {
+		pl.begin(pl.Proposed)
+		pl.propose(nil)
+	}
 	if pl.PlanAt = pl.planTime(now, diskConfirmed); now.Mono < pl.PlanAt {
 		return
 	}
 	pl.PlanAt = core.Never
-	current := t.Layouts.Live[0]
-	next, err := Next(current, t.MaxNumber+1, &t.Decisions, pl.wanted)
-	if err != nil {
+	switch next, err := pl.next(); {
+	case err != nil:
 		pl.counters.Failed++
 		pl.wantedSince = now.Mono // try again after LayoutDelay
-		return
+	case !pl.begin(next):
+		pl.propose(next)
+	}
+}
+
+func (pl *Planner) propose(next *ring.Layout) {
+	pl.Proposed = next
+	pl.Revision++
+}
+
+// begin makes a plan live beside the current layout if the voters allow it, and reports whether it
+// did. A cluster without decisions has nodes of older releases, which cannot vote.
+func (pl *Planner) begin(next *ring.Layout) bool {
+	t := pl.topology
+	allowed := t.Decisions.AllowsPlan(next.Name()) || t.Decisions.Number == 0 || bug.On(bug.PlanAlone)
+	if !allowed || len(t.Layouts.Live) == 0 || next.Parent() != t.Layouts.Live[0].Name() || t.Layouts.Newest().Name().Compare(next.Name()) >= 0 {
+		return false
 	}
 	pl.counters.Plans++
-	t.SetLayouts(core.LayoutState{Live: []*ring.Layout{current, next}, Phase: core.PhaseCopy})
+	t.SetLayouts(core.LayoutState{Live: []*ring.Layout{t.Layouts.Live[0], next}, Phase: core.PhaseCopy})
+	return true
+}
+
+// next returns the layout after the current one. If the voters have allowed a plan that this node
+// has not got, it is that plan, or one with a higher number.
+func (pl *Planner) next() (*ring.Layout, error) {
+	current, d := pl.topology.Layouts.Live[0], &pl.topology.Decisions
+	highest := max(pl.topology.MaxNumber, d.Moved.Number)
+	if d.HasReplaced(current.Name()) {
+		if same, err := Next(current, d.Cancelled.Number, d, pl.wanted); err == nil && d.AllowsPlan(same.Name()) {
+			return same, nil
+		}
+		highest = max(highest, d.Cancelled.Number+1) // goBack takes this number
+	}
+	return Next(current, highest+1, d, pl.wanted)
 }
 
 // planTime returns when this node plans the next layout. It returns core.Never if no new
 // layout is needed or this node must not plan.
 func (pl *Planner) planTime(now core.Now, diskConfirmed bool) time.Duration {
 	t := pl.topology
-	if !diskConfirmed || !pl.roster.IsDurable() || t.Layouts.Phase != core.PhaseDone || t.MaxNumber == math.MaxUint64 || t.Forming() {
+	if pl.Proposed != nil || !diskConfirmed || !pl.roster.IsDurable() || t.MaxNumber == math.MaxUint64 || t.Forming() {
+		return core.Never
+	}
+	replaced := t.Layouts.Phase == core.PhaseCopy && t.Decisions.HasReplaced(t.Layouts.Newest().Name())
+	if !replaced && (t.Layouts.Phase != core.PhaseDone || pl.satisfied) {
 		return core.Never
 	}
 	current := t.Layouts.Live[0]
-	if pl.satisfied || len(pl.wanted) == 0 || t.FillsSite(current, &t.Decisions) {
+	if len(pl.wanted) == 0 || t.FillsSite(current, &t.Decisions) || pl.isBehind(current) {
 		return core.Never
 	}
 	rank := slices.IndexFunc(current.Members(), func(r ring.Member) bool { return r.ID == pl.roster.Self.ID })
@@ -101,14 +146,22 @@ func (pl *Planner) planTime(now core.Now, diskConfirmed bool) time.Duration {
 	return pl.wantedSince + pl.cfg.LayoutDelay*time.Duration(1+rank)
 }
 
+// isBehind reports whether reads have moved to a later layout, which a peer may have. If all disks
+// with that layout are lost, the cluster goes on from the current one.
+func (pl *Planner) isBehind(current *ring.Layout) bool {
+	d := &pl.topology.Decisions
+	return d.HasMovedPast(current.Name()) && !bug.On(bug.PlanBehind) && slices.ContainsFunc(pl.roster.Peers, func(p *roster.Peer) bool {
+		return p.Record.Site == pl.topology.Site && (p.Decided < d.Number || !d.HasMovedPast(p.Stamp.Layout))
+	})
+}
+
 // canPlan reports whether this node knows enough to plan a layout. It must know each
 // member of the current layout and hear from more than half of them, and none of these
 // may have a newer layout or newer decisions. Removed members do not count.
 //
 // A node that has just joined may have the layout before it has all members' records, and
 // its plan would remove the unknown members. A node that was disconnected may have an old
-// layout. Its plan would have a higher number, and would return partitions to owners that
-// have missed writes.
+// layout. Its plan would replace the one that the others copy.
 func (pl *Planner) canPlan(now core.Now, current *ring.Layout) bool {
 	heard, members := 0, 0
 	for _, member := range current.Members() {

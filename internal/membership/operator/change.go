@@ -410,8 +410,10 @@ func (a *applier) cancel() {
 	before := a.state
 	live := a.st.Layouts.Live
 	stable := live[0]
-	if copying := a.st.Layouts.Phase == core.PhaseCopy && (a.state.Moved != a.layout.Name() || bug.On(bug.CancelMoved)); copying {
-		a.state.Cancelled = a.layout.Name()
+	if copying := a.st.Layouts.Phase == core.PhaseCopy && (a.state.Moved.Compare(a.layout.Name()) < 0 || bug.On(bug.CancelMoved)); copying {
+		if !a.state.HasReplaced(a.layout.Name()) {
+			a.state.Cancelled = a.layout.Name()
+		}
 		for _, m := range a.st.Members {
 			if a.layout.Has(m.ID) && !stable.Has(m.ID) {
 				a.state = a.state.WithLeaving(decision.Leaving{Disk: m.Disk()})

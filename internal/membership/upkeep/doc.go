@@ -1,8 +1,8 @@
 // Package upkeep finds the decision that the cluster needs without an operator.
 //
-// Examples are the move of reads to a layout whose members have all copied their partitions,
-// and the removal of a node that has left. An Upkeep computes the most urgent such change
-// whenever the revision of one of its inputs has grown, and package voting proposes it.
+// Examples are the plan of the next layout, the move of reads to a layout whose members have all
+// copied their partitions, and the removal of a node that has left. An Upkeep computes the most urgent
+// such change whenever the revision of one of its inputs has grown, and package voting proposes it.
 // Usually one voter does so: the first one that is alive. The others wait, in case it fails.
 //
 // # Formats

@@ -46,6 +46,7 @@ const (
 	completeValue       // a value was accepted, and its proposer has stopped
 	moveReads           // all members have copied the new layout, so its owners may answer reads
 	updateVoters        // the voters are not the members of the layout
+	allowPlan           // this node has planned the next layout
 	removeFinished      // a node without partitions has stopped
 	foundSite           // a datacentre has enough nodes for a site of its own
 	agreeOnFormat       // a request waits until each member must read its format
@@ -67,7 +68,7 @@ func (u *Upkeep) Reset() { u.kind, u.Wanted = nothing, voting.Wanted{} }
 // forming it does so each time, because heartbeats decide when it is complete.
 func (u *Upkeep) Advance(now core.Now) {
 	t := &u.topology.Revision
-	changed := u.inputs.Update(t.Layouts, t.Published, t.Decisions, t.Others, u.health.Revision, u.roster.Revision.Records, u.disk.Revision, u.guarding.Revision, u.formatNeeded)
+	changed := u.inputs.Update(t.Layouts, t.Published, t.Decisions, t.Others, u.health.Revision, u.roster.Revision.Records, u.disk.Revision, u.guarding.Revision, u.planner.Revision, u.formatNeeded)
 	if !changed && now.Mono < u.Next() && !u.topology.Forming() {
 		return
 	}
@@ -77,8 +78,8 @@ func (u *Upkeep) Advance(now core.Now) {
 		u.Reset()
 		return
 	case u.kind:
-	case agreeOnFormat, firstGuard:
-		u.Wanted.At = now.Mono // perhaps only this node knows of the request
+	case agreeOnFormat, firstGuard, allowPlan:
+		u.Wanted.At = now.Mono // perhaps only this node knows of the request or plan
 	default:
 		u.Wanted.At = now.Mono + time.Duration(u.rank())*voting.Timeout
 	}
@@ -134,10 +135,12 @@ func (u *Upkeep) neededChange(now core.Now) (kind, func(decision.State) decision
 		return completeValue, func(s decision.State) decision.State { return s }
 	case d.Number == 0 && (t.Layouts.Phase != core.PhaseDone || u.health.Format() < core.FormatDecisions):
 		return nothing, nil // nodes of older releases cannot vote
-	case t.Layouts.Phase == core.PhaseCopy && d.Moved != newest.Name() && d.Cancelled != newest.Name() && u.planner.AllSynced(newest) && !t.FillsSite(t.Layouts.Live[0], d):
+	case t.Layouts.Phase == core.PhaseCopy && d.IsOpen(newest.Name()) && u.planner.AllSynced(newest) && !t.FillsSite(t.Layouts.Live[0], d):
 		return moveReads, u.moveFrom(t.Layouts.Live[0], newest)
-	case t.Layouts.Phase == core.PhaseDone && (!u.votersAreMembers(newest) || !d.HasTakenOver(newest)):
+	case t.Layouts.Phase == core.PhaseDone && !d.HasMovedPast(newest.Name()) && (!u.votersAreMembers(newest) || !d.HasTakenOver(newest)):
 		return updateVoters, u.moveTo(newest)
+	case u.planner.Proposed != nil:
+		return allowPlan, u.allow(u.planner.Proposed)
 	}
 	if kind, apply := u.guardChange(); kind != nothing {
 		return kind, apply
@@ -183,11 +186,21 @@ func (u *Upkeep) guardChange() (kind, func(decision.State) decision.State) {
 	}
 }
 
+// allow returns the change by which nodes may use a plan, unless this node has given it up meanwhile.
+func (u *Upkeep) allow(plan *ring.Layout) func(decision.State) decision.State {
+	return func(s decision.State) decision.State {
+		if u.planner.Proposed != plan {
+			return s
+		}
+		return s.WithPlan(plan.Name())
+	}
+}
+
 // moveFrom returns the change by which the owners in the next layout may answer reads, unless a new site copies from the old ones.
 func (u *Upkeep) moveFrom(old, next *ring.Layout) func(decision.State) decision.State {
 	move := u.moveTo(next)
 	return func(s decision.State) decision.State {
-		if u.topology.FillsSite(old, &s) {
+		if !s.IsOpen(next.Name()) || u.topology.FillsSite(old, &s) {
 			return s
 		}
 		return move(s)
@@ -199,7 +212,7 @@ func (u *Upkeep) moveFrom(old, next *ring.Layout) func(decision.State) decision.
 func (u *Upkeep) moveTo(l *ring.Layout) func(decision.State) decision.State {
 	voters := u.roster.DisksOf(l)
 	return func(s decision.State) decision.State {
-		if s.Cancelled == l.Name() {
+		if s.HasMovedPast(l.Name()) {
 			return s
 		}
 		s.Moved = l.Name()

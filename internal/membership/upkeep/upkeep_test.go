@@ -3,6 +3,7 @@ package upkeep_test
 import (
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/membership/diskage"
@@ -12,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/membership/upkeep"
 	"github.com/dynamo-kv/dynamo/internal/membership/voting"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/testkit/membertest"
 )
 
@@ -63,5 +65,45 @@ func TestReadsMoveWhenANewSiteIsFilled(t *testing.T) {
 	}
 	if got, _, _ := u.Wanted.Apply(top.Decisions); got.Moved != next.Name() || len(got.Voters) != 2 {
 		t.Errorf("it wants %+v", got)
+	}
+}
+
+func scenarios() []coretest.Scenario {
+	return []coretest.Scenario{{Name: "replaced-plan", Bug: bug.MoveReplacedPlan, Run: replacedPlan}}
+}
+
+func TestScenarios(t *testing.T) { coretest.RunScenarios(t, scenarios()) }
+
+// replacedPlan plays the scenario replaced-plan: all members have copied layout 2, and the voters have allowed
+// layout 4, which only a node that is cut off has.
+func replacedPlan(t *testing.T) string {
+	t.Helper()
+	u, n := start(t, decision.Votes{})
+	top, old := n.Topology, n.Topology.Layouts.Newest()
+	next, err := old.Plan(2, old.Members()[1:], 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	replaced := top.Decisions.WithPlan(ring.Name{Number: 4, Digest: 7})
+	top.Learn(&replaced)
+	top.SetLayouts(core.LayoutState{Live: []*ring.Layout{old, next}, Phase: core.PhaseCopy})
+	top.Publish()
+	for _, m := range next.Members() {
+		n.Hear(core.Now{}, m.ID, func(m *core.Member) { m.Synced = next.Name() })
+	}
+	if u.Advance(core.Now{}); u.Wanted.Apply != nil {
+		return "reads move to layout 2, and will return to layout 1 when layout 4 arrives"
+	}
+	return ""
+}
+
+// A node that has newer decisions than layouts must not make the members of its layout the voters again.
+func TestVotersDoNotGoBack(t *testing.T) {
+	u, n := start(t, decision.Votes{})
+	moved := n.Topology.Decisions.WithVoters(n.Topology.Decisions.Voters[1:])
+	moved.Moved = ring.Name{Number: 2, Digest: 7}
+	n.Topology.Learn(&moved)
+	if u.Advance(core.Now{}); u.Wanted.Apply != nil {
+		t.Error("it proposes a change")
 	}
 }

@@ -73,7 +73,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.PullFromOne, bug.IgnoreStamp, bug.RetireAtOnce, bug.SyncedByNumber,
 		bug.ReapWithoutOthers, bug.ReapWithoutSilent, // found only at seeds 122 and 153
 		bug.ReapVolatile, bug.SecondRoundAtOnce, bug.TokensOutliveChanges, bug.OldMessages,
-		bug.PassToFewer,
+		bug.PassToFewer, bug.PlanAlone, bug.PlanBehind, bug.MoveReplacedPlan,
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,
 		bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,

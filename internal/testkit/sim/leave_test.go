@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 func leaveScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "one-successor", Bug: bug.PassToFewer, Run: oneSuccessor},
+		{Name: "cut-off-planner", Bug: bug.PlanAlone, Run: cutOffPlanner},
 	}
 }
 
@@ -108,4 +110,36 @@ func oneSuccessor(t *testing.T) string {
 		return err.Error()
 	}
 	return s.violations()
+}
+
+// cutOffPlanner plays the scenario cut-off-planner: the first node leaves, plans the next layout, and is cut off.
+// Another node leaves too, and the others finish this change. Strict reads must find their writes when the first node
+// returns. Digests order two layouts of one number, so each other node has its turn.
+func cutOffPlanner(t *testing.T) string {
+	t.Helper()
+	others := []int{1, 2, 3, 4, 5}
+	for _, second := range others {
+		s := stage{NewCluster(1, 6, nil), t}
+		s.delayPlans(others)
+		s.leave(0)
+		s.await("the plan", func() bool { return s.w.nodes[0].view.Layouts.Phase == core.PhaseCopy })
+		s.cut(0, others, true)
+		s.leave(second)
+		s.run(5 * time.Minute)
+		stays := others[slices.IndexFunc(others, func(n int) bool { return n != second })]
+		if l := s.w.nodes[stays].view.Layouts; l.Phase != core.PhaseDone || len(l.Newest().Members()) != 4 {
+			t.Fatalf("the others have not finished their change: %v", l.Stamp())
+		}
+		for i := range 32 {
+			s.do(Request{Node: stays, Op: core.OpPut, Key: fmt.Sprint(i), Value: "x", Strict: true})
+		}
+		s.cut(0, others, false)
+		for i := range 4 * 32 {
+			s.do(Request{Client: 1, Node: i / 32 % 2 * stays, Op: core.OpGet, Key: fmt.Sprint(i % 32), Strict: true})
+		}
+		if bad := s.violations(); bad != "" {
+			return bad
+		}
+	}
+	return ""
 }

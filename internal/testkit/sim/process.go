@@ -120,11 +120,15 @@ func (w *world) noteView(p *process, v *core.View) {
 	if !site.stamp.Older(stamp) {
 		return
 	}
+	if reading := v.ReadLayout().Name(); reading.Compare(site.moved) < 0 {
+		w.fail("layouts", "%v wins with %v and reads by %v, although reads have moved to %v", p.id, stamp, reading, site.moved)
+	}
 	site.stamp, site.layouts = stamp, v.Layouts.Live
 	switch stamp.Phase {
 	case core.PhaseCopy:
 		w.fireTrigger(onCopy, p, w.triggerDelay())
 	case core.PhaseMoved:
+		site.moved = stamp.Layout
 		w.fireTrigger(onMoved, p, w.triggerDelay())
 		w.checkMoved(siteLayout{v.Layouts.Live[1], p.site})
 	case core.PhaseDone:

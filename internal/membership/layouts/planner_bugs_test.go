@@ -1,0 +1,12 @@
+//go:build simbugs
+
+package layouts_test
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+// TestScenariosNeedTheirRules checks that each scenario fails when its rule is turned off.
+func TestScenariosNeedTheirRules(t *testing.T) { coretest.RunScenariosWithBugs(t, scenarios()) }
