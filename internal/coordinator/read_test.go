@@ -20,6 +20,8 @@ type pendingCopy struct {
 
 func (p pendingCopy) Read(core.Key, *core.Out) (version.Siblings, uint64) { return p.set, 1 }
 
+func (pendingCopy) IsFilled(ring.Partition) bool { return true }
+
 // This is the scenario lost-observed-read: the coordinator's own copy has a version that is not
 // durable. The other owners complete the quorum before it is durable.
 func TestReadDoesNotShowItsOwnCopyBeforeItIsDurable(t *testing.T) {

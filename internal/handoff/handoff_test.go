@@ -114,6 +114,12 @@ func (b *bench) last() core.ShardReport {
 	return b.reports[len(b.reports)-1]
 }
 
+// countKeys returns how many keys of clients the node stores.
+func (b *bench) countKeys() int {
+	items, _, _ := b.replica.Chunk(0, ^ring.Position(0), core.Key{}, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, &b.out)
+	return len(items)
+}
+
 // keysIn returns n keys of a partition.
 func keysIn(l *ring.Layout, p ring.Partition, n int) [][]byte {
 	var keys [][]byte
@@ -281,8 +287,8 @@ func TestPullsTakeWholePartitions(t *testing.T) {
 		return reply
 	}
 	b.answerAll(answer)
-	if late == nil || b.store.Len() != 2 || len(b.pulls) != 1 {
-		t.Fatalf("%d keys after the first chunk, %d pulls", b.store.Len(), len(b.pulls))
+	if late == nil || b.countKeys() != 2 || len(b.pulls) != 1 {
+		t.Fatalf("%d keys after the first chunk, %d pulls", b.countKeys(), len(b.pulls))
 	}
 	b.tick(chunkTimeout)
 	b.tick(chunkTimeout - 1)
@@ -297,8 +303,8 @@ func TestPullsTakeWholePartitions(t *testing.T) {
 		t.Fatalf("after the late chunk these messages are sent: %v", b.sent)
 	}
 	b.answerAll(answer)
-	if r := b.last(); r.Synced != next.Name() || b.store.Len() != len(keys) || len(asked) != 2 {
-		t.Errorf("%d of %d keys from %d sources: %+v", b.store.Len(), len(keys), len(asked), r)
+	if r := b.last(); r.Synced != next.Name() || b.countKeys() != len(keys) || len(asked) != 2 {
+		t.Errorf("%d of %d keys from %d sources: %+v", b.countKeys(), len(keys), len(asked), r)
 	}
 	for from, after := range asked {
 		if all := len(after); after[0] != "" || len(slices.Compact(slices.Sorted(slices.Values(after)))) != all {

@@ -47,16 +47,16 @@ func TestPullContinuesWithSpace(t *testing.T) {
 	}
 	b.replica.SetSpace(&core.Space{State: core.SpaceFull, Measurement: 1})
 	b.answerAll(chunk)
-	if r := b.last(); r.PullsLeft == 0 || b.store.Len() != 0 {
-		t.Errorf("a full node has stored %d keys: %+v", b.store.Len(), r)
+	if r := b.last(); r.PullsLeft == 0 || b.countKeys() != 0 {
+		t.Errorf("a full node has stored %d keys: %+v", b.countKeys(), r)
 	}
 	b.replica.SetSpace(&core.Space{Allowance: core.UnlimitedSpace, Measurement: 2})
 	for range 8 {
 		b.tick(spacePause)
 		b.answerAll(chunk)
 	}
-	if r := b.last(); r.PullsLeft != 0 || b.store.Len() != 1 {
-		t.Errorf("with space again it has %d keys: %+v", b.store.Len(), r)
+	if r := b.last(); r.PullsLeft != 0 || b.countKeys() != 1 {
+		t.Errorf("with space again it has %d keys: %+v", b.countKeys(), r)
 	}
 }
 

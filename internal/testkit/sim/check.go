@@ -44,7 +44,7 @@ func (h *history) getDone(o *operation, r *core.Result) {
 		h.w.fail("reply", "a get of %s answers %v with live versions: %v", k.key, r.Code, live)
 	}
 	h.checkCovered(o, r, covered)
-	if !h.w.mayServeOldDisk() {
+	if !h.w.excuseOldDisk() {
 		h.checkNotForgotten("a get", k, shown)
 	}
 	k.observed.AddAll(shown)
@@ -65,8 +65,8 @@ func (h *history) checkCovered(o *operation, r *core.Result, covered audit.Set) 
 
 // checkStrictRead checks that an operation has seen the writes that it must see.
 func (h *history) checkStrictRead(who string, o *operation, seen audit.Set) {
-	if o.lossEvents != h.w.lossEvents || o.answeredIn != o.site {
-		return // one of the nodes may have lost its disk meanwhile, or belongs to another site
+	if o.answeredIn != o.site || !o.mustSee.IsEmpty() && h.w.excuseRevert(o) {
+		return
 	}
 	o.mustSee.Minus(seen).Minus(o.key.forgotten).Minus(o.key.ended(h.w.endedBy())).Each(func(i int) {
 		m := &o.key.mints[i]
@@ -110,7 +110,7 @@ func (h *history) writeAcknowledged(o *operation, r *core.Result) {
 		k.acked[votes].Add(i)
 		// A new site may have been filled after another one had executed the write for it.
 		executedHere := k.mints[i].site == o.answeredIn
-		if o.strict && executedHere && !isReduced(r) && o.lossEvents == h.w.lossEvents && !h.w.usesOlderLayout() {
+		if o.strict && executedHere && !isReduced(r) && !h.w.excuseRevert(o) && !h.w.excuseOlderLayout() {
 			for _, site := range h.w.sitesOf(o) {
 				k.strict[site][wr.required].Add(i)
 			}
@@ -160,7 +160,7 @@ func (w *world) checkAvailable(p *process, a *attempt, r *core.Result) {
 		return
 	}
 	w.report.Stats.Undisturbed++
-	if succeeded(r) || r.Code == core.CodeTooManySiblings ||
+	if succeeded(r) || r.Code == core.CodeTooManySiblings || r.Code == core.CodeQuorum && w.mayLackFilled(a) ||
 		r.Code == core.CodeWrongClock || r.Code == core.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil) ||
 		r.Code == core.CodeStale && w.plan.Datacentres != nil { // what its client has seen may not have crossed the link
 		return
@@ -245,6 +245,9 @@ func (w *world) whyUnfinished() string {
 			if l, key := p.view.Layouts.Live[0], core.ClientKey(row.key); !l.Owns(p.id, l.Partition(key)) {
 				return fmt.Sprintf("%v still has %s, which it does not own", p.id, key)
 			}
+		}
+		if p.isFilling() {
+			return fmt.Sprintf("%v is not filled", p.id)
 		}
 		if rows := w.hintRows(p); len(rows) > 0 {
 			owners, _, err := replica.StoredHint(rows[0].value)

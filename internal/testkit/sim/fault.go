@@ -65,6 +65,8 @@ const (
 	Lose
 	// Pause stops some nodes, like Stall, and what arrives meanwhile waits in their sockets. They begin it when they go on.
 	Pause
+	// Swap stops a node as soon as the cluster allows it, and mostly starts it with an empty disk.
+	Swap
 
 	faultKinds
 )
@@ -75,7 +77,7 @@ func (k FaultKind) String() string {
 		Crash: "crash", Restart: "restart", Blackout: "blackout", Halves: "halves", Isolate: "isolate", OneWay: "one-way", Loss: "loss",
 		Duplicate: "duplicate", Reorder: "reorder", SlowDisk: "slow-disk", Skew: "skew", Stall: "stall", Misjudge: "misjudge", Reweigh: "reweigh",
 		Grow: "grow", Away: "away", Wipe: "wipe", Restore: "restore", Full: "full", Leave: "leave", Remove: "remove",
-		Cancel: "cancel", Divide: "divide", Cut: "cut", Lose: "lose", Pause: "pause",
+		Cancel: "cancel", Divide: "divide", Cut: "cut", Lose: "lose", Pause: "pause", Swap: "swap",
 	}[k]
 }
 

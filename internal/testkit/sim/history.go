@@ -56,8 +56,8 @@ type keyHistory struct {
 
 	// lost has the mints that are on no disk any more. notAtAllOwners has those that an owner
 	// has lost with its disk, until all owners have them again. notRestored also has those that
-	// were lost from hints. See lostdisk.go.
-	lost, notAtAllOwners, notRestored audit.Set
+	// were lost from hints, and reverted only those that an old copy of a disk lacks. See lostdisk.go.
+	lost, notAtAllOwners, notRestored, reverted audit.Set
 
 	mixed *mixedKey // nil: clients use only some commands
 
@@ -378,7 +378,7 @@ func (o *operation) addContext(c *clientContext) {
 // at least the configured ones.
 func (h *history) mustBeRead(k *keyHistory, site, r int) audit.Set {
 	h.updateKeyRestored(k)
-	if h.w.usesOlderLayout() {
+	if h.w.excuseOlderLayout() {
 		return nil
 	}
 	p := h.w.plan
@@ -389,9 +389,18 @@ func (h *history) mustBeRead(k *keyHistory, site, r int) audit.Set {
 		}
 		least = max(least, p.W)
 	}
-	var must audit.Set
+	var must, belowW audit.Set
 	for n := least; n < len(k.strict[site]); n++ {
-		must.AddAll(k.strict[site][n])
+		if n < p.W {
+			belowW.AddAll(k.strict[site][n])
+		} else {
+			must.AddAll(k.strict[site][n])
+		}
 	}
-	return must.Minus(k.notAtAllOwners).Minus(k.lost).Minus(k.ended(h.w.endedBy()))
+	excuses := &h.w.report.Stats.Excuses
+	if !p.Swaps {
+		must = must.Minus(k.lost)
+	}
+	must.AddAll(excuse(belowW.Minus(k.lost), k.notAtAllOwners, &excuses.BelowW))
+	return excuse(must.Minus(k.ended(h.w.endedBy())), k.reverted, &excuses.Reverted)
 }

@@ -79,6 +79,8 @@ func (w *world) applyFault(i int, f *Fault) (affected bool) {
 		return true
 	case Leave, Remove, Cancel, Divide:
 		return w.startOperator(i, f)
+	case Swap:
+		return w.startSwap(i, f)
 	case Lose:
 		return w.loseSite(i, f)
 	case Grow:

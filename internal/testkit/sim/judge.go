@@ -181,9 +181,9 @@ func (h *history) judgeFinal(who string, k *keyHistory, final *version.Siblings)
 func (h *history) mixedGetDone(o *operation, r *core.Result) {
 	k := o.key
 	covered, _ := k.CoveredBy(r.Context)
-	if r.Code == core.CodeOK && !h.w.mayServeOldDisk() && !o.byWrongClock {
+	if r.Code == core.CodeOK && !h.w.excuseOldDisk() && !o.byWrongClock {
 		var found audit.Set
-		if !isReduced(r) && o.lossEvents == h.w.lossEvents && o.answeredIn == o.site {
+		if !isReduced(r) && o.reverts == h.w.reverts && o.answeredIn == o.site {
 			found = k.writesOf(o.mustSee)
 		}
 		typ, fields := contentOf(r.Set, int64(epoch+h.w.now))
@@ -200,7 +200,7 @@ func (h *history) noteFound(o *operation, r *core.Result) {
 	wr := o.write
 	switch {
 	case wr.change.OnlySeen: // see noteEarlier
-	case o.lossEvents != h.w.lossEvents, o.answeredIn != o.site, isReduced(r), h.w.plan.MinR > 0 && h.w.mayReduce(o):
+	case o.reverts != h.w.reverts, o.answeredIn != o.site, isReduced(r), h.w.plan.MinR > 0 && h.w.mayReduce(o):
 	case o.mayNotRead() && (wr.firstReplaced || (wr.attempts > 1 || wr.forwarded) && wr.isFollowed()):
 		// These are the limits in docs/design.md, "Overwrites".
 	default:

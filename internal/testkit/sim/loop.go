@@ -51,6 +51,7 @@ type loop struct {
 	pending   []pendingBatch
 	diskBatch uint64 // the disk's number of the newest batch of this loop
 
+	filling         bool   // the shard has reported partitions that are not filled
 	cancelledRounds uint64 // of forgetting, in the latest report
 	slotWaits       uint64 // in the latest report
 }
@@ -265,6 +266,7 @@ func (w *world) carryOut(p *process, l *loop) {
 		}
 		w.report.Stats.Cancelled += r.Forgetting.Cancelled - l.cancelledRounds
 		l.cancelledRounds = r.Forgetting.Cancelled
+		w.noteFill(l, r.Fill)
 		w.input(p, controlLoop, r)
 	}
 	for _, r := range out.Loads {

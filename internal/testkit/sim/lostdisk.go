@@ -16,23 +16,17 @@ import (
 )
 
 // A node can lose its disk in two ways: it returns with an empty disk or with an old copy. Its
-// durable state then goes back, which is allowed in no other case. Two promises are weaker:
-//
-//   - An acknowledged write may be lost if every node that had it has lost its disk. A node that
-//     has sent it to its owners and removed it does not count. keyHistory.lost has these writes.
-//     A write is not lost any more when it is on a disk again.
-//   - A strict read may miss a write that an owner has lost, until all owners have it again.
-//     keyHistory.notAtAllOwners has these writes.
-//
-// All other promises hold. At any time, at most maxLostDisks nodes have lost data that is not yet
-// restored.
+// durable state then goes back, which is allowed in no other case. excuses.go lists what the
+// checkers accept then. All other promises hold. Faults leave at most maxLostDisks nodes with lost
+// data that is not yet restored. Operators that replace disks (swap.go) do not look at that.
 
 // lostDiskState is what the simulator knows about the lost disks of a node.
 type lostDiskState struct {
 	seeds       []string        // for a start with an empty disk; nil: it has never started so
 	covered     []version.Clock // clocks of its lost replicas and hints, by index of the key
-	newestStamp core.Stamp      // the newest one that the node had used before
+	newestStamp core.Stamp      // the newest one that the node had used before it got an old copy
 	undivided   bool            // the disk is from before the node joined the site of its datacentre
+	planned     bool            // an operator has replaced the latest lost disk, when the node was allowed to stop
 	notRestored bool            // some lost data is not restored
 	// provablyOld is set if the process runs on an old copy that other nodes can certainly
 	// recognize. wrongClock is set if the wall clock was wrong at its start, so that it may not
@@ -50,6 +44,7 @@ type diskCopy struct {
 // LostDiskStats counts lost disks and their effects.
 type LostDiskStats struct {
 	Wiped           uint64 // disks replaced by empty ones
+	Swapped         uint64 // disks that operators have replaced when their nodes were allowed to stop
 	YoungCopies     uint64 // restored copies up to id.MaxDiskAge old
 	OldCopies       uint64 // restored copies that were older
 	EarlierInstance uint64 // restored copies from before the disk was last empty
@@ -159,14 +154,6 @@ func (w *world) loseDisk(i int, f *Fault, p *process) bool {
 // older.
 func (w *world) isProvablyOld(p *process, age time.Duration) bool {
 	return !w.largeSkew && (w.skewCount == 0 || age > id.MaxDiskAge+2*time.Minute) && w.now-p.born > 3*time.Minute && w.undisturbedSince(w.now-time.Minute)
-}
-
-// mayServeOldDisk reports whether a node may answer from an old disk, because its clock was restored
-// with the disk. It does so until it reaches a peer.
-func (w *world) mayServeOldDisk() bool {
-	return slices.ContainsFunc(w.nodes, func(p *process) bool {
-		return (p.lostDisk.provablyOld || p.lostDisk.revertedOld) && p.lostDisk.wrongClock
-	})
 }
 
 // checkOldDiskView reports a node that serves a provably old copy of its disk. It is allowed
@@ -284,6 +271,7 @@ func (w *world) startEmpty(p *process, seeds []string, kept table) {
 // replaceDisk replaces the disk of a process that has ended, and records what is lost.
 func (w *world) replaceDisk(p *process, data table) {
 	own, kept := p.durable, p.hints.durable
+	oldCopy := slices.ContainsFunc(data, func(r row) bool { return core.IsControlKey(r.key) })
 	p.disk.replace(data)
 	w.loadDisk(p)
 	if p.lostDisk.covered == nil {
@@ -294,13 +282,19 @@ func (w *world) replaceDisk(p *process, data table) {
 		k.blockingReads = blockingReads{}
 		before := own[i].Clock.Join(kept[i].Clock)
 		p.lostDisk.covered[i] = p.lostDisk.covered[i].Join(before)
+		if oldCopy {
+			k.reverted.AddAll(k.lost) // the copy may bring them back
+		}
 		w.history.noteDurable(k, p.durableClock(i))
-		w.history.noteDiskLoss(k, own[i].Clock, before, p.durable[i].Clock)
+		w.history.noteDiskLoss(k, own[i].Clock, before, p.durable[i].Clock, oldCopy)
 	}
-	if p.lostDisk.newestStamp.Older(p.stamp) {
-		p.lostDisk.newestStamp = p.stamp
+	if oldCopy {
+		w.reverts++
+		if p.lostDisk.newestStamp.Older(p.stamp) {
+			p.lostDisk.newestStamp = p.stamp
+		}
 	}
-	p.stamp = core.Stamp{}
+	p.stamp, p.lostDisk.planned = core.Stamp{}, false
 	p.lostDisk.notRestored, p.lostDisk.provablyOld, p.lostDisk.revertedOld = true, false, false
 	w.lossEvents++
 }
@@ -308,10 +302,13 @@ func (w *world) replaceDisk(p *process, data table) {
 // noteDiskLoss records what a lost disk covered and the new one does not. own is the clock of
 // the lost replica, before that of the lost replica and hint together, and after that of the
 // new replica.
-func (h *history) noteDiskLoss(k *keyHistory, own, before, after version.Clock) {
+func (h *history) noteDiskLoss(k *keyHistory, own, before, after version.Clock, oldCopy bool) {
 	still, _ := k.CoveredBy(after)
 	owned, _ := k.CoveredBy(own)
 	k.notAtAllOwners.AddAll(owned.Minus(still))
+	if oldCopy {
+		k.reverted.AddAll(owned.Minus(still))
+	}
 	all, _ := k.CoveredBy(before)
 	k.notRestored.AddAll(all.Minus(still))
 	h.w.report.Stats.LostDisks.Versions += uint64(owned.Minus(still).Count())
@@ -361,7 +358,7 @@ func (h *history) checkLost(k *keyHistory, missing audit.Set) {
 				continue
 			}
 			h.w.report.Stats.LostDisks.VersionsGone++
-			if n > h.w.maxLostDisks() && !h.w.siteLost {
+			if n >= h.w.safeW() && !h.w.siteLost {
 				h.w.failWrite(k.mints[i].write, "lost write", "%v of write %d to %s, acknowledged at W=%d, is lost although fewer disks were lost",
 					k.mints[i].dot, k.mints[i].write.number, k.key, n)
 			}
@@ -369,8 +366,21 @@ func (h *history) checkLost(k *keyHistory, missing audit.Set) {
 	})
 }
 
+// safeW returns the smallest W with which no acknowledged write may be lost with disks.
+func (w *world) safeW() int {
+	if w.plan.Swaps {
+		return w.plan.W
+	}
+	return w.maxLostDisks() + 1
+}
+
 // maxLostDisks returns how many nodes may have lost data that is not yet restored.
-func (w *world) maxLostDisks() int { return max(1, (w.plan.N-1)/2) }
+func (w *world) maxLostDisks() int {
+	if w.plan.Swaps {
+		return 1
+	}
+	return max(1, (w.plan.N-1)/2)
+}
 
 // noteDurable handles a durable record. What it covers is not lost any more, but may not yet be
 // at all owners.
@@ -398,8 +408,8 @@ func (w *world) updateRestored() {
 	}
 }
 
-// updateKeyRestored removes the mints that all owners durably have from notRestored and
-// notAtAllOwners, and also those that are lost or forgotten. All layouts that any node uses
+// updateKeyRestored removes the mints that all owners durably have from notRestored,
+// notAtAllOwners and reverted, and also those that are lost or forgotten. All layouts that any node uses
 // count.
 func (h *history) updateKeyRestored(k *keyHistory) {
 	if k.notRestored.IsEmpty() {
@@ -415,6 +425,7 @@ func (h *history) updateKeyRestored(k *keyHistory) {
 	}
 	k.notRestored = left.Minus(everywhere)
 	k.notAtAllOwners = k.notAtAllOwners.Minus(k.notAtAllOwners.Minus(k.notRestored))
+	k.reverted = k.reverted.Minus(k.reverted.Minus(k.notRestored))
 }
 
 // layoutsInUse returns the layouts that any running node uses, and the newest ones.
@@ -431,18 +442,11 @@ func (w *world) layoutsInUse() []*ring.Layout {
 	return all
 }
 
-// usesOlderLayout reports whether a node whose disk was lost uses an older layout than before.
-// It may then accept requests that it had refused for good.
-func (w *world) usesOlderLayout() bool {
-	return slices.ContainsFunc(w.nodes, func(p *process) bool {
-		return p.up && p.view != nil && (p.stamp.Older(p.lostDisk.newestStamp) || p.lostDisk.undivided)
-	})
-}
-
 // noteLayoutRegained records that a node uses its newest layout from before the loss of its
 // disk again. Operations that began earlier are not checked, like those during the loss itself.
 func (w *world) noteLayoutRegained(p *process, before core.Stamp) {
 	if before.Older(p.lostDisk.newestStamp) && !p.stamp.Older(p.lostDisk.newestStamp) {
+		w.reverts++
 		w.lossEvents++
 	}
 }
@@ -463,6 +467,6 @@ func (p *process) waitsForDiskCheck() bool {
 
 // String lists the counts.
 func (s *LostDiskStats) String() string {
-	return fmt.Sprintf("%d wiped, %d young copies restored, %d old ones, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept; %d versions were on lost disks, %d acknowledged ones are lost",
-		s.Wiped, s.YoungCopies, s.OldCopies, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.Versions, s.VersionsGone)
+	return fmt.Sprintf("%d wiped, %d replaced by operators, %d young copies restored, %d old ones, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept; %d versions were on lost disks, %d acknowledged ones are lost",
+		s.Wiped, s.Swapped, s.YoungCopies, s.OldCopies, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.Versions, s.VersionsGone)
 }

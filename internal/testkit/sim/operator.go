@@ -22,7 +22,7 @@ import (
 //     clients do not use it, and what members give it that have not heard of the removal is lost
 //     with its disk.
 
-// operator carries out one fault of the kinds Leave, Remove and Cancel.
+// operator carries out one fault of the kinds Leave, Remove, Cancel, Divide, Lose and Swap.
 type operator struct {
 	index  int // among all operators
 	fault  int
@@ -47,6 +47,7 @@ const (
 	opAsking    operatorState = iota // the change is not decided yet
 	opLeaving                        // the node gives away its data
 	opAway                           // the node does not belong to the cluster
+	opStopped                        // the node was allowed to stop, and has
 	opReturning                      // it has been started again
 	opDone
 )
@@ -96,7 +97,7 @@ func (w *world) startOperator(i int, f *Fault) bool {
 			o.node = p
 		}
 	}
-	if f.Kind != Cancel && f.Kind != Divide && !w.mayGoAway(o.node) {
+	if f.Kind != Cancel && f.Kind != Divide && !w.mayGoAway(o.node, f.Kind) {
 		return false
 	}
 	w.layoutsChange = true
@@ -116,16 +117,17 @@ func (w *world) addOperator(o *operator) {
 }
 
 // mayGoAway reports whether an operator may take a node away now. Enough others must remain,
-// and no other operator may use the node.
-func (w *world) mayGoAway(p *process) bool {
+// and no other operator may take one away.
+func (w *world) mayGoAway(p *process, kind FaultKind) bool {
 	members := 0
 	for _, q := range w.nodes {
 		if q.created && q.joined && !w.crossesLink(p.index, q.index) {
 			members++
 		}
 	}
-	busy := slices.ContainsFunc(w.operators, func(o *operator) bool { return o.node != nil && o.state != opDone })
-	return !busy && p.up && p.created && p.joined && p.index != 0 && members > 2 && w.mayLoseDisk(p)
+	busy := w.isOperated(p) || slices.ContainsFunc(w.operators, func(o *operator) bool { return o.node != nil && o.kind != Swap && o.state != opDone })
+	safe := kind == Leave && w.plan.Swaps || w.mayLoseDisk(p) // there the cluster must see to it
+	return !busy && p.up && p.created && p.joined && p.index != 0 && members > 2 && safe
 }
 
 // operate does the next step of an operator, if it is due.
@@ -136,6 +138,10 @@ func (w *world) operate(o *operator) {
 	w.queue.push(w.now+operatorPause, func() { w.operate(o) })
 	if o.kind == Lose {
 		w.operateLoss(o)
+		return
+	}
+	if o.kind == Swap {
+		w.operateSwap(o)
 		return
 	}
 	switch o.state {
@@ -151,7 +157,7 @@ func (w *world) operate(o *operator) {
 		if o.node.joined && o.node.created {
 			w.endOperator(o)
 		}
-	case opDone:
+	case opStopped, opDone:
 	}
 }
 
@@ -167,7 +173,7 @@ func (w *world) askChange(o *operator) {
 	}
 	var able []*process
 	for _, p := range w.nodes {
-		if p.up && p.created && p.joined && (o.kind == Leave || p != o.node) && (o.kind != Cancel || o.datacentre == "" || o.datacentre == w.datacentre(p.id)) {
+		if p.up && p.created && p.joined && (o.kind == Leave || o.kind == Swap || p != o.node) && (o.kind != Cancel || o.datacentre == "" || o.datacentre == w.datacentre(p.id)) {
 			able = append(able, p)
 		}
 	}
@@ -181,6 +187,8 @@ func (w *world) askChange(o *operator) {
 		c.Kind, c.Nodes = core.LeaveNode, []id.Node{o.node.id}
 	case Remove:
 		c.Kind, c.Nodes, c.Force = core.RemoveNodes, []id.Node{o.node.id}, o.force
+	case Swap:
+		c.Kind, c.Nodes = core.StopNode, []id.Node{o.node.id}
 	case Divide:
 		c = w.divide()
 	case Lose:
@@ -212,6 +220,8 @@ func (w *world) changeAnswered(p *process, r *core.Reply) {
 		o.state, o.site, o.decided = opLeaving, p.site, p.ctl.control.Status().Decisions.Number
 	case Remove:
 		w.removeNode(o)
+	case Swap:
+		w.swapDisk(o, p)
 	case Divide:
 		w.divided = true
 		w.endOperator(o)

@@ -57,6 +57,7 @@ type Plan struct {
 	Admission       admission.SlotLimits
 
 	Faults []Fault // in order
+	Swaps  bool    // operators replace disks; see swap.go
 	// measuresSpace is set if nodes know the free space of their disks.
 	measuresSpace bool
 	kinds         uint32 // the kinds of faults to draw, as bits; nodes are added whatever it says
@@ -165,6 +166,7 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	if divided {
 		p.drawLink(sites)
 	}
+	p.drawSwaps(core.Stream(seed, "sim/swaps"))
 	p.sortFaults()
 	slices.SortStableFunc(p.Bursts, func(a, b Burst) int { return cmp.Compare(a.At, b.At) })
 	return p

@@ -80,6 +80,7 @@ type Stats struct {
 	Types     TypeStats
 	Guarded   GuardedStats
 	LostDisks LostDiskStats
+	Excuses   ExcuseStats
 	Operators OperatorStats
 	Sites     SiteStats
 	Breakers  BreakerStats
@@ -284,6 +285,7 @@ func (s *Stats) String() string {
 		line("guarded keys", "%v", &s.Guarded)
 	}
 	line("lost disks", "%v", &s.LostDisks)
+	line("excuses", "%v", &s.Excuses)
 	line("operators", "%v", &s.Operators)
 	line("datacentres", "%v", &s.Sites)
 	line("trees", "%d exchanges, %d partitions differed, %d keys repaired; %d trees built, %d saved, %d loaded; %d clusters settled with different owners, which were equal within %v",

@@ -69,8 +69,12 @@ type faultState struct {
 	clocksMislead   bool              // see noteClock
 	healing         bool              // no new fault begins
 	diskCopies      map[int]*diskCopy // copies that faults will restore, by index of the fault
-	lossEvents      int               // grows when a disk is lost, and when a node has its old layout again
-	healedAt        time.Duration     // when healing began
+	lossEvents      int               // grows when a disk is lost
+	// reverts grows when a node goes back to an old copy of its disk, has its old layout again after that, or changes its site.
+	// Strict reads and writes that are under way then are outside the promise.
+	reverts     int
+	lastFilling time.Duration // when a shard last had partitions that were not filled
+	healedAt    time.Duration // when healing began
 }
 
 // Run runs a plan and checks it. The same plan always gives the same report. If trace is not
@@ -234,8 +238,13 @@ func senderOf(e *core.Envelope, shards int) int {
 // three phases.
 func (w *world) settleTimeout() time.Duration {
 	p := w.plan
-	joins := time.Duration(p.Nodes + 3*len(w.operators))
-	return maxTransit + hintTimeout + w.breakerTimeout() + 20*p.Gossip + joins*(2*joinTimeout+time.Duration(p.Nodes+1)*p.LayoutDelay+10*p.Gossip)
+	joins := time.Duration(p.Nodes)
+	for _, o := range w.operators {
+		if o.kind != Swap {
+			joins += 3
+		}
+	}
+	return 3*w.fillTimeout() + maxTransit + hintTimeout + w.breakerTimeout() + 20*p.Gossip + joins*(2*joinTimeout+time.Duration(p.Nodes+1)*p.LayoutDelay+10*p.Gossip)
 }
 
 // lateWriteTimeout returns how long after healing a write may still be executed: the oldest

@@ -61,7 +61,8 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Options.ByClock",
 			"Envelope.Msg.Result.Hint", // only used within a node, like the next one
 			"Envelope.Msg.Result.Page",
-			"Envelope.Msg.Result.Guarded", // guarded requests are not forwarded, but proposed
+			"Envelope.Msg.Result.Unfilled", // of reads, which are not forwarded
+			"Envelope.Msg.Result.Guarded",  // guarded requests are not forwarded, but proposed
 			"Envelope.Msg.Result.GuardedPage")
 		got, _, err := decode(0, encode(0, e))
 		if err != nil {

@@ -1,0 +1,67 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+)
+
+// ExcuseStats counts how often a lost disk has made a check weaker, whether or not the check would have failed. An empty
+// disk excuses only writes below the configured W, and the order of blocking reads. LostDiskStats.VersionsGone counts the
+// acknowledged writes that were lost because all their disks were.
+type ExcuseStats struct {
+	// BelowW: a strict read need not find a write that had fewer votes than the configured W, and that an owner has lost.
+	// A new disk copies from as few owners as this W allows.
+	BelowW uint64
+	// Reverted: a strict read need not find a write that an old copy of a disk lacks, until all owners have it again.
+	Reverted uint64
+	// DuringRevert: a strict read or write is not checked, because a node got an old copy or changed its site meanwhile.
+	DuringRevert uint64
+	// OlderLayout: the same, while a node with an old copy uses an older layout than it did before.
+	OlderLayout uint64
+	// OldDisk: a read may show a deleted value, while a node has an old copy and the clock that was restored with it.
+	OldDisk uint64
+}
+
+// String lists the counts.
+func (s *ExcuseStats) String() string {
+	return fmt.Sprintf("%d writes below W; after old copies %d missing writes, %d requests under way, %d older layouts, %d restored clocks",
+		s.BelowW, s.Reverted, s.DuringRevert, s.OlderLayout, s.OldDisk)
+}
+
+// excuse returns must without the excused mints, and counts if there are any.
+func excuse(must, excused audit.Set, count *uint64) audit.Set {
+	left := must.Minus(excused)
+	counted(!left.Equal(must), count)
+	return left
+}
+
+// counted counts an excuse if it applies, and reports whether it does.
+func counted(applies bool, count *uint64) bool {
+	if applies {
+		*count++
+	}
+	return applies
+}
+
+// excuseRevert reports whether a node has gone back to an old copy, or changed its site, since an operation began.
+func (w *world) excuseRevert(o *operation) bool {
+	return counted(o.reverts != w.reverts, &w.report.Stats.Excuses.DuringRevert)
+}
+
+// excuseOlderLayout reports whether a node with an old copy uses an older layout than before. It may then accept requests
+// that it had refused for good.
+func (w *world) excuseOlderLayout() bool {
+	return counted(slices.ContainsFunc(w.nodes, func(p *process) bool {
+		return p.up && p.view != nil && (p.stamp.Older(p.lostDisk.newestStamp) || p.lostDisk.undivided)
+	}), &w.report.Stats.Excuses.OlderLayout)
+}
+
+// excuseOldDisk reports whether a node may answer from an old disk, because its clock was restored with the disk. It does
+// so until it reaches a peer.
+func (w *world) excuseOldDisk() bool {
+	return counted(slices.ContainsFunc(w.nodes, func(p *process) bool {
+		return (p.lostDisk.provablyOld || p.lostDisk.revertedOld) && p.lostDisk.wrongClock
+	}), &w.report.Stats.Excuses.OldDisk)
+}
