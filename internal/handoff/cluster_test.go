@@ -21,6 +21,7 @@ type cluster struct {
 	trees map[id.Node]*antientropy.AntiEntropy
 	bytes map[id.Node]int      // of keys, sets and hashes, by receiver
 	down  []id.Node            // they get no messages
+	edit  func(v *core.View)   // changes each view, if set
 	each  func(m core.Message) // called before each message is delivered, if set
 }
 
@@ -52,6 +53,9 @@ func (c *cluster) view(phase core.Phase, leaving id.Node, live ...*ring.Layout) 
 			if peer != n {
 				v.Peers = append(v.Peers, p)
 			}
+		}
+		if c.edit != nil {
+			c.edit(v)
 		}
 		b := c.nodes[n]
 		b.replica.SetView(v)

@@ -11,7 +11,7 @@ import (
 
 // TestScenariosNeedTheirRules checks that each scenario fails when its rule is switched off.
 func TestScenariosNeedTheirRules(t *testing.T) {
-	coretest.RunScenariosWithBugs(t, append(hintScenarios(),
+	coretest.RunScenariosWithBugs(t, append(append(hintScenarios(), refillScenarios()...),
 		coretest.Scenario{Name: "read-gap-pull", Bug: bug.PullFromOne, Run: readGapPull},
 		coretest.Scenario{Name: "read-gap-stay", Bug: bug.StayWithoutCopy, Run: readGapStay},
 	))

@@ -111,7 +111,9 @@ func (m *Machine) Restore(now core.Now, out *core.Out) {
 		m.topology.SetLayouts(m.topology.Layouts)
 		m.disk.StampSoon(now)
 		m.written.decisions.Forget()
-		m.written.fill.Forget()
+		if m.filling.Disk != (stored.Fill{}) {
+			m.written.fill.Forget()
+		}
 		if m.guarding.Newest.Guard != nil {
 			m.written.guard.Forget()
 		}

@@ -65,7 +65,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
-	guarded := guardedBugs()
+	guarded, swaps := guardedBugs(), swapBugs()
 	// Random runs seldom find these bugs. They have scenarios instead, which
 	// docs/design.md names.
 	scenarios := []bug.Bug{
@@ -87,6 +87,9 @@ func TestSeededBugs(t *testing.T) {
 		bug.CarryHidesShares, bug.TrimOthers, bug.TrimVolatile,
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,
 		bug.RemoveKnownDisks, bug.ReuseSites, bug.RemovalsEnd, bug.ServeStrangers,
+		bug.CompareUnfilled, bug.UnfilledSource, bug.SkipUnfilled, bug.SkipOtherSite, bug.SkipHints, bug.SkipDeadHints,
+		bug.PullBesideOldVote, bug.CursorAhead, bug.ReapUnfilled, bug.StopUncompared, bug.RemoveBesideUnfilled,
+		bug.LeaveBesideUnfilled, bug.ShrinkWithoutCopy,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,
 		bug.GuardedOneSource, bug.GuardedCopyRefused, bug.GuardedStayUncopied, bug.GuardedOldRecords, bug.GuardedOldDisk,
 		bug.GuardedErasePromise, bug.GuardedEraseEarly, bug.GuardedLossUnstored, bug.GuardedReadUndecided,
@@ -98,7 +101,7 @@ func TestSeededBugs(t *testing.T) {
 	}
 	for _, declared := range regexp.MustCompile(`= "(.+)"`).FindAllSubmatch(source, -1) {
 		b := bug.Bug(declared[1])
-		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded), func(s seeded) bool { return s.bug == b }) {
+		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps), func(s seeded) bool { return s.bug == b }) {
 			t.Errorf("the bug %v is in neither list", b)
 		}
 	}
@@ -113,6 +116,21 @@ func TestSeededBugs(t *testing.T) {
 			bug.Set(s.bug)
 			s.mustBeFound(t, (*sim.Plan).WithGuarded)
 		})
+	}
+	for _, s := range swaps {
+		t.Run(string(s.bug), func(t *testing.T) {
+			bug.Set(s.bug)
+			s.mustBeFound(t, (*sim.Plan).WithSwaps)
+		})
+	}
+}
+
+// swapBugs returns the bugs that runs must find in which operators replace disks. They have scenarios, too.
+func swapBugs() []seeded {
+	return []seeded{
+		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, nil},
+		{bug.CountUnfilled, 20, []string{"strict quorum"}, nil},
+		{bug.StopBesideUnfilled, 20, []string{"lost write"}, nil},
 	}
 }
 

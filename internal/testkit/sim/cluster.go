@@ -33,8 +33,12 @@ type Cluster struct {
 
 // NewCluster forms a cluster of MinNodes to MaxNodes nodes. watch gets each message that is sent from then on.
 func NewCluster(seed uint64, nodes int, watch func(Message)) *Cluster {
-	w := newWorld(manualPlan(seed, nodes), nil)
-	w.manual, w.movingNode, w.net.bandwidth = true, nodes, 0
+	return formCluster(manualPlan(seed, nodes), watch)
+}
+
+func formCluster(plan *Plan, watch func(Message)) *Cluster {
+	w := newWorld(plan, nil)
+	w.manual, w.movingNode, w.net.bandwidth = true, plan.Nodes, 0
 	w.begin()
 	for end := w.settleTimeout(); w.whyUnsettled() != "" && w.now < end; {
 		w.runUntil(w.now + time.Second)

@@ -32,8 +32,8 @@ func (s stage) run(d time.Duration) { s.RunUntil(s.Now() + d) }
 func (s stage) await(what string, happened func() bool) {
 	s.t.Helper()
 	for end := s.Now() + 10*time.Minute; !happened(); s.RunUntil(s.Next()) {
-		if s.Now() > end {
-			s.t.Fatalf("%s has not happened", what)
+		if s.Now() > end || s.w.aborted {
+			s.t.Fatalf("%s has not happened: %v", what, s.Violations())
 		}
 	}
 }

@@ -170,6 +170,13 @@ func (w *world) send(p *process, l *loop, e *core.Envelope) {
 	if bulk > w.plan.Latency { // it may delay the requests of clients
 		w.lastDisturbance = max(w.lastDisturbance, w.now+bulk)
 	}
+	if w.hold != nil {
+		held := w.hold(e)
+		if held == core.Never {
+			return
+		}
+		transit += held
+	}
 	w.deliverAfter(w.nodes[to], e, remaining, min(bulk+transit, maxTransit))
 	if n.duplicate > 0 && n.rng.Float64() < n.duplicate {
 		n.stats.Duplicated++

@@ -32,6 +32,8 @@ type world struct {
 	// manual is set if a Cluster steers the run, and no plan. watch then gets each message that is sent.
 	manual bool
 	watch  func(Message)
+	// hold lets a scenario delay a message between nodes, or lose it by returning core.Never; nil: none is held.
+	hold func(e *core.Envelope) time.Duration
 
 	startedNodes  int           // the first ones of nodes
 	cluster       uint64        // ID of the first node's cluster, which all others join
