@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -17,11 +18,12 @@ func missing(older, newer json.RawMessage) string {
 	if err := json.Unmarshal(newer, &b); err != nil {
 		return fmt.Sprintf("%v in %q", err, newer)
 	}
-	return missingValue("", a, b)
+	return missingValue("", a, b, false)
 }
 
 // missingValue is missing for two decoded values; where is their path in the response, or empty for all of it.
-func missingValue(where string, older, newer any) string {
+// hasEnd says that older is in a list of versions of which one is an end, so that it may expire without a time of its own.
+func missingValue(where string, older, newer any, hasEnd bool) string {
 	switch older := older.(type) {
 	case map[string]any:
 		fields, ok := newer.(map[string]any)
@@ -29,10 +31,10 @@ func missingValue(where string, older, newer any) string {
 			break
 		}
 		for name, value := range older {
-			if (name == "data" || name == "bytes") && older["expires"] != nil && (fields["is_dropped"] == true || fields["dropped"] == true) {
+			if (name == "data" || name == "bytes") && (hasEnd || older["expires"] != nil) && (fields["is_dropped"] == true || fields["dropped"] == true) {
 				continue
 			}
-			if fault := missingValue(strings.TrimPrefix(where+"."+name, "."), value, fields[name]); fault != "" {
+			if fault := missingValue(strings.TrimPrefix(where+"."+name, "."), value, fields[name], false); fault != "" {
 				return fault
 			}
 		}
@@ -42,8 +44,9 @@ func missingValue(where string, older, newer any) string {
 		if !ok || len(elements) != len(older) {
 			break
 		}
+		hasEnd := slices.ContainsFunc(older, isEnd)
 		for i, value := range older {
-			if fault := missingValue(fmt.Sprintf("%s[%d]", where, i), value, elements[i]); fault != "" {
+			if fault := missingValue(fmt.Sprintf("%s[%d]", where, i), value, elements[i], hasEnd); fault != "" {
 				return fault
 			}
 		}
@@ -57,6 +60,12 @@ func missingValue(where string, older, newer any) string {
 		return fmt.Sprintf("%s was %s and is missing", where, text(older))
 	}
 	return fmt.Sprintf("%s was %s and is %s", where, text(older), text(newer))
+}
+
+// isEnd reports whether a decoded value is a version that says when a key expires.
+func isEnd(value any) bool {
+	fields, _ := value.(map[string]any)
+	return fields["kind"] == "end"
 }
 
 // maxText limits the length of a value that is printed.

@@ -1,8 +1,10 @@
 package compat
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/rpc"
@@ -71,7 +73,11 @@ func setOf(replica json.RawMessage) (set version.Siblings, err error) {
 			one.Kind = version.Part
 		case "count":
 			one.Kind = version.Count
+		case "end":
+			one.Kind = version.End
 		}
+		life, lifeErr := strconv.ParseUint(cmp.Or(v.Life, "0"), 16, 64)
+		one.Life, err = version.Life(life), cmp.Or(err, lifeErr)
 		var dot []version.Dot
 		if dot, err = appendDot(nil, *v.Dot, err); err == nil {
 			one.Dot = dot[0]
