@@ -11,8 +11,8 @@ import (
 	"github.com/dynamo-kv/dynamo/test/compat/released"
 )
 
-// recordBackup records a backup, a later one that is based on it, and a third one with all data that
-// was written to standard output. The first has neither sets nor maps, so it has the older format.
+// recordBackup records a backup, later ones that are based on it, and one with all data that was written to standard
+// output. The first has only values and the second no guarded keys, so that each format occurs.
 func recordBackup(ctx context.Context, program, folder, archive string) error {
 	c := &recording{ctx: ctx, nodes: released.NewCluster(program, folder, "--engine", "memory")}
 	defer c.nodes.Close()
@@ -36,6 +36,9 @@ func recordBackup(ctx context.Context, program, folder, archive string) error {
 	if err := c.backup(later, "--since", full); err != nil {
 		return err
 	}
+	if err := c.backupGuarded(files); err != nil {
+		return err
+	}
 	stream, err := released.Run(ctx, program, "backup", "-", "--addr", c.nodes[0].Addr)
 	if err != nil {
 		return err
@@ -52,6 +55,20 @@ func recordBackup(ctx context.Context, program, folder, archive string) error {
 		keys = append(keys, released.Key{Key: []byte(k.name), Content: found})
 	}
 	return errors.Join(released.WriteKeys(files, keys), released.Pack(archive, files))
+}
+
+// backupGuarded writes guarded keys and backs them up. It then changes and deletes some, and backs up the changes.
+func (c *recording) backupGuarded(files string) error {
+	since := []string{"--since", filepath.Join(files, released.FullBackup), "--since", filepath.Join(files, released.LaterBackup)}
+	guarded := filepath.Join(files, released.GuardedBackup)
+	if err := errors.Join(c.placeGuarded(), c.writeGuarded(first, c.nodes), c.backup(guarded, since...)); err != nil {
+		return err
+	}
+	if err := errors.Join(c.writeGuarded(second, c.nodes), c.writeGuarded(withoutN3, c.nodes)); err != nil {
+		return err
+	}
+	g := c.describeGuarded()
+	return errors.Join(c.backup(filepath.Join(files, released.LaterGuardedBackup), append(since, "--since", guarded)...), g.Write(files))
 }
 
 // backup backs up the cluster into a file.

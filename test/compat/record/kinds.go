@@ -31,6 +31,8 @@ const (
 	// After the first round, the nodes write without each other.
 	byOthers // n3 is down
 	byN3     // the others are down, so n3 has not seen what they have written since the first round
+
+	early // before all other rounds and before the layout changes; only guarded keys are written
 )
 
 // in returns a function that writes only in one round.

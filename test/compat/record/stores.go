@@ -26,6 +26,7 @@ type recording struct {
 	nodes   procs.Cluster
 	ctx     context.Context //nolint:containedctx // it lasts for one recording
 	keys    []recordedKey
+	guarded []guardedKey
 	divided bool // each datacentre has its own copies
 }
 
@@ -63,6 +64,9 @@ func recordStore(ctx context.Context, program, folder string, s released.Store, 
 		return err
 	}
 	c.nodes[1].Close()
+	if err := c.describeStoredGuarded(folder, s); err != nil {
+		return err
+	}
 	return released.Pack(archive, folder)
 }
 
@@ -74,27 +78,30 @@ const diskKeys = `# Keys of recorded data, which are no secret.
 
 // fill writes keys of every kind. Each kind has a key for each pair of owners.
 func (c *recording) fill() error {
+	if err := c.writeEarlyGuarded(); err != nil {
+		return err
+	}
 	if err := c.chooseQuorum(); err != nil {
 		return err
 	}
-	if err := c.place(slices.Concat(valueKinds(), counterKinds(), setKinds(), mapKinds())); err != nil {
+	if err := errors.Join(c.place(slices.Concat(valueKinds(), counterKinds(), setKinds(), mapKinds())), c.placeGuarded()); err != nil {
 		return err
 	}
 	c.addStrangeKeys()
-	if err := c.write(first, c.nodes); err != nil {
+	if err := errors.Join(c.write(first, c.nodes), c.writeGuarded(first, c.nodes)); err != nil {
 		return err
 	}
 	if err := c.writeApart(); err != nil {
 		return err
 	}
-	if err := c.write(second, c.nodes); err != nil {
+	if err := errors.Join(c.write(second, c.nodes), c.writeGuarded(second, c.nodes)); err != nil {
 		return err
 	}
 	if err := c.restart(); err != nil {
 		return err
 	}
 	c.nodes[2].Close()
-	return c.write(withoutN3, c.nodes[:2])
+	return errors.Join(c.write(withoutN3, c.nodes[:2]), c.writeGuarded(withoutN3, c.nodes[:2]))
 }
 
 // writeApart writes through n1 and n2 while n3 is down, and then through n3 while they are down. It restarts all nodes.
@@ -127,45 +134,58 @@ func (c *recording) chooseQuorum() error {
 	return errors.Join(err, released.AwaitStable(c.ctx, c.nodes))
 }
 
-// place adds keys of these kinds, one for each pair of owners. With datacentres, all nodes own all keys.
+// place adds keys of these kinds, one for each pair of owners.
 func (c *recording) place(kinds []kind) error {
-	pairs := 3
-	if c.divided {
-		pairs = 1
-	}
 	for _, k := range kinds {
-		found := make(map[string]bool)
-		for i := 1; len(found) < pairs; i++ {
-			name := fmt.Sprintf("%s/%d", k.name, i)
-			owners, err := released.Owners(c.ctx, c.nodes[0].Addr, name)
-			if err != nil {
-				return err
-			}
-			slices.Sort(owners)
-			if pair := strings.Join(owners, " "); !found[pair] {
-				found[pair] = true
-				c.keys = append(c.keys, recordedKey{name, k})
-			}
+		names, err := c.namesFor(k.name)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			c.keys = append(c.keys, recordedKey{name, k})
 		}
 	}
 	return nil
 }
 
-// addStrangeKeys adds keys and values with unusual bytes and lengths.
-func (c *recording) addStrangeKeys() {
-	add := func(key, value string) {
-		c.keys = append(c.keys, recordedKey{key, kind{typ: released.Value, write: func(w *writer) {
-			if w.round == first {
-				w.put(0, value)
-			}
-		}}})
+// namesFor returns a key of a kind for each pair of owners. With datacentres, all nodes own all keys.
+func (c *recording) namesFor(kind string) (names []string, err error) {
+	pairs := 3
+	if c.divided {
+		pairs = 1
+	}
+	found := make(map[string]bool)
+	for i := 1; len(found) < pairs; i++ {
+		name := fmt.Sprintf("%s/%d", kind, i)
+		owners, err := released.Owners(c.ctx, c.nodes[0].Addr, name)
+		if err != nil {
+			return nil, err
+		}
+		slices.Sort(owners)
+		if pair := strings.Join(owners, " "); !found[pair] {
+			found[pair] = true
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+// strangeKeys returns keys and values with unusual bytes and lengths.
+func strangeKeys() map[string]string {
+	all := map[string]string{
+		"empty value": "", "large value": strings.Repeat("a large value. ", 20_000), "binary value": "\x00\xff\x00\x00",
 	}
 	for _, key := range []string{"\xff\xfe", "\x00", "a/b//../c", "ключ", "%2F", " ", strings.Repeat("long", 512)} {
-		add(key, "under a strange key")
+		all[key] = "under a strange key"
 	}
-	add("empty value", "")
-	add("large value", strings.Repeat("a large value. ", 20_000))
-	add("binary value", "\x00\xff\x00\x00")
+	return all
+}
+
+// addStrangeKeys adds the strange keys as ordinary ones.
+func (c *recording) addStrangeKeys() {
+	for key, value := range strangeKeys() {
+		c.keys = append(c.keys, recordedKey{key, kind{typ: released.Value, write: in(first, func(w *writer) { w.put(0, value) })}})
+	}
 }
 
 // write writes all keys through these nodes.

@@ -15,6 +15,9 @@ import (
 // FirstCommit is the commit of the first release.
 const FirstCommit = "b9af4daa0f9bd7dfe3f68b385729a5bdadc20b52"
 
+// SecondCommit is the commit of the second release, which is the last one without guarded keys.
+const SecondCommit = "d80f058eaea7103fcd974b8b9da7098d23cd2383"
+
 //go:embed latest.txt
 var latest string
 

@@ -57,8 +57,12 @@ func AwaitStable(ctx context.Context, c procs.Cluster) error {
 	return awaitStatus(ctx, c, "to see a stable cluster", func(s *nodestatus.Status) bool { return Stable(s, len(c)) })
 }
 
-// Stable reports whether a node sees a settled cluster of that many members, and has no hints and no unowned keys.
+// Stable reports whether a node sees a settled cluster of that many members, and has no hints and no unowned keys. If
+// the cluster has guarded keys, all must be available and stay with their owners.
 func Stable(s *nodestatus.Status, members int) bool {
+	if g := s.Guarded; g != nil && (g.Changing || g.Unavailable > 0) {
+		return false
+	}
 	return testclient.Unsettled(s, members) == nil && s.UnownedPartitions == 0 && len(s.Hints.Pending) == 0
 }
 

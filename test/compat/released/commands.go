@@ -136,6 +136,9 @@ func (o Features) commandLine(ctx context.Context, program, folder string, known
 		if token, ok := value["context"].(string); ok && token != "" {
 			known["{context}"] = token
 		}
+		if version, ok := value["version"].(string); ok {
+			known["{version}"] = version
+		}
 	}
 	if len(values) == 0 && s.mark != '~' {
 		o.add("output", fmt.Sprintf("%sprints %q", name, out))

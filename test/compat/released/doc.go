@@ -5,6 +5,7 @@
 //	cluster.go   starts nodes, and waits for their states
 //	stores.go    packs data directories into small archives
 //	keys.go      describes keys with their copies on each node
+//	guarded.go   reads, writes and describes guarded keys
 //	content.go   compares the contents of keys, and names what differs
 //	users.go     tests what each user may do
 //	features.go  lists of what a program has, and what is missing in them

@@ -40,16 +40,20 @@ func Stores() []Store {
 
 // The files of an archive besides the data directories.
 const (
-	KeysFile    = "keys.json"   // the keys with their copies
-	LayoutFile  = "layout.json" // the layout of the cluster, as /v1/status returns it
-	DiskKeyFile = "disk.key"    // the keys of encrypted data
+	KeysFile    = "keys.json"    // the keys with their copies
+	GuardedFile = "guarded.json" // the guarded keys, if the release has some
+	LayoutFile  = "layout.json"  // the layout of the cluster, as /v1/status returns it
+	DiskKeyFile = "disk.key"     // the keys of encrypted data
 )
 
-// The recorded backups. The later one is based on the full one. The streamed one has everything.
+// The recorded backups. The streamed one has everything, and each of the others is based on those before it. Only
+// releases with guarded keys have the two that are named after them.
 const (
-	FullBackup     = "full.bak"
-	LaterBackup    = "later.bak"
-	StreamedBackup = "streamed.bak"
+	FullBackup         = "full.bak"
+	LaterBackup        = "later.bak"
+	GuardedBackup      = "guarded.bak"
+	LaterGuardedBackup = "later-guarded.bak"
+	StreamedBackup     = "streamed.bak"
 )
 
 // sizeRecord is the tar record with the original size of a file. Engines preallocate many

@@ -26,6 +26,13 @@ idle-timeout: 2m0s
 stop-delay: 3s
 shards: 6
 users: users.txt
+cors-origins:
+  - https://shop.example
+  - https://admin.example
+allowed-hosts:
+  - db.example
+  - db9.example
+console: false
 redis-listen: 127.0.0.1:6379
 transport: http
 join:
