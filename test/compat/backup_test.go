@@ -41,10 +41,13 @@ func testBackup(t *testing.T, release, dir string) {
 		}
 		return result
 	}
-	full, later, streamed := filepath.Join(dir, released.FullBackup), filepath.Join(dir, released.LaterBackup), filepath.Join(dir, released.StreamedBackup)
-	run("backup", "--check", full, later, "--json")
-	written := run("restore", full, later, "--addr", c[0].Addr, "--json").Written
-	exist := 0
+	files, streamed := []string{filepath.Join(dir, released.FullBackup), filepath.Join(dir, released.LaterBackup)}, filepath.Join(dir, released.StreamedBackup)
+	if released.HasGuarded(release) {
+		files = append(files, filepath.Join(dir, released.GuardedBackup), filepath.Join(dir, released.LaterGuardedBackup))
+	}
+	run(append([]string{"backup", "--check", "--json"}, files...)...)
+	written := run(append([]string{"restore", "--addr", c[0].Addr, "--json"}, files...)...).Written
+	exist := compareRestoredGuarded(t, c[1].Addr, guardedOf(t, release, dir).Keys)
 	for i := range keys {
 		k := &keys[i]
 		now, err := released.Read(t.Context(), c[i%len(c)].Addr, k.Type, string(k.Key))

@@ -5,6 +5,7 @@
 //	features_test.go  commands, settings, HTTP, metrics, commands of Redis and protobuf messages
 //	stores_test.go    the data directories of each engine
 //	backup_test.go    backups
+//	guarded_test.go   the guarded keys in both
 //	users_test.go     the file of users
 //	formats_test.go   the table of format versions in the manual
 //

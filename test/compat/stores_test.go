@@ -31,7 +31,7 @@ func releases(t *testing.T) (all []string) {
 	for _, f := range folders {
 		all = append(all, f.Name())
 	}
-	for _, commit := range []string{released.FirstCommit, released.LatestCommit()} {
+	for _, commit := range []string{released.FirstCommit, released.SecondCommit, released.LatestCommit()} {
 		if !slices.Contains(all, released.Short(commit)) {
 			t.Fatalf("the data of release %s is not recorded; run `make released RELEASE=%[1]s`", released.Short(commit))
 		}
@@ -92,6 +92,7 @@ type openedStore struct {
 	store   released.Store
 	dir     string
 	keys    []released.Key
+	guarded released.Guarded
 	nodes   []*dynamo.Node
 	faults  int
 }
@@ -101,7 +102,8 @@ func (s *openedStore) test() {
 	var err error
 	s.keys, err = released.ReadKeys(s.dir)
 	s.fatal(err)
-	s.examine("n1")
+	s.guarded = guardedOf(s.t, s.release, s.dir)
+	s.compareStoredGuarded(s.examine("n1")[0])
 	s.stopAfterFaults()
 	s.open("n1", "n2")
 	for _, n := range s.nodes {
@@ -128,6 +130,7 @@ func (s *openedStore) test() {
 	for i := range s.keys {
 		s.change(i, &s.keys[i])
 	}
+	s.testGuarded()
 	s.stop()
 	s.examine("n1", "n2", "n3")
 }
@@ -176,8 +179,8 @@ func (s *openedStore) keyFile() string {
 	return filepath.Join(s.dir, released.DiskKeyFile)
 }
 
-// examine runs the doctor on the data directories of nodes after a clean shutdown.
-func (s *openedStore) examine(ids ...string) {
+// examine runs the doctor on the data directories of nodes after a clean shutdown, and returns its reports.
+func (s *openedStore) examine(ids ...string) (reports []*doctor.Report) {
 	s.t.Helper()
 	names := make(map[string]string, len(s.keys))
 	for i := range s.keys {
@@ -188,7 +191,7 @@ func (s *openedStore) examine(ids ...string) {
 		s.fatal(err)
 		for _, d := range report.Damage {
 			what := d.Record + d.File
-			if name := names[d.Key]; name != "" {
+			if name := names[d.Key]; name != "" && d.Database == 0 {
 				what = strings.Replace(what, "the key "+d.Key, name, 1)
 			}
 			s.errorf("%s on %s is damaged: %s", what, id, d.What)
@@ -196,7 +199,9 @@ func (s *openedStore) examine(ids ...string) {
 		if !report.Healthy && len(report.Damage) == 0 {
 			s.errorf("the directory of %s is damaged", id)
 		}
+		reports = append(reports, report)
 	}
+	return reports
 }
 
 // open starts nodes with their old data directories at new addresses, and returns when they listen. Alone, the
