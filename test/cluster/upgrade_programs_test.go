@@ -37,12 +37,18 @@ func build(t *testing.T, builds ...programBuild) []program {
 	return all
 }
 
+// releasedProgram returns the build of a release.
+func releasedProgram(commit string) programBuild {
+	return sync.OnceValues(func() (program, error) {
+		path, err := released.Cached(context.Background(), commit)
+		return program{released.Short(commit), path}, err
+	})
+}
+
 // The programs are built once for all tests, and only if a test needs them.
 var (
-	latestProgram = sync.OnceValues(func() (program, error) {
-		path, err := released.Cached(context.Background(), released.LatestCommit())
-		return program{released.Short(released.LatestCommit()), path}, err
-	})
+	latestProgram  = releasedProgram(released.LatestCommit())
+	secondProgram  = releasedProgram(released.SecondCommit)
 	presentProgram = sync.OnceValues(func() (program, error) {
 		path, err := binary()
 		return program{"present", path}, err

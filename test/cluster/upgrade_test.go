@@ -26,9 +26,16 @@ type upgrade struct {
 	running []string   // the release of each of them, or how it has ended
 	weights map[int]string
 	args    []string
-	events  []event  // starts and ends of nodes
-	writers *writers // nil if the release does not know what they use
+	events  []event         // starts and ends of nodes
+	writers *writers        // nil if the release does not know what they use
+	guarded *guardedClients // nil if the release does not know guarded keys
 }
+
+// How a node has ended.
+const (
+	nodeKilled  = "killed"
+	nodeStopped = "stopped"
+)
 
 // upgradeEngines are the storage engines of the nodes, so that the test covers the data formats
 // of all of them.
@@ -102,12 +109,12 @@ func (u *upgrade) end(i int, kill bool) {
 	p := u.all[i]
 	if kill {
 		p.kill()
-		u.running[i] = "killed"
+		u.running[i] = nodeKilled
 	} else {
 		if err := p.Stop(u.t.Context()); err != nil {
 			u.t.Fatalf("with %s: %v", u.mix(), err)
 		}
-		u.running[i] = "stopped"
+		u.running[i] = nodeStopped
 	}
 	u.note(p.ID + " has ended")
 }
@@ -158,7 +165,7 @@ func (u *upgrade) until(what string, step func() error) {
 }
 
 // awaitStable waits until every node considers all members alive with closed breakers, and each of them
-// has partitions in a stable layout.
+// has partitions in a stable layout. Guarded keys must have reached their owners.
 func (u *upgrade) awaitStable() {
 	u.t.Helper()
 	for _, p := range u.all {
@@ -168,6 +175,7 @@ func (u *upgrade) awaitStable() {
 				return err
 			}
 			stable := testclient.Unsettled(&s, len(u.all)) == nil && s.UnownedPartitions == 0
+			stable = stable && (s.Guarded == nil || !s.Guarded.Changing && s.Guarded.Unavailable == 0)
 			for _, m := range s.Members {
 				stable = stable && (m.Breaker == "" || m.Breaker == "closed")
 			}
@@ -201,6 +209,9 @@ func (u *upgrade) replace(i int, p program, kill bool) {
 	u.awaitOps(100)
 	if u.writers != nil {
 		u.writers.check() // without the node
+	}
+	if u.guarded != nil {
+		u.guarded.check()
 	}
 	u.start(i, p)
 	u.settle()
@@ -238,6 +249,10 @@ func (u *upgrade) settle() {
 		u.writers.awaitChanges()
 		u.writers.check()
 	}
+	if u.guarded != nil {
+		u.guarded.check()
+		u.guarded.change()
+	}
 }
 
 // typedFormat is the format of messages since which nodes know counters, sets and maps. All releases with
@@ -257,12 +272,17 @@ func (u *upgrade) format(p *process) int {
 // upgradeAndBack upgrades a cluster of an older release node by node, and downgrades it again, while
 // clients work. In each direction, one node is killed instead of stopped, a node joins, and a new weight
 // moves partitions. The way back begins within the ten minutes after which the nodes would agree on the new format.
+// Clients use only what the older release knows, because a request that needs a newer format would end that time.
 func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 	t.Parallel()
 	both := build(t, oldProgram, presentProgram)
 	old, present := both[0], both[1]
 	u := newUpgrade(t, 4, old, "--quorum", "strict")
-	if format := u.format(u.all[0]); format >= typedFormat {
+	format := u.format(u.all[0])
+	if format >= guardedFormat {
+		u.startGuarded()
+	}
+	if format >= typedFormat {
 		u.startWriters()
 	} else {
 		t.Logf("nodes of %s read messages of format %d, so clients only use plain values", u.running[0], format)
@@ -290,6 +310,10 @@ func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 		u.writers.stop()
 		u.writers.check()
 	}
+	if u.guarded != nil {
+		u.guarded.check()
+		u.guarded.locks.check()
+	}
 }
 
 // whileClientsWork takes some steps while clients read and write plain values, and then checks all that
@@ -309,6 +333,9 @@ func (u *upgrade) whileClientsWork(steps func()) {
 
 // TestUpgrade upgrades a cluster of the latest release, and downgrades it.
 func TestUpgrade(t *testing.T) { upgradeAndBack(t, latestProgram) }
+
+// TestUpgradeFromSecond does the same with the second release, which has no guarded keys.
+func TestUpgradeFromSecond(t *testing.T) { upgradeAndBack(t, secondProgram) }
 
 // TestUpgradeFromFirst does the same with the first release.
 func TestUpgradeFromFirst(t *testing.T) { upgradeAndBack(t, firstProgram) }
