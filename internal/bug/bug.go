@@ -35,7 +35,7 @@ const (
 	HintWithoutAck Bug = "hint-without-ack"
 	// HintsExpire: hints expire like markers.
 	HintsExpire Bug = "hints-expire"
-	// PassToFewer: a node that leaves removes a hint that fewer than W other nodes have taken.
+	// PassToFewer: a node that leaves removes a hint when one other node has taken it.
 	PassToFewer Bug = "pass-to-fewer"
 	// TwoHintRecords: a hint loses its siblings with one of its owners, and keeps its actor.
 	TwoHintRecords Bug = "two-hint-records"

@@ -348,7 +348,7 @@ func (h *Handoff) completeHint(now core.Now, hint *delivery, out *core.Out) {
 		}
 	}
 	done := h.local.RemoveHint
-	if hint.passedOn && !h.isLeaving() {
+	if hint.passedOn && (!h.isLeaving() || len(hint.peers) < h.successorCount()) { // the view may have changed since it was sent
 		done = h.local.PassedOn
 	}
 	if !done(hint.key, hint.owner, hint.set, out) {

@@ -372,7 +372,7 @@ func (h *Handoff) completeLarge(now core.Now, k *largeKey, out *core.Out) {
 	}
 	if k.isHint() {
 		_, toSelf := h.receivers(k.partition, k.owner)
-		h.completeHint(now, &delivery{partition: k.partition, key: k.key, owner: k.owner, set: set, toSelf: toSelf && !k.passedOn, passedOn: k.passedOn}, out)
+		h.completeHint(now, &delivery{partition: k.partition, key: k.key, owner: k.owner, set: set, peers: k.peers, toSelf: toSelf && !k.passedOn, passedOn: k.passedOn}, out)
 		h.hints.due = min(h.hints.due, h.hints.retryAt)
 	} else if !h.local.Remove(k.key, set, out) {
 		h.rescan(now, k)

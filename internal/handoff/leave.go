@@ -24,21 +24,29 @@ func (h *Handoff) mustPassOn(p ring.Partition, owner id.Node) bool {
 	return h.isLeaving() && slices.ContainsFunc(peers, func(n id.Node) bool { return !h.isReachable(n) })
 }
 
-// successors returns the nodes that will keep the hints of a partition for an owner. Each of them may have
-// the write already, so it takes W of them to be sure that as many copies remain. It returns none if fewer
-// can be reached (scenario one-successor). Fallbacks come before owners, and nodes that refuse hints come last.
-func (h *Handoff) successors(now core.Now, p ring.Partition, owner id.Node) []id.Node {
-	want := 0
-	for _, l := range h.view.Layouts.Live {
-		want = max(want, l.WriteQuorum(h.config.W))
+// successorCount returns how many nodes must take a hint before this node may remove it. Each of them may have
+// the write already, so it takes W of them to be sure that as many copies remain (scenario one-successor).
+func (h *Handoff) successorCount() (count int) {
+	if bug.On(bug.PassToFewer) {
+		return 1
 	}
+	for _, l := range h.view.Layouts.Live {
+		count = max(count, l.WriteQuorum(h.config.W))
+	}
+	return count
+}
+
+// successors returns the nodes that will keep the hints of a partition for an owner, or none if too few can be
+// reached. Fallbacks come before owners, and nodes that refuse hints come last.
+func (h *Handoff) successors(now core.Now, p ring.Partition, owner id.Node) []id.Node {
+	want := h.successorCount()
 	nodes := h.keepers(now, p, owner, want)
 	for _, n := range h.liveOwners(p) {
 		if n != owner && h.view.Layouts.Newest().Has(n) && h.canCallNow(now, n) {
 			nodes = append(nodes, n)
 		}
 	}
-	if len(nodes) < want && !bug.On(bug.PassToFewer) {
+	if len(nodes) < want {
 		return nil
 	}
 	refusing := slices.DeleteFunc(slices.Clone(nodes), h.accepts)
