@@ -60,7 +60,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ContinueShare, 60, []string{"types"}, []uint64{42}},
 		{bug.CountAgain, 20, []string{"minted twice"}, nil},
 		{bug.BeginLate, 20, []string{"late"}, []uint64{1}},
-		{bug.OverwriteOwnCopy, 200, []string{"stays gone"}, []uint64{144}},
+		{bug.OverwriteOwnCopy, 200, []string{"stays gone"}, []uint64{24}},
 		{bug.EndWritesAgain, 20, []string{"not lost"}, []uint64{1}},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
@@ -122,7 +122,7 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
-		{bug.GuardedWipedDisk, 40, linearizable, []uint64{6}},
+		{bug.GuardedWipedDisk, 40, linearizable, []uint64{29}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 	}
 }

@@ -117,7 +117,8 @@ func (w *world) hintChanged(p *process, l *loop, k *keyHistory, value []byte) {
 
 // checkHintRemoved checks that a hint for an owner is removed only when the owner durably has
 // the data. If the owner has lost the partition, all current owners must have it. A node may also
-// pass the hint on to another one, which then has a hint for this owner. If it leaves, W others must have the data.
+// pass the hint on to another one, which then has a hint for this owner. If it leaves and keeps no copy, W others must have
+// the data.
 func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.Node, kept version.Clock) {
 	if site := l.view.FindSiteOwner(owner); site != nil && !l.view.Layouts.Owns(owner, l.view.ReadLayout().Partition(k.key)) {
 		w.checkRelayed(p, k, site, kept)
@@ -136,20 +137,21 @@ func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.No
 	if has(owner) {
 		return
 	}
+	givesAway := l.view.Leaving && !p.latest[k.index].Clock.Dominates(kept)
 	passedOn := func(q *process) bool {
 		switch {
 		case q == p:
 			return false
 		case q.lostDisk.covered != nil && q.lostDisk.covered[k.index].Dominates(kept):
 			return true // it may have lost its disk while its answer was on the way
-		case l.view.Leaving:
+		case givesAway:
 			return q.takesPart() && q.keeps(k, kept)
 		}
 		return q.takesPart() && (has(q.id) || q.hints.durable[k.index].Clock.Dominates(kept)) &&
-			q.hints.current[k.index].find(owner) != core.HintOwner{Node: owner}
+			(l.view.Leaving || q.hints.current[k.index].find(owner) != core.HintOwner{Node: owner})
 	}
 	need := 1
-	if l.view.Leaving {
+	if givesAway {
 		need = l.view.ReadLayout().WriteQuorum(w.plan.W)
 	}
 	for _, q := range w.nodes {
