@@ -66,14 +66,15 @@ func (c *Coordinator) answersReads(l *ring.Layout) bool {
 // discount takes the surplus of answers out of the yes votes of a read. In a strict quorum they are no votes. In a
 // sloppy one they count as those of fallbacks, when no other owner is left to ask.
 func (r *request) discount(l *ring.Layout, t *tally) {
-	switch surplus := r.readSurplus(l); {
+	surplus := r.readSurplus(l)
+	t.yes -= surplus
+	switch {
 	case surplus == 0:
 	case !r.sloppy:
-		t.yes, t.no = t.yes-surplus, t.no+surplus
-	case r.awaitsOwner(l):
-		t.yes -= surplus
-	default:
-		t.fallbacks, t.unfilled = t.fallbacks+surplus, surplus
+		t.no += surplus
+	case !r.awaitsOwner(l):
+		t.unfilled = min(surplus, t.missing())
+		t.yes, t.fallbacks = t.yes+t.unfilled, t.fallbacks+t.unfilled
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/breaker"
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
@@ -49,7 +50,7 @@ type fillStage struct {
 
 func newFillStage(t *testing.T, plan *Plan) *fillStage {
 	t.Helper()
-	plan.RepairBytes = 0
+	plan.RepairBytes, plan.Breaker = 0, breaker.Config{} // lost pulls would open the breakers
 	s := &fillStage{stage: stage{formCluster(plan, nil), t}}
 	s.run(10 * time.Second)
 	for _, n := range s.Layout().AppendPreference(nil, s.Layout().Partition([]byte("k")), -1) {
