@@ -13,6 +13,9 @@
 // Dirty partitions, whose replicas are known to differ, are compared first, with all other
 // owners. A peer that is not alive or has an open breaker is skipped until that changes.
 //
+// When a member has another disk or is gone, its hints are lost, and all partitions become dirty. A
+// partition that is not filled is skipped until package handoff has copied it.
+//
 // # Exchange
 //
 //  1. The node sends the root hashes of all partitions. The peer answers which ones differ.

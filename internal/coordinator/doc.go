@@ -16,7 +16,7 @@
 //	probe.go     probing     reads only to learn an owner's latency
 //	listing.go   listing     reads a part of a partition from R owners, as background work
 //
-// The tasks share the calls to peers (peer.go), the count of votes (votes.go), the choice of fallbacks (fallbacks.go)
+// The tasks share the calls to peers (peer.go), the count of votes (votes.go, unfilled.go), the choice of fallbacks (fallbacks.go)
 // and the timers (timers.go). execute.go has the receiving end of forwarded writes, late.go says until when a write
 // may begin, and overwrite.go how an overwrite learns what it has missed.
 //

@@ -143,6 +143,32 @@ func TestListShowsHintsForADeadOwner(t *testing.T) {
 	}
 }
 
+// An owner that is not filled does not make up the quorum of a list, unless it is sloppy and no other owner is left.
+func TestListNeedsFilledOwners(t *testing.T) {
+	for _, quorum := range []core.Quorum{core.QuorumStrict, core.QuorumSloppy} {
+		for _, answers := range []bool{true, false} {
+			b := newListBench(t, 3)
+			p, k := b.keysOf(b.key(true), 2)
+			b.hold(k[0])
+			b.list(p, core.Key{}, core.Options{Quorum: quorum}, core.ListOptions{})
+			b.answer(b.take(b.sent[0].To), &core.Listed{Unfilled: true, Page: core.Page{Done: true}})
+			third := b.take(b.sent[0].To)
+			if answers {
+				b.answer(third, listed(true, k[1]))
+				if r := b.wantPage(true, core.Key{}, k...); r.Unfilled != 0 {
+					t.Errorf("%v, with two filled owners: %+v", quorum, r)
+				}
+				continue
+			}
+			b.answer(third, &core.Refused{Why: core.RefusedInvalid})
+			r := b.result()
+			if strict := quorum == core.QuorumStrict; strict && r.Code != core.CodeQuorum || !strict && (r.Code != core.CodeOK || r.Unfilled != 1) {
+				t.Errorf("%v, with one filled owner: %+v", quorum, r)
+			}
+		}
+	}
+}
+
 // A node that is no owner shows its own hints if it is the next fallback.
 func TestListShowsOwnHints(t *testing.T) {
 	b := newListBench(t, 4)

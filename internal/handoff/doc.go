@@ -1,5 +1,5 @@
-// Package handoff moves data between nodes. A new owner pulls whole partitions from old owners
-// (pull.go, serve.go). A node sends the keys that it does not own to their owners (push.go,
+// Package handoff moves data between nodes. A new owner, or the new disk of an old one, pulls whole
+// partitions (plan.go, sources.go, pull.go, progress.go, serve.go). A node sends the keys that it does not own to their owners (push.go,
 // compare.go), and delivers hints when their owners return (hint.go, sweep.go). If fewer than W
 // nodes have a key, fallbacks get copies meanwhile (copies.go). A node that leaves the cluster gets
 // rid of its keys and hints (leave.go). docs/design.md defines the terms.
@@ -25,18 +25,30 @@
 //
 // # Pull
 //
-// A new owner of a partition is synced when it has pulled the partition from N−W+1 old owners,
-// and each of these had adopted the new layout before. From then on they refuse requests with
-// the old stamp. So the new owner has every write that was acknowledged under the old layout
-// alone (scenarios read-gap-pull and read-gap-stamp). A chunk is durable before the next one is
-// requested. Old owners that were removed from the cluster are not waited for.
+// A node pulls a partition that it gains in a layout change, and one that it owns with a disk that
+// is not filled. The pull has each acknowledged write after these stages:
+//
+//  1. Each member sends its hints of the partition. It first ends the requests that are older than
+//     this process, which may count the vote of an earlier disk (scenario refill-old-vote).
+//  2. Each member sends them again, because these requests may have added some, and a node that
+//     leaves may have passed some on. A hint that is gone by then is at an owner (scenario refill-hint).
+//  3. N−W+1 filled owners send their replicas. If there are fewer, all owners do, and one in another
+//     site. Owners that were removed from the cluster are not waited for.
+//
+// Each source has adopted this node's newest layout before. From then on it refuses requests with
+// the old stamp. So a new owner has every write that was acknowledged under the old layout alone
+// (scenarios read-gap-pull and read-gap-stamp).
+//
+// A chunk is durable before the next one is requested, and its batch has the cursors of the pull.
+// A pull whose sources are all down waits for the next view, and does not delay the others.
 //
 // Each request names the hashes of what this node has of the next keys, and the source omits
 // these sets. So only the first source sends the whole partition. The request waits until these
 // keys are durable here.
 //
 // When N or R changes, a read by the next layout could ask only owners that stay, and that have
-// all missed a write by the old one. Then these owners pull too (scenario read-gap-stay).
+// all missed a write by the old one. Then these owners pull too (scenario read-gap-stay). So they do
+// if N−W shrinks, because a new disk then copies from fewer of them (scenario shrink-then-refill).
 //
 // # Push
 //
@@ -57,6 +69,9 @@
 // reached, if W others have the key.
 //
 // # Decisions
+//
+// A pull copies the hints, and does not wait until they are delivered. Their owner may be down or full
+// for long, and a cluster with full nodes must be able to grow.
 //
 // Large sets have their own queue, because each window of small hints waits for all answers. With
 // one longer timeout for all, a dead owner would delay small hints as long as the largest value may

@@ -12,7 +12,8 @@
 // both. After a crash a disk has everything that was synced and some prefix of the rest. The
 // next batch may be there in part; recovery removes it. internal/testkit/storagetest tests the
 // same contract for all real engines. Wall clocks are wrong and jump. Disks are wiped, or
-// replaced by old copies; lostdisk.go says which data may be lost by that.
+// replaced by old copies; excuses.go says what the checkers accept then. Operators replace disks
+// whenever the cluster lets a node stop (swap.go).
 //
 // Some clusters have two datacentres with their own copies, and a long link between them (datacentre.go). One of them may
 // be lost whole (lostsite.go).

@@ -323,7 +323,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"starts that waited for confirmation": s.LostDisks.Checked, "disks set aside": s.LostDisks.SetAside,
 		"versions on lost disks":              s.LostDisks.Versions,
 		"writes stored by another datacentre": s.Sites.Relayed, "clients that moved to another datacentre": s.Sites.Moves,
-		"waits for slots": s.SlotWaits, "views with fewer slots": s.Throttled,
+		"waits for slots": s.SlotWaits, "views with fewer slots": s.Throttled, "disks that operators replaced": s.LostDisks.Swapped,
 	}
 	if !*dividedFlag { // two datacentres always have anti-entropy
 		must["keys made equal by hints alone"] = s.Hints.EqualByHints
