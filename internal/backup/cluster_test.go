@@ -37,6 +37,7 @@ type cluster struct {
 	guarded map[string]core.GuardedValue // by store key
 	failed  int                          // requests to fail before others succeed
 	lost    int                          // restored keys that are written, but whose answer is lost
+	partial int                          // the list with this number, from 1, is answered by an owner that is not filled
 	asked   map[core.Op]int
 	said    []string
 	// meanwhile has values that clients write in place of those that they have read, just before a
@@ -150,7 +151,11 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 		}
 		return core.Result{Code: core.CodeOK, Outcome: core.Written}
 	case core.OpList:
-		return core.Result{Code: core.CodeOK, Page: c.list(q)}
+		result := core.Result{Code: core.CodeOK, Page: c.list(q)}
+		if c.asked[q.Op] == c.partial {
+			result.Fallbacks, result.Unfilled = 1, 1
+		}
+		return result
 	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedList:
 		return c.doGuarded(q)
 	default:

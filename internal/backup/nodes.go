@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -70,13 +69,20 @@ func NewNodes(st *nodestatus.Status, addr string, o nodehttp.Options, say func(s
 // Close closes all connections.
 func (n *Nodes) Close() { n.client.Close() }
 
+// tell gives a line to the user.
+func (n *Nodes) tell(line string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.say(line)
+}
+
 // answerError is the error that a node has answered with.
 type answerError struct{ addr, code, message string }
 
 func (e *answerError) Error() string { return e.addr + ": " + e.message }
 
-// ask sends a request to a node. The caller closes the answer.
-func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, body []byte) (io.ReadCloser, error) {
+// ask sends a request to a node. The caller closes the body of the answer.
+func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, body []byte) (*http.Response, error) {
 	r := &nodehttp.Request{Addr: addr, Path: path, Query: query.Encode(), Header: map[string]string{FormatHeader: strconv.Itoa(formatGuarded)}, Body: body}
 	if body != nil {
 		r.Method = http.MethodPost
@@ -89,7 +95,7 @@ func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, bo
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
 	if resp.StatusCode == http.StatusOK {
-		return resp.Body, nil
+		return resp, nil
 	}
 	a, err := nodehttp.Read(resp, maxError)
 	switch f := a.Failure(); {

@@ -202,8 +202,8 @@ func (r *restoring) write(ctx context.Context, addr string, b *batch) error {
 		return err
 	}
 	var done Restored
-	err = json.NewDecoder(answer).Decode(&done)
-	if err := errors.Join(err, answer.Close()); err != nil {
+	err = json.NewDecoder(answer.Body).Decode(&done)
+	if err := errors.Join(err, answer.Body.Close()); err != nil {
 		return fmt.Errorf("%s: the answer cannot be read: %w", addr, noEOF(err))
 	}
 	return r.sort(addr, b, &done)

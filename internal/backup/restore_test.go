@@ -32,6 +32,21 @@ func wantEqual(t *testing.T, want, got *cluster) {
 	}
 }
 
+// A backup warns once if any list lacks filled owners, also one for a later block of an answer.
+func TestBackupWithoutFilledOwners(t *testing.T) {
+	for list, want := range map[int]int{0: 0, 1: 1, 2: 1} {
+		c := newCluster(t, 1, 1)
+		c.partial, c.page = list, 1
+		for i := range 3 {
+			c.overwrite(fmt.Sprint("key", i), strings.Repeat("v", 1<<20)) // fills a block
+		}
+		info := c.take(filepath.Join(t.TempDir(), "full.bak"))
+		if info.Keys != 3 || info.Partial != want || len(c.said) != want {
+			t.Errorf("list %d: the backup has %d keys and %d partial partitions, and says %q", list, info.Keys, info.Partial, c.said)
+		}
+	}
+}
+
 // TestRestoreIntoAnotherCluster checks that all values arrive, with their times, in a cluster with another
 // number of partitions, although requests fail and answers are cut.
 func TestRestoreIntoAnotherCluster(t *testing.T) {

@@ -108,9 +108,7 @@ func (n *Nodes) judge(ctx context.Context, at *node, err error) error {
 		return fmt.Errorf("nothing has succeeded for %v: %w", took.Round(time.Second), err)
 	}
 	if !at.failing.Swap(true) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.say(err.Error() + "; trying again")
+		n.tell(err.Error() + "; trying again")
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
@@ -21,6 +22,9 @@ const Path = "/v1/backup"
 
 // FormatHeader is the header that says which version of the format a program can store. Without it, that is 1.
 const FormatHeader = "Dynamo-Backup-Format"
+
+// PartialHeader is set in an answer for which too few filled owners were read, so that it may lack keys or have old values.
+const PartialHeader = "Dynamo-Backup-Partial"
 
 // The limits of a list of known keys in a request. MaxKnownBytes is also enough for the longest key.
 const (
@@ -45,8 +49,9 @@ type TakeOptions struct {
 // taking is a running backup.
 type taking struct {
 	*TakeOptions
-	since chain
-	to    *writer
+	since   chain
+	to      *writer
+	partial atomic.Int64 // partitions with PartialHeader
 }
 
 // piece is the work for a partition.
@@ -56,6 +61,7 @@ type piece struct {
 	earlier   merge // the further keys of the earlier backups
 	known     *Block
 	body      []byte // known as a frame
+	partial   bool   // an answer has had PartialHeader
 }
 
 // Take reads all data of a cluster into a backup.
@@ -115,7 +121,7 @@ func (t *taking) run(ctx context.Context) (Info, error) {
 	if err := t.to.finish(time.Now().UTC()); err != nil {
 		return Info{}, err
 	}
-	return Info{File: t.Path, Head: t.to.head, Totals: t.to.totals, Bytes: t.to.offset}, nil
+	return Info{File: t.Path, Head: t.to.head, Totals: t.to.totals, Bytes: t.to.offset, Partial: int(t.partial.Load())}, nil
 }
 
 // take takes the rest of a partition from a node.
@@ -174,17 +180,30 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 	if err != nil {
 		return err
 	}
-	in := bufio.NewReader(answer)
+	if answer.Header.Get(PartialHeader) != "" {
+		t.notePartial(p)
+	}
+	in := bufio.NewReader(answer.Body)
 	for blocks := 0; err == nil; blocks++ {
 		var f frame
 		if f, err = readChecked(in); errors.Is(err, io.EOF) && blocks > 0 {
-			return answer.Close()
+			return answer.Body.Close()
 		}
 		if err == nil {
 			err = t.add(&f, p)
 		}
 	}
-	return errors.Join(fmt.Errorf("%s: %w", addr, noEOF(err)), answer.Close())
+	return errors.Join(fmt.Errorf("%s: %w", addr, noEOF(err)), answer.Body.Close())
+}
+
+// notePartial counts a partition that was read from too few filled owners. It warns at the first one, so that a run that is
+// interrupted warns too.
+func (t *taking) notePartial(p *piece) {
+	if !p.partial && t.partial.Add(1) == 1 {
+		t.Nodes.tell("warning: the backup may lack keys or have old values, because owners are down or refill their disks; " +
+			"make another one when 'dynamo status' shows neither")
+	}
+	p.partial = true
 }
 
 // add writes a block.

@@ -43,6 +43,8 @@ type backupQuery struct {
 	// keys are sent.
 	known *backup.Block
 	gets  int // keys to read at once; see readChanged
+	// partial is set when a fallback or an owner that is not filled has answered in place of a filled owner.
+	partial bool
 
 	block backup.Block
 }
@@ -78,6 +80,12 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 				s.fail(w, r, failed(core.OpGet, result))
 			}
 			return
+		}
+		if q.partial && w.Header().Get(backup.PartialHeader) == "" {
+			if blocks > 0 {
+				return // the client asks again, and gets the header
+			}
+			w.Header().Set(backup.PartialHeader, "true")
 		}
 		frame := s.codec.AppendBlock(nil, &q.block)
 		if blocks == 0 {
@@ -262,6 +270,7 @@ func (s *Server) readOrdinary(ctx context.Context, q *backupQuery) ([]backup.Rec
 	if result.Code != core.CodeOK {
 		return nil, backup.Name{}, result
 	}
+	q.partial = q.partial || result.Fallbacks > 0
 	page, at := result.Page, time.Now().UnixNano()
 	var through backup.Name
 	if !page.Done {

@@ -49,7 +49,7 @@ func (s *Server) readChanged(
 			return records[:done], records[done-1].Name(), core.Result{Code: core.CodeOK}
 		}
 		next := records[done:min(done+q.gets, len(records))]
-		if failed := s.readValues(ctx, next); failed.Code != core.CodeOK {
+		if failed := s.readValues(ctx, q, next); failed.Code != core.CodeOK {
 			return nil, through, failed
 		}
 		read := 0
@@ -67,7 +67,7 @@ func (s *Server) readChanged(
 }
 
 // readValues reads the records that have values.
-func (s *Server) readValues(ctx context.Context, records []backup.Record) core.Result {
+func (s *Server) readValues(ctx context.Context, query *backupQuery, records []backup.Record) core.Result {
 	results := make([]core.Result, len(records))
 	var all sync.WaitGroup
 	for i := range records {
@@ -86,6 +86,7 @@ func (s *Server) readValues(ctx context.Context, records []backup.Record) core.R
 		if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
 			return r
 		}
+		query.partial = query.partial || r.Fallbacks > 0
 	}
 	return core.Result{Code: core.CodeOK}
 }
