@@ -15,7 +15,7 @@ type LayoutProgress struct {
 	// Phase is "copying" while new owners copy their partitions, "moved" while the last nodes begin
 	// to use the new layout, and "stable" otherwise.
 	Phase    string
-	WaitsFor []LayoutWait // the nodes that the change waits for
+	WaitsFor []LayoutWait // the nodes that the change waits for, and those that refill
 }
 
 // LayoutWait is a node that a layout change waits for.
@@ -26,8 +26,9 @@ type LayoutWait struct {
 
 // AwaitLayout waits until all changes of the cluster are complete, as far as this node knows: the
 // layout has the nodes and replicas that were asked for, all partitions are copied in all datacentres,
-// and nodes that leave have delivered everything, so that they can be stopped. After a change, call it
-// on the node that made the change, because the others learn of it a little later.
+// empty disks are refilled, and nodes that leave have delivered everything, so that they can be stopped.
+// Call it on the node that made the change or has the empty disk, because the others learn of it a little
+// later.
 //
 // It calls progress, which may be nil, at the beginning and when something has changed. If ctx ends
 // before, the error says what is missing.
@@ -71,6 +72,11 @@ func progressOf(st *core.ClusterStatus) LayoutProgress {
 	}
 	for _, w := range operator.Waits(st) {
 		p.WaitsFor = append(p.WaitsFor, LayoutWait{string(w.Node), w.Why})
+	}
+	for i := range st.Members {
+		if m := &st.Members[i]; m.Fill.IsFilling() {
+			p.WaitsFor = append(p.WaitsFor, LayoutWait{string(m.ID), "it " + nodestatus.RefillOf(m).Doing()})
+		}
 	}
 	return p
 }

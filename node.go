@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/credentials"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/service"
 	"github.com/dynamo-kv/dynamo/internal/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/wrap"
@@ -146,6 +147,7 @@ func (n *Node) Join(seeds []string) error {
 
 // Ready waits until the node serves, its layout has N owners, and no partition is being copied.
 // From then on the cluster tolerates the loss of N-W nodes for writes, and of N-R nodes for reads.
+// It does not wait for nodes that refill an empty disk; [Node.AwaitLayout] does.
 // If ctx ends before, the error says what is missing.
 func (n *Node) Ready(ctx context.Context) error { return n.await(ctx, "ready", notReady) }
 
@@ -173,6 +175,7 @@ func (n *Node) Status() Status {
 		return Status{Node: string(n.id), WaitsFor: err.Error(), Layout: Layout{Replicas: n.cfg.N}, UnderReplicated: true}
 	}
 	out := statusOf(st)
+	out.Availability = availabilityOf(nodestatus.AvailabilityOf(&st, n.service.Policy()))
 	out.TLS = TLSStatus(n.service.TLS())
 	return out
 }

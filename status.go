@@ -1,6 +1,7 @@
 package dynamo
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -14,10 +15,11 @@ type Status struct {
 	Cluster string // 16 hexadecimal digits; empty if the node has no cluster yet
 	// Serving says whether the node answers requests. If it does not, WaitsFor says what is
 	// missing.
-	Serving  bool
-	WaitsFor string
-	Members  []Member // sorted by ID; includes this node
-	Layout   Layout
+	Serving      bool
+	WaitsFor     string
+	Members      []Member // sorted by ID; includes this node
+	Layout       Layout
+	Availability Availability
 	// RemovedBy is a member that has removed this node by force, or empty. They belong to two
 	// clusters now.
 	RemovedBy string
@@ -37,6 +39,38 @@ type Status struct {
 	Background  Background
 	Room        Room
 	TLS         TLSStatus // zero without TLS
+}
+
+// Availability says whether a node's clients can read and write, and how many more nodes may fail.
+type Availability struct {
+	Summary string // all of it in one line, for people
+	// Available means that reads and writes with the node's settings work for all keys, also for guarded ones. Reduced
+	// means that some work only because of Config.MinR or Config.MinW.
+	Available, Reduced bool
+	// Reads and Writes are those with the node's settings, and Strict is both with a strict quorum. A read needs at least
+	// one filled owner.
+	Reads, Writes, Strict Margin
+	// Each is zero unless datacentres have their own copies, and Guarded until the cluster has had a request for a
+	// guarded key.
+	Each, Guarded Margin
+}
+
+// Margin says how close one kind of request is to failing. A node that refills counts as not filled for all its partitions.
+type Margin struct {
+	Unavailable int // partitions in which it fails
+	MayFail     int // further nodes, whichever they are, without which it works in all partitions
+}
+
+// Refill is the progress of a node that copies its partitions to an empty disk. The numbers count since the start of its
+// process.
+type Refill struct {
+	Partitions, Left int    // that it had to copy, and that it has not copied yet
+	Bytes            uint64 // of the keys and values that it has copied
+	BytesPerSecond   uint64 // the recent rate
+	// BytesLeft and TimeLeft are estimates; 0: there is none.
+	BytesLeft uint64
+	TimeLeft  time.Duration
+	WaitsFor  string // a member that must answer and does not, or empty
 }
 
 // TLSStatus is what a node knows of its certificate, and of connections without TLS.
@@ -123,6 +157,10 @@ type Member struct {
 	// Breaker is the state of the circuit breaker for this member, on the node that is
 	// asked: closed, open or half-open. It is empty for that node itself.
 	Breaker string
+	Refill  Refill // zero unless the member copies its partitions to an empty disk
+	// Incomplete counts the partitions that it has copied from too few filled owners since its start. They may lack
+	// acknowledged writes.
+	Incomplete int
 }
 
 // Layout is the newest assignment of partitions to nodes.
@@ -184,12 +222,31 @@ func statusOf(st core.ClusterStatus) Status {
 	for i, m := range s.Members {
 		out.Members[i] = Member{
 			ID: m.ID, Address: m.Address, Zone: m.Zone, Datacentre: m.Datacentre, Status: m.Status, State: m.State, Breaker: m.Breaker,
+			Refill: refillOf(m.Refill), Incomplete: m.Incomplete,
 		}
 	}
 	for _, p := range s.Hints.Pending {
 		out.Hints.Pending[p.Target] = p.Keys
 	}
 	return out
+}
+
+func refillOf(r *nodestatus.Refill) Refill {
+	if r == nil {
+		return Refill{}
+	}
+	return Refill{
+		Partitions: r.Partitions, Left: r.Left, Bytes: r.Bytes, BytesPerSecond: r.BytesPerSecond, BytesLeft: r.BytesLeft,
+		TimeLeft: time.Duration(r.SecondsLeft) * time.Second, WaitsFor: r.WaitsFor,
+	}
+}
+
+func availabilityOf(a *nodestatus.Availability) Availability {
+	none := new(nodestatus.Margin)
+	return Availability{
+		Summary: a.Summary, Available: a.Available, Reduced: a.Reduced, Reads: Margin(a.Reads), Writes: Margin(a.Writes), Strict: Margin(a.Strict),
+		Each: Margin(*cmp.Or(a.Each, none)), Guarded: Margin(*cmp.Or(a.Guarded, none)),
+	}
 }
 
 // notReady returns what Ready waits for, or nothing if the node is ready.

@@ -45,7 +45,7 @@ func TestGuardedKeys(t *testing.T) {
 		},
 		"two lost disks": {
 			func(st *core.ClusterStatus) { st.Members[1].Instance, st.Members = 8, st.Members[:2] },
-			1, "'dynamo layout accept-loss'",
+			1, "too many disks",
 		},
 		"a change": {
 			func(st *core.ClusterStatus) {

@@ -30,6 +30,7 @@ type Progress struct {
 	// Datacentre is the one that these fields are about, if each datacentre has its own copies.
 	Datacentre  string       `json:"datacentre,omitempty"`
 	Datacentres []Datacentre `json:"datacentres,omitempty"` // all that have their own copies
+	Advice      Advice       `json:"advice,omitzero"`
 }
 
 // Datacentre is a datacentre with its own copies.
@@ -51,10 +52,14 @@ type Node struct {
 	// does not change.
 	NextPartitions *int `json:"next_partitions,omitempty"`
 	// Copying is the number of partitions that the node gains. It is absent if the node has not answered.
-	Copying     int    `json:"copying,omitzero"`
-	Left        int    `json:"left,omitzero"`         // those of Copying that it has not copied yet
-	Replacement string `json:"replacement,omitempty"` // takes over the partitions of a node that leaves
-	Delivered   bool   `json:"delivered"`             // the node stores nothing for others
+	Copying     int     `json:"copying,omitzero"`
+	Left        int     `json:"left,omitzero"`         // those of Copying that it has not copied yet
+	Replacement string  `json:"replacement,omitempty"` // takes over the partitions of a node that leaves
+	Delivered   bool    `json:"delivered"`             // the node stores nothing for others
+	Refill      *Refill `json:"refill,omitempty"`      // absent unless it copies its partitions to an empty disk
+	// Health is the status in the node's answer to /health, or silent if there was none. Only nodes with partitions have it, and
+	// only with all=true.
+	Health string `json:"health,omitempty"`
 }
 
 // Wait is a member that the cluster waits for.
@@ -140,6 +145,7 @@ func nodesOf(st *core.ClusterStatus) []Node {
 		m := &st.Members[i]
 		out[i] = Node{
 			ID: string(m.ID), Status: m.Status.String(), State: stateOf(st, &m.Member), Partitions: loads[m.ID], Delivered: m.Delivered,
+			Refill: RefillOf(m),
 		}
 		if next != nil {
 			out[i].NextPartitions = new(nextLoads[m.ID])

@@ -36,8 +36,9 @@ func (n *noteList) urgentWhen(holds bool, format string, args ...any) {
 func (st *Status) Notes(now time.Time) []Note {
 	n := noteList{}
 	n.addCluster(st)
+	n.addRefills(st.Members)
 	if st.Guarded != nil {
-		n.addGuarded(st.Guarded)
+		n.addGuarded(st.Guarded, &st.Advice)
 	}
 	n.addClock(st.ClockOffset)
 	n.addWork(st)
@@ -56,19 +57,33 @@ func (n *noteList) addCluster(st *Status) {
 	n.when(t.Left > 0, "this node copies partitions of the new layout: %d of %s left", t.Left, plural(t.Pulls, "partition"))
 	n.urgentWhen(len(t.Blocked) > 0, "the layout change waits for these nodes: %s", strings.Join(t.Blocked, ", "))
 	for _, m := range st.Members {
-		n.urgentWhen(m.State != "left" && m.Status == "dead", "%s is dead; start it, or use 'dynamo remove %[1]s' if it is lost", m.ID)
+		n.urgentWhen(m.State != "left" && m.Status == "dead", "%s is dead; %s", m.ID, st.Advice.ForDead(m.ID))
 		n.when(m.State == "left" && m.Status == "alive", "%s has left and may be stopped", m.ID)
 		n.urgentWhen(m.TooOld, "%s runs a release that is too old for this cluster, and is refused; install the release of the other nodes", m.ID)
+	}
+	n.urgentWhen(st.Advice.Force, "%s", st.Advice.ByForce())
+}
+
+// addRefills adds the notes about members with new disks.
+func (n *noteList) addRefills(members []Member) {
+	for _, m := range members {
+		if m.Refill != nil {
+			*n = append(*n, Note{Text: m.ID + " " + m.Refill.Doing(), Urgent: m.Refill.WaitsFor != ""})
+		}
+		n.urgentWhen(m.Incomplete > 0, "data may be lost: %s has copied %s from too few filled owners", m.ID, plural(m.Incomplete, "partition"))
 	}
 }
 
 // addGuarded adds the notes about guarded keys.
-func (n *noteList) addGuarded(g *Guarded) {
+func (n *noteList) addGuarded(g *Guarded, advice *Advice) {
 	all := plural(g.Partitions, "partition")
 	n.urgentWhen(g.Unavailable > g.Lost, "guarded keys are unavailable in %d of %s, because this node reaches no majority of their owners",
 		g.Unavailable-g.Lost, all)
-	n.urgentWhen(g.Lost > 0, "guarded keys are unavailable in %d of %s, because too many disks of their owners are lost; "+
-		"'dynamo layout accept-loss' says how to go on", g.Lost, all)
+	goOn := "the runbook says how to go on"
+	if advice.AcceptLoss {
+		goOn = "to go on with what is left, stop the holders of locks and use 'dynamo layout accept-loss --force'"
+	}
+	n.urgentWhen(g.Lost > 0, "guarded keys are unavailable in %d of %s, because too many disks of their owners are lost; %s", g.Lost, all, goOn)
 	n.when(len(g.Copying) > 0, "guarded keys move to new owners; these nodes have not finished: %s", strings.Join(g.Copying, ", "))
 }
 

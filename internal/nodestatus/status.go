@@ -21,6 +21,9 @@ type Status struct {
 	WaitsFor string   `json:"waits_for,omitempty"` // why it does not serve
 	Members  []Member `json:"members"`             // without removed ones
 	Layout   Layout   `json:"layout"`
+	// Availability says whether clients of this node can read and write, and how many more nodes may fail.
+	Availability *Availability `json:"availability,omitempty"`
+	Advice       Advice        `json:"advice,omitzero"`
 	// RemovedBy is a member that has removed this node by force. They belong to two clusters now.
 	RemovedBy string `json:"removed_by,omitempty"`
 	// NotJoined says why this node does not join the cluster of a seed, and what to do.
@@ -81,7 +84,11 @@ type Member struct {
 	// half-open. It is absent for this node itself.
 	Breaker string `json:"breaker,omitempty"`
 	// TooOld means that the member's release is too old for the cluster, so the others refuse it.
-	TooOld bool `json:"too_old,omitzero"`
+	TooOld bool    `json:"too_old,omitzero"`
+	Refill *Refill `json:"refill,omitempty"` // absent unless it copies its partitions to an empty disk
+	// Incomplete counts the partitions that it has copied from too few filled owners since its start. They may lack
+	// acknowledged writes.
+	Incomplete int `json:"incomplete,omitzero"`
 }
 
 // Layout is the newest layout.
@@ -177,7 +184,7 @@ type Room struct {
 	FullAt uint64 `json:"full_at_bytes"`
 }
 
-// Of returns the status of a node. Its times are in the location at.
+// Of returns the status of a node, without Availability, Advice and TLS, which need more than st. Its times are in the location at.
 func Of(st core.ClusterStatus, at *time.Location) Status {
 	out := Status{
 		Node:              string(st.Self),
@@ -250,6 +257,7 @@ func membersOf(st *core.ClusterStatus) []Member {
 		out[i] = Member{
 			ID: string(m.ID), Address: m.Addr, Zone: m.Zone, Datacentre: m.Datacentre,
 			Status: m.Status.String(), State: stateOf(st, &m.Member), Partitions: loads[m.ID], TooOld: m.Older,
+			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete),
 		}
 		if m.ID != st.Self {
 			out[i].Breaker = m.Circuit.State.String()

@@ -80,6 +80,8 @@ type nodeJSON struct {
 	Role   string `json:"role"`
 	Status string `json:"status"`          // in the opinion of the node that was asked
 	Error  string `json:"error,omitempty"` // why there is no answer
+	// Refilling means that it copies its partitions to an empty disk, so it may not have the key yet.
+	Refilling bool `json:"refilling,omitzero"`
 	// Missing is the number of versions that other nodes have and this one has not seen. It counts only those that are
 	// listed.
 	Missing int `json:"missing,omitempty"`
@@ -196,31 +198,40 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 
 // parseExplain parses the key and the query of an explain request.
 func (s *Server) parseExplain(r *http.Request) (key core.Key, own bool, timeout time.Duration, err error) {
+	var q askQuery
 	if key, err = parseKey(r.URL.EscapedPath()); err == nil {
-		own, timeout, err = parseAsk(r.URL.RawQuery, s.Limits.Timeout)
+		q, err = parseAsk(r.URL.RawQuery, s.Limits.Timeout, "own", "timeout")
 	}
-	return key, own, timeout, err
+	return key, q.own, q.timeout, err
 }
 
-// parseAsk parses the query of a request that other nodes are asked about. With own, only this node
-// answers.
-func parseAsk(rawQuery string, usual time.Duration) (own bool, timeout time.Duration, err error) {
-	timeout = usual
-	err = eachParam(rawQuery, []string{"own", "timeout"}, "", func(name, value string) (err error) {
+// askQuery is the query of a request that other nodes are asked about.
+type askQuery struct {
+	own     bool // only this node answers
+	all     bool // all nodes with partitions are asked
+	timeout time.Duration
+}
+
+// parseAsk parses a query that may have the allowed parameters. usual is the default timeout.
+func parseAsk(rawQuery string, usual time.Duration, allowed ...string) (q askQuery, err error) {
+	q.timeout = usual
+	err = eachParam(rawQuery, allowed, "", func(name, value string) (err error) {
 		switch name {
 		case "timeout":
-			timeout, err = parseTimeout(value)
+			q.timeout, err = parseTimeout(value)
 		case "own":
-			own, err = parseOwn(value)
+			q.own, err = parseBool(name, value)
+		case "all":
+			q.all, err = parseBool(name, value)
 		}
 		return err
 	})
-	return own, timeout, err
+	return q, err
 }
 
-func parseOwn(value string) (bool, error) {
+func parseBool(name, value string) (bool, error) {
 	if value != "true" && value != "false" {
-		return false, rules.Invalidf("own is %q; it must be true or false", value)
+		return false, rules.Invalidf("%s is %q; it must be true or false", name, value)
 	}
 	return value == "true", nil
 }
@@ -252,7 +263,7 @@ func (e *explainJSON) add(st *core.ClusterStatus, role string, nodes []id.Node) 
 		held := nodeJSON{ID: string(n), Role: role, Status: core.NoStatus.String()}
 		for i := range st.Members {
 			if m := &st.Members[i]; m.ID == n {
-				held.Address, held.Status = m.Addr, m.Status.String()
+				held.Address, held.Status, held.Refilling = m.Addr, m.Status.String(), m.Fill.IsFilling()
 			}
 		}
 		e.Nodes = append(e.Nodes, held)

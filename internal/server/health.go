@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
@@ -21,29 +23,48 @@ type healthJSON struct {
 	// NotJoined says why this node does not join the cluster of a seed, and what to do.
 	NotJoined string `json:"not_joined,omitempty"`
 	// Reachable is the number of other members that the node reaches. It is absent if the request has no peers parameter.
-	Reachable *int   `json:"reachable,omitempty"`
-	Reason    string `json:"reason,omitempty"` // says in words that the node reaches too few members
+	Reachable *int               `json:"reachable,omitempty"`
+	Reason    string             `json:"reason,omitempty"` // says in words that the node reaches too few members, or is not filled
+	Refill    *nodestatus.Refill `json:"refill,omitempty"` // absent unless the node copies its partitions to an empty disk
 }
 
 // health answers with 200 while the node serves. This includes an isolated node: if an
 // orchestrator restarted isolated nodes, a network failure would stop the whole cluster. A
-// load balancer that can choose other nodes uses the peers parameter.
+// load balancer that can choose other nodes uses the peers parameter, and a rolling update the filled parameter.
 func (s *Server) health(w http.ResponseWriter, r *http.Request) {
-	peers, err := parsePeers(r.URL.RawQuery)
+	peers, filled, err := parseHealth(r.URL.RawQuery)
 	if err != nil {
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
-	st, certificate := s.Backend.Status(), s.TLS()
-	out := healthJSON{Status: "serving", Node: string(st.Self), NotJoined: st.NotJoined}
-	healthy := true
+	st := s.Backend.Status()
+	out := s.healthOf(&st)
+	if peers > 0 {
+		out.Reachable = &st.Reachable
+	}
 	switch {
+	case out.Status != "serving":
+	case st.Reachable < peers:
+		out.Reason = fmt.Sprintf("fewer other members are reachable (%d) than the request asks for (%d)", st.Reachable, peers)
+	case filled && out.Refill != nil && hasFilledOwner(&st):
+		out.Reason = "this node " + out.Refill.Doing()
+	default:
+		s.writeJSON(w, http.StatusOK, out)
+		return
+	}
+	w.Header().Set("Retry-After", retryAfter)
+	s.writeJSON(w, http.StatusServiceUnavailable, out)
+}
+
+func (s *Server) healthOf(st *core.ClusterStatus) healthJSON {
+	out := healthJSON{Status: "serving", Node: string(st.Self), NotJoined: st.NotJoined, Refill: nodestatus.RefillOf(st.Member(st.Self))}
+	switch certificate := s.TLS(); {
 	case s.stopping.Load():
-		healthy, out.Status = false, "stopping"
+		out.Status = "stopping"
 	case !st.Serving:
-		healthy, out.Status, out.WaitsFor = false, "waiting", st.WaitsFor
+		out.Status, out.WaitsFor = "waiting", st.WaitsFor
 	case certificate.Invalid != "" && !certificate.Optional: // clients cannot connect
-		healthy, out.Status, out.WaitsFor = false, "waiting", "a valid certificate: "+certificate.Invalid
+		out.Status, out.WaitsFor = "waiting", "a valid certificate: "+certificate.Invalid
 	default:
 		if st.Space.State != core.SpacePlenty { // a full node still serves reads, and passes writes to other nodes
 			out.Room = st.Space.State.String()
@@ -52,30 +73,32 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 			out.Reason = "this node cannot reach any other member; requests that need one fail"
 		}
 	}
-	if peers > 0 {
-		out.Reachable = &st.Reachable
-		if healthy && st.Reachable < peers {
-			healthy, out.Reason = false, fmt.Sprintf("fewer other members are reachable (%d) than the request asks for (%d)", st.Reachable, peers)
-		}
-	}
-	if healthy {
-		s.writeJSON(w, http.StatusOK, out)
-		return
-	}
-	w.Header().Set("Retry-After", retryAfter)
-	s.writeJSON(w, http.StatusServiceUnavailable, out)
+	return out
 }
 
-// parsePeers returns how many other members must be reachable, or 0 if the query does not
-// say. It ignores other parameters.
-func parsePeers(rawQuery string) (int, error) {
+// hasFilledOwner reports whether a member with partitions is filled and not dead. Without one, a probe that fails for each
+// refill would leave clients no node.
+func hasFilledOwner(st *core.ClusterStatus) bool {
+	return slices.ContainsFunc(st.Members, func(m core.MemberStatus) bool {
+		return m.Status != core.Dead && !m.Fill.IsFilling() && st.Layouts.HasPartitions(m.ID)
+	})
+}
+
+// parseHealth returns how many other members must be reachable, and whether the node must be filled. It ignores other
+// parameters.
+func parseHealth(rawQuery string) (peers int, filled bool, err error) {
 	values, err := url.ParseQuery(rawQuery)
-	if err != nil || !values.Has("peers") {
-		return 0, nil //nolint:nilerr // it has no peers that could be read
+	if err != nil {
+		return 0, false, nil //nolint:nilerr // it has no parameters that could be read
 	}
-	n, err := strconv.Atoi(values.Get("peers"))
-	if err != nil || n < 0 || n >= id.MaxMembers {
-		return 0, rules.Invalidf("peers is %q; it must be between 0 and %d, the number of other members that must be reachable", values.Get("peers"), id.MaxMembers-1)
+	if values.Has("peers") {
+		if peers, err = strconv.Atoi(values.Get("peers")); err != nil || peers < 0 || peers >= id.MaxMembers {
+			return 0, false, rules.Invalidf("peers is %q; it must be between 0 and %d, the number of other members that must be reachable",
+				values.Get("peers"), id.MaxMembers-1)
+		}
 	}
-	return n, nil
+	if values.Has("filled") {
+		filled, err = parseBool("filled", values.Get("filled"))
+	}
+	return peers, filled, err
 }

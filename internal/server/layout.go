@@ -1,7 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"sync"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 )
 
@@ -27,19 +30,23 @@ const (
 )
 
 // layout answers GET /v1/layout. With ?own=true it answers with what this node knows. Otherwise it
-// also asks the nodes that the cluster waits for how far they are.
+// also asks the nodes that the cluster waits for how far they are, and with ?all=true all owners for their health.
 func (s *Server) layout(w http.ResponseWriter, r *http.Request) {
-	own, timeout, err := parseAsk(r.URL.RawQuery, progressTime)
+	q, err := parseAsk(r.URL.RawQuery, progressTime, "all", "own", "timeout")
 	if err != nil {
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
 	st := s.Backend.Status()
 	out := nodestatus.ProgressOf(&st, operator.Waits(&st), operator.Stopping(&st, time.Duration(time.Now().UnixNano())), time.UTC)
-	if !own {
-		ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	out.Advice = adviceOf(&st)
+	if !q.own {
+		ctx, cancel := context.WithTimeout(r.Context(), q.timeout)
 		defer cancel()
-		s.askProgress(ctx, &st, &out, nodeQuery{timeout: timeout, requestID: w.Header().Get(HeaderRequestID)})
+		s.askProgress(ctx, &st, &out, nodeQuery{timeout: q.timeout, requestID: w.Header().Get(HeaderRequestID)})
+		if q.all {
+			s.askHealth(ctx, &st, out.Nodes)
+		}
 	}
 	s.writeJSON(w, http.StatusOK, out)
 }
@@ -62,6 +69,36 @@ func (s *Server) askProgress(ctx context.Context, st *core.ClusterStatus, out *n
 			var said nodestatus.Progress
 			if s.ask(ctx, st.Members[at].Addr, layoutPath, q, maxProgress, &said) == nil {
 				addOwn(&out.Nodes[at], wait, &said)
+			}
+		})
+	}
+	asked.Wait()
+}
+
+// askHealth asks all nodes with partitions for their health, dead ones too. So it finds a node that has just started with an
+// empty disk, of which gossip has not told this node yet.
+func (s *Server) askHealth(ctx context.Context, st *core.ClusterStatus, nodes []nodestatus.Node) {
+	var asked sync.WaitGroup
+	for i := range nodes {
+		node := &nodes[i]
+		if node.Partitions == 0 {
+			continue
+		}
+		if node.ID == string(st.Self) {
+			node.Health = s.healthOf(st).Status
+			continue
+		}
+		node.Health = "silent"
+		asked.Go(func() {
+			if s.progressAsks.Acquire(ctx, 1) != nil {
+				return
+			}
+			defer s.progressAsks.Release(1)
+			var said healthJSON
+			a, err := s.Peers.Do(ctx, &nodehttp.Request{Addr: st.Members[i].Addr, Path: "/health"}, maxProgress)
+			if err == nil && json.Unmarshal(a.Body, &said) == nil && said.Node == node.ID {
+				// A refill lasts until this node knows of its end, because it would refuse --may-stop until then.
+				node.Health, node.Refill = said.Status, cmp.Or(said.Refill, node.Refill)
 			}
 		})
 	}

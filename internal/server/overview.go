@@ -107,7 +107,7 @@ func parseOverview(rawQuery string) (q nodeQuery, own bool, err error) {
 				err = rules.Invalidf("last is %q; it must be a duration such as 30s, above 0s and at most 1h", value)
 			}
 		case "own":
-			own, err = parseOwn(value)
+			own, err = parseBool(name, value)
 		case "timeout":
 			q.timeout, err = parseTimeout(value)
 		}
@@ -156,8 +156,7 @@ func (s *Server) askReport(ctx context.Context, m *core.MemberStatus, q nodeQuer
 
 // ownReport returns the report of this node, with the history of the last time.
 func (s *Server) ownReport(cluster *core.ClusterStatus, last time.Duration) *reportJSON {
-	st, now := nodestatus.Of(*cluster, time.UTC), time.Now()
-	st.TLS = s.TLS()
+	st, now := s.statusOf(cluster), time.Now()
 	return &reportJSON{
 		Keys: s.Console.Keys(), Notes: st.Notes(now), Transition: st.Transition, Hints: st.Hints, Room: st.Room,
 		ClockOffset: st.ClockOffset, History: s.Console.History.Since(now.Add(-last)),

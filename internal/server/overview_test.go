@@ -48,7 +48,7 @@ func TestOverview(t *testing.T) {
 		t.Fatalf("%v: %s", err, w.Body)
 	}
 	own, other := got.Nodes[0].Report, got.Nodes[1].Report
-	if own.Keys != 10 || other.Keys != 20 || len(own.Notes) != 1 || !own.Notes[0].Urgent || !strings.Contains(own.Notes[0].Text, "'dynamo remove n3'") {
+	if own.Keys != 10 || other.Keys != 20 || len(own.Notes) != 1 || !own.Notes[0].Urgent || !strings.Contains(own.Notes[0].Text, "n3 is dead") {
 		t.Errorf("the reports are wrong: %s", w.Body)
 	}
 	for i, want := range map[int]string{2: "not asked", 3: "console is off", 4: "another node"} {

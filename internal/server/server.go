@@ -40,6 +40,8 @@ const (
 type Options struct {
 	Backend rules.Backend
 	Limits  rules.Limits
+	// Policy says which quorums requests have by default.
+	Policy nodestatus.Policy
 	// Tracer starts the traces of requests. nil means no traces.
 	Tracer rules.Tracer
 	// Users says what clients may do. nil means that they may do everything.

@@ -18,7 +18,10 @@ func TestStatusWithoutCluster(t *testing.T) {
 	w := call(t, f, "GET", "/v1/status", "")
 	wantStatus(t, w, http.StatusOK)
 	want := `{"node":"n1","cluster":"","serving":false,"waits_for":"a seed to answer","members":[],` +
-		`"layout":{"version":0,"name":"","partitions":0,"replicas":3,"phase":"none"},"under_replicated":true,"reachable":0,"isolated":false,` +
+		`"layout":{"version":0,"name":"","partitions":0,"replicas":3,"phase":"none"},` +
+		`"availability":{"summary":"clients cannot read or write through this node","available":false,` +
+		`"reads":{"unavailable":0,"may_fail":0},"writes":{"unavailable":0,"may_fail":0},"strict":{"unavailable":0,"may_fail":0}},` +
+		`"under_replicated":true,"reachable":0,"isolated":false,` +
 		`"transition":{"pulls":0,"left":0},"leftovers":0,` +
 		`"anti_entropy":{"trees_building":0,"pairs":0,"compared":0,"keys_repaired":0},` +
 		`"hints":{"records":0,"bytes":0,"max_bytes":0,"pending":[],"stored":0,"delivered":0,"refused":0,"expired":0},` +

@@ -64,7 +64,7 @@ type Parts struct {
 	leaving  chan struct{}      // closed when clients must use other nodes
 	replaced chan struct{}      // closed when other parts have replaced these
 	failed   chan error         // the first failure outside of the runtime
-	cancel   context.CancelFunc // ends syncing, the history and the checks of the certificate
+	cancel   context.CancelFunc // ends syncing, the history, the log of a refill and the checks of the certificate
 	routines sync.WaitGroup     // servers, and what cancel ends
 }
 
@@ -105,6 +105,7 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 		p.run("Redis on an address of its own", func() error { return p.redis.ServeText(only) })
 		s.logger.Info("clients of Redis are served", "addr", p.forRedis)
 	}
+	p.routines.Go(func() { p.logRefill(ctx, s.logger) })
 	if s.certs != nil {
 		p.routines.Go(func() { s.watchValidity(ctx) })
 	}
@@ -188,7 +189,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		tracer = p.tracer
 	}
 	p.http = server.New(server.Options{
-		Backend: p.Runtime, Limits: o.Limits, Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
+		Backend: p.Runtime, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/kv"
 	"github.com/dynamo-kv/dynamo/internal/membership"
 	"github.com/dynamo-kv/dynamo/internal/metrics"
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/replica"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/rules"
@@ -232,6 +233,12 @@ func (s *Service) Err() error {
 
 // Limits returns the limits of requests.
 func (s *Service) Limits() rules.Limits { return s.options.Limits }
+
+// Policy returns the settings for requests that do not choose their quorum.
+func (s *Service) Policy() nodestatus.Policy {
+	c := &s.options.Runtime.Node.Coordinator
+	return nodestatus.Policy{Strict: c.Strict, Each: c.Each, MinR: c.MinR, MinW: c.MinW}
+}
 
 // replicas returns the cluster's N, or the configured one before Start.
 func (s *Service) replicas() int {
