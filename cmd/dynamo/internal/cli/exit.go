@@ -22,6 +22,7 @@ const (
 	ExitNode        = 7
 	ExitMustRun     = 8
 	ExitCondition   = 9
+	ExitUnavailable = 10
 )
 
 // ExitCodes describes the exit codes to users.
@@ -42,7 +43,8 @@ const ExitCodes = `  0  Success.
   7  serve, dev, bench: a node could not start, or has failed.
   8  status --may-stop: the node must not stop yet.
   9  put, delete: the condition does not hold for the guarded key. Nothing was
-     written.`
+     written.
+ 10  status --check: clients of the node cannot read or write all keys.`
 
 // Error is an error with an exit code.
 type Error struct {

@@ -117,12 +117,18 @@ func (l *layoutAnswer) copiedBy(n *nodestatus.Node) string {
 	return "all"
 }
 
-// notes returns who is waited for, and which nodes may stop.
+// notes returns who is waited for, who refills, and which nodes may stop.
 func (l *layoutAnswer) notes() (notes []string) {
 	for _, w := range l.WaitsFor {
 		notes = append(notes, "the cluster waits for "+w.Node+": "+w.Why+l.advice(w.Node))
 	}
+	if len(l.WaitsFor) > 0 && l.Advice.Force {
+		notes = append(notes, l.Advice.ByForce())
+	}
 	for _, n := range l.Nodes {
+		if n.Refill != nil {
+			notes = append(notes, n.ID+" "+n.Refill.Doing())
+		}
 		if n.State == "left" && n.Status != "dead" {
 			notes = append(notes, n.ID+" has left and may be stopped")
 		}
@@ -139,7 +145,7 @@ func (l *layoutAnswer) advice(node string) string {
 	if n := l.node(node); n != nil && n.Status != "dead" {
 		return ""
 	}
-	return fmt.Sprintf("; start it, or use 'dynamo remove %s' if it is lost", node)
+	return "; " + l.Advice.ForDead(node)
 }
 
 // missing returns a line for each dead node that is waited for.
@@ -151,6 +157,44 @@ func (l *layoutAnswer) missing() []string {
 		}
 	}
 	return lines
+}
+
+// stuckRefills returns a line for each node that does not serve yet, and for each refill that cannot go on.
+func (l *layoutAnswer) stuckRefills() (lines []string) {
+	for _, n := range l.Nodes {
+		switch r := n.Refill; {
+		case n.Health == "waiting":
+			lines = append(lines, "waiting for "+n.ID+": it does not serve yet")
+		case r == nil:
+		case n.Status == "dead" && n.Health != "serving":
+			lines = append(lines, "waiting for "+n.ID+": it does not answer, and has not refilled its disk"+l.advice(n.ID))
+		case r.WaitsFor != "":
+			lines = append(lines, "waiting for "+r.WaitsFor+": it does not answer, and the refill of "+n.ID+" needs it"+l.advice(r.WaitsFor))
+		}
+	}
+	return lines
+}
+
+// refills returns the nodes that refill, and the sum of their progress. Its time is that of the slowest one.
+func (l *layoutAnswer) refills() (nodes []string, sum nodestatus.Refill) {
+	for _, n := range l.Nodes {
+		if r := n.Refill; r != nil {
+			nodes = append(nodes, n.ID)
+			sum.Partitions, sum.Left, sum.BytesLeft = sum.Partitions+r.Partitions, sum.Left+r.Left, sum.BytesLeft+r.BytesLeft
+			sum.BytesPerSecond, sum.SecondsLeft = sum.BytesPerSecond+r.BytesPerSecond, max(sum.SecondsLeft, r.SecondsLeft)
+		}
+	}
+	return nodes, sum
+}
+
+// withHealth returns the nodes whose answer to /health had this status.
+func (l *layoutAnswer) withHealth(status string) (nodes []string) {
+	for _, n := range l.Nodes {
+		if n.Health == status {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	return nodes
 }
 
 // awaits reports whether a node is waited for.

@@ -3,9 +3,11 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,7 +28,7 @@ func newLayout() *cobra.Command {
 		Long: `Show how many partitions each node has. While the layout changes, the table also
 shows how many the node will have (NEXT), and how many of those that it gets it
 has copied (COPIED). Above the table are the nodes that the change waits for,
-with the reason.
+with the reason, and those that refill an empty disk.
 
 STATE is 'joining', 'active', 'leaving', 'left' (the node may be stopped) or
 'spare' (it has no partitions until it replaces another node).`,
@@ -35,13 +37,13 @@ STATE is 'joining', 'active', 'leaving', 'left' (the node may be stopped) or
 		Args: cli.Arguments(0, 0),
 	}
 	o.Register(cmd, "print the answer of the node as JSON")
-	o.wait.register(cmd, "wait until the layout is stable")
+	o.wait.register(cmd, "wait until the layout is stable and empty disks are refilled")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return o.showLayout(cmd) }
 	cmd.AddCommand(newLayoutSet(), newLayoutCancel(), newLayoutAcceptLoss())
 	return cmd
 }
 
-// showLayout prints the layout, with --wait as soon as it is stable.
+// showLayout prints the layout, with --wait as soon as it is stable and all disks are filled.
 func (o *operation) showLayout(cmd *cobra.Command) error {
 	if err := o.wait.check(cmd); err != nil {
 		return err
@@ -50,15 +52,24 @@ func (o *operation) showLayout(cmd *cobra.Command) error {
 	if !o.wait.on {
 		return o.Show(cmd, &nodehttp.Request{Path: layoutPath}, &l, l.text)
 	}
-	l, a, err := o.awaitLayout(cmd, &goal{stable: true}, 0)
+	l, a, err := o.awaitLayout(cmd, &goal{stable: true, filled: true, startBy: time.Now().Add(startTime)}, 0)
 	if err != nil {
 		return err
+	}
+	if silent := l.withHealth("silent"); len(silent) > 0 {
+		cmd.PrintErrf("these nodes do not answer, so it is not known whether their disks are filled: %s\n", strings.Join(silent, ", "))
 	}
 	return o.Print(cmd, a, l.text)
 }
 
-// layout returns the layout, and the answer of the node with it.
-func (o *operation) layout(ctx context.Context) (l layoutAnswer, a nodehttp.Answer, err error) {
+// layout returns the layout, and the answer of the node with it. With all, the node asks all owners for their health.
+func (o *operation) layout(ctx context.Context, all bool) (l layoutAnswer, a nodehttp.Answer, err error) {
+	if all {
+		a, err = o.Fetch(ctx, &nodehttp.Request{Path: layoutPath, Query: "all=true"}, &l)
+		if a.Status != http.StatusBadRequest { // older releases do not know the parameter
+			return l, a, err
+		}
+	}
 	a, err = o.Fetch(ctx, &nodehttp.Request{Path: layoutPath}, &l)
 	return l, a, err
 }

@@ -253,7 +253,7 @@ func (o *operation) finish(cmd *cobra.Command, c *change, estimate time.Duration
 		if l, _, err = o.awaitLayout(cmd, &c.goal, estimate); err != nil || o.JSON {
 			return err
 		}
-	} else if l, _, err = o.layout(cmd.Context()); err == nil { // otherwise the change runs all the same
+	} else if l, _, err = o.layout(cmd.Context(), false); err == nil { // otherwise the change runs all the same
 		done, _ = c.goal.reached(&l)
 	}
 	text := c.done

@@ -76,7 +76,7 @@ const (
 	whileLeave = `{"version":8,"phase":"copying","replicas":3,"r":2,"w":2,"nodes":[
 {"id":"n1","status":"alive","state":"active","partitions":768,"next_partitions":1024,"copying":256,"left":64},
 {"id":"n3","status":"dead","state":"active","partitions":768,"next_partitions":1024,"copying":256,"left":256},
-{"id":"n4","status":"alive","state":"leaving","partitions":768,"next_partitions":0}],
+{"id":"n4","status":"alive","state":"leaving","partitions":768,"next_partitions":0}],"advice":{"remove":["n3"]},
 "waits_for":[{"node":"n1","why":"it copies partitions"},{"node":"n3","why":"it does not answer, and has not copied its partitions"}]}`
 	afterLeave = `{"version":8,"phase":"stable","replicas":3,"r":2,"w":2,"nodes":[
 {"id":"n1","status":"alive","state":"active","partitions":1024},

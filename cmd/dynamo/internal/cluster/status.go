@@ -21,45 +21,87 @@ type status nodestatus.Status
 func newStatus() *cobra.Command {
 	var o operation
 	var leaver string
+	var check bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show a node's view of its cluster",
 		Long: `Show a node's view of its cluster: the members, their health in the opinion of
 the node (STATUS: alive, suspected or dead), their membership (STATE), and the
-number of partitions that they own. Above the table are notes about what needs
-attention, such as hints for members that missed writes.
+number of partitions that they own. The second line says whether clients of the
+node can read and write, and how many more nodes may fail. Above the table are
+notes about what needs attention, such as a node that refills an empty disk.
+
+With --check the exit code is 10 if reads, writes or guarded keys fail in any
+partition.
 
 --may-stop asks whether a node can be stopped now, for example to restart it:
-whether all keys keep enough replicas that answer. Only one node at a time gets
-permission, for a short time. Otherwise the exit code is 8.`,
+whether all keys keep enough filled replicas that answer. Only one node at a
+time gets permission, for a short time. Otherwise the exit code is 8.`,
 		Example: `  dynamo status --addr 10.0.0.1:7171
+  dynamo status --check >/dev/null || echo "requests fail"
   dynamo status --may-stop n2 --wait && ssh n2 systemctl restart dynamo
   dynamo status --json | jq -r '.members[] | select(.status == "dead") | .id'`,
 		Args: cli.Arguments(0, 0),
 	}
 	o.Register(cmd, "print the answer of the node as JSON")
 	cmd.Flags().StringVar(&leaver, "may-stop", "", "ask whether the node with this ID may stop now")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 10 if clients cannot read or write all keys")
 	o.wait.register(cmd, "with --may-stop: wait until the node may stop")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := o.wait.check(cmd); err != nil {
 			return err
 		}
 		if cmd.Flags().Changed("may-stop") {
+			if check {
+				return cli.Usagef(cmd, "--check and --may-stop cannot be used together")
+			}
 			return o.mayStop(cmd, leaver)
 		}
 		if o.wait.on {
 			return cli.Usagef(cmd, "--wait needs --may-stop; 'dynamo layout --wait' waits for the layout")
 		}
 		var st status
-		return o.Show(cmd, &nodehttp.Request{Path: "/v1/status"}, &st, st.text)
+		a, err := o.Fetch(cmd.Context(), &nodehttp.Request{Path: "/v1/status"}, &st)
+		if err == nil {
+			err = o.Print(cmd, a, st.text)
+		}
+		if err != nil || !check {
+			return err
+		}
+		return st.check()
 	}
 	return cmd
+}
+
+// check returns an error unless clients can read and write all keys.
+func (st *status) check() error {
+	switch a := st.Availability; {
+	case a == nil:
+		return cli.Exitf(cli.ExitUsage, "%s runs a release that cannot answer --check; upgrade it", st.Node)
+	case !a.Available:
+		return cli.Exitf(cli.ExitUnavailable, "%s", a.Summary)
+	}
+	return nil
+}
+
+// colourOf returns the colour for the summary: yellow if strict quorums cannot lose another node.
+func colourOf(a *nodestatus.Availability) string {
+	switch {
+	case !a.Available:
+		return cli.Red
+	case a.Strict.MayFail == 0:
+		return cli.Yellow
+	}
+	return cli.Green
 }
 
 // text returns the status as text.
 func (st *status) text(coloured bool) string {
 	b := cli.Page{Coloured: coloured}
 	b.Linef("node %s, cluster %s", st.Node, cmp.Or(st.Cluster, "none yet"))
+	if a := st.Availability; a != nil { // older releases have none
+		b.Paint(colourOf(a), a.Summary)
+	}
 	b.Linef("layout %d, %s: %s, %s of each key", st.Layout.Version, st.Layout.Phase,
 		cli.Plural(st.Layout.Partitions, "partition"), cli.Plural(st.Layout.Replicas, "replica"))
 	if line := st.antiEntropy(); line != "" {

@@ -13,6 +13,7 @@ const statusAnswer = `{"node":"n1","cluster":"0000000000000abc","serving":false,
 {"id":"node-2","address":"10.0.0.1:1","zone":"","status":"dead","state":"joining","partitions":0,"breaker":"open"},
 {"id":"old","address":"10.0.0.2:1","zone":"","status":"none","state":"left","partitions":0}],
 "layout":{"version":2,"partitions":1024,"replicas":3,"phase":"copying"},"under_replicated":true,
+"availability":{"summary":"clients cannot read or write through this node"},"advice":{"remove":["node-2"]},
 "transition":{"pulls":9,"left":4,"blocked":["node-2"]},"leftovers":1,
 "hints":{"records":3,"bytes":70,"max_bytes":100,"pending":[{"target":"n3","keys":1},{"target":"node-2","keys":2}],"refused":5},
 "read_repair":{"sent":1,"own":2,"dropped":3,"waited":4},
@@ -32,6 +33,7 @@ func parsedStatus(t *testing.T) *status {
 
 func TestStatusText(t *testing.T) {
 	want := `node n1, cluster 0000000000000abc
+clients cannot read or write through this node
 layout 2, copying: 1024 partitions, 3 replicas of each key
 anti-entropy: 512 of 512 pairs compared, each since 2026-11-26T13:02:11Z; 1 key repaired; 3 hash trees to build
 this node is not ready; it waits for a seed

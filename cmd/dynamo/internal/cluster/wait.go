@@ -27,6 +27,9 @@ const (
 	// cancelledAfter is the number of answers in a row by which a leaving node stays. The first
 	// ones may come from a node that has just started and knows too little.
 	cancelledAfter = 3
+	// startTime is how long an owner that does not answer is waited for. It may have been started a moment ago, with an
+	// empty disk.
+	startTime = 3 * time.Second
 )
 
 // waiting has the flags of the commands that can wait.
@@ -99,6 +102,10 @@ func isTemporary(err error) bool {
 type goal struct {
 	leaving string // node that leaves; empty: none
 	stable  bool   // the layout must be stable
+	// filled means that all owners must serve and be filled. After startBy, those that do not answer count as filled,
+	// unless they are known to refill.
+	filled  bool
+	startBy time.Time
 	// replicas and quorums are those that the layout must have; 0: any.
 	replicas int
 	quorums  ring.Quorums
@@ -121,7 +128,7 @@ func (g *goal) reached(l *layoutAnswer) (bool, error) {
 		}
 		return false, nil
 	}
-	if g.stable && !l.settled() {
+	if g.stable && !l.settled() || g.filled && !g.isFilled(l) {
 		return false, nil
 	}
 	for _, c := range g.copies {
@@ -135,6 +142,24 @@ func (g *goal) reached(l *layoutAnswer) (bool, error) {
 			cli.Plural(l.Replicas, "replica"), l.R, l.W)
 	}
 	return true, nil
+}
+
+// isFilled reports whether no owner refills, or may be about to.
+func (g *goal) isFilled(l *layoutAnswer) bool {
+	refilling, _ := l.refills()
+	return len(refilling) == 0 && len(l.withHealth("waiting")) == 0 && (len(l.withHealth("silent")) == 0 || time.Now().After(g.startBy))
+}
+
+// obstacles returns a line for each node without which the goal is not reached, and that may need an operator.
+func (g *goal) obstacles(l *layoutAnswer) []string {
+	lines := l.missing()
+	if g.filled {
+		lines = append(lines, l.stuckRefills()...)
+	}
+	if len(lines) > 0 && l.Advice.Force {
+		lines = append(lines, l.Advice.ByForce())
+	}
+	return lines
 }
 
 // stage says what the change does at present.
@@ -191,15 +216,19 @@ func (o *operation) awaitLayout(cmd *cobra.Command, g *goal, estimate time.Durat
 	var sums copies
 	err = o.wait.until(cmd.Context(), p, "the change of the cluster continues", func(ctx context.Context) (bool, error) {
 		var err error
-		if l, a, err = o.layout(ctx); err != nil {
+		if l, a, err = o.layout(ctx, g.filled); err != nil {
 			return false, err
 		}
 		if done, err := g.reached(&l); done {
 			return true, err
 		}
-		if lines := strings.Join(l.missing(), "\n"); lines != "" && lines != missing {
+		if lines := strings.Join(g.obstacles(&l), "\n"); lines != "" && lines != missing {
 			missing = lines
 			p.Say(lines)
+		}
+		if g.filled && l.settled() {
+			showRefills(p, &l)
+			return false, nil
 		}
 		copied, total := sums.add(&l)
 		if l.Phase != "copying" {
@@ -209,6 +238,20 @@ func (o *operation) awaitLayout(cmd *cobra.Command, g *goal, estimate time.Durat
 		return false, nil
 	})
 	return l, a, err
+}
+
+// showRefills shows the progress of all nodes that refill.
+func showRefills(p *cli.Progress, l *layoutAnswer) {
+	nodes, sum := l.refills()
+	if len(nodes) == 0 {
+		p.Enter("waiting for nodes to start")
+		return
+	}
+	stage := "refilling " + strings.Join(nodes, ", ")
+	if p.Enter(stage); p.Due() {
+		share := cli.ShareOf(sum.Partitions-sum.Left, sum.Partitions)
+		p.Show(share, fmt.Sprintf("%s: %.0f %%, %s", stage, 100*share, sum.Missing()))
+	}
 }
 
 // ofChange returns the function that shows the progress of a change of the cluster: what

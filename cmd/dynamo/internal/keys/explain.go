@@ -30,6 +30,7 @@ type explained struct {
 type explainedNode struct {
 	ID, Role, Status, Error string
 	Missing                 int // versions that it has not seen
+	Refilling               bool
 	Held                    struct {
 		Layout, Phase string
 		Copy          explainedSet
@@ -223,7 +224,11 @@ func (e *explained) notes() []string {
 			continue
 		}
 		if n.Missing > 0 {
-			notes = append(notes, fmt.Sprintf("%s has not got %s that others have", n.ID, cli.Plural(n.Missing, "change")))
+			note := fmt.Sprintf("%s has not got %s that others have", n.ID, cli.Plural(n.Missing, "change"))
+			if n.Refilling {
+				note += "; it refills its disk"
+			}
+			notes = append(notes, note)
 		}
 		if newest := e.Layouts[len(e.Layouts)-1].Name; n.Held.Layout != newest || n.Held.Phase != e.Phase {
 			notes = append(notes, fmt.Sprintf("%s uses layout %s, %s", n.ID, n.Held.Layout, n.Held.Phase))

@@ -57,7 +57,7 @@ n1~0000000000000007.1:3      2026-11-26T15:41:18Z  -                     n1~0000
 func TestExplainOfTypes(t *testing.T) {
 	const answer = `{"position":"1","partition":2,"layouts":[{"name":"1-a","owners":["n1","n2"]}],"phase":"stable","equal":false,"nodes":[
 {"id":"n1","role":"owner","status":"alive","held":{"layout":"1-a","phase":"stable","copy":{"content":{"type":"set","members":2,"bytes":10},"siblings":[]}}},
-{"id":"n2","role":"owner","status":"alive","missing":1,"held":{"layout":"1-a","phase":"stable","copy":{"content":{"type":"set","members":1,"bytes":5},"siblings":[]},
+{"id":"n2","role":"owner","status":"alive","missing":1,"refilling":true,"held":{"layout":"1-a","phase":"stable","copy":{"content":{"type":"set","members":1,"bytes":5},"siblings":[]},
  "hint":{"owners":[],"kept":{"content":{"type":"map","fields":3,"bytes":7}}}}},
 {"id":"n3","role":"owner","status":"alive","held":{"layout":"1-a","phase":"stable","copy":{"content":{"type":"counter","value":-5,"bytes":9}}}}]}`
 	var e explained
@@ -67,7 +67,7 @@ func TestExplainOfTypes(t *testing.T) {
 	want := `key "k": position 1, partition 2
 layout 1-a, stable: owners n1, n2
 the owners differ, or some have not answered
-n2 has not got 1 change that others have
+n2 has not got 1 change that others have; it refills its disk
 
 NODE  ROLE   STATUS  HOLDS                 BYTES  DOT
 n1    owner  alive   set, 2 members        10     -
