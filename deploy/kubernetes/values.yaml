@@ -45,7 +45,8 @@ storage:
   className: ""
 
 # OnDelete: you restart one pod after the other, each when 'dynamo status --may-stop' allows it.
-# RollingUpdate: Kubernetes does it, and does not ask whether other nodes are down.
+# RollingUpdate: Kubernetes does it. It waits until a restarted pod has refilled an empty disk, but does
+# not ask whether other nodes are down.
 updateStrategy: OnDelete
 
 # Time for a node to stop. It needs stop-delay, 5 s for its clients, and the time to close its

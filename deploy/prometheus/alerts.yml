@@ -72,6 +72,31 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows fewer than N nodes."
           runbook_url: docs/runbook.md#dynamounderreplicated
+      - alert: DynamoRefilling
+        expr: >-
+          dynamo_refill_partitions_pending > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not copied {{ $value }} partitions to its empty disk yet."
+          runbook_url: docs/runbook.md#dynamorefilling
+      - alert: DynamoRefillWaits
+        expr: >-
+          dynamo_refill_waiting == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The refill of {{ $labels.instance }} waits for {{ $labels.peer }}, which does not answer."
+          runbook_url: docs/runbook.md#dynamorefillwaits
+      - alert: DynamoPartitionsIncomplete
+        expr: >-
+          increase(dynamo_incomplete_partitions_total[1h]) > 0
+          or dynamo_incomplete_partitions_total > 0 unless dynamo_process_start_time_seconds == dynamo_process_start_time_seconds offset 1h
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "Data may be lost: {{ $labels.instance }} has copied partitions from too few filled owners."
+          runbook_url: docs/runbook.md#dynamopartitionsincomplete
       - alert: DynamoGuardedUnavailable
         expr: >-
           dynamo_guarded_partitions_unavailable > 0

@@ -199,3 +199,38 @@ tests:
       - {expr: 'count(ALERTS{alertname="DynamoGuardedUnavailable",alertstate="firing"})', eval_time: 6m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="DynamoGuardedUnavailable",alertstate="firing"})', eval_time: 13m, exp_samples: [{labels: "{}", value: 1}]}
       - {expr: 'count(ALERTS{alertname="DynamoGuardedUnavailable",alertstate="firing"})', eval_time: 20m, exp_samples: []}
+
+  - name: a long refill fires, and a short one does not
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_refill_partitions_pending{instance="n1"}', values: "64 20 0x20"}
+      - {series: 'dynamo_refill_partitions_pending{instance="n2"}', values: "64-2x10 0x10"}
+      - {series: 'dynamo_refill_waiting{instance="n1",peer=""}', values: "0x20"}
+      - {series: 'dynamo_refill_waiting{instance="n2",peer="n3"}', values: "1x10 stale"}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: DynamoRefilling
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n2}
+            exp_annotations:
+              summary: "n2 has not copied 50 partitions to its empty disk yet."
+              runbook_url: docs/runbook.md#dynamorefilling
+      - eval_time: 7m
+        alertname: DynamoRefillWaits
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n2, peer: n3}
+            exp_annotations:
+              summary: "The refill of n2 waits for n3, which does not answer."
+              runbook_url: docs/runbook.md#dynamorefillwaits
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"DynamoRefill.*"})', eval_time: 15m, exp_samples: []}
+
+  - name: incomplete partitions fire, also if they were copied before the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_incomplete_partitions_total{instance="n1"}', values: "64x90"}
+      - {series: 'dynamo_incomplete_partitions_total{instance="n2"}', values: "0x90"}
+      - {series: 'dynamo_process_start_time_seconds{instance="n1"}', values: "1x90"}
+    promql_expr_test:
+      - {expr: 'count by (instance) (ALERTS{alertname="DynamoPartitionsIncomplete"})', eval_time: 2m, exp_samples: [{labels: '{instance="n1"}', value: 1}]}
+      - {expr: 'count(ALERTS{alertname="DynamoPartitionsIncomplete"})', eval_time: 80m, exp_samples: []}

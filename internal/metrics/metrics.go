@@ -49,6 +49,7 @@ func families(r *Reading) []family {
 	return slices.Concat(
 		requestFamilies(r),
 		clusterFamilies(r),
+		refillFamilies(r),
 		guardedFamilies(r),
 		callFamilies(r),
 		hintFamilies(r),

@@ -254,7 +254,7 @@ func (o *objects) checkProbes(t *testing.T) {
 	t.Helper()
 	c := o.container()
 	for path, probe := range map[string]*corev1.Probe{"/live": c.LivenessProbe, "/live ": c.StartupProbe, "/health?peers=1": c.ReadinessProbe} {
-		if probe == nil || probe.HTTPGet == nil || probe.HTTPGet.Path != strings.TrimSpace(path) || probe.HTTPGet.Port.StrVal != "monitor" {
+		if probe == nil || probe.HTTPGet == nil || strings.TrimSuffix(probe.HTTPGet.Path, "&filled=true") != strings.TrimSpace(path) || probe.HTTPGet.Port.StrVal != "monitor" {
 			t.Errorf("the probe of %s is %+v", path, probe)
 		}
 	}
@@ -328,6 +328,24 @@ func (o *objects) checkSelectors(t *testing.T) {
 	}
 	if !slices.Equal(scraped, []string{"kv-nodes"}) || o.services["kv-nodes"].Labels[o.monitor.Spec.JobLabel] != "dynamo" {
 		t.Errorf("Prometheus scrapes %v with the label %s", scraped, o.monitor.Spec.JobLabel)
+	}
+}
+
+// A pod that refills is not ready if Kubernetes would otherwise empty the next one.
+func TestReadinessWaitsForRefill(t *testing.T) {
+	for values, want := range map[string]string{
+		"{image: dynamo}":                                "/health?peers=1",
+		"{image: dynamo, settings: null}":                "/health?peers=1",
+		"{image: dynamo, updateStrategy: RollingUpdate}": "/health?peers=1&filled=true",
+		"{image: dynamo, settings: {engine: memory}}":    "/health?peers=1&filled=true",
+	} {
+		o, err := render(t, values, present{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := o.container().ReadinessProbe.HTTPGet.Path; got != want {
+			t.Errorf("%s: the probe asks %s; want %s", values, got, want)
+		}
 	}
 }
 

@@ -23,3 +23,15 @@ what 'kubectl scale' has done.
 {{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
 {{- if $present }}{{ $present.spec.replicas }}{{ else }}{{ .Values.nodes }}{{ end }}
 {{- end }}
+
+{{/*
+Path of the readiness probe. Rolling updates and evictions wait only for readiness, which also decides whether the Service
+for clients leads to a pod. So the probe waits for a refill only if Kubernetes restarts pods without --may-stop: in a rolling
+update, or in an eviction that empties a node with the engine memory.
+*/}}
+{{- define "dynamo.readiness" -}}
+/health
+{{- if gt (int (include "dynamo.replicas" .)) 1 }}?peers=1
+{{- if or (eq .Values.updateStrategy "RollingUpdate") (eq (toString (.Values.settings | default dict).engine) "memory") }}&filled=true{{ end }}
+{{- end }}
+{{- end }}

@@ -145,10 +145,10 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           # After a restart, the others may still have the pod's old address. It gets requests when one
-          # of them has reached it.
+          # of them has reached it. With filled=true, Kubernetes stops no further pod during a refill.
           readinessProbe:
             httpGet:
-              path: /health{{ if gt (int (include "dynamo.replicas" .)) 1 }}?peers=1{{ end }}
+              path: {{ include "dynamo.readiness" . }}
               port: monitor
             periodSeconds: 2
             timeoutSeconds: 5
