@@ -10,6 +10,13 @@ export interface Member {
   status: string;
   state: string;
   partitions: number;
+  refill?: { partitions: number; left: number };
+}
+
+export interface Availability {
+  summary: string;
+  available: boolean;
+  strict: { may_fail: number };
 }
 
 /** GET /v1/status */
@@ -17,6 +24,7 @@ export interface Status {
   node: string;
   cluster: string;
   members: Member[];
+  availability: Availability;
   layout: { version: number; partitions: number; replicas: number; r?: number; w?: number; phase: string };
 }
 
@@ -73,6 +81,7 @@ export interface Explanation {
     status: string;
     error?: string;
     missing?: number;
+    refilling?: boolean;
     held?: { copy: StoredSet; hint?: { owners: { id: string }[]; kept: StoredSet } };
   }[];
 }

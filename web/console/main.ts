@@ -10,7 +10,7 @@ import { clock } from "./format.ts";
 import { History } from "./history.ts";
 import { startKeyView } from "./keyview.ts";
 import { drawFigures, drawTable, partitionsBefore, type Row, ringOf, sorted } from "./members.ts";
-import { drawNotes } from "./notes.ts";
+import { drawAvailability, drawNotes } from "./notes.ts";
 
 const refreshMs = 5000;
 
@@ -60,6 +60,7 @@ class Console {
     const progress = status.layout.phase === "stable" ? undefined : await api.getJSON<api.Progress>("v1/layout?own=true");
     this.latest = { at: new Date(), status, progress };
     showUser();
+    drawAvailability(status.availability);
     this.drawCluster();
     const seconds = this.history.missingSeconds();
     this.overview = await api.getJSON<api.Overview>(`v1/overview?last=${seconds}s`);

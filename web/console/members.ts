@@ -28,9 +28,15 @@ export function partitionsBefore(progress: Progress | undefined, id: string): nu
   return node?.next_partitions === undefined ? undefined : node.partitions;
 }
 
-/** Returns the share of its new partitions that a node has copied, or undefined if it copies none. */
-function copied({ report }: Row): number | undefined {
+/** Returns the share of its partitions that a node has copied, to an empty disk or as a new owner; undefined if it copies none. */
+function copied({ report, refill }: Row): number | undefined {
+  if (refill) return 1 - refill.left / refill.partitions;
   return report?.transition.left ? 1 - report.transition.left / report.transition.pulls : undefined;
+}
+
+/** Returns the state of a member, or undefined if it is active and filled. */
+function unusualState({ state, refill }: Row): string | undefined {
+  return state !== "active" ? state : refill && "refilling";
 }
 
 export function ringOf(status: Status, rows: Row[], selected: string): ClusterView {
@@ -41,7 +47,7 @@ export function ringOf(status: Status, rows: Row[], selected: string): ClusterVi
     nodes: rows.map((row) => ({
       id: row.id,
       health: healthOf(row.status),
-      caption: row.status !== "alive" ? healthOf(row.status) : row.state === "active" ? undefined : row.state,
+      caption: row.status !== "alive" ? healthOf(row.status) : unusualState(row),
       badge: row.report?.hints.records ? short(row.report.hints.records) : undefined,
       progress: copied(row),
       selected: row.id === selected,
@@ -76,7 +82,7 @@ interface Column {
 
 const columns: Column[] = [
   { heading: "Node", cell: (row, i) => el("b", { class: `swatch ${colourClass(i)}` }, row.id) },
-  { heading: "Status", cell: (row) => [pill(healthOf(row.status)), " ", row.state !== "active" && pill(row.state)] },
+  { heading: "Status", cell: drawStatus },
   { heading: "Address", cell: (row) => el("span", { class: "muted" }, row.address) },
   { heading: "Zone", cell: (row) => placeOf(row), needed: (row) => placeOf(row) !== "" },
   { heading: "Partitions", cell: drawPartitions },
@@ -97,6 +103,11 @@ export function drawTable(rows: Row[]): HTMLElement {
   return el("table", {}, el("thead", {}, el("tr", {}, headings)), el("tbody", {}, body));
 }
 
+function drawStatus(row: Row): Child {
+  const state = unusualState(row);
+  return [pill(healthOf(row.status)), " ", state !== undefined && pill(state)];
+}
+
 function pill(word: Health | string): HTMLElement {
   return el("span", { class: `pill ${word}` }, word);
 }
@@ -107,7 +118,7 @@ function marked(text: string, level: "warn" | "bad" | false): HTMLElement {
 
 function drawPartitions(row: Row): Child {
   const done = copied(row);
-  const title = `${plural(row.report?.transition.left ?? 0, "partition")} left to copy`;
+  const title = `${plural(row.refill?.left ?? row.report?.transition.left ?? 0, "partition")} left to copy`;
   return [
     row.before !== undefined && row.before !== row.partitions && el("span", { class: "muted" }, `${row.before} → `),
     row.partitions,

@@ -1,7 +1,7 @@
 // Shows what needs attention, in the words of `dynamo status`.
 
 import { byId, el, fill, plural } from "../shared/dom.ts";
-import type { Overview, Status } from "./api.ts";
+import type { Availability, Overview, Status } from "./api.ts";
 
 interface Note {
   text: string;
@@ -16,6 +16,13 @@ const maxNamedNodes = 4;
 
 /** The notes on the page, as JSON. They are only replaced if they change, so that people can select a command. */
 let drawn = "";
+
+/** Shows whether clients can read and write, in the colours of `dynamo status`. */
+export function drawAvailability({ summary, available, strict }: Availability): void {
+  const line = byId("availability", HTMLElement);
+  line.className = `note ${!available ? "bad" : strict.may_fail === 0 ? "warn" : "good"}`;
+  if (line.textContent !== summary) fill(line, summary); // screen readers announce each change
+}
 
 export function drawNotes(status: Status, overview: Overview): void {
   const notes = collect(status, overview).sort((a, b) => Number(b.urgent) - Number(a.urgent));
@@ -35,6 +42,9 @@ function collect(status: Status, overview: Overview): Note[] {
   const notes = new Map<string, Note>();
   for (const { id, report, error } of overview.nodes) {
     for (const { text, urgent } of report?.notes ?? []) {
+      // All nodes know of a refill, each with other figures. Those of the node that is asked match the table.
+      if (id !== status.node && status.members.some((member) => text.startsWith(`${member.id} refills `) && member.refill))
+        continue;
       notes.set(text, { text, urgent, nodes: [...(notes.get(text)?.nodes ?? []), id] });
     }
     const health = status.members.find((member) => member.id === id)?.status;
