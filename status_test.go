@@ -47,3 +47,15 @@ func TestStatusShowsForgetting(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestStatusShowsRefills(t *testing.T) {
+	fill := core.Fill{Partitions: 8, Left: 2, Bytes: 60, BytesLeft: 20, Rate: 10, Incomplete: 1}
+	st := core.ClusterStatus{Members: []core.MemberStatus{{Member: core.Member{ID: "n1"}}, {Member: core.Member{ID: "n2", Fill: fill}}}}
+	want := Refill{Partitions: 8, Left: 2, Bytes: 60, BytesLeft: 20, BytesPerSecond: 10, TimeLeft: 3 * time.Second}
+	if got := statusOf(st).Members; got[0].Refill != (Refill{}) || got[1].Refill != want || got[1].Incomplete != 1 {
+		t.Errorf("the members are %+v", got)
+	}
+	if got := progressOf(&st).WaitsFor; len(got) != 1 || got[0] != (LayoutWait{"n2", "it refills its disk: 2 of 8 partitions left, about 20 B or 3s at 10 B/s"}) {
+		t.Errorf("AwaitLayout waits for %+v", got)
+	}
+}

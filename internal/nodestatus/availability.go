@@ -114,8 +114,7 @@ func (c *census) reads(p Policy) (all []spare) {
 	for _, l := range c.layouts(p, c.st.Layouts.Reading()) {
 		need := reduce(l.ReadQuorum(c.st.Quorums.R), p.MinR)
 		if p.Strict || p.Each {
-			overlap := l.OwnerCount() - l.WriteQuorum(c.st.Quorums.W) + 1
-			all = append(all, owners(l, c.answers, need), owners(l, c.filled, min(need, overlap)))
+			all = append(all, owners(l, c.answers, need), owners(l, c.filled, min(need, l.Overlap(c.st.Quorums.W))))
 		} else {
 			all = append(all, members(l, c.answers, need), owners(l, c.filled, 1))
 		}
