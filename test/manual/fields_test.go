@@ -62,9 +62,9 @@ type fieldsTable struct {
 // addFields adds a row for each field of a struct, and for the fields below these. Their paths begin with prefix.
 func (f fieldsTable) addFields(prefix, structName string) {
 	for _, field := range f.structs[structName].fields {
-		goType := strings.TrimPrefix(types.ExprString(field.Type), "*")
+		goType := strings.TrimPrefix(strings.TrimPrefix(types.ExprString(field.Type), "*"), "nodestatus.")
 		if field.Names == nil { // embedded
-			f.addFields(prefix, strings.TrimPrefix(goType, "nodestatus."))
+			f.addFields(prefix, goType)
 			continue
 		}
 		name, optional := jsonName(field)
