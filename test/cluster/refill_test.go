@@ -1,0 +1,158 @@
+package cluster
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// refilled is a cluster of three nodes under load, whose nodes come back empty.
+type refilled struct {
+	t       *testing.T
+	nodes   []*process
+	through *balanced
+	load    *steady
+}
+
+const refillKeys = 300
+
+func refillKey(i int) string { return fmt.Sprint("key-", i) }
+
+// startRefilled starts the cluster, writes keys, and starts the load. Anti-entropy is so rare that it does not bring back
+// the data.
+func startRefilled(t *testing.T, args ...string) *refilled {
+	t.Helper()
+	nodes := startNodes(t, 3, append(args, "--anti-entropy-interval", "1h", "--log-level", "info")...)
+	nodes[0].Args = append(nodes[0].Args, "--join", nodes[1].Addr)
+	c := &refilled{t: t, nodes: nodes, through: &balanced{nodes: nodes}}
+	each(t, refillKeys, func(i int) error { return c.through.put(refillKey(i), fmt.Sprint("value ", i)) })
+	c.load = startSteady(t, 100, c.through)
+	return c
+}
+
+// restartEmpty stops a node, deletes its data, and starts it. It does not wait until the node serves.
+func (c *refilled) restartEmpty(i int) {
+	c.t.Helper()
+	p := c.nodes[i]
+	others := slices.Concat(c.nodes[:i], c.nodes[i+1:])
+	for _, other := range others {
+		other.awaitMembers(len(c.nodes))
+	}
+	c.through.use(others...) // a load balancer would see /health
+	p.stop()
+	if err := os.RemoveAll(p.data); err != nil {
+		c.t.Fatal(err)
+	}
+	p.restart()
+}
+
+// check ends the load, and checks that each node has all keys on its own disk and has logged its refill.
+func (c *refilled) check() {
+	c.t.Helper()
+	c.load.end()
+	for _, p := range c.nodes {
+		each(c.t, refillKeys, func(i int) error {
+			a, err := p.do(http.MethodGet, "/v1/explain/"+refillKey(i)+"?own=true", nil)
+			if err != nil {
+				return err
+			}
+			return unless(strings.Contains(string(a.Body), `"digest"`), "%s has %s", p.ID, a.Body)
+		})
+		if out := p.run("", "dynamo status --check"); strings.Contains(out, "data may be lost") {
+			c.t.Errorf("the status of %s is\n%s", p.ID, out)
+		}
+		until(c.t, p.ID+" to log the end of its refill", func() error {
+			return unless(strings.Contains(p.Process().Stderr(), "the refill of the disk has ended"), "it has not")
+		})
+	}
+	each(c.t, refillKeys, func(i int) error { return c.through.want(refillKey(i), fmt.Sprint("value ", i)) })
+}
+
+// TestDisksReplacedInTurn replaces all three disks, each as soon as its node may stop. No request fails, and no key is lost.
+func TestDisksReplacedInTurn(t *testing.T) {
+	t.Parallel()
+	c := startRefilled(t)
+	for i, p := range c.nodes {
+		p.awaitMayStop(p)
+		c.restartEmpty(i)
+	}
+	c.nodes[0].run("", "dynamo layout --wait") // n1 may not know of the last disk yet
+	c.check()
+}
+
+// TestRollingRestartInMemory restarts nodes with the engine memory by the script of the runbook. No request fails, and no key
+// is lost.
+func TestRollingRestartInMemory(t *testing.T) {
+	t.Parallel()
+	c := startRefilled(t, "--engine", "memory")
+	_, section, _ := strings.Cut(manualSections(t, "runbook.md")["Procedures"], "\n### Restarts and upgrades\n")
+	section, _, _ = strings.Cut(section, "\n### ")
+	// In place of ssh, the script prints a line and waits for the test.
+	script := fmt.Sprintf("a1=%s a2=%s a3=%s\nssh() { echo restart; read done; }\n", c.nodes[0].Addr, c.nodes[1].Addr, c.nodes[2].Addr) +
+		strings.NewReplacer("10.0.0.$i:7171", `$(eval echo \$a$i)`, "10.0.0.3:7171", "$a3").Replace(codeIn(t, section, 1)[0])
+	cmd := shell(t, script, []string{filepath.Dir(mustBinary(t))})
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	restarted := 0
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		if lines.Text() == "restart" {
+			c.restartEmpty(restarted)
+			restarted++
+			_, _ = io.WriteString(in, "\n") // Wait reports a script that has ended
+		}
+	}
+	if err := cmd.Wait(); err != nil || restarted != len(c.nodes) {
+		t.Fatalf("the script has restarted %d nodes: %v\n%s", restarted, err, stderr.String())
+	}
+	c.check()
+}
+
+// TestRefillWaitsForDeadOwner checks what an operator sees of a refill that cannot end, and follows the advice.
+func TestRefillWaitsForDeadOwner(t *testing.T) {
+	t.Parallel()
+	nodes := startNodes(t, 3, "--engine", "memory")
+	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
+	through := &balanced{nodes: nodes}
+	each(t, refillKeys, func(i int) error { return through.put(refillKey(i), "value") })
+	n2.stop()
+	n3.stop()
+	n3.restart()
+	const waits = "n3 refills its disk: 64 of 64 partitions left"
+	untilRarely(t, "n1 to show the refill", func() error {
+		out := n1.run("", "dynamo status")
+		return unless(strings.Contains(out, waits) && strings.Contains(out, "it waits for n2") && strings.Contains(out, "strict quorums fail"), "%s", out)
+	})
+	n3.awaitMetric("dynamo_refill_partitions_pending", 64)
+	for query, want := range map[string]int{"": http.StatusOK, "?filled=true": http.StatusServiceUnavailable} {
+		until(t, "the health of n3", func() error {
+			a, err := n3.do(http.MethodGet, "/health"+query, nil)
+			return errors.Join(err, unless(a.Status == want && strings.Contains(string(a.Body), `"refill"`), "%s: %d %s", query, a.Status, a.Body))
+		})
+	}
+	if out := n1.run(t.TempDir(), "dynamo backup full.bak 2>&1"); !strings.Contains(out, "warning: the backup may lack keys") {
+		t.Errorf("the backup does not warn: %s", out)
+	}
+
+	advised := regexp.MustCompile(`'(dynamo remove [^']+)'`).FindStringSubmatch(n1.run("", "dynamo status"))
+	if advised == nil {
+		t.Fatal("the status advises no removal")
+	}
+	n1.run("", advised[1])
+	n1.run("", "dynamo layout --wait")
+	if out := n1.run("", "dynamo status --check"); strings.Contains(out, "refills") {
+		t.Errorf("after the removal, the status is\n%s", out)
+	}
+}
