@@ -37,7 +37,7 @@ type cluster struct {
 	guarded map[string]core.GuardedValue // by store key
 	failed  int                          // requests to fail before others succeed
 	lost    int                          // restored keys that are written, but whose answer is lost
-	partial int                          // the list with this number, from 1, is answered by an owner that is not filled
+	partial int                          // from the list with this number on, an owner that is not filled answers; 0: never
 	asked   map[core.Op]int
 	said    []string
 	// meanwhile has values that clients write in place of those that they have read, just before a
@@ -152,7 +152,7 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 		return core.Result{Code: core.CodeOK, Outcome: core.Written}
 	case core.OpList:
 		result := core.Result{Code: core.CodeOK, Page: c.list(q)}
-		if c.asked[q.Op] == c.partial {
+		if c.partial > 0 && c.asked[q.Op] >= c.partial {
 			result.Fallbacks, result.Unfilled = 1, 1
 		}
 		return result
