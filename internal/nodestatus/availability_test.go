@@ -74,7 +74,9 @@ func TestAvailability(t *testing.T) {
 		{clusterOf(t, "add"), sloppy, false, "clients cannot read or write: requests fail in all partitions"},
 		{clusterOf(t, "add"), nodestatus.Policy{MinW: 1}, false, "clients can write, but reads fail or miss keys in all partitions"},
 		{
-			clusterOf(t, "add"), nodestatus.Policy{MinR: 1, MinW: 1}, true,
+			clusterOf(t, "add"),
+			nodestatus.Policy{MinR: 1, MinW: 1},
+			true,
 			"clients can read and write, but only with reduced quorums; 0 more nodes may fail; strict quorums fail in all partitions",
 		},
 		{clusterOf(t, "aar"), sloppy, true, can + "1 more node may fail (0 for strict quorums)"},
