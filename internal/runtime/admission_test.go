@@ -8,7 +8,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/runtime"
-	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
@@ -47,7 +46,7 @@ func foreground(t *testing.T, all []*member, length time.Duration) []time.Durati
 
 func p99(sorted []time.Duration) time.Duration { return sorted[len(sorted)*99/100] }
 
-// repair makes a node lose its disk, and measures puts while anti-entropy restores its keys. It
+// repair makes a node lose its keys, and measures puts while anti-entropy restores its keys. It
 // returns the p99 without and with anti-entropy.
 func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.Duration) {
 	t.Helper()
@@ -63,11 +62,7 @@ func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.
 		}
 		alone = p99(foreground(t, all, length))
 		lost := all[2]
-		if err := lost.Stop(); err != nil {
-			t.Fatal(err)
-		}
-		lost.store = memory.New()
-		lost.wiped++
+		lost.loseKeys(t)
 		lost.start(t, network, 2)
 		// Wait until its hash trees are built and all pairs exchange keys.
 		held := func() int {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -517,14 +518,37 @@ func (w *watched) ownedBy(n id.Node) string {
 	return ""
 }
 
-// disks replaces the disk of one node, and restarts another one after a clean shutdown.
-func (w *watched) disks() {
-	w.stop(3)
-	n := w.nodes[3]
-	n.engine = &slowEngine{Engine: memory.New()}
-	n.disks++
+// refill replaces the disks of two nodes. They copy only a part of their partitions at first, and then wait for a source.
+func (w *watched) refill() {
+	var chunks atomic.Int64
+	w.lose(func(_ string, m core.Message) bool {
+		reply, ok := m.(*core.PullReply)
+		return ok && len(reply.Items) > 0 && chunks.Add(1) > 4
+	})
+	for _, i := range []int{2, 3} {
+		w.stop(i)
+		w.nodes[i].engine = &slowEngine{Engine: memory.New()}
+		w.nodes[i].disks++
+	}
+	w.start(2, "n1")
 	w.start(3, "n1")
-	w.grows(1, "dynamo_antientropy_keys_synced_total{}", func() { w.pass(3*compareEach, 500*time.Millisecond) })
+	w.look()
+	w.pass(5*time.Second, 500*time.Millisecond)
+	w.network.Isolate("n2")
+	w.lose(nil)
+	w.pass(time.Minute, time.Second)
+	if w.sum("dynamo_refill_waiting{peer=n2}") != 2 {
+		w.t.Error("both refills must wait for n2")
+	}
+	w.healed()
+	w.pass(3*compareEach, 500*time.Millisecond)
+	if left := w.sum("dynamo_refill_partitions_pending{}"); left != 0 {
+		w.t.Errorf("%v partitions are not filled", left)
+	}
+}
+
+// disks restarts a node after a clean shutdown, and lets comparisons fail.
+func (w *watched) disks() {
 	w.stop(2)
 	w.start(2, "n1")
 	w.look()
@@ -549,7 +573,8 @@ func (w *watched) join() {
 	w.grows(1, "dynamo_layout_plans_total{result=made}", func() {
 		w.lose(func(to string, m core.Message) bool {
 			_, pull := m.(*core.Pull)
-			return pull && to == "n4"
+			_, scan := m.(*core.Scan) // of guarded keys
+			return pull && to == "n4" || scan
 		})
 		w.add("n1")
 		w.look()
@@ -785,6 +810,7 @@ func excuses() map[string]string {
 		"dynamo_expired_total":                      "TestOutcomeOfAnAbandonedRequest, node.TestExpiredMessagesAreDropped",
 		"dynamo_reduced_quorums_total":              "the tests of package coordinator",
 		"dynamo_guarded_partitions_lost":            "nodestatus.TestGuardedKeys, and the script guarded of cmd/dynamo",
+		"dynamo_refill_waiting{peer=}":              "always 0; refill checks the series with a peer",
 		"dynamo_hash_trees_building":                "replica.TestTreesAreSavedAndLoaded; here trees are built at once",
 	}
 	for _, limit := range []string{"client_queue", "peer_queue", "requests", "stragglers", "forwards", "set_bytes", "members", "under_way", "storage"} {
@@ -832,7 +858,7 @@ func TestEveryMetricMoves(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWatched(t, 4)
 		for _, scenario := range []func(){
-			w.healthy, w.unreachable, w.dead, w.stale, w.disks, w.limits, w.alarms, w.invalidGossip, w.stall,
+			w.healthy, w.unreachable, w.dead, w.stale, w.refill, w.disks, w.limits, w.alarms, w.invalidGossip, w.stall,
 			w.guarded, w.join, w.forgetting, w.stops,
 		} {
 			scenario()

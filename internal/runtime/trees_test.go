@@ -25,7 +25,6 @@ type member struct {
 	*runtime.Runtime
 	store  *memory.Engine
 	starts uint64
-	wiped  uint64                 // number of times that the node has lost its store
 	change func(*runtime.Options) // changes the options; may be nil
 }
 
@@ -55,7 +54,7 @@ func (m *member) start(t *testing.T, network *testNetwork, i int) {
 			return network.Transport(string(name(i)), h, mono)
 		},
 		Node: node.Options{
-			Self: name(i), Start: m.starts<<8 + uint64(i), Instance: m.wiped<<8 + uint64(i+1), Addr: string(name(i)), Weight: 1, Seed: m.starts,
+			Self: name(i), Start: m.starts<<8 + uint64(i), Instance: uint64(i + 1), Addr: string(name(i)), Weight: 1, Seed: m.starts,
 			Shards: 4, Partitions: 32, N: 3,
 			GossipInterval: time.Second, LayoutDelay: time.Second, LayoutAuto: true, AntiEntropyInterval: compareEach,
 			TombstoneTTL: id.MinTombstoneTTL, TombstoneInterval: time.Hour,
@@ -108,6 +107,29 @@ func (m *member) savedTrees(t *testing.T) (n int) {
 	return n
 }
 
+// loseKeys stops a node and removes its keys from its store. Unlike with an empty disk, only anti-entropy can find that.
+func (m *member) loseKeys(t *testing.T) {
+	t.Helper()
+	if err := m.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	var batch []core.Write
+	for _, area := range []func() (from, to []byte){core.AllData, core.SavedTrees} {
+		from, to := area()
+		if _, err := m.store.Scan(from, to, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(key, _ []byte) bool {
+			batch = append(batch, core.Write{Key: key, Delete: true})
+			return true
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	done := make(chan error, 1)
+	m.store.Commit(batch, core.Sync, func(err error) { done <- err })
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+}
+
 func (m *member) put(t *testing.T, i int) {
 	t.Helper()
 	key := fmt.Appendf(nil, "key-%d", i)
@@ -128,9 +150,9 @@ func awaitRound(t *testing.T, all []*member) {
 	synctest.Wait()
 }
 
-// A member that has lost its disk gets all its keys back through anti-entropy alone. The layout
+// A member that has lost its keys gets them all back through anti-entropy alone. The layout
 // does not change, and there are no reads or hints that could repair it.
-func TestAntiEntropyRestoresALostDisk(t *testing.T) {
+func TestAntiEntropyRestoresLostKeys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		network := newNetwork()
 		all := members(t, network, nil)
@@ -138,11 +160,7 @@ func TestAntiEntropyRestoresALostDisk(t *testing.T) {
 			all[i%3].put(t, i)
 		}
 		wiped := all[2]
-		if err := wiped.Stop(); err != nil {
-			t.Fatal(err)
-		}
-		wiped.store = memory.New()
-		wiped.wiped++
+		wiped.loseKeys(t)
 		wiped.start(t, network, 2)
 		awaitRound(t, all)
 		want, content := all[0].data(t)

@@ -39,7 +39,7 @@ func (s *Server) layout(w http.ResponseWriter, r *http.Request) {
 	}
 	st := s.Backend.Status()
 	out := nodestatus.ProgressOf(&st, operator.Waits(&st), operator.Stopping(&st, time.Duration(time.Now().UnixNano())), time.UTC)
-	out.Advice = adviceOf(&st)
+	out.Advice = operator.Advice(&st)
 	if !q.own {
 		ctx, cancel := context.WithTimeout(r.Context(), q.timeout)
 		defer cancel()

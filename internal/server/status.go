@@ -19,15 +19,8 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 // statusOf returns the status with all that its notes need.
 func (s *Server) statusOf(st *core.ClusterStatus) nodestatus.Status {
 	out := nodestatus.Of(*st, time.UTC)
-	out.Advice, out.TLS = adviceOf(st), s.TLS()
+	out.Advice, out.TLS = operator.Advice(st), s.TLS()
 	return out
-}
-
-func adviceOf(st *core.ClusterStatus) nodestatus.Advice {
-	return nodestatus.AdviceOf(st, func(c *core.Change) bool {
-		_, _, refusal := operator.Apply(st, time.Duration(time.Now().UnixNano()), c, st.Decisions)
-		return refusal == ""
-	})
 }
 
 func isRead(method string) bool { return method == http.MethodGet || method == http.MethodHead }

@@ -105,7 +105,8 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 		p.run("Redis on an address of its own", func() error { return p.redis.ServeText(only) })
 		s.logger.Info("clients of Redis are served", "addr", p.forRedis)
 	}
-	p.routines.Go(func() { p.logRefill(ctx, s.logger) })
+	volatile := s.options.Storage.Engine == "memory" && s.options.Runtime.Node.Expect > 1
+	p.routines.Go(func() { p.logRefill(ctx, s.logger, volatile) })
 	if s.certs != nil {
 		p.routines.Go(func() { s.watchValidity(ctx) })
 	}

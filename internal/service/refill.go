@@ -7,13 +7,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 )
 
-// logRefill logs the refill of this node's disk until ctx ends.
-func (p *Parts) logRefill(ctx context.Context, logger *slog.Logger) {
-	l := refillLog{logger: logger}
+// logRefill logs the refill of this node's disk until ctx ends. volatile says that the cluster forms anew, without its data,
+// when all its nodes restart together.
+func (p *Parts) logRefill(ctx context.Context, logger *slog.Logger, volatile bool) {
+	l := refillLog{logger: logger, volatile: volatile}
 	for {
 		changed, st := p.Runtime.Changed(), p.Runtime.Status()
 		if self := st.Member(st.Self); self != nil {
 			l.update(self.Fill, st.PullsLeft)
+			if st.Serving {
+				l.serves(st.Layouts.HasPartitions(st.Self) && st.Layouts.Stamp().Layout.Number == 1 && self.Fill.Partitions == 0)
+			}
 		}
 		select {
 		case <-changed:
@@ -26,6 +30,7 @@ func (p *Parts) logRefill(ctx context.Context, logger *slog.Logger) {
 // refillLog logs how a refill changes.
 type refillLog struct {
 	logger     *slog.Logger
+	volatile   bool // see logRefill; false once the node serves
 	last       core.Fill
 	incomplete uint32 // the number in the latest warning
 }
@@ -48,4 +53,13 @@ func (l *refillLog) update(f core.Fill, pullsLeft int) {
 		l.logger.Info("the refill of the disk has ended", "partitions", f.Partitions, "bytes", f.Bytes)
 	}
 	l.last = f
+}
+
+// serves warns when a node with a volatile cluster begins to serve, if it has formed the cluster. Nobody is left who could know
+// whether there was one before.
+func (l *refillLog) serves(formed bool) {
+	if l.volatile && formed {
+		l.logger.Warn("the nodes have formed a new cluster; if they had one before, its data is lost, because the engine is memory")
+	}
+	l.volatile = false
 }

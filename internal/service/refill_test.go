@@ -34,3 +34,15 @@ INFO msg="the refill of the disk has ended" partitions=8 bytes=100
 		t.Errorf("the log is\n%s\nwant\n%s", got, want)
 	}
 }
+
+func TestNewClusterInMemoryIsLoggedOnce(t *testing.T) {
+	for formed, want := range map[bool]int{true: 1, false: 0} {
+		var out strings.Builder
+		l := refillLog{logger: slog.New(slog.NewTextHandler(&out, nil)), volatile: true}
+		l.serves(formed)
+		l.serves(true)
+		if got := strings.Count(out.String(), "its data is lost"); got != want {
+			t.Errorf("formed is %v, and the log is %q", formed, out.String())
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/membership/layouts"
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -39,6 +40,14 @@ func Apply(st *core.ClusterStatus, wall time.Duration, c *core.Change, s decisio
 		a.acceptLoss()
 	}
 	return a.state, a.notes, a.refusal
+}
+
+// Advice returns the commands for lost nodes that a node would accept.
+func Advice(st *core.ClusterStatus) nodestatus.Advice {
+	return nodestatus.AdviceOf(st, func(c *core.Change) bool {
+		_, _, refusal := Apply(st, 0, c, st.Decisions) // only the permission to stop depends on the time
+		return refusal == ""
+	})
 }
 
 // Preview returns the layout that follows on an operator's change, without changing anything.
@@ -114,7 +123,8 @@ func (a *applier) leave(n, replacement id.Node) {
 	case a.state.IsLeaving(m.Disk()) && replacement == "":
 		a.note("%s is leaving already", n)
 	case m.Status != core.Alive:
-		a.refuse("%s does not answer, so it cannot give its data to others; start it, or use 'dynamo remove %s' if it is lost", n, n)
+		advice := Advice(a.st)
+		a.refuse("%s does not answer, so it cannot give its data to others; %s", n, advice.ForDead(string(n)))
 	case replacement == "" && a.countStaying(n) == 0:
 		a.refuse("%s is the last node; its data would be lost", n)
 	default:
