@@ -87,6 +87,10 @@ tier3: ## test processes in network namespaces, as root, and syncs of folders wi
 upgrade: ## upgrade clusters from earlier releases node by node, and downgrade them
 	@$(GO) test -tags upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade'
 
+.PHONY: refill
+refill: ## measure how fast an empty disk is refilled, against the release b90881a7: make refill KEYS=1000000
+	@$(GO) test -tags upgrade -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestRefillSpeed$$' -refill.keys $(KEYS)
+
 .PHONY: install-test
 install-test: ## test the module's archive, its Go API, go install and go get
 	@cd test/install && $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
