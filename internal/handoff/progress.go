@@ -117,7 +117,10 @@ func (h *Handoff) saveProgress(p *pull, stored progress, out *core.Out) {
 		panic(fmt.Sprintf("handoff: the progress of a partition has no JSON: %v", err))
 	}
 	h.progress[p.partition] = stored
-	out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p.partition), Value: value})
+	// While the cluster can go back to an older release, only a disk that needs the record gets it.
+	if h.view.Joined || h.view.Agreed >= core.FormatFill {
+		out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p.partition), Value: value})
+	}
 }
 
 // removeProgress removes the record of a partition, if there is one.

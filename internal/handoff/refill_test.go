@@ -211,6 +211,18 @@ func TestRefillEstimatesTheRest(t *testing.T) {
 	}
 }
 
+// TestOlderDisksGetNoRecords checks that a disk of an older release stays one that this release knows, until the members
+// have agreed on the format.
+func TestOlderDisksGetNoRecords(t *testing.T) {
+	old, next := layouts(t)
+	b := newBench(t, "d")
+	b.view(core.PhaseCopy, old, next)
+	b.answerAll(emptyChunk)
+	if b.last().Synced != next.Name() || b.store.Len() != 0 {
+		t.Errorf("%d records are stored: %+v", b.store.Len(), b.last())
+	}
+}
+
 // TestRecordsOfPulls checks when a stored record makes a partition filled.
 func TestRecordsOfPulls(t *testing.T) {
 	l := onePartition(t, 3, "a", "b", "c")

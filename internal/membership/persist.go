@@ -44,7 +44,8 @@ func (m *Machine) persist(now core.Now, out *core.Out) {
 		m.batches.guard = batch
 		stored.WriteGuard(out, m.guarding.Newest)
 	}
-	if w.fill.Update(m.filling.Revision) && inCluster {
+	// While the cluster can go back to an older release, only a disk that needs the record gets it.
+	if (m.filling.Disk.Joined || t.Agreed() >= core.FormatFill) && w.fill.Update(m.filling.Revision) && inCluster {
 		stored.Write(out, stored.FillRecord, stored.EncodeFill(m.filling.Disk))
 	}
 	if w.left != m.planner.HasLeft {
