@@ -153,6 +153,8 @@ type (
 		// Hints asks any member for its hints instead of its replicas. It refuses while it coordinates a request for the
 		// partition that is older than the sender's first Pull. This needs FormatFill.
 		Hints bool
+		// Root is the root of the sender's hash tree, or zero. A receiver with the same root has nothing to send.
+		Root TreeHash
 	}
 	// PullReply has durable sibling sets in the order of the store.
 	PullReply struct {

@@ -44,7 +44,7 @@
 //
 // Each request names the hashes of what this node has of the next keys, and the source omits
 // these sets. So only the first source sends the whole partition. The request waits until these
-// keys are durable here.
+// keys are durable here. A source whose hash tree has the same root reads nothing at all.
 //
 // When N or R changes, a read by the next layout could ask only owners that stay, and that have
 // all missed a write by the old one. Then these owners pull too (scenario read-gap-stay). So they do

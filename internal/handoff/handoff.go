@@ -63,6 +63,10 @@ type Local interface {
 	Remove(key core.Key, set version.Siblings, out *core.Out) bool
 	// List reads the next hints of a range of positions, if m asks for them.
 	List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64)
+	// Content returns the root of a partition's hash tree, or zero if there is none. NextBatch makes all that it covers
+	// durable.
+	Content(p ring.Partition) (root core.TreeHash, built uint64)
+	NextBatch() uint64
 	// IsFilled reports what SetFilled has set: whether this disk has copied a partition.
 	IsFilled(p ring.Partition) bool
 	SetFilled(p ring.Partition, filled bool)

@@ -164,7 +164,11 @@ const maxEqual = 3
 // request must wait for the batch, because these keys count as copied.
 func (h *Handoff) addKnown(p ring.Partition, equal int, m *core.Pull, out *core.Out) (batch uint64) {
 	first, last := h.view.ReadLayout().Range(p)
-	m.Until = m.After
+	if m.Until = m.After; m.After.IsZero() { // a further source usually has the same keys
+		if m.Root, _ = h.local.Content(p); m.Root != (core.TreeHash{}) {
+			batch = h.local.NextBatch()
+		}
+	}
 	for range 1 << equal {
 		items, done, f := h.local.Chunk(first, last, m.Until, core.Limit{Keys: chunkKeys, Bytes: chunkBytes}, out)
 		batch = max(batch, f)

@@ -211,6 +211,22 @@ func TestRefillEstimatesTheRest(t *testing.T) {
 	}
 }
 
+// TestEqualSourceIsNotRead checks that the second source costs one request if it has the same keys as the first one.
+func TestEqualSourceIsNotRead(t *testing.T) {
+	l := onePartition(t, 3, "a", "b", "c")
+	c := newCluster(t, "a", "b", "c")
+	c.withNewDisks("a")
+	c.view(core.PhaseDone, "", l)
+	keys := keysIn(l, 0, 20*chunkKeys)
+	for _, key := range keys {
+		c.apply(key, setOf("a", "x"), "b", "c")
+	}
+	c.run()
+	if a := c.nodes["a"]; !a.replica.IsFilled(0) || a.countKeys() != len(keys) || c.bytes["b"]+c.bytes["c"] > 8*chunkKeys {
+		t.Errorf("a has %d of %d keys, and has sent %d bytes of hashes", a.countKeys(), len(keys), c.bytes["b"]+c.bytes["c"])
+	}
+}
+
 // TestOlderDisksGetNoRecords checks that a disk of an older release stays one that this release knows, until the members
 // have agreed on the format.
 func TestOlderDisksGetNoRecords(t *testing.T) {

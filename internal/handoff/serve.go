@@ -54,6 +54,10 @@ func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk
 	first, last := h.view.ReadLayout().Range(p)
 	known := slices.Sorted(slices.Values(m.Known))
 	chunk = &core.PullReply{Through: m.After, Unfilled: !h.local.IsFilled(p)}
+	if root, _ := h.local.Content(p); root == m.Root && root != (core.TreeHash{}) {
+		chunk.Done = true
+		return chunk, 0
+	}
 	left := core.Limit{Keys: chunkKeys, Bytes: chunkBytes}
 	for range 1 << maxEqual {
 		items, done, f := h.local.Chunk(first, last, chunk.Through, left, out)

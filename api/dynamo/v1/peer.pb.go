@@ -2473,7 +2473,9 @@ type Pull struct {
 	Known []uint64 `protobuf:"fixed64,4,rep,packed,name=known,proto3" json:"known,omitempty"`
 	Until []byte   `protobuf:"bytes,5,opt,name=until,proto3" json:"until,omitempty"`
 	// Hints asks any member for its hints instead of its replicas. It needs format 9.
-	Hints         bool `protobuf:"varint,6,opt,name=hints,proto3" json:"hints,omitempty"`
+	Hints bool `protobuf:"varint,6,opt,name=hints,proto3" json:"hints,omitempty"`
+	// Root is the same as in List. If the receiver has the same root, its reply is the last chunk, and empty.
+	Root          []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2548,6 +2550,13 @@ func (x *Pull) GetHints() bool {
 		return x.Hints
 	}
 	return false
+}
+
+func (x *Pull) GetRoot() []byte {
+	if x != nil {
+		return x.Root
+	}
+	return nil
 }
 
 // PullReply has a chunk of a partition, in the order of the store.
@@ -5558,14 +5567,15 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\tForwarded\x12)\n" +
 	"\x06result\x18\x01 \x01(\v2\x11.dynamo.v1.ResultR\x06result\x12\x1c\n" +
 	"\tfallbacks\x18\x02 \x01(\rR\tfallbacks\x12\x14\n" +
-	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\xa8\x01\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\xbc\x01\n" +
 	"\x04Pull\x12#\n" +
 	"\rlayout_number\x18\x01 \x01(\x04R\flayoutNumber\x12#\n" +
 	"\rlayout_digest\x18\x02 \x01(\x06R\flayoutDigest\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\fR\x05after\x12\x14\n" +
 	"\x05known\x18\x04 \x03(\x06R\x05known\x12\x14\n" +
 	"\x05until\x18\x05 \x01(\fR\x05until\x12\x14\n" +
-	"\x05hints\x18\x06 \x01(\bR\x05hints\"|\n" +
+	"\x05hints\x18\x06 \x01(\bR\x05hints\x12\x12\n" +
+	"\x04root\x18\a \x01(\fR\x04root\"|\n" +
 	"\tPullReply\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x18\n" +

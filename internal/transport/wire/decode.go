@@ -344,8 +344,10 @@ func pull(in *dynamov1.Pull) (core.Message, error) {
 	if len(in.Known) > core.MaxKnownKeys {
 		return nil, fmt.Errorf("the sender of a pull knows %d keys; the limit is %d", len(in.Known), core.MaxKnownKeys)
 	}
-	until, err := after(in.Until)
-	return &core.Pull{Layout: ring.Name{Number: in.LayoutNumber, Digest: in.LayoutDigest}, After: key, Known: in.Known, Until: until, Hints: in.Hints}, err
+	until, untilErr := after(in.Until)
+	root, rootErr := rootOf(in.Root)
+	layout := ring.Name{Number: in.LayoutNumber, Digest: in.LayoutDigest}
+	return &core.Pull{Layout: layout, After: key, Known: in.Known, Until: until, Hints: in.Hints, Root: root}, cmp.Or(untilErr, rootErr)
 }
 
 func pullReply(in *dynamov1.PullReply) (core.Message, error) {

@@ -132,7 +132,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	case *core.Pull:
 		out.Message = &dynamov1.Envelope_Pull{Pull: &dynamov1.Pull{
 			LayoutNumber: m.Layout.Number, LayoutDigest: m.Layout.Digest, After: m.After.Bytes(),
-			Known: m.Known, Until: m.Until.Bytes(), Hints: m.Hints,
+			Known: m.Known, Until: m.Until.Bytes(), Hints: m.Hints, Root: encodeRoot(m.Root),
 		}}
 	case *core.PullReply:
 		out.Message = &dynamov1.Envelope_PullReply{PullReply: c.pullReply(m)}

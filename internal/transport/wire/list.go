@@ -13,13 +13,9 @@ import (
 func (c *Encoder) list(out *dynamov1.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.List:
-		var root []byte
-		if m.Root != (core.TreeHash{}) {
-			root = appendHash(nil, m.Root)
-		}
 		out.Message = &dynamov1.Envelope_List{List: &dynamov1.List{
 			After: m.After.Bytes(), Prefix: m.Prefix, Hints: m.Hints, Data: m.Data,
-			Keys: uint32(m.Limit.Keys), Bytes: uint32(m.Limit.Bytes), Root: root,
+			Keys: uint32(m.Limit.Keys), Bytes: uint32(m.Limit.Bytes), Root: encodeRoot(m.Root),
 		}}
 	case *core.Listed:
 		out.Message = &dynamov1.Envelope_Listed{Listed: &dynamov1.Listed{
@@ -28,17 +24,30 @@ func (c *Encoder) list(out *dynamov1.Envelope, m core.Message) {
 	}
 }
 
+// encodeRoot returns the bytes of the root of a hash tree, and none for the zero one.
+func encodeRoot(root core.TreeHash) []byte {
+	if root == (core.TreeHash{}) {
+		return nil
+	}
+	return appendHash(nil, root)
+}
+
+// rootOf is the reverse of encodeRoot.
+func rootOf(b []byte) (core.TreeHash, error) {
+	switch len(b) {
+	case 0:
+		return core.TreeHash{}, nil
+	case treeHashBytes:
+		return hashOf(b), nil
+	}
+	return core.TreeHash{}, fmt.Errorf("the root of a hash tree has %d bytes; it must have %d", len(b), treeHashBytes)
+}
+
 func list(in *dynamov1.List) (core.Message, error) {
-	if len(in.Root) != 0 && len(in.Root) != treeHashBytes {
-		return nil, fmt.Errorf("the root of a hash tree has %d bytes; it must have %d", len(in.Root), treeHashBytes)
-	}
-	var root core.TreeHash
-	if len(in.Root) > 0 {
-		root = hashOf(in.Root)
-	}
+	root, rootErr := rootOf(in.Root)
 	key, keyErr := after(in.After)
 	options, optionsErr := listOptions(in.Prefix, in.Data, in.Keys, in.Bytes)
-	return &core.List{After: key, Hints: in.Hints, Root: root, ListOptions: options}, cmp.Or(keyErr, optionsErr)
+	return &core.List{After: key, Hints: in.Hints, Root: root, ListOptions: options}, cmp.Or(rootErr, keyErr, optionsErr)
 }
 
 func listOptions(prefix []byte, data bool, keys, bytes uint32) (core.ListOptions, error) {
