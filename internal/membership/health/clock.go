@@ -16,7 +16,8 @@ func (h *Monitor) compareClock(now core.Now, p *Peer, trip time.Duration, wall i
 		return
 	}
 	p.clockOrigin, p.clockKnown, h.compared = time.Duration(wall)+trip/2-now.Mono, true, true
-	if h.Clock.At(now) != core.ClockRight { // writes of keys that end wait for this
+	// Writes of keys that end wait until the clock is right. The first answers may have come from clocks that are wrong too.
+	if h.Clock.At(now) != core.ClockRight || (now.Wall-now.Mono-p.clockOrigin).Abs() > core.MaxClockError {
 		h.JudgeClock(now)
 	}
 }
