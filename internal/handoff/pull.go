@@ -1,7 +1,6 @@
 package handoff
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -26,6 +25,7 @@ type pull struct {
 	call      peercall.Call   // for the requested chunk
 	timeouts  int             // chunks without an answer in time, minus later answers
 	batch     uint64          // after which the latest chunk is durable
+	askedAt   time.Duration   // when the latest chunk was requested
 	due       time.Duration   // when to request the next chunk, or to give up the requested one
 	slot      *admission.Slot // background slot; nil: none is held or requested
 }
@@ -142,7 +142,7 @@ func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 	}
 	h.pool.Charge(now.Mono, p.slot, admission.ItemCost*len(m.Known))
 	h.caller.Try(&p.call, from.node)
-	p.state, p.due = requested, now.Mono+chunkTime(p.timeouts)
+	p.state, p.askedAt, p.due = requested, now.Mono, now.Mono+chunkTime(p.timeouts)
 	request := h.envelope(from.node, p.partition, uint32(p.partition), from.generation, p.due, m)
 	out.SendAfter(batch, &request)
 	if bug.On(bug.CursorAhead) && !m.Hints {
@@ -295,8 +295,11 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 			h.fill.bytes += size
 		}
 	}
-	// A late chunk has no slot any more. The next pull with the first slot pauses for it.
-	h.pool.Charge(now.Mono, cmp.Or(p.slot, &h.pullSlots[0]), cost)
+	if p.slot != nil {
+		h.pool.Charge(p.askedAt, p.slot, cost) // the slot has been paying since the request
+	} else {
+		h.pool.Charge(now.Mono, &h.pullSlots[0], cost) // a late chunk; the next pull with this slot pauses for it
+	}
 	s := &p.sources[from]
 	s.done, s.unfilled = m.Done, s.unfilled || m.Unfilled
 	if end := lastCovered(m); s.after.Compare(end) < 0 {

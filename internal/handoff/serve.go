@@ -68,7 +68,7 @@ func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk
 				return chunk, batch
 			}
 			chunk.Through = item.Key
-			if _, has := slices.BinarySearch(known, h.local.Hash(item.Key, item.Set)[0]); !has {
+			if !h.isAmong(known, &item) {
 				chunk.Items = append(chunk.Items, item)
 				left.Keys--
 				left.Bytes -= item.Key.Len() + item.Set.Size()
@@ -80,4 +80,13 @@ func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk
 		}
 	}
 	return chunk, batch
+}
+
+// isAmong reports whether sorted hashes have that of an item. For an empty disk there are none, and nothing is hashed.
+func (h *Handoff) isAmong(hashes []uint64, item *core.Item) bool {
+	if len(hashes) == 0 {
+		return false
+	}
+	_, found := slices.BinarySearch(hashes, h.local.Hash(item.Key, item.Set)[0])
+	return found
 }

@@ -340,6 +340,13 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		}
 		must["faults of the kind "+sim.FaultKind(k).String()] = n
 	}
+	if *swapsFlag { // these runs have anti-entropy, and restore no old copies
+		for _, what := range []string{
+			"keys made equal by hints alone", "young copies restored", "old copies restored", "disks set aside", "faults of the kind restore", "faults of the kind lose",
+		} {
+			delete(must, what)
+		}
+	}
 	for what, n := range must {
 		if n == 0 {
 			t.Errorf("%.0f cluster-hours had no %s", s.Hours(), what)
