@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -10,26 +11,35 @@ import (
 	"github.com/dynamo-kv/dynamo"
 )
 
-// TestReadsRepairAnOwnerThatLostItsDisk restarts a node with an empty disk, without hints for it
-// and without anti-entropy. Reads with blocking repair must restore its replicas.
-func TestReadsRepairAnOwnerThatLostItsDisk(t *testing.T) {
+// TestReadsRepairAnOwnerThatLostWrites restarts a node with a copy of its disk from before some writes, without hints for
+// it and without anti-entropy. Reads with blocking repair must restore its replicas.
+func TestReadsRepairAnOwnerThatLostWrites(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	nodes := embedded(t, 3, func(cfg *dynamo.Config) { cfg.AntiEntropyInterval = 0 })
+	var dir string // of the last node
+	nodes := embedded(t, 3, func(cfg *dynamo.Config) {
+		dir, cfg.AntiEntropyInterval = t.TempDir(), 0
+		durable(cfg, dir)
+	})
+	restart := func(dir string, meanwhile func() error) {
+		if err := errors.Join(nodes[2].Stop(), meanwhile()); err != nil {
+			t.Fatal(err)
+		}
+		cfg := config()
+		cfg.GossipInterval, cfg.AntiEntropyInterval = 100*time.Millisecond, 0
+		durable(cfg, dir)
+		nodes[2] = startEmbedded(t, nodes[2].ID(), nodes[2].Addr(), cfg)
+		awaitEmbedded(t, nodes)
+	}
+	copied := t.TempDir()
+	restart(dir, func() error { return os.CopyFS(copied, os.DirFS(dir)) })
 	key := func(i int) string { return fmt.Sprint("key-", i) }
 	const keys = 20
-	for i := range keys {
-		must[*dynamo.Context](t)(nodes[0].Put(ctx, key(i), fmt.Append(nil, "value-", i), nil, dynamo.WithW(3)))
+	for i := range keys { // the node that is replaced coordinates them, so no other one keeps a marker for it
+		must[*dynamo.Context](t)(nodes[2].Put(ctx, key(i), fmt.Append(nil, "value-", i), nil, dynamo.WithW(3)))
 	}
-	if err := nodes[2].Stop(); err != nil {
-		t.Fatal(err)
-	}
-	cfg := config()
-	cfg.GossipInterval, cfg.AntiEntropyInterval = 100*time.Millisecond, 0
-	cfg.Seeds = []string{nodes[0].Addr()}
-	wiped := startEmbedded(t, nodes[2].ID(), nodes[2].Addr(), cfg)
-	nodes[2] = wiped
-	awaitEmbedded(t, nodes)
+	restart(copied, func() error { return nil })
+	reverted := nodes[2]
 	// Old connections and open breakers may still make requests fail.
 	for _, n := range nodes {
 		until(t, "a read from three replicas through "+n.ID(), func() error {
@@ -39,7 +49,7 @@ func TestReadsRepairAnOwnerThatLostItsDisk(t *testing.T) {
 	}
 	// own reads the node's own replica, which answers first with R=1.
 	own := func(i int) []string {
-		res, err := wiped.Get(ctx, key(i), dynamo.WithR(1), dynamo.Strict())
+		res, err := reverted.Get(ctx, key(i), dynamo.WithR(1), dynamo.Strict())
 		if err != nil {
 			return nil
 		}
@@ -47,13 +57,13 @@ func TestReadsRepairAnOwnerThatLostItsDisk(t *testing.T) {
 	}
 	for i := range keys {
 		if found := own(i); len(found) > 0 {
-			t.Fatalf("the wiped node has %s: %q", key(i), found)
+			t.Fatalf("the reverted node has %s: %q", key(i), found)
 		}
 	}
 	for i := range keys {
 		through, want := nodes[i%2], []string{fmt.Sprint("value-", i)}
 		if i < keys/2 {
-			through = wiped // the coordinator repairs its own replica
+			through = reverted // the coordinator repairs its own replica
 		}
 		got := must[*dynamo.GetResult](t)(through.Get(ctx, key(i), dynamo.WithR(3), dynamo.BlockingRepair()))
 		if !slices.Equal(values(got), want) || got.Quorum.Replicas != 3 {
@@ -65,7 +75,7 @@ func TestReadsRepairAnOwnerThatLostItsDisk(t *testing.T) {
 	}
 	until(t, "the counters of read repairs", func() error {
 		sent := nodes[0].Status().ReadRepair.Sent + nodes[1].Status().ReadRepair.Sent
-		own := wiped.Status().ReadRepair.Own
+		own := reverted.Status().ReadRepair.Own
 		return unless(sent >= keys/2 && own >= keys/2, "%d are sent, and %d are of the node itself", sent, own)
 	})
 }

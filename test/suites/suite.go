@@ -25,7 +25,7 @@ func machines() []string {
 	var folders []string
 	for _, name := range []string{
 		"admission", "antientropy", "backoff", "breaker", "bug", "coordinator", "core", "decision", "forget", "guarded", "handoff",
-		"histogram", "id", "kv", "latency", "membership", "merkle", "node", "peercall", "phi", "remoteclock", "replica", "ring",
+		"histogram", "id", "kv", "latency", "membership", "merkle", "node", "nodestatus", "peercall", "phi", "remoteclock", "replica", "ring",
 		"space", "types", "version",
 	} {
 		folders = append(folders, "internal/"+name+"/")

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -133,8 +134,8 @@ func TestLostWritesAreExact(t *testing.T) {
 	}
 }
 
-// TestStrictReadAfterLostDisk checks that a strict read must find a write again when all owners
-// have it again.
+// TestStrictReadAfterLostDisk checks that an empty disk excuses no strict read, and an old copy none after all
+// owners have the write again.
 func TestStrictReadAfterLostDisk(t *testing.T) {
 	s := newStory(t)
 	o, set, dot := s.put(version.Siblings{}, nil)
@@ -151,7 +152,10 @@ func TestStrictReadAfterLostDisk(t *testing.T) {
 	}
 	expect("with both disks", 1)
 	s.w.replaceDisk(first, nil)
-	expect("without one of them", 0)
+	expect("with an empty disk", 1)
+	first.durable[s.k.index] = set
+	s.w.replaceDisk(first, table{{key: core.ControlKey("identity")}})
+	expect("with an old copy", 0)
 	first.durable[s.k.index] = set
 	expect("while the third owner has nothing", 0)
 	s.w.nodes[2].durable[s.k.index] = set
