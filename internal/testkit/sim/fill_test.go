@@ -74,12 +74,12 @@ func (s *fillStage) holds(e *core.Envelope) time.Duration {
 	return 0
 }
 
-// put writes k through a node that does not reach some others.
-func (s *fillStage) put(node int, value string, strict bool, missing ...int) {
+// put writes x to k through a node that does not reach some others.
+func (s *fillStage) put(node int, strict bool, missing ...int) {
 	s.t.Helper()
 	s.cut(node, missing, true)
-	if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: value, Strict: strict}); code != core.CodeOK {
-		s.t.Fatalf("the put of %s ends with %v", value, code)
+	if code := s.do(Request{Node: node, Op: core.OpPut, Key: "k", Value: "x", Strict: strict}); code != core.CodeOK {
+		s.t.Fatalf("the put ends with %v", code)
 	}
 	s.run(3 * time.Second)
 	s.cut(node, missing, false)
@@ -148,7 +148,7 @@ func (s *fillStage) end() string {
 func emptyDiskRead(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 3))
-	s.put(s.a, "x", true, s.c)
+	s.put(s.a, true, s.c)
 	s.noPulls = true
 	s.replace(s.a)
 	for _, node := range []int{s.a, s.c} {
@@ -186,7 +186,7 @@ func emptyDiskRead(t *testing.T) string {
 func emptyDiskOverwrite(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 3))
-	s.put(s.a, "x", true, s.c)
+	s.put(s.a, true, s.c)
 	s.noPulls = true
 	s.replace(s.a)
 	s.cut(s.b, []int{s.a, s.c}, true)
@@ -217,7 +217,7 @@ func refillTwoSources(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 3))
 	s.do(Request{Node: s.c, Op: core.OpPut, Key: "other", Value: "y", Quorum: 3})
-	s.put(s.a, "x", true, s.c)
+	s.put(s.a, true, s.c)
 	s.also = func(e *core.Envelope) time.Duration { // B dies after it has sent its hints
 		if m, pull := e.Msg.(*core.Pull); pull && !m.Hints && e.To == nodeID(s.b) {
 			return core.Never
@@ -244,7 +244,7 @@ func refillTwoSources(t *testing.T) string {
 func refillHint(t *testing.T, off time.Duration) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 4))
-	s.put(s.a, "x", false, s.b, s.c)
+	s.put(s.a, false, s.b, s.c)
 	holder := peerIndex(s.Key("k").Copies[s.f].HintFor[0].Node)
 	s.cutPower(s.w.nodes[s.f])
 	if off == 0 {
@@ -303,7 +303,7 @@ func refillOldVote(t *testing.T) string {
 func reapUnfilled(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 3))
-	s.put(s.a, "x", true)
+	s.put(s.a, true)
 	s.noPulls = true
 	s.replace(s.a)
 	s.do(Request{Node: s.b, Op: core.OpDelete, Key: "k", Quorum: 3})
@@ -321,7 +321,7 @@ func reapUnfilled(t *testing.T) string {
 func disksInTurn(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 3))
-	s.put(s.a, "x", true)
+	s.put(s.a, true)
 	for _, node := range s.list {
 		s.noPulls = true
 		if !s.replaceIfAllowed(node) {
@@ -347,7 +347,7 @@ func twoUnfilledStop(t *testing.T) string {
 	s.noPulls = true
 	s.replace(s.a)
 	s.replace(s.b)
-	s.put(s.a, "x", true, s.c)
+	s.put(s.a, true, s.c)
 	s.replaceIfAllowed(s.a)
 	s.replaceIfAllowed(s.b)
 	return s.end()
@@ -385,7 +385,7 @@ func lostHintThenStop(t *testing.T) string {
 func removeBesideUnfilled(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 3))
-	s.put(s.a, "x", true, s.c)
+	s.put(s.a, true, s.c)
 	s.noPulls = true
 	s.replace(s.a)
 	s.cutPower(s.w.nodes[s.b])
@@ -409,7 +409,7 @@ func removeBesideUnfilled(t *testing.T) string {
 func leaveBesideUnfilled(t *testing.T) string {
 	t.Helper()
 	s := newFillStage(t, manualPlan(1, 4))
-	s.put(s.a, "x", true)
+	s.put(s.a, true)
 	s.also = func(e *core.Envelope) time.Duration {
 		if _, pull := e.Msg.(*core.Pull); pull && e.From == nodeID(s.a) && e.Partition == s.Layout().Partition([]byte("k")) {
 			return core.Never
@@ -441,7 +441,7 @@ func TestAllOwnersAreNew(t *testing.T) {
 		for _, node := range s.list {
 			s.replace(node)
 		}
-		s.put(s.a, "x", true)
+		s.put(s.a, true)
 		s.noPulls = false
 		for _, node := range s.list {
 			s.awaitFilled(node)

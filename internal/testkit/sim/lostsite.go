@@ -63,7 +63,7 @@ func (w *world) operateLoss(o *operator) {
 		}
 	case opReturning:
 		w.askChange(o)
-	case opLeaving, opDone:
+	case opLeaving, opStopped, opDone:
 	}
 }
 
