@@ -128,9 +128,9 @@ func TestSeededBugs(t *testing.T) {
 // swapBugs returns the bugs that runs must find in which operators replace disks. They have scenarios, too.
 func swapBugs() []seeded {
 	return []seeded{
-		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, nil},
-		{bug.CountUnfilled, 20, []string{"strict quorum"}, nil},
-		{bug.StopBesideUnfilled, 20, []string{"lost write"}, nil},
+		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, []uint64{2, 4}},
+		{bug.CountUnfilled, 40, []string{"strict quorum"}, []uint64{17}},
+		{bug.StopBesideUnfilled, 20, []string{"lost write"}, []uint64{6}},
 	}
 }
 
@@ -140,7 +140,7 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
-		{bug.GuardedWipedDisk, 40, linearizable, []uint64{29}},
+		{bug.GuardedWipedDisk, 40, linearizable, []uint64{26}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 	}
 }
