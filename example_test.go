@@ -106,7 +106,8 @@ func ExampleNode_Leave() {
 		}
 		nodes = append(nodes, node)
 	}
-	if err := nodes[0].AwaitLayout(ctx, nil); err != nil {
+	// The first node may not have heard of the last one yet.
+	if err := nodes[2].AwaitLayout(ctx, nil); err != nil {
 		log.Fatal(err)
 	}
 
