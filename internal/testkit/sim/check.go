@@ -349,6 +349,9 @@ func (w *world) checkKey(all []siteLayout, k *keyHistory, copies []ownerCopy) {
 				here = append(here, covered[i])
 			}
 		}
+		for len(here) < l.OwnerCount() {
+			here = append(here, nil) // an owner without the key
+		}
 		h.checkQuorums(l, k, here)
 	}
 	got, ok := w.finalReads[k.index] // its versions may have been forgotten since
@@ -381,13 +384,15 @@ func (h *history) checkSiblings(who string, k *keyHistory, shown, certain audit.
 }
 
 // checkMoved checks the new owners when they begin to answer reads. Any R of them must durably
-// have the acknowledged writes.
+// have the acknowledged writes. A node that refills is left out, because reads do not count it.
 func (w *world) checkMoved(l siteLayout) {
 	for _, k := range w.history.keys {
 		var covered []audit.Set
 		for _, owner := range l.Owners(l.Partition(k.key)) {
-			c, _ := k.CoveredBy(w.nodes[peerIndex(owner)].durable[k.index].Clock)
-			covered = append(covered, c)
+			if p := w.nodes[peerIndex(owner)]; !p.isFilling() {
+				c, _ := k.CoveredBy(p.durable[k.index].Clock)
+				covered = append(covered, c)
+			}
 		}
 		w.history.checkQuorums(l, k, covered)
 	}
@@ -397,9 +402,6 @@ func (w *world) checkMoved(l siteLayout) {
 func (h *history) checkQuorums(l siteLayout, k *keyHistory, covered []audit.Set) {
 	r := min(h.w.plan.R, l.OwnerCount())
 	must := h.mustBeRead(k, l.site, h.w.plan.R)
-	for len(covered) < l.OwnerCount() {
-		covered = append(covered, nil) // an owner without the key
-	}
 	audit.QuorumsThatMiss(covered, r, must.Minus(k.forgotten), func(missing audit.Set) {
 		missing.Each(func(i int) {
 			h.w.fail("strict quorum", "%d of the owners of %s in layout %v do not have %v, which was acknowledged", r, k.key, l.Name(), k.mints[i].dot)

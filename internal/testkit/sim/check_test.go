@@ -266,6 +266,19 @@ func TestNewOwnersMustHaveAcknowledgedWrites(t *testing.T) {
 	s.expect("strict quorum")
 }
 
+func TestOwnerThatRefillsNeedNotHaveAcknowledgedWrites(t *testing.T) {
+	s := newStory(t)
+	o, set, dot := s.put(version.Siblings{}, nil)
+	s.acked(o, dot)
+	s.w.nodes[0].durable[0] = set
+	s.w.nodes[1].up, s.w.nodes[1].shards = true, []*loop{{filling: true}}
+	s.w.checkMoved(s.layouts()[0])
+	s.expect()
+	s.w.nodes[0].durable[0] = version.Siblings{}
+	s.w.checkMoved(s.layouts()[0])
+	s.expect("strict quorum")
+}
+
 // remove deletes everything in a set at n1, and stores the tombstone durably at the nodes in
 // at.
 func (s *story) remove(set version.Siblings, at ...int) version.Siblings {
