@@ -384,12 +384,13 @@ func (h *history) checkSiblings(who string, k *keyHistory, shown, certain audit.
 }
 
 // checkMoved checks the new owners when they begin to answer reads. Any R of them must durably
-// have the acknowledged writes. A node that refills is left out, because reads do not count it.
+// have the acknowledged writes. A node that has lost its disk is left out until it has joined and is
+// filled, because reads do not count it.
 func (w *world) checkMoved(l siteLayout) {
 	for _, k := range w.history.keys {
 		var covered []audit.Set
 		for _, owner := range l.Owners(l.Partition(k.key)) {
-			if p := w.nodes[peerIndex(owner)]; !p.isFilling() {
+			if p := w.nodes[peerIndex(owner)]; p.joined && !p.isFilling() {
 				c, _ := k.CoveredBy(p.durable[k.index].Clock)
 				covered = append(covered, c)
 			}

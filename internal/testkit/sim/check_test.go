@@ -257,24 +257,21 @@ func TestNewOwnersMustHaveAcknowledgedWrites(t *testing.T) {
 	s := newStory(t)
 	o, set, dot := s.put(version.Siblings{}, nil)
 	s.acked(o, dot)
-	s.w.nodes[0].durable[0] = set
-	s.w.nodes[1].durable[0] = set
+	for _, p := range s.w.nodes {
+		p.joined = true
+	}
+	n2 := s.w.nodes[1]
+	s.w.nodes[0].durable[0], n2.durable[0] = set, set
 	s.w.checkMoved(s.layouts()[0])
 	s.expect()
-	s.w.nodes[1].durable[0] = version.Siblings{}
-	s.w.checkMoved(s.layouts()[0])
-	s.expect("strict quorum")
-}
 
-func TestOwnerThatRefillsNeedNotHaveAcknowledgedWrites(t *testing.T) {
-	s := newStory(t)
-	o, set, dot := s.put(version.Siblings{}, nil)
-	s.acked(o, dot)
-	s.w.nodes[0].durable[0] = set
-	s.w.nodes[1].up, s.w.nodes[1].shards = true, []*loop{{filling: true}}
+	n2.durable[0], n2.joined = version.Siblings{}, false
 	s.w.checkMoved(s.layouts()[0])
 	s.expect()
-	s.w.nodes[0].durable[0] = version.Siblings{}
+	n2.joined, n2.up, n2.shards = true, true, []*loop{{filling: true}}
+	s.w.checkMoved(s.layouts()[0])
+	s.expect()
+	n2.shards[0].filling = false
 	s.w.checkMoved(s.layouts()[0])
 	s.expect("strict quorum")
 }
