@@ -317,3 +317,14 @@ func (m *Forward) SetArgument(b []byte) (err error) {
 	}
 	return err
 }
+
+var appliedFilled, appliedUnfilled = Applied{}, Applied{Unfilled: true} //nolint:gochecknoglobals // constants of a struct type
+
+// AppliedBy returns the answer to an Apply without an allocation, because each replica sends one for each write. The
+// caller must not change it.
+func AppliedBy(unfilled bool) *Applied {
+	if unfilled {
+		return &appliedUnfilled
+	}
+	return &appliedFilled
+}

@@ -223,7 +223,7 @@ func (s *Shard) apply(now core.Now, e *core.Envelope, m *core.Apply, out *core.O
 	default:
 		s.handoff.Stored(e.Partition)
 		unfilled := m.Compare && !s.replica.IsFilled(e.Partition)
-		var answer core.Message = &core.Applied{Unfilled: unfilled}
+		var answer core.Message = core.AppliedBy(unfilled)
 		if m.Compare && !m.Set.Covers(had) {
 			answer = &core.ReadReply{Set: had, Unfilled: unfilled}
 		}

@@ -66,7 +66,7 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 	case *dynamov1.Envelope_Apply:
 		return asRequest(apply(in.Apply))
 	case *dynamov1.Envelope_Applied:
-		return asReply(&core.Applied{Unfilled: in.Applied.GetUnfilled()}, nil)
+		return asReply(core.AppliedBy(in.Applied.GetUnfilled()), nil)
 	case *dynamov1.Envelope_Hint:
 		return asRequest(hint(in.Hint))
 	case *dynamov1.Envelope_Hinted:
