@@ -142,8 +142,8 @@ func Challenges() []Challenge {
 		},
 		{
 			"Forget while an owner is down", bug.ReapWithoutSilent, "revived", 3,
-			`put alice n1 cart tea; wait 1s; kill n3; delete alice n1 cart; wait 3s
-			wipe n1; wait 10m; start n3; wait 5s; check`,
+			`put alice n1 cart tea; wait 1s; isolate n3; delete alice n1 cart; wait 100ms
+			kill n1; kill n3; connect n3; start n1; wait 10m; start n3; wait 5s; check`,
 		},
 		{
 			"Forget while a hint waits", bug.ReapWithoutOthers, "revived", 5,
