@@ -113,8 +113,9 @@ func oneSuccessor(t *testing.T) string {
 }
 
 // cutOffPlanner plays the scenario cut-off-planner: the first node leaves, plans the next layout, and is cut off.
-// Another node leaves too, and the others finish this change. Strict reads must find their writes when the first node
-// returns. Digests order two layouts of one number, so each other node has its turn.
+// Another node leaves too, and the others finish this change. One of them misses their writes, and is the first that
+// the first node reaches again. Strict reads must not miss the writes. Digests order two layouts of one number, so each
+// other node has its turn.
 func cutOffPlanner(t *testing.T) string {
 	t.Helper()
 	others := []int{1, 2, 3, 4, 5}
@@ -126,14 +127,22 @@ func cutOffPlanner(t *testing.T) string {
 		s.cut(0, others, true)
 		s.leave(second)
 		s.run(5 * time.Minute)
-		stays := others[slices.IndexFunc(others, func(n int) bool { return n != second })]
+		rest := slices.DeleteFunc(slices.Clone(others), func(n int) bool { return n == second })
+		behind, stays := rest[0], rest[1]
 		if l := s.w.nodes[stays].view.Layouts; l.Phase != core.PhaseDone || len(l.Newest().Members()) != 4 {
 			t.Fatalf("the others have not finished their change: %v", l.Stamp())
 		}
+		s.cut(behind, append(rest[1:], second), true)
 		for i := range 32 {
 			s.do(Request{Node: stays, Op: core.OpPut, Key: fmt.Sprint(i), Value: "x", Strict: true})
 		}
+		s.cut(0, []int{behind}, false)
+		s.run(time.Minute)
+		for i := range 32 {
+			s.do(Request{Client: 1, Op: core.OpGet, Key: fmt.Sprint(i), Strict: true})
+		}
 		s.cut(0, others, false)
+		s.cut(behind, append(rest[1:], second), false)
 		for i := range 4 * 32 {
 			s.do(Request{Client: 1, Node: i / 32 % 2 * stays, Op: core.OpGet, Key: fmt.Sprint(i % 32), Strict: true})
 		}
