@@ -374,15 +374,14 @@ func (r *reading) tick(now core.Now, out *core.Out) {
 // those of which nothing is known last, in their order.
 func (c *Coordinator) rank(peers []peer) {
 	slices.SortStableFunc(peers, func(a, b peer) int {
-		switch aliveA, aliveB := c.status(a.node) == core.Alive, c.status(b.node) == core.Alive; {
+		aliveA, aliveB := c.status(a.node) == core.Alive, c.status(b.node) == core.Alive
+		knownA, _ := c.view.Peer(a.node)
+		knownB, _ := c.view.Peer(b.node)
+		switch {
 		case aliveA && !aliveB:
 			return -1
 		case aliveB && !aliveA:
 			return 1
-		}
-		knownA, _ := c.view.Peer(a.node)
-		knownB, _ := c.view.Peer(b.node)
-		switch {
 		case knownB.Filling && !knownA.Filling:
 			return -1
 		case knownA.Filling && !knownB.Filling:

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"slices"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -14,8 +13,8 @@ import (
 // vote on a write counts, and its answer to a read is merged. But only N−W+1 filled owners are certain to have each
 // acknowledged write.
 
-// surplus returns how many of the answers that a task has in l do not count among the need that it wants, because too
-// many are from owners that are not filled.
+// surplus returns how many answers from owners in l do not count for a quorum of size need. Of such a quorum, N−W+1 answers
+// must come from filled owners, and only the rest may come from others.
 func (r *request) surplus(l *ring.Layout, need int) int {
 	unfilled := 0
 	for _, owner := range l.Owners(r.partition) {
@@ -84,24 +83,5 @@ func (r *request) awaitsOwner(l *ring.Layout) bool {
 		state, p := r.stateOf(owner), r.owner(owner)
 		open := state == idle || state == asked || state == stale
 		return open && r.c.status(owner) != core.Dead && (p == nil || !p.missed)
-	})
-}
-
-// firstPull is when a peer's process has first asked this shard for hints.
-type firstPull struct {
-	start uint64
-	at    time.Duration // Mono
-}
-
-// MayCountOldVote reports whether a request for the partition of e may still be answered with the vote of a disk that
-// the sender of e had before. Requests that began after the sender's process was first heard have no such vote.
-func (c *Coordinator) MayCountOldVote(now core.Now, e *core.Envelope) bool {
-	first, ok := c.firstPulls[e.From]
-	if !ok || first.start != e.Start {
-		first = firstPull{e.Start, now.Mono}
-		c.firstPulls[e.From] = first
-	}
-	return !bug.On(bug.PullBesideOldVote) && slices.ContainsFunc(c.slots, func(r *request) bool {
-		return r.task != nil && !r.replied && r.partition == e.Partition && r.began <= first.at
 	})
 }

@@ -46,7 +46,8 @@ func New(s stored.Fill, compares bool, t *topology.Topology, r *roster.Roster) *
 	return f
 }
 
-// Reset begins in another cluster. joined says that this node has not formed it, and that it may have data.
+// Reset is called when this node becomes a member of another cluster. joined says that the cluster existed before, and so
+// may have data: the disk is not filled then.
 func (f *Filling) Reset(joined bool) {
 	joined = joined && !bug.On(bug.JoinFilled)
 	f.Disk = stored.Fill{Joined: joined, Filling: joined}
