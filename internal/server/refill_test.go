@@ -11,36 +11,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
-
-// stable returns the status of n1 in a cluster with three copies, and with a letter for each node: a is alive, s suspected,
-// d dead, and r refills.
-func stable(t *testing.T, letters string) core.ClusterStatus {
-	t.Helper()
-	st := core.ClusterStatus{Self: "n1", Serving: true, Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2}}
-	var members []ring.Member
-	for i, letter := range letters {
-		m := core.MemberStatus{Member: core.Member{ID: id.Node(fmt.Sprint("n", i+1)), Instance: 7, Weight: 1, State: core.Active}, Status: core.Alive}
-		switch letter {
-		case 's':
-			m.Status = core.Suspected
-		case 'd':
-			m.Status = core.Dead
-		case 'r':
-			m.Fill = core.Fill{Partitions: 16, Left: 4}
-		}
-		st.Members, members = append(st.Members, m), append(members, ring.Member{ID: m.ID, Weight: 1})
-	}
-	l, err := ring.Form(16, 3, members)
-	if err != nil {
-		t.Fatal(err)
-	}
-	st.Layouts = core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}
-	return st
-}
 
 func TestHealthDuringRefill(t *testing.T) {
 	for _, c := range []struct {
@@ -53,19 +26,19 @@ func TestHealthDuringRefill(t *testing.T) {
 		{"ara", "?filled=true", 200},
 		{"rrd", "?filled=true", 200}, // clients have no other node
 	} {
-		w := call(t, &fake{status: stable(t, c.nodes)}, http.MethodGet, "/health"+c.query, "")
+		w := call(t, &fake{status: *coretest.Status(t, c.nodes)}, http.MethodGet, "/health"+c.query, "")
 		if w.Code != c.want || strings.Contains(w.Body.String(), `"refill":{"partitions":16,"left":4`) != (c.nodes[0] == 'r') {
 			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
 		}
 	}
-	wantStatus(t, call(t, &fake{status: stable(t, "aaa")}, http.MethodGet, "/health?filled=perhaps", ""), http.StatusBadRequest)
+	wantStatus(t, call(t, &fake{status: *coretest.Status(t, "aaa")}, http.MethodGet, "/health?filled=perhaps", ""), http.StatusBadRequest)
 }
 
 // With all=true a node finds empty disks of which gossip has not told it.
 func TestLayoutAsksAllOwners(t *testing.T) {
-	st, refills := stable(t, "aaddr"), stable(t, "araaa")
+	st, refills := *coretest.Status(t, "aaddr"), *coretest.Status(t, "araaa")
 	refills.Self = "n2"
-	filled := stable(t, "aaaaa")
+	filled := *coretest.Status(t, "aaaaa")
 	filled.Self = "n5"
 	for i, there := range map[int]core.ClusterStatus{1: refills, 2: {Self: "n3"}, 3: {Self: "another"}, 4: filled} {
 		s := httptest.NewServer(newServer(&fake{status: there}))
@@ -83,17 +56,17 @@ func TestLayoutAsksAllOwners(t *testing.T) {
 
 // The status advises only removals that the voters and operator.Apply accept.
 func TestAdvice(t *testing.T) {
-	elsewhere, expelled := stable(t, "aad"), stable(t, "add")
+	elsewhere, expelled := *coretest.Status(t, "aad"), *coretest.Status(t, "add")
 	elsewhere.Members[2].Site, expelled.ExpelledBy = "us", "n2"
 	for name, c := range map[string]struct {
 		st   core.ClusterStatus
 		want nodestatus.Advice
 	}{
-		"healthy":               {stable(t, "aaa"), nodestatus.Advice{}},
-		"one is dead":           {stable(t, "aad"), nodestatus.Advice{Remove: []string{"n3"}}},
-		"no majority":           {stable(t, "add"), nodestatus.Advice{Remove: []string{"n2", "n3"}, Force: true}},
-		"writes may be lost":    {stable(t, "aaadd"), nodestatus.Advice{Remove: []string{"n4", "n5"}, Force: true}},
-		"a voter may not agree": {stable(t, "asd"), nodestatus.Advice{}},
+		"healthy":               {*coretest.Status(t, "aaa"), nodestatus.Advice{}},
+		"one is dead":           {*coretest.Status(t, "aad"), nodestatus.Advice{Remove: []string{"n3"}}},
+		"no majority":           {*coretest.Status(t, "add"), nodestatus.Advice{Remove: []string{"n2", "n3"}, Force: true}},
+		"writes may be lost":    {*coretest.Status(t, "aaadd"), nodestatus.Advice{Remove: []string{"n4", "n5"}, Force: true}},
+		"a voter may not agree": {*coretest.Status(t, "asd"), nodestatus.Advice{}},
 		"another datacentre":    {elsewhere, nodestatus.Advice{}},
 		"this node was removed": {expelled, nodestatus.Advice{}},
 	} {

@@ -1,5 +1,5 @@
-// Package coretest has a simple store in memory for tests of the state machines, and runs their
-// scenarios.
+// Package coretest has a simple store in memory for tests of the state machines, runs their scenarios, and makes up the
+// status of a cluster.
 package coretest
 
 import (
