@@ -77,8 +77,10 @@ func TestMemoryLimit(t *testing.T) {
 	value := bytes.Repeat([]byte("v"), 10_000)
 	contexts := map[string]*dynamo.Context{}
 	var err error
-	for i := 0; i < 1000 && err == nil; i++ {
-		key := fmt.Sprint("key-", i)
+	deadline := time.Now().Add(patience)
+	// If a measurement of the space is late, the node refuses writes until the next one.
+	for len(contexts) < 1000 && (err == nil || n.Status().Room.State == "plenty") && time.Now().Before(deadline) {
+		key := fmt.Sprint("key-", len(contexts))
 		var context *dynamo.Context
 		if context, err = n.Put(t.Context(), key, value, nil); err == nil {
 			contexts[key] = context
@@ -97,7 +99,7 @@ func TestMemoryLimit(t *testing.T) {
 			t.Fatalf("a delete on the full node: %v", err)
 		}
 	}
-	deadline := time.Now().Add(patience)
+	deadline = time.Now().Add(patience)
 	for {
 		if _, err = n.Put(t.Context(), "again", value, nil); err == nil || time.Now().After(deadline) {
 			break
