@@ -52,6 +52,9 @@ type GuardedStatus struct {
 	Lost     int
 	Changing bool      // new owners copy guarded keys
 	Copying  []id.Node // those that have not finished
+	// Lacking counts the copies that live owners have missed, and Behind has these owners, and those that do not know yet.
+	Lacking uint64
+	Behind  []id.Node
 }
 
 // Guarded returns the state of guarded keys.

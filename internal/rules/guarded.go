@@ -44,7 +44,7 @@ func SetGuardedValue(w *core.GuardedWrite, data []byte, l kv.Lifetime, now time.
 	if err != nil {
 		return Invalidf("%v", err)
 	}
-	w.Value = core.GuardedValue{Type: types.Value, Data: data, Expires: end}
+	w.Value = core.GuardedValue{Type: types.Value, Data: data, Expires: end, TTL: l.TTL}
 	return nil
 }
 

@@ -33,6 +33,7 @@ type queue struct {
 	jobs  []*Job             // in the order of their arrival
 	known *core.GuardedValue // what the key had at the latest request; nil: nothing is known
 	fresh int                // the number of jobs at the front that had arrived when that request began
+	ends  time.Time          // until when known lasts at least, if it has a time left
 
 	losses uint32        // writes that have lost since the last one that has won
 	pause  time.Duration // the latest one; 0: the node has accepted the latest request
@@ -76,7 +77,10 @@ func (q *queue) start() (v core.GuardedValue, condition core.Condition, ok bool)
 	case !q.known.Exists():
 		return v, core.IfMissing, true
 	}
-	return *q.known, core.IfVersion, true
+	if v = *q.known; v.Left != 0 {
+		v.Left = max(1, time.Until(q.ends))
+	}
+	return v, core.IfVersion, true
 }
 
 // apply applies some jobs at the front of the queue, and returns the value after them and their number. The first unchanged
@@ -132,11 +136,15 @@ func (q *queue) write(n int, w core.GuardedWrite) {
 	if w.If != core.IfVersion {
 		w.Version = 0
 	}
+	began := time.Now()
 	r := q.do(core.OpGuardedWrite, w)
 	switch r.Code {
 	case core.CodeOK:
 		if w.Value = onekey.Visible(w.Value); w.Value.Exists() {
 			w.Value.Version = r.Guarded.Version
+		}
+		if w.Value.TTL != 0 { // later writes keep this lifetime
+			q.ends, w.Value.TTL = began.Add(w.Value.TTL), 0
 		}
 		q.known, q.fresh, q.losses = &w.Value, len(q.jobs), 0
 		r.Outcome = core.Written
@@ -151,9 +159,13 @@ func (q *queue) write(n int, w core.GuardedWrite) {
 }
 
 func (q *queue) do(op core.Op, w core.GuardedWrite) core.Result {
+	began := time.Now()
 	r := q.Do(&core.Request{Op: op, Key: q.key, Guarded: &core.Guarded{Database: q.database, Write: w}}, time.Until(q.jobs[0].deadline))
 	if r.Code != core.CodeOverloaded {
 		q.pause = 0
+	}
+	if r.Guarded != nil && r.Guarded.Left != 0 {
+		q.ends = began.Add(r.Guarded.Left)
 	}
 	return r
 }

@@ -17,7 +17,15 @@ type key struct {
 
 // put replaces the value, and keeps its end.
 func (k *key) put(typ types.Type, data []byte) {
-	k.GuardedValue = core.GuardedValue{Type: typ, Data: data, Expires: k.Expires}
+	k.Type, k.Data, k.Version = typ, data, 0
+}
+
+// end returns when the key ends, for a command that counts in a unit. The time left does not depend on this node's clock.
+func (k *key) end(u syntax.Unit) int64 {
+	if k.Left == 0 || u.IsAbsolute() {
+		return k.Expires
+	}
+	return k.Now + int64(k.Left)
 }
 
 func (k *key) remove() { k.GuardedValue = core.GuardedValue{} }
@@ -31,7 +39,7 @@ func (k *key) setEnd(e syntax.End) {
 	case e.IsPast(k.Now):
 		k.GuardedValue = core.GuardedValue{Type: types.Value, Expires: syntax.Past}
 	default:
-		k.Expires, k.Version = e.At, 0
+		k.Expires, k.TTL, k.Left, k.Version = e.At, e.TTL, e.TTL, 0
 	}
 }
 

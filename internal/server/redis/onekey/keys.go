@@ -55,7 +55,7 @@ func expire(u syntax.Unit) handler {
 		if line != "" {
 			return Error(line)
 		}
-		allowed := k.Exists() && only.Allow(k.Expires, end.At)
+		allowed := k.Exists() && only.Allow(k.end(u), end.At)
 		if allowed {
 			k.setEnd(end)
 		}
@@ -76,7 +76,7 @@ func left(u syntax.Unit) handler {
 		if !k.Exists() {
 			return Integer(-2)
 		}
-		return Integer(u.Left(k.Expires, k.Now))
+		return Integer(u.Left(k.end(u), k.Now))
 	}
 }
 

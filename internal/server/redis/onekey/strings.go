@@ -94,7 +94,7 @@ func getex(k *key, args [][]byte) Reply {
 		return Error(line)
 	}
 	before := k.value()
-	if end.Given && end.At != k.Expires {
+	if end.Given && (end.At != k.Expires || end.TTL != 0) {
 		k.setEnd(end)
 	}
 	return before

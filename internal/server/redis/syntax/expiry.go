@@ -38,6 +38,9 @@ func unitOf(option []byte) (u Unit, ok bool) {
 	return u, false
 }
 
+// IsAbsolute reports whether numbers with this unit are Unix times.
+func (u Unit) IsAbsolute() bool { return u.absolute }
+
 // Left returns the reply of TTL and its like for a key that exists: the time until it ends, or -1 if it has no end.
 func (u Unit) Left(ends, now int64) int64 {
 	switch {
@@ -52,7 +55,8 @@ func (u Unit) Left(ends, now int64) int64 {
 // End is when a value ends.
 type End struct {
 	Given bool
-	At    int64 // 0: never
+	At    int64         // 0: never
+	TTL   time.Duration // from which At was computed; 0: the client has named a point in time
 }
 
 // Past is an end that is always past.
@@ -88,7 +92,11 @@ func ParseAnyEnd(arg []byte, u Unit, command string, now int64) (End, string) {
 	case n > (latest-from)/int64(u.size):
 		return End{}, invalidEnd(command) + "; a value can live for up to 100 years"
 	}
-	return End{Given: true, At: from + n*int64(u.size)}, ""
+	e := End{Given: true, At: from + n*int64(u.size)}
+	if !u.absolute {
+		e.TTL = time.Duration(n) * u.size
+	}
+	return e, ""
 }
 
 // ParseGetEx returns the end in the options of GETEX, or an error line.
