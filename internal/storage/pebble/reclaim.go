@@ -75,27 +75,32 @@ func (r *reclaimer) run(minimum int64) {
 			return
 		case <-r.wake:
 		}
-		used, err := r.db.EstimateDiskUsage(core.AllData())
+		ordinary, err := r.db.EstimateDiskUsage(core.AllData())
 		if err != nil {
 			return
 		}
-		if least := int64(used / garbageShare); r.garbage.Load() < least {
+		guarded, err := r.db.EstimateDiskUsage(core.GuardedRange(0, ^ring.Position(0)))
+		if err != nil {
+			return
+		}
+		if least := int64((ordinary + guarded) / garbageShare); r.garbage.Load() < least {
 			r.enough.Store(least)
 			continue
 		}
 		r.garbage.Store(0)
 		r.enough.Store(minimum)
-		if !r.compact(1 + used/pieceBytes) {
+		if !r.compact(core.DataRange, ordinary) || !r.compact(core.GuardedRange, guarded) {
 			return
 		}
 	}
 }
 
-// compact compacts all records of keys, in this number of pieces. It returns false if it was stopped.
-func (r *reclaimer) compact(pieces uint64) bool {
+// compact compacts the records of one kind of keys, which use so many bytes. It returns false if it was stopped.
+func (r *reclaimer) compact(rangeOf func(first, last ring.Position) (from, to []byte), used uint64) bool {
 	defer r.background.Done()
+	pieces := 1 + used/pieceBytes
 	for i := range pieces {
-		start, end := pieceRange(i, pieces)
+		start, end := rangeOf(pieceRange(i, pieces))
 		bytes, err := r.db.EstimateDiskUsage(start, end)
 		if err != nil || !r.background.Step(int(bytes), r.ctx.Done()) {
 			return false
@@ -110,13 +115,13 @@ func (r *reclaimer) compact(pieces uint64) bool {
 	return true
 }
 
-// pieceRange returns the range of one piece of the records. Their positions are hashes, so all pieces
+// pieceRange returns the positions of one piece of the records. They are hashes, so all pieces
 // have about the same size.
-func pieceRange(piece, pieces uint64) (from, to []byte) {
+func pieceRange(piece, pieces uint64) (first, last ring.Position) {
 	size := ^ring.Position(0) / ring.Position(pieces)
-	first, last := ring.Position(piece)*size, ring.Position(piece+1)*size-1
+	first, last = ring.Position(piece)*size, ring.Position(piece+1)*size-1
 	if piece == pieces-1 {
 		last = ^ring.Position(0)
 	}
-	return core.DataRange(first, last)
+	return first, last
 }

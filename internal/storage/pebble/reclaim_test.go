@@ -24,6 +24,11 @@ func (*admitted) Done() {}
 // TestSpaceOfReplacedValues checks that the engine gives back the space of large values after small
 // ones have replaced them, although hardly anything is written.
 func TestSpaceOfReplacedValues(t *testing.T) {
+	t.Run("ordinary", func(t *testing.T) { testSpaceOfReplacedValues(t, core.DataRange) })
+	t.Run("guarded", func(t *testing.T) { testSpaceOfReplacedValues(t, core.GuardedRange) })
+}
+
+func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Position) (from, to []byte)) {
 	const keys, size = 4096, 1 << 10
 	background := new(admitted)
 	o := options(faultfs.NewDisk().FS(), true)
@@ -37,7 +42,7 @@ func TestSpaceOfReplacedValues(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{})
 	value := make([]byte, size)
 	write := func(n int, w core.Write) {
-		w.Key, _ = core.DataRange(ring.Position(n)*(^ring.Position(0)/keys), 0)
+		w.Key, _ = rangeOf(ring.Position(n)*(^ring.Position(0)/keys), 0)
 		e.Commit([]core.Write{w}, core.NoSync, func(err error) {
 			if err != nil {
 				t.Error(err)
