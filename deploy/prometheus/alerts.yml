@@ -255,9 +255,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot remove deleted keys, because a member does not answer."
           runbook_url: docs/runbook.md#dynamoforgettingblocked
+      - alert: DynamoGuardedCopiesLacking
+        expr: >-
+          dynamo_guarded_copies_lacking > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Guarded keys lack {{ $value }} copies, and their owners do not catch up."
+          runbook_url: docs/runbook.md#dynamoguardedcopieslacking
       - alert: DynamoLayoutStuck
         expr: >-
-          dynamo_layouts_live > 1
+          dynamo_layouts_live > 1 or dynamo_guarded_changing == 1
         for: 2h
         labels: {severity: warning}
         annotations:

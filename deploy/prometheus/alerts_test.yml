@@ -200,6 +200,24 @@ tests:
       - {expr: 'count(ALERTS{alertname="DynamoGuardedUnavailable",alertstate="firing"})', eval_time: 13m, exp_samples: [{labels: "{}", value: 1}]}
       - {expr: 'count(ALERTS{alertname="DynamoGuardedUnavailable",alertstate="firing"})', eval_time: 20m, exp_samples: []}
 
+  - name: guarded keys that lack copies for long fire, and a short catch-up does not
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_guarded_copies_lacking{instance="n1"}', values: "0x9 500x19 0x9 7x60 0x20"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DynamoGuardedCopiesLacking",alertstate="firing"})', eval_time: 29m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="DynamoGuardedCopiesLacking",alertstate="firing"})', eval_time: 80m, exp_samples: [{labels: "{}", value: 1}]}
+      - {expr: 'count(ALERTS{alertname="DynamoGuardedCopiesLacking",alertstate="firing"})', eval_time: 120m, exp_samples: []}
+
+  - name: guarded keys that move for hours count as a stuck layout change
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_layouts_live{instance="n1"}', values: "1x130"}
+      - {series: 'dynamo_guarded_changing{instance="n1"}', values: "1x130"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DynamoLayoutStuck",alertstate="firing"})', eval_time: 1h, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="DynamoLayoutStuck",alertstate="firing"})', eval_time: 125m, exp_samples: [{labels: "{}", value: 1}]}
+
   - name: a long refill fires, and a short one does not
     interval: 1m
     input_series:

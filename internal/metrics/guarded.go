@@ -5,7 +5,9 @@ func guardedFamilies(r *Reading) []family {
 	return []family{
 		gauge("guarded_partitions_unavailable", st.Unavailable, "Partitions in which this node reaches no majority of the owners, so that it refuses their guarded keys."),
 		gauge("guarded_partitions_lost", st.Lost, "Unavailable partitions that have lost too many disks. They wait for dynamo layout accept-loss."),
-		gauge("guarded_changing", boolValue(st.Changing), "1 while new owners copy guarded keys, otherwise 0."),
+		gauge("guarded_changing", boolValue(r.Status.GuardedKeysMove()), "1 while guarded keys move to new owners or disks, otherwise 0."),
+		gauge("guarded_copies_lacking", st.Lacking, "Copies of guarded keys that live owners have missed, in the whole cluster. They catch up in the background."),
+		gauge("guarded_owners_behind", len(st.Behind), "Live owners that lack copies of guarded keys, or have not compared them since their start."),
 		counter("guarded_rounds_total", c.Rounds, "Rounds for guarded keys that this node has led to a result, including reads. One round serves all waiting requests for a key."),
 		counter("guarded_conflicts_total", c.Conflicts, "Tries of rounds that have lost against a round of another node."),
 		counter("guarded_forwards_total", c.Forwarded, "Requests for guarded keys that this node has passed to an owner."),

@@ -15,8 +15,8 @@ import (
 // it at /v1/layout.
 type Progress struct {
 	Version uint64 `json:"version"` // of the newest layout, as are Replicas, R and W
-	// Phase is stable, copying (new owners copy their partitions) or moved (they answer reads, and the last
-	// nodes begin to use the new layout).
+	// Phase is stable, copying (new owners copy their partitions or guarded keys) or moved (they answer reads, and the
+	// last nodes begin to use the new layout).
 	Phase    string `json:"phase"`
 	Replicas int    `json:"replicas"`
 	R        int    `json:"r"`
@@ -31,6 +31,7 @@ type Progress struct {
 	Datacentre  string       `json:"datacentre,omitempty"`
 	Datacentres []Datacentre `json:"datacentres,omitempty"` // all that have their own copies
 	Advice      Advice       `json:"advice,omitzero"`
+	Guarded     *Guarded     `json:"guarded,omitempty"` // absent until the cluster has had a request for a guarded key
 }
 
 // Datacentre is a datacentre with its own copies.
@@ -78,8 +79,8 @@ type Stop struct {
 // stop that of operator.Stopping.
 func ProgressOf(st *core.ClusterStatus, waits []core.Wait, stop decision.Stop, at *time.Location) Progress {
 	out := Progress{
-		Phase: st.Layouts.Phase.String(), Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W,
-		Nodes: nodesOf(st), WaitsFor: make([]Wait, len(waits)), Removed: len(st.Decisions.Removed),
+		Phase: st.ShownPhase().String(), Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W,
+		Nodes: nodesOf(st), WaitsFor: make([]Wait, len(waits)), Removed: len(st.Decisions.Removed), Guarded: guardedOf(st),
 	}
 	if newest := st.Layouts.Newest(); newest != nil {
 		out.Version = newest.Name().Number

@@ -76,15 +76,24 @@ func (n *noteList) addRefills(members []Member) {
 
 // addGuarded adds the notes about guarded keys.
 func (n *noteList) addGuarded(g *Guarded, advice *Advice) {
-	all := plural(g.Partitions, "partition")
 	n.urgentWhen(g.Unavailable > g.Lost, "guarded keys are unavailable in %d of %s, because this node reaches no majority of their owners",
-		g.Unavailable-g.Lost, all)
+		g.Unavailable-g.Lost, plural(g.Partitions, "partition"))
+	n.urgentWhen(g.Lost > 0, "%s", g.DescribeLoss(advice))
+	n.when(len(g.Copying) > 0, "guarded keys move to new owners; these nodes have not finished: %s", strings.Join(g.Copying, ", "))
+	n.when(g.Changing && len(g.Copying)+g.Unavailable == 0, "guarded keys move to new owners; 'dynamo layout' says what they wait for")
+	behind := strings.Join(g.Behind, ", ")
+	n.when(g.Lacking > 0, "guarded keys lack copies, %d in all; these nodes catch up: %s", g.Lacking, behind)
+	n.when(g.Lacking == 0 && behind != "", "these nodes check whether they have missed writes of guarded keys: %s", behind)
+}
+
+// DescribeLoss says in how many partitions guarded keys have lost too many disks, and how to go on.
+func (g *Guarded) DescribeLoss(advice *Advice) string {
 	goOn := "the runbook says how to go on"
 	if advice.AcceptLoss {
 		goOn = "to go on with what is left, stop the holders of locks and use 'dynamo layout accept-loss --force'"
 	}
-	n.urgentWhen(g.Lost > 0, "guarded keys are unavailable in %d of %s, because too many disks of their owners are lost; %s", g.Lost, all, goOn)
-	n.when(len(g.Copying) > 0, "guarded keys move to new owners; these nodes have not finished: %s", strings.Join(g.Copying, ", "))
+	return fmt.Sprintf("guarded keys are unavailable in %d of %s, because too many disks of their owners are lost; %s",
+		g.Lost, plural(g.Partitions, "partition"), goOn)
 }
 
 // addClock adds a note about a wrong clock.

@@ -6,6 +6,7 @@ package nodestatus
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -54,8 +55,14 @@ type Guarded struct {
 	Unavailable int `json:"unavailable"`
 	// Lost counts those of them that have lost too many disks. They stay unavailable until an operator accepts the loss.
 	Lost     int      `json:"lost"`
-	Changing bool     `json:"changing"`          // new owners copy guarded keys
-	Copying  []string `json:"copying,omitempty"` // the nodes that have not finished
+	Changing bool     `json:"changing"`          // guarded keys move to new owners or disks
+	Copying  []string `json:"copying,omitempty"` // the nodes that have not copied them yet
+	// Lacking counts the copies of guarded keys that live owners have missed. They catch up in the background.
+	Lacking uint64 `json:"lacking"`
+	// Behind has the owners that lack copies, and those that have not compared their keys with the others since their start.
+	Behind []string `json:"behind,omitempty"`
+	// HighestVersion is the highest version that a guarded key can have at present.
+	HighestVersion uint64 `json:"highest_version,string"`
 }
 
 // TLS is what a node knows of its certificate, and of connections without TLS.
@@ -99,7 +106,7 @@ type Layout struct {
 	Replicas   int    `json:"replicas"`   // N
 	R          int    `json:"r,omitzero"` // of requests that do not choose their own; absent without a layout
 	W          int    `json:"w,omitzero"` // like R
-	Phase      string `json:"phase"`      // stable, copying or moved
+	Phase      string `json:"phase"`      // stable, copying (also while only guarded keys move) or moved
 }
 
 // Transition counts the partitions that this node copies in the current layout change.
@@ -191,13 +198,13 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		Serving:           st.Serving,
 		WaitsFor:          st.WaitsFor,
 		Members:           membersOf(&st),
-		Layout:            Layout{Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W, Phase: st.Layouts.Phase.String()},
+		Layout:            Layout{Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W, Phase: st.ShownPhase().String()},
 		NotJoined:         st.NotJoined,
 		RemovedBy:         string(st.ExpelledBy),
 		UnderReplicated:   st.UnderReplicated,
 		Reachable:         st.Reachable,
 		Isolated:          st.Isolated,
-		Transition:        Transition{Pulls: st.Pulls, Left: st.PullsLeft},
+		Transition:        Transition{Pulls: st.Pulls, Left: st.PullsLeft, Blocked: blockedOf(&st)},
 		UnownedPartitions: st.UnownedPartitions,
 		AntiEntropy: AntiEntropy{
 			TreesBuilding: st.Trees.Building, Pairs: st.Trees.Pairs, Compared: st.Trees.Compared, Repaired: st.Trees.Repaired,
@@ -208,6 +215,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 			Reaped: st.Forgetting.Reaped, Pruned: st.Forgetting.Pruned, Waiting: st.Forgetting.Waiting, Cancelled: st.Forgetting.Cancelled,
 		},
 		Background: backgroundOf(&st.Background),
+		Guarded:    guardedOf(&st),
 	}
 	if st.Cluster != 0 {
 		out.Cluster = fmt.Sprintf("%016x", st.Cluster)
@@ -218,14 +226,8 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		out.Layout.Partitions = newest.Partitions()
 		out.Layout.Replicas = newest.Replicas()
 	}
-	if st.Guard != nil {
-		out.Guarded = guardedOf(st.Guarded())
-	}
 	if st.ClockOffset.Abs() > core.NormalClockError {
 		out.ClockOffset = st.ClockOffset.Round(time.Millisecond).Seconds()
-	}
-	for _, n := range st.Blocking {
-		out.Transition.Blocked = append(out.Transition.Blocked, string(n))
 	}
 	if st.Trees.Since > 0 {
 		out.AntiEntropy.Since = time.Unix(0, int64(st.Trees.Since)).In(at)
@@ -239,12 +241,34 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 	return out
 }
 
-func guardedOf(g core.GuardedStatus) *Guarded {
-	out := &Guarded{Partitions: g.Partitions, Unavailable: g.Unavailable, Lost: g.Lost, Changing: g.Changing}
-	for _, n := range g.Copying {
-		out.Copying = append(out.Copying, string(n))
+// guardedOf returns the state of guarded keys, or nil if the cluster has had none.
+func guardedOf(st *core.ClusterStatus) *Guarded {
+	if st.Guard == nil {
+		return nil
 	}
-	return out
+	g := st.Guarded()
+	return &Guarded{
+		Partitions: g.Partitions, Unavailable: g.Unavailable, Lost: g.Lost, Changing: st.GuardedKeysMove(), Copying: namesOf(g.Copying),
+		Lacking: g.Lacking, Behind: namesOf(g.Behind), HighestVersion: uint64(core.FirstBallot(st.Guard.Name.Number+1)) - 1,
+	}
+}
+
+// blockedOf returns the members that do not answer, and that a layout change or the move of guarded keys waits for.
+func blockedOf(st *core.ClusterStatus) []string {
+	if st.Layouts.Phase != core.PhaseDone || !st.Guard.IsChanging() {
+		return namesOf(st.Blocking)
+	}
+	return namesOf(slices.DeleteFunc(st.Guarded().Copying, func(n id.Node) bool {
+		m := st.Member(n)
+		return m == nil || m.Status == core.Alive
+	}))
+}
+
+func namesOf(nodes []id.Node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, string(n))
+	}
+	return names
 }
 
 func membersOf(st *core.ClusterStatus) []Member {

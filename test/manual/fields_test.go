@@ -79,6 +79,9 @@ func (f fieldsTable) addFields(prefix, structName string) {
 			path += "[]"
 		}
 		kind, first := f.jsonType(element), f.listedAt[element]
+		if strings.Contains(field.Tag.Value, ",string") {
+			kind += " as a string"
+		}
 		if first != "" {
 			kind = "like " + generated.Code(first)
 		}
