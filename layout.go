@@ -12,8 +12,8 @@ import (
 // LayoutProgress says how far a layout change is.
 type LayoutProgress struct {
 	Version uint64 // of the newest layout
-	// Phase is "copying" while new owners copy their partitions, "moved" while the last nodes begin
-	// to use the new layout, and "stable" otherwise.
+	// Phase is "copying" while new owners copy their partitions or guarded keys, "moved" while the last nodes
+	// begin to use the new layout, and "stable" otherwise.
 	Phase    string
 	WaitsFor []LayoutWait // the nodes that the change waits for, and those that refill
 }
@@ -26,7 +26,8 @@ type LayoutWait struct {
 
 // AwaitLayout waits until all changes of the cluster are complete, as far as this node knows: the
 // layout has the nodes and replicas that were asked for, all partitions are copied in all datacentres,
-// empty disks are refilled, and nodes that leave have delivered everything, so that they can be stopped.
+// guarded keys have moved, empty disks are refilled, and nodes that leave have delivered everything, so that
+// they can be stopped.
 // Call it on the node that made the change or has the empty disk, because the others learn of it a little
 // later.
 //
@@ -45,7 +46,7 @@ func (n *Node) AwaitLayout(ctx context.Context, progress func(LayoutProgress)) e
 			return "waiting for " + p.WaitsFor[0].Node + ": " + p.WaitsFor[0].Why + ", and for others"
 		case len(p.WaitsFor) == 1:
 			return "waiting for " + p.WaitsFor[0].Node + ": " + p.WaitsFor[0].Why
-		case st.Layouts.Phase != core.PhaseDone:
+		case st.ShownPhase() != core.PhaseDone:
 			return "the phase of the layout is " + p.Phase
 		}
 		return unstableDatacentre(&st)
@@ -66,7 +67,7 @@ func unstableDatacentre(st *core.ClusterStatus) string {
 }
 
 func progressOf(st *core.ClusterStatus) LayoutProgress {
-	p := LayoutProgress{Phase: st.Layouts.Phase.String()}
+	p := LayoutProgress{Phase: st.ShownPhase().String()}
 	if newest := st.Layouts.Newest(); newest != nil {
 		p.Version = newest.Name().Number
 	}

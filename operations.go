@@ -93,7 +93,7 @@ func changeOf(kind core.ChangeKind, nodes ...string) *clusterChange {
 }
 
 // Leave makes a node, which may be this one, give its data to the others. After it, and after
-// [Node.AwaitLayout], the node can be stopped for good.
+// [Node.AwaitLayout], the node can be stopped for good. So can a [Member] whose State is "left".
 //
 // Leave and the other methods that change the cluster return when more than half of the nodes have
 // agreed, and the work goes on. They wait for 10 seconds, or until the deadline of ctx. Each of

@@ -3,9 +3,11 @@ package dynamo
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/membership/layouts"
 	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 )
 
@@ -37,6 +39,7 @@ type Status struct {
 	ReadRepair  ReadRepair
 	Forgetting  Forgetting
 	Background  Background
+	Guarded     GuardedStatus // zero until the cluster has had a request for a guarded key
 	Room        Room
 	TLS         TLSStatus // zero without TLS
 }
@@ -59,6 +62,19 @@ type Availability struct {
 type Margin struct {
 	Unavailable int // partitions in which it fails
 	MayFail     int // further nodes, whichever they are, without which it works in all partitions
+}
+
+// GuardedStatus says whether guarded keys have all their copies. [Availability] says whether they can be used.
+type GuardedStatus struct {
+	// Lost counts the partitions that have lost too many disks. They stay unavailable until an operator accepts the loss.
+	Lost int
+	// Changing means that guarded keys move to new owners or disks. Copying has the nodes that have not copied them yet.
+	Changing bool
+	Copying  []string
+	// Lacking counts the copies that live owners have missed, and get in the background. Behind has these owners, and
+	// those that have not compared their keys with the others since their start.
+	Lacking uint64
+	Behind  []string
 }
 
 // Refill is the progress of a node that copies its partitions to an empty disk. The numbers count since the start of its
@@ -170,7 +186,7 @@ type Layout struct {
 	Replicas   int // N
 	R, W       int // of requests that do not choose their own; 0 if there is no layout yet
 	Owners     int // number of nodes that store each key: N, or fewer in a small cluster
-	// Stable means that no partition is being copied from one node to another.
+	// Stable means that no partition, and no guarded key, is being copied from one node to another.
 	Stable bool
 	// Blocked has the suspected and dead nodes that the copying waits for. It continues when
 	// they are back.
@@ -197,7 +213,7 @@ func statusOf(st core.ClusterStatus) Status {
 		Members: make([]Member, len(s.Members)),
 		Layout: Layout{
 			Version: s.Layout.Version, Partitions: s.Layout.Partitions, Replicas: s.Layout.Replicas, R: s.Layout.R, W: s.Layout.W,
-			Stable: st.Layouts.Phase == core.PhaseDone, Blocked: s.Transition.Blocked,
+			Stable: st.ShownPhase() == core.PhaseDone, Blocked: s.Transition.Blocked,
 		},
 		RemovedBy: s.RemovedBy, NotJoined: s.NotJoined, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
 		AntiEntropy: AntiEntropy(s.AntiEntropy),
@@ -218,6 +234,9 @@ func statusOf(st core.ClusterStatus) Status {
 	}
 	if l := st.Layouts.Newest(); l != nil {
 		out.Layout.Owners = l.OwnerCount()
+	}
+	if g := s.Guarded; g != nil {
+		out.Guarded = GuardedStatus{Lost: g.Lost, Changing: g.Changing, Copying: g.Copying, Lacking: g.Lacking, Behind: g.Behind}
 	}
 	for i, m := range s.Members {
 		out.Members[i] = Member{
@@ -263,6 +282,16 @@ func notReady(st core.ClusterStatus) string {
 		return fmt.Sprintf("%d of %d nodes are in the layout", owners, st.Replicas)
 	case st.Layouts.Phase != core.PhaseDone:
 		return fmt.Sprintf("layout %d is being filled", version)
+	case guardedKeysAdvance(&st):
+		return "guarded keys move to new owners"
 	}
 	return ""
+}
+
+// guardedKeysAdvance reports whether guarded keys move, and need no operator for it. A program that starts during a cut or
+// after a loss must get ready for its ordinary keys.
+func guardedKeysAdvance(st *core.ClusterStatus) bool {
+	waits := layouts.GuardedWaits(st)
+	return len(waits) > 0 && st.Guarded().Lost == 0 &&
+		!slices.ContainsFunc(waits, func(w core.Wait) bool { return st.Member(w.Node).Status != core.Alive })
 }

@@ -188,7 +188,7 @@ func (pl *Planner) canPlan(now core.Now, current *ring.Layout) bool {
 	return 2*heard > members
 }
 
-// UpdateSelf updates this node's own record from the shards' reports. A node that votes on guarded keys has not left.
+// UpdateSelf updates this node's own record from the shards' reports. votes says whether it votes on guarded keys.
 func (pl *Planner) UpdateSelf(votes bool) {
 	newest := pl.topology.Published.Newest()
 	if newest == nil || !pl.roster.IsPublished() {
@@ -207,21 +207,21 @@ func (pl *Planner) UpdateSelf(votes bool) {
 	self.Delivered = all(func(r core.ShardReport) bool {
 		return r.Stamp == stamp && r.UnownedPartitions == 0 && r.Hints.Records == 0
 	})
-	pl.HasLeft = pl.finishedLeaving(self.Delivered && !votes)
+	pl.HasLeft = pl.finishedLeaving(self.Delivered, votes)
 	self.State = pl.ownState(self.Stamp)
 	pl.roster.SetSelf(self)
 }
 
 // finishedLeaving reports whether this node was told to leave, and has no data any more. This does not end
 // while its shards adopt a further layout, because the node may be stopped at any time.
-func (pl *Planner) finishedLeaving(delivered bool) bool {
+func (pl *Planner) finishedLeaving(delivered, votes bool) bool {
 	if pl.topology.Published.HasPartitions(pl.roster.Self.ID) || !pl.topology.Decisions.IsLeaving(pl.roster.Self.Disk()) {
 		return false
 	}
 	if pl.HasLeft {
 		return !slices.ContainsFunc(pl.Reports, func(r core.ShardReport) bool { return r.UnownedPartitions+int(r.Hints.Records) > 0 })
 	}
-	return delivered && pl.topology.Published.Phase == core.PhaseDone
+	return delivered && pl.topology.Published.Phase == core.PhaseDone && (!votes || pl.mayTakeVoteAway())
 }
 
 // ownState returns this node's state in the cluster. It is active when all shards use a

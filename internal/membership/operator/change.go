@@ -132,6 +132,7 @@ func (a *applier) leave(n, replacement id.Node) {
 		if replacement == "" {
 			a.noteCopies()
 		}
+		a.noteCut(n)
 	}
 }
 
@@ -237,7 +238,7 @@ func (a *applier) mayLose() bool {
 		}
 	}
 	if partitions == 0 {
-		return true
+		return a.mayLoseGuarded()
 	}
 	text := fmt.Sprintf("%d partitions lose up to %d of their copies, so some acknowledged writes may be lost", partitions, worst)
 	if !a.change.Force {
@@ -245,7 +246,7 @@ func (a *applier) mayLose() bool {
 		return false
 	}
 	a.note("%s", text)
-	return true
+	return a.mayLoseGuarded()
 }
 
 // describeUnfilled names the members that count as lost because they are not filled, or returns "".

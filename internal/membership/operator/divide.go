@@ -159,6 +159,7 @@ func (a *applier) removeDatacentre(name string) {
 		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: site.Name(), Datacentre: name})
 	}
 	a.state = a.state.WithoutSite(name)
+	a.mayLoseGuarded()
 }
 
 // isRemovedDatacentre reports whether the nodes of this site have removed a datacentre.

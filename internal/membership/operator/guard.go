@@ -1,12 +1,13 @@
 package operator
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/membership/layouts"
 )
 
 // acceptLoss lets the new owners of guarded keys copy whatever is left.
@@ -31,23 +32,46 @@ func (a *applier) acceptLoss() {
 	}
 }
 
-// hasMajoritiesWithout reports whether guarded keys lose no majority because a node stops while another owner has no vote.
-// With two owners or one they pause in any case.
+// hasMajoritiesWithout reports whether guarded keys can be without a node for a short time.
 func (a *applier) hasMajoritiesWithout(n id.Node) bool {
-	g := a.st.Guard
-	if g == nil || a.st.Guarded().Lost > 0 {
+	if a.st.Guard == nil || a.st.Guarded().Lost > 0 {
 		return true
 	}
-	for p := range ring.Partition(g.Partitions()) {
-		owners := g.Live[0].Owners(p)
-		others := slices.DeleteFunc(slices.Clone(owners), func(d decision.Disk) bool { return d.Node == n })
-		voting := slices.DeleteFunc(slices.Clone(others), func(d decision.Disk) bool {
-			return !a.st.HasDisk(d) || a.st.Member(d.Node).Status != core.Alive
-		})
-		if len(others) < len(owners) && len(voting) < min(len(others), g.Live[0].Majority(p)) {
-			a.refuse("guarded keys would lose their majority without %s, because another owner is down or still copies them; wait until it votes again", n)
-			return false
+	why := layouts.GuardedNeed(a.st, n, false)
+	if why != "" {
+		a.refuse("%s; wait until 'dynamo status' shows all nodes alive and the layout stable", why)
+	}
+	return why == ""
+}
+
+// mayLoseGuarded reports whether guarded keys can lose the disks that the change removes.
+func (a *applier) mayLoseGuarded() bool {
+	after := *a.st
+	after.Members = slices.DeleteFunc(slices.Clone(after.Members), func(m core.MemberStatus) bool {
+		_, removed := a.state.FindRemoved(m.Disk())
+		return removed
+	})
+	lost := after.Guarded().Lost
+	if lost == a.st.Guarded().Lost {
+		return true
+	}
+	text := fmt.Sprintf("the guarded keys of %d partitions lose too many disks, and stay unavailable until you accept the loss", lost)
+	if !a.change.Force {
+		a.refuse("%s; start the missing nodes again, or use --force if they are lost for good", text)
+		return false
+	}
+	a.note("%s", text)
+	return true
+}
+
+// noteCut says what guarded keys risk if one of their owners leaves while another datacentre is cut off.
+func (a *applier) noteCut(n id.Node) {
+	for i := range a.st.Sites {
+		s := &a.st.Sites[i]
+		answers := slices.ContainsFunc(a.st.Members, func(m core.MemberStatus) bool { return m.Site == s.Name && m.Status != core.Dead })
+		if !answers && a.st.Guard.Has(n) {
+			a.note("%s does not answer, so %s may leave before its guarded keys have moved; if %[1]s is lost for good, remove it first, "+
+				"or these keys may be lost", s.Datacentre(), n)
 		}
 	}
-	return true
 }

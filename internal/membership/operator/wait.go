@@ -15,7 +15,7 @@ import (
 )
 
 // Waits returns the members that the cluster waits for, with the reasons. If there are none in
-// PhaseDone, the layout is as operators have decided, and nodes that have left may stop.
+// PhaseDone, the layout is as operators have decided, guarded keys have followed it, and nodes that have left may stop.
 func Waits(st *core.ClusterStatus) []core.Wait {
 	w := waits{st: st}
 	switch st.Layouts.Phase {
@@ -26,6 +26,9 @@ func Waits(st *core.ClusterStatus) []core.Wait {
 	case core.PhaseDone:
 		w.planning(st.Layouts.Live[0])
 		w.leaving()
+		for _, wait := range layouts.GuardedWaits(st) {
+			w.addOnce(wait)
+		}
 	case core.PhaseNone:
 	}
 	return w.all
@@ -39,14 +42,17 @@ type waits struct {
 
 // add adds a member. silent is the reason if the member does not answer.
 func (w *waits) add(m *core.MemberStatus, alive, silent string) {
-	if slices.ContainsFunc(w.all, func(o core.Wait) bool { return o.Node == m.ID }) {
-		return
-	}
 	why := alive
 	if m.Status != core.Alive {
 		why = "it does not answer, and " + silent
 	}
-	w.all = append(w.all, core.Wait{Node: m.ID, Why: why})
+	w.addOnce(core.Wait{Node: m.ID, Why: why})
+}
+
+func (w *waits) addOnce(wait core.Wait) {
+	if !slices.ContainsFunc(w.all, func(o core.Wait) bool { return o.Node == wait.Node }) {
+		w.all = append(w.all, wait)
+	}
 }
 
 // members returns those members of a layout that were not removed from the cluster.
@@ -193,11 +199,15 @@ func (w *waits) planning(current *ring.Layout) {
 	}
 }
 
-// leaving adds the nodes that have no partitions any more, and still store what others need.
+// leaving adds the nodes that have no partitions any more, and still store what others need, or vote on guarded keys.
 func (w *waits) leaving() {
 	for i := range w.st.Members {
 		m := &w.st.Members[i]
 		if !w.st.Decisions.IsLeaving(m.Disk()) || w.st.Layouts.HasPartitions(m.ID) || m.State == core.Left {
+			continue
+		}
+		if m.Delivered && w.st.Guard.Has(m.ID) {
+			w.add(m, w.describeVote(m.ID), "votes on guarded keys until they have moved")
 			continue
 		}
 		keeps := "it still stores writes for other nodes"
@@ -207,6 +217,15 @@ func (w *waits) leaving() {
 		w.add(m, keeps, "may store writes that other nodes have missed")
 		w.successors(m.ID, w.st.Layouts.Live[0])
 	}
+}
+
+// describeVote says why a node that leaves still votes on guarded keys.
+func (w *waits) describeVote(n id.Node) string {
+	text := "it votes on guarded keys until they have moved"
+	if why := layouts.GuardedNeed(w.st, n, true); why != "" && layouts.WaitsForOtherSite(w.st) {
+		text += "; " + why
+	}
+	return text
 }
 
 // successors adds the members that do not answer, if fewer than W others can take the writes of a node that leaves.

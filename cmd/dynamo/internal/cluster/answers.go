@@ -84,7 +84,6 @@ func (l *layoutAnswer) text(coloured bool) string {
 
 // rows returns the table of the nodes. It has the columns about a change only if there is one.
 func (l *layoutAnswer) rows() [][]string {
-	changes := slices.ContainsFunc(l.Nodes, func(n nodestatus.Node) bool { return n.NextPartitions != nil })
 	replaces := slices.ContainsFunc(l.Nodes, func(n nodestatus.Node) bool { return n.Replacement != "" })
 	rows := [][]string{{"NODE", "DATACENTRE", "STATUS", "STATE", "PARTITIONS", "NEXT", "COPIED", "REPLACED BY"}}
 	for i := range l.Nodes {
@@ -97,10 +96,20 @@ func (l *layoutAnswer) rows() [][]string {
 		})
 	}
 	onlyIf(l.Datacentre != "", rows, "DATACENTRE")
-	onlyIf(changes, rows, "NEXT")
-	onlyIf(changes, rows, "COPIED")
+	onlyIf(l.hasNext(), rows, "NEXT")
+	onlyIf(l.hasNext(), rows, "COPIED")
 	onlyIf(replaces, rows, "REPLACED BY")
 	return rows
+}
+
+// hasNext reports whether partitions move to the owners of a next layout.
+func (l *layoutAnswer) hasNext() bool {
+	return slices.ContainsFunc(l.Nodes, func(n nodestatus.Node) bool { return n.NextPartitions != nil })
+}
+
+// movesOnlyGuarded reports whether ordinary keys are with their owners, and guarded keys are not.
+func (l *layoutAnswer) movesOnlyGuarded() bool {
+	return l.Guarded != nil && l.Guarded.Changing && !l.hasNext()
 }
 
 // copiedBy returns how many of the partitions that a node gets it has copied. The answer has

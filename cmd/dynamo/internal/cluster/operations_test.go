@@ -68,6 +68,14 @@ func (f *fakeNode) run(t *testing.T, line string) (stdout, stderr string, code i
 	return out.String(), strings.ReplaceAll(errs.String(), addr, "ADDR"), code
 }
 
+// The layouts while only guarded keys move.
+const (
+	guardedLost = `{"phase":"copying","nodes":[{"id":"n1","status":"alive","state":"active","partitions":8}],
+"advice":{"accept_loss":true},"guarded":{"partitions":8,"lost":3,"changing":true,"copying":["n1"]}}`
+	guardedCut = `{"phase":"copying","nodes":[{"id":"n1","status":"dead","state":"active","partitions":8},{"id":"n4","status":"alive","state":"leaving"}],
+"waits_for":[{"node":"n4","why":"it votes on guarded keys"},{"node":"n1","why":"it does not answer"}],"guarded":{"partitions":8,"changing":true}}`
+)
+
 // The layouts while n4 leaves other nodes.
 const (
 	beforeLeave = `{"version":7,"phase":"stable","replicas":3,"r":2,"w":2,"nodes":[
@@ -187,6 +195,17 @@ func TestOperations(t *testing.T) {
 		{
 			line: "layout accept-loss --force", layouts: []string{goneLayout}, answers: []string{`{}`}, sent: "POST /v1/layout/accept-loss?force=true",
 			stdout: "'dynamo status' shows when all guarded keys are available\n",
+		},
+		{
+			line: "remove --datacentre us --force --wait", layouts: []string{guardedLost, goneLayout}, answers: []string{`{}`},
+			sent: "POST /v1/remove?datacentre=us&force=true", stdout: "removed; the layout is stable\n",
+			stderr: "guarded keys are unavailable in 3 of 8 partitions, because too many disks of their owners are lost; " +
+				"to go on with what is left, stop the holders of locks and use 'dynamo layout accept-loss --force'\n",
+		},
+		{
+			line: "leave n4 --wait", layouts: []string{guardedCut, guardedCut, afterLeave}, answers: []string{`{}`},
+			sent: "POST /v1/leave?node=n4", stdout: "n4 has left and may be stopped\n",
+			stderr: "waiting for n1: it does not answer; start it\nn4 must not stop yet: it votes on guarded keys\n",
 		},
 		{line: "layout --json --wait", layouts: []string{"", whileLeave, goneLayout}, stdout: goneLayout, stderr: "no answer from the node at ADDR: EOF; asking again until it answers\n" + waitsForN3},
 		{

@@ -159,12 +159,24 @@ func (g *goal) obstacles(l *layoutAnswer) []string {
 	if len(lines) > 0 && l.Advice.Force {
 		lines = append(lines, l.Advice.ByForce())
 	}
+	if l.movesOnlyGuarded() && l.Guarded.Lost > 0 {
+		lines = append(lines, l.Guarded.DescribeLoss(&l.Advice))
+	}
+	for _, w := range l.WaitsFor {
+		if len(lines) > 0 && l.movesOnlyGuarded() && w.Node == g.leaving && l.advice(w.Node) == "" {
+			lines = append(lines, w.Node+" must not stop yet: "+w.Why)
+		}
+	}
 	return lines
 }
 
 // stage says what the change does at present.
 func (g *goal) stage(l *layoutAnswer) string {
 	switch n := l.node(g.leaving); {
+	case l.movesOnlyGuarded() && len(l.Guarded.Copying) > 0:
+		return "copying guarded keys to " + strings.Join(l.Guarded.Copying, ", ")
+	case l.movesOnlyGuarded():
+		return "deciding on the owners of guarded keys"
 	case l.Phase == "copying":
 		return "copying partitions"
 	case l.Phase == "moved":
@@ -231,7 +243,7 @@ func (o *operation) awaitLayout(cmd *cobra.Command, g *goal, estimate time.Durat
 			return false, nil
 		}
 		copied, total := sums.add(&l)
-		if l.Phase != "copying" {
+		if l.Phase != "copying" || l.movesOnlyGuarded() {
 			total = 0
 		}
 		show(g.stage(&l), copied, total)
