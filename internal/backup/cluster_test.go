@@ -38,6 +38,7 @@ type cluster struct {
 	failed  int                          // requests to fail before others succeed
 	lost    int                          // restored keys that are written, but whose answer is lost
 	partial int                          // from the list with this number on, an owner that is not filled answers; 0: never
+	above   uint64                       // the highest GuardedWrite.Above of the writes without a value
 	asked   map[core.Op]int
 	said    []string
 	// meanwhile has values that clients write in place of those that they have read, just before a

@@ -36,6 +36,9 @@ func (c *cluster) doGuarded(q *core.Request) core.Result {
 	case q.Op == core.OpGuardedGet:
 		return core.Result{Code: core.CodeNotFound, Guarded: &v}
 	}
+	if !w.Value.Exists() {
+		c.above = max(c.above, w.Above)
+	}
 	if value, ok := c.meanwhile[q.Key.String()]; ok {
 		v = core.GuardedValue{Type: types.Value, Data: []byte(value), Version: v.Version + 1}
 		c.guarded[key] = v

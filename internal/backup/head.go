@@ -53,6 +53,9 @@ type Head struct {
 	// Since is the ID of the backup that this one is based on. It has only what has changed since. Empty:
 	// it has everything.
 	Since string `json:"since,omitempty"`
+	// HighestVersion is the highest version of a guarded key that the cluster could have issued when the backup began. It is
+	// 0 if the cluster has had no guarded keys, and in backups of older releases.
+	HighestVersion uint64 `json:"highest_version,omitzero,string"`
 }
 
 // Totals says what a complete backup has.

@@ -32,6 +32,9 @@ const (
 type Nodes struct {
 	client *nodehttp.Client
 	all    []*node
+	// cluster and highestVersion are from the status with which the command began.
+	cluster        string
+	highestVersion uint64
 
 	mu  sync.Mutex // held while say runs
 	say func(string)
@@ -56,7 +59,7 @@ func NewNodes(st *nodestatus.Status, addr string, o nodehttp.Options, say func(s
 	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
 	}
-	n := &Nodes{client: nodehttp.New(o), all: []*node{{addr: addr}}, say: say}
+	n := &Nodes{client: nodehttp.New(o), all: []*node{{addr: addr}}, cluster: st.Cluster, highestVersion: highestVersionOf(st), say: say}
 	for _, m := range st.Members {
 		// A node that is joining has no partitions yet, but will soon.
 		if m.ID != st.Node && m.Status != "dead" && m.State != "left" && m.State != "spare" && len(n.all) < maxNodes {

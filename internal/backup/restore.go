@@ -38,7 +38,7 @@ type RestoreOptions struct {
 	Replace bool
 	// DryRun only counts.
 	DryRun bool
-	// SkipGuarded leaves out guarded keys.
+	// SkipGuarded leaves out guarded keys, and does not raise their versions.
 	SkipGuarded bool
 	// Progress is called often, from several goroutines. total is 0 if it is not known.
 	Progress func(keys uint64, read, total int64)
@@ -76,16 +76,7 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 	r := &restoring{RestoreOptions: o, codec: NewCodec(maxSectionBytes)}
 	r.result.Failed, r.result.Damage = []FailedKey{}, []Damage{}
 	if len(o.Paths) == 0 {
-		in := bufio.NewReaderSize(o.In, firstSectionBytes)
-		head, size, err := r.codec.readHead(in)
-		if err == nil && head.Since != "" {
-			err = fmt.Errorf("it has only the changes since the backup %s; name the files as arguments", head.Since)
-		}
-		if err != nil {
-			return &r.result, invalid(fmt.Errorf("standard input: %w", err))
-		}
-		r.addRead(int64(size))
-		return &r.result, share(ctx, o.Nodes, writersPerNode, r.batches(r.stream(in)), r.write)
+		return &r.result, r.restoreStream(ctx)
 	}
 	files, err := openWhole(r.codec, o.Paths)
 	if err != nil {
@@ -94,8 +85,31 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 	for _, f := range files {
 		r.total += f.Bytes
 	}
-	err = share(ctx, o.Nodes, writersPerNode, r.batches(r.merged(files)), r.write)
+	if err = r.raiseVersions(ctx, files[0].Cluster, files.highestVersion()); err == nil {
+		err = share(ctx, o.Nodes, writersPerNode, r.batches(r.merged(files)), r.write)
+	}
 	return &r.result, errors.Join(err, files.close())
+}
+
+// restoreStream restores a backup that can be read only once. If its head has no highest version, that is known at the end.
+func (r *restoring) restoreStream(ctx context.Context) error {
+	in := bufio.NewReaderSize(r.In, firstSectionBytes)
+	head, size, err := r.codec.readHead(in)
+	if err == nil && head.Since != "" {
+		err = fmt.Errorf("it has only the changes since the backup %s; name the files as arguments", head.Since)
+	}
+	if err != nil {
+		return invalid(fmt.Errorf("standard input: %w", err))
+	}
+	r.addRead(int64(size))
+	if err := r.raiseVersions(ctx, head.Cluster, head.HighestVersion); err != nil {
+		return err
+	}
+	var highest uint64
+	if err := share(ctx, r.Nodes, writersPerNode, r.batches(r.stream(in, &highest)), r.write); err != nil || head.HighestVersion != 0 {
+		return err
+	}
+	return r.raiseVersions(ctx, head.Cluster, highest)
 }
 
 // merged returns the newest records of a chain.
@@ -117,8 +131,8 @@ func (r *restoring) merged(files chain) iter.Seq[Record] {
 	}
 }
 
-// stream returns the records of a backup that can be read only once.
-func (r *restoring) stream(in io.Reader) iter.Seq[Record] {
+// stream returns the records of a backup that can be read only once. It notes the highest version of its guarded keys.
+func (r *restoring) stream(in io.Reader, highest *uint64) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for {
 			f, err := readFrame(in)
@@ -137,6 +151,7 @@ func (r *restoring) stream(in io.Reader) iter.Seq[Record] {
 				r.addDamage(at)
 				continue
 			}
+			*highest = max(*highest, highestIn(b.Records))
 			for _, rec := range b.Records {
 				if !yield(rec) {
 					return

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -36,6 +37,8 @@ const (
 type restoration struct {
 	replace bool // also replace the values of keys that differ from the backup
 	dryRun  bool // only count
+	// above is a version that all later ones of guarded keys must exceed; 0: none.
+	above uint64
 }
 
 // fate says what became of a key of a backup.
@@ -60,14 +63,36 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, refusal(core.OpPut, err))
 		return
 	}
+	if q.above != 0 && !q.dryRun {
+		if result := s.raiseVersions(r.Context(), q.above); result.Code != core.CodeConditionFailed {
+			s.fail(w, r, failed(core.OpGuardedWrite, result))
+			return
+		}
+	}
 	s.writeJSON(w, http.StatusOK, s.restoreAll(r.Context(), q, block.Records))
+}
+
+// raiseVersions makes all later versions of guarded keys exceed one, and then returns CodeConditionFailed. A write with
+// Above waits for a guard whose versions are higher. This one changes no key, because none can have the version 1.
+func (s *Server) raiseVersions(ctx context.Context, above uint64) core.Result {
+	write := core.GuardedWrite{If: core.IfVersion, Version: 1, Above: above}
+	q := &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey("restore"), Guarded: &core.Guarded{Database: core.MaxDatabase, Write: write}}
+	return s.Backend.Do(ctx, q, rules.ChangeTimeout)
 }
 
 // parseRestoration parses the query, and then reads the body.
 func (s *Server) parseRestoration(w http.ResponseWriter, r *http.Request) (q restoration, block *backup.Block, err error) {
-	flags := map[string]*bool{"replace": &q.replace, "dry_run": &q.dryRun}
-	err = eachParam(r.URL.RawQuery, []string{"replace", "dry_run"}, "", func(name, value string) (err error) {
-		*flags[name], err = parseFlag(name, value)
+	err = eachParam(r.URL.RawQuery, []string{"replace", "dry_run", "above"}, "", func(name, value string) (err error) {
+		switch name {
+		case "replace":
+			q.replace, err = parseFlag(name, value)
+		case "dry_run":
+			q.dryRun, err = parseFlag(name, value)
+		case "above":
+			if q.above, err = strconv.ParseUint(value, 10, 64); err != nil || q.above > core.MaxRestoredVersion {
+				err = rules.Invalidf("above is %q; it must be a version between 0 and %d", value, uint64(core.MaxRestoredVersion))
+			}
+		}
 		return err
 	})
 	if err == nil {
