@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -53,7 +54,23 @@ func HTTP(ctx context.Context, program, folder string) (Features, error) {
 			}
 		}
 	}
+	if err := o.askUnrepaired(ctx, program, filepath.Join(folder, "unrepaired"), inState(all, unrepaired)); err != nil {
+		return nil, err
+	}
 	return o, httpGaps(ctx, testclient.At(c[0].Addr), all)
+}
+
+// unrepaired is the state of a cluster in which replicas that differ stay so.
+const unrepaired = "two nodes do not compare their replicas"
+
+// askUnrepaired sends requests to one of two nodes that own all keys and have no anti-entropy.
+func (o Features) askUnrepaired(ctx context.Context, program, folder string, requests []httpRequest) error {
+	c := NewCluster(program, folder, "--anti-entropy-interval", "0s")[:2]
+	defer c.Close()
+	if err := Start(ctx, c, procs.AnyPort); err != nil {
+		return err
+	}
+	return o.ask(ctx, c[0].Addr, map[string]string{}, requests)
 }
 
 // alive returns the number of members that a node considers alive.
@@ -71,7 +88,7 @@ type httpRequest struct {
 
 func httpRequests() (all []httpRequest, err error) {
 	steps, err := readScript("http.txt", "all nodes are alive", "each request needs one replica", "n3 is dead and misses writes",
-		"n1 and n2 have hints for n3", "n1 is alone", withUsers)
+		"n1 and n2 have hints for n3", "n1 is alone", unrepaired, withUsers)
 	for _, s := range steps {
 		q := httpRequest{step: s, header: make(map[string]string)}
 		method, rest, _ := strings.Cut(s.text, " ")
