@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/backup"
+	"github.com/dynamo-kv/dynamo/internal/core"
 )
 
 // The backup finds the lock released. The old cluster then changes its owners, and issues another token.
@@ -30,17 +31,16 @@ func TestTokensGrowAfterRestore(t *testing.T) {
 	until(t, from, "second owner", func(s dynamo.Status) bool { return memberOf(s, "n2").State == "active" && s.Layout.Stable })
 	last := token(from)
 
-	restore := func() uint64 {
+	nodes, _ = nodesOf(t, to)
+	restore := func() uint64 { // returns the next token
 		t.Helper()
-		nodes, _ := nodesOf(t, to)
 		must(backup.Restore(ctx, &backup.RestoreOptions{Nodes: nodes, Paths: []string{path}, Progress: func(uint64, int64, int64) {}}))(t)
-		_, st := nodesOf(t, to)
-		return st.Guarded.HighestVersion
+		return token(to)
 	}
-	highest := restore()
-	wantGrowing(t, first, last, token(to))
-	if again := restore(); again != highest {
-		t.Errorf("a second restore has raised the highest version from %d to %d", highest, again)
+	next := restore()
+	wantGrowing(t, first, last, next)
+	if again := restore(); core.Ballot(again).Guard() != core.Ballot(next).Guard() {
+		t.Errorf("a second restore has skipped from %d to %d", next, again)
 	}
 }
 

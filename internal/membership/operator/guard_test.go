@@ -113,7 +113,8 @@ func TestGuardedKeysLimitChanges(t *testing.T) {
 		"a removal":                   {st: guarded(t, "adaa"), change: remove},
 		"a removal beside a new disk": {renewed(guarded(t, "ada"), "n3"), remove, "the guarded keys of 16 partitions lose too many disks", ""},
 		"a datacentre is removed beside a new disk": {
-			renewed(guarded(t, "aaa", "ddd"), "n3"), core.Change{Kind: core.RemoveNodes, Datacentre: "us", Force: true},
+			renewed(guarded(t, "aaa", "ddd"), "n3"),
+			core.Change{Kind: core.RemoveNodes, Datacentre: "us", Force: true},
 			"", "the guarded keys of 16 partitions lose too many disks",
 		},
 		"a node leaves during a cut": {
