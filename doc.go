@@ -36,7 +36,8 @@
 // # Guarded keys
 //
 // [Node.Guarded] returns a key that a majority of its owners changes, so that only one of several conditional writes
-// wins. Use it for locks and for names that must be unique (docs/guarded.md).
+// wins. Use it for locks and for names that must be unique (docs/guarded.md). [store.Guarded.Lock] takes a [Lock] that
+// renews itself.
 //
 // # Nodes and clients
 //

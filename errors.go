@@ -38,6 +38,12 @@ var (
 	ErrDelete    = store.ErrDelete    // deletes the key
 )
 
+// The kinds of errors of a [store.Lock].
+var (
+	ErrLocked   = store.ErrLocked   // somebody else holds the lock
+	ErrLockLost = store.ErrLockLost // the lock was not renewed in time, or its key was deleted or replaced
+)
+
 // ErrBreakerOpen is a cause of ErrQuorum or ErrTimeout: the node has an open circuit breaker for an owner of the key.
 // See [store.ErrBreakerOpen].
 var ErrBreakerOpen = store.ErrBreakerOpen

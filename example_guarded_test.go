@@ -70,3 +70,44 @@ func ExampleNode_Guarded() {
 	// printed: bob's letter
 	// refused: a late page of ann
 }
+
+// A lock that renews itself until it is released. A client works in the same way.
+func ExampleLock() {
+	ctx := context.Background()
+
+	config := dynamo.DefaultConfig()
+	config.N, config.R, config.W = 1, 1, 1
+	config.StorageEngine = "memory"
+	node, err := dynamo.NewNode("n1", "127.0.0.1:0", config)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := node.Start(); err != nil {
+		log.Fatal(err)
+	}
+	defer func() { _ = node.Stop() }()
+
+	key := node.Guarded("lock/printer", dynamo.WithTTL(time.Minute))
+	lock, err := key.Lock(ctx)
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	_, err = key.TryLock(ctx)
+	fmt.Println("others must wait:", errors.Is(err, dynamo.ErrLocked))
+
+	var p printer
+	for _, page := range []string{"page 1", "page 2"} {
+		if lock.Context().Err() != nil { // it ends before the lock can expire
+			break
+		}
+		p.print(lock.Token(), page)
+	}
+	fmt.Println("error of the release:", lock.Unlock())
+
+	// Output:
+	// others must wait: true
+	// printed: page 1
+	// printed: page 2
+	// error of the release: <nil>
+}

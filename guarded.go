@@ -48,6 +48,9 @@ func (k *guardedKey) Do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.
 	return nil, err
 }
 
+// Closed implements opaque.GuardedKey.
+func (k *guardedKey) Closed() <-chan struct{} { return k.node.Done() }
+
 func (k *guardedKey) request(q *opaque.GuardedRequest) *request {
 	r := k.node.request(core.OpGuardedGet, k.key, nil, nil)
 	r.setErr(checkRequestID(q.RequestID))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,10 +52,14 @@ func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
 		case <-r.timer.C:
 			now := time.Now()
 			if !now.Before(r.deadline) {
+				r.avoid(r.tried...)
 				return nil, c.ended(ctx, r)
 			}
 			c.handleTimer(r, now)
 		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				r.avoid(r.tried...)
+			}
 			return nil, c.ended(ctx, r)
 		case <-c.ctx.Done():
 			return nil, c.ended(ctx, r)
@@ -65,7 +70,7 @@ func (c *Client) do(ctx context.Context, r *request) (*dynamov1.Reply, error) {
 // awaitLatest waits while the node that was asked last may still begin a write for which another one has answered.
 // Otherwise it could replace what the caller writes next.
 func (c *Client) awaitLatest(ctx context.Context, r *request) {
-	if r.latest == nil || !r.op.writes() || !r.latest.node.timed.Load() {
+	if r.latest == nil || !r.op.writes() || r.hedged || !r.latest.node.timed.Load() {
 		return
 	}
 	r.timer.Reset(time.Until(r.latest.beginBy))
@@ -104,7 +109,7 @@ func (c *Client) sendNext(r *request) {
 		}
 		next := time.Now().Add(c.attemptTimeout(r))
 		a.beginBy = earlier(next, r.deadline)
-		if r.once { // no other node is asked
+		if r.once || r.hedged { // no other node is asked, or only one copy can take effect
 			a.beginBy = r.deadline
 		}
 		if r.last = n.put(a); r.last == nil {
@@ -137,6 +142,9 @@ func (c *Client) attemptTimeout(r *request) time.Duration {
 	if r.op.lists() {
 		return max(c.cfg.AttemptTimeout, listAttempt)
 	}
+	if r.hedged {
+		return hedgeAfter << r.unanswered
+	}
 	return (c.cfg.AttemptTimeout + id.TransferTime(r.valueBytes())) << min(r.late, maxDoublings)
 }
 
@@ -152,6 +160,10 @@ func (r *request) pause(p backoff.Policy) {
 func (c *Client) handleTimer(r *request, now time.Time) {
 	if r.pausing {
 		r.tried = r.tried[:0]
+		c.sendNext(r)
+		return
+	}
+	if r.hedged { // the node is not late yet, and a lock must not wait for the budget
 		c.sendNext(r)
 		return
 	}
@@ -189,6 +201,7 @@ func (c *Client) handleAnswer(r *request, a *attempt) (ended bool, err error) {
 	if !a.throttled {
 		a.node.throttle.answered(time.Since(c.created), f.GetReason() == dynamov1.Reason_REASON_OVERLOADED)
 	}
+	r.avoidFailed(a.node, f)
 	if f == nil {
 		if !r.op.answeredBy(a.reply) {
 			return true, malformed(r, errors.New("the reply has the type of another operation"))
@@ -208,6 +221,19 @@ func (c *Client) handleAnswer(r *request, a *attempt) (ended bool, err error) {
 	}
 	c.budget.earn(r)
 	return true, failed(r, f)
+}
+
+// avoidFailed avoids a node whose answer shows that it cannot decide guarded requests. If it has decided this one, the
+// nodes that were asked before it are avoided. f is nil after a success.
+func (r *request) avoidFailed(n *node, f *dynamov1.Failure) {
+	switch reason := f.GetReason(); {
+	case f == nil, reason == dynamov1.Reason_REASON_CONDITION_FAILED:
+		r.avoid(r.tried[:max(0, slices.Index(r.tried, n))]...)
+	case reason == dynamov1.Reason_REASON_NO_MAJORITY, reason == dynamov1.Reason_REASON_TIMEOUT,
+		reason == dynamov1.Reason_REASON_NOT_READY, reason == dynamov1.Reason_REASON_STOPPED,
+		reason == dynamov1.Reason_REASON_WRONG_CLOCK:
+		r.avoid(n)
+	}
 }
 
 // mustNotRepeat reports whether a node may have executed a write that must not be executed twice.

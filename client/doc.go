@@ -42,6 +42,8 @@
 //
 // A request for a guarded key ([Client.Guarded]) goes to the first live owner, and to the next node if that one
 // reaches no majority. Its writes have no write ID, so the client never repeats one that a node may have executed.
+// After a node has failed such a request, the following ones avoid it for ten seconds. The renewal or release of a
+// [Lock] also goes to the next node if one has not answered within 50 ms, because only one copy can take effect.
 //
 // # Causality
 //

@@ -35,7 +35,7 @@ func (k *guardedKey) Do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.
 	defer k.client.recycle(r)
 	r.Database, r.Lifetime, r.Timeout, r.RequestID = q.Database, q.Lifetime, q.Timeout, q.RequestID
 	if r.op.writes() {
-		r.once, r.value = true, bytes.Clone(q.Value)
+		r.once, r.hedged, r.value = !q.Hedged, q.Hedged, bytes.Clone(q.Value)
 		r.condition = &dynamov1.Condition{ // the kinds have the same numbers
 			Kind: dynamov1.ConditionKind(q.If.Kind), Version: q.If.Version, Losses: q.Losses, ReturnPresent: q.Present,
 		}
@@ -49,6 +49,9 @@ func (k *guardedKey) Do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.
 	}
 	return guardedResultOf(reply.GetGuardedGot()), nil
 }
+
+// Closed implements opaque.GuardedKey.
+func (k *guardedKey) Closed() <-chan struct{} { return k.client.ctx.Done() }
 
 // guardedResultOf returns the value that a node has sent, or nil if it has sent none.
 func guardedResultOf(v *dynamov1.GuardedValue) *opaque.GuardedResult {

@@ -125,3 +125,38 @@ func TestChangeUsesTheFailure(t *testing.T) {
 		t.Errorf("the second write is %v", put)
 	}
 }
+
+// After a node has failed a guarded request, the next ones go to another node first.
+func TestGuardedRequestsAvoidFailedNodes(t *testing.T) {
+	for name, answer := range map[string]answerFunc{
+		"no majority":           fails(dynamov1.Reason_REASON_NO_MAJORITY, notWritten),
+		"no majority, too late": fails(dynamov1.Reason_REASON_NO_MAJORITY, unknown),
+		"a timeout":             fails(dynamov1.Reason_REASON_TIMEOUT, unknown),
+		"not ready":             fails(dynamov1.Reason_REASON_NOT_READY, notWritten),
+	} {
+		t.Run(name, func(t *testing.T) {
+			fakes, c := startFakes(t, patient(), answer, decides)
+			_, _ = c.Guarded(key).Put(t.Context(), nil) // TestAttemptsOfGuardedWrites checks the result
+			if _, err := c.Guarded(key).Put(t.Context(), nil); err != nil {
+				t.Error(err)
+			}
+			if _, err := c.Guarded(key).Get(t.Context()); err != nil {
+				t.Error(err)
+			}
+			if asked := guardedAsked(fakes); asked[0] != 1 {
+				t.Errorf("the nodes were asked %v times", asked)
+			}
+		})
+	}
+}
+
+// A node that is avoided still gets the requests that no other node can decide.
+func TestAvoidedNodesComeLast(t *testing.T) {
+	cutOff := fails(dynamov1.Reason_REASON_NO_MAJORITY, notWritten)
+	_, c := startFakes(t, patient(), first(1, cutOff, decides), first(1, decides, cutOff))
+	for range 2 {
+		if _, err := c.Guarded(key).Put(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -53,6 +53,14 @@ const (
 	// addresses that the nodes advertise may be unreachable from the client.
 	connectGrace = 250 * time.Millisecond
 
+	// hedgeAfter is how long the renewal or release of a lock waits for a node before it also asks the next one. It doubles
+	// with each node. It is several times what two syncs of a disk take, and a needless copy costs only a lost condition.
+	hedgeAfter = 50 * time.Millisecond
+
+	// avoidFor is how long guarded requests avoid a node at which one has failed. After this time a node that is cut off
+	// knows it, and refuses at once.
+	avoidFor = 10 * time.Second
+
 	// returnAfter is how long the preferred datacentre must be alive after a failure before the client
 	// returns to it, and the pause before the client looks for it again.
 	returnAfter = 5 * time.Second

@@ -26,6 +26,7 @@ type node struct {
 	timed   atomic.Bool            // it sends its clock, so its writes have a time to begin; older releases do not
 	reached atomic.Bool            // it has been connected at least once
 	probed  atomic.Int64           // time of the latest probe, in nanoseconds since created
+	avoided atomic.Int64           // until when guarded requests avoid it, in nanoseconds since created
 	heard   atomic.Int64           // time of the latest message from it, in nanoseconds since created; 0 if there was none
 	serves  atomic.Pointer[string] // see servedDatacentre
 	once    sync.Once              // starts the links
@@ -113,6 +114,11 @@ func (n *node) recordTimeout(now time.Time, d time.Duration) {
 	defer n.mu.Unlock()
 	n.window.Add(now.Sub(n.created), d)
 	n.publish(now)
+}
+
+// isAvoided reports whether guarded requests prefer all other nodes.
+func (n *node) isAvoided() bool {
+	return n.stalled.Load() || int64(time.Since(n.created)) < n.avoided.Load()
 }
 
 // publish computes the percentile that the choice of a node uses.

@@ -76,6 +76,7 @@ type request struct {
 	updateBytes int                 // of update
 	condition   *dynamov1.Condition // of the write of a guarded key
 	once        bool                // the write must not be executed twice: it adds to a number, or is for a guarded key
+	hedged      bool                // the write of a guarded key goes to the next node after hedgeAfter
 	deadline    time.Time
 	trace       string // W3C traceparent; empty if there is none
 
@@ -104,6 +105,7 @@ type attempts struct {
 	breakerOpen      bool              // the latest failure from a node has named an open breaker
 	last             error             // why the latest attempt failed
 	noMajority       *dynamov1.Failure // the latest one with this reason; nil if there was none
+	choosy           bool              // set during pick: skip the nodes that guarded requests avoid
 	failureID        string            // the request ID in the latest failure from a node
 }
 

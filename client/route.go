@@ -25,9 +25,32 @@ const (
 	probeEvery = 100 * time.Millisecond
 )
 
-// pick returns the node that gets the next attempt of the request, or nil if all have been
-// tried. Live nodes of other datacentres come after those of the datacentre in use, and before dead ones.
+// pick returns the node that gets the next attempt of the request, or nil if all have been tried. For a guarded request,
+// avoided nodes come even after dead ones, because the topology may be from a node that is cut off from all others.
 func (c *Client) pick(r *request) *node {
+	if r.op.isGuarded() {
+		r.choosy = true
+		n := c.pickUsable(r)
+		if r.choosy = false; n != nil {
+			return n
+		}
+	}
+	return c.pickUsable(r)
+}
+
+// avoid makes guarded requests avoid some nodes for a while, if r is such a request.
+func (r *request) avoid(nodes ...*node) {
+	if !r.op.isGuarded() {
+		return
+	}
+	for _, n := range nodes {
+		n.avoided.Store(int64(time.Since(n.created) + avoidFor))
+	}
+}
+
+// pickUsable returns the best usable node, or nil. Live nodes of other datacentres come after those of the datacentre in
+// use, and before dead ones.
+func (c *Client) pickUsable(r *request) *node {
 	t := c.topology.Load()
 	owners := t.ownersOf(r.routeKey())
 	if !t.silent.Load() {
@@ -136,7 +159,7 @@ func (c *Client) probeOthers(t *topology, owners []uint16, chosen *member, r *re
 			if m.p99.Load() <= int64(slowSlack) {
 				return // no owner can be clearly faster
 			}
-		case m.usable(r) && m.live() && (!after || m.health == healthy):
+		case m.untried(r) && m.live() && (!after || m.health == healthy):
 			c.probe(m.node, r)
 		}
 	}
@@ -149,8 +172,11 @@ func clearlySlower(p, fastest int64) bool {
 // usable reports whether the request may go to the node. During a cut a guarded request avoids nodes that have stalled,
 // because a refusal at once is better than an unknown outcome at the timeout.
 func (m *member) usable(r *request) bool {
-	return m.node != nil && !slices.Contains(r.tried, m.node) && (r.noMajority == nil || !m.stalled.Load())
+	return m.untried(r) && (r.noMajority == nil || !m.stalled.Load()) && (!r.choosy || !m.isAvoided())
 }
+
+// untried reports whether the node has an address, and has not got the request since its latest pause.
+func (m *member) untried(r *request) bool { return m.node != nil && !slices.Contains(r.tried, m.node) }
 
 // currentHealth returns the node's health, including what this client has observed.
 func (m *member) currentHealth() health {

@@ -30,6 +30,8 @@ type (
 	Guarded = store.Guarded
 	// GuardedValue is what a guarded key has. See [store.GuardedValue].
 	GuardedValue = store.GuardedValue
+	// Lock is a held lock that renews itself. See [store.Lock].
+	Lock = store.Lock
 	// ConditionError has the present version of a guarded key after a lost write. See [store.ConditionError].
 	ConditionError = store.ConditionError
 	// Error is the error of a request. errors.Is finds its Kind and its Cause. See [store.Error].

@@ -31,6 +31,8 @@ func (s *scripted) Do(_ context.Context, q *opaque.GuardedRequest) (*opaque.Guar
 	return a.result, a.err
 }
 
+func (*scripted) Closed() <-chan struct{} { return nil }
+
 func has(version uint64, data string) answer {
 	return answer{result: &opaque.GuardedResult{Version: version, Data: []byte(data)}}
 }

@@ -57,6 +57,9 @@ type GuardedRequest struct {
 	// Losses is how often the caller has lost with this change. With Present it wants the value if it loses again.
 	Losses  uint32
 	Present bool
+	// Hedged lets a client send a write with IfVersion to several nodes. One copy at most takes effect, but the caller may get
+	// the lost condition of another copy, with the outcome Unknown.
+	Hedged bool
 }
 
 // GuardedResult is what a guarded key has. After a successful write it has only the version.
@@ -71,6 +74,8 @@ type GuardedKey interface {
 	// Do executes a request. A read of a key that does not exist is a success. After an error the result is nil, except
 	// that a lost condition with GuardedRequest.Present may return what the key has.
 	Do(ctx context.Context, q *GuardedRequest) (*GuardedResult, error)
+	// Closed returns a channel that is closed when the node has stopped or the client is closed.
+	Closed() <-chan struct{}
 }
 
 // Guarded is the content of a store.Guarded.
