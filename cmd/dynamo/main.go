@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cluster"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/data"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/keys"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/lock"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/serve"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/sizing"
@@ -64,7 +65,7 @@ Start with a cluster on this machine:
 	root.AddCommand(newVersion(), newExitCodes())
 	root.AddCommand(slices.Concat(
 		serve.Commands(), keys.Commands(), cluster.Commands(), data.Commands(), access.Commands(), benchmark.Commands(),
-		sizing.Commands(),
+		sizing.Commands(), lock.Commands(),
 	)...)
 	root.InitDefaultCompletionCmd()
 	refuseUnknownShells(root)

@@ -49,6 +49,8 @@ func patiently(args []string) []string {
 //	                            output matches; sets a variable for each node in the output, from its ID to its address
 //	unread NAME ARGS...         runs dynamo ARGS with closed output pipes
 //	interrupt NAME              interrupts the process and checks that it exits with 0
+//	ends NAME CODE              waits until the process and its children have ended, and checks the exit code; its
+//	                            output becomes the last one
 //	crash NAME                  kills the process
 //	exits CODE ARGS...          runs dynamo ARGS and checks the exit code
 //	eventually REGEXP ARGS...   runs dynamo ARGS until its output matches; the last output remains available
@@ -70,6 +72,7 @@ func TestScripts(t *testing.T) {
 			"start":      cmdStart,
 			"unread":     cmdUnread,
 			"interrupt":  cmdInterrupt,
+			"ends":       cmdEnds,
 			"crash":      cmdCrash,
 			"exits":      cmdExits,
 			"eventually": cmdEventually,
@@ -218,6 +221,24 @@ func cmdInterrupt(ts *testscript.TestScript, neg bool, args []string) {
 
 func cmdCrash(ts *testscript.TestScript, neg bool, args []string) {
 	_ = take(ts, neg, args).end(os.Kill) // the signal causes an error
+}
+
+func cmdEnds(ts *testscript.TestScript, neg bool, args []string) {
+	if len(args) != 2 {
+		ts.Fatalf("usage: ends NAME CODE")
+	}
+	p := take(ts, neg, args[:1])
+	select {
+	case <-p.ended:
+	case <-time.After(patience):
+		ts.Fatalf("%s does not end", args[0])
+	}
+	_ = p.cmd.Wait() // ProcessState has the result
+	_, _ = io.WriteString(ts.Stdout(), strings.Join(p.lines, "\n"))
+	_, _ = io.WriteString(ts.Stderr(), p.stderr.String())
+	if got := strconv.Itoa(p.cmd.ProcessState.ExitCode()); got != args[1] {
+		ts.Fatalf("exit code %s, want %s", got, args[1])
+	}
 }
 
 func cmdExits(ts *testscript.TestScript, neg bool, args []string) {

@@ -52,7 +52,7 @@ func floors() [][]string {
 		{"."},
 		{"cmd/dynamo/internal/cli"},
 		{"cmd/dynamo/internal/remote", "cmd/dynamo/internal/serve"},
-		{"cmd/dynamo/internal/access", "cmd/dynamo/internal/sizing"},
+		{"cmd/dynamo/internal/access", "cmd/dynamo/internal/sizing", "cmd/dynamo/internal/lock"},
 		{"cmd/dynamo/internal/keys", "cmd/dynamo/internal/cluster", "cmd/dynamo/internal/data", "cmd/dynamo/internal/benchmark"},
 		{"cmd/dynamo"},
 		{"internal/testkit/..."}, // so nothing that ships imports it

@@ -23,6 +23,7 @@ const (
 	ExitMustRun     = 8
 	ExitCondition   = 9
 	ExitUnavailable = 10
+	ExitLockLost    = 11
 )
 
 // ExitCodes describes the exit codes to users.
@@ -43,8 +44,10 @@ const ExitCodes = `  0  Success.
   7  serve, dev, bench: a node could not start, or has failed.
   8  status --may-stop: the node must not stop yet.
   9  put, delete: the condition does not hold for the guarded key. Nothing was
-     written.
- 10  status --check: clients of the node cannot read or write all keys.`
+     written. lock: somebody else holds the lock.
+ 10  status --check: clients of the node cannot read or write all keys.
+ 11  lock: the lock was lost while the command ran. Otherwise lock exits with
+     the code of its command, once that has started.`
 
 // Error is an error with an exit code.
 type Error struct {
@@ -75,6 +78,14 @@ func Exit(code int, err error) error {
 	return &Error{Code: code, Err: err}
 }
 
+// passedOn is the exit code of another program, which has printed its own errors.
+type passedOn int
+
+func (p passedOn) Error() string { return fmt.Sprint("exit code ", int(p)) }
+
+// PassedOn returns an error that makes this program exit with the code of another one, and print nothing.
+func PassedOn(code int) error { return passedOn(code) }
+
 // Usage is like Usagef for an error. It returns nil for nil.
 func Usage(cmd *cobra.Command, err error) error {
 	if err == nil {
@@ -95,6 +106,9 @@ func CodeOf(err error) int {
 func Report(stderr io.Writer, err error) int {
 	if err == nil {
 		return ExitOK
+	}
+	if code, ok := errors.AsType[passedOn](err); ok {
+		return int(code)
 	}
 	code, hint := ExitUsage, "Run 'dynamo --help' for the commands." // an error without a code is one of cobra about the command line
 	if e, ok := errors.AsType[*Error](err); ok {

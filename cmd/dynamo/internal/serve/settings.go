@@ -183,7 +183,7 @@ func readEnvironment(flags *pflag.FlagSet, environment []string) (values []setti
 		switch {
 		case flags.Lookup(key) != nil && !slices.Contains(commandOnly(), key):
 			values = append(values, setting{name: key, text: value})
-		case !slices.Contains([]string{"config", "addr", "credentials", "credentials-file", "profile"}, key): // load reads the first one, and clients the others
+		case !slices.Contains([]string{"config", "addr", "credentials", "credentials-file", "profile", "lock-token"}, key): // load reads the first one, and clients the others
 			unknown = append(unknown, name)
 		}
 	}
