@@ -28,6 +28,14 @@ type conditionalStore interface {
 	kill(i int)
 	// restart starts a server that was killed, and returns when all servers work together again.
 	restart(i int) error
+	// settle returns when all servers work together.
+	settle() error
+	// useRelays makes the servers reach each other through relays, which cutOff needs. It comes before start.
+	useRelays()
+	cutOff(i int) (heal func())
+	// hold takes a lock with lockTTL, and keeps it until ctx ends. It calls renewed when it has the lock and after each
+	// renewal. It returns an error if it does not get the lock, or loses it.
+	hold(ctx context.Context, key string, renewed func()) error
 }
 
 // costCase is a row of the table of costs.
@@ -88,13 +96,14 @@ func (o *keyOwner) do(ctx context.Context, op, key string, value []byte) (int, e
 
 // conditionalResults are the results of -conditional.
 type conditionalResults struct {
-	names  []string // of the stores
-	size   int
-	costs  rounds
-	pauses []pauses
+	names    []string // of the stores
+	size     int
+	costs    rounds
+	pauses   []pauses
+	renewals []renewals
 }
 
-// measureConditional measures what conditional writes cost, and how long they pause when a server is killed.
+// measureConditional measures what conditional writes cost, and how long they and the renewals of locks pause when a server fails.
 func (c *command) measureConditional() error {
 	names, err := c.chooseConditional()
 	if err != nil {
@@ -106,25 +115,41 @@ func (c *command) measureConditional() error {
 	all := &conditionalResults{names: names, size: c.size, costs: rounds{}}
 	for range c.rounds {
 		for _, name := range names {
-			s := newConditional(name)
-			err := c.withServers(name, s, manyCallers, func() error {
-				if err := c.measureCosts(name, s, all); err != nil {
-					return err
-				}
-				return c.measurePauses(name, s, all)
-			})
-			if err != nil {
+			if err := c.measureStore(name, all); err != nil {
 				return err
 			}
 		}
 	}
 	var out strings.Builder
 	fmt.Fprintf(&out, "Measured on %s, with values of %d bytes.\n\n", machineName(), c.size)
-	all.writeCosts(&out)
-	fmt.Fprintln(&out)
-	all.writePauses(&out)
+	if !c.onlyRenewals {
+		all.writeCosts(&out)
+		fmt.Fprintln(&out)
+		all.writePauses(&out)
+		fmt.Fprintln(&out)
+	}
+	all.writeRenewals(&out)
 	_, err = os.Stdout.WriteString(out.String())
 	return err
+}
+
+// measureStore measures one round of a store. The renewals get new servers, because relays would add to the costs.
+func (c *command) measureStore(name string, all *conditionalResults) error {
+	if !c.onlyRenewals {
+		s := newConditional(name)
+		err := c.withServers(name, s, manyCallers, func() error {
+			if err := c.measureCosts(name, s, all); err != nil {
+				return err
+			}
+			return c.measurePauses(name, s, all)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	s := newConditional(name)
+	s.useRelays()
+	return c.withServers(name, s, manyCallers, func() error { return measureRenewals(name, s, all) })
 }
 
 // chooseConditional applies the defaults of -conditional, checks the flags, and returns the stores to measure.

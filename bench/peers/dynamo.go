@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/client"
@@ -30,13 +32,19 @@ func (d *dynamo) installed() error {
 
 func (d *dynamo) start(dir string, _ int) (err error) {
 	d.cluster = procs.NewCluster(os.Getenv("DYNAMO"), dir, 3, append([]string{"--engine", d.engine}, d.flags...)...)
-	if err := d.cluster.Start(context.Background(), procs.AnyPort); err != nil {
+	config := client.DefaultConfig()
+	if d.relays == nil {
+		err = d.cluster.Start(context.Background(), procs.AnyPort)
+	} else {
+		err = d.startWithRelays(config)
+	}
+	if err != nil {
 		return err
 	}
 	for _, n := range d.cluster {
 		d.servers = append(d.servers, n.Process())
 	}
-	if d.client, err = client.New(context.Background(), d.cluster.Addrs(), nil); err != nil {
+	if d.client, err = client.New(context.Background(), d.cluster.Addrs(), config); err != nil {
 		return err
 	}
 	d.clients = append(d.clients, d.client.Close)
@@ -48,6 +56,34 @@ func (d *dynamo) start(dir string, _ int) (err error) {
 		}
 		return nil
 	})
+}
+
+// startWithRelays starts nodes that advertise their relays, and makes the client go past these.
+func (d *dynamo) startWithRelays(config *client.Config) error {
+	addrs, err := freeAddrs(len(d.cluster))
+	if err != nil {
+		return err
+	}
+	advertised, err := d.advertise(addrs)
+	if err != nil {
+		return err
+	}
+	config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		if i := slices.Index(advertised, addr); i >= 0 {
+			addr = addrs[i]
+		}
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	for i, n := range d.cluster {
+		if n.Addr, n.Args = addrs[i], append(n.Args, "--advertise-addr", advertised[i]); i > 0 {
+			n.Args = append(n.Args, "--join", advertised[0])
+		}
+		if err := n.Start(context.Background(), n.Addr); err != nil {
+			d.cluster.Close()
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *dynamo) caller(int) caller { return d }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
@@ -24,10 +26,10 @@ type etcd struct {
 }
 
 // etcdMembers returns the initial cluster for etcd. The first three addresses are for clients,
-// the last three for members.
+// the next three for members, and the last three are those that members advertise.
 func etcdMembers(addrs []string) string {
 	members := make([]string, 3)
-	for i, a := range addrs[3:] {
+	for i, a := range addrs[6:] {
 		members[i] = fmt.Sprintf("n%d=http://%s", i, a)
 	}
 	return strings.Join(members, ",")
@@ -45,7 +47,11 @@ func (e *etcd) start(dir string, _ int) error {
 	if err != nil {
 		return err
 	}
-	if e.module {
+	advertised, err := e.advertise(addrs[3:])
+	if err != nil {
+		return err
+	}
+	if addrs = slices.Concat(addrs, advertised); e.module {
 		err = e.runSelf(dir, "etcd37", "", addrs)
 	} else {
 		err = e.runPrograms(dir, addrs)
@@ -79,7 +85,7 @@ func (e *etcd) runPrograms(dir string, addrs []string) error {
 		clients, members := "http://"+addrs[i], "http://"+addrs[3+i]
 		return e.run(dir, "etcd", "--name", fmt.Sprint("n", i), "--data-dir", own, "--logger", "zap", "--log-level", "error",
 			"--listen-client-urls", clients, "--advertise-client-urls", clients,
-			"--listen-peer-urls", members, "--initial-advertise-peer-urls", members,
+			"--listen-peer-urls", members, "--initial-advertise-peer-urls", "http://"+addrs[6+i],
 			"--initial-cluster", etcdMembers(addrs), "--initial-cluster-state", "new")
 	})
 }
@@ -188,7 +194,41 @@ func (e *etcd) restart(i int) error {
 	if err := e.runAgain(i); err != nil {
 		return err
 	}
+	return e.settle()
+}
+
+func (e *etcd) settle() error {
 	_, err := e.awaitLeader()
+	return err
+}
+
+// hold renews a lease, on which a lock of etcd depends. It gives up a request after tryTimeout, so that the next one goes to
+// another member. The stream of KeepAlive would stay with a paused one.
+func (e *etcd) hold(ctx context.Context, key string, renewed func()) error {
+	sent := time.Now()
+	lease, err := e.client.Grant(ctx, int64(lockTTL/time.Second))
+	if err != nil {
+		return err
+	}
+	if _, err = e.client.Put(ctx, key, "", clientv3.WithLease(lease.ID)); err != nil {
+		return err
+	}
+	for !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+		pause := errorDelay
+		if err == nil {
+			renewed()
+			pause = time.Until(sent.Add(renewEvery))
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil
+		}
+		try, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), tryTimeout)
+		sent = time.Now()
+		_, err = e.client.KeepAliveOnce(try, lease.ID)
+		cancel()
+	}
 	return err
 }
 
@@ -197,7 +237,7 @@ func serveEtcd(s config) error {
 	c.Name, c.Dir, c.LogLevel = fmt.Sprint("n", s.id), s.dir, "error"
 	clients, members := []url.URL{{Scheme: "http", Host: s.addrs[s.id]}}, []url.URL{{Scheme: "http", Host: s.addrs[3+s.id]}}
 	c.ListenClientUrls, c.AdvertiseClientUrls = clients, clients
-	c.ListenPeerUrls, c.AdvertisePeerUrls = members, members
+	c.ListenPeerUrls, c.AdvertisePeerUrls = members, []url.URL{{Scheme: "http", Host: s.addrs[6+s.id]}}
 	c.InitialCluster = etcdMembers(s.addrs)
 	_, err := embed.StartEtcd(c)
 	return err

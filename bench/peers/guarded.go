@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -69,4 +70,35 @@ func (g *guarded) restart(i int) error {
 	}
 	g.servers[i] = g.cluster[i].Process()
 	return g.cluster.Ready(context.Background())
+}
+
+func (g *guarded) settle() error {
+	return retry(time.Minute, func(ctx context.Context) error {
+		for i := range 64 { // each node coordinates some of them
+			if _, err := g.client.Put(ctx, fmt.Sprint("ready", i), nil, nil, client.Overwrite(), client.WithW(3), client.Strict()); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// hold sees each renewal within watchEvery, by the time that the lock has left.
+func (g *guarded) hold(ctx context.Context, key string, renewed func()) error {
+	const watchEvery = 5 * time.Millisecond
+	lock, err := g.client.Guarded(key).Lock(ctx, client.WithTTL(lockTTL))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lock.Unlock() }() // the next fault has other keys
+	var before time.Duration
+	for ctx.Err() == nil && lock.Context().Err() == nil {
+		left := lock.Remaining()
+		if left > before {
+			renewed()
+		}
+		before = left
+		<-time.After(watchEvery)
+	}
+	return context.Cause(lock.Context())
 }

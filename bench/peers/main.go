@@ -5,6 +5,7 @@
 //	peer-bench -stores redis -callers 16 -rounds 1
 //	peer-bench -goals
 //	peer-bench -conditional
+//	peer-bench -renewals
 //	peer-bench -table results.jsonl
 package main
 
@@ -24,24 +25,25 @@ import (
 
 type command struct {
 	load
-	stores      string
-	rounds      int
-	out         string
-	table       string
-	quiet       float64
-	disk        bool
-	list        bool
-	conditional bool
-	goals       bool
-	manyKeys    int
-	serve       string
-	server      config
-	sizes       string
-	counts      string
-	ops         string
-	seconds     float64
-	warm        float64
-	addrs       string
+	stores       string
+	rounds       int
+	out          string
+	table        string
+	quiet        float64
+	disk         bool
+	list         bool
+	conditional  bool
+	onlyRenewals bool
+	goals        bool
+	manyKeys     int
+	serve        string
+	server       config
+	sizes        string
+	counts       string
+	ops          string
+	seconds      float64
+	warm         float64
+	addrs        string
 }
 
 func main() {
@@ -59,7 +61,8 @@ func main() {
 	flag.StringVar(&c.table, "table", "", "measure nothing; print the tables for a file that -out has written")
 	flag.Float64Var(&c.quiet, "quiet", 5, "leave out phases in which other processes used more than this percentage of the CPU time")
 	flag.BoolVar(&c.disk, "disk", false, "only measure small writes with fdatasync")
-	flag.BoolVar(&c.conditional, "conditional", false, "measure conditional writes, and their pauses when a server is killed (default stores: "+conditionalStores+")")
+	flag.BoolVar(&c.conditional, "conditional", false, "measure conditional writes, and their pauses when a server fails (default stores: "+conditionalStores+")")
+	flag.BoolVar(&c.onlyRenewals, "renewals", false, "measure only the last part of -conditional: the pauses of the renewals of locks")
 	flag.BoolVar(&c.goals, "goals", false, "measure only what the table of goals needs, and print it")
 	flag.IntVar(&c.manyKeys, "many-keys", 10_000_000, "number of keys for the goal with many keys; 0 leaves it out")
 	flag.BoolVar(&c.list, "list", false, "list the stores")
@@ -105,7 +108,7 @@ func (c *command) run() error {
 	}
 	c.phase = time.Duration(c.seconds * float64(time.Second))
 	c.load.warm = time.Duration(c.warm * float64(time.Second))
-	if c.conditional {
+	if c.conditional || c.onlyRenewals {
 		return c.measureConditional()
 	}
 	if c.goals {

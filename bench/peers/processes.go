@@ -26,7 +26,22 @@ type processes struct {
 	servers []*procs.Process
 	starts  []func() (*procs.Process, error) // each starts a process for the server with the same index
 	clients []func()                         // each closes a client of the servers
+	relays  *relays                          // nil if the servers reach each other directly
 }
+
+func (p *processes) useRelays() { p.relays = new(relays) }
+
+// advertise returns the addresses at which the servers reach those that listen at addrs.
+func (p *processes) advertise(addrs []string) ([]string, error) {
+	if p.relays == nil {
+		return addrs, nil
+	}
+	p.closeLater(p.relays)
+	err := p.relays.start(addrs)
+	return p.relays.addrs, err
+}
+
+func (p *processes) cutOff(i int) (heal func()) { return p.relays.cutOff(i, p.servers[i].PID()) }
 
 func (p *processes) installed() error { return nil }
 
