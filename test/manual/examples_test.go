@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -128,24 +129,20 @@ func clientSession(m *machine) error {
 // clientLock takes and releases a lock.
 func clientLock(m *machine) error {
 	ctx, c := m.t.Context(), m.client()
-	writeReport := func(token uint64) {
+	writeReport := func(ctx context.Context, token uint64) error {
 		if token == 0 {
 			m.t.Error("the lock has no token")
 		}
+		return ctx.Err()
 	}
 	// begin
-	lock := c.Guarded("lock/report")
-	token, err := lock.Put(ctx, []byte("worker 7"), client.IfMissing(), client.WithTTL(30*time.Second))
-	if errors.Is(err, client.ErrConditionFailed) {
-		m.t.Error("the lock is taken") // not in the manual
-		return nil                     // another worker has the lock
-	} else if err != nil {
+	lock, err := c.Guarded("lock/report").Lock(ctx, client.WithTTL(30*time.Second))
+	if err != nil {
 		return err
 	}
-	writeReport(token) // its storage refuses tokens below the highest one that it has seen
-	_, err = lock.Delete(ctx, client.IfVersion(token))
+	err = writeReport(lock.Context(), lock.Token())
+	return errors.Join(err, lock.Unlock())
 	// end
-	return err
 }
 
 // clientChange creates a guarded key, and then leaves it unchanged.
