@@ -94,10 +94,9 @@ func (g *Guarded) lock(ctx context.Context, wait bool, options []Option, now fun
 		return nil, err
 	}
 	l := &Lock{claim: c, token: c.version, ttl: c.options.Lifetime.TTL, now: now, renewed: sent}
-	ctx = context.WithoutCancel(ctx)
-	held, end := context.WithCancelCause(ctx)
+	held, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	l.ctx, l.end = lockContext{held, l}, end
-	l.unlock = sync.OnceValue(func() error { return l.release(ctx) })
+	l.unlock = sync.OnceValue(func() error { return l.release(held) })
 	l.running.Go(func() { l.renew(held, sent) })
 	l.running.Go(func() { l.watch(opaque.Content(g.guardedBox).Key.Closed()) })
 	return l, nil
@@ -131,13 +130,14 @@ func (l *Lock) Remaining() time.Duration {
 // same result.
 func (l *Lock) Unlock() error { return l.unlock() }
 
-func (l *Lock) release(ctx context.Context) error {
+// release ends held, which is the context of the lock, and deletes the key.
+func (l *Lock) release(held context.Context) error {
 	l.check()
 	l.end(nil)
 	l.running.Wait()
 	l.setGone()
-	err := l.claim.release(ctx)
-	if cause := context.Cause(l.ctx); errors.Is(cause, ErrLockLost) {
+	err := l.claim.release(context.WithoutCancel(held))
+	if cause := context.Cause(held); errors.Is(cause, ErrLockLost) {
 		return cause
 	}
 	return err

@@ -100,5 +100,5 @@ func (g *guarded) hold(ctx context.Context, key string, renewed func()) error {
 		before = left
 		<-time.After(watchEvery)
 	}
-	return context.Cause(lock.Context())
+	return context.Cause(lock.Context()) //nolint:contextcheck // the lock has its own context
 }
