@@ -278,6 +278,20 @@ const (
 	GuardedWipedDisk Bug = "guarded-wiped-disk"
 	// GuardedOldDisk: an old copy of a disk keeps its vote.
 	GuardedOldDisk Bug = "guarded-old-disk"
+	// GuardedYoungDisk: a disk votes although a peer remembers a vote that it lacks.
+	GuardedYoungDisk Bug = "guarded-young-disk"
+	// GuardedVoteEarly: a restarted owner votes when half of the members have answered.
+	GuardedVoteEarly Bug = "guarded-vote-early"
+	// GuardedWallTTL: a value with a TTL expires by the proposer's wall clock.
+	GuardedWallTTL Bug = "guarded-wall-ttl"
+	// GuardedOneAge: a value expires when one owner reports its age.
+	GuardedOneAge Bug = "guarded-one-age"
+	// GuardedAgeAnew: the age of a value begins again when an owner accepts it again.
+	GuardedAgeAnew Bug = "guarded-age-anew"
+	// GuardedLateWrite: a write that was delayed in the network gets its time anew.
+	GuardedLateWrite Bug = "guarded-late-write"
+	// GuardedAnswerEarly: a client gets an error while another node may still begin its write.
+	GuardedAnswerEarly Bug = "guarded-answer-early"
 	// GuardedErasePromise: an owner forgets its promise with the record.
 	GuardedErasePromise Bug = "guarded-erase-promise"
 	// GuardedEraseEarly: owners erase a record when a majority has the empty state.

@@ -74,8 +74,7 @@ type Write struct {
 	Key    []byte
 	Value  []byte
 	Delete bool
-	// Frees is about how many bytes of the replaced value are not needed any more, if the new value is
-	// smaller.
+	// Frees is about how many bytes of the replaced value are not needed any more.
 	Frees int
 }
 
@@ -177,6 +176,8 @@ type PeerReport struct {
 	Ahead Stamp
 	// GuardAhead says the same of the peer's decision.Guard.
 	GuardAhead bool
+	// Voted is the highest Envelope.Voted of the peer, or 0.
+	Voted uint64
 }
 
 // ShardReport tells Control the state of a shard.

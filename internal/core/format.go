@@ -31,6 +31,9 @@ const (
 	// FormatFill adds owners that are not filled, and pulls of hints.
 	FormatFill Format = 9
 
+	// FormatAges adds guarded values that expire by their age, and the numbers of votes.
+	FormatAges Format = 10
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatFill
+	FormatNewest = FormatAges
 )

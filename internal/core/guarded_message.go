@@ -34,11 +34,19 @@ type (
 		// Serial names a write among those of the sender's process, Envelope.Start. All its writes of this key with a serial
 		// below Open have ended.
 		Serial, Open uint64
+		// BeginBy is the Mono of the receiver's process Start from which the request is not executed; 0: there is no limit.
+		Start   uint64
+		BeginBy time.Duration
 	}
 	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
 	Proposed struct {
 		Code  Code
 		Value GuardedValue
+		// Again says that the write was not executed because another one has the turn. The sender should repeat it here.
+		Again bool
+		// Clock is the Mono of the answering process, and Start its start. Older releases send neither.
+		Start uint64
+		Clock time.Duration
 	}
 
 	// Prepare asks an owner to promise the ballots First to Last to this round alone, and to accept no lower ones. If both
@@ -47,6 +55,8 @@ type (
 		Guard       ring.Name
 		Key         GuardedKey
 		First, Last Ballot
+		// Cleans says that the round reads, deletes or erases a key that an owner has a record of. Then a full disk promises too.
+		Cleans bool
 	}
 	// Prepared answers a Prepare. Without Granted it has no state, because another round has a promise.
 	Prepared struct {
@@ -56,6 +66,7 @@ type (
 		Accepted Ballot // of State; 0: there is none
 		State    []byte
 		Age      time.Duration // for how long the owner has had State, at least
+		Lived    time.Duration // the age of its value at this owner, if that has a TTL
 	}
 
 	// Accept asks an owner to store a state, unless it has promised a higher ballot. Reply: Accepted.
@@ -64,12 +75,14 @@ type (
 		Key    GuardedKey
 		Ballot Ballot
 		State  []byte
+		Lived  time.Duration // the age of its value, for an owner that lacks it
 	}
 	// Accepted answers an Accept.
 	Accepted struct {
 		Disk     uint64
 		Granted  bool
 		Promised Ballot
+		Lived    time.Duration // as in Prepared
 	}
 
 	// Erase tells an owner that all owners have accepted this ballot for a key that does not exist, so it may remove the
@@ -101,6 +114,7 @@ type AcceptedState struct {
 	Key    GuardedKey
 	Ballot Ballot
 	State  []byte
+	Lived  time.Duration // as in Prepared
 }
 
 func (*Propose) message()  {}

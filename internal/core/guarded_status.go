@@ -22,6 +22,18 @@ type GuardedReport struct {
 	Needs uint64
 	// Damaged is a disk that has lost a record, and so must not vote any more; 0: none.
 	Damaged uint64
+	Lag     Lag
+}
+
+// Lag says which guarded keys an owner has missed.
+type Lag struct {
+	Keys      uint64 // of which other owners have a newer value
+	Comparing bool   // it was away, and has not compared all its keys since
+}
+
+// Plus returns the sum of l and o.
+func (l Lag) Plus(o Lag) Lag {
+	return Lag{Keys: l.Keys + o.Keys, Comparing: l.Comparing || o.Comparing}
 }
 
 // GuardedCounters count the work for guarded keys.
@@ -74,6 +86,11 @@ func (s *ClusterStatus) Guarded() (g GuardedStatus) {
 	for _, d := range s.Guard.Copiers {
 		if m := s.Member(d.Node); m == nil || m.Copied != s.Guard.Name.Digest {
 			g.Copying = append(g.Copying, d.Node)
+		}
+	}
+	for i := range s.Members {
+		if m := &s.Members[i]; m.Status != Dead && m.Lag != (Lag{}) {
+			g.Lacking, g.Behind = g.Lacking+m.Lag.Keys, append(g.Behind, m.ID)
 		}
 	}
 	return g

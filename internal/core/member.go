@@ -88,6 +88,7 @@ type Member struct {
 	// votes; 0: it has lost none.
 	Renewed uint64
 	Copied  uint64 // digest of the decision.Guard whose partitions this member has all copied
+	Lag     Lag    // the guarded keys that it has missed
 	Fill    Fill   // what its disk must still copy
 	// Compared is a digest of the members' disks, see DisksDigest. The member has compared its partitions with the other
 	// owners since it knows these disks. 0: it runs an older release, or compares nothing.
@@ -159,7 +160,9 @@ type GossipState struct {
 	// DiskStamp is the newest disk stamp that is durable at the sender. Remembers is the newest
 	// one of the receiver that the sender knows. 0: none.
 	DiskStamp, Remembers uint64
-	Members              []Member // the sender's record, and some others
+	// Voted is the highest Envelope.Voted of the receiver that the sender knows; 0: none.
+	Voted   uint64
+	Members []Member // the sender's record, and some others
 	// Site is the site that Layouts and Decisions are about. Usually it is the sender's.
 	Site string
 	// Sites says what the sender knows of the sites to which it does not belong.
@@ -266,6 +269,8 @@ type View struct {
 	// votes; 0: it must not, because it may be an old copy.
 	Guard    *decision.Guard
 	Acceptor uint64
+	// Votes is what the VoteClock of this node has shown at the start of the process.
+	Votes VoteClock
 	// Revision changes whenever a field other than Budget and Space changes; 0: not known.
 	Revision uint64
 }
@@ -280,6 +285,7 @@ type Peer struct {
 	Start    uint64
 	Status   Status
 	Filling  bool          // see Fill.IsFilling
+	Answered bool          // it has told this process which GossipState.Voted it knows, and so may get higher ones
 	P95      time.Duration // response times of recent requests; 0: not known
 	P99      time.Duration
 	Trip     time.Duration // round trip of the network; 0: not known, or short

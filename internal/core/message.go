@@ -40,6 +40,8 @@ type Envelope struct {
 	// most id.MaxMessageAge after the message was created, and messages are dropped after it,
 	// so no message is ever older.
 	Deadline time.Duration
+	// Voted is the VoteClock.Number that is durable at the sender of a message about guarded keys; 0: none.
+	Voted uint64
 	// CanWait lets the transport wait a moment for more envelopes to the same node. It is not sent.
 	CanWait bool
 	// Trace is the position in the trace of a traced request, otherwise nil. Replies have none.

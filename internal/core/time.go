@@ -20,7 +20,13 @@ type Now struct {
 	// Resumed is the Mono at which the process last went on after it had stood still for MinStandstill or
 	// longer; 0: it has never stood still.
 	Resumed time.Duration
+	// Guessed is the part of Mono that was added because the wall clock has jumped ahead, as it does after a pause of the
+	// machine. This time may not have passed.
+	Guessed time.Duration
 }
+
+// Steady returns the time that has certainly passed since the start of the process. No step of the wall clock changes it.
+func (n Now) Steady() time.Duration { return n.Mono - n.Guessed }
 
 // MinStandstill is how long a process must not run for its clients to have given up, perhaps.
 const MinStandstill = time.Second

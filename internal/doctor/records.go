@@ -52,6 +52,9 @@ func (c *checker) checkRecord(key, value []byte) error {
 		return c.checkTree(partition, value)
 	case core.IsPullKey(key):
 		return handoff.CheckProgress(value)
+	case core.IsVoteClockKey(key):
+		_, err := core.DecodeVoteClock(value)
+		return err
 	case isControl:
 		c.controlRecords[name] = true
 		return c.stored.Take(name, value)
@@ -220,7 +223,7 @@ func (c *checker) addRecordDamage(key []byte, d Damage) {
 	if data && len(key) > core.KeyHeaderBytes {
 		c.lostSlots[slotOf(key)] = true
 	}
-	if isTree || core.IsDueKey(key) || core.IsPullKey(key) {
+	if isTree || core.IsDueKey(key) || core.IsPullKey(key) || core.IsVoteClockKey(key) {
 		d.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data && !core.IsGuardedKey(key) && !core.IsTenureKey(key) {
 		d.Cost = CostStore

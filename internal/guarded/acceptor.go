@@ -89,7 +89,7 @@ func (m *Machine) loadFor(now core.Now, e *core.Envelope, name ring.Name, key co
 	return v, false
 }
 
-// prepare answers the first question of a round, or a read.
+// prepare answers the first question of a round, or a read. A full disk refuses only puts of keys that do not exist.
 func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *core.Out) {
 	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
 	if !votes {
@@ -100,47 +100,66 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
 			return
 		}
-		if !m.space.Reserve(q.Key, len(v.state), func() bool { return valueIn(v.state).Exists() }) {
+		if !m.space.Reserve(q.Key, len(v.state), func() bool { return q.Cleans || valueIn(v.state).Exists() }) {
 			m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 			return
 		}
 		v.promised = q.Last
-		if batch := m.records.put(q.Key.Data(), v.encode(), out); !bug.On(bug.GuardedVolatilePromise) {
+		m.saveClock(now, out)
+		if batch := m.records.replace(q.Key, v.state, v.encode(), out); !bug.On(bug.GuardedVolatilePromise) {
 			v.batch = batch
 		}
 	}
-	answer := &core.Prepared{Disk: m.view.Acceptor, Granted: true, Promised: v.promised, Accepted: v.accepted, State: v.state, Age: m.ageOf(now, &v.record)}
+	answer := &core.Prepared{
+		Disk: m.view.Acceptor, Granted: true, Promised: v.promised, Accepted: v.accepted, State: v.state,
+		Age: m.ageOf(now, &v.record), Lived: m.lived(now, &v.record),
+	}
 	m.reply(now, e, answer, v.batch, out)
 }
 
-// accept answers the second question of a round. A full disk accepts only deletes, and the value that it has.
+// accept answers the second question of a round. A full disk accepts only deletes, and values no larger than its own.
 func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *core.Out) {
 	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
 	if !votes {
 		return
 	}
 	next, err := decodeState(q.State)
-	frees := func() bool { return !next.value.Exists() || next.value.Version == valueIn(v.state).Version }
+	fits := func() bool {
+		own := valueIn(v.state)
+		return !next.value.Exists() || own.Exists() && len(next.value.Data) <= len(own.Data)
+	}
 	switch {
 	case err != nil || q.Ballot == 0:
 		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 	case q.Ballot < v.highest():
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
-	case !m.space.Reserve(q.Key, len(q.State), frees):
+	case !m.space.Reserve(q.Key, len(q.State), fits):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
-		batch := m.store(now, q.Key, v.record, q.Ballot, q.State, out)
+		batch := m.store(now, &v.record, &core.AcceptedState{Key: q.Key, Ballot: q.Ballot, State: q.State, Lived: q.Lived}, out)
 		if bug.On(bug.GuardedVolatileValue) {
 			batch = 0
 		}
-		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot}, batch, out)
+		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.record)}, batch, out)
 	}
 }
 
-// store replaces the state in a record, and returns the batch that makes this durable.
-func (m *Machine) store(now core.Now, key core.GuardedKey, r record, ballot core.Ballot, state []byte, out *core.Out) uint64 {
-	r = record{since: r.since, promised: max(r.promised, ballot), accepted: ballot, start: m.config.Start, stored: now.Mono, state: state}
-	return m.records.put(key.Data(), r.encode(), out)
+// store replaces the state in a record, and returns the batch that makes this durable. A value that the record has already
+// keeps its age.
+func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *core.Out) uint64 {
+	began, age, old := headOf(s.State).began, s.Lived, r.state
+	if began == headOf(r.state).began {
+		age = m.lived(now, r)
+	}
+	if bug.On(bug.GuardedAgeAnew) {
+		age = 0
+	}
+	*r = record{
+		since: r.since, promised: max(r.promised, s.Ballot), accepted: s.Ballot, start: m.config.Start, stored: now.Steady(),
+		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State,
+	}
+	m.saveClock(now, out)
+	return m.records.replace(s.Key, old, r.encode(), out)
 }
 
 // erase removes a record with an empty state that all owners have. Its promise stays, for the whole partition.
@@ -160,9 +179,9 @@ func (m *Machine) erase(now core.Now, e *core.Envelope, q *core.Erase, out *core
 // ageOf returns for how long this node has had the state of a record, at least.
 func (m *Machine) ageOf(now core.Now, r *record) time.Duration {
 	if r.start == m.config.Start {
-		return now.Mono - r.stored
+		return now.Steady() - r.stored
 	}
-	return now.Mono
+	return now.Steady()
 }
 
 // valueIn returns the value in a state that this node has stored, and so has checked.
@@ -219,11 +238,10 @@ func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
 			return
 		}
 		if !q.Data {
-			short := state{value: *valueIn(r.state)}
-			short.value.Data = nil
+			short := headOf(r.state)
 			r.state = short.encode()
 		}
-		answer.States = append(answer.States, core.AcceptedState{Key: key, Ballot: r.accepted, State: r.state})
+		answer.States = append(answer.States, core.AcceptedState{Key: key, Ballot: r.accepted, State: r.state, Lived: m.lived(now, &r)})
 	})
 	answer.Done = answer.Through.IsZero()
 	m.reply(now, e, answer, 0, out)

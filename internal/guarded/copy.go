@@ -132,7 +132,7 @@ func (c *copier) store(now core.Now, out *core.Out) {
 			c.wake(now, out)
 			return
 		}
-		m.store(now, s.Key, v.record, s.Ballot, s.State, out)
+		m.store(now, &v.record, &s, out)
 		m.counters.Copied++
 		bytes += len(s.Key.Data()) + len(s.State)
 	}

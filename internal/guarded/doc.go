@@ -3,13 +3,18 @@
 // goroutines, locks, clock or IO. docs/design.md, "Guarded keys", has the protocol and its rules.
 //
 //	request.go   a client's request, which this node passes to the first live owner
+//	contact.go   whether a peer answers, and its clock
 //	round.go     the proposer: one round for all requests that wait for a key
+//	turn.go      a write that has lost again and again gets its turn
 //	poll.go      one question to all owners, and the count of their votes
 //	state.go     what a round decides: the value, and the outcomes of recent writes
+//	lifetime.go  when a value with a TTL expires
 //	acceptor.go  the votes of an owner
 //	records.go   its records on disk
-//	page.go      a part of a partition from several owners, for lists and for copy.go
+//	clock.go     the clock by which its values age, and the numbers of its votes
+//	page.go      a part of a partition from several owners, for lists and for the next two
 //	copy.go      a new owner copies its partitions
+//	catchup.go   an owner gets the writes that it has missed
 //	sweep.go     ended values and unneeded records are removed
 //
 // # Decisions
@@ -21,5 +26,6 @@
 //     for each write would make the record of a busy key grow by megabytes.
 //   - Outcomes age by the monotonic clocks of the owners, so no wall clock decides whether a write is executed twice.
 //   - A failed condition is stored like a write. Otherwise a late copy of the request could still succeed.
-//   - There is no anti-entropy. A majority has each decided value, and an owner with a new disk copies all.
+//   - An owner that has missed a write starts a round, and does not copy the state. A copy could arrive after the owners
+//     have deleted the key and erased its record.
 package guarded

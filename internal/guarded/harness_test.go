@@ -18,17 +18,20 @@ import (
 // names are the nodes of a cluster. Sets of nodes are strings of these letters.
 const names = "abcde"
 
+const peerTimeout = 100 * time.Millisecond
+
 // cluster has five nodes and one partition. Messages wait until a test delivers them. Each node takes its peers for
 // suspected, so it proposes its clients' requests itself.
 type cluster struct {
-	t      *testing.T
-	now    time.Duration
-	nodes  map[id.Node]*node
-	queue  []core.Envelope
-	guard  *decision.Guard // the newest one
-	starts uint64
-	key    string
-	sent   int // messages to other nodes
+	t       *testing.T
+	now     time.Duration
+	nodes   map[id.Node]*node
+	queue   []core.Envelope
+	guard   *decision.Guard // the newest one
+	starts  uint64
+	key     string
+	sent    int           // messages to other nodes
+	compare time.Duration // Config.CompareInterval from the next restart on
 }
 
 type node struct {
@@ -36,6 +39,7 @@ type node struct {
 	store    *coretest.Store
 	view     core.View
 	skew     time.Duration
+	freed    int  // the sum of Frees, less what was written
 	slow     bool // its batches do not become durable
 	full     bool
 	unsynced []core.Write
@@ -89,9 +93,14 @@ func (c *cluster) group(owners string) *decision.Group {
 func (c *cluster) restart(name id.Node) {
 	n := c.nodes[name]
 	c.starts++
-	n.Machine = New(Config{Self: name, Start: c.starts, Shards: 1, Seed: c.starts, PeerTimeout: 100 * time.Millisecond}, n.store, n, new(admission.SlotPool))
+	config := Config{Self: name, Start: c.starts, Shards: 1, Seed: c.starts, PeerTimeout: peerTimeout, CompareInterval: c.compare}
+	n.Machine = New(config, n.store, n, new(admission.SlotPool))
 	n.slow, n.unsynced, n.held = false, nil, nil
-	c.setView(name, func(*core.View) {})
+	stored, err := core.LoadVoteClock(n.store)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.setView(name, func(v *core.View) { v.Votes = stored.After(-c.now) }) // Mono goes on over restarts
 }
 
 func (c *cluster) setView(name id.Node, change func(*core.View)) {
@@ -159,6 +168,9 @@ func (c *cluster) step(name id.Node, input func(core.Now, *core.Out)) {
 			c.t.Fatalf("%v has failed with %v, or writes without a sync", name, out.Failed)
 		}
 		n.unsynced, n.held, c.queue = append(n.unsynced, out.Writes...), append(n.held, out.SendsHeld...), append(c.queue, out.Sends...)
+		for _, w := range out.Writes {
+			n.freed += w.Frees - len(w.Value)
+		}
 		for _, r := range out.Replies {
 			*r.Request.To.(*reply) = reply(r.Result)
 		}

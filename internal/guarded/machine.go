@@ -24,6 +24,8 @@ type Config struct {
 	Shard, Shards int
 	Seed          uint64
 	PeerTimeout   time.Duration // for the first try of a question
+	// CompareInterval is the shortest pause between two searches for missed writes; 0: there are none.
+	CompareInterval time.Duration
 }
 
 // Space limits what a node stores. Package replica implements it.
@@ -43,18 +45,19 @@ type Machine struct {
 	tasks     map[core.ReqID]task
 	timers    timers
 	questions uint64 // so far
+	contacts  map[id.Node]*contact
 
 	// The requests of this node's clients.
 	clients int
-	serial  uint64                    // of the latest write
-	open    map[string][]uint64       // the serials of the writes that have not ended, ascending, by store key
-	answers []ownAnswer               // that they get at the end of this step
-	avoided map[id.Node]time.Duration // Mono until which they ask other nodes first
-	usual   time.Duration             // their mean duration lately
-	owners  []id.Node                 // memory for ownersOf
+	serial  uint64              // of the latest write
+	open    map[string][]uint64 // the serials of the writes that have not ended, ascending, by store key
+	answers []ownAnswer         // that they get at the end of this step
+	usual   time.Duration       // their mean duration lately
+	owners  []id.Node           // memory for ownersOf
 
 	// The proposer.
 	rounds    map[string]*rounds // by store key
+	turns     map[string]*turn   // by store key
 	proposals int
 	needs     uint64        // see core.GuardedReport
 	needsTill time.Duration // Mono
@@ -65,6 +68,8 @@ type Machine struct {
 	damaged uint64 // see core.GuardedReport
 	copier  copier
 	sweeper sweeper
+	catchUp catchUp
+	clock   voteClock
 
 	requests [core.Ops][core.Codes]uint64
 	counters core.GuardedCounters
@@ -74,10 +79,11 @@ type Machine struct {
 func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Machine {
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
-		tasks: map[core.ReqID]task{}, open: map[string][]uint64{}, avoided: map[id.Node]time.Duration{}, rounds: map[string]*rounds{},
-		records: newRecords(store),
+		tasks: map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
+		rounds: map[string]*rounds{}, turns: map[string]*turn{}, records: newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}},
 	}
-	m.copier.m, m.sweeper.m = m, m
+	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
+	m.catchUp.restart(core.Now{}, true)
 	m.sweeper.restart(sweepPause)
 	return m
 }
@@ -89,6 +95,13 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	if v.Cluster != before.Cluster {
 		m.needs = 0
 	}
+	if v.Votes != before.Votes {
+		m.clock.saveAt = now.Mono
+	}
+	if isCutOff(v) && !isCutOff(before) {
+		m.catchUp.restart(now, true)
+	}
+	m.updateContacts(before)
 	if v.Guard.NameOrZero() == before.Guard.NameOrZero() && v.Acceptor == before.Acceptor {
 		return
 	}
@@ -100,18 +113,16 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 	}
 	m.pool.Release(now.Mono, &m.sweeper.slot)
 	m.copier.restart(now, out)
+	m.catchUp.restart(now, false)
 	m.endStep(now, out)
 }
 
 // Serve handles a peer's request.
 func (m *Machine) Serve(now core.Now, e *core.Envelope, out *core.Out) {
+	m.clock.hear(e)
 	switch q := e.Msg.(type) {
 	case *core.Propose:
-		if l := m.view.ReadLayout(); l == nil || l.At(q.Key.Position()) != e.Partition {
-			m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
-			break
-		}
-		m.propose(now, &proposal{Propose: q, start: e.Start, deadline: e.Deadline, from: e}, out)
+		m.proposeFor(now, e, q, out)
 	case *core.Prepare:
 		m.prepare(now, e, q, out)
 	case *core.Accept:
@@ -126,8 +137,8 @@ func (m *Machine) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 
 // Deliver handles a peer's answer.
 func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	if _, ok := e.Msg.(*core.Proposed); ok {
-		delete(m.avoided, e.From)
+	if m.clock.hear(e); e.From != m.config.Self {
+		m.contact(e.From).hear(now, e)
 	}
 	if t := m.tasks[e.Req]; t != nil {
 		t.deliver(now, e, out)
@@ -145,7 +156,7 @@ func (m *Machine) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 
 // Durable notes that batch n and all earlier ones are durable.
 func (m *Machine) Durable(now core.Now, n uint64, out *core.Out) {
-	if m.records.latest == 0 {
+	if m.clock.noteDurable(n); m.records.latest == 0 {
 		return
 	}
 	m.records.durable(n)
@@ -176,12 +187,14 @@ func (m *Machine) Tick(now core.Now, out *core.Out) {
 	}
 	m.copier.tick(now, out)
 	m.sweeper.tick(now, out)
+	m.catchUp.tick(now, out)
+	m.tickClock(now, out)
 	m.endStep(now, out)
 }
 
 // Next returns when Tick is due, or core.Never.
 func (m *Machine) Next() time.Duration {
-	at := min(m.copier.nextStep(), m.sweeper.nextStep())
+	at := min(m.copier.nextStep(), m.sweeper.nextStep(), m.catchUp.nextStep(), m.nextClockStep())
 	if t := m.nextTask(); t != nil {
 		at = min(at, t.current().due)
 	}
@@ -211,7 +224,8 @@ func (m *Machine) EndBatch() { m.records.batch++ }
 // Report returns what Control must know.
 func (m *Machine) Report(now core.Now) core.GuardedReport {
 	r := m.copier.report()
-	if r.Damaged = m.damaged; now.Mono < m.needsTill && m.needs > m.view.Guard.NameOrZero().Number {
+	r.Damaged, r.Lag = m.damaged, m.catchUp.report(now)
+	if now.Mono < m.needsTill && m.needs > m.view.Guard.NameOrZero().Number {
 		r.Needs = m.needs
 	}
 	return r
@@ -247,7 +261,7 @@ func (m *Machine) disk() decision.Disk {
 // reach returns a node, and whether it is worth a message.
 func (m *Machine) reach(n id.Node) (core.Peer, bool) {
 	peer, ok := m.view.Peer(n)
-	return peer, n == m.config.Self || ok && peer.Status != core.Dead
+	return peer, n == m.config.Self || ok && peer.Status != core.Dead && !m.isSilent(n)
 }
 
 func (m *Machine) isMember(n id.Node) bool {
@@ -279,7 +293,7 @@ func (m *Machine) clockCode(now core.Now) core.Code {
 func (m *Machine) send(req core.ReqID, to id.Node, p ring.Partition, deadline time.Duration, message core.Message, out *core.Out) {
 	out.Sends = append(out.Sends, core.Envelope{
 		From: m.config.Self, To: to, Cluster: m.view.Cluster, Req: req, Start: m.config.Start, Partition: p, Stamp: m.view.Stamp(),
-		Deadline: deadline, Msg: message,
+		Deadline: deadline, Voted: m.numberFor(to, false), Msg: message,
 	})
 }
 
@@ -287,6 +301,7 @@ func (m *Machine) send(req core.ReqID, to id.Node, p ring.Partition, deadline ti
 func (m *Machine) reply(now core.Now, e *core.Envelope, message core.Message, batch uint64, out *core.Out) {
 	if out.Failed == nil {
 		answer := m.view.Answer(e, now.Mono+id.MaxMessageAge, message)
+		answer.Voted = m.numberFor(e.From, batch != 0)
 		out.SendAfter(batch, &answer)
 	}
 }

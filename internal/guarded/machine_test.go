@@ -87,8 +87,8 @@ func TestEndedKeyIsErasedAndVersionsGoOn(t *testing.T) {
 	before := c.set("abc", x)
 	c.run("abc", 6*time.Minute)
 	for _, name := range each("abc") {
-		if n := c.nodes[name].store.Len(); n != 1 {
-			t.Errorf("%v has %d records; want only that of the partition", name, n)
+		if n := c.nodes[name].store.Len(); n != 2 {
+			t.Errorf("%v has %d records; want only those of the partition and the clock", name, n)
 		}
 		c.restart(name)
 	}
@@ -109,15 +109,146 @@ func TestRestoredVersionNeedsANewerGuard(t *testing.T) {
 	}
 }
 
-func TestFullOwnersStillRelease(t *testing.T) {
+func TestFullOwnersStillRenewReleaseAndErase(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("abc", value("x"))
-	c.nodes["a"].full, c.nodes["b"].full = true, true
-	r := c.write("c", core.GuardedWrite{Value: value("y")})
+	for _, name := range each("abc") {
+		c.nodes[name].full = true
+	}
+	r := c.write("c", core.GuardedWrite{Value: value("larger")})
 	if c.run("abc", time.Second); r.Code != core.CodeStorageFull {
 		t.Errorf("a put ends with %v", r.Code)
 	}
+	c.set("abc", value("y"))
 	c.set("abc", core.GuardedValue{})
+	r = c.create("c", "z")
+	if c.run("abc", 10*time.Minute); r.Code != core.CodeStorageFull || r.Outcome != core.NotWritten || c.nodes["a"].counters.Erased != 1 {
+		t.Errorf("a put after the delete ends with %v and %v; a has erased %d records", r.Code, r.Outcome, c.nodes["a"].counters.Erased)
+	}
+}
+
+func TestDeleteFreesTheValue(t *testing.T) {
+	c := newCluster(t, "abc")
+	const size = 100_000
+	c.set("abc", value(string(make([]byte, size))))
+	c.nodes["b"].freed = 0
+	if c.set("abc", core.GuardedValue{}); c.nodes["b"].freed < size*9/10 {
+		t.Errorf("the delete of %d bytes frees %d", size, c.nodes["b"].freed)
+	}
+}
+
+func TestIsolatedOwnerRefusesSoon(t *testing.T) {
+	c := newCluster(t, "abc")
+	first := c.create("a", "x")
+	if c.run("a", 2*peerTimeout+10*time.Millisecond); first.Code != core.CodeNoMajority || first.Outcome != core.NotWritten {
+		t.Fatalf("after two peer timeouts the result is %v and %v", first.Code, first.Outcome)
+	}
+	if next := c.create("a", "y"); next.Code != core.CodeNoMajority {
+		t.Errorf("the next write has the code %v before any time has passed", next.Code)
+	}
+	c.queue = nil
+	c.run("abc", peerTimeout)
+	c.set("abc", value("z"))
+}
+
+func TestSlowDisksAreNoCut(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.nodes["b"].slow, c.nodes["c"].slow = true, true
+	x := c.create("a", "x")
+	c.run("abc", time.Second)
+	c.nodes["b"].slow = false
+	if c.run("abc", 2*time.Second); !x.won() {
+		t.Errorf("the write has ended with %v", x.Code)
+	}
+}
+
+// A change needs 40 ms for each try, while another client changes the key each millisecond.
+func TestSlowChangeGetsItsTurn(t *testing.T) {
+	c := newCluster(t, "abc")
+	seen, fast := c.set("abc", value("x")), c.write("a", core.GuardedWrite{Value: value("fast")})
+	for losses := range uint32(4) {
+		for range 40 {
+			if c.run("abc", time.Millisecond); fast.Code != 0 {
+				fast = c.write("a", core.GuardedWrite{Value: value("fast")})
+			}
+		}
+		c.deliver(among("abc"))
+		slow := c.write("a", core.GuardedWrite{If: core.IfVersion, Version: seen, Value: value("slow"), Losses: losses})
+		if c.deliver(among("abc")); slow.won() {
+			if !fast.won() {
+				t.Errorf("the write that was held has the code %v", fast.Code)
+			}
+			return
+		}
+		seen = slow.Guarded.Version
+	}
+	t.Error("the slow change has lost four times")
+}
+
+func TestOwnerCatchesUp(t *testing.T) {
+	c := newCluster(t, "abc")
+	const keys = 3 * repairKeys
+	for i := range keys {
+		c.key = fmt.Sprint("k", i)
+		c.write("a", core.GuardedWrite{Value: value("x")})
+	}
+	c.deliver(among("ab"))
+	c.queue, c.compare, c.nodes["c"].full = nil, time.Minute, true
+	c.restart("c")
+	lag := func() core.Lag { return c.nodes["c"].Report(core.Now{Mono: c.now}).Lag }
+	if !lag().Comparing {
+		t.Error("c does not say that it compares its keys")
+	}
+	if c.run("abc", 10*time.Second); lag() != (core.Lag{Keys: keys}) {
+		t.Errorf("without space c reports %+v; want %d keys", lag(), keys)
+	}
+	c.nodes["c"].full = false
+	if c.run("abc", time.Minute); lag() != (core.Lag{}) || c.nodes["c"].store.Len() != keys+1 {
+		t.Errorf("c reports %+v, and has %d records", lag(), c.nodes["c"].store.Len())
+	}
+}
+
+func TestTTLIsOverAlthoughNodesRestart(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.setLasting("abc", time.Hour)
+	for range 5 {
+		c.run("abc", 11*time.Minute)
+		for _, name := range each("abc") {
+			c.restart(name)
+		}
+	}
+	if c.read("abc") != "x" {
+		t.Error("the value is gone after 55 minutes")
+	}
+	if c.run("abc", 5*time.Minute+5*saveInterval); c.read("abc") != missing {
+		t.Error("the value is still there after an hour")
+	}
+}
+
+func TestWriteKeepsTheAge(t *testing.T) {
+	c := newCluster(t, "abc")
+	x := c.setLasting("abc", 10*time.Second)
+	c.run("abc", 4*time.Second)
+	c.write("a", core.GuardedWrite{If: core.IfVersion, Version: x.Version, Value: core.GuardedValue{Type: x.Type, Data: []byte("y"), Expires: x.Expires}})
+	c.deliver(among("abc"))
+	c.move("cde", names)
+	c.nodes["d"].skew = time.Hour
+	r := c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
+	if c.deliver(among("de")); !r.won() || string(r.Guarded.Data) != "y" || r.Guarded.Left != 4*time.Second {
+		t.Errorf("after 6 of 10 seconds a read returns %v and %+v", r.Code, r.Guarded)
+	}
+}
+
+func TestTTLNeedsTheFormat(t *testing.T) {
+	c := newCluster(t, "abc")
+	for _, name := range each(names) {
+		c.setView(name, func(v *core.View) { v.Agreed = core.FormatGuarded })
+	}
+	c.setLasting("abc", time.Minute)
+	stored, _ := c.nodes["b"].store.Get(core.NewGuardedKey(1, core.NewKey(c.key)).Data())
+	if r, _ := decodeRecord(stored); r.ages || r.state[0] != formatVersion || c.nodes["b"].store.Len() != 1 {
+		t.Errorf("b has %d records, and the key has %+v; older releases cannot read that", c.nodes["b"].store.Len(), r)
+	}
 }
 
 func TestDamagedRecordTakesTheVote(t *testing.T) {
@@ -175,6 +306,8 @@ func TestListAndCopyGoPageByPage(t *testing.T) {
 func FuzzRecord(f *testing.F) {
 	s := state{value: value("x"), senders: []sender{{start: 7, open: 3, keep: time.Minute, outcomes: []outcome{{3, 0}, {5, 9}}}}}
 	f.Add((&record{since: 1, promised: 9, accepted: 9, start: 7, stored: time.Second, state: s.encode()}).encode())
+	s.began, s.value.TTL = 9, time.Minute
+	f.Add((&record{promised: 9, accepted: 9, ages: true, born: -time.Second, state: s.encode()}).encode())
 	f.Add((&tenure{since: 1, floor: 2, copied: 3}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if CheckTenure(b) == nil || CheckRecord(b) != nil {

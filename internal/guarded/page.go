@@ -53,12 +53,19 @@ func (p *page) isValid(a *core.Scanned) bool {
 	})
 }
 
-// merged returns the state with the highest ballot for each key that all answers cover.
+// merged returns the state with the highest ballot for each key that all answers cover, with the lowest age of its value.
 func (p *page) merged() []core.AcceptedState {
 	states := slices.DeleteFunc(p.states, func(s core.AcceptedState) bool { return !p.through.IsZero() && s.Key.Compare(p.through) > 0 })
 	slices.SortFunc(states, func(a, b core.AcceptedState) int {
 		return cmp.Or(a.Key.Compare(b.Key), cmp.Compare(b.Ballot, a.Ballot))
 	})
+	for i, first := 1, 0; i < len(states); i++ {
+		if states[i].Key.Compare(states[first].Key) != 0 {
+			first = i
+		} else if headOf(states[i].State).began == headOf(states[first].State).began {
+			states[first].Lived = min(states[first].Lived, states[i].Lived)
+		}
+	}
 	return slices.CompactFunc(states, func(a, b core.AcceptedState) bool { return a.Key.Compare(b.Key) == 0 })
 }
 
@@ -128,11 +135,12 @@ func (l *listing) settle(now core.Now, out *core.Out) {
 		result := &core.GuardedPage{Through: l.through, Done: l.through.IsZero()}
 		for _, s := range l.merged() {
 			v := valueIn(s.State)
-			if v.Expires != 0 && l.m.clockCode(now) == core.CodeWrongClock {
+			if needsWallClock(v) && l.m.clockCode(now) == core.CodeWrongClock {
 				l.end(core.Result{Code: core.CodeWrongClock}, out)
 				return
 			}
-			if v.Exists() && !hasEnded(v, now.Wall) {
+			if v.Exists() && !hasEnded(v, s.Lived, now.Wall) {
+				v.TTL = 0
 				result.Items = append(result.Items, core.GuardedItem{Key: s.Key, Value: *v})
 			}
 		}

@@ -27,6 +27,9 @@ type voter struct {
 	disk   uint64      // with which it has answered
 	ballot core.Ballot // that it has accepted
 	quiet  bool        // it has promised no higher one
+	// began is that of the state that it has accepted, and lived the age of the value there.
+	began uint64
+	lived time.Duration
 }
 
 type answer uint8

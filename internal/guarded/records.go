@@ -16,16 +16,24 @@ type record struct {
 	since    uint64      // as in tenure; a record from another tenure is void
 	promised core.Ballot // at least accepted
 	accepted core.Ballot // of state; 0: there is none
-	// start is the process that has stored the state, and stored its Mono then.
+	// start is the process that has stored the state, and stored its core.Now.Steady then.
 	start  uint64
 	stored time.Duration
-	state  []byte
+	// born is the core.VoteClock.Run at which the value had the age 0, if ages says that it has a TTL. It may be negative.
+	ages  bool
+	born  time.Duration
+	state []byte
 }
 
 // encode returns the record for the store. Its second byte is 0, where package compressed puts the kind of compression.
+// born follows a 0, with which no state begins.
 func (r *record) encode() []byte {
-	b := make([]byte, 0, 48+len(r.state))
-	return append(appendNumbers(b, formatVersion, 0, r.since, uint64(r.promised), uint64(r.accepted), r.start, uint64(r.stored)), r.state...)
+	b := make([]byte, 0, 64+len(r.state))
+	b = appendNumbers(b, formatVersion, 0, r.since, uint64(r.promised), uint64(r.accepted), r.start, uint64(r.stored))
+	if r.ages {
+		b = appendNumbers(b, 0, uint64(r.born))
+	}
+	return append(b, r.state...)
 }
 
 func decodeRecord(b []byte) (record, error) {
@@ -34,6 +42,10 @@ func decodeRecord(b []byte) (record, error) {
 	r := record{
 		since: d.number(math.MaxUint64), promised: core.Ballot(d.number(math.MaxInt64)), accepted: core.Ballot(d.number(math.MaxInt64)),
 		start: d.number(math.MaxUint64), stored: time.Duration(d.number(math.MaxInt64)),
+	}
+	if r.ages = len(d.rest) > 0 && d.rest[0] == 0; r.ages {
+		d.number(0)
+		r.born = time.Duration(d.number(math.MaxUint64))
 	}
 	if len(d.rest) > 0 {
 		r.state = d.rest
@@ -160,6 +172,13 @@ func (s *records) put(key, value []byte, out *core.Out) uint64 {
 	s.pending[name], s.latest = pendingWrite{value, s.batch}, s.batch
 	s.order = append(s.order, pendingKey{name, s.batch})
 	return s.batch
+}
+
+// replace is put for the record of a key. It tells the engine how much space the old state leaves behind.
+func (s *records) replace(key core.GuardedKey, old, value []byte, out *core.Out) uint64 {
+	batch := s.put(key.Data(), value, out)
+	out.Writes[len(out.Writes)-1].Frees = len(old)
+	return batch
 }
 
 // durable is called when batch n is durable, and with it all before it.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/id"
@@ -45,6 +46,18 @@ type request struct {
 	// to accept the write. In both cases it may be executed.
 	sent     int
 	proposed bool
+
+	needsClock *contact // the node asked last, while the write waits for its clock
+	// unanswered has the limits of the writes that other nodes may still begin. Until then the client gets no error, because
+	// it would go on to newer writes. failed says that the request waits only for this.
+	unanswered []sentWrite
+	failed     bool
+}
+
+// sentWrite is a write that a node may begin until a time of this node's Mono.
+type sentWrite struct {
+	to    id.Node
+	until time.Duration
 }
 
 // ownAnswer is the answer of a round to a request of this node.
@@ -91,6 +104,7 @@ func (m *Machine) finish(q *core.Request, result core.Result, out *core.Out) {
 // askNext passes the request to the next node. When all have refused it, it pauses or fails.
 func (r *request) askNext(now core.Now, out *core.Out) {
 	m := r.m
+	r.needsClock = nil
 	if code := r.obstacle(now); code != core.CodeOK {
 		r.refusal = code
 		r.pause(now, out)
@@ -102,22 +116,54 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 		return
 	}
 	r.asked = append(r.asked, to)
-	message := &core.Propose{Key: r.key}
-	if r.Op.IsWrite() {
-		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial, m.open[string(r.key.Data())][0]
-	}
 	if to == m.config.Self {
 		m.wakeAt(&r.ticket, r.Deadline)
-		m.propose(now, &proposal{Propose: message, start: m.config.Start, deadline: r.Deadline, request: r}, out)
+		m.propose(now, &proposal{Propose: r.message(), start: m.config.Start, deadline: r.Deadline, request: r}, out)
 		return
+	}
+	c := m.contact(to)
+	if !r.Op.IsWrite() || c.knowsClock(now) {
+		r.forward(now, c, out)
+		return
+	}
+	r.needsClock, c.waiting = c, append(c.waiting, r)
+	c.ping(now, r.key, out)
+	m.wakeAt(&r.ticket, min(now.Mono+r.patience(to), r.Deadline))
+}
+
+func (r *request) message() *core.Propose {
+	message := &core.Propose{Key: r.key}
+	if r.Op.IsWrite() {
+		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial, r.m.open[string(r.key.Data())][0]
+	}
+	return message
+}
+
+// forward sends the request to a peer. That may begin a write for a peer timeout longer than this node waits for it.
+func (r *request) forward(now core.Now, c *contact, out *core.Out) {
+	m, message, due := r.m, r.message(), now.Mono+r.patience(c.node)
+	if r.needsClock = nil; r.Op.IsWrite() {
+		until := min(due+m.config.PeerTimeout, r.Deadline)
+		message.Start, message.BeginBy, r.unanswered = c.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
 	}
 	if r.sent++; r.sent == 1 {
 		m.counters.Forwarded++
 	}
-	m.send(r.id, to, r.partition, r.Deadline, message, out)
-	peer, _ := m.view.Peer(to)
-	patience := min(max(minPatience, 3*m.usual), maxPatience) + 4*peer.Trip + peercall.Transfer(r.Size(), 0)
-	m.wakeAt(&r.ticket, min(now.Mono+patience, r.Deadline))
+	m.send(r.id, c.node, r.partition, r.Deadline, message, out)
+	m.wakeAt(&r.ticket, min(due, r.Deadline))
+}
+
+// patience returns for how long the request waits for a peer.
+func (r *request) patience(n id.Node) time.Duration {
+	peer, _ := r.m.view.Peer(n)
+	return min(max(minPatience, 3*r.m.usual), maxPatience) + 4*peer.Trip + peercall.Transfer(r.Size(), 0)
+}
+
+// noteAnswer notes that a node will not begin one of the writes that it was sent.
+func (r *request) noteAnswer(from id.Node) {
+	if i := slices.IndexFunc(r.unanswered, func(w sentWrite) bool { return w.to == from }); i >= 0 {
+		r.unanswered = slices.Delete(r.unanswered, i, i+1)
+	}
 }
 
 // obstacle returns why no node should be asked at present, or CodeOK.
@@ -137,8 +183,8 @@ func (r *request) obstacle(now core.Now) core.Code {
 func (r *request) nextNode(now core.Now) (id.Node, bool) {
 	m := r.m
 	for _, n := range m.ownersOf(r.partition) {
-		peer, _ := m.view.Peer(n)
-		live := n == m.config.Self || peer.Status == core.Alive && m.avoided[n] <= now.Mono && m.view.Agreed >= core.FormatGuarded
+		peer, reached := m.reach(n)
+		live := n == m.config.Self || reached && peer.Status == core.Alive && m.contact(n).avoided <= now.Mono && m.view.Agreed >= core.FormatGuarded
 		if live && !slices.Contains(r.asked, n) {
 			return n, true
 		}
@@ -181,12 +227,24 @@ func (m *Machine) reachesMajority(p ring.Partition) bool {
 // pause has the request begin again after a pause if nodes were not ready. Otherwise it fails.
 func (r *request) pause(now core.Now, out *core.Out) {
 	if r.refusal != core.CodeNotReady && r.refusal != 0 {
-		r.end(r.refusal, nil, out)
+		r.fail(now, out)
 		return
 	}
 	r.asked = r.asked[:0]
 	r.m.wakeAt(&r.ticket, min(now.Mono+min(notReadyPause<<min(r.pauses, 8), lastPause), r.Deadline))
 	r.pauses++
+}
+
+// fail ends the request with its refusal, when no node may begin it any more.
+func (r *request) fail(now core.Now, out *core.Out) {
+	r.failed, r.asked = true, r.asked[:0]
+	for _, w := range r.unanswered {
+		if w.until > now.Mono && !bug.On(bug.GuardedAnswerEarly) {
+			r.m.wakeAt(&r.ticket, w.until)
+			return
+		}
+	}
+	r.end(r.refusal, nil, out)
 }
 
 func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
@@ -199,11 +257,17 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 }
 
 func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *core.Out) {
-	switch {
+	switch r.noteAnswer(from); {
 	case a.Code == core.CodeOK || a.Code == core.CodeNotFound || a.Code == core.CodeConditionFailed:
 		r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
 		r.end(a.Code, &a.Value, out)
-	case r.awaits(from) && now.Mono < r.Deadline:
+	case r.failed:
+		r.fail(now, out)
+	case !r.awaits(from) || now.Mono >= r.Deadline:
+	case a.Again:
+		r.asked = r.asked[:len(r.asked)-1]
+		r.askNext(now, out)
+	default:
 		if r.refusal != core.CodeNotReady || a.Code != core.CodeWrongClock { // a clock that is not compared yet may be right
 			r.refusal = a.Code
 		}
@@ -216,7 +280,8 @@ func (r *request) awaits(n id.Node) bool { return len(r.asked) > 0 && r.asked[le
 
 func (r *request) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 	r.sent--
-	r.m.avoided[e.To] = now.Mono + avoidFor
+	r.noteAnswer(e.To)
+	r.m.contact(e.To).avoided = now.Mono + avoidFor
 	if r.awaits(e.To) {
 		r.askNext(now, out)
 	}
@@ -224,6 +289,9 @@ func (r *request) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 
 func (r *request) wake(now core.Now, out *core.Out) {
 	switch {
+	case r.failed:
+		r.fail(now, out)
+		return
 	case now.Mono >= r.Deadline && len(r.asked) == 0 && r.refusal == core.CodeNotReady:
 		r.end(core.CodeNotReady, nil, out)
 		return
@@ -231,7 +299,9 @@ func (r *request) wake(now core.Now, out *core.Out) {
 		r.end(core.CodeTimeout, nil, out)
 		return
 	case len(r.asked) > 0:
-		r.m.avoided[r.asked[len(r.asked)-1]] = now.Mono + avoidFor
+		c := r.m.contact(r.asked[len(r.asked)-1])
+		c.avoided = now.Mono + avoidFor
+		c.ping(now, r.key, out)
 		r.m.counters.Repeated++
 	}
 	r.refusal = 0

@@ -26,11 +26,12 @@ const (
 type proposal struct {
 	*core.Propose
 	start    uint64        // of the process that has sent it
+	arrived  time.Duration // Mono
 	deadline time.Duration // Mono; it is not executed later
 	// Exactly one of these says who waits for it.
 	from    *core.Envelope
 	request *request
-	sweep   bool
+	done    func(core.Now, *core.GuardedValue) // of background work, which needs a whole round
 
 	code    core.Code // of its execution in the present round
 	version uint64
@@ -50,6 +51,7 @@ type rounds struct {
 	highest     core.Ballot    // the highest promise that this node knows
 	first, last core.Ballot    // of the present round, which proposes with the last one
 	found       *core.Prepared // the answer with the highest accepted ballot
+	exists      bool           // an owner has had a record of the key
 	next        state          // which the round proposes
 }
 
@@ -62,18 +64,40 @@ const (
 	accepting
 )
 
+// proposeFor takes the proposal of a peer. Its limit is on the clock of this process, so a delay in the network counts.
+func (m *Machine) proposeFor(now core.Now, e *core.Envelope, q *core.Propose, out *core.Out) {
+	if l := m.view.ReadLayout(); l == nil || l.At(q.Key.Position()) != e.Partition {
+		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
+		return
+	}
+	p := &proposal{Propose: q, start: e.Start, deadline: e.Deadline, from: e}
+	switch {
+	case q.BeginBy == 0:
+	case q.Start != m.config.Start:
+		p.deadline = 0
+	case !bug.On(bug.GuardedLateWrite):
+		p.deadline = min(p.deadline, q.BeginBy)
+	}
+	m.propose(now, p, out)
+}
+
 // propose adds a proposal to the next round for its key.
 func (m *Machine) propose(now core.Now, p *proposal, out *core.Out) {
 	m.proposals++
+	m.dropTTL(p)
 	if code := m.mayPropose(now, p); code != core.CodeOK {
-		m.answer(now, p, code, core.GuardedValue{}, out)
+		m.answer(now, p, core.Proposed{Code: code}, out)
 		return
 	}
-	if r := m.rounds[string(p.Key.Data())]; r != nil {
-		r.waiting = append(r.waiting, p)
+	if p.arrived = now.Mono; m.holds(now, p) {
 		return
 	}
-	r := &rounds{m: m, key: p.Key, waiting: []*proposal{p}, poll: poll{partition: m.view.Guard.At(p.Key.Position())}}
+	r := m.rounds[string(p.Key.Data())]
+	if r != nil {
+		r.waiting = append(append(r.waiting, m.release(p)...), p)
+		return
+	}
+	r = &rounds{m: m, key: p.Key, waiting: append(m.release(p), p), poll: poll{partition: m.view.Guard.At(p.Key.Position())}}
 	m.rounds[string(p.Key.Data())] = r
 	r.begin(now, true, out)
 }
@@ -85,27 +109,38 @@ func (m *Machine) mayPropose(now core.Now, p *proposal) core.Code {
 		needed += core.Ballot(min(p.Write.Above, core.MaxRestoredVersion)).Guard()
 	}
 	switch {
+	case p.deadline <= now.Mono:
+		return core.CodeTimeout
 	case m.view.Guard.NameOrZero().Number < needed:
 		m.need(now, needed)
 		return core.CodeNotReady
 	case m.proposals > maxRequests:
 		return core.CodeOverloaded
-	case p.Write != nil && p.Write.Value.Expires != 0:
+	case p.Write != nil && needsWallClock(&p.Write.Value):
 		return m.clockCode(now)
 	}
 	return core.CodeOK
 }
 
+// dropTTL lets the value of a write expire by wall clocks, as long as members may run a release that knows no ages.
+func (m *Machine) dropTTL(p *proposal) {
+	if p.Write != nil && p.Write.Value.TTL != 0 && (m.view.Agreed < core.FormatAges || bug.On(bug.GuardedWallTTL)) {
+		message, write := *p.Propose, *p.Write
+		write.Value.TTL, message.Write, p.Propose = 0, &write, &message
+	}
+}
+
 // answer ends a proposal.
-func (m *Machine) answer(now core.Now, p *proposal, code core.Code, v core.GuardedValue, out *core.Out) {
+func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.Out) {
 	m.proposals--
 	switch {
-	case p.sweep:
-		m.sweeper.running--
+	case p.done != nil:
+		p.done(now, new(a.Value))
 	case p.request != nil:
-		m.answers = append(m.answers, ownAnswer{p.request, core.Proposed{Code: code, Value: v}})
+		m.answers = append(m.answers, ownAnswer{p.request, a})
 	default:
-		m.reply(now, p.from, &core.Proposed{Code: code, Value: v}, 0, out)
+		a.Start, a.Clock = m.config.Start, now.Mono
+		m.reply(now, p.from, new(a), 0, out)
 	}
 }
 
@@ -124,7 +159,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	}
 	question := &core.Prepare{Guard: m.view.Guard.Name, Key: r.key}
 	own, _ := m.load(r.key, out)
-	if mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return p.Write != nil || p.sweep }) {
+	if mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return p.Write != nil || p.done != nil }) {
 		r.step, r.running, r.waiting = reading, r.waiting, nil
 	} else {
 		lowest := m.firstBallot()
@@ -138,6 +173,9 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 			return
 		}
 		r.step, r.highest, question.First, question.Last = preparing, r.last, r.first, r.last
+		question.Cleans = slices.ContainsFunc(r.waiting, func(p *proposal) bool {
+			return p.done != nil || (r.exists || own.promised != 0) && (p.Write == nil || !p.Write.Value.Exists())
+		})
 	}
 	r.ask(now, question, len(own.state), out)
 }
@@ -155,7 +193,7 @@ func (r *rounds) dropLate(now core.Now, out *core.Out) {
 	r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool {
 		late := p.deadline <= now.Mono
 		if late {
-			r.m.answer(now, p, core.CodeTimeout, core.GuardedValue{}, out)
+			r.m.answer(now, p, core.Proposed{Code: core.CodeTimeout}, out)
 		}
 		return late
 	})
@@ -180,12 +218,13 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		if r.take(v, a.Granted, a.Disk, a.Promised); !a.Granted {
 			break
 		}
-		v.ballot, v.quiet = a.Accepted, a.Promised <= a.Accepted
+		v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, headOf(a.State).began, a.Lived
 		if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
-			r.found = a
+			r.found, r.next, r.exists = a, headOf(a.State), r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
 		}
 	case *core.Accepted:
 		r.take(v, a.Granted, a.Disk, a.Promised)
+		v.began, v.lived = r.next.began, a.Lived
 	}
 	r.settle(now, out)
 }
@@ -204,18 +243,28 @@ func (r *rounds) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 
 // settle goes on when the present question has a majority, or can get none.
 func (r *rounds) settle(now core.Now, out *core.Out) {
-	switch {
-	case r.majority(hasVoted) && r.step == reading:
-		r.endRead(now, out)
-	case r.majority(hasVoted) && r.step == preparing:
-		r.execute(now, out)
-	case r.majority(hasVoted):
-		r.m.eraseLater(now, r, out)
-		r.succeed(now, out)
+	switch won := r.majority(hasVoted); {
+	case won && (r.step == accepting || !r.mayExpire(now)):
+		r.advance(now, out)
 	case !r.majority(mayVote):
 		r.retry(now, out)
-	case r.has(outbid) || r.has(refused): // the missing votes may be those of a node that has failed
+	case won || r.has(outbid) || r.has(refused): // the missing votes may be those of a node that has failed
 		r.m.wakeAt(&r.ticket, min(r.due, now.Mono+now.Mono-r.asked+r.m.usual+firstPause<<min(r.tries, 8)))
+	}
+}
+
+// advance ends a question that has a majority.
+func (r *rounds) advance(now core.Now, out *core.Out) {
+	switch r.step {
+	case reading:
+		r.endRead(now, out)
+	case preparing:
+		r.execute(now, out)
+	case accepting:
+		result := r.result(now)
+		r.m.eraseLater(now, r, out)
+		r.succeed(now, &result, out)
+	case pausing:
 	}
 }
 
@@ -226,11 +275,12 @@ func (r *rounds) endRead(now core.Now, out *core.Out) {
 	case !r.majority(agrees) && !bug.On(bug.GuardedReadUndecided):
 		r.begin(now, false, out)
 	case !r.decode(now, out):
-	case hasEnded(&r.next.value, now.Wall) && !bug.On(bug.GuardedEndUnstored):
-		r.begin(now, false, out)
+	case !r.hasExpired(now):
+		r.succeed(now, new(r.result(now)), out)
+	case bug.On(bug.GuardedEndUnstored):
+		r.succeed(now, new(core.GuardedValue), out)
 	default:
-		r.next.end(now.Wall)
-		r.succeed(now, out)
+		r.begin(now, false, out)
 	}
 }
 
@@ -240,7 +290,7 @@ func (r *rounds) decode(now core.Now, out *core.Out) bool {
 	code := core.CodeOK
 	if r.next, err = decodeState(r.found.State); err != nil {
 		code = core.CodeUnsupported
-	} else if r.next.value.Expires != 0 && !bug.On(bug.GuardedWrongClock) {
+	} else if needsWallClock(&r.next.value) && !bug.On(bug.GuardedWrongClock) {
 		code = r.m.clockCode(now)
 	}
 	if code != core.CodeOK {
@@ -259,8 +309,9 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 	if !r.decode(now, out) {
 		return
 	}
-	r.next.age(r.found.Age)
-	r.next.end(now.Wall)
+	if r.next.age(r.found.Age); r.hasExpired(now) {
+		r.next.remove()
+	}
 	for _, p := range r.waiting {
 		if p.Write != nil {
 			r.next.advance(p.start, p.Open)
@@ -276,13 +327,17 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 		if p.code, p.version = r.next.write(p.start, p.Propose, version); p.version == version {
 			version++
 		}
-		if r.next.end(now.Wall); p.request != nil {
+		if hasEnded(&r.next.value, 0, now.Wall) { // the client has named a time that is past
+			r.next.remove()
+		}
+		if p.request != nil {
 			p.request.proposed = true
 		}
 	}
 	r.step, r.running, r.waiting = accepting, r.waiting[:n:n], r.waiting[n:]
-	encoded := r.next.encode()
-	r.ask(now, &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: encoded}, len(encoded), out)
+	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.next.encode()}
+	question.Lived, _ = r.ages()
+	r.ask(now, question, len(question.State), out)
 }
 
 func (p *proposal) losses() uint32 {
@@ -292,20 +347,25 @@ func (p *proposal) losses() uint32 {
 	return p.Write.Losses
 }
 
-// succeed answers the running proposals, because the next state is decided.
-func (r *rounds) succeed(now core.Now, out *core.Out) {
-	r.m.counters.Rounds++
+// succeed answers the running proposals, because it is decided that the key has a value.
+func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) {
+	m := r.m
+	m.counters.Rounds++
 	for _, p := range r.running {
+		a := core.Proposed{Code: p.code, Value: *value}
 		switch {
-		case p.Write == nil && r.next.value.Exists():
-			r.m.answer(now, p, core.CodeOK, r.next.value, out)
+		case p.Write == nil && value.Exists():
+			a.Code = core.CodeOK
 		case p.Write == nil:
-			r.m.answer(now, p, core.CodeNotFound, r.next.value, out)
-		case p.code == core.CodeConditionFailed:
-			r.m.answer(now, p, p.code, r.next.value, out)
-		default:
-			r.m.answer(now, p, p.code, core.GuardedValue{Version: p.version}, out)
+			a.Code = core.CodeNotFound
+		case p.code != core.CodeConditionFailed:
+			a.Value = core.GuardedValue{Version: p.version}
 		}
+		m.noteOutcome(now, p)
+		m.answer(now, p, a, out)
+	}
+	if !slices.ContainsFunc(r.waiting, m.endsTurn) {
+		r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool { return m.holds(now, p) })
 	}
 	r.running, r.tries = nil, 0
 	r.begin(now, true, out)
@@ -314,7 +374,7 @@ func (r *rounds) succeed(now core.Now, out *core.Out) {
 // fail ends all proposals.
 func (r *rounds) fail(now core.Now, code core.Code, out *core.Out) {
 	for _, p := range slices.Concat(r.running, r.waiting) {
-		r.m.answer(now, p, code, core.GuardedValue{}, out)
+		r.m.answer(now, p, core.Proposed{Code: code}, out)
 	}
 	r.running, r.waiting = nil, nil
 	r.begin(now, true, out)
@@ -342,9 +402,17 @@ func (r *rounds) retry(now core.Now, out *core.Out) {
 }
 
 func (r *rounds) wake(now core.Now, out *core.Out) {
-	if r.step == pausing {
+	switch {
+	case r.step == pausing:
 		r.begin(now, true, out)
-	} else {
+	case r.majority(hasVoted): // it has waited for a further age
+		r.advance(now, out)
+	default:
+		for _, v := range r.voters {
+			if v.answer == awaited && v.node != r.m.config.Self {
+				r.m.contact(v.node).ping(now, r.key, out)
+			}
+		}
 		r.retry(now, out)
 	}
 }

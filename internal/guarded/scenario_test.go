@@ -2,6 +2,7 @@ package guarded
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -31,6 +32,11 @@ func scenarios() []coretest.Scenario {
 		{Name: "guarded-read-undecided", Bug: bug.GuardedReadUndecided, Run: readUndecided},
 		{Name: "guarded-end-unstored", Bug: bug.GuardedEndUnstored, Run: endUnstored},
 		{Name: "guarded-wrong-clock", Bug: bug.GuardedWrongClock, Run: wrongClock},
+		{Name: "guarded-wall-ttl", Bug: bug.GuardedWallTTL, Run: wallTTL},
+		{Name: "guarded-one-age", Bug: bug.GuardedOneAge, Run: oneAge},
+		{Name: "guarded-age-anew", Bug: bug.GuardedAgeAnew, Run: ageAnew},
+		{Name: "guarded-late-write", Bug: bug.GuardedLateWrite, Run: lateWrite},
+		{Name: "guarded-answer-early", Bug: bug.GuardedAnswerEarly, Run: answerEarly},
 	}
 }
 
@@ -205,6 +211,12 @@ func eraseEarly(t *testing.T) string {
 func (c *cluster) forward() (x *reply, first, second, third string) {
 	c.judge("d", "abc", core.Alive)
 	owners := c.guard.Live[0].Owners(0)
+	for _, owner := range owners {
+		c.step("d", func(now core.Now, out *core.Out) {
+			c.nodes["d"].contact(owner.Node).ping(now, core.NewGuardedKey(1, core.NewKey(c.key)), out)
+		})
+	}
+	c.deliver(among("abcd"))
 	return c.create("d", "x"), string(owners[0].Node), string(owners[1].Node), string(owners[2].Node)
 }
 
@@ -271,4 +283,69 @@ func wrongClock(t *testing.T) string {
 	c.setView("a", func(v *core.View) { v.Clock = core.Clock{State: core.ClockWrong, Origin: time.Hour} })
 	c.read("ab")
 	return c.mustRead("bc", "x")
+}
+
+// setLasting writes x with a TTL, which takes a second, and returns it.
+func (c *cluster) setLasting(nodes string, ttl time.Duration) core.GuardedValue {
+	x := value("x")
+	x.Expires, x.TTL = int64(c.now+ttl), ttl
+	x.Version = c.set(nodes, x)
+	return x
+}
+
+func wallTTL(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.setLasting("abc", 8*time.Second)
+	c.nodes["a"].skew = 9 * time.Second
+	return c.mustRead("ab", "x")
+}
+
+// oneAge has b and c report 9 s left, because they were down for 8 s.
+func oneAge(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.setLasting("abc", 10*time.Second)
+	c.run("a", 8*time.Second)
+	c.restart("b")
+	c.restart("c")
+	c.run("abc", 2*time.Second)
+	return c.mustRead("ab", "x")
+}
+
+func ageAnew(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.setLasting("abc", 3*time.Second)
+	for range 3 {
+		c.write("a", core.GuardedWrite{If: core.IfVersion, Version: 1})
+		c.run("abc", time.Second)
+	}
+	return c.mustRead("ab", missing)
+}
+
+// lateWrite lets d give up a create, and delivers it after a later delete.
+func lateWrite(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x, _, _, _ := c.forward()
+	for x.Code == 0 {
+		c.run("d", time.Millisecond)
+	}
+	c.queue = slices.DeleteFunc(c.queue, func(e core.Envelope) bool { _, is := e.Msg.(*core.Propose); return !is })
+	c.run("abc", time.Second)
+	c.write("a", core.GuardedWrite{})
+	c.deliver(among("abc"))
+	c.deliver(among("abcd"))
+	return c.mustRead("abc", missing)
+}
+
+// answerEarly has d learn that the owners are dead right after it has sent the create.
+func answerEarly(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x, _, _, _ := c.forward()
+	for c.judge("d", "abc", core.Dead); x.Code == 0; {
+		c.run("d", time.Millisecond)
+	}
+	if got := c.read("abc"); got != missing {
+		t.Fatalf("the owners read %s before the create has arrived", got)
+	}
+	c.deliver(among("abcd"))
+	return c.mustRead("abc", missing)
 }

@@ -25,6 +25,7 @@ const (
 // state is what a round decides about a key.
 type state struct {
 	value   core.GuardedValue
+	began   uint64 // the version with which the TTL of the value has begun; 0: it has none
 	senders []sender
 }
 
@@ -50,17 +51,24 @@ func (s *state) age(by time.Duration) {
 	s.senders = slices.DeleteFunc(s.senders, func(from sender) bool { return from.keep <= 0 })
 }
 
-// hasEnded reports whether a value has ended at a wall time.
-func hasEnded(v *core.GuardedValue, wall time.Duration) bool {
-	return v.Expires != 0 && v.Expires <= int64(wall)
+// set replaces the value by that of a write, which gets a version.
+func (s *state) set(w *core.GuardedWrite, version uint64) {
+	before := s.value
+	switch s.value = w.Value; {
+	case !s.value.Exists():
+		s.remove()
+		return
+	case s.value.TTL != 0:
+		s.began = version
+	case w.If == core.IfVersion && s.value.Expires == before.Expires:
+		s.value.TTL = before.TTL
+	default:
+		s.began = 0
+	}
+	s.value.Version, s.value.Left = version, 0
 }
 
-// end deletes the value if it has ended.
-func (s *state) end(wall time.Duration) {
-	if hasEnded(&s.value, wall) {
-		s.value = core.GuardedValue{}
-	}
-}
+func (s *state) remove() { s.value, s.began = core.GuardedValue{}, 0 }
 
 // find returns the entry of a process, or nil.
 func (s *state) find(start uint64) *sender {
@@ -108,11 +116,8 @@ func (s *state) write(start uint64, m *core.Propose, next uint64) (code core.Cod
 	}
 	done := outcome{serial: m.Serial}
 	if m.Write.Holds(&s.value) {
-		done.version, s.value = next, core.GuardedValue{}
-		if m.Write.Value.Exists() {
-			s.value = m.Write.Value
-			s.value.Version = next
-		}
+		done.version = next
+		s.set(m.Write, next)
 	} else if bug.On(bug.GuardedLossUnstored) {
 		return done.result()
 	}
@@ -127,14 +132,23 @@ func (o outcome) result() (code core.Code, version uint64) {
 	return core.CodeOK, o.version
 }
 
-// formatVersion begins each state and record.
-const formatVersion = 1
+// Each state and record begins with formatVersion, except that a state whose value has a TTL begins with formatAges.
+const (
+	formatVersion = 1
+	formatAges    = 2
+)
 
-// encode returns the state for messages and records: the format, the type, version and end of the value, the senders with
-// their outcomes, and the data. Numbers are unsigned varints, and lists follow their length.
+// encode returns the state for messages and records: the format, with formatAges the TTL and the version that began it, the
+// type, version and end of the value, the senders with their outcomes, and the data. Numbers are unsigned varints, and lists
+// follow their length.
 func (s *state) encode() []byte {
 	b := make([]byte, 0, 64*(1+len(s.senders))+len(s.value.Data))
-	b = appendNumbers(b, formatVersion, uint64(s.value.Type), s.value.Version, uint64(s.value.Expires), uint64(len(s.senders)))
+	if s.began == 0 {
+		b = appendNumbers(b, formatVersion)
+	} else {
+		b = appendNumbers(b, formatAges, uint64(s.value.TTL), s.began)
+	}
+	b = appendNumbers(b, uint64(s.value.Type), s.value.Version, uint64(s.value.Expires), uint64(len(s.senders)))
 	for _, from := range s.senders {
 		b = appendNumbers(b, from.start, from.open, uint64(from.keep), uint64(len(from.outcomes)))
 		for _, o := range from.outcomes {
@@ -150,8 +164,8 @@ func decodeState(b []byte) (s state, err error) {
 	if len(b) == 0 {
 		return s, nil
 	}
-	d := newDecoder(b)
-	s.value = core.GuardedValue{Type: types.Type(d.number(uint64(types.Map))), Version: d.number(math.MaxInt64), Expires: int64(d.number(math.MaxInt64))}
+	d := decoder{rest: b}
+	s = d.head()
 	for n := d.number(maxOutcomes); n > 0 && d.err == nil; n-- {
 		from := sender{start: d.number(math.MaxUint64), open: d.number(math.MaxUint64), keep: time.Duration(d.number(uint64(keepOutcomes)))}
 		for n := d.number(maxOutcomes); n > 0 && d.err == nil; n-- {
@@ -163,6 +177,26 @@ func decodeState(b []byte) (s state, err error) {
 		s.value.Data = d.rest
 	}
 	return s, d.err
+}
+
+// headOf returns an encoded state without its data and senders. It is empty if that part is malformed.
+func headOf(b []byte) state {
+	d := decoder{rest: b}
+	return d.head()
+}
+
+// head reads a state up to its senders.
+func (d *decoder) head() (s state) {
+	format := d.number(formatAges)
+	if format == formatAges {
+		s.value.TTL, s.began = time.Duration(d.number(math.MaxInt64/2)), d.number(math.MaxInt64)
+	}
+	if format != formatVersion && (s.value.TTL == 0 || s.began == 0) {
+		d.rest, d.err = nil, errMalformed
+		return state{}
+	}
+	s.value.Type, s.value.Version, s.value.Expires = types.Type(d.number(uint64(types.Map))), d.number(math.MaxInt64), int64(d.number(math.MaxInt64))
+	return s
 }
 
 func appendNumbers(b []byte, numbers ...uint64) []byte {

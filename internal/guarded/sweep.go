@@ -110,7 +110,8 @@ func (s *sweeper) isDue(now core.Now, r *record) bool {
 	turn := time.Duration(s.rank()) * sweepTurn
 	found, _ := decodeState(r.state)
 	if found.value.Exists() {
-		return hasEnded(&found.value, now.Wall-core.MaxClockError-turn) && s.m.clockCode(now) == core.CodeOK
+		late := core.MaxClockError + turn
+		return hasEnded(&found.value, s.m.lived(now, r)-late, now.Wall-late) && (r.ages || s.m.clockCode(now) == core.CodeOK)
 	}
 	age := s.m.ageOf(now, r)
 	found.age(age - turn)
@@ -128,12 +129,15 @@ func (s *sweeper) handle(now core.Now, key core.GuardedKey, out *core.Out) {
 	switch {
 	case !ok || r.promised == 0:
 	case s.isVoid(&r, out):
-		m.records.put(key.Data(), nil, out)
+		m.records.replace(key, r.state, nil, out)
 	case s.isDue(now, &r) && (allAlive || valueIn(r.state).Exists()):
 		s.running++
-		m.propose(now, &proposal{Propose: &core.Propose{Key: key}, deadline: now.Mono + peercall.AnswerTime, sweep: true}, out)
+		m.propose(now, &proposal{Propose: &core.Propose{Key: key}, deadline: now.Mono + peercall.AnswerTime, done: s.swept}, out)
 	}
 }
+
+// swept is called at the end of a round.
+func (s *sweeper) swept(core.Now, *core.GuardedValue) { s.running-- }
 
 // erasure waits for the remaining votes on an empty state. With those of all owners, no older state exists any more.
 type erasure struct {

@@ -125,7 +125,7 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 		m.voting.Advance(now, &m.upkeep.Wanted, out)
 	}
 	m.joiner.FinishJoins(now, out)
-	m.disk.Advance(now)
+	m.disk.Advance(now, m.guarding.Newest.Guard != nil)
 	m.persist(now, out)
 	if m.roster.CanSend() {
 		m.joiner.AskSeeds(now, out)
@@ -181,6 +181,7 @@ func (m *Machine) Report(now core.Now, reports []core.PeerReport, out *core.Out)
 			continue
 		}
 		m.health.Report(now, p.Health, r)
+		m.disk.NoteVoted(r.Peer, r.Voted)
 		if m.topology.StampOf(p.Record.Site).Older(r.Ahead) || r.GuardAhead {
 			m.gossip.SendExtra(now, p, out)
 		}
@@ -264,6 +265,7 @@ func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 func (m *Machine) AnnounceStop(now core.Now, out *core.Out) {
 	m.gossip.DetectStall(now)
 	m.gossip.AnnounceStop(now, out)
+	m.disk.WriteVotedSoon()
 	m.finishStep(now, out)
 }
 

@@ -26,6 +26,7 @@ func (m *Machine) persist(now core.Now, out *core.Out) {
 	if m.disk.WriteStamp(now, out) {
 		m.batches.stamp = batch
 	}
+	m.disk.WriteVoted(now, out)
 	members := w.members.Update(m.roster.Revision.Stored)
 	if members && inCluster {
 		stored.Write(out, stored.MembersRecord, stored.EncodeMembers(m.roster.All()))
@@ -111,6 +112,7 @@ func (m *Machine) Restore(now core.Now, out *core.Out) {
 		m.roster.SetCluster(m.roster.Cluster)
 		m.topology.SetLayouts(m.topology.Layouts)
 		m.disk.StampSoon(now)
+		m.disk.WriteVotedSoon()
 		m.written.decisions.Forget()
 		if m.filling.Disk != (stored.Fill{}) {
 			m.written.fill.Forget()

@@ -132,6 +132,9 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 		return nil
 	}
 	m.disk.HandleStamps(now, p, e, state, out)
+	if e.Reply && m.gossip.IsOwn(e) {
+		m.disk.HandleVoted(p, state.Voted)
+	}
 	m.health.ReadsFormat(now, p.Health, state.Format)
 	if trip := now.Mono - time.Duration(e.Start); e.Reply && m.gossip.IsOwn(e) && trip >= 0 {
 		m.health.RoundTrip(now, p.Health, trip, state.Wall)

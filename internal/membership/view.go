@@ -27,7 +27,7 @@ func (m *Machine) View() *core.View {
 		Format: m.health.Format(), Possible: m.health.PossibleFormat(), Agreed: t.Agreed(), Clock: m.health.Clock,
 		Leaving: t.Decisions.IsLeaving(r.Self.Disk()), Indexed: m.written.indexed.Base, Removed: t.RemovedInstances(),
 		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedSites) > 0 }),
-		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(),
+		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
 		Joined: m.filling.Disk.Joined, Disks: m.filling.Disks(), Compared: r.Self.Compared,
 		Peers: make([]core.Peer, 0, len(r.Peers)),
 	}
@@ -52,7 +52,7 @@ func (m *Machine) View() *core.View {
 // be an old copy, to one whose program is too old, and to one whose address this node has now.
 func (m *Machine) peerView(p *roster.Peer) core.Peer {
 	v := p.Health.View()
-	v.Filling = p.Record.Fill.IsFilling()
+	v.Filling, v.Answered = p.Record.Fill.IsFilling(), m.disk.HasAnswered(v.ID)
 	if m.guarding.Published.Guard != nil && !p.Record.Stamp.IsZero() { // a stored record lacks Renewed
 		v.Acceptor = p.Record.Acceptor().Instance
 	}

@@ -59,6 +59,7 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 	s.expiry = forget.NewExpiry(r, pool)
 	s.guarded = guarded.New(guarded.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Seed: o.Seed, PeerTimeout: o.Coordinator.PeerTimeout,
+		CompareInterval: o.AntiEntropyInterval,
 	}, store, r, pool)
 	return s
 }

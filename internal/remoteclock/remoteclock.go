@@ -12,9 +12,9 @@ const (
 	// MaxAge is how long a reading is current. Its allowance for drift is 10 ms by then.
 	MaxAge = 10 * time.Second
 
-	// drift is the part of a time by which two clocks may differ after it. NTP changes the rate of each by at most
+	// Drift is the part of a time by which two clocks may differ after it. NTP changes the rate of each by at most
 	// half of that.
-	drift = 1000
+	Drift = 1000
 )
 
 // Reading is what an answer has shown of another clock. The zero Reading has shown nothing. Times are on the own
@@ -30,7 +30,7 @@ func (r Reading) Earliest(at time.Duration) time.Duration {
 		return 0
 	}
 	since := at - r.At
-	return max(1, r.Remote+since-since.Abs()/drift)
+	return max(1, r.Remote+since-since.Abs()/Drift)
 }
 
 // Or returns the better one of r and a later reading of the same clock. An answer that was slow to arrive shows too

@@ -90,6 +90,8 @@ type clockOffsets struct {
 	wall time.Duration // the wall clock minus the awake clock
 	boot time.Duration // the boot clock minus the awake clock
 	mono time.Duration // Mono minus the awake clock
+
+	guessed time.Duration // see core.Now
 }
 
 // newClock returns a clock whose Mono begins at 0.
@@ -117,7 +119,7 @@ func (c *clock) now() core.Now {
 		}
 		c.read.Store(int64(mono))
 	}
-	return core.Now{Mono: mono, Wall: wall, Resumed: time.Duration(c.resumed.Load())}
+	return core.Now{Mono: mono, Wall: wall, Resumed: time.Duration(c.resumed.Load()), Guessed: o.guessed}
 }
 
 // beat reads the clock regularly until stop is closed.
@@ -151,7 +153,7 @@ func (c *clock) adjust() (wall, awake time.Duration, after *clockOffsets) {
 	c.mu.Lock()
 	wall, awake, boot := c.readAll()
 	before := c.offsets.Load()
-	after = &clockOffsets{wall: wall - awake, boot: before.boot, mono: before.mono}
+	after = &clockOffsets{wall: wall - awake, boot: before.boot, mono: before.mono, guessed: before.guessed}
 	suspended := boot - awake - before.boot
 	if suspended > clockNoise {
 		after.boot += suspended
@@ -162,6 +164,7 @@ func (c *clock) adjust() (wall, awake time.Duration, after *clockOffsets) {
 	jump := after.wall - before.wall - suspended
 	if jump >= standstill {
 		after.mono += min(jump, id.MaxMessageAge)
+		after.guessed += min(jump, id.MaxMessageAge)
 	}
 	c.offsets.Store(after)
 	c.mu.Unlock()

@@ -850,6 +850,8 @@ type Envelope struct {
 	// neither of them zero. It is absent if the request is not traced. A value with another length
 	// comes from a newer node and is ignored.
 	Trace []byte `protobuf:"bytes,40,opt,name=trace,proto3" json:"trace,omitempty"`
+	// Vote_number is the number of the sender's latest durable vote on guarded keys, or 0.
+	VoteNumber uint64 `protobuf:"fixed64,56,opt,name=vote_number,json=voteNumber,proto3" json:"vote_number,omitempty"`
 	// Types that are valid to be assigned to Message:
 	//
 	//	*Envelope_Apply
@@ -977,6 +979,13 @@ func (x *Envelope) GetTrace() []byte {
 		return x.Trace
 	}
 	return nil
+}
+
+func (x *Envelope) GetVoteNumber() uint64 {
+	if x != nil {
+		return x.VoteNumber
+	}
+	return 0
 }
 
 func (x *Envelope) GetMessage() isEnvelope_Message {
@@ -3156,8 +3165,12 @@ type Propose struct {
 	Write *ProposedWrite `protobuf:"bytes,3,opt,name=write,proto3" json:"write,omitempty"`
 	// Serial names a write among those of the sender's process. All its writes of this key with a
 	// serial below open have ended.
-	Serial        uint64 `protobuf:"varint,4,opt,name=serial,proto3" json:"serial,omitempty"`
-	Open          uint64 `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`
+	Serial uint64 `protobuf:"varint,4,opt,name=serial,proto3" json:"serial,omitempty"`
+	Open   uint64 `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`
+	// Begin_by is the time from which the request is not executed, in nanoseconds on the monotonic
+	// clock of the receiver's process start. 0 means that there is no limit.
+	Start         uint64 `protobuf:"fixed64,6,opt,name=start,proto3" json:"start,omitempty"`
+	BeginBy       uint64 `protobuf:"varint,7,opt,name=begin_by,json=beginBy,proto3" json:"begin_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3223,6 +3236,20 @@ func (x *Propose) GetSerial() uint64 {
 func (x *Propose) GetOpen() uint64 {
 	if x != nil {
 		return x.Open
+	}
+	return 0
+}
+
+func (x *Propose) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Propose) GetBeginBy() uint64 {
+	if x != nil {
+		return x.BeginBy
 	}
 	return 0
 }
@@ -3315,8 +3342,12 @@ type ProposedValue struct {
 	Type uint32 `protobuf:"varint,1,opt,name=type,proto3" json:"type,omitempty"`
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	// Expires is the time at which the value ends, in nanoseconds since 1970. 0 means never.
-	Expires       int64  `protobuf:"fixed64,3,opt,name=expires,proto3" json:"expires,omitempty"`
-	Version       uint64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	Expires int64  `protobuf:"fixed64,3,opt,name=expires,proto3" json:"expires,omitempty"`
+	Version uint64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// Ttl is set in a write whose value lasts so many nanoseconds, whatever the wall clocks show.
+	Ttl uint64 `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// Left is set in a result whose value expires. It lasts at least so many nanoseconds.
+	Left          uint64 `protobuf:"varint,6,opt,name=left,proto3" json:"left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3379,11 +3410,30 @@ func (x *ProposedValue) GetVersion() uint64 {
 	return 0
 }
 
+func (x *ProposedValue) GetTtl() uint64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
+}
+
+func (x *ProposedValue) GetLeft() uint64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
 // Proposed is the result of a Propose.
 type Proposed struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Code          Code                   `protobuf:"varint,1,opt,name=code,proto3,enum=dynamo.v1.Code" json:"code,omitempty"`
-	Value         *ProposedValue         `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Code  Code                   `protobuf:"varint,1,opt,name=code,proto3,enum=dynamo.v1.Code" json:"code,omitempty"`
+	Value *ProposedValue         `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	// Again says that another write has the turn, and that the sender should repeat its own.
+	Again bool `protobuf:"varint,3,opt,name=again,proto3" json:"again,omitempty"`
+	// Clock is the monotonic clock of the answering process start, in nanoseconds.
+	Start         uint64 `protobuf:"fixed64,4,opt,name=start,proto3" json:"start,omitempty"`
+	Clock         uint64 `protobuf:"varint,5,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3430,6 +3480,27 @@ func (x *Proposed) GetValue() *ProposedValue {
 		return x.Value
 	}
 	return nil
+}
+
+func (x *Proposed) GetAgain() bool {
+	if x != nil {
+		return x.Again
+	}
+	return false
+}
+
+func (x *Proposed) GetStart() uint64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Proposed) GetClock() uint64 {
+	if x != nil {
+		return x.Clock
+	}
+	return 0
 }
 
 // GuardName names the decision that says which disks vote on guarded keys. A receiver with
@@ -3489,12 +3560,15 @@ func (x *GuardName) GetDigest() uint64 {
 // Prepare asks an owner to promise the ballots first to last to this round alone, and to accept
 // no lower ones. If both are 0, it only reads.
 type Prepare struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Guard         *GuardName             `protobuf:"bytes,1,opt,name=guard,proto3" json:"guard,omitempty"`
-	Database      uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
-	Key           []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
-	First         uint64                 `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`
-	Last          uint64                 `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Guard    *GuardName             `protobuf:"bytes,1,opt,name=guard,proto3" json:"guard,omitempty"`
+	Database uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
+	Key      []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	First    uint64                 `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`
+	Last     uint64                 `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`
+	// Cleans says that the round reads, deletes or erases a key that an owner has a record of. Then
+	// a full disk promises too.
+	Cleans        bool `protobuf:"varint,6,opt,name=cleans,proto3" json:"cleans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3564,6 +3638,13 @@ func (x *Prepare) GetLast() uint64 {
 	return 0
 }
 
+func (x *Prepare) GetCleans() bool {
+	if x != nil {
+		return x.Cleans
+	}
+	return false
+}
+
 // Prepared answers a Prepare.
 type Prepared struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3577,7 +3658,9 @@ type Prepared struct {
 	// State is in the encoding of package guarded.
 	State []byte `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	// Age is the time in nanoseconds for which the owner has had the state, at least.
-	Age           uint64 `protobuf:"varint,6,opt,name=age,proto3" json:"age,omitempty"`
+	Age uint64 `protobuf:"varint,6,opt,name=age,proto3" json:"age,omitempty"`
+	// Lived is the age of the value at this owner in nanoseconds, if the value has a time to live.
+	Lived         uint64 `protobuf:"varint,7,opt,name=lived,proto3" json:"lived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3654,14 +3737,23 @@ func (x *Prepared) GetAge() uint64 {
 	return 0
 }
 
+func (x *Prepared) GetLived() uint64 {
+	if x != nil {
+		return x.Lived
+	}
+	return 0
+}
+
 // Accept asks an owner to store a state, unless it has promised a higher ballot.
 type Accept struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Guard         *GuardName             `protobuf:"bytes,1,opt,name=guard,proto3" json:"guard,omitempty"`
-	Database      uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
-	Key           []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
-	Ballot        uint64                 `protobuf:"varint,4,opt,name=ballot,proto3" json:"ballot,omitempty"`
-	State         []byte                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Guard    *GuardName             `protobuf:"bytes,1,opt,name=guard,proto3" json:"guard,omitempty"`
+	Database uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
+	Key      []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	Ballot   uint64                 `protobuf:"varint,4,opt,name=ballot,proto3" json:"ballot,omitempty"`
+	State    []byte                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
+	// Lived is the age of the value, for an owner that lacks it.
+	Lived         uint64 `protobuf:"varint,6,opt,name=lived,proto3" json:"lived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3731,12 +3823,21 @@ func (x *Accept) GetState() []byte {
 	return nil
 }
 
+func (x *Accept) GetLived() uint64 {
+	if x != nil {
+		return x.Lived
+	}
+	return 0
+}
+
 // Accepted answers an Accept.
 type Accepted struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
-	Granted       bool                   `protobuf:"varint,2,opt,name=granted,proto3" json:"granted,omitempty"`
-	Promised      uint64                 `protobuf:"varint,3,opt,name=promised,proto3" json:"promised,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Disk     uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	Granted  bool                   `protobuf:"varint,2,opt,name=granted,proto3" json:"granted,omitempty"`
+	Promised uint64                 `protobuf:"varint,3,opt,name=promised,proto3" json:"promised,omitempty"`
+	// Lived is the same as in Prepared.
+	Lived         uint64 `protobuf:"varint,4,opt,name=lived,proto3" json:"lived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3788,6 +3889,13 @@ func (x *Accepted) GetGranted() bool {
 func (x *Accepted) GetPromised() uint64 {
 	if x != nil {
 		return x.Promised
+	}
+	return 0
+}
+
+func (x *Accepted) GetLived() uint64 {
+	if x != nil {
+		return x.Lived
 	}
 	return 0
 }
@@ -4046,11 +4154,13 @@ func (x *Scanned) GetDone() bool {
 
 // AcceptedState is the latest state of a guarded key that an owner has accepted.
 type AcceptedState struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Database      uint32                 `protobuf:"varint,1,opt,name=database,proto3" json:"database,omitempty"`
-	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Ballot        uint64                 `protobuf:"varint,3,opt,name=ballot,proto3" json:"ballot,omitempty"`
-	State         []byte                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Database uint32                 `protobuf:"varint,1,opt,name=database,proto3" json:"database,omitempty"`
+	Key      []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Ballot   uint64                 `protobuf:"varint,3,opt,name=ballot,proto3" json:"ballot,omitempty"`
+	State    []byte                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	// Lived is the same as in Prepared.
+	Lived         uint64 `protobuf:"varint,5,opt,name=lived,proto3" json:"lived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4111,6 +4221,13 @@ func (x *AcceptedState) GetState() []byte {
 		return x.State
 	}
 	return nil
+}
+
+func (x *AcceptedState) GetLived() uint64 {
+	if x != nil {
+		return x.Lived
+	}
+	return 0
 }
 
 // Vote asks a member to vote on the next decision about the cluster. In the first round there is
@@ -4493,6 +4610,8 @@ type GossipState struct {
 	// in nanoseconds, unless a wall clock has gone backwards.
 	DiskStamp uint64 `protobuf:"varint,14,opt,name=disk_stamp,json=diskStamp,proto3" json:"disk_stamp,omitempty"`
 	Remembers uint64 `protobuf:"varint,15,opt,name=remembers,proto3" json:"remembers,omitempty"`
+	// Voted is the highest number of a vote of the receiver that the sender knows, or 0.
+	Voted uint64 `protobuf:"fixed64,24,opt,name=voted,proto3" json:"voted,omitempty"`
 	// Format is the newest format that the sender reads. 0 means format 1.
 	Format uint32 `protobuf:"varint,16,opt,name=format,proto3" json:"format,omitempty"`
 	// Buckets, chunk and versions are the digest. Buckets is the total number of buckets, chunk has
@@ -4592,6 +4711,13 @@ func (x *GossipState) GetDiskStamp() uint64 {
 func (x *GossipState) GetRemembers() uint64 {
 	if x != nil {
 		return x.Remembers
+	}
+	return 0
+}
+
+func (x *GossipState) GetVoted() uint64 {
+	if x != nil {
+		return x.Voted
 	}
 	return 0
 }
@@ -4940,7 +5066,11 @@ type Member struct {
 	Fill *Fill `protobuf:"bytes,22,opt,name=fill,proto3" json:"fill,omitempty"`
 	// Compared is a digest of the members' disks. The member has compared its partitions with the
 	// other owners since it knows these disks. 0 comes from an older release.
-	Compared      uint64 `protobuf:"fixed64,23,opt,name=compared,proto3" json:"compared,omitempty"`
+	Compared uint64 `protobuf:"fixed64,23,opt,name=compared,proto3" json:"compared,omitempty"`
+	// Lacks is the number of guarded keys of which other owners have a newer value. Comparing says
+	// that the member was away, and has not compared all of them since.
+	Lacks         uint64 `protobuf:"varint,24,opt,name=lacks,proto3" json:"lacks,omitempty"`
+	Comparing     bool   `protobuf:"varint,25,opt,name=comparing,proto3" json:"comparing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5134,6 +5264,20 @@ func (x *Member) GetCompared() uint64 {
 		return x.Compared
 	}
 	return 0
+}
+
+func (x *Member) GetLacks() uint64 {
+	if x != nil {
+		return x.Lacks
+	}
+	return 0
+}
+
+func (x *Member) GetComparing() bool {
+	if x != nil {
+		return x.Comparing
+	}
+	return false
 }
 
 // Fill is the progress of a new disk that copies the partitions of its node.
@@ -5454,7 +5598,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\xc5\x0f\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\xe6\x0f\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -5463,7 +5607,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05phase\x18\x05 \x01(\x0e2\x10.dynamo.v1.PhaseR\x05phase\x12\x1c\n" +
 	"\tremaining\x18\x06 \x01(\x04R\tremaining\x12\x14\n" +
 	"\x05start\x18\x12 \x01(\x06R\x05start\x12\x14\n" +
-	"\x05trace\x18( \x01(\fR\x05trace\x12(\n" +
+	"\x05trace\x18( \x01(\fR\x05trace\x12\x1f\n" +
+	"\vvote_number\x188 \x01(\x06R\n" +
+	"voteNumber\x12(\n" +
 	"\x05apply\x18\a \x01(\v2\x10.dynamo.v1.ApplyH\x00R\x05apply\x12.\n" +
 	"\aapplied\x18\b \x01(\v2\x12.dynamo.v1.AppliedH\x00R\aapplied\x12%\n" +
 	"\x04read\x18\t \x01(\v2\x0f.dynamo.v1.ReadH\x00R\x04read\x125\n" +
@@ -5613,53 +5759,64 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\amembers\x18\x02 \x01(\x06R\amembers\x12(\n" +
 	"\x04keys\x18\x03 \x03(\v2\x14.dynamo.v1.KeyDigestR\x04keys\"#\n" +
 	"\tForgotten\x12\x16\n" +
-	"\x06except\x18\x01 \x03(\rR\x06except\"\x93\x01\n" +
+	"\x06except\x18\x01 \x03(\rR\x06except\"\xc4\x01\n" +
 	"\aPropose\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12.\n" +
 	"\x05write\x18\x03 \x01(\v2\x18.dynamo.v1.ProposedWriteR\x05write\x12\x16\n" +
 	"\x06serial\x18\x04 \x01(\x04R\x06serial\x12\x12\n" +
-	"\x04open\x18\x05 \x01(\x04R\x04open\"\xb9\x01\n" +
+	"\x04open\x18\x05 \x01(\x04R\x04open\x12\x14\n" +
+	"\x05start\x18\x06 \x01(\x06R\x05start\x12\x19\n" +
+	"\bbegin_by\x18\a \x01(\x04R\abeginBy\"\xb9\x01\n" +
 	"\rProposedWrite\x120\n" +
 	"\tcondition\x18\x01 \x01(\x0e2\x12.dynamo.v1.WriteIfR\tcondition\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12.\n" +
 	"\x05value\x18\x03 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x16\n" +
 	"\x06losses\x18\x04 \x01(\rR\x06losses\x12\x14\n" +
-	"\x05above\x18\x05 \x01(\x04R\x05above\"k\n" +
+	"\x05above\x18\x05 \x01(\x04R\x05above\"\x91\x01\n" +
 	"\rProposedValue\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\rR\x04type\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x18\n" +
 	"\aexpires\x18\x03 \x01(\x10R\aexpires\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\x04R\aversion\"_\n" +
+	"\aversion\x18\x04 \x01(\x04R\aversion\x12\x10\n" +
+	"\x03ttl\x18\x05 \x01(\x04R\x03ttl\x12\x12\n" +
+	"\x04left\x18\x06 \x01(\x04R\x04left\"\xa1\x01\n" +
 	"\bProposed\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12.\n" +
-	"\x05value\x18\x02 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\";\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.dynamo.v1.ProposedValueR\x05value\x12\x14\n" +
+	"\x05again\x18\x03 \x01(\bR\x05again\x12\x14\n" +
+	"\x05start\x18\x04 \x01(\x06R\x05start\x12\x14\n" +
+	"\x05clock\x18\x05 \x01(\x04R\x05clock\";\n" +
 	"\tGuardName\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\x8d\x01\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xa5\x01\n" +
 	"\aPrepare\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n" +
 	"\x05first\x18\x04 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04last\x18\x05 \x01(\x04R\x04last\"\x98\x01\n" +
+	"\x04last\x18\x05 \x01(\x04R\x04last\x12\x16\n" +
+	"\x06cleans\x18\x06 \x01(\bR\x06cleans\"\xae\x01\n" +
 	"\bPrepared\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
 	"\bpromised\x18\x03 \x01(\x04R\bpromised\x12\x1a\n" +
 	"\baccepted\x18\x04 \x01(\x04R\baccepted\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\fR\x05state\x12\x10\n" +
-	"\x03age\x18\x06 \x01(\x04R\x03age\"\x90\x01\n" +
+	"\x03age\x18\x06 \x01(\x04R\x03age\x12\x14\n" +
+	"\x05lived\x18\a \x01(\x04R\x05lived\"\xa6\x01\n" +
 	"\x06Accept\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x16\n" +
 	"\x06ballot\x18\x04 \x01(\x04R\x06ballot\x12\x14\n" +
-	"\x05state\x18\x05 \x01(\fR\x05state\"T\n" +
+	"\x05state\x18\x05 \x01(\fR\x05state\x12\x14\n" +
+	"\x05lived\x18\x06 \x01(\x04R\x05lived\"j\n" +
 	"\bAccepted\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\bR\agranted\x12\x1a\n" +
-	"\bpromised\x18\x03 \x01(\x04R\bpromised\"y\n" +
+	"\bpromised\x18\x03 \x01(\x04R\bpromised\x12\x14\n" +
+	"\x05lived\x18\x04 \x01(\x04R\x05lived\"y\n" +
 	"\x05Erase\x12*\n" +
 	"\x05guard\x18\x01 \x01(\v2\x14.dynamo.v1.GuardNameR\x05guard\x12\x1a\n" +
 	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
@@ -5679,12 +5836,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06states\x18\x02 \x03(\v2\x18.dynamo.v1.AcceptedStateR\x06states\x12)\n" +
 	"\x10through_database\x18\x03 \x01(\rR\x0fthroughDatabase\x12\x18\n" +
 	"\athrough\x18\x04 \x01(\fR\athrough\x12\x12\n" +
-	"\x04done\x18\x05 \x01(\bR\x04done\"k\n" +
+	"\x04done\x18\x05 \x01(\bR\x04done\"\x81\x01\n" +
 	"\rAcceptedState\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\rR\bdatabase\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x16\n" +
 	"\x06ballot\x18\x03 \x01(\x04R\x06ballot\x12\x14\n" +
-	"\x05state\x18\x04 \x01(\fR\x05state\"[\n" +
+	"\x05state\x18\x04 \x01(\fR\x05state\x12\x14\n" +
+	"\x05lived\x18\x05 \x01(\x04R\x05lived\"[\n" +
 	"\x04Vote\x12)\n" +
 	"\x06ballot\x18\x01 \x01(\v2\x11.dynamo.v1.BallotR\x06ballot\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\fR\x04base\x12\x14\n" +
@@ -5707,7 +5865,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06Gossip\x12,\n" +
 	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\";\n" +
 	"\vGossipReply\x12,\n" +
-	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\"\xba\x04\n" +
+	"\x05state\x18\x01 \x01(\v2\x16.dynamo.v1.GossipStateR\x05state\"\xd0\x04\n" +
 	"\vGossipState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12+\n" +
 	"\amembers\x18\x02 \x03(\v2\x11.dynamo.v1.MemberR\amembers\x12\x18\n" +
@@ -5715,7 +5873,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05phase\x18\x04 \x01(\x0e2\x10.dynamo.v1.PhaseR\x05phase\x12\x1d\n" +
 	"\n" +
 	"disk_stamp\x18\x0e \x01(\x04R\tdiskStamp\x12\x1c\n" +
-	"\tremembers\x18\x0f \x01(\x04R\tremembers\x12\x16\n" +
+	"\tremembers\x18\x0f \x01(\x04R\tremembers\x12\x14\n" +
+	"\x05voted\x18\x18 \x01(\x06R\x05voted\x12\x16\n" +
 	"\x06format\x18\x10 \x01(\rR\x06format\x12\x18\n" +
 	"\abuckets\x18\x05 \x01(\rR\abuckets\x12'\n" +
 	"\x05chunk\x18\x06 \x03(\v2\x11.dynamo.v1.BucketR\x05chunk\x124\n" +
@@ -5745,7 +5904,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xa7\x05\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xdb\x05\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -5772,7 +5931,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\arenewed\x18\x14 \x01(\x06R\arenewed\x12\x16\n" +
 	"\x06copied\x18\x15 \x01(\x06R\x06copied\x12#\n" +
 	"\x04fill\x18\x16 \x01(\v2\x0f.dynamo.v1.FillR\x04fill\x12\x1a\n" +
-	"\bcompared\x18\x17 \x01(\x06R\bcompared\"\xc0\x01\n" +
+	"\bcompared\x18\x17 \x01(\x06R\bcompared\x12\x14\n" +
+	"\x05lacks\x18\x18 \x01(\x04R\x05lacks\x12\x1c\n" +
+	"\tcomparing\x18\x19 \x01(\bR\tcomparing\"\xc0\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

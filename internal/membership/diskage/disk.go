@@ -53,9 +53,9 @@ type Disk struct {
 	// other members. A node that serves an unconfirmed disk sends data only to members
 	// that have answered.
 	Serving, Confirmed bool
-	// Reverted says that the disk is a recent copy: a peer remembers a newer stamp. Its ordinary keys are still served.
+	// Reverted says that the disk is a recent copy: a peer remembers a newer stamp or vote. Its ordinary keys are still served.
 	Reverted bool
-	Revision uint64 // counts the changes of Serving and Trusts
+	Revision uint64 // counts the changes of what the view shows
 
 	cfg      Config
 	roster   *roster.Roster
@@ -63,6 +63,7 @@ type Disk struct {
 	counters *core.GossipCounters
 
 	stamps
+	votes
 	peers map[*roster.Peer]peer // a member that was removed and joins again is a new peer
 
 	// confirmedBy has the members that have confirmed the disk, and so get the newest stamp. One that is removed
@@ -109,6 +110,7 @@ type peer struct {
 func New(cfg Config, s *stored.State, r *roster.Roster, h *health.Monitor, counters *core.GossipCounters) *Disk {
 	d := &Disk{cfg: cfg, roster: r, health: h, counters: counters, peers: map[*roster.Peer]peer{}, confirmedBy: map[id.Node]bool{}}
 	d.stamps = stamps{stamp: s.Stamp, pending: s.Stamp, heard: s.Stamp, heardStored: s.HasHeard}
+	d.votes = newVotes(s)
 	if s.HasHeard {
 		d.heard = s.Heard
 	}
@@ -126,6 +128,7 @@ func (d *Disk) Begin(now core.Now) {
 	age := now.Wall - time.Duration(min(d.stamp, math.MaxInt64))
 	d.old = age > id.MaxDiskAge
 	d.startedEmpty = d.roster.Cluster == 0
+	d.Clock.Number = max(d.Clock.Number, uint64(min(max(now.Wall-now.Steady(), 0), core.MaxVoteNumber/8*7))) // above the numbers of earlier disks
 	d.Confirmed = d.startedEmpty || d.cfg.ForceServe || len(d.roster.Peers) == 0 || bug.On(bug.ServeOldDisk) || !d.old && bug.On(bug.TrustClock)
 	d.Serving = d.Confirmed
 	d.serveAt = now.Mono + confirmTimeout
@@ -143,21 +146,23 @@ func (d *Disk) StartEmpty(remembers uint64) {
 }
 
 // Advance serves a disk that does not look old when the peers have not answered in time, so
-// that writes stay possible.
-func (d *Disk) Advance(now core.Now) {
+// that writes stay possible. guarded says that the cluster has guarded keys.
+func (d *Disk) Advance(now core.Now, guarded bool) {
+	d.guarded = guarded
+	d.advanceVotes(now)
 	if !d.Serving && d.roster.Duplicate == nil && now.Mono >= d.serveAt {
 		d.Serving, d.due, d.lastConfirmation = true, now.Mono, now.Mono
 		d.Revision++
 	}
 }
 
-// Next returns when Advance, WriteStamp or ToAsk is due.
+// Next returns when Advance, WriteStamp, WriteVoted or ToAsk is due.
 func (d *Disk) Next() time.Duration {
-	next := d.nextStamp()
+	next := min(d.nextStamp(), d.nextVoted())
 	if !d.Serving && d.roster.Duplicate == nil {
 		next = min(next, d.serveAt)
 	}
-	if !d.Confirmed && d.roster.CanSend() {
+	if (!d.Confirmed || d.guarded && !d.MayVote) && d.roster.CanSend() {
 		next = min(next, d.askAt)
 	}
 	return next
@@ -168,14 +173,14 @@ func (d *Disk) Trusts(n id.Node) bool {
 	return d.Confirmed || d.confirmedBy[n] || bug.On(bug.ServeBeforeConfirmation)
 }
 
-// ToAsk returns the members that have not confirmed the disk, when it is time to ask them again.
+// ToAsk returns the members that have not confirmed the disk or its votes, when it is time to ask them again.
 // In a large cluster it returns twice as many as must answer. asked tells those that have just got a request.
 func (d *Disk) ToAsk(now core.Now, rng *rand.Rand, asked func(*roster.Peer) bool) (ask []*roster.Peer) {
-	if d.Confirmed || now.Mono < d.askAt {
+	if d.Confirmed && !d.guarded || now.Mono < d.askAt {
 		return nil
 	}
 	d.askAt = now.Mono + min(confirmInterval, d.cfg.GossipInterval)
-	if now.Mono >= d.serveAt || d.old {
+	if !d.Confirmed && (now.Mono >= d.serveAt || d.old) || d.MayVote {
 		d.askAt = now.Mono + d.cfg.GossipInterval
 	}
 	peers, first := d.roster.Peers, 0
@@ -183,7 +188,8 @@ func (d *Disk) ToAsk(now core.Now, rng *rand.Rand, asked func(*roster.Peer) bool
 		first = rng.IntN(len(peers))
 	}
 	for i := 0; i < len(peers) && len(ask) < 2*maxConfirmations; i++ {
-		if p := peers[(first+i)%len(peers)]; !d.confirmedBy[p.Record.ID] && !asked(p) {
+		p := peers[(first+i)%len(peers)]
+		if (!d.Confirmed && !d.confirmedBy[p.Record.ID] || d.awaitsAnswer(now.Mono, p)) && !asked(p) {
 			ask = append(ask, p)
 		}
 	}

@@ -88,6 +88,7 @@ func (g *Gossip) sendState(now core.Now, e core.Envelope, state *core.GossipStat
 	}
 	state.Format, state.Decided, state.Wall = core.FormatNewest, g.topology.Decisions.Number, int64(now.Wall)
 	state.DiskStamp, state.Remembers = g.disk.StampsFor(e.To)
+	state.Voted = g.disk.VotedBy(e.To)
 	out.Sends = g.appendMessage(out.Sends, now, e, state.Cluster)
 }
 

@@ -82,7 +82,10 @@ func (g *Guarding) Advance(reports []core.ShardReport) {
 		g.Stored++
 		g.Revision++
 	}
-	self.Renewed, self.Copied = g.Published.Renewed, 0
+	self.Renewed, self.Copied, self.Lag = g.Published.Renewed, 0, core.Lag{}
+	for i := range reports {
+		self.Lag = self.Lag.Plus(reports[i].Guarded.Lag)
+	}
 	name := g.Newest.Guard.Name
 	if !slices.ContainsFunc(reports, func(r core.ShardReport) bool {
 		return r.Guarded.Copied != name.Digest || r.Guarded.Disk != g.Acceptor()
@@ -100,7 +103,7 @@ func (g *Guarding) Publish() {
 
 // Acceptor returns the disk with which this node votes, or 0 if it must not.
 func (g *Guarding) Acceptor() uint64 {
-	if g.Published.Guard == nil || !g.disk.Confirmed || g.Newest.Renewed != g.Published.Renewed {
+	if g.Published.Guard == nil || !g.disk.MayVote || g.Newest.Renewed != g.Published.Renewed {
 		return 0
 	}
 	if bug.On(bug.GuardedWipedDisk) {

@@ -30,6 +30,7 @@ func start(t *testing.T) *first {
 	n.Topology.Learn(&s)
 	d := diskage.New(diskage.Config{ForceServe: true}, new(stored.State), n.Roster, n.Health, n.Counters)
 	d.Begin(core.Now{})
+	d.Advance(core.Now{}, true)
 	return &first{n, guarding.New(stored.Guard{}, n.Topology, n.Roster, d), d}
 }
 
@@ -84,7 +85,29 @@ func TestLateProposalChangesNothing(t *testing.T) {
 func scenarios() []coretest.Scenario {
 	return []coretest.Scenario{{Name: "guarded-old-disk", Bug: bug.GuardedOldDisk, Run: func(t *testing.T) string {
 		return losesVote(t, func(f *first, _ *core.ShardReport) { f.disk.Reverted = true })
-	}}}
+	}}, {Name: "guarded-young-disk", Bug: bug.GuardedYoungDisk, Run: youngDisk}, {Name: "guarded-vote-early", Bug: bug.GuardedVoteEarly, Run: youngDisk}}
+}
+
+// youngDisk starts a copy whose last vote has the number 100. b knows no later one and answers first, and c knows one.
+func youngDisk(t *testing.T) string {
+	f := start(t)
+	f.disk = diskage.New(diskage.Config{}, &stored.State{Clock: core.VoteClock{Number: 100}}, f.Roster, f.Health, f.Counters)
+	f.disk.Begin(core.Now{})
+	f.Guarding = guarding.New(stored.Guard{}, f.Topology, f.Roster, f.disk)
+	f.decide(1)
+	for i, p := range f.Roster.Peers {
+		f.disk.HandleStamps(core.Now{}, p, &core.Envelope{To: "a", Reply: true}, new(core.GossipState), new(core.Out))
+		f.disk.HandleVoted(p, uint64(100+i))
+		f.Advance(make([]core.ShardReport, 1))
+		f.Publish()
+		if f.disk.Advance(core.Now{}, true); f.Acceptor() == f.Roster.Self.Instance {
+			return fmt.Sprintf("the copy votes after the answer of %v", p.Record.ID)
+		}
+	}
+	if f.Acceptor() == 0 {
+		return "the node does not vote under a new name"
+	}
+	return ""
 }
 
 func TestScenarios(t *testing.T) { coretest.RunScenarios(t, scenarios()) }

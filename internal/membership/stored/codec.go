@@ -169,7 +169,7 @@ type Stamps struct {
 	Peers map[id.Node]uint64
 }
 
-// EncodeStamps encodes StampsRecord. The peers are sorted by ID.
+// EncodeStamps encodes StampsRecord, or VotedRecord without Own. The peers are sorted by ID.
 func EncodeStamps(s Stamps) []byte {
 	b := encodeNumbers(s.Own, uint64(len(s.Peers)))
 	for _, n := range slices.Sorted(maps.Keys(s.Peers)) {
@@ -178,8 +178,8 @@ func EncodeStamps(s Stamps) []byte {
 	return b
 }
 
-func decodeStamps(b []byte) (Stamps, error) {
-	d := newDecoder(b, StampsRecord)
+func decodeStamps(b []byte, record string) (Stamps, error) {
+	d := newDecoder(b, record)
 	s := Stamps{Own: d.uvarint(math.MaxUint64), Peers: map[id.Node]uint64{}}
 	var last id.Node
 	for i := range d.uvarint(id.MaxMembers) {

@@ -63,7 +63,7 @@ func TestDecodersRefuseDamagedRecords(t *testing.T) {
 	weightless[0].Weight = 0
 	onIdentity := func(b []byte) error { _, err := decodeIdentity(b); return err }
 	onMembers := func(b []byte) error { _, err := decodeMembers(b); return err }
-	onStamps := func(b []byte) error { _, err := decodeStamps(b); return err }
+	onStamps := func(b []byte) error { _, err := decodeStamps(b, StampsRecord); return err }
 	onLayouts := func(b []byte) error { _, err := decodeLayouts(b); return err }
 	tests := []struct {
 		name   string

@@ -24,6 +24,7 @@ const (
 	LeftRecord      = "left" // exists when the node has left the cluster
 	SitesRecord     = "sites"
 	GuardRecord     = "guard" // exists when the cluster has had guarded keys
+	VotedRecord     = "voted" // exists when a peer has sent the number of a vote on guarded keys
 	FillRecord      = "fill"  // disks of older releases have none
 )
 
@@ -45,8 +46,10 @@ type State struct {
 	Remembers map[id.Node]uint64 // newest known disk stamps of the other members
 	Heard     uint64             // newest disk stamp that peers may have received, if HasHeard
 	HasHeard  bool
-	Site      string          // this node's own
-	Sites     []topology.Site // the other ones of a divided cluster
+	Clock     core.VoteClock     // only Load sets it
+	Voted     map[id.Node]uint64 // highest known numbers of the other members' votes
+	Site      string             // this node's own
+	Sites     []topology.Site    // the other ones of a divided cluster
 
 	memberSites map[id.Node]string
 }
@@ -65,8 +68,12 @@ func (s *State) Take(name string, value []byte) (err error) {
 		s.Layouts, err = decodeLayouts(value)
 	case StampsRecord:
 		var d Stamps
-		d, err = decodeStamps(value)
+		d, err = decodeStamps(value, name)
 		s.Stamp, s.Remembers = d.Own, d.Peers
+	case VotedRecord:
+		var d Stamps
+		d, err = decodeStamps(value, name)
+		s.Voted = d.Peers
 	case HeardRecord:
 		s.Heard, err = decodeHeard(value)
 		s.HasHeard = true
@@ -109,7 +116,11 @@ func Load(store core.Store) (*State, error) {
 	if err := topology.CheckFormat(&s.Decisions); err != nil {
 		return nil, err
 	}
-	err := s.read(store, VotesRecord, LeftRecord, SitesRecord, GuardRecord, FillRecord)
+	var err error
+	if s.Clock, err = core.LoadVoteClock(store); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	err = s.read(store, VotesRecord, LeftRecord, SitesRecord, GuardRecord, FillRecord, VotedRecord)
 	for i := range s.Members {
 		s.Members[i].Site = s.memberSites[s.Members[i].ID]
 	}

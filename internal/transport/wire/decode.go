@@ -55,6 +55,7 @@ func envelope(now time.Duration, in *dynamov1.Envelope) (*core.Envelope, error) 
 		Partition: ring.Partition(in.Partition),
 		Stamp:     stamp,
 		Deadline:  now + time.Duration(in.Remaining),
+		Voted:     in.VoteNumber,
 		Trace:     decodeTrace(in.Trace),
 		Msg:       m,
 	}, nil
@@ -441,7 +442,8 @@ func state(in *dynamov1.GossipState) (core.GossipState, error) {
 	digest, digestErr := digestOf(in)
 	wanted, wantsErr := wants(in)
 	out := core.GossipState{
-		Cluster: in.GetCluster(), Format: core.Format(in.GetFormat()), DiskStamp: in.GetDiskStamp(), Remembers: in.GetRemembers(), Wall: in.GetWall(),
+		Cluster: in.GetCluster(), Format: core.Format(in.GetFormat()), DiskStamp: in.GetDiskStamp(), Remembers: in.GetRemembers(),
+		Voted: in.GetVoted(), Wall: in.GetWall(),
 		Members: members, Layouts: live, Digest: digest, Wants: wanted,
 	}
 	err := cmp.Or(membersErr, layoutsErr, digestErr, wantsErr, siteOf(in, &out), decisionsOf(in, &out))
@@ -520,6 +522,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Stopped:     in.Stopped,
 		Renewed:     in.Renewed,
 		Copied:      in.Copied,
+		Lag:         core.Lag{Keys: in.Lacks, Comparing: in.Comparing},
 		Fill:        progress,
 		Compared:    in.Compared,
 		State:       st,

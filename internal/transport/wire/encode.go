@@ -96,7 +96,7 @@ func (c *Encoder) release(n int) {
 // envelope converts an envelope to protobuf, with the structs of s for frequent messages.
 func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	out := &s.envelope
-	out.Req, out.Start = uint64(e.Req), e.Start
+	out.Req, out.Start, out.VoteNumber = uint64(e.Req), e.Start, e.Voted
 	out.Partition = uint32(e.Partition)
 	out.LayoutNumber, out.LayoutDigest = e.Stamp.Layout.Number, e.Stamp.Layout.Digest
 	out.Phase = dynamov1.Phase(e.Stamp.Phase)
@@ -274,7 +274,7 @@ func keyDigests(keys []core.KeyDigest) []*dynamov1.KeyDigest {
 
 func gossipState(s *core.GossipState) *dynamov1.GossipState {
 	out := &dynamov1.GossipState{
-		DiskStamp: s.DiskStamp, Remembers: s.Remembers,
+		DiskStamp: s.DiskStamp, Remembers: s.Remembers, Voted: s.Voted,
 		Cluster: s.Cluster, Format: uint32(s.Format),
 		Members: make([]*dynamov1.Member, len(s.Members)),
 		Phase:   dynamov1.Phase(s.Layouts.Phase),
@@ -321,6 +321,8 @@ func member(m *core.Member) *dynamov1.Member {
 		Site:         m.Site,
 		Renewed:      m.Renewed,
 		Copied:       m.Copied,
+		Lacks:        m.Lag.Keys,
+		Comparing:    m.Lag.Comparing,
 		Fill:         fill(&m.Fill),
 		Compared:     m.Compared,
 	}

@@ -477,12 +477,12 @@ func samples(tb testing.TB) []core.Message {
 	next := decided
 	next.Number++
 	state := core.GossipState{
-		Cluster: 9, Format: core.FormatNewest, DiskStamp: 10, Remembers: 11,
+		Cluster: 9, Format: core.FormatNewest, DiskStamp: 10, Remembers: 11, Voted: 12,
 		Members: []core.Member{{
 			ID: "n1", Addr: "127.0.0.1:7171", Zone: "z", Datacentre: "d", Weight: 1, Instance: 2, Start: 3,
 			Incarnation: 4, Heartbeat: 5, Changed: 3, State: core.Active,
 			Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Synced: name,
-			Delivered: true, Stopped: true, Site: "us", Renewed: 6, Copied: 7, Compared: 8,
+			Delivered: true, Stopped: true, Site: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
 			Fill: core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2"},
 		}},
 		Layouts: core.LayoutState{Live: liveLayouts(tb, 2, 3), Phase: core.PhaseCopy},
@@ -541,7 +541,7 @@ func sampleEnvelope(tb testing.TB, m core.Message) core.Envelope {
 	tb.Helper()
 	return core.Envelope{
 		From: "n1", To: "n2", Cluster: 5, Instance: 10, Req: core.NewReqID(1, core.MachineHandoff, 2, 3),
-		Start: 8, Reply: isReply(tb, m), Partition: 4,
+		Start: 8, Voted: 9, Reply: isReply(tb, m), Partition: 4,
 		Stamp:    core.Stamp{Layout: ring.Name{Number: 6, Digest: 7}, Phase: core.PhaseMoved},
 		Deadline: time.Second, Trace: &core.Trace{ID: [16]byte{9}, Span: core.SpanID{7: 10}}, Msg: m,
 	}

@@ -17,7 +17,7 @@ import (
 const (
 	guardBytes        = fieldBytes + varintBytes + fixedBytes
 	guardedKeyBytes   = flagBytes + fieldBytes
-	guardedValueBytes = 2*fieldBytes + flagBytes + fixedBytes + varintBytes
+	guardedValueBytes = 2*fieldBytes + flagBytes + fixedBytes + 3*varintBytes
 	guardedWriteBytes = fieldBytes + flagBytes + 3*varintBytes + guardedValueBytes
 )
 
@@ -25,21 +25,21 @@ const (
 func guardedSize(m core.Message) int {
 	switch m := m.(type) {
 	case *core.Propose:
-		size := guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes
+		size := guardedKeyBytes + len(m.Key.Bytes()) + 3*varintBytes + fixedBytes
 		if m.Write != nil {
 			size += guardedWriteBytes + len(m.Write.Value.Data)
 		}
 		return size
 	case *core.Proposed:
-		return flagBytes + guardedValueBytes + len(m.Value.Data)
+		return 2*flagBytes + fixedBytes + varintBytes + guardedValueBytes + len(m.Value.Data)
 	case *core.Prepare:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + flagBytes
 	case *core.Prepared:
-		return fixedBytes + flagBytes + 3*varintBytes + fieldBytes + len(m.State)
+		return fixedBytes + flagBytes + 4*varintBytes + fieldBytes + len(m.State)
 	case *core.Accept:
-		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + varintBytes + fieldBytes + len(m.State)
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + fieldBytes + len(m.State)
 	case *core.Accepted:
-		return fixedBytes + flagBytes + varintBytes
+		return fixedBytes + flagBytes + 2*varintBytes
 	case *core.Erase:
 		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + varintBytes
 	case *core.Scan:
@@ -47,7 +47,7 @@ func guardedSize(m core.Message) int {
 	case *core.Scanned:
 		size := fixedBytes + guardedKeyBytes + len(m.Through.Bytes()) + flagBytes
 		for _, s := range m.States {
-			size += 2*fieldBytes + guardedKeyBytes + len(s.Key.Bytes()) + varintBytes + len(s.State)
+			size += 2*fieldBytes + guardedKeyBytes + len(s.Key.Bytes()) + 2*varintBytes + len(s.State)
 		}
 		return size
 	}
@@ -60,23 +60,31 @@ func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
 	case *core.Propose:
 		out.Message = &dynamov1.Envelope_Propose{Propose: &dynamov1.Propose{
 			Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Write: encodeGuardedWrite(m.Write), Serial: m.Serial, Open: m.Open,
+			Start: m.Start, BeginBy: uint64(m.BeginBy),
 		}}
 	case *core.Proposed:
-		out.Message = &dynamov1.Envelope_Proposed{Proposed: &dynamov1.Proposed{Code: dynamov1.Code(m.Code), Value: encodeGuardedValue(&m.Value)}}
+		out.Message = &dynamov1.Envelope_Proposed{Proposed: &dynamov1.Proposed{
+			Code: dynamov1.Code(m.Code), Value: encodeGuardedValue(&m.Value), Again: m.Again, Start: m.Start, Clock: uint64(m.Clock),
+		}}
 	case *core.Prepare:
 		out.Message = &dynamov1.Envelope_Prepare{Prepare: &dynamov1.Prepare{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), First: uint64(m.First), Last: uint64(m.Last),
+			Cleans: m.Cleans,
 		}}
 	case *core.Prepared:
 		out.Message = &dynamov1.Envelope_Prepared{Prepared: &dynamov1.Prepared{
 			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Accepted: uint64(m.Accepted), State: m.State, Age: uint64(max(0, m.Age)),
+			Lived: uint64(m.Lived),
 		}}
 	case *core.Accept:
 		out.Message = &dynamov1.Envelope_Accept{Accept: &dynamov1.Accept{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
+			Lived: uint64(m.Lived),
 		}}
 	case *core.Accepted:
-		out.Message = &dynamov1.Envelope_Accepted{Accepted: &dynamov1.Accepted{Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised)}}
+		out.Message = &dynamov1.Envelope_Accepted{Accepted: &dynamov1.Accepted{
+			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Lived: uint64(m.Lived),
+		}}
 	case *core.Erase:
 		out.Message = &dynamov1.Envelope_Erase{Erase: &dynamov1.Erase{
 			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot),
@@ -108,7 +116,7 @@ func encodeGuardedWrite(w *core.GuardedWrite) *dynamov1.ProposedWrite {
 }
 
 func encodeGuardedValue(v *core.GuardedValue) *dynamov1.ProposedValue {
-	return &dynamov1.ProposedValue{Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version}
+	return &dynamov1.ProposedValue{Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left)}
 }
 
 func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
@@ -117,7 +125,9 @@ func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
 		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done,
 	}
 	for i, s := range m.States {
-		out.States[i] = &dynamov1.AcceptedState{Database: uint32(s.Key.Database()), Key: s.Key.Bytes(), Ballot: uint64(s.Ballot), State: s.State}
+		out.States[i] = &dynamov1.AcceptedState{
+			Database: uint32(s.Key.Database()), Key: s.Key.Bytes(), Ballot: uint64(s.Ballot), State: s.State, Lived: uint64(s.Lived),
+		}
 	}
 	return out
 }
@@ -150,7 +160,8 @@ func guardedMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err erro
 func propose(in *dynamov1.Propose) (core.Message, error) {
 	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
 	write, writeErr := guardedWrite(in.Write)
-	return &core.Propose{Key: key, Write: write, Serial: in.Serial, Open: in.Open}, cmp.Or(keyErr, writeErr)
+	out := &core.Propose{Key: key, Write: write, Serial: in.Serial, Open: in.Open, Start: in.Start, BeginBy: nanoseconds(in.BeginBy)}
+	return out, cmp.Or(keyErr, writeErr)
 }
 
 func guardedWrite(in *dynamov1.ProposedWrite) (*core.GuardedWrite, error) {
@@ -173,14 +184,17 @@ func guardedValue(in *dynamov1.ProposedValue) (core.GuardedValue, error) {
 		return core.GuardedValue{}, fmt.Errorf("the end of a guarded value is %d; it must not be negative", in.GetExpires())
 	}
 	typ, err := enum(int32(in.GetType()), types.Map)
-	out := core.GuardedValue{Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion()}
+	out := core.GuardedValue{
+		Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion(),
+		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()),
+	}
 	return out, cmp.Or(err, checkBallots(out.Version))
 }
 
 func proposed(in *dynamov1.Proposed) (core.Message, error) {
 	code, codeErr := code(in.Code)
 	value, valueErr := guardedValue(in.Value)
-	return &core.Proposed{Code: code, Value: value}, cmp.Or(codeErr, valueErr)
+	return &core.Proposed{Code: code, Value: value, Again: in.Again, Start: in.Start, Clock: nanoseconds(in.Clock)}, cmp.Or(codeErr, valueErr)
 }
 
 func prepare(in *dynamov1.Prepare) (core.Message, error) {
@@ -189,26 +203,27 @@ func prepare(in *dynamov1.Prepare) (core.Message, error) {
 	}
 	name, guardErr := guard(in.Guard)
 	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
-	out := &core.Prepare{Guard: name, Key: key, First: core.Ballot(in.First), Last: core.Ballot(in.Last)}
+	out := &core.Prepare{Guard: name, Key: key, First: core.Ballot(in.First), Last: core.Ballot(in.Last), Cleans: in.Cleans}
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Last))
 }
 
 func prepared(in *dynamov1.Prepared) (core.Message, error) {
 	return &core.Prepared{
 		Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Accepted: core.Ballot(in.Accepted),
-		State: bytesOrNil(in.State), Age: time.Duration(min(in.Age, math.MaxInt64)),
+		State: bytesOrNil(in.State), Age: time.Duration(min(in.Age, math.MaxInt64)), Lived: nanoseconds(in.Lived),
 	}, cmp.Or(checkBallots(in.Promised, in.Accepted), checkGuardedState(in.State))
 }
 
 func accept(in *dynamov1.Accept) (core.Message, error) {
 	name, guardErr := guard(in.Guard)
 	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
-	out := &core.Accept{Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State)}
+	out := &core.Accept{Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived)}
 	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot), checkGuardedState(in.State))
 }
 
 func accepted(in *dynamov1.Accepted) (core.Message, error) {
-	return &core.Accepted{Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised)}, checkBallots(in.Promised)
+	out := &core.Accepted{Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Lived: nanoseconds(in.Lived)}
+	return out, checkBallots(in.Promised)
 }
 
 func erase(in *dynamov1.Erase) (core.Message, error) {
@@ -237,7 +252,7 @@ func scanned(in *dynamov1.Scanned) (core.Message, error) {
 		if err := cmp.Or(keyErr, checkBallots(s.Ballot), checkGuardedState(s.State)); err != nil {
 			return core.AcceptedState{}, fmt.Errorf("state %d of %d: %w", n, len(in.States), err)
 		}
-		return core.AcceptedState{Key: key, Ballot: core.Ballot(s.Ballot), State: bytesOrNil(s.State)}, nil
+		return core.AcceptedState{Key: key, Ballot: core.Ballot(s.Ballot), State: bytesOrNil(s.State), Lived: nanoseconds(s.Lived)}, nil
 	})
 	return &core.Scanned{Disk: in.Disk, States: states, Through: through, Done: in.Done}, cmp.Or(throughErr, statesErr)
 }
@@ -260,6 +275,9 @@ func guardedAfter(database uint32, b []byte) (core.GuardedKey, error) {
 	}
 	return key, nil
 }
+
+// nanoseconds returns a duration. It is at most 146 years, so that the sum of two does not overflow.
+func nanoseconds(n uint64) time.Duration { return time.Duration(min(n, math.MaxInt64/2)) }
 
 // checkBallots checks that ballots or versions have at most 63 bits.
 func checkBallots(ballots ...uint64) error {

@@ -91,17 +91,17 @@ func sampleGuard(tb rapid.TB, disks []decision.Disk) *decision.Guard {
 // guardedSamples is samples for the messages about guarded keys.
 func guardedSamples() []core.Message {
 	guard, key, state := ring.Name{Number: 3, Digest: 4}, core.NewGuardedKey(2, core.NewKey("key")), []byte("state")
-	value := core.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6}
+	value := core.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8}
 	return []core.Message{
-		&core.Propose{Key: key, Write: &core.GuardedWrite{If: core.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3}, Serial: 8, Open: 7},
-		&core.Proposed{Code: core.CodeConditionFailed, Value: value},
-		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2},
-		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour},
-		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state},
-		&core.Accepted{Disk: 1, Granted: true, Promised: 2},
+		&core.Propose{Key: key, Write: &core.GuardedWrite{If: core.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3}, Serial: 8, Open: 7, Start: 9, BeginBy: 10},
+		&core.Proposed{Code: core.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2},
+		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true},
+		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4},
+		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2},
+		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3},
 		&core.Erase{Guard: guard, Key: key, Ballot: 1},
 		&core.Scan{Guard: guard, After: key, Database: 3, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
-		&core.Scanned{Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state}}, Through: key, Done: true},
+		&core.Scanned{Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state, Lived: 3}}, Through: key, Done: true},
 	}
 }
 

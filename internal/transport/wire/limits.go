@@ -53,8 +53,8 @@ const (
 	varintBytes   = 2 + 10
 	fixedBytes    = 2 + 8
 	headerBytes   = 2*(fieldBytes+id.MaxNodeBytes) + 2*fixedBytes
-	envelopeBytes = fieldBytes + fixedBytes + 4*varintBytes + fixedBytes + fieldBytes + fieldBytes + traceBytes
-	memberBytes   = fieldBytes + 4*fieldBytes + 7*fixedBytes + 10*varintBytes
+	envelopeBytes = fieldBytes + 2*fixedBytes + 4*varintBytes + fixedBytes + fieldBytes + fieldBytes + traceBytes
+	memberBytes   = fieldBytes + 4*fieldBytes + 7*fixedBytes + 11*varintBytes + flagBytes
 	ballotBytes   = fieldBytes + varintBytes + fixedBytes
 	resultBytes   = fieldBytes + 5*varintBytes + 2*fieldBytes
 	forwardBytes  = 2*fixedBytes + 5*varintBytes + 3*fieldBytes + fieldBytes + 4*varintBytes + flagBytes + fixedBytes + fieldBytes + len(version.WriteID{})
