@@ -28,7 +28,10 @@ type GuardedStats struct {
 	Refused                   uint64 // for lack of a majority
 	Lists                     uint64 // whose results were judged
 	Undisturbed               uint64 // answers without a recent fault, which must be successful
+	Locks, Renewals           uint64 // that clients have got
+	Expired                   uint64 // locks that a client has got after the holder had not released them
 	Guards, Renewed           uint64
+	ProvenCopies              uint64 // restored disks of whose lost votes a running peer has known
 	AcceptedLosses            uint64
 	UnnoticedCopies           uint64 // restored disks that have voted, which ends the histories
 	Work                      core.GuardedCounters
@@ -37,9 +40,10 @@ type GuardedStats struct {
 // String lists the counts.
 func (s *GuardedStats) String() string {
 	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d undisturbed; "+
-		"%d rounds, %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; %d disks renewed, %d old copies unnoticed, %d losses accepted",
-		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Work.Rounds, s.Work.Conflicts, s.Work.Repeated,
-		s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.UnnoticedCopies, s.AcceptedLosses)
+		"%d locks (%d after one had expired), %d renewals; %d rounds, %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
+		"%d disks renewed, %d old copies that a peer could prove, %d unnoticed, %d losses accepted",
+		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Locks, s.Expired, s.Renewals,
+		s.Work.Rounds, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies, s.UnnoticedCopies, s.AcceptedLosses)
 }
 
 // WithGuarded adds clients of guarded keys to a plan, and returns it.
@@ -74,6 +78,8 @@ type guardedRun struct {
 	keys    []*guardedKey // in use
 	retired []*guardedKey
 	clients []*guardedClient
+	lockers []*locker
+	lock    *guardedKey                // in use; it is also the last of keys
 	calls   []*guardedCall             // by the ID of the request
 	sent    map[sentWrite]*guardedCall // the writes that nodes have taken
 	disks   guardedDisks
@@ -91,6 +97,7 @@ type guardedKey struct {
 	database uint8
 	ends     bool // its values may have an end
 	calls    []*guardedCall
+	holder   holder // if it is a lock
 	// retiredAt is when the promises have stopped holding for the key, because too many disks were lost.
 	retiredAt time.Duration
 }
@@ -102,29 +109,35 @@ type guardedClient struct {
 	rng       *rand.Rand
 	busyUntil time.Duration
 	working   bool
-	seen      map[*guardedKey]uint64 // the latest version
+	seen      map[*guardedKey]core.GuardedValue // the latest one
 }
 
 // guardedCall is a request of a client.
 type guardedCall struct {
-	client          *guardedClient // nil for the checks at the end
-	key             *guardedKey
+	key             *guardedKey       // nil: the request is in no history
+	then            func(core.Result) // is called when the client has the result; may be nil
 	op              core.Op
 	write           core.GuardedWrite
+	lifetime        time.Duration // from which the node computes Expires
 	node            *process
 	gen             uint32
 	began, deadline time.Duration
 	ended           time.Duration // 0: the client still waits
 	answered        bool
+	failed          bool                  // the node has answered without a result
+	copies          map[*core.Propose]int // how often each message with the write has arrived, minus 1
+	duplicated      bool
 	result          core.Result
-	versions        []uint64 // with which proposers have asked owners to accept the write
+	versions        []uint64      // with which proposers have asked owners to accept the write
+	proposed        time.Duration // when the last of them was first sent
 }
 
 func newGuardedRun(w *world) *guardedRun {
 	g := &guardedRun{w: w, rng: core.Stream(w.plan.Seed, "sim/guarded/run"), stats: &w.report.Stats.Guarded, sent: map[sentWrite]*guardedCall{}}
 	for i := range w.plan.Guarded.Clients {
-		g.clients = append(g.clients, &guardedClient{rng: core.Stream(w.plan.Seed, "sim/guarded/"+strconv.Itoa(i)), seen: map[*guardedKey]uint64{}})
+		g.clients = append(g.clients, &guardedClient{rng: core.Stream(w.plan.Seed, "sim/guarded/"+strconv.Itoa(i)), seen: map[*guardedKey]core.GuardedValue{}})
 	}
+	g.addLockers()
 	g.replaceKeys()
 	for _, at := range w.plan.Guarded.Resizes {
 		w.queue.push(w.plan.Warmup+at, g.resize)
@@ -143,6 +156,8 @@ func (g *guardedRun) replaceKeys() {
 		name := core.NewKey(fmt.Sprintf("g%d.%d", len(g.retired), i/2))
 		g.keys = append(g.keys, &guardedKey{name: name, database: uint8(1 + i%2), ends: g.rng.IntN(2) == 0})
 	}
+	g.lock = &guardedKey{name: core.NewKey(fmt.Sprint("lock", len(g.retired))), database: 1, ends: true}
+	g.keys = append(g.keys, g.lock)
 }
 
 // startBurst lets all clients work for a while.
@@ -153,6 +168,7 @@ func (g *guardedRun) startBurst(b Burst) {
 			g.w.queue.push(g.w.now+drawTime(c.rng, 100*time.Millisecond), func() { g.work(c) })
 		}
 	}
+	g.startLockers(b)
 }
 
 // idleFor is for how long a key is not used, so that its record can be erased.
@@ -164,16 +180,30 @@ func (g *guardedRun) work(c *guardedClient) {
 	if c.working = w.now < c.busyUntil && !w.healing; !c.working {
 		return
 	}
-	i := rng.IntN(len(g.keys))
-	if (i+int(w.now/idleFor))%3 == 0 && len(g.keys) > 1 {
-		i = (i + 1) % len(g.keys)
+	keys := g.keys[:len(g.keys)-1]
+	i := rng.IntN(len(keys))
+	if (i+int(w.now/idleFor))%3 == 0 {
+		i = (i + 1) % len(keys)
 	}
-	call := &guardedCall{client: c, key: g.keys[i], op: core.OpGuardedWrite}
-	value := core.GuardedValue{Type: types.Value, Data: strconv.AppendInt(nil, int64(len(g.calls)), 10)}
-	if call.key.ends && rng.IntN(2) == 0 { // the node adds its clock
-		value.Expires = int64(1 + drawTime(rng, pick(rng, 50*time.Millisecond, 2*time.Second, time.Minute)))
+	call := g.drawCall(rng, keys[i], c.seen[keys[i]])
+	call.then = func(r core.Result) {
+		if r.Guarded != nil {
+			c.seen[call.key] = *r.Guarded
+		}
+		w.queue.push(w.now+drawTime(rng, pick(rng, 4*time.Millisecond, 4*time.Millisecond, time.Second)), func() { g.work(c) })
 	}
-	switch n, seen := rng.IntN(100), c.seen[call.key]; {
+	g.begin(call, w.chooseNode(&client{rng: rng}), pick(rng, defaultRequest, defaultRequest, 500*time.Millisecond, longestRequest))
+}
+
+// newValue returns a value that names the next request.
+func (g *guardedRun) newValue() core.GuardedValue {
+	return core.GuardedValue{Type: types.Value, Data: strconv.AppendInt(nil, int64(len(g.calls)), 10)}
+}
+
+// drawCall draws a request of a client that has last seen a value.
+func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen core.GuardedValue) *guardedCall {
+	call, value := &guardedCall{key: k, op: core.OpGuardedWrite}, g.newValue()
+	switch n := rng.IntN(100); {
 	case n < 25:
 		call.op = core.OpGuardedGet
 	case n < 28:
@@ -181,18 +211,33 @@ func (g *guardedRun) work(c *guardedClient) {
 	case n < 48:
 		call.write = core.GuardedWrite{If: core.IfMissing, Value: value}
 	case n < 68:
-		call.write = core.GuardedWrite{If: core.IfVersion, Version: seen, Value: value, Losses: uint32(rng.IntN(3))}
+		call.write = core.GuardedWrite{If: core.IfVersion, Version: seen.Version, Value: value, Losses: uint32(rng.IntN(4))}
 	case n < 82:
-		call.write = core.GuardedWrite{If: core.IfVersion, Version: seen}
+		call.write = core.GuardedWrite{If: core.IfVersion, Version: seen.Version}
 	case n < 92:
 		call.write = core.GuardedWrite{If: pick(rng, core.Always, core.IfExists), Value: value}
 	default:
 		call.write = core.GuardedWrite{If: pick(rng, core.Always, core.IfExists)}
 	}
-	if call.write.Value.Exists() && rng.IntN(2000) == 0 { // as a restore does
-		call.write.Above = c.seen[call.key]
+	switch w := &call.write; {
+	case !w.Value.Exists():
+	case rng.IntN(2000) == 0: // as a restore does
+		w.Above = seen.Version
+	case w.If == core.IfVersion && seen.Expires != 0 && rng.IntN(2) == 0:
+		w.Value.Expires = seen.Expires
+	case k.ends && rng.IntN(2) == 0:
+		call.lifetime = 1 + drawTime(rng, pick(rng, 50*time.Millisecond, 2*time.Second, time.Minute))
+		w.Value.TTL = pick(rng, call.lifetime, call.lifetime, 0) // otherwise the client names a point in time
 	}
-	g.begin(call, w.chooseNode(&client{rng: rng}), pick(rng, defaultRequest, defaultRequest, 500*time.Millisecond, longestRequest))
+	return call
+}
+
+// send submits a request at a running process. It calls done with the result, unless the process ends before.
+func (g *guardedRun) send(p *process, q *core.Request, timeout time.Duration, done func(core.Result)) {
+	w := g.w
+	q.Req, q.Arrived, q.Deadline = core.ReqID(len(g.calls)), w.mono(p), w.mono(p)+timeout
+	g.calls = append(g.calls, &guardedCall{op: q.Op, write: q.Guarded.Write, node: p, gen: p.gen, began: w.now, deadline: w.now + timeout, then: done})
+	w.input(p, w.shardOf(p, q.Key.Bytes()), q)
 }
 
 // begin sends a request to a node.
@@ -206,8 +251,8 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 			g.finish(call, core.NotExecuted(core.CodeStopped))
 			return
 		}
-		if call.gen = p.gen; call.write.Value.Expires != 0 {
-			call.write.Value.Expires += int64(w.wall(p))
+		if call.gen = p.gen; call.lifetime != 0 {
+			call.write.Value.Expires = int64(w.wall(p) + call.lifetime)
 		}
 		q := &core.Request{
 			Req: core.ReqID(number), Op: call.op, Key: call.key.name, Guarded: &core.Guarded{Database: call.key.database, Write: call.write},
@@ -231,15 +276,54 @@ func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *core.Request) 
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	l.shard.Submit(now, q, &l.out)
 	if serial := l.shard.GuardedSerial(); serial != before {
-		g.sent[sentWrite{string(call.key.key().Data()), p.start, serial}] = call
+		g.sent[sentWrite{string(core.NewGuardedKey(q.Guarded.Database, q.Key).Data()), p.start, serial}] = call
 	}
 }
 
-// noteAccept notes which writes may take effect by a message.
+// noteSend notes a message of a shard.
+func (g *guardedRun) noteSend(p *process, e *core.Envelope) {
+	switch m := e.Msg.(type) {
+	case *core.Propose:
+		g.countProposal(e, m, -1)
+	case *core.Accept:
+		g.noteAccept(m)
+	case *core.Accepted:
+		g.noteVote(p, m)
+	}
+}
+
+// noteArrival notes a message that a shard handles.
+func (g *guardedRun) noteArrival(p *process, e *core.Envelope) {
+	switch m := e.Msg.(type) {
+	case *core.Propose:
+		g.countProposal(e, m, 1)
+	case *core.Accepted:
+		g.noteWitness(p, e)
+	}
+}
+
+// countProposal counts the messages with a write, to find those that the network has duplicated.
+func (g *guardedRun) countProposal(e *core.Envelope, m *core.Propose, n int) {
+	if call := g.sent[sentWrite{string(m.Key.Data()), e.Start, m.Serial}]; call != nil {
+		if call.copies == nil {
+			call.copies = map[*core.Propose]int{}
+		}
+		call.copies[m] += n
+		call.duplicated = call.duplicated || call.copies[m] > 0
+	}
+}
+
+// noteAccept notes which writes may take effect by a message. None may begin after its node has answered. A node that
+// has refused a write may still get a copy of it, which connections do not produce.
 func (g *guardedRun) noteAccept(m *core.Accept) {
 	guarded.Wins(m.State, func(start, serial, version uint64) {
-		if call := g.sent[sentWrite{string(m.Key.Data()), start, serial}]; !slices.Contains(call.versions, version) {
-			call.versions = append(call.versions, version)
+		call := g.sent[sentWrite{string(m.Key.Data()), start, serial}]
+		if slices.Contains(call.versions, version) {
+			return
+		}
+		call.versions, call.proposed = append(call.versions, version), g.w.now
+		if call.failed && (!call.duplicated || g.w.now > call.deadline) {
+			g.w.fail("late write", "a node begins request %d for %v after %v has answered it", slices.Index(g.calls, call), m.Key, call.node.id)
 		}
 	})
 }
@@ -250,10 +334,15 @@ func (g *guardedRun) handleReply(p *process, r *core.Reply) {
 	if call.answered {
 		w.fail("reply", "%v answers request %d twice", p.id, uint64(r.Request.Req))
 	}
-	call.answered = true
-	w.trace.printf(w.now, "%v answers guarded request %d for %v: %v %v %+v", p.id, uint64(r.Request.Req), call.key.key(), r.Result.Code, r.Result.Outcome, r.Result.Guarded)
-	g.checkAvailable(p, call, &r.Result)
+	call.answered, call.failed = true, r.Result.Guarded == nil
+	w.trace.printf(w.now, "%v answers guarded request %d for %v: %v %v %+v", p.id, uint64(r.Request.Req), r.Request.Key, r.Result.Code, r.Result.Outcome, r.Result.Guarded)
 	result := r.Result
+	if call.key == nil {
+		w.inProcess(p, w.now, func() { call.then(result) })
+		return
+	}
+	g.checkAvailable(p, call, &result)
+	g.checkExpired(call, &result)
 	w.queue.push(w.now+drawTime(g.rng, 2*w.plan.Latency), func() { g.finish(call, result) })
 }
 
@@ -273,10 +362,7 @@ func (g *guardedRun) finish(call *guardedCall, r core.Result) {
 	case r.Code == core.CodeConditionFailed:
 		g.stats.Lost++
 	}
-	if c := call.client; c != nil {
-		if r.Guarded != nil {
-			c.seen[call.key] = r.Guarded.Version
-		}
-		g.w.queue.push(g.w.now+drawTime(c.rng, pick(c.rng, 4*time.Millisecond, 4*time.Millisecond, time.Second)), func() { g.work(c) })
+	if call.then != nil {
+		call.then(r)
 	}
 }

@@ -1,11 +1,14 @@
 package sim
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
+	"github.com/dynamo-kv/dynamo/internal/guarded"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -13,21 +16,37 @@ import (
 // clients go on with new keys:
 //
 //   - An operator accepts that partitions have lost too many disks.
-//   - A node votes with an old copy of its disk, because no peer remembers a newer stamp.
+//   - A node votes with an old copy of its disk, because no peer that it reaches remembers a newer stamp or vote.
 
 // guardedDisks is what the simulator knows about the votes of the disks.
 type guardedDisks struct {
 	guard   ring.Name // the newest one in any view
 	changed time.Duration
 	copies  [maxNodes]restoredCopy
-	renewed [maxNodes]uint64
+	names   [maxNodes][]uint64 // with which each node has ever voted
+	taken   []*takenCopy
+}
+
+// takenCopy is a copy of a disk that a fault will restore.
+type takenCopy struct {
+	fault     int
+	of        *process
+	later     map[*core.Accepted]bool // the votes that it lacks
+	witnesses [maxNodes]witness       // by index
+}
+
+// witness is a process that has got a vote which a copy lacks. The zero witness has got none.
+type witness struct {
+	gen uint32
+	at  time.Duration
 }
 
 // restoredCopy is an old copy of a disk on which a node runs.
 type restoredCopy struct {
-	names    []uint64      // with which the node has ever voted; nil: there is no such copy
-	at       time.Duration // when it was restored
-	provable bool          // all peers remember a newer stamp
+	names     []uint64      // with which the node has voted before; nil: there is no such copy
+	at        time.Duration // when it was restored
+	provable  bool          // all peers remember a newer stamp
+	witnesses [maxNodes]witness
 }
 
 const (
@@ -36,6 +55,12 @@ const (
 
 	// guardedSettle is how long guarded keys may need after the faults, with an operator's help.
 	guardedSettle = 3 * time.Minute
+
+	// witnessDelay is how long a process may need until its gossip has the number of a vote.
+	witnessDelay = 50 * time.Millisecond
+
+	// expiryDelay is how late a value with a TTL may expire without faults, because an owner has stored it later.
+	expiryDelay = time.Second
 
 	// eraseTimeout is how long the records of deleted keys may stay: for their outcomes, and until the last owner's turn.
 	eraseTimeout = 30 * time.Minute
@@ -67,11 +92,47 @@ func (g *guardedRun) acceptLoss() {
 	}
 }
 
-// noteRestore notes that a node gets an old copy of its disk.
-func (g *guardedRun) noteRestore(p *process, age time.Duration) {
+// noteCopy notes that a fault copies the disk of a node.
+func (g *guardedRun) noteCopy(fault int, p *process) {
+	g.disks.taken = append(g.disks.taken, &takenCopy{fault: fault, of: p, later: map[*core.Accepted]bool{}})
+}
+
+// noteVote notes that an owner casts a vote.
+func (g *guardedRun) noteVote(p *process, m *core.Accepted) {
+	for _, c := range g.disks.taken {
+		if c.of == p && m.Granted {
+			c.later[m] = true
+		}
+	}
+}
+
+// noteWitness notes that a proposer gets a vote.
+func (g *guardedRun) noteWitness(p *process, e *core.Envelope) {
+	m := e.Msg.(*core.Accepted)
+	for _, c := range g.disks.taken {
+		if c.later[m] && p != c.of && e.Start == p.start && e.Deadline > g.w.mono(p) && c.witnesses[p.index].gen != p.gen {
+			c.witnesses[p.index] = witness{p.gen, g.w.now}
+		}
+		delete(c.later, m)
+	}
+}
+
+// isWitness reports whether a node has got a vote that a restored copy lacks, and still runs.
+func (c *restoredCopy) isWitness(q *process) bool {
+	seen := c.witnesses[q.index]
+	return q.up && seen.gen == q.gen && seen.at+witnessDelay < c.at
+}
+
+// noteRestore notes that a fault gives a node an old copy of its disk.
+func (g *guardedRun) noteRestore(fault int, p *process, age time.Duration) {
 	w := g.w
 	provable := age > 3*time.Minute && w.skewCount == 0 && w.now-p.born > 3*time.Minute && w.undisturbedSince(w.now-time.Minute)
-	g.disks.copies[p.index] = restoredCopy{names: []uint64{p.instance, g.disks.renewed[p.index]}, at: w.now, provable: provable}
+	restored := restoredCopy{names: g.disks.names[p.index], at: w.now, provable: provable}
+	i := slices.IndexFunc(g.disks.taken, func(c *takenCopy) bool { return c.fault == fault })
+	restored.witnesses, g.disks.taken = g.disks.taken[i].witnesses, slices.Concat(g.disks.taken[:i], g.disks.taken[i+1:])
+	if g.disks.copies[p.index] = restored; slices.ContainsFunc(w.nodes, restored.isWitness) {
+		g.stats.ProvenCopies++
+	}
 }
 
 // noteView looks at the guard and the disk in a node's view.
@@ -91,17 +152,21 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 		return
 	}
 	d.copies[p.index] = restoredCopy{}
-	if v.Acceptor != p.instance && v.Acceptor != d.renewed[p.index] {
-		d.renewed[p.index] = v.Acceptor
-		g.stats.Renewed++
+	if !slices.Contains(d.names[p.index], v.Acceptor) {
+		if d.names[p.index] = append(d.names[p.index], v.Acceptor); v.Acceptor != p.instance {
+			g.stats.Renewed++
+		}
 	}
-	self := decision.Disk{Node: p.id, Instance: v.Acceptor}
-	named := slices.ContainsFunc(v.Guard.Live, func(group *decision.Group) bool { return slices.Contains(group.Disks, self) })
-	if old.names == nil || !named && !slices.Contains(old.names, v.Acceptor) {
+	if !slices.Contains(old.names, v.Acceptor) {
 		return
 	}
 	if old.provable && !slices.ContainsFunc(w.nodes, func(q *process) bool { return q != p && q.created && q.born > old.at-3*time.Minute }) {
 		w.fail("old disk", "%v votes on guarded keys with an old copy of its disk", p.id)
+	}
+	for _, q := range w.nodes {
+		if peer, member := v.Peer(q.id); member && peer.Status != core.Dead && old.isWitness(q) {
+			w.fail("old disk", "%v votes on guarded keys with a copy of its disk, although %v has got a later vote", p.id, q.id)
+		}
 	}
 	g.stats.UnnoticedCopies++
 	g.replaceKeys()
@@ -119,12 +184,72 @@ func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Resul
 	}
 }
 
+// checkExpired checks that a result has no value whose TTL is over, if nothing has failed since it was written.
+func (g *guardedRun) checkExpired(call *guardedCall, r *core.Result) {
+	if r.Guarded == nil || r.Guarded.Expires == 0 {
+		return
+	}
+	for _, origin := range slices.Backward(call.key.calls) {
+		if origin.lifetime == 0 || origin.write.Value.Expires != r.Guarded.Expires {
+			continue
+		}
+		late := call.began - origin.ended - origin.lifetime
+		if origin.result.Code == core.CodeOK && late > expiryDelay && g.disks.changed < origin.began && g.w.undisturbedSince(origin.began) {
+			g.w.fail("expiry", "%v has a value %v after its TTL of %v", call.key.key(), late, origin.lifetime)
+		}
+		return
+	}
+}
+
+// checkCopies checks that all owners get the same values without a request, and that no status says otherwise in the end.
+func (g *guardedRun) checkCopies() {
+	w := g.w
+	for end := w.now + guardedSettle + 2*w.plan.AntiEntropy; w.plan.AntiEntropy > 0 && !w.aborted; w.runUntil(w.now + 5*time.Second) {
+		lack := g.findLack()
+		if lack == "" {
+			return
+		}
+		if w.now > end {
+			w.fail("copies", "%s, %v after all faults have ended", lack, w.now-w.healedAt)
+			return
+		}
+	}
+}
+
+// findLack describes an owner that lacks a value which a majority has, or that is said to lack one.
+func (g *guardedRun) findLack() string {
+	for p := range g.w.members() {
+		if !p.up || p.view == nil || p.view.Guard == nil {
+			continue
+		}
+		if st := p.ctl.control.Status(); len(st.Guarded().Behind) > 0 {
+			return fmt.Sprintf("%v says that %v lack guarded keys", p.id, st.Guarded().Behind)
+		}
+		for _, k := range g.keys {
+			owners := p.view.Guard.Live[0].Owners(p.view.Guard.At(k.name.Position()))
+			have := map[uint64]int{}
+			for q := range g.w.members() {
+				if slices.ContainsFunc(owners, func(d decision.Disk) bool { return d.Node == q.id }) {
+					record, _ := q.disk.Get(k.key().Data())
+					_, _, v, _ := guarded.Inspect(record)
+					have[v.Version]++
+				}
+			}
+			if newest := slices.Max(slices.Collect(maps.Keys(have))); newest != 0 && 2*have[newest] > len(owners) && len(have) > 1 {
+				return fmt.Sprintf("an owner lacks version %d of %v", newest, k.key())
+			}
+		}
+	}
+	return ""
+}
+
 // checkEnd deletes all keys when the cluster has healed, judges their histories, and waits until no node has a record.
 func (g *guardedRun) checkEnd() {
 	w := g.w
 	for end := w.now + guardedSettle; g.isChanging() && w.now < end; {
 		w.runUntil(w.now + time.Second)
 	}
+	g.checkCopies()
 	for _, op := range []core.Op{core.OpGuardedGet, core.OpGuardedWrite} {
 		for _, k := range slices.Concat(g.retired, g.keys) {
 			if !g.mustSucceed(k, op) {

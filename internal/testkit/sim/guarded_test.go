@@ -43,6 +43,7 @@ func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 		"reads": s.Reads, "lists": s.Lists, "wins": s.Won, "losses": s.Lost, "unknown outcomes that were accepted": s.TookEffect,
 		"refusals": s.Refused, "conflicts": s.Work.Conflicts, "repeats": s.Work.Repeated,
 		"copied keys": s.Work.Copied, "erased keys": s.Work.Erased, "renewed disks": s.Renewed,
+		"locks": s.Locks, "renewals": s.Renewals, "expired locks": s.Expired, "restored disks that a peer could prove": s.ProvenCopies,
 	} {
 		if n == 0 {
 			t.Errorf("guarded keys had no %s", what)

@@ -19,7 +19,8 @@ type register struct {
 	data    string // empty: the key does not exist
 	version uint64 // of the latest write, also of a delete
 	expires int64
-	over    bool // the history has ended, and writes with an unknown outcome have no effect any more
+	lasts   time.Duration // until when a value with a TTL lasts at least; 0: it has none
+	over    bool          // the history has ended, and writes with an unknown outcome have no effect any more
 }
 
 // effect is what a request has done to the register, or seen of it. It takes place between from and until.
@@ -47,7 +48,7 @@ func (g *guardedRun) judge(k *guardedKey) {
 	for _, e := range g.effectsOf(k) {
 		history = append(history, porcupine.Operation{Input: e, Call: int64(e.from), Return: int64(e.until)})
 	}
-	// Values end by the clocks of the nodes. One that takes its clock for right may be off by this much.
+	// Values that end at a point in time do so by the clocks of the nodes. One that takes its clock for right may be off by this much.
 	slack := time.Duration(0)
 	switch {
 	case g.w.clocksMislead:
@@ -56,18 +57,23 @@ func (g *guardedRun) judge(k *guardedKey) {
 		slack = 2*core.MaxClockError + 5*time.Second
 	}
 	steps, furthest := 0, effect{call: &guardedCall{}}
-	model := porcupine.Model{
-		Init: func() any { return register{} },
-		Step: func(state, input, _ any) (bool, any) {
+	model := porcupine.NondeterministicModel{
+		Init: func() []any { return []any{register{}} },
+		Step: func(state, input, _ any) (states []any) {
 			e := input.(effect)
 			if steps++; e.from > furthest.from && e.call != nil {
 				furthest = e
 			}
-			next, ok := state.(register).apply(&e, slack)
-			return ok && steps < maxJudgeSteps, next
+			if next, ok := state.(register).apply(&e, slack); ok && steps < maxJudgeSteps {
+				states = append(states, next)
+			}
+			if e.kind == mayWin && steps < maxJudgeSteps {
+				states = append(states, state)
+			}
+			return states
 		},
 	}
-	if !porcupine.CheckOperations(model, history) {
+	if !porcupine.CheckOperations(model.ToModel(), history) {
 		g.w.fail("linearizable", "the history of %v has no valid order (%d steps); the search got as far as %s", k.key(), steps, g.describe(&furthest))
 	}
 }
@@ -131,18 +137,21 @@ func isSettled(k *guardedKey, list *guardedCall) bool {
 	return undecided <= acknowledged
 }
 
-// apply returns the register after an effect, and whether the effect is possible. A value ends at some time within slack of
-// its end, and as late as the effects allow.
+// apply returns the register after an effect, and whether the effect is possible. A value with a TTL ends at any time
+// after it is over, and another one within slack of its end. Both end as late as the effects allow.
 func (r register) apply(e *effect, slack time.Duration) (register, bool) {
 	switch {
 	case e.kind == lastStep:
 		r.over = true
 		return r, true
 	case r.over:
-		return r, e.kind == mayWin
+		return r, false
 	}
 	end := time.Duration(r.expires) - epoch
-	if r.expires == 0 || e.from-slack <= end {
+	if r.lasts != 0 {
+		end, slack = r.lasts, 0
+	}
+	if r.expires == 0 || r.lasts != 0 || e.from-slack <= end {
 		if next, ok := r.step(e); ok || r.expires == 0 {
 			return next, ok
 		}
@@ -159,6 +168,9 @@ func (r register) step(e *effect) (register, bool) {
 	}
 	switch e.kind {
 	case sees:
+		if r.lasts != 0 {
+			r.lasts = max(r.lasts, e.call.began+e.seen.Left)
+		}
 		return r, string(e.seen.Data) == r.data && e.seen.Version == present.Version && e.seen.Expires == r.expires
 	case loses:
 		return r, !holds(write, &present)
@@ -166,9 +178,15 @@ func (r register) step(e *effect) (register, bool) {
 	}
 	i := slices.IndexFunc(e.versions, func(v uint64) bool { return v > max(r.version, write.Above) })
 	if i < 0 {
-		return r, e.kind == mayWin // it has had no effect
+		return r, false
 	}
-	return register{data: string(write.Value.Data), version: e.versions[i], expires: write.Value.Expires}, holds(write, &present)
+	next := register{data: string(write.Value.Data), version: e.versions[i], expires: write.Value.Expires}
+	if write.Value.TTL != 0 {
+		next.lasts = e.call.began + write.Value.TTL
+	} else if write.If == core.IfVersion && next.expires == r.expires {
+		next.lasts = r.lasts
+	}
+	return next, holds(write, &present)
 }
 
 // holds is core.GuardedWrite.Holds, which the model must not trust.
@@ -178,7 +196,7 @@ func holds(w *core.GuardedWrite, v *core.GuardedValue) bool {
 }
 
 // undecided returns the effect of a write whose client knows no outcome. It has the version that others have seen of it, if
-// any. It is too late when a higher version was acknowledged.
+// any. It is too late when a higher version was acknowledged, or when a write that began after its last proposal has a result.
 func undecided(c *guardedCall) effect {
 	e := effect{call: c, kind: mayWin, versions: slices.Sorted(slices.Values(c.versions)), from: c.began, until: math.MaxInt64}
 	highest := slices.Max(c.versions)
@@ -187,7 +205,8 @@ func undecided(c *guardedCall) effect {
 		case seen == nil:
 		case seen.Exists() && string(seen.Data) == string(c.write.Value.Data) && slices.Contains(c.versions, seen.Version):
 			e.versions = []uint64{seen.Version}
-		case other.result.Outcome == core.Written && seen.Version > highest && (c.key.retiredAt == 0 || other.ended < c.key.retiredAt):
+		case other.op != core.OpGuardedWrite || c.key.retiredAt != 0 && other.ended >= c.key.retiredAt:
+		case other.result.Outcome == core.Written && seen.Version > highest, other.began > c.proposed:
 			e.until = min(e.until, max(other.ended, c.began)+1)
 		}
 	}

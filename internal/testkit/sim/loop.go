@@ -146,6 +146,9 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 			l.machine.Submit(now, in, out)
 		}
 	case *core.Envelope:
+		if w.guarded != nil {
+			w.guarded.noteArrival(p, in)
+		}
 		l.machine.Deliver(now, in, out)
 	case sendFailed:
 		l.machine.SendFailed(now, in.Envelope, out)
@@ -204,7 +207,9 @@ func (w *world) checkEffects(p *process, l *loop, now core.Now, before *core.Out
 }
 
 func (w *world) checkEnvelope(p *process, now core.Now, e *core.Envelope) {
-	w.checkTrace(p, e)
+	if w.checkTrace(p, e); w.guarded != nil {
+		w.guarded.noteSend(p, e)
+	}
 	switch m := e.Msg.(type) {
 	case *core.Refused:
 		if m.Why == core.RefusedHintsFull {
@@ -218,8 +223,6 @@ func (w *world) checkEnvelope(p *process, now core.Now, e *core.Envelope) {
 		if wr := w.history.writeOf(w.history.byKey[m.Key.String()], &v); wr != nil && m.Limit != 0 {
 			wr.forwarded = true
 		}
-	case *core.Accept:
-		w.guarded.noteAccept(m)
 	case *core.Relayed:
 		w.report.Stats.Sites.Relayed++
 	}

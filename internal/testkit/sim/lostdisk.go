@@ -107,6 +107,9 @@ func (w *world) copyDisk(i int) {
 		if p.isIn(w.plan.Faults[i].Nodes) && p.up && p.joined {
 			w.trace.printf(w.now, "the disk of %v is copied", p.id)
 			w.diskCopies[i] = &diskCopy{data: p.disk.durable(), instance: p.instance}
+			if w.guarded != nil {
+				w.guarded.noteCopy(i, p)
+			}
 		}
 	}
 }
@@ -120,7 +123,7 @@ func (w *world) loseDisk(i int, f *Fault, p *process) bool {
 	}
 	seeds, provable := knownAddrs(p), w.isProvablyOld(p, f.By)
 	if w.guarded != nil && f.Kind == Restore {
-		w.guarded.noteRestore(p, f.By)
+		w.guarded.noteRestore(i, p, f.By)
 	}
 	if w.rng.IntN(2) == 0 {
 		w.crash(p)
