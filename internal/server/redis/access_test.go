@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
@@ -92,6 +93,10 @@ func TestUsers(t *testing.T) {
 		{"RESET", "+RESET"},
 		{"GET cart/1", noAuth},
 		{"AUTH " + secret, "+OK"},
+		{"HELLO 3 AUTH ann " + secret + " NOSUCH", "-ERR Syntax error…"},
+		{"HELLO 3 AUTH ann " + secret + " SETNAME é", "-ERR Client names…"},
+		{"HELLO 3 SETNAME cart AUTH ann guess", wrong},
+		{"CLIENT GETNAME", "nil"},
 		{"DBSIZE", ":1"},
 		{"HELLO 3 AUTH ann " + secret + " SETNAME cart", "{…}"},
 		{"DBSIZE", "-NOPERM …"},
@@ -119,6 +124,25 @@ func TestStrangersAreLimited(t *testing.T) {
 	}
 	c := connect(t, n.Addr())
 	c.want("+OK", "AUTH", secret)
+	c.want("+OK", "SET", "k", strings.Repeat("x", 1<<20))
+}
+
+// A connection whose user was missing from the file for a while can send large commands again.
+func TestUserReturns(t *testing.T) {
+	path := usersFile(t)
+	c := connect(t, startNode(t, func(c *dynamo.Config) { c.Users = path }).Addr())
+	c.want("+OK", "AUTH", "bob", secret)
+	for _, s := range []struct{ from, to, reply string }{{"\nbob ", "\neve ", "-NOAUTH"}, {"\neve ", "\nbob ", "+PONG"}} {
+		lines, err := os.ReadFile(path)
+		if err == nil {
+			err = os.WriteFile(path, []byte(strings.Replace(string(lines), s.from, s.to, 1)), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		eventually.Reaches(t, "the node reads the file", func() string { return c.do("PING") },
+			func(reply string) bool { return strings.HasPrefix(reply, s.reply) })
+	}
 	c.want("+OK", "SET", "k", strings.Repeat("x", 1<<20))
 }
 

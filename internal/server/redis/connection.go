@@ -122,47 +122,61 @@ func (t *session) authenticate(name, secret string) string {
 	return ""
 }
 
-// hello changes the version of the protocol only if all options are right.
-func hello(c *call, args [][]byte) {
-	t, resp := c.session, c.resp
-	name, hasName := "", false
-	if len(args) > 1 {
-		n, err := strconv.Atoi(string(args[1]))
-		switch {
+// greeting has the arguments of HELLO.
+type greeting struct {
+	resp        int
+	credentials [][]byte // the user and the secret; nil: none were sent
+	name        *string  // nil: none was sent
+}
+
+// parseHello returns the arguments of HELLO on a connection with the protocol version resp, or an error line.
+func parseHello(args [][]byte, resp int) (g greeting, line string) {
+	if g.resp = resp; len(args) > 1 {
+		var err error
+		switch g.resp, err = strconv.Atoi(string(args[1])); {
 		case err != nil:
-			c.fail("ERR Protocol version is not an integer or out of range")
-			return
-		case n != 2 && n != 3:
-			c.fail(errNoProto)
-			return
+			return g, "ERR Protocol version is not an integer or out of range"
+		case g.resp != 2 && g.resp != 3:
+			return g, errNoProto
 		}
-		resp = n
 	}
 	for i := 2; i < len(args); {
 		switch {
 		case syntax.Is(args[i], "auth") && i+2 < len(args):
-			if line := t.authenticate(string(args[i+1]), string(args[i+2])); line != "" {
-				c.fail(line)
-				return
-			}
+			g.credentials = args[i+1 : i+3]
 			i += 3
 		case syntax.Is(args[i], "setname") && i+1 < len(args):
-			name, hasName = string(args[i+1]), true
+			if g.name = new(string(args[i+1])); !isName(*g.name) {
+				return g, errClientName
+			}
 			i += 2
 		default:
-			c.fail("ERR Syntax error in HELLO option '" + string(syntax.Shorten(args[i])) + "'")
-			return
+			return g, "ERR Syntax error in HELLO option '" + string(syntax.Shorten(args[i])) + "'"
 		}
 	}
-	if t.isStranger() {
-		c.fail("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> " +
-			"option can be used to authenticate the client and select the RESP protocol version at the same time")
+	return g, ""
+}
+
+// hello changes the user, the name and the version of the protocol only if all options are right.
+func hello(c *call, args [][]byte) {
+	t := c.session
+	g, line := parseHello(args, c.resp)
+	switch {
+	case line != "":
+	case g.credentials != nil:
+		line = t.authenticate(string(g.credentials[0]), string(g.credentials[1]))
+	case t.isStranger():
+		line = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> " +
+			"option can be used to authenticate the client and select the RESP protocol version at the same time"
+	}
+	if line != "" {
+		c.fail(line)
 		return
 	}
-	if hasName && !t.setName(c, name) {
-		return
+	if g.name != nil {
+		c.fail(t.setName(*g.name))
 	}
-	t.resp, c.resp = resp, resp
+	t.resp, c.resp = g.resp, g.resp
 	c.reply = func(_ *call, w *writer) {
 		w.mapping(7)
 		for _, pair := range [][2]string{{"server", "dynamo"}, {"version", redisVersion}} {
@@ -170,7 +184,7 @@ func hello(c *call, args [][]byte) {
 			w.text(pair[1])
 		}
 		w.text("proto")
-		w.integer(int64(resp))
+		w.integer(int64(g.resp))
 		w.text("id")
 		w.integer(t.id)
 		for _, pair := range [][2]string{{"mode", "standalone"}, {"role", "master"}} {
@@ -182,25 +196,20 @@ func hello(c *call, args [][]byte) {
 	}
 }
 
-// setName sets the name of the connection. If it is not valid, the call fails.
-func (t *session) setName(c *call, name string) bool {
-	if len(name) > syntax.MaxShownBytes || !isPrintable(name) {
-		c.fail("ERR Client names cannot contain spaces, newlines or special characters.")
-		return false
+// setName sets the name of the connection. It returns an error line if that is not valid.
+func (t *session) setName(name string) string {
+	if !isName(name) {
+		return errClientName
 	}
 	t.mu.Lock()
 	t.name = name
 	t.mu.Unlock()
-	return true
+	return ""
 }
 
-func isPrintable(text string) bool {
-	for _, b := range []byte(text) {
-		if b <= ' ' || b > '~' {
-			return false
-		}
-	}
-	return true
+// isName reports whether a text can be a word in CLIENT LIST.
+func isName(text string) bool {
+	return len(text) <= syntax.MaxShownBytes && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
 func acl(c *call, args [][]byte) {
@@ -244,7 +253,7 @@ func client(c *call, args [][]byte) {
 			}
 		}
 	case "setname":
-		t.setName(c, string(args[2]))
+		c.fail(t.setName(string(args[2])))
 	case "setinfo":
 		t.setInfo(c, args[2], string(args[3]))
 	case "info":
@@ -275,7 +284,7 @@ func (t *session) setInfo(c *call, attribute []byte, value string) {
 		c.fail("ERR Unrecognized option '" + string(syntax.Shorten(attribute)) + "'")
 		return
 	}
-	if len(value) > syntax.MaxShownBytes || !isPrintable(value) {
+	if !isName(value) {
 		c.fail("ERR " + strings.ToLower(string(attribute)) + " cannot contain spaces, newlines or special characters.")
 		return
 	}

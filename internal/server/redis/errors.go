@@ -15,6 +15,8 @@ const (
 	errNoAuth    = "NOAUTH Authentication required."
 	errWrongPass = "WRONGPASS invalid username-password pair or user is disabled."
 	errNoProto   = "NOPROTO unsupported protocol version"
+
+	errClientName = "ERR Client names cannot contain spaces, newlines or special characters."
 )
 
 // ifUnknown is the advice for a write whose outcome is unknown.

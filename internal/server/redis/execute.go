@@ -28,8 +28,7 @@ func (t *session) execute(args [][]byte) error {
 		return net.ErrClosed
 	}
 	if refusal != "" {
-		t.transaction.abort()
-		c.fail(refusal)
+		c.refuse(refusal)
 	} else {
 		c.command.run(c, args)
 	}
@@ -138,6 +137,8 @@ func (t *session) allows(need users.Need, keys string) error {
 	err := rules.CheckAccess(t.ctx, t.access, need, keys)
 	if refused, ok := errors.AsType[*rules.Refused](err); ok && refused.Code == core.CodeUnauthenticated {
 		t.in.stranger = true // the user was removed
+	} else if err == nil {
+		t.in.stranger = false
 	}
 	return err
 }

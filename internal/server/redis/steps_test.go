@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -39,6 +40,20 @@ func (*stepper) Status() (s core.ClusterStatus) {
 func (b *stepper) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
 	q.To = to
 	b.waiting <- q
+}
+
+func (b *stepper) Do(_ context.Context, q *core.Request, timeout time.Duration) core.Result {
+	result := make(waiter)
+	b.Enqueue(q, timeout, result)
+	return <-result
+}
+
+// waiter passes a result to the goroutine that waits for it.
+type waiter chan core.Result
+
+func (w waiter) Take(r *core.Reply) core.Flusher {
+	w <- r.Result
+	return nil
 }
 
 func withStepper(t *testing.T, test func(b *stepper)) {

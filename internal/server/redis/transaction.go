@@ -51,7 +51,7 @@ type transaction struct {
 type watch struct {
 	database uint8
 	key      []byte
-	value    *core.GuardedValue // without its data; nil: WATCH has failed, and so must the transaction
+	value    core.GuardedValue // without its data
 }
 
 // checkInTransaction returns the error line for a command that is not allowed after MULTI, or nothing.
@@ -77,9 +77,14 @@ func (t *transaction) abort() {
 	}
 }
 
-// refuse fails a call that could not begin, and with it the transaction that it belongs to.
+// refuse fails a call that could not begin, and with it the transaction that it belongs to. A refused EXEC also ends the
+// transaction, because clients send no DISCARD after it.
 func (c *call) refuse(line string) {
-	c.session.transaction.abort()
+	t := c.session
+	if t.transaction != nil && c.command != nil && c.command.name == "exec" {
+		t.transaction, t.watch, line = nil, nil, "EXECABORT Transaction discarded because of: "+line
+	}
+	t.transaction.abort()
 	c.fail(line)
 }
 
@@ -108,7 +113,7 @@ func multi(c *call, _ [][]byte) {
 	t := c.session
 	t.transaction = &transaction{}
 	if w := t.watch; w != nil {
-		t.transaction.key, t.transaction.aborted = w.key, w.value == nil || w.database != t.database
+		t.transaction.key, t.transaction.aborted = w.key, w.database != t.database
 	}
 }
 
@@ -125,7 +130,7 @@ func exec(c *call, _ [][]byte) {
 	case t.aborted:
 		c.fail("EXECABORT Transaction discarded because of previous errors.")
 	case w != nil:
-		c.submit(onekey.Transaction(t.key, t.commands, w.value), t.size)
+		c.submit(onekey.Transaction(t.key, t.commands, &w.value), t.size)
 	default:
 		c.submit(onekey.Transaction(t.key, t.commands, nil), t.size)
 	}
@@ -139,29 +144,18 @@ func discard(c *call, _ [][]byte) {
 	c.session.transaction, c.session.watch = nil, nil
 }
 
-// watchKey reads the version of a key. It waits for it, because MULTI needs it.
+// watchKey reads the version of a key. It waits for it, because MULTI needs it. If it fails, it changes nothing.
 func watchKey(c *call, args [][]byte) {
 	t := c.session
-	first := t.watch == nil
-	if first {
-		t.watch = &watch{database: c.database, key: bytes.Clone(args[1])}
-	}
 	w := t.watch
+	if w == nil {
+		w = &watch{database: c.database, key: bytes.Clone(args[1])}
+	}
 	if w.database != c.database || slices.ContainsFunc(args[1:], func(key []byte) bool { return !bytes.Equal(key, w.key) }) {
-		w.value = nil
 		c.fail("ERR only one key can be watched: " + onekey.TwoKeys)
 		return
 	}
-	if !first {
-		return
-	}
-	var seen core.GuardedValue
-	read := func(v core.GuardedValue, _ onekey.Env) (core.GuardedValue, onekey.Reply) {
-		seen = core.GuardedValue{Type: v.Type, Version: v.Version}
-		return v, onekey.Reply{}
-	}
-	c.startJob(onekey.Command{Key: w.key, Apply: read, ReadOnly: true, If: core.IfVersion, Versioned: true}, jobBytes, func(onekey.Reply) {})
-	if c.await(0) {
-		w.value = &seen
+	if t.watch == nil && c.startJob(onekey.Watch(w.key, &w.value), jobBytes, func(onekey.Reply) {}) && c.await(0) {
+		t.watch = w
 	}
 }

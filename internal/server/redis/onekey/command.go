@@ -44,6 +44,15 @@ func Visible(v core.GuardedValue) core.GuardedValue {
 	return v
 }
 
+// Watch returns the command WATCH, which sets watched to what Transaction needs to know about the value.
+func Watch(key []byte, watched *core.GuardedValue) Command {
+	read := func(v core.GuardedValue, _ Env) (core.GuardedValue, Reply) {
+		*watched = core.GuardedValue{Type: v.Type, Version: v.Version}
+		return v, ok()
+	}
+	return Command{Key: key, Apply: read, ReadOnly: true, If: core.IfVersion, Versioned: true}
+}
+
 // Transaction returns a command that applies several commands for one key in one step. If watched is not nil and the key
 // has another value, it applies none.
 func Transaction(key []byte, commands []Command, watched *core.GuardedValue) Command {
