@@ -54,7 +54,7 @@ func Watch(key []byte, watched *core.GuardedValue) Command {
 }
 
 // Transaction returns a command that applies several commands for one key in one step. If watched is not nil and the key
-// has another value, it applies none.
+// has another value, or if a reply aborts, it applies none.
 func Transaction(key []byte, commands []Command, watched *core.GuardedValue) Command {
 	t := Command{Key: key, ReadOnly: true, If: core.IfVersion}
 	for _, c := range commands {

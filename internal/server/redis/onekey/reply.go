@@ -24,6 +24,7 @@ const (
 // Reply is the reply to a command, in any version of the protocol. The zero Reply is null.
 type Reply struct {
 	Kind   Kind
+	Aborts bool // see Abort
 	Number int64
 	Data   []byte // of a status, an error or a bulk string
 	Items  []Reply
@@ -51,6 +52,10 @@ func Status(text string) Reply { return Reply{Kind: KindStatus, Data: []byte(tex
 // Error returns an error. The line begins with its code, such as ERR.
 func Error(line string) Reply { return Reply{Kind: KindError, Data: []byte(line)} }
 
+// Abort returns an error that also fails the transaction of its command, which then changes nothing. It is for the limits
+// of scripts and replies: Redis would have executed the command.
+func Abort(line string) Reply { return Reply{Kind: KindError, Aborts: true, Data: []byte(line)} }
+
 // Integer returns a number.
 func Integer(n int64) Reply { return Reply{Kind: KindInteger, Number: n} }
 
@@ -62,7 +67,7 @@ func Array(items ...Reply) Reply { return Reply{Kind: KindArray, Items: items} }
 
 // TooLargeReply returns the error for a reply above MaxReplyBytes.
 func TooLargeReply() Reply {
-	return Error(fmt.Sprintf("ERR the reply would have more than %d bytes; nothing was written, so ask for less", MaxReplyBytes))
+	return Abort(fmt.Sprintf("ERR the reply would have more than %d bytes; nothing was written, so ask for less", MaxReplyBytes))
 }
 
 // excerpt returns a copy of a part of a value, so that the reply does not keep the whole value in memory.
@@ -80,11 +85,13 @@ func truth(yes bool) Reply {
 	return Integer(0)
 }
 
-// collect returns an array of n items, unless it is too large.
+// collect returns an array of n items, unless it is too large or one of them aborts.
 func collect(n int, item func(i int) Reply) Reply {
 	r, size := Array(), 0
 	for i := range n {
-		r.Items = append(r.Items, item(i))
+		if r.Items = append(r.Items, item(i)); r.Items[i].Aborts {
+			return r.Items[i]
+		}
 		if size += r.Items[i].Size(); size > MaxReplyBytes {
 			return TooLargeReply()
 		}

@@ -29,7 +29,7 @@ const (
 	// chunkName is the name of a script in errors.
 	chunkName = "user_script"
 
-	errBusy = "TRYAGAIN the node runs too many scripts; this one has written nothing"
+	errBusy = "TRYAGAIN the node runs too many scripts; nothing was written"
 )
 
 // Engine compiles scripts, and keeps those that were used last. It is safe for concurrent use.
@@ -173,12 +173,15 @@ func (s *Script) Command(key []byte, args [][]byte, readOnly bool) onekey.Comman
 	readOnly = readOnly || s.readOnly
 	apply := func(v core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
 		if !s.engine.takeTurn() {
-			return v, onekey.Error(errBusy)
+			return v, onekey.Abort(errBusy)
 		}
 		defer s.engine.endTurn()
 		r := &run{script: s, library: s.engine.library(), key: key, args: args, readOnly: readOnly, value: v, env: env}
 		reply, line := r.execute()
-		if line != "" {
+		switch {
+		case r.exceeded != nil:
+			return v, onekey.Abort(line)
+		case line != "":
 			return v, onekey.Error(line)
 		}
 		return r.value, reply

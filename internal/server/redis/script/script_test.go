@@ -115,6 +115,21 @@ func TestScriptsWaitForTheirTurn(t *testing.T) {
 	})
 }
 
+func TestTransactionWithoutATurnChangesNothing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		e, key := NewEngine(onekey.NewTable()), []byte("k")
+		s, _ := e.Load([]byte("return 1"))
+		incr, _ := e.commands["incr"].Parse([][]byte{[]byte("incr"), key})
+		for range cap(e.turns) {
+			e.takeTurn()
+		}
+		both := onekey.Transaction(key, []onekey.Command{incr, s.Command(key, nil, false), incr}, nil)
+		if v, reply := both.Apply(core.GuardedValue{}, onekey.Env{MaxBytes: 100}); v.Exists() || string(reply.Data) != errBusy {
+			t.Errorf("the value is %q, and the reply %+v", v.Data, reply)
+		}
+	})
+}
+
 func TestScriptsAreIsolated(t *testing.T) {
 	e := NewEngine(onekey.NewTable())
 	for name := range strings.FieldsSeq("os io debug package coroutine channel load loadstring loadfile dofile require module print " +
