@@ -246,13 +246,15 @@ func (c *call) fail(line string) {
 }
 
 // failRequest makes the failure of a request the reply.
-func (c *call) failRequest(op core.Op, r *core.Result) {
-	line := failureOf(op, *r)
+func (c *call) failRequest(op core.Op, r *core.Result) { c.failWith(op, r.Code, failureOf(op, *r)) }
+
+// failWith is failRequest with a given error line.
+func (c *call) failWith(op core.Op, code core.Code, line string) {
 	if c.keys > 1 && op.IsWrite() {
 		line += "; the other keys of the command may have been written"
 	}
 	c.fail(line)
-	if r.Code.Info().HTTPStatus >= 500 { // others are faults of the client
+	if code.Info().HTTPStatus >= 500 { // others are faults of the client
 		c.session.mu.Lock()
 		c.failed = true
 		c.session.mu.Unlock()

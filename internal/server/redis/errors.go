@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -45,6 +46,21 @@ func failureOf(op core.Op, r core.Result) string {
 	default:
 		return "ERR " + r.Code.String() + ": " + message
 	}
+}
+
+// failureOfJob is failureOf for a command with a guarded key. A timeout blames the owners only if they have caused it.
+func failureOfJob(op core.Op, r *batch.Result) string {
+	if r.Code != core.CodeTimeout || r.Delay == batch.Owners {
+		return failureOf(op, r.Result)
+	}
+	line := "ERR timeout: the command and the earlier ones for its key have taken too long"
+	if r.Delay == batch.OtherWrites {
+		line = "ERR timeout: other writes of the key have come first until the time was over; send the commands for a busy key to one node"
+	}
+	if op.IsWrite() && r.Outcome == core.Unknown {
+		return line + "; the outcome is unknown: " + ifUnknown
+	}
+	return line + "; nothing was written"
 }
 
 // refusalOf returns the error line for a request that the node does not execute.

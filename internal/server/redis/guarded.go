@@ -51,8 +51,6 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 	return table
 }
 
-func (s *Server) maxGuardedBytes() int { return min(s.Limits.MaxValueBytes, core.MaxGuardedBytes) }
-
 // do executes a request of a batch. It does not end with a connection, because several may wait for it.
 func (s *Server) do(q *core.Request, timeout time.Duration) (r core.Result) {
 	ctx := context.Background()
@@ -110,7 +108,7 @@ func (c *call) submit(cmd onekey.Command, size int64) {
 		c.startJob(cmd, size, func(r onekey.Reply) { reply = r })
 		return
 	}
-	_, reply = cmd.Apply(core.GuardedValue{}, batch.NewEnv(time.Now(), c.session.server.maxGuardedBytes()))
+	reply = c.session.server.batches.ApplyWithoutKey(cmd)
 	c.reserve(core.OpGuardedGet, int64(reply.Size()))
 }
 
@@ -128,7 +126,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	done := func(r batch.Result) {
 		if r.Code != core.CodeOK {
-			c.failRequest(op, &r.Result)
+			c.failWith(op, r.Code, failureOfJob(op, &r))
 		} else {
 			then(r.Reply)
 		}

@@ -2,7 +2,10 @@
 // is unchanged. If another write has come first, it applies them again.
 //
 // The commands that wait for a key run together, in the order of their arrival, with one write. So the clients of one node
-// never compete with each other. A key has a goroutine while it has commands. They run on it, and never in an event loop.
+// never compete with each other.
+//
+// A Queue makes all decisions for one key, and the simulator runs it too. The Runner gives a key a Queue and a goroutine while
+// it has commands. They run on that goroutine, and never in an event loop.
 //
 // Each command takes effect at one moment between its arrival and its reply. If its batch is written, that is the moment
 // of the write, whose condition proves that the batch began with the right value. So a batch may begin with a guess. If

@@ -24,48 +24,89 @@ const (
 	lastPause  = 500 * time.Millisecond
 )
 
-// queue has the jobs of a key, and what is known about its value. One goroutine uses it.
-type queue struct {
-	Options
+// Limits are the same for all keys of a node.
+type Limits struct {
+	Timeout  time.Duration // of a job, from its arrival
+	MaxBytes int           // largest value
+}
+
+// Queue has the jobs of a key, and what is known about its value. It is a state machine without IO. Its user calls Next,
+// executes the request, calls Finish, and repeats that while there are jobs.
+type Queue struct {
+	limits   Limits
 	database uint8
 	key      core.Key
+	random   *rand.Rand
 
 	jobs  []*Job             // in the order of their arrival
 	known *core.GuardedValue // what the key had at the latest request; nil: nothing is known
 	fresh int                // the number of jobs at the front that had arrived when that request began
-	ends  time.Time          // until when known lasts at least, if it has a time left
+	ends  time.Duration      // Mono until which known lasts at least, if it has a time left
 
-	losses uint32        // writes that have lost since the last one that has won
-	pause  time.Duration // the latest one; 0: the node has accepted the latest request
+	sent       request       // the latest one
+	unanswered bool          // it has timed out
+	lostAt     time.Duration // Mono at which a write has last lost that had lost before
+	pause      time.Duration // the latest one; 0: the node has accepted the latest request
 }
 
-// step ends some jobs, or sends one request.
-func (q *queue) step() {
-	if q.isLate() {
-		q.end(1, core.NotExecuted(core.CodeTimeout))
-		return
-	}
-	start, condition, ok := q.start()
-	if !ok {
-		q.read()
-		return
-	}
-	v, applied, unchanged := q.apply(start, condition)
-	q.end(unchanged, core.NotExecuted(core.CodeOK))
-	switch {
-	case !onekey.Same(start, v):
-		q.write(applied-unchanged, core.GuardedWrite{If: condition, Version: start.Version, Value: v, Losses: q.losses})
-	case unchanged == 0:
-		q.read()
-	}
+// request is what a Queue remembers about a request.
+type request struct {
+	began   time.Duration     // Mono
+	arrived int               // the number of jobs then
+	written int               // the number of jobs at the front whose result it writes; 0: it is a read
+	value   core.GuardedValue // that result
 }
+
+// NewQueue returns the queue of a key.
+func NewQueue(l Limits, database uint8, key core.Key, random *rand.Rand) *Queue {
+	return &Queue{limits: l, database: database, key: key, random: random}
+}
+
+// Add adds jobs, at any time.
+func (q *Queue) Add(jobs ...*Job) { q.jobs = append(q.jobs, jobs...) }
+
+// Len returns the number of jobs that have not ended.
+func (q *Queue) Len() int { return len(q.jobs) }
+
+// Next ends the jobs that need no request. It returns the next request with its timeout, or nil if no job is left. It reads
+// the clock several times, because commands can take long.
+func (q *Queue) Next(clock func() core.Now) (*core.Request, time.Duration) {
+	for len(q.jobs) > 0 {
+		now := clock()
+		if q.isLate(now) {
+			q.endLate(core.NotExecuted(core.CodeTimeout))
+			continue
+		}
+		start, condition, ok := q.start(now)
+		if !ok {
+			return q.send(now, 0, core.GuardedWrite{})
+		}
+		v, applied, unchanged := q.apply(clock, now, start, condition)
+		q.end(unchanged, Result{Result: core.NotExecuted(core.CodeOK)})
+		switch now = clock(); {
+		case len(q.jobs) == 0, q.isLate(now):
+		case !onekey.Same(start, v):
+			w := core.GuardedWrite{If: condition, Value: v, Losses: q.jobs[0].losses} // no later job has lost more often
+			if condition == core.IfVersion {
+				w.Version = start.Version
+			}
+			return q.send(now, applied-unchanged, w)
+		case unchanged == 0:
+			return q.send(now, 0, core.GuardedWrite{})
+		}
+	}
+	return nil, 0
+}
+
+// left returns the time until the deadline of a job.
+func (q *Queue) left(now core.Now, j *Job) time.Duration { return j.Arrived + q.limits.Timeout - now.Mono }
 
 // isLate reports whether the first job has too little time left.
-func (q *queue) isLate() bool { return time.Until(q.jobs[0].deadline) < q.Timeout/lateShare }
+func (q *Queue) isLate(now core.Now) bool { return q.left(now, q.jobs[0]) < q.limits.Timeout/lateShare }
 
 // start returns the value with which the batch begins, and the condition under which that is right. ok is false if the key
 // must be read first.
-func (q *queue) start() (v core.GuardedValue, condition core.Condition, ok bool) {
+func (q *Queue) start(now core.Now) (v core.GuardedValue, condition core.Condition, ok bool) {
 	first := q.jobs[0]
 	switch {
 	case q.fresh == 0 && (first.If == core.Always || first.If == core.IfExists):
@@ -78,19 +119,18 @@ func (q *queue) start() (v core.GuardedValue, condition core.Condition, ok bool)
 		return v, core.IfMissing, true
 	}
 	if v = *q.known; v.Left != 0 {
-		v.Left = max(1, time.Until(q.ends))
+		v.Left = max(1, q.ends-now.Mono)
 	}
 	return v, core.IfVersion, true
 }
 
 // apply applies some jobs at the front of the queue, and returns the value after them and their number. The first unchanged
 // of them need no write: together they change nothing, and the value is fresh for them.
-func (q *queue) apply(start core.GuardedValue, condition core.Condition) (v core.GuardedValue, applied, unchanged int) {
-	began := time.Now()
-	env := NewEnv(began, q.MaxBytes)
+func (q *Queue) apply(clock func() core.Now, began core.Now, start core.GuardedValue, condition core.Condition) (v core.GuardedValue, applied, unchanged int) {
+	env := newEnv(began.Wall, q.limits.MaxBytes, q.random)
 	v = start
 	for _, j := range q.jobs {
-		if applied > 0 && (j.Versioned && !onekey.Same(start, v) || time.Since(began) > maxApplyTime) {
+		if applied > 0 && (j.Versioned && !onekey.Same(start, v) || clock().Mono-began.Mono > maxApplyTime) {
 			break
 		}
 		v, j.reply = j.Apply(v, env)
@@ -106,97 +146,120 @@ func (q *queue) apply(start core.GuardedValue, condition core.Condition) (v core
 	return v, applied, unchanged
 }
 
-// NewEnv returns the environment for commands that run at a time. Redis counts whole milliseconds. The time is rounded up,
-// so that no value ends earlier than its client expects.
-func NewEnv(at time.Time, maxBytes int) onekey.Env {
-	return onekey.Env{
-		Now:      at.Add(time.Millisecond - 1).Truncate(time.Millisecond).UnixNano(),
-		MaxBytes: maxBytes, Random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
-	}
+// newEnv returns the environment for commands that run at a time since the Unix epoch. Redis counts whole milliseconds. The
+// time is rounded up, so that no value ends earlier than its client expects.
+func newEnv(wall time.Duration, maxBytes int, random *rand.Rand) onekey.Env {
+	return onekey.Env{Now: int64((wall + time.Millisecond - 1).Truncate(time.Millisecond)), MaxBytes: maxBytes, Random: random}
 }
 
-func (q *queue) read() {
-	r := q.do(core.OpGuardedGet, core.GuardedWrite{})
-	r.Outcome = core.NotWritten
-	switch r.Code {
-	case core.CodeOK, core.CodeNotFound:
-		q.known, q.fresh = r.Guarded, len(q.jobs)
-	case core.CodeTimeout:
-		q.end(1, r) // the others have later deadlines
-	default:
-		q.fail(len(q.jobs), r)
+// send returns the write of the first n jobs, or a read if n is 0.
+func (q *Queue) send(now core.Now, n int, w core.GuardedWrite) (*core.Request, time.Duration) {
+	q.sent = request{began: now.Mono, arrived: len(q.jobs), written: n, value: w.Value}
+	w.Value.Left = 0
+	op := core.OpGuardedWrite
+	if n == 0 {
+		op = core.OpGuardedGet
 	}
+	return &core.Request{Op: op, Key: q.key, Guarded: &core.Guarded{Database: q.database, Write: w}}, q.left(now, q.jobs[0])
 }
 
-// write writes the result of the first n jobs.
-func (q *queue) write(n int, w core.GuardedWrite) {
-	if q.isLate() { // the commands took long
-		return
-	}
-	if w.If != core.IfVersion {
-		w.Version = 0
-	}
-	began := time.Now()
-	r := q.do(core.OpGuardedWrite, w)
-	switch r.Code {
-	case core.CodeOK:
-		if w.Value = onekey.Visible(w.Value); w.Value.Exists() {
-			w.Value.Version = r.Guarded.Version
-		}
-		if w.Value.TTL != 0 { // later writes keep this lifetime
-			q.ends, w.Value.TTL = began.Add(w.Value.TTL), 0
-		}
-		q.known, q.fresh, q.losses = &w.Value, len(q.jobs), 0
-		r.Outcome = core.Written
-		q.end(n, r)
-	case core.CodeConditionFailed:
-		q.known, q.fresh = r.Guarded, len(q.jobs)
-		q.losses++
-	default:
-		q.known, q.fresh = nil, 0
-		q.fail(n, r)
-	}
-}
-
-func (q *queue) do(op core.Op, w core.GuardedWrite) core.Result {
-	began := time.Now()
-	r := q.Do(&core.Request{Op: op, Key: q.key, Guarded: &core.Guarded{Database: q.database, Write: w}}, time.Until(q.jobs[0].deadline))
-	if r.Code != core.CodeOverloaded {
+// Finish takes the result of the request, and ends the jobs that it decides. It returns the pause before the next call of Next.
+func (q *Queue) Finish(now core.Now, r core.Result) time.Duration {
+	if q.unanswered = r.Code == core.CodeTimeout; r.Code != core.CodeOverloaded {
 		q.pause = 0
 	}
-	if r.Guarded != nil && r.Guarded.Left != 0 {
-		q.ends = began.Add(r.Guarded.Left)
+	if q.sent.written == 0 {
+		return q.finishRead(now, r)
 	}
-	return r
+	return q.finishWrite(now, r)
+}
+
+func (q *Queue) finishRead(now core.Now, r core.Result) time.Duration {
+	switch r.Outcome = core.NotWritten; r.Code {
+	case core.CodeOK, core.CodeNotFound:
+		q.learn(r.Guarded)
+	case core.CodeTimeout:
+		q.endLate(r) // the others have later deadlines
+	default:
+		return q.fail(now, q.sent.arrived, r)
+	}
+	return 0
+}
+
+func (q *Queue) finishWrite(now core.Now, r core.Result) time.Duration {
+	n := q.sent.written
+	switch r.Code {
+	case core.CodeOK:
+		v := onekey.Visible(q.sent.value)
+		if v.Exists() {
+			v.Version = r.Guarded.Version
+		}
+		if v.TTL != 0 { // later writes keep this lifetime
+			q.ends, v.TTL = q.sent.began+v.TTL, 0
+		}
+		q.known, q.fresh, r.Outcome = &v, q.sent.arrived, core.Written
+		q.end(n, Result{Result: r})
+	case core.CodeConditionFailed:
+		if q.learn(r.Guarded); q.jobs[0].losses > 0 {
+			q.lostAt = now.Mono
+		}
+		for _, j := range q.jobs[:n] {
+			j.losses++
+		}
+	default:
+		q.known, q.fresh = nil, 0
+		return q.fail(now, n, r)
+	}
+	return 0
+}
+
+// learn takes the value that the latest request has found.
+func (q *Queue) learn(v *core.GuardedValue) {
+	q.known, q.fresh, q.ends = v, q.sent.arrived, q.sent.began+v.Left
 }
 
 // fail ends the first n jobs after their request has failed. If the node has only refused it because it is overloaded,
-// patient jobs stay for another try, after a pause.
-func (q *queue) fail(n int, r core.Result) {
-	q.pause = min(max(firstPause, 2*q.pause), lastPause)
-	pause := q.pause/2 + rand.N(q.pause)
+// patient jobs stay for another try, and fail returns the pause before it.
+func (q *Queue) fail(now core.Now, n int, r core.Result) time.Duration {
 	if r.Code != core.CodeOverloaded || r.Outcome != core.NotWritten {
-		q.end(n, r)
-		return
+		q.end(n, Result{Result: r, Delay: q.delay()})
+		return 0
 	}
+	q.pause = min(max(firstPause, 2*q.pause), lastPause)
+	pause := q.pause/2 + time.Duration(q.random.Int64N(int64(q.pause)))
 	var staying []*Job
 	for _, j := range q.jobs[:n] {
-		if j.Patient && time.Until(j.deadline) > pause+q.Timeout/lateShare {
+		if j.Patient && q.left(now, j) > pause+q.limits.Timeout/lateShare {
 			staying = append(staying, j)
 		} else {
 			j.Done(Result{Result: r})
 		}
 	}
-	q.jobs, q.fresh = slices.Replace(q.jobs, 0, n, staying...), 0
-	if len(staying) > 0 {
-		<-time.After(pause)
+	if q.jobs, q.fresh = slices.Replace(q.jobs, 0, n, staying...), 0; len(staying) == 0 {
+		return 0
 	}
+	return pause
 }
 
+// delay returns what has used up the time of the first job. Losses count if they went on for more than half of it.
+func (q *Queue) delay() Delay {
+	switch {
+	case q.lostAt > q.jobs[0].Arrived+q.limits.Timeout/2:
+		return OtherWrites
+	case q.unanswered:
+		return Owners
+	}
+	return SlowCommands
+}
+
+// endLate ends the first job, whose time is over.
+func (q *Queue) endLate(r core.Result) { q.end(1, Result{Result: r, Delay: q.delay()}) }
+
 // end ends the first n jobs.
-func (q *queue) end(n int, r core.Result) {
+func (q *Queue) end(n int, r Result) {
 	for _, j := range q.jobs[:n] {
-		j.Done(Result{Reply: j.reply, Result: r})
+		r.Reply = j.reply
+		j.Done(r)
 	}
 	clear(q.jobs[:n])
 	q.jobs, q.fresh = q.jobs[n:], max(0, q.fresh-n)

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -10,34 +11,15 @@ import (
 
 // Options has the options of a Runner.
 type Options struct {
+	Limits
 	// Do executes a request, and returns after the timeout at the latest.
-	Do       func(q *core.Request, timeout time.Duration) core.Result
-	Timeout  time.Duration // of a job, from its arrival
-	MaxBytes int           // largest value
+	Do func(q *core.Request, timeout time.Duration) core.Result
 }
 
-// Job is a command that a client waits for.
-type Job struct {
-	onekey.Command
-	Database uint8
-	Patient  bool // it waits while the node is overloaded
-	// Done is called once, on the goroutine of the key. It must not block.
-	Done func(Result)
-
-	deadline time.Time
-	reply    onekey.Reply // of the latest try
-}
-
-// Result is how a job has ended.
-type Result struct {
-	Reply onekey.Reply // if Code is core.CodeOK
-	// Result is that of the write or of the request that has failed. Its outcome is core.Written only after a write.
-	core.Result
-}
-
-// Runner executes jobs. It is safe for concurrent use.
+// Runner gives each key that has jobs a Queue and a goroutine. It is safe for concurrent use.
 type Runner struct {
 	options Options
+	began   time.Time
 	running sync.WaitGroup
 
 	mu      sync.Mutex
@@ -51,20 +33,28 @@ type name struct {
 }
 
 // New returns a Runner.
-func New(o Options) *Runner { return &Runner{options: o, waiting: map[name][]*Job{}} }
+func New(o Options) *Runner { return &Runner{options: o, began: time.Now(), waiting: map[name][]*Job{}} }
 
-// Add starts a job, whose key must be valid. Jobs for one key take effect in the order in which they were added. The
-// caller limits their number.
-func (r *Runner) Add(j *Job) {
-	n := name{j.Database, string(j.Key)}
-	j.deadline = time.Now().Add(r.options.Timeout)
+// Add starts jobs, whose keys must be valid. Jobs for one key take effect in the order in which they were added, and those of
+// one call can share a write. The caller limits their number.
+func (r *Runner) Add(jobs ...*Job) {
+	now := time.Since(r.began)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	jobs, hasGoroutine := r.waiting[n]
-	r.waiting[n] = append(jobs, j)
-	if !hasGoroutine {
-		r.running.Go(func() { r.run(n) })
+	for _, j := range jobs {
+		n := name{j.Database, string(j.Key)}
+		earlier, hasGoroutine := r.waiting[n]
+		j.Arrived, r.waiting[n] = now, append(earlier, j)
+		if !hasGoroutine {
+			r.running.Go(func() { r.run(n) })
+		}
 	}
+}
+
+// ApplyWithoutKey executes a command that has no key, and returns its reply.
+func (r *Runner) ApplyWithoutKey(c onekey.Command) onekey.Reply {
+	_, reply := c.Apply(core.GuardedValue{}, newEnv(r.now().Wall, r.options.MaxBytes, newRandom()))
+	return reply
 }
 
 // Wait waits until all jobs have ended.
@@ -72,21 +62,34 @@ func (r *Runner) Wait() { r.running.Wait() }
 
 // run executes the jobs of a key until there are none.
 func (r *Runner) run(n name) {
-	q := &queue{Options: r.options, database: n.database, key: core.NewKey(n.key)}
+	q := NewQueue(r.options.Limits, n.database, core.NewKey(n.key), newRandom())
 	for r.take(n, q) {
-		q.step()
+		request, timeout := q.Next(r.now)
+		if request == nil {
+			continue
+		}
+		result := r.options.Do(request, timeout)
+		if pause := q.Finish(r.now(), result); pause > 0 {
+			<-time.After(pause)
+		}
 	}
 }
 
 // take moves the jobs that have arrived to the queue. It returns false if the key has no jobs. Then its goroutine must end.
-func (r *Runner) take(n name, q *queue) bool {
+func (r *Runner) take(n name, q *Queue) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	q.jobs = append(q.jobs, r.waiting[n]...)
-	if len(q.jobs) == 0 {
+	if q.Add(r.waiting[n]...); q.Len() == 0 {
 		delete(r.waiting, n)
 		return false
 	}
 	r.waiting[n] = nil
 	return true
 }
+
+func (r *Runner) now() core.Now {
+	t := time.Now()
+	return core.Now{Mono: t.Sub(r.began), Wall: time.Duration(t.UnixNano())}
+}
+
+func newRandom() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }

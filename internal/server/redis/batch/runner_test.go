@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -87,12 +88,7 @@ func (r *register) replace(value string) {
 // add starts a command, and waits until the Runner waits. With the prefix "patient " the job is patient.
 func (r *register) add(command string) {
 	command, patient := strings.CutPrefix(command, "patient ")
-	var args [][]byte
-	for word := range strings.FieldsSeq(command) {
-		args = append(args, []byte(word))
-	}
-	c, _ := onekey.NewTable()[string(args[0])].Parse(args)
-	r.runner.Add(&Job{Command: c, Database: 1, Patient: patient, Done: func(result Result) {
+	r.runner.Add(&Job{Command: parse(command), Database: 1, Patient: patient, Done: func(result Result) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		text := show(result.Reply)
@@ -102,6 +98,12 @@ func (r *register) add(command string) {
 		r.events = append(r.events, "→ "+text)
 	}})
 	synctest.Wait()
+}
+
+func parse(command string) onekey.Command {
+	args := bytes.Fields([]byte(command))
+	c, _ := onekey.NewTable()[string(args[0])].Parse(args)
+	return c
 }
 
 func show(r onekey.Reply) string {
@@ -161,7 +163,7 @@ func TestRequests(t *testing.T) {
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			r := &register{failures: slices.Clone(tt.failures)}
-			r.runner = New(Options{Do: r.do, Timeout: timeout, MaxBytes: 100})
+			r.runner = New(Options{Do: r.do, Limits: Limits{Timeout: timeout, MaxBytes: 100}})
 			for step := range strings.SplitSeq(tt.steps, ", ") {
 				switch verb, arg, _ := strings.Cut(step, " "); verb {
 				case "other":

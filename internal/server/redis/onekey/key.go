@@ -2,6 +2,7 @@ package onekey
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -21,11 +22,12 @@ func (k *key) put(typ types.Type, data []byte) {
 }
 
 // end returns when the key ends, for a command that counts in a unit. The time left does not depend on this node's clock.
+// It is rounded down, because clients rely on it.
 func (k *key) end(u syntax.Unit) int64 {
 	if k.Left == 0 || u.IsAbsolute() {
 		return k.Expires
 	}
-	return k.Now + int64(k.Left)
+	return k.Now + int64(k.Left.Truncate(time.Millisecond))
 }
 
 func (k *key) remove() { k.GuardedValue = core.GuardedValue{} }

@@ -1,0 +1,39 @@
+package batch
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+)
+
+// Job is a command that a client waits for.
+type Job struct {
+	onekey.Command
+	Database uint8
+	Patient  bool          // it waits while the node is overloaded
+	Arrived  time.Duration // Mono; Runner.Add sets it
+	// Done is called once, from a method of the Queue. It must not block, nor use the Queue.
+	Done func(Result)
+
+	reply  onekey.Reply // of the latest try
+	losses uint32       // tries whose write has lost
+}
+
+// Result is how a job has ended.
+type Result struct {
+	Reply onekey.Reply // if Code is core.CodeOK
+	Delay Delay        // if Code is core.CodeTimeout
+	// Result is that of the write or of the request that has failed. Its outcome is core.Written only after a write.
+	core.Result
+}
+
+// Delay says what has used up the time of a job.
+type Delay uint8
+
+// The delays.
+const (
+	Owners       Delay = iota // a majority of them has not answered
+	OtherWrites               // they came first again and again, before this job or those in front of it
+	SlowCommands              // the job and those in front of it took long, although their requests were answered
+)
