@@ -142,8 +142,16 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 		}
 	}
 	c.running.Add(1)
-	c.session.server.batches.Add(&batch.Job{Command: cmd, Database: c.database, Patient: c.pipelined || many, Done: done})
+	c.session.jobs = append(c.session.jobs, &batch.Job{Command: cmd, Database: c.database, Patient: c.pipelined || many, Done: done})
 	return true
+}
+
+// runJobs passes the jobs that were started to the runner. It gets them together, so that those of a pipeline share one write.
+func (t *session) runJobs() {
+	if len(t.jobs) > 0 {
+		t.server.batches.Add(t.jobs...)
+		t.jobs = nil
+	}
 }
 
 // reserving returns apply with a step that reserves the memory for its reply. That must happen before the write: without the

@@ -63,6 +63,7 @@ func (t *session) rest() bool {
 	if t.polled == nil {
 		return false
 	}
+	t.runJobs()
 	t.endBatch()
 	if !t.polled.IsShared() {
 		t.server.Backend.Process()
@@ -79,6 +80,7 @@ func (t *session) beforeRead() {
 
 // beforeWait executes the requests that were started, and lets another goroutine read the other connections.
 func (t *session) beforeWait() {
+	t.runJobs()
 	t.polled.Detach()
 	t.server.Backend.Process()
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/frame"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/poll"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
@@ -65,6 +66,7 @@ type input struct {
 	fresh   bool           // calls were added since the last endBatch
 	started int            // keys of commands since execute has called Process
 	ends    error          // why the connection ends after the present command, or nil
+	jobs    []*batch.Job   // for guarded keys, until the goroutine waits or the connection rests
 	silence silence
 	// database is the selected one. Changes need session.mu, because other connections read it for CLIENT LIST.
 	database    uint8
@@ -152,8 +154,12 @@ func (t *session) mustWait(c *call) bool {
 		return false
 	}
 	for _, earlier := range t.queue[t.ready:] {
-		if !earlier.done && c.conflicts(earlier) {
+		switch {
+		case earlier.done || earlier.keys == 0:
+		case c.conflicts(earlier):
 			return true
+		case c.database != 0: // the other running calls have the key of this one
+			return false
 		}
 	}
 	return false

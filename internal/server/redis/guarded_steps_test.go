@@ -1,0 +1,70 @@
+package redis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+)
+
+// ask sends a command that needs no request, and checks how its reply begins.
+func (b *stepper) ask(command, reply string) {
+	b.t.Helper()
+	b.send(command)
+	b.wantReply(reply)
+}
+
+// answerGuarded answers the only request that runs.
+func (b *stepper) answerGuarded(op core.Op, key string, code core.Code) {
+	b.t.Helper()
+	b.answer(fmt.Sprint(op, " ", key), core.Result{Code: code, Outcome: core.NotWritten, Guarded: &core.GuardedValue{}})
+}
+
+func TestFailedWatchLeavesNothing(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		b.ask("SELECT 1", "+OK")
+		b.send("WATCH a")
+		b.answerGuarded(core.OpGuardedGet, "a", core.CodeNoMajority)
+		b.wantReply("-CLUSTERDOWN")
+		b.send("WATCH b")
+		b.answerGuarded(core.OpGuardedGet, "b", core.CodeNotFound)
+		b.wantReply("+OK")
+		b.ask("MULTI", "+OK")
+		b.ask("SET b 1", "+QUEUED")
+		b.send("EXEC")
+		b.answerGuarded(core.OpGuardedGet, "b", core.CodeNotFound)
+		b.answerGuarded(core.OpGuardedWrite, "b", core.CodeOK)
+		b.wantReply("*1")
+		b.wantReply("+OK")
+	})
+}
+
+func TestTimeoutNamesOtherWrites(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		b.ask("SELECT 1", "+OK")
+		b.send("INCR a")
+		b.answerGuarded(core.OpGuardedGet, "a", core.CodeNotFound)
+		for range 4 {
+			<-time.After(b.server.Limits.Timeout / 4)
+			b.answerGuarded(core.OpGuardedWrite, "a", core.CodeConditionFailed)
+		}
+		b.wantReply("-ERR timeout: other writes of the key have come first")
+	})
+}
+
+// The commands of a pipeline for one key share a write. A command for another key begins when that is decided.
+func TestPipelineWritesKeysInOrder(t *testing.T) {
+	withStepper(t, func(b *stepper) {
+		b.ask("SELECT 1", "+OK")
+		const n = 200
+		b.send(strings.Repeat("SET data 1\r\n", n) + "SET lock 0\r\nPING\r\nSET lock 1\r\nSET data 2")
+		for _, key := range []string{"data", "lock", "data"} {
+			b.answerGuarded(core.OpGuardedWrite, key, core.CodeOK)
+		}
+		for range n + 4 {
+			b.wantReply("+")
+		}
+	})
+}
