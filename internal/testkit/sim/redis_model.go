@@ -1,0 +1,310 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+)
+
+// redisFields is the number of fields that a hash or set can have. Their names are "0", "1" and so on.
+const redisFields = 2
+
+type redisKind uint8
+
+const (
+	redisMissing redisKind = iota
+	redisString
+	redisHash
+	redisSet
+)
+
+// Replies as showReplies writes them.
+const (
+	redisNull      = "nil"
+	redisWrongType = "WRONGTYPE"
+)
+
+// redisModel is a key of a Redis that executes one command at a time. It shares no code with the product.
+type redisModel struct {
+	redisValue
+	notBefore time.Duration // no further call takes effect earlier, because a value has expired; 0: no limit
+	// These have a bit for each WATCH whose transaction has not come yet.
+	unchanged uint64 // it has found the present value
+	missing   uint64 // it has found no value, and does not notice one that is gone again
+}
+
+type redisValue struct {
+	kind   redisKind
+	text   string
+	fields [redisFields]string // empty: missing
+	lasts  time.Duration       // until then at least, and perhaps longer; 0: the value has no TTL
+}
+
+// redisClockSlack returns how much too early a value may expire, because nodes go by their wall clocks.
+func (w *world) redisClockSlack() time.Duration {
+	switch {
+	case w.clocksMislead:
+		return epoch
+	case w.skewCount > 0:
+		return 2*core.MaxClockError + 5*time.Second
+	}
+	return 0
+}
+
+// judge checks that the model can give the replies of a key, if each call takes effect at one moment while its client
+// waits. A call with an unknown outcome takes effect at any later moment, which can be after all others.
+func (k *redisKey) judge(slack time.Duration) error {
+	var history []porcupine.Operation
+	for _, c := range k.calls {
+		call := *c
+		if k.retiredAt != 0 && call.ended >= k.retiredAt || call.outcome == redisUnknown {
+			call.outcome, call.ended = redisUnknown, math.MaxInt64
+		}
+		if call.outcome != redisFailed && (k.retiredAt == 0 || call.began < k.retiredAt) {
+			history = append(history, porcupine.Operation{Input: &call, Call: int64(call.began), Return: int64(call.ended)})
+		}
+	}
+	steps, furthest := 0, &redisCall{}
+	model := porcupine.NondeterministicModel{
+		Init: func() []any { return []any{redisModel{}} },
+		Step: func(state, input, _ any) []any {
+			call := input.(*redisCall)
+			if steps++; steps > maxJudgeSteps {
+				return nil
+			}
+			if call.began > furthest.began {
+				furthest = call
+			}
+			return state.(redisModel).next(call, slack)
+		},
+	}
+	if !porcupine.CheckOperations(model.ToModel(), history) {
+		return fmt.Errorf("the replies for %s have no valid order (%d steps); the search got as far as %v", k.name, steps, furthest)
+	}
+	return nil
+}
+
+// String describes a call and its replies.
+func (c *redisCall) String() string {
+	return fmt.Sprintf("%v with the watch %#x at %.6f s, and the replies %q", c.commands, c.watch, c.began.Seconds(), c.replies)
+}
+
+// next returns the states that a call can leave: the value may have expired before it, or not.
+func (m redisModel) next(call *redisCall, slack time.Duration) (states []any) {
+	before := []redisModel{m}
+	if m.lasts != 0 {
+		m.notBefore = max(m.notBefore, m.lasts-slack)
+		m.remove()
+		before = append(before, m)
+	}
+	for _, s := range before {
+		if s.notBefore <= call.began {
+			s.notBefore = 0
+		}
+		if s.notBefore > call.ended {
+			continue
+		}
+		if replies := s.call(call); call.outcome == redisUnknown || slices.Equal(replies, call.replies) {
+			states = append(states, s)
+		}
+	}
+	return states
+}
+
+// call executes a call, and returns its replies.
+func (m *redisModel) call(c *redisCall) (replies []string) {
+	exists := m.kind != redisMissing
+	switch {
+	case len(c.commands) == 0 && exists:
+		m.unchanged |= c.watch
+		return []string{"OK"}
+	case len(c.commands) == 0:
+		m.missing |= c.watch
+		return []string{"OK"}
+	}
+	aborts := c.watch != 0 && m.unchanged&c.watch == 0 && (exists || m.missing&c.watch == 0)
+	if m.unchanged, m.missing = m.unchanged&^c.watch, m.missing&^c.watch; aborts {
+		return nil
+	}
+	for i, words := range c.commands {
+		if words[0] == "pttl" && m.lasts != 0 && c.outcome == redisReplied && i < len(c.replies) {
+			left := max(0, milliseconds(c.replies[i])) // any time is right, if the value then lasts so long
+			m.lasts = max(m.lasts, c.began+left)
+			replies = append(replies, fmt.Sprint(left.Milliseconds()))
+		} else {
+			replies = append(replies, m.execute(words[0], words[1:], c.began))
+		}
+	}
+	return replies
+}
+
+// execute executes a command that its client has sent at a time.
+func (m *redisModel) execute(name string, args []string, sent time.Duration) string {
+	exists := m.kind != redisMissing
+	switch name {
+	case "del":
+		m.remove()
+		return truth(exists)
+	case "pexpire":
+		if exists {
+			m.lasts, m.unchanged = sent+milliseconds(args[0]), 0
+		}
+		return truth(exists)
+	case "persist":
+		had := m.lasts != 0
+		if had {
+			m.lasts, m.unchanged = 0, 0
+		}
+		return truth(had)
+	case "pttl": // of a key without a TTL
+		if exists {
+			return "-1"
+		}
+		return "-2"
+	case "set":
+		return m.set(args[0], args[1:], sent)
+	case "get", "incr", "append", "eval":
+		return m.onString(name, args, sent)
+	case "sadd", "srem", "smembers":
+		return m.onFields(redisSet, name, args)
+	}
+	return m.onFields(redisHash, name, args)
+}
+
+func (m *redisModel) set(value string, options []string, sent time.Duration) string {
+	has := func(option string) bool { return slices.Contains(options, option) }
+	if has("get") && m.isNot(redisString) {
+		return redisWrongType
+	}
+	reply, before := redisNull, cmp.Or(m.text, redisNull)
+	if exists := m.kind != redisMissing; exists && !has("nx") || !exists && !has("xx") {
+		v := redisValue{kind: redisString, text: value}
+		if has("keepttl") {
+			v.lasts = m.lasts
+		} else if has("px") {
+			v.lasts = sent + milliseconds(options[slices.Index(options, "px")+1])
+		}
+		reply, m.redisValue, m.unchanged = "OK", v, 0
+	}
+	if has("get") {
+		return before
+	}
+	return reply
+}
+
+func (m *redisModel) onString(name string, args []string, sent time.Duration) string {
+	switch {
+	case m.isNot(redisString):
+		return redisWrongType
+	case name == "get":
+		return cmp.Or(m.text, redisNull)
+	case name == "append":
+		m.kind, m.text, m.unchanged = redisString, m.text+args[0], 0
+		return strconv.Itoa(len(m.text))
+	case name == "incr":
+		n, err := strconv.ParseInt(cmp.Or(m.text, "0"), 10, 64)
+		if err != nil {
+			return "ERR"
+		}
+		m.kind, m.text, m.unchanged = redisString, fmt.Sprint(n+1), 0
+		return m.text
+	case m.kind == redisMissing || m.text != args[1]:
+		return "0"
+	case args[0] == releaseScript:
+		return m.execute("del", nil, sent)
+	}
+	return m.execute("pexpire", args[2:], sent)
+}
+
+func (m *redisModel) onFields(kind redisKind, name string, args []string) string {
+	if m.isNot(kind) {
+		return redisWrongType
+	}
+	if len(args) == 0 {
+		return m.list()
+	}
+	i, _ := strconv.Atoi(args[0])
+	old, value := m.fields[i], ""
+	reply := truth(old == "")
+	switch name {
+	case "hset":
+		value = args[1]
+	case "sadd":
+		value = "member"
+	case "hincrby":
+		n, _ := strconv.Atoi(old)
+		value = strconv.Itoa(n + 1)
+		reply = value
+	default:
+		reply = truth(old != "")
+	}
+	if value != old {
+		m.kind, m.fields[i], m.unchanged = kind, value, 0
+	}
+	if m.fields == [redisFields]string{} {
+		m.remove()
+	}
+	return reply
+}
+
+// list returns the reply of HGETALL or SMEMBERS.
+func (m *redisModel) list() string {
+	var words []string
+	for i, value := range m.fields {
+		if value != "" {
+			words = append(words, strconv.Itoa(i))
+		}
+		if value != "" && m.kind == redisHash {
+			words = append(words, value)
+		}
+	}
+	return fmt.Sprint(words)
+}
+
+func (m *redisModel) remove() { m.redisValue, m.unchanged = redisValue{}, 0 }
+
+func (m *redisModel) isNot(kind redisKind) bool { return m.kind != redisMissing && m.kind != kind }
+
+func truth(yes bool) string {
+	if yes {
+		return "1"
+	}
+	return "0"
+}
+
+func milliseconds(number string) time.Duration {
+	n, _ := strconv.Atoi(number)
+	return time.Duration(n) * time.Millisecond
+}
+
+// showReplies returns the text of a reply, or of each reply of a transaction. Of an error it has only the code.
+func showReplies(r onekey.Reply, multi bool) (texts []string) {
+	if multi {
+		for _, item := range r.Items {
+			texts = append(texts, showReplies(item, false)...)
+		}
+		return texts
+	}
+	text := string(r.Data)
+	switch r.Kind {
+	case onekey.KindNull:
+		text = redisNull
+	case onekey.KindInteger:
+		text = fmt.Sprint(r.Number)
+	case onekey.KindError:
+		text, _, _ = strings.Cut(text, " ")
+	case onekey.KindMap, onekey.KindSet:
+		text = fmt.Sprint(showReplies(r, true))
+	default:
+	}
+	return []string{text}
+}

@@ -1,0 +1,62 @@
+package sim
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestRedisModel judges histories in which a call begins each second. "?" is an unknown outcome, "-" a failure without an
+// effect, and "aborted" the reply to a transaction after WATCH.
+func TestRedisModel(t *testing.T) {
+	for history, valid := range map[string]bool{
+		"incr: 1, incr: 2, get: 2":          true,
+		"incr: 1, incr: 1":                  false,
+		"set 1 nx: OK, set 2 nx: OK":        false,
+		"incr: ?, get: nil, get: 1":         true,
+		"incr: ?, get: nil":                 true,
+		"incr: ?, get: 1, get: 2":           false,
+		"incr: -, get: 1":                   false,
+		"set 1: OK, get: nil":               false,
+		"set 1 px 900: OK, get: 1":          true,
+		"set 1 px 900: OK, get: nil":        true,
+		"set 1 px 1900: OK, get: nil":       false,
+		"set 1 px 9: OK, get: nil, get: 1":  false,
+		"set 1 px 9: OK, incr: 2, pttl: -1": false,
+
+		"set 1 px 9000: OK, persist: ?, get: nil": false,
+		"set 1 px 9: OK, pttl: 900, get: nil":     true,
+		"set 1 px 9: OK, pttl: 1900, get: nil":    false,
+
+		"incr: 1, watch: OK, exec incr: 2":                true,
+		"incr: 1, watch: OK, exec incr: aborted":          false,
+		"incr: 1, watch: OK, incr: 2, exec incr: 3":       false,
+		"incr: 1, watch: OK, incr: 2, exec incr: aborted": true,
+		"watch: OK, incr: 1, del: 1, exec incr: 1":        true,
+	} {
+		k := &redisKey{name: "k"}
+		for i, step := range strings.Split(history, ", ") {
+			command, reply, _ := strings.Cut(step, ": ")
+			c := &redisCall{began: time.Duration(i+1) * time.Second, outcome: redisReplied, replies: []string{reply}}
+			c.ended = c.began + time.Millisecond
+			if rest, isExec := strings.CutPrefix(command, "exec "); isExec || command == "watch" {
+				command, c.watch = rest, 1
+			}
+			if command != "watch" {
+				c.commands = [][]string{strings.Fields(command)}
+			}
+			switch reply {
+			case "?":
+				c.outcome = redisUnknown
+			case "-":
+				c.outcome = redisFailed
+			case "aborted":
+				c.replies = nil
+			}
+			k.calls = append(k.calls, c)
+		}
+		if err := k.judge(0); (err == nil) != valid {
+			t.Errorf("%s: %v", history, err)
+		}
+	}
+}
