@@ -65,6 +65,8 @@ func (w *writing) isCompared(v verdict) bool {
 		answered, awaited := 0, false
 		for _, owner := range l.Owners(w.partition) {
 			switch p := w.owner(owner); {
+			case owner == w.c.shard.Self && w.localUnfilled && w.local != done:
+				// Its answer counts when it is durable, because comparedSurplus discounts it only then.
 			case p == nil, p.state == done: // this node has no part as a peer
 				answered++
 			case p.state == stale, p.state == asked && !p.missed && w.c.status(owner) == core.Alive:

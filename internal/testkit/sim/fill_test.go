@@ -23,6 +23,7 @@ func fillScenarios() []coretest.Scenario {
 		{Name: "empty-disk-read", Bug: bug.JoinFilled, Run: emptyDiskRead},
 		{Name: "empty-disk-read", Bug: bug.CountUnfilled, Run: emptyDiskRead},
 		{Name: "empty-disk-overwrite", Bug: bug.CompareUnfilled, Run: emptyDiskOverwrite},
+		{Name: "slow-disk-overwrite", Bug: bug.CompareUnfilled, Run: slowDiskOverwrite},
 		{Name: "refill-two-sources", Bug: bug.PullFromOne, Run: refillTwoSources},
 		{Name: "refill-hint", Bug: bug.SkipHints, Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 0) }},
 		{Name: "refill-dead-fallback", Bug: bug.SkipDeadHints, Run: func(t *testing.T) string { t.Helper(); return refillHint(t, 5*time.Minute) }},
@@ -208,6 +209,30 @@ func emptyDiskOverwrite(t *testing.T) string {
 	}
 	if r := s.get(s.b, true); len(r.Set.Live()) != 1 {
 		return fmt.Sprintf("%d values are left after a sloppy overwrite while B is slow", len(r.Set.Live()))
+	}
+	return s.end()
+}
+
+// slowDiskOverwrite: in the same state, A coordinates an overwrite, and C answers before the version is durable at A.
+// The overwrite must wait for B all the same.
+func slowDiskOverwrite(t *testing.T) string {
+	t.Helper()
+	s := newFillStage(t, manualPlan(1, 3))
+	s.put(s.a, true, s.c)
+	s.noPulls = true
+	s.replace(s.a)
+	s.SetSlowDisk(s.a, defaultPeer/2)
+	s.also = func(e *core.Envelope) time.Duration {
+		if e.To == nodeID(s.b) && e.Req.Machine() == core.MachineCoordinator {
+			return defaultPeer / 2
+		}
+		return 0
+	}
+	if code := s.do(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "y", Overwrite: true, Strict: true}); code != core.CodeOK {
+		return fmt.Sprintf("the overwrite ends with %v", code)
+	}
+	if r := s.get(s.b, true); len(r.Set.Live()) != 1 {
+		return fmt.Sprintf("%d values are left after the overwrite", len(r.Set.Live()))
 	}
 	return s.end()
 }
