@@ -232,6 +232,8 @@ const (
 	SkipUnfilled Bug = "skip-unfilled"
 	// SkipOtherSite: a pull without enough filled sources leaves out the other sites.
 	SkipOtherSite Bug = "skip-other-site"
+	// SkipNextOwners: a new disk without enough filled sources leaves out the owners in the next layout.
+	SkipNextOwners Bug = "skip-next-owners"
 	// SkipHints: a pull leaves out the hints of the members.
 	SkipHints Bug = "skip-hints"
 	// SkipDeadHints: a new disk does not wait for the hints of members that are dead.

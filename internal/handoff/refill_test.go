@@ -22,6 +22,7 @@ func refillScenarios() []coretest.Scenario {
 		{Name: "unfilled-source", Bug: bug.UnfilledSource, Run: unfilledSource},
 		{Name: "refill-asks-unfilled", Bug: bug.SkipUnfilled, Run: refillAsksUnfilled},
 		{Name: "refill-other-site", Bug: bug.SkipOtherSite, Run: refillOtherSite},
+		{Name: "refill-while-growing", Bug: bug.SkipNextOwners, Run: refillWhileGrowing},
 		{Name: "refill-restart", Bug: bug.CursorAhead, Run: refillRestart},
 		{Name: "shrink-then-refill", Bug: bug.ShrinkWithoutCopy, Run: shrinkThenRefill},
 	}
@@ -127,6 +128,50 @@ func refillOtherSite(t *testing.T) string {
 		}
 	}
 	return ""
+}
+
+// growingWithNewDisk returns a cluster that grows from a alone to a, b and c. The lost disk of a and b have acknowledged
+// the key k. The node b is down.
+func growingWithNewDisk(t *testing.T) (c *cluster, old, next *ring.Layout) {
+	t.Helper()
+	old = onePartition(t, 3, "a")
+	next, err := old.Plan(2, members("a", "b", "c"), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c = newCluster(t, "a", "b", "c")
+	c.withNewDisks("a")
+	c.down = []id.Node{"b"}
+	c.view(core.PhaseCopy, "", old, next)
+	c.apply([]byte("k"), setOf("a", "x"), "b")
+	c.runFor(2 * oldVotesTime)
+	return c, old, next
+}
+
+// refillWhileGrowing: the old layout has no other owner, so the new disk of a must copy x from an owner in the next one.
+// Otherwise a and c answer reads without x when the change is over.
+func refillWhileGrowing(t *testing.T) string {
+	t.Helper()
+	c, old, next := growingWithNewDisk(t)
+	a := c.nodes["a"]
+	if a.replica.IsFilled(0) {
+		return "a is filled without x while b is down"
+	}
+	c.down = nil
+	c.view(core.PhaseCopy, "", old, next)
+	if c.runFor(time.Minute); !a.replica.IsFilled(0) || c.read("a", []byte("k")).IsEmpty() {
+		return fmt.Sprintf("after the return of b, a has %v: %+v", c.read("a", []byte("k")).Clock, a.last().Fill)
+	}
+	return ""
+}
+
+// TestRefillAfterCancelledChange checks that a new disk does not wait for the owners in a layout that is no longer live.
+func TestRefillAfterCancelledChange(t *testing.T) {
+	c, old, _ := growingWithNewDisk(t)
+	c.view(core.PhaseDone, "", old)
+	if c.runFor(time.Minute); !c.nodes["a"].replica.IsFilled(0) {
+		t.Errorf("a is not filled: %+v", c.nodes["a"].last().Fill)
+	}
 }
 
 // refillRestart: the new disk of a restarts after each of its requests, and its sources in turn are down. It goes on

@@ -36,6 +36,8 @@ const (
 	// replicaOfOwner counts only in the stage replicas. Before it, an owner is asked while a member that must send its
 	// hints cannot be reached, so that the data is copied all the same.
 	replicaOfOwner
+	// replicaOfNextOwner is that of a node which gains the partition in a layout change. It never counts as filled.
+	replicaOfNextOwner
 	replicaOfOtherSite
 )
 
@@ -47,6 +49,7 @@ func (h *Handoff) beginStage(p *pull, s stage) {
 	}
 	h.rng.Shuffle(len(p.sources), func(i, j int) { p.sources[i], p.sources[j] = p.sources[j], p.sources[i] })
 	if s == replicas {
+		h.addNextOwners(p)
 		h.addOtherSites(p)
 		return
 	}
@@ -56,6 +59,19 @@ func (h *Handoff) beginStage(p *pull, s stage) {
 	for _, m := range p.from.Members() {
 		if _, known := h.view.Peer(m.ID); !known { // its record arrives soon
 			h.addSource(p, m.ID, hintsOfMember)
+		}
+	}
+}
+
+// addNextOwners adds the nodes that gain the partition as sources of a refill. They vote on writes already, so one of them
+// may have the only other copy of a write that the lost disk has acknowledged (scenario refill-while-growing).
+func (h *Handoff) addNextOwners(p *pull) {
+	if !p.refill || bug.On(bug.SkipNextOwners) {
+		return
+	}
+	for _, n := range h.view.Layouts.Newest().Owners(p.partition) {
+		if !p.from.Owns(n, p.partition) && !h.view.IsForeign(n) {
+			h.addSource(p, n, replicaOfNextOwner)
 		}
 	}
 }
@@ -101,6 +117,8 @@ func (h *Handoff) needs(p *pull, s *source) bool {
 		return false
 	case s.kind == replicaOfOwner:
 		return !bug.On(bug.SkipUnfilled) || !h.isFilling(s.node)
+	case s.kind == replicaOfNextOwner:
+		return h.view.Layouts.Owns(s.node, p.partition) // the change may have been cancelled
 	}
 	// One owner in another site is enough. The link may be cut for long, so a dead one is not waited for.
 	peer, known := h.view.Peer(s.node)

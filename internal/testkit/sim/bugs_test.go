@@ -89,7 +89,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.RemoveKnownDisks, bug.ReuseSites, bug.RemovalsEnd, bug.ServeStrangers,
 		bug.CompareUnfilled, bug.UnfilledSource, bug.SkipUnfilled, bug.SkipOtherSite, bug.SkipHints, bug.SkipDeadHints,
 		bug.PullBesideOldVote, bug.CursorAhead, bug.ReapUnfilled, bug.StopUncompared, bug.RemoveBesideUnfilled,
-		bug.LeaveBesideUnfilled, bug.ShrinkWithoutCopy,
+		bug.LeaveBesideUnfilled, bug.ShrinkWithoutCopy, bug.SkipNextOwners,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,
 		bug.GuardedOneSource, bug.GuardedCopyRefused, bug.GuardedStayUncopied, bug.GuardedOldRecords, bug.GuardedOldDisk,
 		bug.GuardedErasePromise, bug.GuardedEraseEarly, bug.GuardedLossUnstored, bug.GuardedReadUndecided,
