@@ -46,12 +46,11 @@ type call struct {
 // allKeys is the number of keys of a command that depends on any key.
 const allKeys = 1 << 30
 
-// conflicts reports whether c may only begin when an earlier call has ended. Commands for guarded keys keep their order also
-// if their keys differ, so that a lock is not released before the write that it protects. For one key, package batch keeps it.
+// conflicts reports whether c may only begin when an earlier call has ended. Both have keys. Commands for guarded keys keep their
+// order also if their keys differ, so that a lock is not released before the write that it protects. For one key, package batch
+// keeps it.
 func (c *call) conflicts(earlier *call) bool {
 	switch {
-	case c.keys == 0 || earlier.keys == 0:
-		return false
 	case c.database != 0 || earlier.database != 0:
 		return c.database != earlier.database || c.keys > 1 || earlier.keys > 1 || !c.key.Equal(earlier.key)
 	case !c.writes && !earlier.writes:
@@ -246,13 +245,15 @@ func (c *call) fail(line string) {
 }
 
 // failRequest makes the failure of a request the reply.
-func (c *call) failRequest(op core.Op, r *core.Result) {
-	line := failureOf(op, *r)
+func (c *call) failRequest(op core.Op, r *core.Result) { c.failWith(op, r.Code, failureOf(op, *r)) }
+
+// failWith is failRequest with a given error line.
+func (c *call) failWith(op core.Op, code core.Code, line string) {
 	if c.keys > 1 && op.IsWrite() {
 		line += "; the other keys of the command may have been written"
 	}
 	c.fail(line)
-	if r.Code.Info().HTTPStatus >= 500 { // others are faults of the client
+	if code.Info().HTTPStatus >= 500 { // others are faults of the client
 		c.session.mu.Lock()
 		c.failed = true
 		c.session.mu.Unlock()

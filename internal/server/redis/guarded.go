@@ -51,8 +51,6 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 	return table
 }
 
-func (s *Server) maxGuardedBytes() int { return min(s.Limits.MaxValueBytes, core.MaxGuardedBytes) }
-
 // do executes a request of a batch. It does not end with a connection, because several may wait for it.
 func (s *Server) do(q *core.Request, timeout time.Duration) (r core.Result) {
 	ctx := context.Background()
@@ -110,7 +108,7 @@ func (c *call) submit(cmd onekey.Command, size int64) {
 		c.startJob(cmd, size, func(r onekey.Reply) { reply = r })
 		return
 	}
-	_, reply = cmd.Apply(core.GuardedValue{}, batch.NewEnv(time.Now(), c.session.server.maxGuardedBytes()))
+	reply = c.session.server.batches.ApplyWithoutKey(cmd)
 	c.reserve(core.OpGuardedGet, int64(reply.Size()))
 }
 
@@ -128,7 +126,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 	cmd.Apply = c.reserving(op, cmd.Apply)
 	done := func(r batch.Result) {
 		if r.Code != core.CodeOK {
-			c.failRequest(op, &r.Result)
+			c.failWith(op, r.Code, failureOfJob(op, &r))
 		} else {
 			then(r.Reply)
 		}
@@ -144,8 +142,16 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 		}
 	}
 	c.running.Add(1)
-	c.session.server.batches.Add(&batch.Job{Command: cmd, Database: c.database, Patient: c.pipelined || many, Done: done})
+	c.session.jobs = append(c.session.jobs, &batch.Job{Command: cmd, Database: c.database, Patient: c.pipelined || many, Done: done})
 	return true
+}
+
+// runJobs passes the jobs that were started to the runner. It gets them together, so that those of a pipeline share one write.
+func (t *session) runJobs() {
+	if len(t.jobs) > 0 {
+		t.server.batches.Add(t.jobs...)
+		t.jobs = nil
+	}
 }
 
 // reserving returns apply with a step that reserves the memory for its reply. That must happen before the write: without the
