@@ -34,6 +34,7 @@ type GuardedStats struct {
 	ProvenCopies              uint64 // restored disks of whose lost votes a running peer has known
 	AcceptedLosses            uint64
 	UnnoticedCopies           uint64 // restored disks that have voted, which ends the histories
+	Redis                     RedisStats
 	Work                      core.GuardedCounters
 }
 
@@ -79,6 +80,7 @@ type guardedRun struct {
 	retired []*guardedKey
 	clients []*guardedClient
 	lockers []*locker
+	redis   *redisRun
 	lock    *guardedKey                // in use; it is also the last of keys
 	calls   []*guardedCall             // by the ID of the request
 	sent    map[sentWrite]*guardedCall // the writes that nodes have taken
@@ -138,6 +140,7 @@ func newGuardedRun(w *world) *guardedRun {
 		g.clients = append(g.clients, &guardedClient{rng: core.Stream(w.plan.Seed, "sim/guarded/"+strconv.Itoa(i)), seen: map[*guardedKey]core.GuardedValue{}})
 	}
 	g.addLockers()
+	g.redis = newRedisRun(w, g.send, &g.stats.Redis)
 	g.replaceKeys()
 	for _, at := range w.plan.Guarded.Resizes {
 		w.queue.push(w.plan.Warmup+at, g.resize)
@@ -158,6 +161,7 @@ func (g *guardedRun) replaceKeys() {
 	}
 	g.lock = &guardedKey{name: core.NewKey(fmt.Sprint("lock", len(g.retired))), database: 1, ends: true}
 	g.keys = append(g.keys, g.lock)
+	g.redis.replaceKeys()
 }
 
 // startBurst lets all clients work for a while.
@@ -169,6 +173,7 @@ func (g *guardedRun) startBurst(b Burst) {
 		}
 	}
 	g.startLockers(b)
+	g.redis.startBurst(b)
 }
 
 // idleFor is for how long a key is not used, so that its record can be erased.

@@ -260,6 +260,7 @@ func (g *guardedRun) checkEnd() {
 	for _, k := range slices.Concat(g.retired, g.keys) {
 		g.judge(k)
 	}
+	g.redis.checkEnd()
 	if g.isChanging() {
 		w.fail("guard", "the owners of guarded keys still change %v after all faults have ended", w.now-w.healedAt)
 		return

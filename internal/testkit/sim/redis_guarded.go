@@ -343,7 +343,7 @@ func (r *redisRun) checkEnd() {
 		if !r.mustSucceed(k, [][]string{{"get"}, {"hgetall"}, {"smembers"}, {"pttl"}, {"set", "1"}}) || !r.mustSucceed(k, [][]string{{"del"}}) {
 			return
 		}
-		if err := k.judge(r.w.redisClockSlack()); err != nil {
+		if err := k.judge(); err != nil {
 			r.w.fail("redis", "%v", err)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -49,20 +48,9 @@ type redisValue struct {
 	lasts  time.Duration       // until then at least, and perhaps longer; 0: the value has no TTL
 }
 
-// redisClockSlack returns how much too early a value may expire, because nodes go by their wall clocks.
-func (w *world) redisClockSlack() time.Duration {
-	switch {
-	case w.clocksMislead:
-		return epoch
-	case w.skewCount > 0:
-		return 2*core.MaxClockError + 5*time.Second
-	}
-	return 0
-}
-
 // judge checks that the model can give the replies of a key, if each call takes effect at one moment while its client
 // waits. A call with an unknown outcome takes effect at any later moment, which can be after all others.
-func (k *redisKey) judge(slack time.Duration) error {
+func (k *redisKey) judge() error {
 	var history []porcupine.Operation
 	for _, c := range k.calls {
 		call := *c
@@ -84,7 +72,7 @@ func (k *redisKey) judge(slack time.Duration) error {
 			if call.began > furthest.began {
 				furthest = call
 			}
-			return state.(redisModel).next(call, slack)
+			return state.(redisModel).next(call)
 		},
 	}
 	if !porcupine.CheckOperations(model.ToModel(), history) {
@@ -99,10 +87,10 @@ func (c *redisCall) String() string {
 }
 
 // next returns the states that a call can leave: the value may have expired before it, or not.
-func (m redisModel) next(call *redisCall, slack time.Duration) (states []any) {
+func (m redisModel) next(call *redisCall) (states []any) {
 	before := []redisModel{m}
 	if m.lasts != 0 {
-		m.notBefore = max(m.notBefore, m.lasts-slack)
+		m.notBefore = max(m.notBefore, m.lasts)
 		m.remove()
 		before = append(before, m)
 	}

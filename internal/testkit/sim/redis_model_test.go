@@ -55,7 +55,7 @@ func TestRedisModel(t *testing.T) {
 			}
 			k.calls = append(k.calls, c)
 		}
-		if err := k.judge(0); (err == nil) != valid {
+		if err := k.judge(); (err == nil) != valid {
 			t.Errorf("%s: %v", history, err)
 		}
 	}

@@ -283,6 +283,7 @@ func (s *Stats) String() string {
 		s.Disk.Batches, s.Disk.Fsyncs, s.Disk.Crashes, s.Disk.Dropped, s.Disk.Survived, s.Disk.Torn)
 	if s.Guarded.Guards > 0 {
 		line("guarded keys", "%v", &s.Guarded)
+		line("redis", "%v", &s.Guarded.Redis)
 	}
 	line("lost disks", "%v", &s.LostDisks)
 	line("excuses", "%v", &s.Excuses)
