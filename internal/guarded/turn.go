@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// maxTurn limits a turn, and for how long a loser is remembered.
-	maxTurn = 2 * time.Second
+	// maxTurn limits a turn, and for how long a loser is remembered. A loser may never come back, and the writes that wait
+	// for it must not time out.
+	maxTurn = 500 * time.Millisecond
 
 	// turnSlack is added to twice the time that the loser has needed for its latest try.
 	turnSlack = 5 * time.Millisecond
@@ -72,7 +73,7 @@ func (m *Machine) noteOutcome(now core.Now, p *proposal) {
 		m.turns[t.key] = t
 		m.start(&t.ticket, t)
 		m.wakeAt(&t.ticket, now.Mono+maxTurn)
-	case t.losses != 0 && p.arrived > t.lost:
+	case t.losses != 0 && p.losses() == t.losses+1 && p.arrived > t.lost:
 		t.until = now.Mono + min(2*(p.arrived-t.lost)+turnSlack, maxTurn)
 	}
 	t.losses, t.lost = p.losses(), now.Mono

@@ -25,6 +25,7 @@ func TestGuardedKeys(t *testing.T) {
 // TestGuardedRegressions runs the seeds that have failed once.
 func TestGuardedRegressions(t *testing.T) {
 	for seed, what := range map[uint64]string{
+		102:   "writes timed out while they waited for the turn of a loser that never came back",
 		1020:  "a long change of the owners counted as a slow pass over the records, so the next one came hours later",
 		20020: "the checker expected a repeated overwrite to replace what it had missed, although an increment had followed it",
 	} {
