@@ -11,7 +11,6 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -49,13 +48,11 @@ type redisValue struct {
 	lasts  time.Duration       // until then at least, and perhaps longer; 0: the value has no TTL
 }
 
-// redisClockSlack returns how much too early a value may expire, because nodes go by their wall clocks.
+// redisClockSlack returns how much too early a value may expire, because nodes go by their wall clocks. PTTL is wrong by
+// the whole error of its node's clock.
 func (w *world) redisClockSlack() time.Duration {
-	switch {
-	case w.clocksMislead:
+	if w.clocksMislead || w.skewCount > 0 {
 		return epoch
-	case w.skewCount > 0:
-		return 2*core.MaxClockError + 5*time.Second
 	}
 	return 0
 }
