@@ -99,7 +99,9 @@ func (q *Queue) Next(clock func() core.Now) (*core.Request, time.Duration) {
 }
 
 // left returns the time until the deadline of a job.
-func (q *Queue) left(now core.Now, j *Job) time.Duration { return j.Arrived + q.limits.Timeout - now.Mono }
+func (q *Queue) left(now core.Now, j *Job) time.Duration {
+	return j.Arrived + q.limits.Timeout - now.Mono
+}
 
 // isLate reports whether the first job has too little time left.
 func (q *Queue) isLate(now core.Now) bool { return q.left(now, q.jobs[0]) < q.limits.Timeout/lateShare }

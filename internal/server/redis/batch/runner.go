@@ -33,7 +33,9 @@ type name struct {
 }
 
 // New returns a Runner.
-func New(o Options) *Runner { return &Runner{options: o, began: time.Now(), waiting: map[name][]*Job{}} }
+func New(o Options) *Runner {
+	return &Runner{options: o, began: time.Now(), waiting: map[name][]*Job{}}
+}
 
 // Add starts jobs, whose keys must be valid. Jobs for one key take effect in the order in which they were added, and those of
 // one call can share a write. The caller limits their number.
