@@ -1,3 +1,5 @@
+//go:build !js
+
 package sim
 
 import (
@@ -37,20 +39,6 @@ const (
 	releaseScript = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0"
 	renewScript   = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end return 0"
 )
-
-// RedisStats counts the commands of Redis for guarded keys.
-type RedisStats struct {
-	Replies, Unknown uint64
-	Aborted          uint64 // transactions whose watched key had changed
-	Shared           uint64 // requests that have ended several commands
-	Retries          uint64 // writes after a loss
-}
-
-// String lists the counts.
-func (s *RedisStats) String() string {
-	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss",
-		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries)
-}
 
 // redisRun is the state of the clients of Redis in a run.
 type redisRun struct {
@@ -109,9 +97,6 @@ const (
 	redisFailed               // without an effect
 	redisReplied
 )
-
-// guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.
-type guardedSender func(p *process, q *core.Request, timeout time.Duration, done func(core.Result))
 
 func newRedisRun(w *world, send guardedSender, stats *RedisStats) *redisRun {
 	commands := onekey.NewTable()

@@ -1,0 +1,25 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+)
+
+// RedisStats counts the commands of Redis for guarded keys.
+type RedisStats struct {
+	Replies, Unknown uint64
+	Aborted          uint64 // transactions whose watched key had changed
+	Shared           uint64 // requests that have ended several commands
+	Retries          uint64 // writes after a loss
+}
+
+// String lists the counts.
+func (s *RedisStats) String() string {
+	return fmt.Sprintf("%d replies, %d unknown, %d transactions aborted; %d shared requests, %d writes after a loss",
+		s.Replies, s.Unknown, s.Aborted, s.Shared, s.Retries)
+}
+
+// guardedSender submits a guarded request at a running process. It calls done with the result, unless the process crashes first.
+type guardedSender func(p *process, q *core.Request, timeout time.Duration, done func(core.Result))
