@@ -62,6 +62,9 @@ func TestMonoIncludesSuspensions(t *testing.T) {
 					t.Errorf("Mono advances by %v and the wall clock is %v; want %v and %v", now.Mono-before.Mono, now.Wall, c.mono, h.wall)
 				}
 			}
+			if steady := clock.now().Steady() - before.Steady(); steady != h.boot-time.Hour {
+				t.Errorf("the steady clock advances by %v, although %v have passed", steady, h.boot-time.Hour)
+			}
 			if n := pauses.Now(); n != c.pauses {
 				t.Errorf("%d pauses; want %d", n, c.pauses)
 			}

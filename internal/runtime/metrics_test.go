@@ -810,6 +810,7 @@ func excuses() map[string]string {
 		"dynamo_expired_total":                      "TestOutcomeOfAnAbandonedRequest, node.TestExpiredMessagesAreDropped",
 		"dynamo_reduced_quorums_total":              "the tests of package coordinator",
 		"dynamo_guarded_partitions_lost":            "nodestatus.TestGuardedKeys, and the script guarded of cmd/dynamo",
+		"dynamo_guarded_copies_lacking":             "guarded.TestOwnerCatchesUp and nodestatus.TestGuardedNotes",
 		"dynamo_refill_waiting{peer=}":              "always 0; refill checks the series with a peer",
 		"dynamo_hash_trees_building":                "replica.TestTreesAreSavedAndLoaded; here trees are built at once",
 	}

@@ -34,7 +34,7 @@ func answer(d *diskage.Disk, p *roster.Peer, remembers uint64) error {
 
 func TestHalfOfThePeersConfirmADisk(t *testing.T) {
 	d, n := start(t, time.Hour)
-	if d.Advance(core.Now{Mono: time.Minute}); d.Serving {
+	if d.Advance(core.Now{Mono: time.Minute}, false); d.Serving {
 		t.Fatal("a disk that looks old is served without confirmation")
 	}
 	if err := answer(d, n.Roster.Peers[0], stamp); err != nil || d.Serving || !d.Trusts("b") || d.Trusts("c") || d.Revision != 1 {

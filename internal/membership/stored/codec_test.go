@@ -136,7 +136,7 @@ func FuzzDecodeMembers(f *testing.F) {
 }
 
 func FuzzDecodeStamps(f *testing.F) {
-	fuzzRecord(f, decodeStamps, EncodeStamps)
+	fuzzRecord(f, func(b []byte) (Stamps, error) { return decodeStamps(b, StampsRecord) }, EncodeStamps)
 }
 
 func FuzzDecodeLayouts(f *testing.F) {
