@@ -164,6 +164,8 @@ func guardedNames() (names []string) {
 	w.run()
 	for _, c := range w.guarded.calls {
 		switch {
+		case c.key == nil: // for a client of Redis
+			continue
 		case c.op == core.OpGuardedGet:
 			names = append(names, "Guarded.Get")
 		case c.op == core.OpGuardedList:
