@@ -210,7 +210,7 @@ func TestOwnerCatchesUp(t *testing.T) {
 
 func TestTTLIsOverAlthoughNodesRestart(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.setLasting("abc", time.Hour)
+	c.setLasting(time.Hour)
 	for range 5 {
 		c.run("abc", 11*time.Minute)
 		for _, name := range each("abc") {
@@ -227,7 +227,7 @@ func TestTTLIsOverAlthoughNodesRestart(t *testing.T) {
 
 func TestWriteKeepsTheAge(t *testing.T) {
 	c := newCluster(t, "abc")
-	x := c.setLasting("abc", 10*time.Second)
+	x := c.setLasting(10*time.Second)
 	c.run("abc", 4*time.Second)
 	c.write("a", core.GuardedWrite{If: core.IfVersion, Version: x.Version, Value: core.GuardedValue{Type: x.Type, Data: []byte("y"), Expires: x.Expires}})
 	c.deliver(among("abc"))
@@ -244,7 +244,7 @@ func TestTTLNeedsTheFormat(t *testing.T) {
 	for _, name := range each(names) {
 		c.setView(name, func(v *core.View) { v.Agreed = core.FormatGuarded })
 	}
-	c.setLasting("abc", time.Minute)
+	c.setLasting(time.Minute)
 	stored, _ := c.nodes["b"].store.Get(core.NewGuardedKey(1, core.NewKey(c.key)).Data())
 	if r, _ := decodeRecord(stored); r.ages || r.state[0] != formatVersion || c.nodes["b"].store.Len() != 1 {
 		t.Errorf("b has %d records, and the key has %+v; older releases cannot read that", c.nodes["b"].store.Len(), r)

@@ -286,16 +286,16 @@ func wrongClock(t *testing.T) string {
 }
 
 // setLasting writes x with a TTL, which takes a second, and returns it.
-func (c *cluster) setLasting(nodes string, ttl time.Duration) core.GuardedValue {
+func (c *cluster) setLasting(ttl time.Duration) core.GuardedValue {
 	x := value("x")
 	x.Expires, x.TTL = int64(c.now+ttl), ttl
-	x.Version = c.set(nodes, x)
+	x.Version = c.set("abc", x)
 	return x
 }
 
 func wallTTL(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.setLasting("abc", 8*time.Second)
+	c.setLasting(8*time.Second)
 	c.nodes["a"].skew = 9 * time.Second
 	return c.mustRead("ab", "x")
 }
@@ -303,7 +303,7 @@ func wallTTL(t *testing.T) string {
 // oneAge has b and c report 9 s left, because they were down for 8 s.
 func oneAge(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.setLasting("abc", 10*time.Second)
+	c.setLasting(10*time.Second)
 	c.run("a", 8*time.Second)
 	c.restart("b")
 	c.restart("c")
@@ -313,7 +313,7 @@ func oneAge(t *testing.T) string {
 
 func ageAnew(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.setLasting("abc", 3*time.Second)
+	c.setLasting(3*time.Second)
 	for range 3 {
 		c.write("a", core.GuardedWrite{If: core.IfVersion, Version: 1})
 		c.run("abc", time.Second)
