@@ -61,8 +61,9 @@ func (d *Disk) HandleVoted(p *roster.Peer, number uint64) {
 	if d.answered[p.Record.ID] || d.roster.Duplicate != nil || number > core.MaxVoteNumber {
 		return
 	}
-	d.answered[p.Record.ID] = true
-	d.Revision++
+	if d.answered[p.Record.ID] = true; d.guarded { // the first guard causes a view anyway
+		d.Revision++
+	}
 	d.Clock.Number = max(d.Clock.Number, number) // otherwise the next start would seem to use an old copy
 	if number > d.lastNumber && !d.startedEmpty && !d.cfg.ForceServe && !bug.On(bug.GuardedYoungDisk) {
 		d.Reverted = true
