@@ -100,7 +100,7 @@ func newClients(p *Plan) (all []*client) {
 func (w *world) startBurst(b Burst) {
 	w.latestBurst = b
 	w.checkServing()
-	if w.guarded != nil {
+	if withGuarded && w.guarded != nil {
 		w.guarded.startBurst(b)
 	}
 	if w.onlyGuarded() {
@@ -436,7 +436,7 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 		w.trace.printf(w.now, "%v join: %v %s", p.id, r.Result.Code, r.Detail)
 		return
 	}
-	if r.Request.Guarded != nil {
+	if withGuarded && r.Request.Guarded != nil {
 		w.guarded.handleReply(p, r)
 		return
 	}

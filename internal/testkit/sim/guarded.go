@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strconv"
 	"time"
@@ -70,6 +71,9 @@ func (p *Plan) WithGuarded() *Plan {
 	p.sortFaults()
 	return p
 }
+
+// withGuarded is false in the laboratory. It has no guarded keys, and their clients would make its page too large.
+const withGuarded = runtime.GOOS != "js"
 
 // guardedRun is the state of the guarded keys in a run.
 type guardedRun struct {

@@ -146,7 +146,7 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 			l.machine.Submit(now, in, out)
 		}
 	case *core.Envelope:
-		if w.guarded != nil {
+		if withGuarded && w.guarded != nil {
 			w.guarded.noteArrival(p, in)
 		}
 		l.machine.Deliver(now, in, out)
@@ -207,7 +207,7 @@ func (w *world) checkEffects(p *process, l *loop, now core.Now, before *core.Out
 }
 
 func (w *world) checkEnvelope(p *process, now core.Now, e *core.Envelope) {
-	if w.checkTrace(p, e); w.guarded != nil {
+	if w.checkTrace(p, e); withGuarded && w.guarded != nil {
 		w.guarded.noteSend(p, e)
 	}
 	switch m := e.Msg.(type) {

@@ -107,7 +107,7 @@ func (w *world) copyDisk(i int) {
 		if p.isIn(w.plan.Faults[i].Nodes) && p.up && p.joined {
 			w.trace.printf(w.now, "the disk of %v is copied", p.id)
 			w.diskCopies[i] = &diskCopy{data: p.disk.durable(), instance: p.instance}
-			if w.guarded != nil {
+			if withGuarded && w.guarded != nil {
 				w.guarded.noteCopy(i, p)
 			}
 		}
@@ -122,7 +122,7 @@ func (w *world) loseDisk(i int, f *Fault, p *process) bool {
 		return false
 	}
 	seeds, provable := knownAddrs(p), w.isProvablyOld(p, f.By)
-	if w.guarded != nil && f.Kind == Restore {
+	if withGuarded && w.guarded != nil && f.Kind == Restore {
 		w.guarded.noteRestore(i, p, f.By)
 	}
 	if w.rng.IntN(2) == 0 {

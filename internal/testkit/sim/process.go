@@ -86,7 +86,7 @@ func (p *process) loop(index int) *loop {
 // noteView handles a new view of a process. The first node's cluster is the one that all others
 // join.
 func (w *world) noteView(p *process, v *core.View) {
-	if w.guarded != nil && v.Cluster == w.cluster {
+	if withGuarded && w.guarded != nil && v.Cluster == w.cluster {
 		w.guarded.noteView(p, v)
 	}
 	if p.outsider {

@@ -140,7 +140,7 @@ func (w *world) run() {
 	if !w.aborted && !w.onlyGuarded() {
 		w.checkOrdinaryKeys()
 	}
-	if !w.aborted && w.guarded != nil {
+	if !w.aborted && withGuarded && w.guarded != nil {
 		w.guarded.checkEnd()
 	}
 }
@@ -176,7 +176,7 @@ func (w *world) reportPanic() {
 
 // begin starts the first nodes, and plans the faults and the bursts of the clients.
 func (w *world) begin() {
-	if w.plan.Guarded != nil {
+	if withGuarded && w.plan.Guarded != nil {
 		w.guarded = newGuardedRun(w)
 	}
 	w.updateNetwork()
