@@ -241,10 +241,11 @@ func lateAfterLoss(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.set("abc", value("y"))
 	x, _, second, third := c.forward()
-	if c.run("d"+second+third, 500*time.Millisecond); x.Code != core.CodeConditionFailed {
+	if c.run("d"+second+third, minPatience+time.Millisecond); x.Code != core.CodeConditionFailed {
 		t.Fatalf("the create has ended with %v", x.Code)
 	}
-	c.set(second+third, core.GuardedValue{})
+	c.write(each(second)[0], core.GuardedWrite{}) // before the limit of the first try
+	c.deliver(among(second + third))
 	c.run("abcd", time.Second)
 	return c.mustRead("abc", missing)
 }
