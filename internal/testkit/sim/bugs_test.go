@@ -141,7 +141,7 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
-		{bug.GuardedWipedDisk, 40, linearizable, []uint64{26}},
+		{bug.GuardedWipedDisk, 40, linearizable, []uint64{13}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 	}
 }
