@@ -227,7 +227,7 @@ func TestTTLIsOverAlthoughNodesRestart(t *testing.T) {
 
 func TestWriteKeepsTheAge(t *testing.T) {
 	c := newCluster(t, "abc")
-	x := c.setLasting(10*time.Second)
+	x := c.setLasting(10 * time.Second)
 	c.run("abc", 4*time.Second)
 	c.write("a", core.GuardedWrite{If: core.IfVersion, Version: x.Version, Value: core.GuardedValue{Type: x.Type, Data: []byte("y"), Expires: x.Expires}})
 	c.deliver(among("abc"))

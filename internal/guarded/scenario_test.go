@@ -296,7 +296,7 @@ func (c *cluster) setLasting(ttl time.Duration) core.GuardedValue {
 
 func wallTTL(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.setLasting(8*time.Second)
+	c.setLasting(8 * time.Second)
 	c.nodes["a"].skew = 9 * time.Second
 	return c.mustRead("ab", "x")
 }
@@ -304,7 +304,7 @@ func wallTTL(t *testing.T) string {
 // oneAge has b and c report 9 s left, because they were down for 8 s.
 func oneAge(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.setLasting(10*time.Second)
+	c.setLasting(10 * time.Second)
 	c.run("a", 8*time.Second)
 	c.restart("b")
 	c.restart("c")
@@ -314,7 +314,7 @@ func oneAge(t *testing.T) string {
 
 func ageAnew(t *testing.T) string {
 	c := newCluster(t, "abc")
-	c.setLasting(3*time.Second)
+	c.setLasting(3 * time.Second)
 	for range 3 {
 		c.write("a", core.GuardedWrite{If: core.IfVersion, Version: 1})
 		c.run("abc", time.Second)
