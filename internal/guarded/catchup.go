@@ -18,19 +18,18 @@ const (
 
 	// comparePause is the pause after a page for which too few owners have answered.
 	comparePause = time.Second
+
+	// compareTries gives owners as long for a page as for a question that was repeated so often. No client waits for it.
+	compareTries = 2
 )
 
 // catchUp gives an owner the writes that it has missed. One pass over the partitions counts the keys of which other owners
 // have a newer value. If there are any, a second pass starts a round for each, and a third one counts again.
 type catchUp struct {
-	ticket
-	page
-	m     *Machine
-	slot  admission.Slot
+	pager
 	at    position
 	stage stage
-	next  time.Duration // Mono, when the next page is due
-	bytes int           // that this pass has read
+	bytes int // that this pass has read
 
 	running int                    // rounds that have not ended
 	counted int                    // keys in the present partition
@@ -51,21 +50,19 @@ const (
 
 // restart begins to count. away says that this node may have missed writes of which it knows nothing yet.
 func (c *catchUp) restart(now core.Now, away bool) {
-	c.m.end(&c.ticket)
-	c.m.pool.Release(now.Mono, &c.slot)
 	c.lacks, c.lag = map[ring.Partition]int{}, core.Lag{Comparing: c.lag.Comparing || away}
-	c.begin(counting, now.Mono)
+	c.planPass(now, counting, 0)
 }
 
-// begin has a pass begin at a time.
-func (c *catchUp) begin(s stage, at time.Duration) {
-	c.at, c.stage, c.next, c.bytes, c.counted = position{partition: ring.Partition(c.m.config.Shard)}, s, at, 0, 0
+// planPass plans a pass that starts at the first partition after a delay.
+func (c *catchUp) planPass(now core.Now, s stage, delay time.Duration) {
+	c.pause(now, delay)
+	c.at, c.stage, c.bytes, c.counted = position{partition: ring.Partition(c.m.config.Shard)}, s, 0, 0
 }
 
-// isOn reports whether this node compares its keys. While owners change, the new ones copy instead.
-func (c *catchUp) isOn() bool {
-	m := c.m
-	return m.config.CompareInterval > 0 && m.view.Guard != nil && !m.view.Guard.IsChanging() && m.disk().Instance != 0
+// isIdle reports whether the next page must wait for something else than time. While owners change, the new ones copy instead.
+func (c *catchUp) isIdle() bool {
+	return c.m.config.CompareInterval == 0 || !c.m.hasStableVote() || c.running > 0
 }
 
 // report returns what this node lacks.
@@ -81,10 +78,10 @@ func (c *catchUp) report(now core.Now) core.Lag {
 
 // nextStep returns when tick is due.
 func (c *catchUp) nextStep() time.Duration {
-	if !c.isOn() || c.id != 0 || c.running > 0 {
+	if c.isIdle() {
 		return core.Never
 	}
-	return max(c.next, c.m.pool.RetryAt(&c.slot))
+	return c.dueAt()
 }
 
 // tick asks for the next page, or ends the pass.
@@ -94,14 +91,13 @@ func (c *catchUp) tick(now core.Now, out *core.Out) {
 		c.resumed = now.Resumed
 		c.restart(now, true)
 	}
-	if !c.isOn() || c.id != 0 || c.running > 0 || now.Mono < c.next || !m.pool.MayStep(now.Mono, &c.slot) {
+	if c.isIdle() || !c.mayAsk(now) {
 		return
 	}
 	for int(c.at.partition) < g.Partitions() && c.skips(c.at.partition) {
 		c.at.partition += ring.Partition(m.config.Shards)
 	}
 	if int(c.at.partition) >= g.Partitions() {
-		m.pool.Release(now.Mono, &c.slot)
 		c.endPass(now)
 		return
 	}
@@ -112,7 +108,7 @@ func (c *catchUp) tick(now core.Now, out *core.Out) {
 	c.partition, question.ListOptions = c.at.partition, question.Bounded()
 	c.reset(c.at.after)
 	m.start(&c.ticket, c)
-	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live, question, core.MaxListBytes, 2, out))
+	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live, question, core.MaxListBytes, compareTries, out))
 	c.settle(now, out)
 }
 
@@ -127,27 +123,17 @@ func (c *catchUp) hasLacked(p ring.Partition) bool {
 	return ok
 }
 
-// endPass begins the next pass. Those that find nothing read at most idleRate bytes a second.
+// endPass plans the next pass.
 func (c *catchUp) endPass(now core.Now) {
 	c.lag.Comparing = false
 	switch {
 	case c.stage == counting && c.lag.Keys > 0:
-		c.begin(repairing, now.Mono)
+		c.planPass(now, repairing, 0)
 	case c.stage == repairing:
-		c.begin(checking, now.Mono)
+		c.planPass(now, checking, 0)
 	default:
-		c.begin(counting, now.Mono+max(c.m.config.CompareInterval, time.Duration(c.bytes/idleRate)*time.Second))
+		c.planPass(now, counting, max(c.m.config.CompareInterval, idlePause(c.bytes)))
 	}
-}
-
-func (c *catchUp) deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	c.take(e, out)
-	c.settle(now, out)
-}
-
-func (c *catchUp) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	c.note(e.To, unreachable)
-	c.settle(now, out)
 }
 
 // settle goes on when the owners that have answered have all decided values between them.
@@ -160,39 +146,59 @@ func (c *catchUp) settle(now core.Now, out *core.Out) {
 	}
 }
 
-// compare counts or repairs the keys of the page whose values this node lacks.
+// compare handles a page, and moves on to the next one.
 func (c *catchUp) compare(now core.Now, out *core.Out) {
-	m, cost := c.m, admission.MessageCost
+	m := c.m
 	m.end(&c.ticket)
-	for _, s := range c.merged() {
-		own, votes := m.load(s.Key, out)
-		cost += len(s.Key.Data()) + len(own.state)
-		if !votes || s.Ballot <= own.accepted || headOf(s.State).value.Version == headOf(own.state).value.Version {
-			continue
-		}
-		if c.counted++; c.stage == repairing {
-			c.running++
-			m.propose(now, &proposal{Propose: &core.Propose{Key: s.Key}, deadline: now.Mono + peercall.AnswerTime, done: c.repaired}, out)
-		}
+	keys, cost := c.missed(out)
+	if c.stage == repairing {
+		c.repair(now, keys, out)
+	} else {
+		c.countKeys(len(keys))
 	}
 	m.pool.Charge(now.Mono, &c.slot, cost)
 	if c.running == 0 {
 		m.pool.Release(now.Mono, &c.slot)
 	}
 	c.bytes, c.at.after, c.states = c.bytes+cost, c.through, nil
-	switch lacks, known := c.lacks[c.partition]; {
-	case c.stage == repairing:
-		c.setLacks(max(0, lacks-c.counted))
-	case !c.through.IsZero():
-		return
-	case known && lacks == 0 && c.counted == 0:
-		delete(c.lacks, c.partition)
-	case known || c.counted > 0:
-		c.setLacks(c.counted)
-	}
-	if c.counted = 0; c.through.IsZero() {
+	if c.through.IsZero() {
 		c.at.partition += ring.Partition(m.config.Shards)
 	}
+}
+
+// missed returns the keys of the page of which another owner has a newer value, and the bytes that were read to find them.
+func (c *catchUp) missed(out *core.Out) (keys []core.GuardedKey, cost int) {
+	cost = admission.MessageCost
+	for _, s := range c.merged() {
+		own, votes := c.m.load(s.Key, out)
+		cost += len(s.Key.Data()) + len(own.state)
+		if votes && s.Ballot > own.accepted && headOf(s.State).value.Version != headOf(own.state).value.Version {
+			keys = append(keys, s.Key)
+		}
+	}
+	return keys, cost
+}
+
+// repair starts a round for each key.
+func (c *catchUp) repair(now core.Now, keys []core.GuardedKey, out *core.Out) {
+	for _, key := range keys {
+		c.running++
+		c.m.propose(now, &proposal{Propose: &core.Propose{Key: key}, deadline: now.Mono + peercall.AnswerTime, done: c.repaired}, out)
+	}
+	c.setLacks(max(0, c.lacks[c.partition]-len(keys)))
+}
+
+// countKeys counts the missed keys of a page. After the last page, the sum replaces the partition's earlier number.
+func (c *catchUp) countKeys(n int) {
+	if c.counted += n; !c.through.IsZero() {
+		return
+	}
+	if c.counted == 0 && c.lacks[c.partition] == 0 {
+		delete(c.lacks, c.partition)
+	} else {
+		c.setLacks(c.counted)
+	}
+	c.counted = 0
 }
 
 // setLacks sets the number of keys that the present partition lacks.
@@ -210,11 +216,7 @@ func (c *catchUp) repaired(now core.Now, v *core.GuardedValue) {
 }
 
 // wake gives up the present page for now.
-func (c *catchUp) wake(now core.Now, _ *core.Out) {
-	c.m.end(&c.ticket)
-	c.m.pool.Release(now.Mono, &c.slot)
-	c.next, c.states = now.Mono+comparePause, nil
-}
+func (c *catchUp) wake(now core.Now, _ *core.Out) { c.pause(now, comparePause) }
 
 // isCutOff reports whether a node takes most of its peers for dead, which then write without it.
 func isCutOff(v *core.View) bool {

@@ -10,6 +10,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 )
 
+// longAgo is a limit that is over on every clock, so the receiver answers at once and executes nothing.
+const longAgo time.Duration = 1
+
 // contact is what a shard knows of a peer from its answers. It pings a peer that has not answered in time, or whose clock
 // it needs. The answer to a ping waits for no disk, so a peer that misses it is cut off or stands still. The shard
 // learns this seconds before the failure detector does.
@@ -65,7 +68,7 @@ func (c *contact) ping(now core.Now, key core.GuardedKey, out *core.Out) {
 	}
 	c.key = key
 	m.start(&c.ticket, c)
-	m.send(c.id, c.node, l.At(key.Position()), now.Mono+id.MaxMessageAge, &core.Propose{Key: key, BeginBy: 1}, out)
+	m.send(c.id, c.node, l.At(key.Position()), now.Mono+id.MaxMessageAge, &core.Propose{Key: key, BeginBy: longAgo}, out)
 	m.wakeAt(&c.ticket, now.Mono+m.config.PeerTimeout+2*peer.Trip)
 }
 
@@ -96,10 +99,14 @@ func (c *contact) deliver(now core.Now, _ *core.Envelope, out *core.Out) {
 	}
 }
 
-// endPing ends the ping, and returns the requests that still wait for it.
-func (c *contact) endPing() []*request {
+// endPing ends the ping, and returns the requests that still wait for it, each once.
+func (c *contact) endPing() (waiting []*request) {
 	c.m.end(&c.ticket)
-	waiting := slices.DeleteFunc(c.waiting, func(r *request) bool { return r.id == 0 || r.needsClock != c })
+	for _, r := range c.waiting {
+		if r.id != 0 && r.needsClock == c {
+			r.needsClock, waiting = nil, append(waiting, r)
+		}
+	}
 	c.waiting = nil
 	return waiting
 }

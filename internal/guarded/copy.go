@@ -14,14 +14,10 @@ import (
 // copier copies the partitions that this node gains by the present guard, one page at a time. A partition whose sources do
 // not answer goes to the end of the line.
 type copier struct {
-	ticket
-	page
-	m       *Machine
-	slot    admission.Slot
-	left    []position    // of the partitions that are not copied yet
-	next    time.Duration // Mono, before which no page is asked for
-	fails   int           // in a row
-	durable uint64        // the batch that has the latest copy, until it is durable; then 0
+	pager
+	left    []position // of the partitions that are not copied yet
+	fails   int        // in a row
+	durable uint64     // the batch that has the latest copy, until it is durable; then 0
 	target  core.GuardedReport
 }
 
@@ -34,9 +30,8 @@ type position struct {
 // restart begins to copy for another guard or disk.
 func (c *copier) restart(now core.Now, out *core.Out) {
 	m, g := c.m, c.m.view.Guard
-	m.end(&c.ticket)
-	m.pool.Release(now.Mono, &c.slot)
-	c.left, c.next, c.fails, c.target = nil, now.Mono, 0, core.GuardedReport{}
+	c.pause(now, 0)
+	c.left, c.fails, c.target = nil, 0, core.GuardedReport{}
 	if !g.IsChanging() || m.disk().Instance == 0 {
 		return
 	}
@@ -66,16 +61,19 @@ func (c *copier) report() core.GuardedReport {
 
 // nextStep returns when tick is due.
 func (c *copier) nextStep() time.Duration {
-	if len(c.left) == 0 || c.id != 0 || c.durable != 0 {
+	if c.isIdle() {
 		return core.Never
 	}
-	return max(c.next, c.m.pool.RetryAt(&c.slot))
+	return c.dueAt()
 }
+
+// isIdle reports whether the copier has nothing to copy, or waits for the disk.
+func (c *copier) isIdle() bool { return len(c.left) == 0 || c.durable != 0 }
 
 // tick asks for the next page.
 func (c *copier) tick(now core.Now, out *core.Out) {
 	m := c.m
-	if len(c.left) == 0 || c.id != 0 || c.durable != 0 || now.Mono < c.next || !m.pool.MayStep(now.Mono, &c.slot) {
+	if c.isIdle() || !c.mayAsk(now) {
 		return
 	}
 	c.partition = c.left[0].partition
@@ -84,16 +82,6 @@ func (c *copier) tick(now core.Now, out *core.Out) {
 	question := &core.Scan{Guard: g.Name, After: c.after, ListOptions: core.ListOptions{Data: true}.Bounded()}
 	m.start(&c.ticket, c)
 	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live[:1], question, core.MaxGuardedStateBytes, c.fails, out))
-	c.settle(now, out)
-}
-
-func (c *copier) deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	c.take(e, out)
-	c.settle(now, out)
-}
-
-func (c *copier) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	c.note(e.To, unreachable)
 	c.settle(now, out)
 }
 
@@ -154,9 +142,7 @@ func (c *copier) store(now core.Now, out *core.Out) {
 
 // wake gives up the present page for now.
 func (c *copier) wake(now core.Now, _ *core.Out) {
-	c.m.end(&c.ticket)
-	c.m.pool.Release(now.Mono, &c.slot)
-	c.left, c.states = append(c.left[1:], c.left[0]), nil
-	c.next = now.Mono + min(notReadyPause<<min(c.fails, 8), time.Second)
+	c.pause(now, min(notReadyPause<<min(c.fails, 8), time.Second))
+	c.left = append(c.left[1:], c.left[0])
 	c.fails++
 }

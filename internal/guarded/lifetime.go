@@ -15,13 +15,13 @@ import (
 // A value expires when a majority reports its TTL. The time left goes by the highest age in a majority, and an owner that
 // lacks the value takes the lowest one. So every later majority has an owner whose age keeps the time left that was reported.
 
-// hasLived reports whether an age certainly exceeds a TTL, although the clock may run fast.
-func hasLived(ttl, age time.Duration) bool { return age >= ttl+ttl/remoteclock.Drift }
+// exceedsTTL reports whether an age is above a TTL by more than a fast clock can explain.
+func exceedsTTL(ttl, age time.Duration) bool { return age >= ttl+ttl/remoteclock.Drift }
 
-// hasEnded reports whether a value has expired, by its age if it has a TTL, and otherwise by a wall time.
-func hasEnded(v *core.GuardedValue, age, wall time.Duration) bool {
+// isExpired reports whether a value has expired, by its age if it has a TTL, and otherwise by a wall time.
+func isExpired(v *core.GuardedValue, age, wall time.Duration) bool {
 	if v.TTL != 0 {
-		return hasLived(v.TTL, age)
+		return exceedsTTL(v.TTL, age)
 	}
 	return v.Expires != 0 && v.Expires <= int64(wall)
 }
@@ -48,23 +48,23 @@ func (r *rounds) ages() (lowest, highest time.Duration) {
 	return min(lowest, highest), highest
 }
 
-// isTooOld reports whether a voter has the next value, and reports that its TTL is over.
-func (r *rounds) isTooOld(v voter) bool {
-	return r.next.began != 0 && hasVoted(&v) && v.began == r.next.began && hasLived(r.next.value.TTL, v.lived)
+// reportsExpiry reports whether a voter has the next value, and reports that its TTL is over.
+func (r *rounds) reportsExpiry(v voter) bool {
+	return r.next.began != 0 && hasVoted(&v) && v.began == r.next.began && exceedsTTL(r.next.value.TTL, v.lived)
 }
 
-// hasExpired reports whether the value that was found has expired. A voter that lacks it would take the others' age.
-func (r *rounds) hasExpired(now core.Now) bool {
+// agreesOnExpiry reports whether the answers prove that the value has expired. A voter that lacks it would take the others' age.
+func (r *rounds) agreesOnExpiry(now core.Now) bool {
 	if r.next.began == 0 {
-		return hasEnded(&r.next.value, 0, now.Wall)
+		return isExpired(&r.next.value, 0, now.Wall)
 	}
-	agrees := func(v *voter) bool { return r.isTooOld(*v) || hasVoted(v) && v.began != r.next.began }
-	return slices.ContainsFunc(r.voters, r.isTooOld) && (r.majority(agrees) || bug.On(bug.GuardedOneAge))
+	agrees := func(v *voter) bool { return r.reportsExpiry(*v) || hasVoted(v) && v.began != r.next.began }
+	return slices.ContainsFunc(r.voters, r.reportsExpiry) && (r.majority(agrees) || bug.On(bug.GuardedOneAge))
 }
 
 // mayExpire reports whether the voters disagree about the age of the value, and a further answer can decide.
 func (r *rounds) mayExpire(now core.Now) bool {
-	return r.has(awaited) && slices.ContainsFunc(r.voters, r.isTooOld) && !r.hasExpired(now)
+	return r.has(awaited) && slices.ContainsFunc(r.voters, r.reportsExpiry) && !r.agreesOnExpiry(now)
 }
 
 // result returns the next value for clients, with its time left.

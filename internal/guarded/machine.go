@@ -83,6 +83,7 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 		rounds: map[string]*rounds{}, turns: map[string]*turn{}, records: newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}},
 	}
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
+	m.copier.onAnswer, m.catchUp.onAnswer = m.copier.settle, m.catchUp.settle
 	m.catchUp.restart(core.Now{}, true)
 	m.sweeper.restart(sweepPause)
 	return m
@@ -256,6 +257,11 @@ func (m *Machine) disk() decision.Disk {
 		return decision.Disk{Node: m.config.Self}
 	}
 	return decision.Disk{Node: m.config.Self, Instance: m.view.Acceptor}
+}
+
+// hasStableVote reports whether this node votes, and the owners are not changing.
+func (m *Machine) hasStableVote() bool {
+	return m.view.Guard != nil && !m.view.Guard.IsChanging() && m.disk().Instance != 0
 }
 
 // reach returns a node, and whether it is worth a message.

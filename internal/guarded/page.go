@@ -3,22 +3,37 @@ package guarded
 import (
 	"cmp"
 	"slices"
+	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 )
 
 // page is a Scan of several owners, with their merged answers.
 type page struct {
+	ticket
 	poll
-	after   core.GuardedKey
-	states  []core.AcceptedState // of all answers
-	through core.GuardedKey      // the last key that all answers cover; zero: the rest of the partition
+	m        *Machine
+	onAnswer func(core.Now, *core.Out) // is called after each answer, and after each message that was not sent
+	after    core.GuardedKey
+	states   []core.AcceptedState // of all answers
+	through  core.GuardedKey      // the last key that all answers cover; zero: the rest of the partition
 }
 
 // reset prepares the page that follows a key.
 func (p *page) reset(after core.GuardedKey) {
 	p.after, p.states, p.through = after, nil, core.GuardedKey{}
+}
+
+func (p *page) deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	p.take(e, out)
+	p.onAnswer(now, out)
+}
+
+func (p *page) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	p.note(e.To, unreachable)
+	p.onAnswer(now, out)
 }
 
 // take takes an owner's answer.
@@ -69,11 +84,36 @@ func (p *page) merged() []core.AcceptedState {
 	return slices.CompactFunc(states, func(a, b core.AcceptedState) bool { return a.Key.Compare(b.Key) == 0 })
 }
 
+// pager reads one page after the other as background work.
+type pager struct {
+	page
+	slot admission.Slot
+	next time.Duration // Mono, before which no page is asked for
+}
+
+// dueAt returns when the next page may be asked for.
+func (p *pager) dueAt() time.Duration {
+	if p.id != 0 {
+		return core.Never
+	}
+	return max(p.next, p.m.pool.RetryAt(&p.slot))
+}
+
+// mayAsk reports whether the next page is due, and has a slot.
+func (p *pager) mayAsk(now core.Now) bool {
+	return p.id == 0 && now.Mono >= p.next && p.m.pool.MayStep(now.Mono, &p.slot)
+}
+
+// pause gives up the present page and the slot for a time.
+func (p *pager) pause(now core.Now, d time.Duration) {
+	p.m.end(&p.ticket)
+	p.m.pool.Release(now.Mono, &p.slot)
+	p.next, p.states = now.Mono+d, nil
+}
+
 // listing is a client's request for a page of keys.
 type listing struct {
-	ticket
 	page
-	m       *Machine
 	request *core.Request
 	tries   int
 }
@@ -81,8 +121,8 @@ type listing struct {
 // list starts an OpGuardedList.
 func (m *Machine) list(now core.Now, q *core.Request, out *core.Out) {
 	q.Deadline = min(q.Deadline, now.Mono+id.MaxMessageAge)
-	l := &listing{m: m, request: q}
-	l.partition = m.view.ReadLayout().At(q.Position())
+	l := &listing{request: q}
+	l.m, l.onAnswer, l.partition = m, l.settle, m.view.ReadLayout().At(q.Position())
 	m.clients++
 	l.wake(now, out)
 }
@@ -119,16 +159,6 @@ func (m *Machine) askForGuard(now core.Now, out *core.Out) {
 	}
 }
 
-func (l *listing) deliver(now core.Now, e *core.Envelope, out *core.Out) {
-	l.take(e, out)
-	l.settle(now, out)
-}
-
-func (l *listing) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
-	l.note(e.To, unreachable)
-	l.settle(now, out)
-}
-
 func (l *listing) settle(now core.Now, out *core.Out) {
 	switch {
 	case l.majority(hasVoted):
@@ -139,7 +169,7 @@ func (l *listing) settle(now core.Now, out *core.Out) {
 				l.end(core.Result{Code: core.CodeWrongClock}, out)
 				return
 			}
-			if v.Exists() && !hasEnded(v, s.Lived, now.Wall) {
+			if v.Exists() && !isExpired(v, s.Lived, now.Wall) {
 				v.TTL = 0
 				result.Items = append(result.Items, core.GuardedItem{Key: s.Key, Value: *v})
 			}

@@ -275,7 +275,7 @@ func (r *rounds) endRead(now core.Now, out *core.Out) {
 	case !r.majority(agrees) && !bug.On(bug.GuardedReadUndecided):
 		r.begin(now, false, out)
 	case !r.decode(now, out):
-	case !r.hasExpired(now):
+	case !r.agreesOnExpiry(now):
 		r.succeed(now, new(r.result(now)), out)
 	case bug.On(bug.GuardedEndUnstored):
 		r.succeed(now, new(core.GuardedValue), out)
@@ -309,7 +309,7 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 	if !r.decode(now, out) {
 		return
 	}
-	if r.next.age(r.found.Age); r.hasExpired(now) {
+	if r.next.age(r.found.Age); r.agreesOnExpiry(now) {
 		r.next.remove()
 	}
 	for _, p := range r.waiting {
@@ -327,7 +327,7 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 		if p.code, p.version = r.next.write(p.start, p.Propose, version); p.version == version {
 			version++
 		}
-		if hasEnded(&r.next.value, 0, now.Wall) { // the client has named a time that is past
+		if isExpired(&r.next.value, 0, now.Wall) { // the client has named a time that is past
 			r.next.remove()
 		}
 		if p.request != nil {

@@ -40,9 +40,7 @@ type sweeper struct {
 }
 
 // isIdle reports whether the sweeper must wait for something else than time. While owners copy, no record may go.
-func (s *sweeper) isIdle() bool {
-	return s.m.view.Guard == nil || s.m.view.Guard.IsChanging() || s.m.disk().Instance == 0 || s.running > 0
-}
+func (s *sweeper) isIdle() bool { return !s.m.hasStableVote() || s.running > 0 }
 
 // nextStep returns when tick is due.
 func (s *sweeper) nextStep() time.Duration {
@@ -82,13 +80,16 @@ func (s *sweeper) tick(now core.Now, out *core.Out) {
 	if int(s.partition) >= g.Partitions() {
 		pause := sweepPause
 		if s.found*16 < s.read {
-			pause = max(pause, time.Duration(s.bytes/idleRate)*time.Second)
+			pause = max(pause, idlePause(s.bytes))
 		}
 		s.restart(now.Mono + pause)
 	}
 }
 
-// restart has the next pass begin at a time.
+// idlePause returns the pause after a pass that has read so many bytes, and has found little to do.
+func idlePause(bytes int) time.Duration { return time.Duration(bytes/idleRate) * time.Second }
+
+// restart plans a pass that starts at the first partition at a time.
 func (s *sweeper) restart(at time.Duration) {
 	s.position, s.next, s.bytes, s.read, s.found = position{partition: ring.Partition(s.m.config.Shard)}, at, 0, 0, 0
 }
@@ -111,7 +112,7 @@ func (s *sweeper) isDue(now core.Now, r *record) bool {
 	found, _ := decodeState(r.state)
 	if found.value.Exists() {
 		late := core.MaxClockError + turn
-		return hasEnded(&found.value, s.m.lived(now, r)-late, now.Wall-late) && (r.ages || s.m.clockCode(now) == core.CodeOK)
+		return isExpired(&found.value, s.m.lived(now, r)-late, now.Wall-late) && (r.ages || s.m.clockCode(now) == core.CodeOK)
 	}
 	age := s.m.ageOf(now, r)
 	found.age(age - turn)

@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 )
 
 // lockers is the number of clients that compete for the lock.
 const lockers = 3
 
 // locker is a client that takes a lock, renews it, and releases it or dies. Like store.Lock, it believes that it holds the
-// lock from an answer until the TTL is over, counted from when it has sent the request.
+// lock from an answer until the TTL is over, counted from when it has sent the request. Its clock is slower than those
+// of the nodes, by all the drift that they allow for.
 type locker struct {
 	name      int
 	rng       *rand.Rand
@@ -97,7 +99,7 @@ func (g *guardedRun) believe(l *locker, k *guardedKey, call *guardedCall, token 
 	default:
 		g.stats.Locks++
 	}
-	k.holder = holder{locker: l, token: token, until: call.began + call.lifetime}
+	k.holder = holder{locker: l, token: token, until: call.began + call.lifetime + call.lifetime/remoteclock.Drift}
 }
 
 func (g *guardedRun) release(l *locker, k *guardedKey, write core.GuardedWrite) {
