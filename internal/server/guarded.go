@@ -58,7 +58,7 @@ func (s *Server) sendGuarded(w http.ResponseWriter, r *http.Request, data []byte
 
 // putGuarded stores the value of a guarded key, if the condition holds.
 func (s *Server) putGuarded(w http.ResponseWriter, r *http.Request) {
-	c, _, ok := s.acceptGuarded(w, r, core.OpGuardedWrite)
+	c, cond, ok := s.acceptGuarded(w, r, core.OpGuardedWrite)
 	if !ok {
 		return
 	}
@@ -72,19 +72,27 @@ func (s *Server) putGuarded(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, refusal(c.Op, err))
 		return
 	}
-	s.writeGuarded(w, r, c)
+	s.writeGuarded(w, r, c, cond)
 }
 
 // deleteGuarded deletes a guarded key, if the condition holds.
 func (s *Server) deleteGuarded(w http.ResponseWriter, r *http.Request) {
-	if c, _, ok := s.acceptGuarded(w, r, core.OpGuardedWrite); ok {
-		s.writeGuarded(w, r, c)
+	if c, cond, ok := s.acceptGuarded(w, r, core.OpGuardedWrite); ok {
+		s.writeGuarded(w, r, c, cond)
 	}
 }
 
 // writeGuarded executes a write, and answers with its version or with the present one.
-func (s *Server) writeGuarded(w http.ResponseWriter, r *http.Request, c *keyRequest) {
+func (s *Server) writeGuarded(w http.ResponseWriter, r *http.Request, c *keyRequest, cond condition) {
 	result := s.do(w, r, c)
+	for result.Code == core.CodeConditionFailed {
+		next := cond.retry(c.Guarded, result.Guarded.Version)
+		if next == nil {
+			break
+		}
+		c = &keyRequest{Request: core.Request{Op: c.Op, Key: c.Key, Guarded: next}, params: c.params}
+		result = s.do(w, r, c)
+	}
 	if result.Code == core.CodeOK || result.Code == core.CodeConditionFailed && result.Guarded.Exists() {
 		setETag(w, result.Guarded.Version)
 	}

@@ -96,9 +96,10 @@ func TestRefusedGuardedRequests(t *testing.T) {
 		headers []string
 	}{
 		`If-Match is \"\"`:                 {"PUT /k", []string{"If-Match", ""}},
-		"one version":                      {"PUT /k", []string{"If-Match", `"1", "2"`}},
+		"up to 100 versions":               {"PUT /k", []string{"If-Match", strings.Repeat(`"1", `, maxETags+1)}},
+		`is \"1,*\"`:                       {"PUT /k", []string{"If-Match", "1", "If-Match", "*"}},
+		`is \"\\\"\\\"\"`:                  {"PUT /k", []string{"If-Match", `""`}},
 		"9223372036854775808":              {"PUT /k", []string{"If-Match", "9223372036854775808"}},
-		"occurs 2 times":                   {"PUT /k", []string{"If-Match", "1", "If-Match", "2"}},
 		"use one of them":                  {"DELETE /k", []string{"If-Match", "1", "If-None-Match", "*"}},
 		"of a write must be *":             {"PUT /k", []string{"If-None-Match", `"1"`}},
 		"Dynamo-Context does not apply":    {"PUT /k", []string{HeaderContext, "x"}},
