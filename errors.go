@@ -69,6 +69,15 @@ func refused(op core.Op, err error) *Error {
 	return e
 }
 
+// named returns the error of a request with the name that its caller has given it. It returns nil if e is nil.
+func named(e *Error, name string) error {
+	if e == nil {
+		return nil
+	}
+	e.RequestID = name
+	return e
+}
+
 // outcomeOf returns the outcome of a failed request. Only writes have one.
 func outcomeOf(op core.Op, o core.Outcome) Outcome {
 	switch {

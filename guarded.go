@@ -25,7 +25,7 @@ func (n *Node) Guarded(key string, options ...Option) *Guarded {
 func (n *Node) GuardedKeys(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
 	o := wrap.Apply(options)
 	q := rules.KeysQuery{Database: cmp.Or(o.Database, core.DefaultDatabase), Prefix: []byte(prefix), Timeout: o.Timeout}
-	return n.pages(ctx, rules.ListKeys, q, o.Cursor, cmp.Or(o.CheckGuardedList(), checkRequestID(o.RequestID)))
+	return n.pages(ctx, rules.ListKeys, q, &request{cursor: o.Cursor, name: o.RequestID, err: o.CheckGuardedList()})
 }
 
 // guardedKey implements opaque.GuardedKey.
@@ -53,8 +53,7 @@ func (k *guardedKey) Closed() <-chan struct{} { return k.node.Done() }
 
 func (k *guardedKey) request(q *opaque.GuardedRequest) *request {
 	r := k.node.request(core.OpGuardedGet, k.key, nil, nil)
-	r.setErr(checkRequestID(q.RequestID))
-	r.timeout, r.Guarded = q.Timeout, &core.Guarded{Database: cmp.Or(q.Database, core.DefaultDatabase)}
+	r.name, r.timeout, r.Guarded = q.RequestID, q.Timeout, &core.Guarded{Database: cmp.Or(q.Database, core.DefaultDatabase)}
 	if q.Op == opaque.GuardedGet {
 		return r
 	}

@@ -3,7 +3,6 @@ package dynamo
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"time"
 
@@ -35,28 +34,26 @@ func (n *Node) keys(ctx context.Context, list rules.Lister, prefix string, optio
 	r := &request{limits: n.service.Limits()}
 	r.Op = core.OpList
 	n.apply(r, options)
-	if r.met != nil {
-		r.setErr(errors.New("ReportQuorum is not allowed for Keys, which needs many quorums"))
-	}
-	err := r.check()
-	return n.pages(ctx, list, rules.KeysQuery{Prefix: []byte(prefix), Options: r.Options, Timeout: r.timeout}, r.cursor, err)
+	r.setErr(r.check())
+	return n.pages(ctx, list, rules.KeysQuery{Prefix: []byte(prefix), Options: r.Options, Timeout: r.timeout}, r)
 }
 
-// pages returns the keys of all pages of a query, whose timeout may be 0. at is that of WithCursor, and invalid the error
-// of an option; both may be nil.
-func (n *Node) pages(ctx context.Context, list rules.Lister, q rules.KeysQuery, at *string, invalid error) iter.Seq2[string, error] {
-	return kv.Keys(at, func(cursor string) ([][]byte, string, error) {
-		if invalid != nil {
-			return nil, "", refused(q.Op(), invalid)
+// pages returns the keys of all pages of a query, whose timeout may be 0. r has the cursor, the name and the error
+// of its options.
+func (n *Node) pages(ctx context.Context, list rules.Lister, q rules.KeysQuery, r *request) iter.Seq2[string, error] {
+	return kv.Keys(r.cursor, func(cursor string) ([][]byte, string, error) {
+		if r.err != nil {
+			return nil, "", named(refused(q.Op(), r.err), r.name)
 		}
 		next := q
 		next.Cursor, next.Timeout = cursor, within(ctx, cmp.Or(q.Timeout, rules.KeysTimeout))
-		return n.page(ctx, list, next)
+		keys, cursor, e := n.page(ctx, list, next)
+		return keys, cursor, named(e, r.name)
 	})
 }
 
 // page returns a page of keys, and the cursor of the next one.
-func (n *Node) page(ctx context.Context, list rules.Lister, q rules.KeysQuery) ([][]byte, string, error) {
+func (n *Node) page(ctx context.Context, list rules.Lister, q rules.KeysQuery) ([][]byte, string, *Error) {
 	if _, err := n.service.Status(); err != nil {
 		return nil, "", n.unavailable(q.Op().String(), err)
 	}

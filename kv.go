@@ -53,6 +53,11 @@ func (n *Node) write(ctx context.Context, r *request) (*Context, error) {
 
 // do checks and executes a request.
 func (n *Node) do(ctx context.Context, r *request) (core.Result, error) {
+	result, e := n.execute(ctx, r)
+	return result, named(e, r.name)
+}
+
+func (n *Node) execute(ctx context.Context, r *request) (core.Result, *Error) {
 	if err := r.check(); err != nil {
 		return core.Result{}, refused(r.Op, err)
 	}

@@ -2,7 +2,6 @@ package dynamo
 
 import (
 	"cmp"
-	"errors"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -19,6 +18,7 @@ type request struct {
 	lifetime kv.Lifetime   // of the value of a put
 	met      *QuorumMet    // set at the end, if not nil
 	cursor   *string       // of Keys; may be nil
+	name     string        // of WithRequestID
 	limits   rules.Limits
 	err      error // the first error of an argument or option
 }
@@ -49,20 +49,11 @@ func (n *Node) apply(r *request, options []Option) {
 	n.options.Put(o)
 }
 
-// setOptions copies options into the request, and refuses those that only a client can use.
+// setOptions checks options, and copies them into the request.
 func (r *request) setOptions(o *wrap.Options) {
-	r.setErr(o.Err)
-	r.setErr(o.CheckOrdinary())
-	r.setErr(checkRequestID(o.RequestID))
-	switch {
-	case o.Settle != nil:
-		r.setErr(errors.New("the option Settle is only allowed for the Update of a client"))
-	case o.Seen != nil && r.Op != core.OpGet:
-		r.setErr(errors.New("WithSeen is only allowed for reads of a single key"))
-	default:
-		r.setContext(o.Seen)
-	}
-	r.timeout, r.lifetime, r.met, r.cursor = o.Timeout, o.Lifetime, o.Report, o.Cursor
+	r.setErr(o.Check(kindOf(r.Op)))
+	r.setContext(o.Seen)
+	r.timeout, r.lifetime, r.met, r.cursor, r.name = o.Timeout, o.Lifetime, o.Report, o.Cursor, o.RequestID
 	r.Options = core.Options{R: int(o.R), W: int(o.W), Overwrite: o.Overwrite, WriteID: o.WriteID}
 	switch o.Quorum {
 	case opaque.QuorumStrict:
@@ -79,12 +70,18 @@ func (r *request) setOptions(o *wrap.Options) {
 	}
 }
 
-// checkRequestID returns an error if a request has a name.
-func checkRequestID(name string) error {
-	if name != "" {
-		return errors.New("WithRequestID is only allowed for a client; an embedded node does not name its requests")
+// kindOf returns the kind of an operation on ordinary keys.
+func kindOf(op core.Op) opaque.Op {
+	switch op {
+	case core.OpGet:
+		return opaque.Read
+	case core.OpPut:
+		return opaque.Put
+	case core.OpList:
+		return opaque.List
+	default:
+		return opaque.Change
 	}
-	return nil
 }
 
 // setErr stores the first error.
@@ -92,7 +89,7 @@ func (r *request) setErr(err error) { r.err = cmp.Or(r.err, err) }
 
 // setContext sets the context of a request, unless c is nil.
 func (r *request) setContext(c *Context) {
-	if c == nil {
+	if c == nil || r.err != nil {
 		return
 	}
 	clock, err := rules.BindContext(wrap.Inner(c), r.Key)
@@ -105,9 +102,6 @@ func (r *request) check() error {
 	var err error
 	r.Options.Expires, err = r.lifetime.End(time.Now())
 	r.setErr(err)
-	if r.cursor != nil && r.Op != core.OpList {
-		r.setErr(errors.New("WithCursor is only allowed for Keys"))
-	}
 	r.setErr(r.limits.Check(&r.Request))
 	return r.err
 }

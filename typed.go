@@ -3,7 +3,6 @@ package dynamo
 import (
 	"bytes"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -54,9 +53,6 @@ func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 	r := k.node.request(core.OpUpdate, k.key, nil, k.options)
 	r.setErr(u.Check())
 	u.Detach() // the request may outlive this call
-	if r.lifetime.TTL != 0 || !r.lifetime.Expires.IsZero() {
-		r.setErr(errors.New("WithTTL and WithExpires are only allowed for puts"))
-	}
 	r.Update = &u
 	result, err := k.node.do(ctx, r)
 	return result.Number, err

@@ -65,7 +65,9 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 			Prefix: r.key, Cursor: []byte(r.page), R: r.R, Quorum: r.quorum(),
 		}}
 	case opFields:
-		s.request.Op = &dynamov1.Request_Fields{Fields: &dynamov1.FieldsRequest{Key: r.key, R: r.R, Quorum: r.quorum(), Names: r.names}}
+		s.request.Op = &dynamov1.Request_Fields{Fields: &dynamov1.FieldsRequest{
+			Key: r.key, R: r.R, Quorum: r.quorum(), Names: r.names, BlockingRepair: r.Blocking, Seen: r.context,
+		}}
 	case opUpdate:
 		s.request.Op = &dynamov1.Request_Update{Update: r.update}
 	case opGuardedGet, opGuardedPut, opGuardedDelete, opGuardedList:

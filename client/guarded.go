@@ -77,14 +77,3 @@ func (r *request) setGuarded(m *dynamov1.Request) {
 		m.Op = &dynamov1.Request_GuardedKeys{GuardedKeys: &dynamov1.GuardedKeysRequest{Prefix: r.key, Cursor: []byte(r.page), Database: database}}
 	}
 }
-
-// checkGuarded is check for a request for guarded keys. Package store has checked the options of those for one key.
-func (r *request) checkGuarded() *Error {
-	if r.op != opGuardedList {
-		return r.checkSizes()
-	}
-	if err := r.CheckGuardedList(); err != nil {
-		return invalid("%v", err)
-	}
-	return r.checkList()
-}

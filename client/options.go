@@ -68,7 +68,7 @@ func KeepExpiry() Option { return store.KeepExpiry() }
 
 // WithRequestID names the request in logs and traces of the nodes, and in its error. The
 // name has 1 to 64 of the characters A-Z a-z 0-9 . _ -. Without this option the node
-// chooses a name if the request fails. An embedded node refuses this option.
+// chooses a name if the request fails. An embedded node uses the name only in the error.
 func WithRequestID(name string) Option {
 	return func(o *wrap.Options) {
 		if !id.ValidRequestID(name) {

@@ -7,7 +7,6 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/kv"
 	"github.com/dynamo-kv/dynamo/internal/opaque"
 	"github.com/dynamo-kv/dynamo/internal/wrap"
 )
@@ -180,33 +179,34 @@ type attempt struct {
 
 // check returns an error if the request is invalid in a way that needs no node to detect.
 func (r *request) check() *Error {
-	switch {
-	case r.op.isGuarded():
-		return r.checkGuarded()
-	case r.Err != nil:
-		return invalid("%v", r.Err)
-	case r.CheckOrdinary() != nil:
-		return invalid("%v", r.CheckOrdinary())
-	case r.Settle != nil:
-		return invalid("Settle is only allowed for Update")
-	case !r.op.writes() && r.Overwrite:
-		return invalid("Overwrite is only allowed for writes")
-	case r.op != opPut && r.Lifetime != kv.Lifetime{}:
-		return invalid("WithTTL and WithExpires are only allowed for puts")
-	case r.Lifetime.Check() != nil:
-		return invalid("%v", r.Lifetime.Check())
-	case (r.op == opFields || r.op == opUpdate) && (r.Blocking || r.Seen != nil):
-		return invalid("BlockingRepair and WithSeen are only allowed for reads of values, and not for counters, sets and maps")
-	case r.op != opList && r.Cursor != nil:
-		return invalid("WithCursor is only allowed for Keys")
-	case r.op != opGet && r.Seen != nil:
-		return invalid("WithSeen is only allowed for reads of a single key")
-	case r.op == opList:
-		return r.checkList()
-	case r.op != opGet && r.Blocking:
-		return invalid("BlockingRepair is only allowed for reads; W replicas have stored a write when it returns")
+	if err := r.checkOptions(); err != nil {
+		return invalid("%v", err)
+	}
+	if r.op.lists() && len(r.key) > id.MaxKeyBytes {
+		return invalid("the prefix has %d bytes; keys have at most %d", len(r.key), id.MaxKeyBytes)
+	}
+	if r.op.lists() {
+		return nil
 	}
 	return r.checkSizes()
+}
+
+// checkOptions returns an error if an option does not fit the operation.
+func (r *request) checkOptions() error {
+	switch r.op {
+	case opGet, opFields:
+		return r.Check(opaque.Read)
+	case opPut:
+		return r.Check(opaque.Put)
+	case opDelete, opUpdate:
+		return r.Check(opaque.Change)
+	case opList:
+		return r.Check(opaque.List)
+	case opGuardedList:
+		return r.CheckGuardedList()
+	case opGuardedGet, opGuardedPut, opGuardedDelete: // package store has checked them
+	}
+	return nil
 }
 
 // checkSizes returns an error if no node would accept the key or the value.
@@ -222,19 +222,6 @@ func (r *request) checkSizes() *Error {
 	return nil
 }
 
-// checkList returns an error if a list has options that do not fit.
-func (r *request) checkList() *Error {
-	switch {
-	case len(r.key) > id.MaxKeyBytes:
-		return invalid("the prefix has %d bytes; keys have at most %d", len(r.key), id.MaxKeyBytes)
-	case r.Blocking:
-		return invalid("BlockingRepair is only allowed for reads of a single key")
-	case r.Report != nil:
-		return invalid("ReportQuorum is not allowed for Keys, which needs many quorums")
-	}
-	return nil
-}
-
 func invalid(format string, args ...any) *Error {
 	return &Error{Kind: ErrInvalidRequest, Detail: fmt.Sprintf(format, args...)}
 }
@@ -242,7 +229,7 @@ func invalid(format string, args ...any) *Error {
 // margin returns the time for the node's answer to arrive, if this much is left of the request's time.
 func (r *request) margin(left time.Duration) time.Duration {
 	most := maxMargin
-	if r.op == opGet && len(r.context) > 0 {
+	if !r.op.writes() && len(r.context) > 0 {
 		most = maxSeenMargin
 	}
 	return min(most, left/10)

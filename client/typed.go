@@ -43,6 +43,11 @@ func (k *typedKey) Fields(ctx context.Context, names ...string) (types.Type, []t
 		return types.None, nil, err
 	}
 	m := reply.GetFields()
+	if (r.Blocking || r.Seen != nil) && !m.GetOptionsApplied() {
+		return types.None, nil, refused(r, &Error{
+			Kind: ErrUnsupported, Detail: "the node's release ignores BlockingRepair and WithSeen for counters, sets and maps; upgrade all nodes",
+		})
+	}
 	r.reportQuorum(m.GetReplicas(), m.GetFallbacks(), m.GetRequired())
 	fields := make([]types.Field, len(m.GetFields()))
 	for i, f := range m.GetFields() {

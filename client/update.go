@@ -21,8 +21,9 @@ const (
 	maxSettles = 3
 )
 
-// Resolver merges the siblings of a key to one value. There is at least one sibling. The
-// result must not depend on their order. The function may keep and change them.
+// Resolver merges the siblings of a key to one value. [Modify] and [Settle] pass at least
+// one sibling. The result must not depend on their order. The function may keep and change
+// them.
 type Resolver func(siblings []Version) ([]byte, error)
 
 // Update reads key, calls change with all siblings, and writes the result with the context
@@ -179,8 +180,12 @@ func Modify(resolve Resolver, change func(value []byte) ([]byte, error)) func(si
 // LastWriteWins is a [Resolver] that returns the value with the latest timestamp. If
 // several have the same timestamp, it returns the largest in byte order. It drops the other
 // siblings, and the clocks of the nodes decide which. Use it only for values where such a
-// loss is acceptable.
+// loss is acceptable. Without siblings its error is ErrKeyNotFound, so an [Client.Update] with
+// it creates no key.
 func LastWriteWins(siblings []Version) ([]byte, error) {
+	if len(siblings) == 0 {
+		return nil, ErrKeyNotFound
+	}
 	last := slices.MaxFunc(siblings, func(a, b Version) int {
 		if d := a.Timestamp.Compare(b.Timestamp); d != 0 {
 			return d

@@ -12,7 +12,7 @@ import (
 
 // Option sets an option of one request, to a node or through a client. The request fails with [ErrInvalidRequest] if
 // the argument of an option is invalid, or if the option does not fit the operation. Package client has two more
-// options, which a node refuses in the same way.
+// options.
 type Option func(*options)
 
 type options = opaque.Options[Context, QuorumMet, Version]

@@ -84,14 +84,6 @@ type Guarded[Option any] struct {
 	Options []Option // of each request
 }
 
-// CheckOrdinary returns an error if a request for ordinary keys has an option for guarded keys.
-func (o *Options[_, _, _]) CheckOrdinary() error {
-	if o.GuardedOptions != (GuardedOptions{}) {
-		return errors.New("IfMissing, IfExists, IfVersion, KeepExpiry and WithDatabase are only allowed for guarded keys; use Guarded(key)")
-	}
-	return nil
-}
-
 // CheckGuarded returns the error of an invalid option, or of one that fits no request for guarded keys.
 func (o *Options[_, _, _]) CheckGuarded() error {
 	switch {

@@ -216,3 +216,32 @@ func TestGuardedKeysOnEachEngine(t *testing.T) {
 		}
 	}
 }
+
+// If-Match and If-None-Match have lists of tags, and a proxy may have changed a tag.
+func TestListsOfETags(t *testing.T) {
+	n := startNode(t, "n1", memoryConfig(1))
+	for _, c := range []struct {
+		method, header, tags string // $ stands for the present version
+		status               int
+	}{
+		{"GET", "If-None-Match", `"1", W/"$" ,, "a,b"`, 304}, {"GET", "If-None-Match", `"$-gzip"`, 200},
+		{"GET", "If-Match", `"1","$"`, 200}, {"GET", "If-Match", `"1","2"`, 412},
+		{"PUT", "If-Match", `"1", "$"`, 204}, {"PUT", "If-Match", `$, "x", 1`, 204}, {"DELETE", "If-Match", `"$", "0"`, 204},
+		{"PUT", "If-Match", `"$-gzip"`, 412}, {"DELETE", "If-Match", `"1", "2"`, 412},
+	} {
+		key := n.Guarded("k")
+		before := must(key.Put(t.Context(), []byte("old")))(t)
+		r := must(http.NewRequestWithContext(t.Context(), c.method, "http://"+n.Addr()+"/v1/guarded/k", nil))(t)
+		r.Header.Set(c.header, strings.ReplaceAll(c.tags, "$", strconv.FormatUint(before, 10)))
+		r.Close = true
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = answer.Body.Close()
+		_, err = key.Put(t.Context(), nil, store.IfVersion(before))
+		if written := err != nil; answer.StatusCode != c.status || written != (c.status == http.StatusNoContent) {
+			t.Errorf("%s with %s: %s gets %d, want %d; the next write gets %v", c.method, c.header, c.tags, answer.StatusCode, c.status, err)
+		}
+	}
+}

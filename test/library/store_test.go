@@ -118,8 +118,62 @@ func TestStoreRefusesOptions(t *testing.T) {
 		}
 		must(s.Put(t.Context(), "k", nil, nil, store.Overwrite()))(t) // nothing remains of the options above
 	})
-	_, err := startNode(t, "n1", memoryConfig(1)).Get(t.Context(), "k", client.WithRequestID("r1"))
-	wantError(t, err, store.ErrInvalidRequest, "WithRequestID is only allowed for a client")
+}
+
+// Each operation accepts the same options on a node and through a client, and its errors have the name of the request.
+func TestStoreAcceptsOptions(t *testing.T) {
+	const reads, writes = "get counter set map", "put delete add"
+	onBoth(t, func(t *testing.T, s store.Store) {
+		ctx := t.Context()
+		seen := must(s.Put(ctx, "n", []byte("1"), nil))(t)
+		missing, _ := s.Get(ctx, "missing")
+		operations := map[string]func(o ...store.Option) error{
+			"get":     func(o ...store.Option) error { return errorOf(s.Get(ctx, "n", o...)) },
+			"counter": func(o ...store.Option) error { return errorOf(s.Counter("n", o...).Value(ctx)) },
+			"set":     func(o ...store.Option) error { return errorOf(s.Set("missing", o...).Members(ctx)) },
+			"map":     func(o ...store.Option) error { return errorOf(s.Map("missing", o...).All(ctx)) },
+			"put":     func(o ...store.Option) error { return errorOf(s.Put(ctx, "v", nil, nil, o...)) },
+			"delete": func(o ...store.Option) error {
+				return errorOf(s.Delete(ctx, "d", nil, append(o, store.Overwrite())...))
+			},
+			"add":  func(o ...store.Option) error { return errorOf(s.Counter("c", o...).Add(ctx, 1)) },
+			"keys": func(o ...store.Option) error { return errorOf(keysOf(s.Keys(ctx, "", o...))) },
+		}
+		for name, c := range map[string]struct {
+			option  store.Option
+			allowed string
+		}{
+			"WithR": {store.WithR(1), reads + writes + "keys"}, "WithW": {store.WithW(1), reads + writes + "keys"},
+			"Overwrite": {store.Overwrite(), writes}, "WithTTL": {store.WithTTL(time.Hour), "put"},
+			"BlockingRepair": {store.BlockingRepair(), reads}, "WithSeen": {store.WithSeen(seen), "get counter"},
+			"WithSeen of a missing key": {store.WithSeen(missing.Context), "set map"},
+			"ReportQuorum":              {store.ReportQuorum(new(store.QuorumMet)), reads + writes}, "WithCursor": {store.WithCursor(new(string)), "keys"},
+			"IfExists": {store.IfExists(), ""}, "Settle": {client.Settle(client.LastWriteWins), ""},
+		} {
+			for op, do := range operations {
+				err := do(c.option, client.WithRequestID("r1"))
+				if (err == nil) != strings.Contains(c.allowed, op) || err != nil && !strings.Contains(err.Error(), "(request r1)") {
+					t.Errorf("%s with %s: %v", op, name, err)
+				}
+			}
+		}
+	})
+}
+
+// WithSeen is not ignored for a counter: it must have a context of the same key.
+func TestCounterChecksWhatWasSeen(t *testing.T) {
+	onBoth(t, func(t *testing.T, s store.Store) {
+		other := must(s.Put(t.Context(), "other", []byte("1"), nil))(t)
+		if n, err := s.Counter("n", store.WithSeen(other)).Value(t.Context()); err == nil {
+			t.Errorf("the read returns %d", n)
+		}
+	})
+}
+
+func TestUpdateOfMissingKeyWithLastWriteWins(t *testing.T) {
+	c := connect(t, startNode(t, "n1", memoryConfig(1)))
+	wantError(t, errorOf(c.Update(t.Context(), "missing", client.LastWriteWins)), store.ErrKeyNotFound)
+	wantError(t, errorOf(c.Get(t.Context(), "missing")), store.ErrKeyNotFound)
 }
 
 // The error of the 101st sibling says what to do, and that works.

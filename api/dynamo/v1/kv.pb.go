@@ -1083,9 +1083,12 @@ type FieldsRequest struct {
 	R      uint32     `protobuf:"varint,2,opt,name=r,proto3" json:"r,omitempty"`
 	Quorum QuorumKind `protobuf:"varint,3,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
 	// Names limits the reply to these members or fields. Without names it has all of them.
-	Names         [][]byte `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Names [][]byte `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"`
+	// Blocking_repair and seen have the same meaning as in a GetRequest.
+	BlockingRepair bool   `protobuf:"varint,5,opt,name=blocking_repair,json=blockingRepair,proto3" json:"blocking_repair,omitempty"`
+	Seen           []byte `protobuf:"bytes,6,opt,name=seen,proto3" json:"seen,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *FieldsRequest) Reset() {
@@ -1146,6 +1149,20 @@ func (x *FieldsRequest) GetNames() [][]byte {
 	return nil
 }
 
+func (x *FieldsRequest) GetBlockingRepair() bool {
+	if x != nil {
+		return x.BlockingRepair
+	}
+	return false
+}
+
+func (x *FieldsRequest) GetSeen() []byte {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
 // FieldsReply has the members of a set, or the fields of a map, in the order of their names.
 type FieldsReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1153,11 +1170,13 @@ type FieldsReply struct {
 	Type   KeyType  `protobuf:"varint,1,opt,name=type,proto3,enum=dynamo.v1.KeyType" json:"type,omitempty"`
 	Fields []*Field `protobuf:"bytes,2,rep,name=fields,proto3" json:"fields,omitempty"`
 	// The rest has the same meaning as in a GetReply.
-	Replicas      uint32 `protobuf:"varint,3,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	Fallbacks     uint32 `protobuf:"varint,4,opt,name=fallbacks,proto3" json:"fallbacks,omitempty"`
-	Required      uint32 `protobuf:"varint,5,opt,name=required,proto3" json:"required,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Replicas  uint32 `protobuf:"varint,3,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	Fallbacks uint32 `protobuf:"varint,4,opt,name=fallbacks,proto3" json:"fallbacks,omitempty"`
+	Required  uint32 `protobuf:"varint,5,opt,name=required,proto3" json:"required,omitempty"`
+	// Options_applied is always set, except by the releases that ignore blocking_repair and seen.
+	OptionsApplied bool `protobuf:"varint,6,opt,name=options_applied,json=optionsApplied,proto3" json:"options_applied,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *FieldsReply) Reset() {
@@ -1223,6 +1242,13 @@ func (x *FieldsReply) GetRequired() uint32 {
 		return x.Required
 	}
 	return 0
+}
+
+func (x *FieldsReply) GetOptionsApplied() bool {
+	if x != nil {
+		return x.OptionsApplied
+	}
+	return false
 }
 
 // Field is a member of a set, or a field of a map with its value.
@@ -3045,18 +3071,21 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06quorum\x18\x05 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\"7\n" +
 	"\tKeysReply\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\fR\x04keys\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"t\n" +
+	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"\xb1\x01\n" +
 	"\rFieldsRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\f\n" +
 	"\x01r\x18\x02 \x01(\rR\x01r\x12-\n" +
 	"\x06quorum\x18\x03 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x14\n" +
-	"\x05names\x18\x04 \x03(\fR\x05names\"\xb5\x01\n" +
+	"\x05names\x18\x04 \x03(\fR\x05names\x12'\n" +
+	"\x0fblocking_repair\x18\x05 \x01(\bR\x0eblockingRepair\x12\x12\n" +
+	"\x04seen\x18\x06 \x01(\fR\x04seen\"\xde\x01\n" +
 	"\vFieldsReply\x12&\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x12.dynamo.v1.KeyTypeR\x04type\x12(\n" +
 	"\x06fields\x18\x02 \x03(\v2\x10.dynamo.v1.FieldR\x06fields\x12\x1a\n" +
 	"\breplicas\x18\x03 \x01(\rR\breplicas\x12\x1c\n" +
 	"\tfallbacks\x18\x04 \x01(\rR\tfallbacks\x12\x1a\n" +
-	"\brequired\x18\x05 \x01(\rR\brequired\"1\n" +
+	"\brequired\x18\x05 \x01(\rR\brequired\x12'\n" +
+	"\x0foptions_applied\x18\x06 \x01(\bR\x0eoptionsApplied\"1\n" +
 	"\x05Field\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"\xce\x01\n" +

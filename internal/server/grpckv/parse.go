@@ -28,15 +28,23 @@ func parseKey(q *core.Request, m keyed) (err error) {
 	return err
 }
 
-func (s *Service) parseGet(q *core.Request, m *dynamov1.GetRequest) error {
-	q.Op, q.Options.R = core.OpGet, int(m.R)
-	if m.BlockingRepair {
+// readRequest is a GetRequest or a FieldsRequest.
+type readRequest interface {
+	keyed
+	GetR() uint32
+	GetBlockingRepair() bool
+	GetSeen() []byte
+}
+
+func (s *Service) parseGet(q *core.Request, m readRequest) error {
+	q.Op, q.Options.R = core.OpGet, int(m.GetR())
+	if m.GetBlockingRepair() {
 		q.Options.Repair = core.RepairBlocking
 	}
 	if err := parseKey(q, m); err != nil {
 		return err
 	}
-	return cmp.Or(parseContext(q, m.Seen), s.Limits.Check(q))
+	return cmp.Or(parseContext(q, m.GetSeen()), s.Limits.Check(q))
 }
 
 func (s *Service) parsePut(q *core.Request, m *dynamov1.PutRequest) (err error) {

@@ -27,8 +27,8 @@ func (s *Service) Update(ctx context.Context, m *dynamov1.UpdateRequest) (*dynam
 }
 
 func (s *Service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) error {
-	q.Op, q.Options.R, q.Options.Typed = core.OpGet, int(m.R), true
-	return cmp.Or(parseKey(q, m), s.Limits.Check(q))
+	q.Options.Typed = true
+	return s.parseGet(q, m)
 }
 
 func (s *Service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) error {
@@ -53,6 +53,7 @@ func fieldsOf(r *core.Result, names [][]byte) *dynamov1.FieldsReply {
 	typ, fields := types.Read(r.Set, time.Now().UnixNano())
 	out := &dynamov1.FieldsReply{
 		Type: dynamov1.KeyType(typ), Replicas: uint32(r.Acknowledged), Fallbacks: uint32(r.Fallbacks), Required: uint32(r.Required),
+		OptionsApplied: true,
 	}
 	names = slices.SortedFunc(slices.Values(names), bytes.Compare)
 	for _, f := range fields {

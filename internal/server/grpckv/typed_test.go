@@ -40,7 +40,7 @@ func TestTypes(t *testing.T) {
 	fields, err := to.Fields(t.Context(), read)
 	want := &dynamov1.FieldsReply{
 		Type: dynamov1.KeyType_KEY_TYPE_MAP, Fields: []*dynamov1.Field{{Name: []byte("visits"), Value: []byte("3")}},
-		Replicas: 2, Fallbacks: 1, Required: 2,
+		Replicas: 2, Fallbacks: 1, Required: 2, OptionsApplied: true,
 	}
 	if err != nil || !proto.Equal(fields, want) || !proto.Equal(replies[1].GetFields(), want) {
 		t.Errorf("the fields are %v, %v, and in a stream %v", fields, err, replies[1])
