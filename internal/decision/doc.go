@@ -18,6 +18,7 @@
 // because a node with an empty disk does not know what it has promised.
 //
 // If too many voters are lost for good, an operator can force a decision that removes them.
-// It needs the votes of all voters that remain. Nodes that were removed in this way may
-// still run, as another cluster. The two sides refuse each other's messages for ever.
+// It needs the votes of all voters that remain, and so does each decision after most voters
+// have lost their disks. Nodes that were removed by force may still run, as another cluster.
+// The two sides refuse each other's messages for ever.
 package decision

@@ -118,8 +118,12 @@ func (p *Proposal) Silent() []Disk {
 }
 
 // Found returns the value that must be decided before any other one, because it may be
-// decided already. A forced decision without a majority ignores it.
-func (p *Proposal) Found() (State, bool) { return p.found, p.found.Number != 0 && p.ByMajority() }
+// decided already. Without a majority, a value that removes one of the remaining voters does not count:
+// it is that of the lost ones, which may be another cluster by now.
+func (p *Proposal) Found() (State, bool) {
+	removed := func(d Disk) bool { _, ok := p.found.FindRemoved(d); return ok }
+	return p.found, p.found.Number != 0 && (p.ByMajority() || !slices.ContainsFunc(p.yes, removed))
+}
 
 // Propose begins the second round with a value.
 func (p *Proposal) Propose(value State) {

@@ -150,3 +150,35 @@ func TestForcedDecision(t *testing.T) {
 		t.Error("two of five voters decide")
 	}
 }
+
+// Four of five voters have lost their disks, so two proposers each need only the vote of the fifth.
+func TestDecisionWithoutAMajorityIsKept(t *testing.T) {
+	all := disks(5)
+	base := State{Number: 1}.WithVoters(all)
+	for name, c := range map[string]struct {
+		first State
+		kept  bool
+	}{
+		"a change":                      {base.WithLeaving(Leaving{Disk: all[1]}), true},
+		"the removal of the last voter": {base.WithRemoved(Removal{Disk: all[0]}), false},
+	} {
+		var votes Votes
+		ask := func(p *Proposal) {
+			q := p.Question()
+			a := votes.Answer(&base, &q)
+			if p.Take(all[0], &a); !p.Agreed() {
+				t.Fatalf("%s: the last voter is not enough", name)
+			}
+		}
+		first, second := NewProposal(base, Ballot{1, 1}), NewProposal(base, Ballot{2, 2})
+		first.Lost, second.Lost = all[1:], all[1:]
+		ask(first)
+		first.Propose(c.first)
+		ask(first)
+		ask(second)
+		decided, _ := first.Value()
+		if found, ok := second.Found(); ok != c.kept || !found.Equal(&decided) {
+			t.Errorf("%s: the second proposer must complete %+v: %t", name, found, ok)
+		}
+	}
+}
