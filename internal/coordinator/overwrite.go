@@ -47,14 +47,20 @@ func (w *writing) compare(had version.Siblings) bool {
 }
 
 // isFollowedIn reports whether a set has the version of the write, and a newer one that must stay. A change of a counter,
-// set or map may have built on the write. Any write may have begun after a named one was acknowledged.
+// set or map may have built on the write. If it names its life, that says so whatever the clocks show. Any write may have
+// begun after a named one was acknowledged.
 func (w *writing) isFollowedIn(set version.Siblings) bool {
 	own, ok := set.Find(w.Options.WriteID)
 	return ok && slices.ContainsFunc(set.Versions, func(v version.Version) bool {
-		if v.Kind == version.End { // those of earlier lives stay beside each put
+		newer := v.Timestamp > own.Timestamp
+		afterAnswer := newer && w.repeated && w.repeat() != core.RepeatUnanswered
+		switch {
+		case v.Kind == version.End: // those of earlier lives stay beside each put
 			return v.Life == own.LifeOf()
+		case v.Life > version.OwnLife:
+			return v.Life == own.LifeOf() || afterAnswer
 		}
-		return v.Timestamp > own.Timestamp && (v.Kind != version.Value || w.repeat() != core.RepeatUnanswered && w.repeated)
+		return newer && v.Kind != version.Value || afterAnswer
 	})
 }
 

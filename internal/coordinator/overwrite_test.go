@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -132,6 +133,38 @@ func TestRepeatCompletesAnOverwrite(t *testing.T) {
 		b.answer(b.take("b"), &core.ReadReply{Set: set})
 		if _, got := b.settleAt(set); got.Outcome != core.Written || b.values(r.Key) != c.want {
 			t.Errorf("%+v: %+v; the key has %s", c, got, b.values(r.Key))
+		}
+	}
+}
+
+// C has minted an overwrite and has stopped. B has it beside an increment, whose time is wrong.
+func TestRepeatTellsByLivesWhatHasFollowed(t *testing.T) {
+	for _, c := range []struct {
+		builtOn bool // the increment has seen the overwrite
+		at      int64
+		want    string
+	}{{false, 3, "100"}, {true, 1, "105"}} {
+		b := newBench(t, "a", 3)
+		r := b.overwrite()
+		r.Value, r.Options.Repeat = []byte("100"), core.RepeatUnanswered
+		add := func(set version.Siblings, by id.Node) version.Siblings {
+			actor := version.Actor{Node: by, Epoch: version.Epoch{Start: 1, Seq: 1}}
+			res, _ := increment(5).Apply(set, types.Stamp{Actor: actor, Wall: c.at, Lives: true})
+			return res.Set
+		}
+		old := add(version.Siblings{}, "d")
+		writes := types.Replace(old, old.Clock, version.Write{ID: r.Options.WriteID, Timestamp: 2, Life: version.OwnLife, Data: r.Value})
+		set := mintedBy('c', old, old.Clock, writes[0])
+		if c.builtOn {
+			set = add(set, "b")
+		} else {
+			set, _ = version.Merge(set, add(old, "b"))
+		}
+		b.submit(r)
+		b.answer(b.take("b"), &core.ReadReply{Set: set})
+		set, _ = b.settleAt(set)
+		if _, fields := types.Read(set, int64(b.now.Wall)); len(fields) != 1 || string(fields[0].Value) != c.want {
+			t.Errorf("%+v: the counter has %q", c, fields)
 		}
 	}
 }
