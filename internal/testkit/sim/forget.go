@@ -59,7 +59,7 @@ func (h *history) checkReaped(p *process, v *core.View, k *keyHistory) {
 		for _, owner := range l.Owners(l.Partition(k.key)) {
 			q := w.nodes[peerIndex(owner)]
 			for i := range set.Versions {
-				if d := set.Versions[i].Dot; !k.isForgotten(d) && !q.durable[k.index].Clock.Covers(d) {
+				if d := set.Versions[i].Dot; !k.isForgotten(d) && !q.durable[k.index].Clock.Covers(d) && !w.hasJustLost(q, k, d) {
 					w.fail("forgetting", "%v reaps %s, but the tombstone is not durable at %v: %v", p.id, k.key, q.id, d)
 				}
 			}
@@ -68,6 +68,16 @@ func (h *history) checkReaped(p *process, v *core.View, k *keyHistory) {
 	w.checkReplacedGone(p, k, set)
 	h.markForgotten(k, set)
 	k.reaped, k.removed = true, true
+}
+
+// longestRound is how long the last round of a removal may wait for one member, when the others have confirmed.
+const longestRound = 20 * time.Second
+
+// hasJustLost reports whether a node had a version on a disk that it may have lost after its last confirmation. No
+// protocol can notice that in time. It does no harm, because the node has no replaced version either.
+func (w *world) hasJustLost(p *process, k *keyHistory, d version.Dot) bool {
+	lost := &p.lostDisk
+	return lost.covered != nil && w.now-lost.at < longestRound && lost.covered[k.index].Covers(d)
 }
 
 // checkPruned checks the removal of clock entries. The versions and the entries of their actors

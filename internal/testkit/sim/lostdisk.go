@@ -24,6 +24,7 @@ import (
 type lostDiskState struct {
 	seeds       []string        // for a start with an empty disk; nil: it has never started so
 	covered     []version.Clock // clocks of its lost replicas and hints, by index of the key
+	at          time.Duration   // when it has lost the latest one
 	newestStamp core.Stamp      // the newest one that the node had used before it got an old copy
 	undivided   bool            // the disk is from before the node joined the site of its datacentre
 	planned     bool            // an operator has replaced the latest lost disk, when the node was allowed to stop
@@ -297,7 +298,7 @@ func (w *world) replaceDisk(p *process, data table) {
 			p.lostDisk.newestStamp = p.stamp
 		}
 	}
-	p.stamp, p.lostDisk.planned = core.Stamp{}, false
+	p.stamp, p.lostDisk.planned, p.lostDisk.at = core.Stamp{}, false, w.now
 	p.lostDisk.notRestored, p.lostDisk.provablyOld, p.lostDisk.revertedOld = true, false, false
 	w.lossEvents++
 }
