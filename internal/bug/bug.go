@@ -204,6 +204,8 @@ const (
 	OverwriteOwnCopy Bug = "overwrite-own-copy"
 	// OverwriteReplaced: an overwrite gets a second version although its first one was replaced.
 	OverwriteReplaced Bug = "overwrite-replaced"
+	// ShowFirstVersion: a get does not wait for the second version of an overwrite.
+	ShowFirstVersion Bug = "show-first-version"
 	// RefuseForeignResult: the result of a forwarded write counts as refused if it has an unknown layout of another site.
 	RefuseForeignResult Bug = "refuse-foreign-result"
 	// ForgetCounts: a delete or put of a counter does not keep which amounts it has replaced.

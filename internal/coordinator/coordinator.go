@@ -107,10 +107,11 @@ type Coordinator struct {
 	rng        *rand.Rand
 	caller     *peercall.Caller
 	view       *core.View
-	slots      []*request // each slot is in use or free
-	free       []uint32   // indexes of the free slots
-	background int        // requests that are answered and still running
-	searches   int        // see searching
+	slots      []*request            // each slot is in use or free
+	free       []uint32              // indexes of the free slots
+	background int                   // requests that are answered and still running
+	searches   int                   // see searching
+	comparing  map[ring.Position]int // the overwrites of each key that may get a second version
 	timers     timers
 	batches    []batchWait // in the order of their batches
 	limiter    *admission.RequestLimiter
@@ -148,6 +149,7 @@ func New(c Config, s Shard, local Local) *Coordinator {
 		caller:     peercall.New(c.Retry, rng),
 		view:       &core.View{Self: s.Self},
 		executed:   executions{byKey: make(map[executionKey]*execution)},
+		comparing:  make(map[ring.Position]int),
 		clocks:     make(remoteclock.Peers),
 		full:       make(map[id.Node]time.Duration),
 		firstPulls: make(map[id.Node]firstPull),

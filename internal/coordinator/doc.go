@@ -18,7 +18,7 @@
 //
 // The tasks share the calls to peers (peer.go), the count of votes (votes.go, unfilled.go), the choice of fallbacks (fallbacks.go)
 // and the timers (timers.go). execute.go has the receiving end of forwarded writes, late.go says until when a write
-// may begin, and overwrite.go how an overwrite learns what it has missed.
+// may begin, overwrite.go how an overwrite learns what it has missed, and unfinished.go how a get waits for that.
 //
 // With all owners alive and one layout a put is: Coordinator.admit, request.chooseTask, writing.mint,
 // writing.askOwners; then writing.answered and writing.settle until W have it.
@@ -57,8 +57,8 @@
 //  3. The coordinator waits for R owners, itself included, as long as they may answer. So a put
 //     stays possible with W nodes.
 //  4. If they had other values, it mints a second version with the time of the first, and counts W
-//     votes anew. It mints none if an owner had the first one beside a newer change of a counter,
-//     set or map, which may have built on it.
+//     votes anew. It mints none if an owner had the first one beside a change of a counter,
+//     set or map that may have built on it.
 //
 // # Forwarded writes
 //

@@ -33,6 +33,20 @@ func (w *writing) openComparison(res core.LocalResult) {
 	completes := res.Repeated && w.Op == core.OpPut && w.Options.Overwrite && !w.mustRead()
 	w.compared = comparison{open: w.mayMiss() || completes, known: res.Set}
 	w.compared.followed = res.Repeated && w.isFollowedIn(res.Set)
+	if w.compared.open {
+		w.c.comparing[w.Key.Position()]++
+	}
+}
+
+// closeComparison notes that the write gets no further version.
+func (w *writing) closeComparison() {
+	if w.compared.open {
+		at := w.Key.Position()
+		if w.c.comparing[at]--; w.c.comparing[at] == 0 {
+			delete(w.c.comparing, at)
+		}
+	}
+	w.compared = comparison{}
 }
 
 // compare adds what an owner had before it got the write. It reports whether this is consistent with the others.
@@ -117,7 +131,8 @@ func (w *writing) votesOfFilled(v verdict, t tally) (verdict, tally) {
 // it is. A first version that somebody has replaced must not come back, and neither may a second one be late.
 func (w *writing) endComparison(now core.Now, out *core.Out) (unchanged bool) {
 	c, id, value := w.compared, w.Options.WriteID, w.Value
-	w.compared, w.Value = comparison{}, nil
+	w.closeComparison()
+	w.Value = nil
 	missed := slices.ContainsFunc(c.known.Versions, func(v version.Version) bool { return v.WriteID != id && !v.Tombstone })
 	if !missed || c.followed {
 		return true

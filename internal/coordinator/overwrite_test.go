@@ -237,3 +237,67 @@ func TestOverwriteWaitsForROwnersWhileTheyMayAnswer(t *testing.T) {
 		}
 	}
 }
+
+func (b *bench) getOwned() core.Request {
+	return core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))}
+}
+
+func (b *bench) mintedAtC(set version.Siblings, context version.Clock) version.Siblings {
+	actor := version.Actor{Node: "c", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	set, _ = set.Put(context, actor, version.Write{Timestamp: int64(b.now.Wall), Data: []byte("0")})
+	return set
+}
+
+// C has minted an overwrite without the value that A and B have. A client reads both at A.
+func TestGetWaitsForTheSecondVersion(t *testing.T) {
+	for name, c := range map[string]struct {
+		old   version.Siblings
+		typed bool
+	}{"a value": {setOf("old"), false}, "a counter": {incremented(t, version.Siblings{}, 0), true}} {
+		b := newBench(t, "a", 3)
+		both, r := b.mintedAtC(c.old, version.Clock{}), b.getOwned()
+		r.Options.Typed = c.typed
+		b.replica.Apply(r.Key, both, &b.out)
+		b.commit()
+		b.submit(r)
+		b.answer(b.take("b"), &core.ReadReply{Set: both})
+		b.answer(b.take("c"), &core.ReadReply{Set: both, Comparing: true})
+		b.pass(firstPause)
+		second := b.mintedAtC(both, both.Clock)
+		b.answer(b.take("c"), &core.ReadReply{Set: second})
+		if got := b.result(); !got.Set.Equal(second) {
+			t.Errorf("%s: the get shows %+v", name, got.Set)
+		}
+	}
+}
+
+func TestGetShowsSiblingsThatStay(t *testing.T) {
+	for name, then := range map[string]func(b *bench, both version.Siblings){
+		"their node has finished":    func(b *bench, both version.Siblings) { b.answer(b.take("c"), &core.ReadReply{Set: both}) },
+		"their node does not answer": func(b *bench, _ version.Siblings) { b.pass(b.config.PeerTimeout) },
+	} {
+		b := newBench(t, "a", 3)
+		both := b.mintedAtC(setOf("old"), version.Clock{})
+		b.submit(b.getOwned())
+		b.answer(b.take("b"), &core.ReadReply{Set: both})
+		then(b, both)
+		if got := b.result(); got.Code != core.CodeOK || len(got.Set.Versions) != 2 {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestOverwriteComparesUntilItEnds(t *testing.T) {
+	for name, end := range map[string]func(b *bench){
+		"with answers":    func(b *bench) { b.settleAt(setOf("old")) },
+		"at its deadline": func(b *bench) { b.pass(time.Minute) },
+	} {
+		b := newBench(t, "a", 3)
+		r := b.overwrite()
+		b.submit(r)
+		during := b.IsComparing(r.Key)
+		if end(b); !during || len(b.comparing) > 0 {
+			t.Errorf("%s: it compares meanwhile: %t; then %v", name, during, b.comparing)
+		}
+	}
+}

@@ -51,11 +51,12 @@ type peer struct {
 	sent  time.Duration // Mono, of the latest question
 	due   time.Duration // of asked: when it counts as failed; of waiting and stale: when it is asked again
 
-	answer   version.Siblings // to a read
-	unfilled bool             // it was not filled when it answered
-	repaired bool             // it was sent what a read has found
-	forward  try              // the latest one
-	missed   bool             // a question to it has failed: fallbacks vote for it until it answers
+	answer    version.Siblings // to a read
+	unfilled  bool             // it was not filled when it answered
+	comparing bool             // as in core.ReadReply
+	repaired  bool             // it was sent what a read has found
+	forward   try              // the latest one
+	missed    bool             // a question to it has failed: fallbacks vote for it until it answers
 	// lastResort is set if the peer is asked although its breaker is open, because there is no
 	// other node to ask. lastTry is set if its retries were used up before that, or if it is dead.
 	lastResort, lastTry bool

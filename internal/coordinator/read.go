@@ -32,6 +32,9 @@ type reading struct {
 	own    version.Siblings // this node's answer, which is merged once it is durable
 	hedge  time.Duration    // Mono, when one more owner is asked; core.Never: not
 
+	ownComparing bool // as in core.ReadReply, for this node's answer
+	unfinished   unfinished
+
 	// These fields are for the read before a write.
 	giveUp   time.Duration  // Mono, when the write goes on without a quorum; core.Never: it needs one
 	ended    verdict        // undecided until the write goes on
@@ -42,7 +45,7 @@ type reading struct {
 // earlier layout stay merged, but have no votes.
 func (r *reading) askOwners(now core.Now, giveUp time.Duration, out *core.Out) {
 	r.task, r.repeats, r.reads = r, true, true
-	r.hedge, r.giveUp = core.Never, giveUp
+	r.hedge, r.giveUp, r.unfinished = core.Never, giveUp, unfinished{}
 	r.by = r.layouts()
 	r.listOwners(now, out)
 	if r.c.config.ReadAll || r.each || r.giveUp != core.Never {
@@ -84,7 +87,7 @@ func (r *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 	if !ok {
 		return
 	}
-	p.answer = reply.Set
+	p.answer, p.comparing = reply.Set, reply.Comparing
 	r.noteAnswer(p, reply.Unfilled)
 	if r.c.merge(&r.merged, reply.Set) {
 		r.replaced = core.JoinReplaced(r.replaced, reply.Replaced)
@@ -98,7 +101,7 @@ func (r *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 // readHere gets the answer of this node: its replica, or its hint.
 func (r *reading) readHere(now core.Now, hint bool, out *core.Out) {
 	set, batch := r.c.readLocal(r.Key, hint, out)
-	r.own = set
+	r.own, r.ownComparing = set, r.c.IsComparing(r.Key)
 	r.awaitLocal(batch)
 	r.traceLocal(now, "read", out)
 	r.mergeOwn()
@@ -135,6 +138,9 @@ func (c *Coordinator) readLocal(key core.Key, hint bool, out *core.Out) (set ver
 // settle answers once R owners have answered, or cannot any more.
 func (r *reading) settle(now core.Now, out *core.Out) {
 	verdict, t := r.votes()
+	if r.unfinished.puts > 0 { // the votes stay valid while their nodes are asked again
+		verdict, t = won, r.unfinished.votes
+	}
 	if verdict == lost && r.giveUp != core.Never || verdict == undecided && r.giveUp <= now.Mono {
 		r.thenWrite(now, lost, out)
 		return
@@ -152,7 +158,9 @@ func (r *reading) settle(now core.Now, out *core.Out) {
 			r.findSeen(now, t, out)
 			return
 		}
-		r.conclude(now, t, out)
+		if !r.awaitsSecondVersion(now, t, out) {
+			r.conclude(now, t, out)
+		}
 	}
 }
 
@@ -350,7 +358,7 @@ func (r *reading) planHedge(now core.Now) {
 	r.hedge = now.Mono + min(delay, r.c.config.PeerTimeout)
 }
 
-func (r *reading) due() time.Duration { return min(r.hedge, r.giveUp) }
+func (r *reading) due() time.Duration { return min(r.hedge, r.giveUp, r.unfinished.due()) }
 
 // tick asks one more owner if it is time to, and has the percentiles of the slow ones show it.
 func (r *reading) tick(now core.Now, out *core.Out) {

@@ -297,6 +297,7 @@ func (r *request) finish(now core.Now, result core.Result, out *core.Out) {
 	}
 	r.traceEnd(now, out)
 	r.release(out)
+	r.write.closeComparison()
 	r.c.timers.disarm(r)
 	r.c.background--
 	r.reset(r.c, r.id)

@@ -115,6 +115,8 @@ type (
 		Replaced *version.Clock
 		// Unfilled says that the sender's disk has not copied the partition yet, so that it may lack acknowledged writes.
 		Unfilled bool
+		// Comparing says that the sender coordinates an overwrite of the key that may get a second version.
+		Comparing bool
 	}
 
 	// Forward asks an owner to coordinate a write. It must not be executed twice: the receiver

@@ -72,6 +72,7 @@ func (p *fullNode) command(t *testing.T, d *datadriven.TestData) {
 	case "measure":
 		p.measure(t, d)
 	case "put", "delete", "get":
+		p.now.Wall += time.Minute // a get would ask whether recent puts are finished
 		p.submit(d.Cmd, key, size)
 	case "apply":
 		p.deliver("b", []byte(key), &core.Apply{Key: core.NewKey(key), Set: versionOf(id.Node(of), make([]byte, size))})

@@ -176,8 +176,10 @@ func (s *Shard) read(now core.Now, e *core.Envelope, m *core.Read, out *core.Out
 	}
 	set, batch := read(m.Key, out)
 	if out.Failed == nil {
-		unfilled := !m.Hints && !s.replica.IsFilled(e.Partition)
-		s.reply(now, e, &core.ReadReply{Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock), Unfilled: unfilled}, batch, out)
+		s.reply(now, e, &core.ReadReply{
+			Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock),
+			Unfilled: !m.Hints && !s.replica.IsFilled(e.Partition), Comparing: s.coordinator.IsComparing(m.Key),
+		}, batch, out)
 	}
 }
 

@@ -32,12 +32,12 @@ func ValueLife(d Dot) Life {
 // CollectionLife returns the name of the life of a set or map that begins with this dot.
 func CollectionLife(d Dot) Life { return ValueLife(d) | 1 }
 
-// isPut reports whether a put has written v. For a count without a name, only its data says so.
-func (v *Version) isPut() bool { return !v.Tombstone && (v.Kind == Value || v.Life == OwnLife) }
+// IsPut reports whether a put has written v. For a count without a name, only its data says so.
+func (v *Version) IsPut() bool { return !v.Tombstone && (v.Kind == Value || v.Life == OwnLife) }
 
 // LifeOf returns the life that v belongs to. v must not be a delete.
 func (v *Version) LifeOf() Life {
-	if v.isPut() {
+	if v.IsPut() {
 		return ValueLife(v.Dot)
 	}
 	return max(v.Life, Unnamed)
@@ -119,7 +119,7 @@ func (s Siblings) endCounts(ends map[Life]int64) {
 		if !v.Tombstone && v.LifeOf()%2 == 0 {
 			latest = max(latest, v.Expires)
 		}
-		if v.isPut() {
+		if v.IsPut() {
 			puts = append(puts, v.LifeOf())
 		}
 	}

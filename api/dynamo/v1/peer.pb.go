@@ -2207,7 +2207,9 @@ type ReadReply struct {
 	// Replaced_dots is a clock with the dots of the replaced versions. Older releases do not send it.
 	ReplacedDots []byte `protobuf:"bytes,3,opt,name=replaced_dots,json=replacedDots,proto3" json:"replaced_dots,omitempty"`
 	// Unfilled says that the sender's disk has not copied the partition yet. Older releases do not send it.
-	Unfilled      bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
+	Unfilled bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
+	// Comparing says that the sender coordinates an overwrite of the key that may get a second version. Older releases do not send it.
+	Comparing     bool `protobuf:"varint,5,opt,name=comparing,proto3" json:"comparing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2266,6 +2268,13 @@ func (x *ReadReply) GetReplacedDots() []byte {
 func (x *ReadReply) GetUnfilled() bool {
 	if x != nil {
 		return x.Unfilled
+	}
+	return false
+}
+
+func (x *ReadReply) GetComparing() bool {
+	if x != nil {
+		return x.Comparing
 	}
 	return false
 }
@@ -5689,12 +5698,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04Read\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05hints\x18\x02 \x01(\bR\x05hints\x12\x19\n" +
-	"\bwrite_id\x18\x03 \x01(\fR\awriteId\"z\n" +
+	"\bwrite_id\x18\x03 \x01(\fR\awriteId\"\x98\x01\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
 	"\rreplaced_dots\x18\x03 \x01(\fR\freplacedDots\x12\x1a\n" +
-	"\bunfilled\x18\x04 \x01(\bR\bunfilled\"\xc0\x02\n" +
+	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x1c\n" +
+	"\tcomparing\x18\x05 \x01(\bR\tcomparing\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +

@@ -61,6 +61,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.CountAgain, 20, []string{"minted twice"}, []uint64{3}},
 		{bug.BeginLate, 20, []string{"late"}, nil},
 		{bug.OverwriteOwnCopy, 300, []string{"stays gone"}, []uint64{286}},
+		{bug.ShowFirstVersion, 40, []string{"first version"}, []uint64{9}},
 		{bug.EndWritesAgain, 20, []string{"not lost"}, []uint64{9}},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},

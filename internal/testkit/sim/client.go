@@ -461,6 +461,7 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 	w.checkEnds(p, a.operation, &r.Result)
 	w.checkAvailable(p, a, &r.Result)
 	w.checkReduced(p, a, &r.Result)
+	w.noteSiblings(p, a, &r.Result)
 	if w.continueCommand(p, a, &r.Result) {
 		return
 	}

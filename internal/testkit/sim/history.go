@@ -81,6 +81,8 @@ type mint struct {
 	counts    bool          // the version is a Count
 	sum       uint64        // hash of the version's data, with its timestamp
 	ends      time.Duration // when the value ends; 0: never
+	// shownAsSibling is set if a get has shown it beside one other value, and nothing has kept that get from waiting.
+	shownAsSibling bool
 	// carried is set if the node has kept the version from a disk that it set aside. The
 	// version's clock then also covers what other writes had replaced on that disk.
 	carried bool
@@ -294,6 +296,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	at := k.Add(past)
 	k.Name(at, m.dot)
 	k.mints, wr.mints = append(k.mints, m), append(wr.mints, at)
+	h.checkFirstVersion(wr)
 	h.w.trace.printf(h.w.now, "  minted %v of %s for write %d, context %v, overwrite %v", v.Dot, k.key, wr.number, wr.context != nil, wr.overwrite)
 }
 

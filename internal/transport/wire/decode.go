@@ -217,14 +217,15 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	s, err := set(in.Set)
+	m := &core.ReadReply{Set: s, Unfilled: in.Unfilled, Comparing: in.Comparing}
 	if err != nil || !in.Replaced {
-		return &core.ReadReply{Set: s, Unfilled: in.Unfilled}, err
+		return m, err
 	}
-	var dots version.Clock
+	m.Replaced = new(version.Clock)
 	if len(in.ReplacedDots) > 0 {
-		dots, err = clock(in.ReplacedDots)
+		*m.Replaced, err = clock(in.ReplacedDots)
 	}
-	return &core.ReadReply{Set: s, Replaced: &dots, Unfilled: in.Unfilled}, err
+	return m, err
 }
 
 func refused(in *dynamov1.Refused) (core.Message, error) {

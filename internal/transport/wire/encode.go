@@ -187,6 +187,7 @@ func (c *Encoder) set(s version.Siblings) []byte {
 // readReply sets all fields of out, which an earlier message may have used.
 func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
 	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
+	out.Comparing = m.Comparing
 	if m.Replaced != nil {
 		out.ReplacedDots = c.clock(*m.Replaced)
 	}

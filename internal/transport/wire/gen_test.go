@@ -327,7 +327,10 @@ func genMessage(t *rapid.T) core.Message {
 	case 2:
 		return &core.Read{Key: genKey(t), Hints: rapid.Bool().Draw(t, "hints"), Write: version.WriteID{rapid.Byte().Draw(t, "write")}}
 	case 3:
-		return &core.ReadReply{Set: genSet(t), Replaced: rapid.Ptr(rapid.Custom(genClock), true).Draw(t, "replaced"), Unfilled: rapid.Bool().Draw(t, "unfilled")}
+		return &core.ReadReply{
+			Set: genSet(t), Replaced: rapid.Ptr(rapid.Custom(genClock), true).Draw(t, "replaced"),
+			Unfilled: rapid.Bool().Draw(t, "unfilled"), Comparing: rapid.Bool().Draw(t, "comparing"),
+		}
 	case 4:
 		return genForward(t)
 	case 5:
@@ -500,7 +503,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true},
 		&core.Applied{Unfilled: true},
 		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID},
-		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true},
+		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true},
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Limit: time.Hour, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),

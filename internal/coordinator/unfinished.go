@@ -1,0 +1,117 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/bug"
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/version"
+)
+
+// The first version of an overwrite stands beside what it has missed, until the second one replaces both. A get must not
+// show this, because no writes were concurrent. So it asks the node that has minted a recent put whether that is finished
+// (docs/design.md, "Overwrites").
+
+const (
+	// firstPause is how long a get waits before it asks about the same put again. Each further pause is twice as long.
+	firstPause = time.Millisecond
+
+	// maxAwaited limits the puts for which one get waits. Many writers of one key always have an unfinished one.
+	maxAwaited = 8
+)
+
+// unfinished is the wait of a get for the second version of an overwrite.
+type unfinished struct {
+	puts  int           // for which it has waited; 0: it does not wait
+	put   version.Dot   // the latest of them
+	votes tally         // of the quorum that it had before
+	pause time.Duration // the next one
+	again time.Duration // Mono, when it asks again; core.Never: it awaits an answer
+	until time.Duration // Mono, when it shows what it has
+}
+
+func (u *unfinished) due() time.Duration {
+	if u.puts == 0 {
+		return core.Never
+	}
+	return min(u.again, u.until)
+}
+
+// IsComparing reports whether an overwrite of the key may still get a second version from this node.
+func (c *Coordinator) IsComparing(key core.Key) bool { return c.comparing[key.Position()] > 0 }
+
+// awaitsSecondVersion reports whether a read that has its quorum must go on, and asks the next question if that is due.
+func (r *reading) awaitsSecondVersion(now core.Now, t tally, out *core.Out) bool {
+	u := &r.unfinished
+	if u.puts > 0 && u.until <= now.Mono {
+		return false
+	}
+	put, ok := r.findUnfinished(now)
+	switch {
+	case !ok, put != u.put && u.puts == maxAwaited:
+		return false
+	case u.puts == 0:
+		u.votes, u.until = t, now.Mono+min(r.c.config.PeerTimeout, (r.Deadline-now.Mono)/2)
+	}
+	if put != u.put {
+		u.puts, u.put, u.pause, u.again = u.puts+1, put, firstPause, now.Mono
+	}
+	minter := put.Actor.Node
+	switch {
+	case r.stateOf(minter) == asked:
+		u.again = core.Never
+	case u.again == core.Never:
+		u.again, u.pause = now.Mono+u.pause, 2*u.pause
+	case u.again > now.Mono:
+	case minter == r.c.shard.Self:
+		u.again = core.Never
+		r.readHere(now, false, out)
+		return r.awaitsSecondVersion(now, t, out)
+	default:
+		u.again = core.Never
+		r.ask(now, r.owner(minter), out)
+	}
+	return true
+}
+
+// findUnfinished returns a recent put that a get has found beside something else, and that may get a second version.
+func (r *reading) findUnfinished(now core.Now) (version.Dot, bool) {
+	// Of several whole values, a typed get shows only the newest.
+	if r.Op != core.OpGet || len(r.merged.Versions) < 2 || r.Options.Typed && !r.merged.HasCounts() ||
+		!hasTwoLives(r.merged) || bug.On(bug.ShowFirstVersion) {
+		return version.Dot{}, false
+	}
+	for i := range r.merged.Versions {
+		v := &r.merged.Versions[i]
+		if v.IsPut() && (now.Wall-time.Duration(v.Timestamp)).Abs() < core.MaxClockError && r.mayBeUnfinished(v.Dot) {
+			return v.Dot, true
+		}
+	}
+	return version.Dot{}, false
+}
+
+// hasTwoLives reports whether the values of a set belong to exactly two lives. With more, writes were concurrent.
+func hasTwoLives(set version.Siblings) bool {
+	lives := make([]version.Life, 0, 3)
+	for i := 0; i < len(set.Versions) && len(lives) < 3; i++ {
+		if v := &set.Versions[i]; !v.Tombstone && !slices.Contains(lives, v.LifeOf()) {
+			lives = append(lives, v.LifeOf())
+		}
+	}
+	return len(lives) == 2
+}
+
+// mayBeUnfinished reports whether the node that has minted a version can be asked, and has not said that its write is
+// finished. An answer from before the version says nothing.
+func (r *reading) mayBeUnfinished(d version.Dot) bool {
+	minter := d.Actor.Node
+	if minter == r.c.shard.Self {
+		return r.ownsRead() && (r.local == asked || r.ownComparing || !r.own.Clock.Covers(d))
+	}
+	p := r.owner(minter)
+	if p == nil || p.missed || r.c.status(minter) != core.Alive {
+		return false
+	}
+	return p.state == idle || p.state == asked || p.state == done && (p.comparing || !p.answer.Clock.Covers(d))
+}

@@ -1,0 +1,57 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/version"
+)
+
+// A get must not show the first version of an overwrite beside what the second one replaces. docs/design.md, "Overwrites", has
+// the limits.
+
+// manyWrites is the number of versions that must be minted during a get before it may stop waiting for them.
+const manyWrites = 6
+
+// noteSiblings records that a get has shown two values of a key, although it could have waited for their writes.
+func (w *world) noteSiblings(p *process, a *attempt, r *core.Result) {
+	o, k := a.operation, a.operation.key
+	if o.op != core.OpGet || r.Code != core.CodeOK || o.options.Typed || k.isTyped() || k.mixed != nil || len(r.Set.Live()) != 2 {
+		return
+	}
+	busy := len(k.mints) >= manyWrites && k.mints[len(k.mints)-manyWrites].minted >= a.began
+	if busy || w.now-a.began > min(w.plan.PeerTimeout, (a.deadline-a.began)/2)/2 {
+		return
+	}
+	for _, v := range r.Set.Live() {
+		if i, ok := k.At(v.Dot); ok && w.canAskMinter(p, a, &v) {
+			k.mints[i].shownAsSibling = true
+			w.history.checkFirstVersion(k.mints[i].write)
+		}
+	}
+}
+
+// canAskMinter reports whether a version is recent, and its node is an owner that the coordinator of a get can ask.
+func (w *world) canAskMinter(p *process, a *attempt, v *version.Version) bool {
+	minter, l := w.nodes[peerIndex(v.Dot.Actor.Node)], p.view.ReadLayout()
+	peer, _ := p.view.Peer(minter.id)
+	asked := minter == p || peer.Status == core.Alive && peer.Circuit.State == core.CircuitClosed && peer.Addr == minter.addr
+	return asked && minter.up && minter.start == v.Dot.Actor.Epoch.Start && minter.stamp == p.stamp &&
+		l.Owns(minter.id, l.Partition(a.operation.key.key)) && (w.wall(p)-time.Duration(v.Timestamp)).Abs() < core.MaxClockError-time.Second
+}
+
+// checkFirstVersion fails if an overwrite has a second version, and a get has shown the first one as a sibling.
+func (h *history) checkFirstVersion(wr *write) {
+	if !wr.overwrite || len(wr.mints) < 2 {
+		return
+	}
+	mints := wr.key.mints
+	first := &mints[wr.mints[0]]
+	isSecond := func(i int) bool {
+		return mints[i].timestamp == first.timestamp && mints[i].dot.Actor == first.dot.Actor
+	}
+	if first.shownAsSibling && slices.ContainsFunc(wr.mints[1:], isSecond) {
+		h.w.fail("first version", "a get of %s has shown %v of write %d beside a value that its second version replaces", wr.key.key, first.dot, wr.number)
+	}
+}
