@@ -176,7 +176,7 @@ func (n *Node) Status() Status {
 	}
 	out := statusOf(st)
 	out.Availability = availabilityOf(nodestatus.AvailabilityOf(&st, n.service.Policy()))
-	out.TLS = TLSStatus(n.service.TLS())
+	out.TLS, out.UsersFault = TLSStatus(n.service.TLS()), n.service.UsersFault()
 	return out
 }
 

@@ -42,6 +42,8 @@ type Status struct {
 	Guarded     GuardedStatus // zero until the cluster has had a request for a guarded key
 	Room        Room
 	TLS         TLSStatus // zero without TLS
+	// UsersFault says why the node cannot use the file Config.Users, so that it keeps the users that it had.
+	UsersFault string
 }
 
 // Availability says whether a node's clients can read and write, and how many more nodes may fail.

@@ -421,3 +421,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its changed certificate files, and keeps the certificate that it has."
           runbook_url: docs/runbook.md#dynamocertificatefiles
+      - alert: DynamoUsersFile
+        expr: >-
+          dynamo_users_file_unusable == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its file of users, so removed users keep their access."
+          runbook_url: docs/runbook.md#dynamousersfile

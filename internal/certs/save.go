@@ -10,7 +10,7 @@ import (
 )
 
 // Save writes the certificate to NAME.pem and its key to NAME-key.pem in a folder, and returns their
-// paths. Only this user can read the key. Without overwrite, Save replaces no file, and the
+// paths. Only this user can read a new key file. Without overwrite, Save replaces no file, and the
 // error is fs.ErrExist.
 func (i *Issued) Save(folder, name string, overwrite bool) (cert, key string, err error) {
 	cert, key = filepath.Join(folder, name+".pem"), filepath.Join(folder, name+"-key.pem")

@@ -19,6 +19,7 @@ func connectionFamilies(r *Reading) []family {
 		gauge("last_plain_connection_time_seconds", unix(r.Connections.LastPlain), "When a connection without TLS was last open, also one of a node, in seconds since 1970; 0 means never."),
 		gauge("certificate_end_time_seconds", unix(r.TLS.Until), "When others stop accepting the certificate of this node, in seconds since 1970; 0 means that there is none."),
 		gauge("certificate_files_unusable", boolValue(r.TLS.Fault != ""), "1 if certificate files have changed and cannot be used, so that the node keeps its certificate, otherwise 0."),
+		gauge("users_file_unusable", boolValue(r.UsersUnusable), "1 if the file of users cannot be read or is wrong, so that the node keeps the users that it had, otherwise 0."),
 		counter("wrong_secrets_total", r.Users.Wrong, "Requests of clients that were refused because the name or the secret of the user is wrong."),
 		counter("log_dropped_total", r.LogDropped, "Log lines that were dropped because the reader of the node's output was too slow or gone."),
 	}

@@ -38,6 +38,8 @@ type Reading struct {
 	Connections Connections
 	// TLS has the certificate of the node.
 	TLS nodestatus.TLS
+	// UsersUnusable means that the node cannot use its file of users.
+	UsersUnusable bool
 	// LogDropped counts log lines that were not written, because standard error was too slow.
 	LogDropped uint64
 	// Buckets has the bounds of histograms that were never used, and so have no bounds.

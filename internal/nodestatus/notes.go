@@ -43,6 +43,7 @@ func (st *Status) Notes(now time.Time) []Note {
 	n.addClock(st.ClockOffset)
 	n.addWork(st)
 	n.addCertificate(&st.TLS, now)
+	n.urgentWhen(st.UsersFault != "", "the file of users cannot be used, so removed users keep their access, and the node would not start again: %s", st.UsersFault)
 	return n
 }
 

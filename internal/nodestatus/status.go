@@ -45,6 +45,8 @@ type Status struct {
 	Guarded           *Guarded    `json:"guarded,omitempty"` // absent until the cluster has had a request for a guarded key
 	Room              Room        `json:"room,omitzero"`     // free space, and the limits below which it is low and full; absent if it is not measured
 	TLS               TLS         `json:"tls,omitzero"`      // absent without TLS
+	// UsersFault says why the node cannot use its file of users, so that it keeps the users that it had.
+	UsersFault string `json:"users_fault,omitempty"`
 }
 
 // Guarded is the state of guarded keys, in the opinion of this node.
@@ -191,7 +193,7 @@ type Room struct {
 	FullAt uint64 `json:"full_at_bytes"`
 }
 
-// Of returns the status of a node, without Availability, Advice and TLS, which need more than st. Its times are in the location at.
+// Of returns the status of a node, without Availability, Advice, TLS and UsersFault, which need more than st. Its times are in the location at.
 func Of(st core.ClusterStatus, at *time.Location) Status {
 	out := Status{
 		Node:              string(st.Self),

@@ -780,6 +780,7 @@ func excuses() map[string]string {
 		"dynamo_last_plain_connection_time_seconds": "dynamo.TestRenewedCertificates",
 		"dynamo_certificate_end_time_seconds":       "dynamo.TestRenewedCertificates",
 		"dynamo_certificate_files_unusable":         "dynamo.TestRenewedCertificates",
+		"dynamo_users_file_unusable":                "dynamo.TestUnusableFileOfUsers",
 		"dynamo_wrong_secrets_total":                "dynamo.TestMetricOfWrongSecrets",
 		"dynamo_queue_limit":                        "constant",
 		"dynamo_hints_limit_bytes":                  "constant",

@@ -14,14 +14,15 @@ import (
 	"syscall"
 )
 
-// Write writes a file, and returns when it is on the disk. A concurrent reader gets the whole old or new content.
+// Write writes a file, and returns when it is on the disk. A concurrent reader gets the whole old or new content. mode
+// is for a new file; one that exists keeps who may use it, see [KeepAccess].
 func Write(path string, content []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(content)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
+	err = errors.Join(err, KeepAccess(f, path, mode), f.Sync(), f.Close())
 	if err == nil {
 		err = Rename(f.Name(), path)
 	}

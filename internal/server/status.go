@@ -19,7 +19,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 // statusOf returns the status with all that its notes need.
 func (s *Server) statusOf(st *core.ClusterStatus) nodestatus.Status {
 	out := nodestatus.Of(*st, time.UTC)
-	out.Advice, out.TLS = operator.Advice(st), s.TLS()
+	out.Advice, out.TLS, out.UsersFault = operator.Advice(st), s.TLS(), s.Users.Fault()
 	return out
 }
 

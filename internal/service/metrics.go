@@ -36,6 +36,8 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 		Connections: metrics.Connections(p.Mux.Connections()),
 		LogDropped:  s.logDropped(),
 		TLS:         s.TLS(),
+
+		UsersUnusable: s.UsersFault() != "",
 	}, true
 }
 

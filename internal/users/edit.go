@@ -15,7 +15,7 @@ const header = "# Users of this cluster. Each line has a name, the hash of the s
 	"# 'dynamo user add' and 'dynamo user remove' edit this file. Keep it the same on all nodes.\n"
 
 // Edit changes a file, or makes it if it does not exist. The file has either its old or its new content at any
-// time, and only its owner can read it.
+// time. It keeps its owner, group and mode, and only its owner can read a new one.
 func Edit(path string, change func(*File) error) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
@@ -34,7 +34,7 @@ func Edit(path string, change func(*File) error) error {
 		_, err = out.Write(content)
 	}
 	if err == nil {
-		err = keepOwner(path, out)
+		err = safefile.KeepAccess(out, path, 0o600)
 	}
 	if err == nil {
 		err = out.Sync()

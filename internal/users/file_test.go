@@ -98,12 +98,12 @@ func TestFaultsOfFile(t *testing.T) {
 	}
 }
 
-// An edit keeps the comments and the other users, and only the owner can read the file.
+// An edit keeps the comments and the other users, and the mode of the file.
 func TestEdit(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.txt")
 	link := filepath.Join(t.TempDir(), "link")
 	before := "# first\nann - read # a friend\n\nbob - admin\n"
-	if err := os.WriteFile(path, []byte(before), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(before), 0o640); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Symlink(path, link); err != nil {
@@ -126,7 +126,7 @@ func TestEdit(t *testing.T) {
 	if want := string(textfile.Enclose([]byte("# first\nann - write=a%20b # a friend\n\neve - read\n"))); err != nil || string(got) != want {
 		t.Errorf("the file has %q, %v; want %q", got, err, want)
 	}
-	if info, err := os.Lstat(path); err != nil || info.Mode() != 0o600 {
+	if info, err := os.Lstat(path); err != nil || info.Mode() != 0o640 {
 		t.Errorf("the file has the mode %v, %v", info.Mode(), err)
 	}
 	if err := os.WriteFile(path+".new", nil, 0o600); err != nil {

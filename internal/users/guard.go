@@ -39,6 +39,7 @@ type Guard struct {
 
 	wrong, computed atomic.Uint64
 
+	fault   atomic.Pointer[string] // see Fault; nil if there is none
 	watcher watcher
 	cancel  context.CancelFunc
 	running sync.WaitGroup

@@ -211,12 +211,18 @@ func TestFileChanges(t *testing.T) {
 		check("without eve", kv.CodeOK, kv.CodeUnauthenticated)
 		write(t, path, "ann - reed")
 		check("a wrong file", kv.CodeOK, kv.CodeUnauthenticated)
+		if fault := g.Fault(); !strings.Contains(fault, "is wrong") || strings.Contains(fault, "reed") {
+			t.Errorf("the fault of a wrong file is %q", fault)
+		}
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
 		check("no file", kv.CodeOK, kv.CodeUnauthenticated)
 		write(t, path, "ann "+hashOf(t, annsSecret)+" write", eve)
 		check("other rights", kv.CodeForbidden, kv.CodeOK)
+		if fault := g.Fault(); fault != "" {
+			t.Errorf("the fault of a right file is %q", fault)
+		}
 		g.Close()
 		for _, want := range []string{"reed is not a right", "no such file", "users=2"} {
 			if n := strings.Count(log.String(), want); n != 1 {

@@ -2,7 +2,10 @@ package users
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"time"
 )
 
@@ -39,6 +42,7 @@ func (g *Guard) reload(content []byte, err error) {
 	switch {
 	case err == nil && bytes.Equal(content, w.content):
 		w.next, w.fault = nil, ""
+		g.fault.Store(nil)
 		return
 	case err == nil && (w.next == nil || !bytes.Equal(content, w.next)):
 		w.next = content
@@ -48,13 +52,27 @@ func (g *Guard) reload(content []byte, err error) {
 	}
 	if err == nil {
 		w.next, w.fault = nil, ""
+		g.fault.Store(nil)
 		g.logger.Info("the users have changed", "file", g.path, "users", len(g.table.Load().entries))
 		return
+	}
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		g.fault.Store(new(err.Error()))
+	} else { // every user sees the status, and the error may quote the file
+		g.fault.Store(new(g.path + " is wrong or incomplete; the log of the node says where"))
 	}
 	if err.Error() != w.fault {
 		w.fault = err.Error()
 		g.logger.Error("the file of users is wrong, and the users stay as they were", "file", g.path, "error", err)
 	}
+}
+
+// Fault returns why the file cannot be used, so that the guard keeps the users that it has. It is empty if the file is in use.
+func (g *Guard) Fault() string {
+	if g == nil {
+		return ""
+	}
+	return *cmp.Or(g.fault.Load(), new(""))
 }
 
 // use replaces the users by those in a content of the file.

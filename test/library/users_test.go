@@ -2,9 +2,13 @@ package library
 
 import (
 	"net/http"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
@@ -37,5 +41,22 @@ func TestMetricOfWrongSecrets(t *testing.T) {
 	}
 	if got := value(t, n, "dynamo_wrong_secrets_total", ""); got != 1 {
 		t.Errorf("%v requests with a wrong secret are counted; want 1", got)
+	}
+}
+
+// Status and metrics say that a node cannot read its users.
+func TestUnusableFileOfUsers(t *testing.T) {
+	cfg := memoryConfig(1)
+	cfg.Users = filepath.Join(t.TempDir(), "users.txt")
+	if err := os.WriteFile(cfg.Users, []byte("ann - read\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n := startNode(t, "n1", cfg)
+	if err := os.Remove(cfg.Users); err != nil {
+		t.Fatal(err)
+	}
+	eventually.Reaches(t, "the status has the fault", n.Status, func(s dynamo.Status) bool { return strings.Contains(s.UsersFault, cfg.Users) })
+	if got := value(t, n, "dynamo_users_file_unusable", ""); got != 1 {
+		t.Errorf("the metric is %v; want 1", got)
 	}
 }

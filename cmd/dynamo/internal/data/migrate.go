@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/migrate"
+	"github.com/dynamo-kv/dynamo/internal/safefile"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 )
@@ -44,14 +45,16 @@ run then also copies what has changed.
 With --encryption-key-file the copy is encrypted, and --to may name the old
 engine. With --decrypt as well, the copy of encrypted data is not encrypted.
 
-Run the command as the user of the node, because this user must own the new
-files.`,
+Run the command as the user of the node, or as root, which gives the new files
+to that user.`,
 		Example: `  dynamo migrate /var/lib/dynamo --from lss --to pebble
   dynamo migrate dynamo-data/n1 --to bolt --keep
   dynamo migrate /var/lib/dynamo --to pebble --encryption-key-file disk.key
   dynamo migrate dynamo-data/n1 --abort`,
 		Args: cli.Arguments(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error { return m.run(cmd, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return safefile.KeepOwnerIn(args[0], "identity.json", func() error { return m.run(cmd, args[0]) })
+		},
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().StringVar(&m.options.To, "to", "", "new engine")
