@@ -104,8 +104,8 @@ func flagsOf(cmd *cobra.Command) map[string]bool {
 
 // TestManualKeys runs the manual's commands for keys with a new cluster, and again with what they have left.
 func TestManualKeys(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("the commands need the xargs of GNU")
+	if runtime.GOOS == "windows" {
+		t.Skip("the commands need a Unix shell")
 	}
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Fatalf("the commands need bash; install it: %v", err)
@@ -117,7 +117,7 @@ echo cat > cat.jpg
 context() { dynamo get cart --json | sed 's/.*"context":"\([^"]*\)".*/\1/'; }
 `
 	here := strings.NewReplacer(`\|`, "|", "127.0.0.1:7173", addr, "CONTEXT", `"$(context)"`, "2030", strconv.Itoa(time.Now().Year()+1))
-	command := regexp.MustCompile("(?m)(?:^\\$ |`)((?:date \\\\\\| |xargs .*)?dynamo (?:put|get|delete|keys)\\b[^`\n]*)")
+	command := regexp.MustCompile("(?m)(?:^\\$ |`)((?:date \\\\\\| )?dynamo (?:put|get|delete|keys)\\b[^`\n]*)")
 	for _, part := range []struct{ page, from, to string }{
 		{"start.md", "In another terminal", "```\n\n"},
 		{"cli.md", "| store a value", "\n\n"},

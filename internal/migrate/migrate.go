@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/dynamo-kv/dynamo/internal/shell"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -124,7 +125,8 @@ func Run(ctx context.Context, o Options, drivers ...storage.Driver) (_ Result, e
 	r.from = r.dir.Identity().Engine
 	switch err := cmp.Or(r.run(ctx), r.dir.Close()); {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return Result{}, fmt.Errorf("%[1]s: %[2]w; make room on the disk and run the same command again, or remove the copy with dynamo migrate %[1]s --abort", r.dir.Path(), err)
+		return Result{}, fmt.Errorf("%[1]s: %[2]w; make room on the disk and run the same command again, or remove the copy with dynamo migrate %[3]s --abort",
+			r.dir.Path(), err, shell.Word(r.dir.Path()))
 	case err != nil:
 		return Result{}, fmt.Errorf("%s: %w", r.dir.Path(), err)
 	}
@@ -184,7 +186,7 @@ func (r *migration) run(ctx context.Context) (err error) {
 		return fmt.Errorf("%w: the directory belongs to the engine %q, not to %q", ErrInvalid, from, r.o.From)
 	case m != nil && !switched && m.To != r.to:
 		return fmt.Errorf("%w: to the engine %q; complete that one with dynamo migrate %s %s, or give it up with dynamo migrate %s --abort",
-			ErrOther, m.To, r.dir.Path(), flags(m), r.dir.Path())
+			ErrOther, m.To, shell.Word(r.dir.Path()), flags(m), shell.Word(r.dir.Path()))
 	}
 	if err := r.copyAndVerify(ctx); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -38,7 +39,7 @@ func (r *migration) checkComplete() error {
 	}
 	return fmt.Errorf("%w: %d records of the engine %q are damaged; list them with dynamo doctor %s, "+
 		"start the node with that engine until the other nodes have repaired them, and then migrate",
-		storage.ErrDamaged, lost, r.from, r.dir.Path())
+		storage.ErrDamaged, lost, r.from, shell.Word(r.dir.Path()))
 }
 
 // copy creates or opens the copy, and writes its differences from the old engine to it.
@@ -171,7 +172,7 @@ func (r *migration) readError(engine string, err error) error {
 	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err
 	case engine == r.from:
-		return fmt.Errorf("cannot read the data of the engine %q: %w; check it with dynamo doctor %s", engine, err, r.dir.Path())
+		return fmt.Errorf("cannot read the data of the engine %q: %w; check it with dynamo doctor %s", engine, err, shell.Word(r.dir.Path()))
 	}
 	return fmt.Errorf("cannot read the copy for the engine %q: %w; %s", engine, err, r.abortAdvice())
 }
@@ -186,5 +187,5 @@ func (r *migration) writeError(err error) error {
 
 // abortAdvice returns how to create the copy again.
 func (r *migration) abortAdvice() string {
-	return fmt.Sprintf("remove the copy with dynamo migrate %s --abort, and start again", r.dir.Path())
+	return fmt.Sprintf("remove the copy with dynamo migrate %s --abort, and start again", shell.Word(r.dir.Path()))
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+
+	"github.com/dynamo-kv/dynamo/internal/shell"
 )
 
 // Open opens the engine that the options name. drivers are the known engines. If Open
@@ -143,7 +145,7 @@ func (i Identity) checkKeyFile(o Options) error {
 	case encrypted && o.KeyFile == "":
 		return fmt.Errorf("%w: the data is encrypted, but there is no key file; set encryption-key-file", ErrKeyFile)
 	case !encrypted && o.KeyFile != "":
-		return fmt.Errorf("%w: the data is not encrypted; encrypt it with dynamo migrate DIR --to %s --encryption-key-file %s, or do not set encryption-key-file", ErrKeyFile, name, o.KeyFile)
+		return fmt.Errorf("%w: the data is not encrypted; encrypt it with dynamo migrate DIR --to %s --encryption-key-file %s, or do not set encryption-key-file", ErrKeyFile, name, shell.Word(o.KeyFile))
 	}
 	return nil
 }

@@ -6,16 +6,15 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 )
 
 const (
@@ -131,7 +130,7 @@ files of the node. It reads them again without a restart.`,
 		return c.save(cmd, made, args[0], fmt.Sprintf("the node %s at %s", node, strings.Join(hosts, ", ")), fmt.Sprintf(
 			"Copy both files and %s to the node, and start it with them:\n  dynamo serve --id %s --listen %s %s --node-certificates\n"+
 				"Add --join HOST:PORT, with the address of a running node, unless this is the first node of its cluster.",
-			c.path(authorityName+".pem"), node, shellWord(bracketed(hosts[0])+":7171"), c.tlsFlags(args[0])))
+			c.path(authorityName+".pem"), node, shell.Word(bracketed(hosts[0])+":7171"), c.tlsFlags(args[0])))
 	}
 	return cmd
 }
@@ -200,7 +199,7 @@ func (c *certificate) save(cmd *cobra.Command, made *certs.Issued, name, of, nex
 		return cli.Exit(cli.ExitNotDone, err)
 	}
 	return cli.Printf(cmd, "%s: certificate of %s, until %s\n%s: its private key, which must stay secret\n\n%s\n",
-		shellWord(cert), of, made.Until.Format(time.DateOnly), shellWord(key), next)
+		shell.Word(cert), of, made.Until.Format(time.DateOnly), shell.Word(key), next)
 }
 
 // tlsFlags returns the flags for a node or client with the certificate of this name.
@@ -212,25 +211,14 @@ func (c *certificate) tlsFlags(name string) string {
 func (c *certificate) file(name string) string { return filepath.Join(c.dir, name) }
 
 // path returns the same for a command line.
-func (c *certificate) path(name string) string { return shellWord(c.file(name)) }
+func (c *certificate) path(name string) string { return shell.Word(c.file(name)) }
 
 // folderFlag returns the flag for the folder, unless it is the default.
 func (c *certificate) folderFlag() string {
 	if c.dir == certFolder {
 		return ""
 	}
-	return " --dir " + shellWord(c.dir)
-}
-
-// shellWord returns a text as one word of a command line, without characters that disturb a terminal.
-func shellWord(s string) string {
-	if regexp.MustCompile(`^[\w@%+=:,./-]+$`).MatchString(s) {
-		return s
-	}
-	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return fmt.Sprintf("%q", s)
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	return " --dir " + shell.Word(c.dir)
 }
 
 // bracketed returns a host as it is written before a port.

@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/safefile"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 	"github.com/dynamo-kv/dynamo/internal/textfile"
 )
 
@@ -64,7 +65,7 @@ this machine, at the ports 7171 to 7173.`,
 	}
 	c.register(cmd, defaultDays)
 	cmd.Flags().Lookup("overwrite").Usage = "replace files that exist, except those of the authority"
-	cmd.Flags().BoolVar(&c.saveProfile, "save-profile", false, "also make the first node and the client ops the default of your commands; see 'dynamo profile --help'")
+	cmd.Flags().BoolVar(&c.saveProfile, "save-profile", false, "also make the nodes and the client ops the default of your commands; see 'dynamo profile --help'")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if len(args) == 0 {
 			args = []string{"127.0.0.1:7171", "127.0.0.1:7172", "127.0.0.1:7173"}
@@ -144,12 +145,20 @@ func (c *newCluster) run(cmd *cobra.Command) (err error) {
 	}
 	cert, key, err := client.Save(c.dir, operatorName, c.overwrite)
 	if err == nil && c.saveProfile {
-		err = remote.Profile{"addr": c.nodes[0].addr(), "tls-ca": c.file(authorityName + ".pem"), "tls-cert": cert, "tls-key": key}.Save(profile)
+		err = remote.Profile{"addr": strings.Join(c.addrs(), ","), "tls-ca": c.file(authorityName + ".pem"), "tls-cert": cert, "tls-key": key}.Save(profile)
 	}
 	if err != nil {
 		return cli.Exit(cli.ExitNotDone, err)
 	}
 	return cli.Write(cmd, c.summary(client.Until, profile))
+}
+
+// addrs returns the addresses of all nodes.
+func (c *newCluster) addrs() (addrs []string) {
+	for _, n := range c.nodes {
+		addrs = append(addrs, n.addr())
+	}
+	return addrs
 }
 
 // checkFree returns an error if a file of a node or of the client exists and must stay.
@@ -207,10 +216,7 @@ func (c *newCluster) saveNode(cmd *cobra.Command, n newNode) error {
 		return cli.Exit(cli.ExitNotDone, err)
 	}
 	if len(c.nodes) > 1 {
-		f.Expect = len(c.nodes)
-		for _, other := range c.nodes {
-			f.Join = append(f.Join, other.addr())
-		}
+		f.Expect, f.Join = len(c.nodes), c.addrs()
 	}
 	text, err := yamlv3.Marshal(f)
 	if err == nil {
@@ -223,19 +229,19 @@ func (c *newCluster) saveNode(cmd *cobra.Command, n newNode) error {
 func (c *newCluster) summary(until time.Time, profile string) string {
 	var b cli.Page
 	b.Linef("The folder %s has the files of %s and of the client %s, valid until %s.\nFiles that end in -key.pem must stay secret.\n",
-		shellWord(c.dir), cli.Plural(len(c.nodes), "node"), operatorName, until.Format(time.DateOnly))
+		shell.Word(c.dir), cli.Plural(len(c.nodes), "node"), operatorName, until.Format(time.DateOnly))
 	if slices.ContainsFunc(c.nodes, func(n newNode) bool { return !slices.Contains(loopbackHosts(), n.host) }) {
-		b.Linef("Copy %s.pem and the three files of each node into the folder %s on its machine.", authorityName, shellWord(c.dir))
+		b.Linef("Copy %s.pem and the three files of each node into the folder %s on its machine.", authorityName, shell.Word(c.dir))
 	}
 	b.Linef("Start the nodes. They serve a few seconds after the last one has started:")
 	for _, n := range c.nodes {
 		b.Linef("  dynamo serve --config %s", c.path(string(n.id)+".yaml"))
 	}
 	if profile != "" {
-		b.Linef("\nYour commands use this cluster, until 'dynamo profile remove' removes %s:\n  dynamo status", shellWord(profile))
+		b.Linef("\nYour commands use this cluster, until 'dynamo profile remove' removes %s:\n  dynamo status", shell.Word(profile))
 	} else {
 		b.Linef("\nAsk the cluster with these flags, or save them with 'dynamo profile save':\n  dynamo status --addr %s %s",
-			shellWord(c.nodes[0].addr()), c.tlsFlags(operatorName))
+			shell.Word(strings.Join(c.addrs(), ",")), c.tlsFlags(operatorName))
 	}
 	return b.String()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 )
 
 // newProfile returns the command dynamo profile with its subcommands.
@@ -16,7 +17,7 @@ func newProfile() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "profile",
-		Short: "Show or save the default address and files of commands",
+		Short: "Show or save the default addresses and files of commands",
 		Long: `Show the profile: your defaults for --addr, --tls-ca, --tls-cert, --tls-key and
 --credentials-file. With it, commands such as 'dynamo status' need no flags.
 Nodes do not read it, and it exists only after you have saved it.
@@ -29,7 +30,7 @@ Flags and the environment override it. If they name a certificate, a key or
 credentials, the profile gives none of these three. If they name an authority,
 the profile is not used at all, because it may be for another cluster.`,
 		Example: `  dynamo profile
-  dynamo profile save --addr 10.0.0.1:7171 --tls-ca certs/ca.pem
+  dynamo profile save --addr 10.0.0.1:7171,10.0.0.2:7171 --tls-ca certs/ca.pem
   dynamo profile remove`,
 		Args: cli.Arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return showProfile(cmd, asJSON) },
@@ -64,9 +65,9 @@ func showProfile(cmd *cobra.Command, asJSON bool) error {
 	shown := shownProfile{File: path, Exists: err == nil, Flags: remote.Profile{}}
 	var b cli.Page
 	if shown.Exists {
-		b.Linef("profile %s", shellWord(path))
+		b.Linef("profile %s", shell.Word(path))
 	} else {
-		b.Linef("There is no profile %s. 'dynamo profile save' writes it.", shellWord(path))
+		b.Linef("There is no profile %s. 'dynamo profile save' writes it.", shell.Word(path))
 	}
 	rows := [][]string{{"FLAG", "DEFAULT"}}
 	for _, name := range remote.ProfileFlags() {
@@ -84,7 +85,7 @@ func newProfileSave() *cobra.Command {
 	var overwrite bool
 	cmd := &cobra.Command{
 		Use:   "save",
-		Short: "Save an address and files as the profile",
+		Short: "Save addresses and files as the profile",
 		Long: `Check that the files can be used, and save these flags as the profile. They are
 then the default of all commands that you run, also in scripts. The profile
 has the paths of the files, so leave them where they are.`,
@@ -93,7 +94,7 @@ has the paths of the files, so leave them where they are.`,
 		Args: cli.Arguments(0, 0),
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringVar(&addr, "addr", remote.AddrFromEnv(), "address (host:port or URL) of any node of the cluster; DYNAMO_ADDR sets the default")
+	cmd.Flags().StringVar(&addr, "addr", remote.AddrFromEnv(), remote.AddrUsage)
 	files.RegisterFiles(cmd)
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "replace the profile if it exists")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -138,11 +139,11 @@ func newProfileRemove() *cobra.Command {
 			}
 			switch err := os.Remove(path); {
 			case errors.Is(err, fs.ErrNotExist):
-				return cli.Printf(cmd, "There is no profile %s.\n", shellWord(path))
+				return cli.Printf(cmd, "There is no profile %s.\n", shell.Word(path))
 			case err != nil:
 				return cli.Exit(cli.ExitNotDone, err)
 			}
-			return cli.Printf(cmd, "The profile %s is removed.\n", shellWord(path))
+			return cli.Printf(cmd, "The profile %s is removed.\n", shell.Word(path))
 		},
 	}
 }

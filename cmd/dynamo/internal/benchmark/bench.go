@@ -168,12 +168,8 @@ func (b *benchmark) checkAddrs() (err error) {
 	if b.self.on {
 		return nil
 	}
-	for i, addr := range b.addrs {
-		if b.addrs[i], err = b.access.ParseAddr(addr); err != nil {
-			return err
-		}
-	}
-	return nil
+	b.addrs, err = b.access.ParseAddrs(strings.Join(b.addrs, ","))
+	return err
 }
 
 // checkPlot checks that the directory of the plot exists, before the benchmark runs.

@@ -40,7 +40,7 @@ const ExitCodes = `  0  Success.
      continues.
   5  A write may or may not be stored. Read the key before you repeat the write.
      leave, remove, replace, layout: repeat the command.
-  6  No node answers at the address.
+  6  No node answers at the addresses.
   7  serve, dev, bench: a node could not start, or has failed.
   8  status --may-stop: the node must not stop yet.
   9  put, delete: the condition does not hold for the guarded key. Nothing was

@@ -194,7 +194,7 @@ func nodesOf(ctx context.Context, q *remote.Node, p *cli.Progress) (*nodestatus.
 	if err != nil {
 		return nil, nil, cli.Exit(cli.ExitUsage, err)
 	}
-	return &st, backup.NewNodes(&st, q.Addr, o, p.Say), nil
+	return &st, backup.NewNodes(&st, q.Addr(), o, p.Say), nil
 }
 
 // transferError returns the error of a backup or a restoration with its exit code.

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/migrate"
 	"github.com/dynamo-kv/dynamo/internal/safefile"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 )
@@ -124,7 +125,7 @@ func migrationReport(r migrate.Result, keyFile string) string {
 	name, encrypted := storage.PlainName(r.Identity.Engine)
 	next := fmt.Sprintf("Start the node with --engine %s.\n", name)
 	if encrypted {
-		next = fmt.Sprintf("Start the node with --engine %s --encryption-key-file %s.\n", name, keyFile)
+		next = fmt.Sprintf("Start the node with --engine %s --encryption-key-file %s.\n", name, shell.Word(keyFile))
 	}
 	switch {
 	case r.Nothing:

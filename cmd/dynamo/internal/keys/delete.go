@@ -1,34 +1,97 @@
 package keys
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 )
+
+// maxDeletes limits the deletes of --prefix that run at once. They share syncs, and leave room for other clients.
+const maxDeletes = 8
 
 // newDelete returns the command dynamo delete.
 func newDelete() *cobra.Command {
-	var q request
+	k := keyList{deletes: true}
 	cmd := &cobra.Command{
-		Use:   "delete KEY",
-		Short: "Delete a key",
+		Use:   "delete KEY | --prefix PREFIX",
+		Short: "Delete a key, or all keys with a prefix",
 		Long: `Delete all stored values of a key. With --context, delete only the values that
 the context covers. Values that were written later remain.
 
 It is no error if the key does not exist.
 
+--prefix deletes the keys that 'dynamo keys PREFIX' lists, and prints their
+number. It stops at the first failure; repeat the command to delete the rest.
+Keys that are written meanwhile may remain.
+
 With --guarded it prints the version of the delete. If the condition of
 --if-version does not hold, the key stays, and the exit code is 9.`,
 		Example: `  dynamo delete greeting
+  dynamo delete --prefix session/
   dynamo delete lock --guarded --if-version "$token"`,
-		Args: cli.Arguments(1, 1),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("prefix") {
+				return cli.Usage(cmd, cli.Require(len(args) == 0, "KEY and --prefix exclude each other; use one of them"))
+			}
+			return cli.Arguments(1, 1)(cmd, args)
+		},
 	}
-	q.register(cmd, "print the context that covers the delete, or the version, as JSON")
-	q.registerWrite(cmd, "delete only the values that this context covers")
+	k.register(cmd, `print the context that covers the delete, or the version, as JSON; with --prefix {"deleted"}`)
+	k.registerWrite(cmd, "delete only the values that this context covers")
+	cmd.Flags().StringVar(&k.prefix, "prefix", "", "delete all keys that begin with this text, which must not be empty")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return q.write(cmd, http.MethodDelete, args[0], nil)
+		if len(args) > 0 {
+			return k.write(cmd, http.MethodDelete, args[0], nil)
+		}
+		return k.deletePrefix(cmd)
 	}
 	return cmd
+}
+
+// deletePrefix deletes all keys with the prefix.
+func (k *keyList) deletePrefix(cmd *cobra.Command) error {
+	if k.prefix == "" { // as from a variable that is not set
+		return cli.Usagef(cmd, "the prefix is empty, which would delete all keys; name their beginning")
+	}
+	for _, name := range []string{"context", "if-missing", "if-version"} {
+		if cmd.Flags().Changed(name) {
+			return cli.Usagef(cmd, "--%s is for a single key; leave it out with --prefix", name)
+		}
+	}
+	err := k.run(cmd)
+	if e, ok := errors.AsType[*cli.Error](err); ok && e.Code != cli.ExitUsage {
+		e.Hint = strings.TrimSpace(e.Hint + "\nKeys with the prefix may be left. Repeat the command to delete them.")
+	}
+	return err
+}
+
+// deleteAll deletes some keys. After a failure it begins no further delete.
+func (k *keyList) deleteAll(cmd *cobra.Command, keys []listedKey) error {
+	path, query := nodehttp.GuardedPath, queryOf(cmd)
+	if !k.guarded {
+		path = "/v1/kv/"
+		query.Set("overwrite", "true")
+	}
+	deletes, ctx := errgroup.WithContext(cmd.Context())
+	deletes.SetLimit(maxDeletes)
+	for i := 0; i < len(keys) && ctx.Err() == nil; i++ {
+		r := &nodehttp.Request{Method: http.MethodDelete, Path: path, Key: keys[i].name(), Query: query.Encode()}
+		deletes.Go(func() error {
+			if _, err := k.Do(ctx, r); err != nil {
+				return fmt.Errorf("delete %q: %w", r.Key, err)
+			}
+			return nil
+		})
+	}
+	if err := deletes.Wait(); err != nil || cmd.Context().Err() == nil {
+		return err
+	}
+	return cli.Exitf(cli.ExitNotDone, "interrupted")
 }

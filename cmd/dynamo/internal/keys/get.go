@@ -8,11 +8,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
 	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 )
 
 // newGet returns the command dynamo get.
@@ -59,11 +62,13 @@ func (q *request) get(cmd *cobra.Command, key string) error {
 	missing := errors.As(failure, &e) && e.Code == cli.ExitNotFound
 	if missing {
 		e.Err = fmt.Errorf("the key %q is not found", key)
+		if cli.IsTerminal(cmd.ErrOrStderr()) {
+			e.Hint = "For a lock or another guarded key, add --guarded."
+		}
 	}
 	if a.Status == http.StatusConflict && errors.As(failure, &e) {
-		at := func(path string) *url.URL { return (&nodehttp.Request{Addr: q.Addr, Path: path, Key: key}).URL() }
 		e.Err = fmt.Errorf("the key %q is a set or a map, and not a value", key)
-		e.Hint = fmt.Sprintf("Read it with curl, at %s or %s.", at("/v1/sets/"), at("/v1/maps/"))
+		e.Hint = fmt.Sprintf("Read it with curl, at %s or %s.", q.urlOf("/v1/sets/", key), q.urlOf("/v1/maps/", key))
 	}
 	if failure != nil && (!missing || !q.JSON) {
 		return failure
@@ -81,22 +86,28 @@ func (q *request) get(cmd *cobra.Command, key string) error {
 	case missing:
 		return failure
 	case len(f.Siblings) > 1:
-		return siblingsError(key, len(f.Siblings))
+		return siblingsError(cmd, key, len(f.Siblings))
 	case q.JSON:
 		return nil
 	}
 	return printValue(cmd, a.Body)
 }
 
-// siblingsError returns the error for a key with several siblings.
-func siblingsError(key string, n int) error {
-	name := "KEY"
-	if oneLine(key) {
-		name = key
+// urlOf returns the URL of a key for a command line. It escapes all characters of the key that mean something to a shell.
+func (q *request) urlOf(path, key string) string {
+	scheme := "http://"
+	if q.Access.HasTLS() {
+		scheme = "https://"
 	}
+	return shell.Word(scheme + q.Addr() + path + strings.ReplaceAll(url.QueryEscape(key), "+", "%20"))
+}
+
+// siblingsError returns the error for a key with several siblings.
+func siblingsError(cmd *cobra.Command, key string, n int) error {
 	return &cli.Error{
 		Code: cli.ExitSiblings, Err: fmt.Errorf("the key %q has %d siblings, which were written concurrently", key, n),
-		Hint: fmt.Sprintf("To replace them by one value: dynamo put %s VALUE --context CONTEXT, with the printed context.", name),
+		Hint: fmt.Sprintf("To replace them by one value: dynamo put %s VALUE --context CONTEXT%s, with the printed context.",
+			shell.Argument(key, "KEY"), remote.GivenFlags(cmd)),
 	}
 }
 

@@ -51,7 +51,7 @@ func (q *request) checkKind(cmd *cobra.Command) error {
 func (q *request) doGuarded(cmd *cobra.Command, r *nodehttp.Request) (nodehttp.Answer, error) {
 	a, err := q.Do(cmd.Context(), r)
 	if err != nil && a.Failure().Code == "no_such_path" {
-		err = cli.Exitf(cli.ExitNotDone, "the node at %s runs a release without guarded keys; upgrade all nodes", q.Addr)
+		err = cli.Exitf(cli.ExitNotDone, "the node at %s runs a release without guarded keys; upgrade all nodes", q.Addr())
 	}
 	return a, err
 }

@@ -14,8 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
 	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 )
 
 // keyList is a run of dynamo keys.
@@ -25,6 +27,8 @@ type keyList struct {
 	limit  int    // of all keys together; 0: none
 	cursor string // of the first page that is not printed yet; empty: the beginning
 	count  bool
+	// deletes means that dynamo delete --prefix lists the keys, and deletes them instead of printing them.
+	deletes bool
 	found  int     // keys so far
 	from   float64 // share of all keys before the first page
 	shown  *cli.Progress
@@ -41,13 +45,13 @@ order. It may or may not have the keys that are written or deleted meanwhile.
 
 A key that is no plain text, such as one with a line break, is printed in double
 quotes and with escapes, as in Go or JSON. So is one that begins with a quote.
+So scripts should read --json, and delete keys with 'dynamo delete --prefix'.
 
 If the list is interrupted, the exit code is not 0, and the message says how to
 go on. The list does not slow down other requests, so it may take a while.`,
 		Example: `  dynamo keys cart/
   dynamo keys --count
   dynamo keys --guarded --db 2
-  dynamo keys session/ | xargs -d '\n' -n 1 dynamo delete
   dynamo keys --json | jq -r '.key // (.key_base64 | @base64d)'`,
 		Args: cli.Arguments(0, 1),
 	}
@@ -83,6 +87,9 @@ type listedKey struct {
 	KeyBase64 []byte `json:"key_base64,omitempty"`
 }
 
+// name returns the key.
+func (k *listedKey) name() string { return cmp.Or(k.Key, string(k.KeyBase64)) }
+
 // fetched is an answer with a page, or why there is none.
 type fetched struct {
 	answer nodehttp.Answer
@@ -92,14 +99,14 @@ type fetched struct {
 // run prints or counts the keys. It fetches the next page while it decodes and prints one.
 func (k *keyList) run(cmd *cobra.Command) error {
 	k.shown = cli.FlaggedProgress(cmd.ErrOrStderr(), "auto")
-	k.shown.Off = k.shown.Off || !k.count && cli.IsTerminal(cmd.OutOrStdout()) // where the keys are
+	k.shown.Off = k.shown.Off || !k.count && !k.deletes && cli.IsTerminal(cmd.OutOrStdout()) // where the keys are
 	k.shown.Begin("keys")
 	k.from = rules.CursorShare(k.cursor)
 	defer k.shown.End()
 	for next := k.fetch(cmd, k.cursor); ; {
 		got := <-next
 		if got.err != nil {
-			return k.stopped(got.err)
+			return k.stopped(cmd, got.err)
 		}
 		early := ""
 		if k.limit == 0 { // otherwise the number of keys in this page matters
@@ -110,7 +117,7 @@ func (k *keyList) run(cmd *cobra.Command) error {
 		}
 		var page keysPage
 		if err := k.Decode(got.answer, &page); err != nil {
-			return k.stopped(err)
+			return k.stopped(cmd, err)
 		}
 		if err := k.take(cmd, &page); err != nil {
 			return err
@@ -125,12 +132,16 @@ func (k *keyList) run(cmd *cobra.Command) error {
 	}
 }
 
-// take prints or counts the keys of a page.
-func (k *keyList) take(cmd *cobra.Command, page *keysPage) error {
-	if !k.count {
-		if err := cli.Write(cmd, k.text(page.Keys)); err != nil {
-			return err
-		}
+// take prints, counts or deletes the keys of a page.
+func (k *keyList) take(cmd *cobra.Command, page *keysPage) (err error) {
+	switch {
+	case k.deletes:
+		err = k.deleteAll(cmd, page.Keys)
+	case !k.count:
+		err = cli.Write(cmd, k.text(page.Keys))
+	}
+	if err != nil {
+		return err
 	}
 	k.found += len(page.Keys)
 	k.cursor = page.Cursor
@@ -151,6 +162,7 @@ const maxCursor = 4 << 10
 // fetch asks for a page, and returns a channel that receives the answer.
 func (k *keyList) fetch(cmd *cobra.Command, cursor string) <-chan fetched {
 	query := queryOf(cmd)
+	query.Del("w") // it is for the deletes
 	if k.prefix != "" {
 		query.Set("prefix", k.prefix)
 	}
@@ -181,7 +193,7 @@ func (k *keyList) text(keys []listedKey) []byte {
 		if key := &keys[i]; k.JSON {
 			_ = lines.Encode(key) // cannot fail for a plain struct
 		} else {
-			b.WriteString(keyText(cmp.Or(key.Key, string(key.KeyBase64))) + "\n")
+			b.WriteString(keyText(key.name()) + "\n")
 		}
 	}
 	return b.Bytes()
@@ -213,36 +225,35 @@ func (k *keyList) showProgress() {
 func (k *keyList) finish(cmd *cobra.Command) error {
 	k.shown.End()
 	switch {
+	case k.deletes:
+		return cli.PrintResult(cmd, k.JSON, map[string]int{"deleted": k.found}, cli.Plural(k.found, "key")+" deleted\n")
 	case k.count:
 		return cli.PrintResult(cmd, k.JSON, map[string]int{"count": k.found}, fmt.Sprintln(k.found))
 	case k.cursor != "":
-		k.shown.Say("There may be more keys: " + k.rest())
+		k.shown.Say("There may be more keys: " + k.rest(cmd))
 	}
 	return nil
 }
 
 // stopped returns the error of a list that has not come to its end, with the command for the rest.
-func (k *keyList) stopped(err error) error {
+func (k *keyList) stopped(cmd *cobra.Command, err error) error {
 	e, ok := errors.AsType[*cli.Error](err)
-	if !ok || k.cursor == "" {
+	if !ok || k.cursor == "" || k.deletes {
 		return err
 	}
 	done := "printed"
 	if k.count {
 		done = "counted"
 	}
-	e.Hint = strings.TrimSpace(fmt.Sprintf("%s\n%s %s. To go on: %s", e.Hint, cli.Plural(k.found, "key"), done, k.rest()))
+	e.Hint = strings.TrimSpace(fmt.Sprintf("%s\n%s %s. To go on: %s", e.Hint, cli.Plural(k.found, "key"), done, k.rest(cmd)))
 	return e
 }
 
 // rest returns the command for the keys that are not printed yet.
-func (k *keyList) rest() string {
+func (k *keyList) rest(cmd *cobra.Command) string {
 	text := "dynamo keys"
-	switch {
-	case k.prefix != "" && oneLine(k.prefix):
-		text += " " + k.prefix
-	case k.prefix != "":
-		text += " PREFIX"
+	if k.prefix != "" {
+		text += " " + shell.Argument(k.prefix, "PREFIX")
 	}
 	if k.guarded {
 		text += fmt.Sprint(" --guarded --db ", k.database)
@@ -250,5 +261,5 @@ func (k *keyList) rest() string {
 	if k.count {
 		text += " --count"
 	}
-	return text + " --cursor " + k.cursor
+	return text + " --cursor " + shell.Word(k.cursor) + remote.GivenFlags(cmd)
 }

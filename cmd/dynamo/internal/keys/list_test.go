@@ -49,7 +49,7 @@ func keysOf(t *testing.T, pages map[string]string, args ...string) (stdout, stde
 	cmd.SetOut(&out)
 	cmd.SetErr(&errs)
 	code = cli.Report(&errs, cmd.ExecuteContext(t.Context()))
-	return out.String(), errs.String(), code
+	return out.String(), strings.ReplaceAll(errs.String(), srv.Listener.Addr().String(), "ADDR"), code
 }
 
 // A list that ends too early says how to go on, behind the last page that was printed.
@@ -60,11 +60,11 @@ func TestInterruptedKeys(t *testing.T) {
 		"c2": `{"keys":[{"key":"b"}],"cursor":"c3"}`,
 	}
 	out, errs, code := keysOf(t, pages, "pre")
-	if out != "a\n\"\\xff\"\nb\n" || code != cli.ExitNotDone || !strings.Contains(errs, "too few replicas\n3 keys printed. To go on: dynamo keys pre --cursor c3\n") {
+	if out != "a\n\"\\xff\"\nb\n" || code != cli.ExitNotDone || !strings.Contains(errs, "too few replicas\n3 keys printed. To go on: dynamo keys pre --cursor c3 --addr ADDR\n") {
 		t.Errorf("exit code %d, output %q, errors %s", code, out, errs)
 	}
 	out, errs, code = keysOf(t, pages, "--count", "--cursor", "c2")
-	if out != "" || code != cli.ExitNotDone || !strings.Contains(errs, "1 key counted. To go on: dynamo keys --count --cursor c3\n") {
+	if out != "" || code != cli.ExitNotDone || !strings.Contains(errs, "1 key counted. To go on: dynamo keys --count --cursor c3 --addr ADDR\n") {
 		t.Errorf("a count: exit code %d, output %q, errors %s", code, out, errs)
 	}
 	if _, errs, code = keysOf(t, nil); code != cli.ExitNotDone || strings.Contains(errs, "To go on") {
@@ -83,9 +83,35 @@ func TestInterruptedKeys(t *testing.T) {
 		if got := strings.ReplaceAll(out, "\n", "|"); got != want || code != cli.ExitOK {
 			t.Errorf("%s: exit code %d, output %s, errors %s", args, code, got, errs)
 		}
-		more := fmt.Sprintf("There may be more keys: dynamo keys --cursor %s\n", "c1")
+		more := fmt.Sprintf("There may be more keys: dynamo keys --cursor %s --addr ADDR\n", "c1")
 		if (args == "--limit 2") != (errs == more) {
 			t.Errorf("%s: errors %q", args, errs)
 		}
+	}
+}
+
+// A list that breaks off makes dynamo delete --prefix fail, and keys that are no plain text are deleted too.
+func TestDeletePrefix(t *testing.T) {
+	deleted := make(chan string, 3)
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodDelete:
+			deleted <- strings.TrimPrefix(r.URL.Path, "/v1/kv/")
+		case r.URL.Query().Get("cursor") == "":
+			_, _ = io.WriteString(w, `{"keys":[{"key":"a\nb"},{"key_base64":"Yf8A"}],"cursor":"c1"}`)
+		default:
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = io.WriteString(w, `{"error":{"code":"quorum","message":"too few replicas"}}`)
+		}
+	}))
+	defer srv.Close()
+	var errs bytes.Buffer
+	cmd := newRoot()
+	cmd.SetArgs([]string{"delete", "--prefix", "a", "--addr", srv.URL})
+	if code := cli.Report(&errs, cmd.ExecuteContext(t.Context())); code != cli.ExitNotDone || !strings.Contains(errs.String(), "Repeat the command") || len(deleted) != 2 {
+		t.Fatalf("exit code %d after %d deletes: %s", code, len(deleted), &errs)
+	}
+	if first, second := <-deleted, <-deleted; min(first, second) != "a\nb" || max(first, second) != "a\xff\x00" {
+		t.Errorf("%q and %q are deleted", first, second)
 	}
 }

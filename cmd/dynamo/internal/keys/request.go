@@ -2,7 +2,6 @@ package keys
 
 import (
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -86,6 +85,3 @@ func (q *request) send(cmd *cobra.Command, method, key string, query url.Values,
 func emptyKey(cmd *cobra.Command) error {
 	return cli.Usagef(cmd, "the key is empty; it must have 1 to 2048 bytes")
 }
-
-// oneLine reports whether s can be part of a command line in a message.
-func oneLine(s string) bool { return len(s) <= 40 && !strings.ContainsAny(s, "\n\r\t'\"\\ ") }

@@ -26,7 +26,7 @@ func Commands() []*cobra.Command { return []*cobra.Command{newLock()} }
 // locker has the flags of dynamo lock.
 type locker struct {
 	addr      string
-	access    remote.Access
+	node      remote.Node
 	ttl, wait time.Duration
 	database  int
 }
@@ -62,8 +62,8 @@ lost, 126 if the command cannot be run, and 127 if it is not found.`,
 	f.DurationVar(&l.ttl, "ttl", store.DefaultLockTTL, "the lock expires this long after its last renewal; at least 1s")
 	f.DurationVar(&l.wait, "wait", 0, "give up after this time; 0s tries once (default: no limit)")
 	f.IntVar(&l.database, "db", core.DefaultDatabase, "the database of the lock, 1 to 15")
-	f.StringVar(&l.addr, "addr", remote.AddrFromEnv(), "address (host:port or URL) of any node of the cluster; DYNAMO_ADDR sets the default")
-	l.access.Register(cmd)
+	f.StringVar(&l.addr, "addr", remote.AddrFromEnv(), remote.AddrUsage)
+	l.node.Access.Register(cmd)
 	return cmd
 }
 
@@ -99,15 +99,17 @@ func (l *locker) run(cmd *cobra.Command, name string, command []string) error {
 	return result
 }
 
-// connect returns a client of the whole cluster, so that the lock outlives the node at --addr.
-func (l *locker) connect(ctx context.Context) (*client.Client, error) {
-	addr, err := l.access.ParseAddr(l.addr)
+// connect returns a client of the whole cluster, so that the lock outlives the nodes at --addr.
+func (l *locker) connect(ctx context.Context) (_ *client.Client, err error) {
+	if l.node.Addrs, err = l.node.Access.ParseAddrs(l.addr); err != nil {
+		return nil, cli.Exit(cli.ExitUsage, err)
+	}
+	o, err := l.node.Access.Options()
 	if err != nil {
 		return nil, cli.Exit(cli.ExitUsage, err)
 	}
-	o, err := l.access.Options()
-	if err != nil {
-		return nil, cli.Exit(cli.ExitUsage, err)
+	if _, err := l.node.Choose(ctx, o); err != nil { // the client would try wrong addresses until its timeout
+		return nil, err
 	}
 	config := client.DefaultConfig()
 	config.User, config.Secret = o.User.Name, o.User.Secret
@@ -116,7 +118,7 @@ func (l *locker) connect(ctx context.Context) (*client.Client, error) {
 	}
 	limited, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	c, err := client.New(limited, []string{addr}, config)
+	c, err := client.New(limited, l.node.Addrs, config)
 	if errors.Is(err, client.ErrTimeout) {
 		return nil, &cli.Error{
 			Code: cli.ExitUnreachable, Err: errors.New(detailOf(err)),

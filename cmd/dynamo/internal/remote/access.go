@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,7 +15,9 @@ import (
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/credentials"
+	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
@@ -56,13 +59,13 @@ func (s *Access) Options() (o nodehttp.Options, err error) {
 	return o, err
 }
 
-// Profile returns a profile with an address and these files, if they can be used.
-func (s *Access) Profile(addr string) (Profile, error) {
-	addr, err := s.ParseAddr(addr)
+// Profile returns a profile with a list of addresses and these files, if they can be used.
+func (s *Access) Profile(list string) (Profile, error) {
+	addrs, err := s.ParseAddrs(list)
 	if err == nil {
 		_, err = s.Options()
 	}
-	return Profile{"addr": addr, "tls-ca": s.ca, "tls-cert": s.cert, "tls-key": s.key, "credentials-file": s.credentialsFile}, err
+	return Profile{"addr": strings.Join(addrs, ","), "tls-ca": s.ca, "tls-cert": s.cert, "tls-key": s.key, "credentials-file": s.credentialsFile}, err
 }
 
 // certificates returns the certificates of a client, or nil if TLS is off.
@@ -93,9 +96,26 @@ func (s *Access) credentials() (c credentials.Credentials, err error) {
 	return c, nil
 }
 
-// ParseAddr returns the host and port of a node. The text may also be a URL, as dynamo dev
+// ParseAddrs returns the different addresses in a list with commas.
+func (s *Access) ParseAddrs(list string) (addrs []string, err error) {
+	if n := strings.Count(list, ",") + 1; n > id.MaxMembers {
+		return nil, fmt.Errorf("addr has %d addresses; at most %d are allowed", n, id.MaxMembers)
+	}
+	for text := range strings.SplitSeq(list, ",") {
+		addr, err := s.parseAddr(strings.TrimSpace(text))
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs, nil
+}
+
+// parseAddr returns the host and port of a node. The text may also be a URL, as dynamo dev
 // prints it. The TLS files decide about TLS, so a URL with https needs them.
-func (s *Access) ParseAddr(text string) (string, error) {
+func (s *Access) parseAddr(text string) (string, error) {
 	addr := text
 	scheme, rest, isURL := strings.Cut(text, "://")
 	if isURL && (scheme == "http" || scheme == "https") {
@@ -114,5 +134,20 @@ func (s *Access) ParseAddr(text string) (string, error) {
 	return addr, nil
 }
 
-// AddrFromEnv returns the default address of a node.
+// AddrUsage describes the flag addr.
+const AddrUsage = "addresses (host:port or URL) of any nodes of the cluster, separated by commas; DYNAMO_ADDR sets the default"
+
+// AddrFromEnv returns the default of the flag addr.
 func AddrFromEnv() string { return cmp.Or(os.Getenv(cli.EnvPrefix+"ADDR"), cli.DefaultAddr) }
+
+// GivenFlags returns the flags of a command line that choose the cluster and the user, each after a space. A command that
+// a message suggests needs them, or it would go to another cluster.
+func GivenFlags(cmd *cobra.Command) string {
+	var text strings.Builder
+	for _, name := range append(ProfileFlags(), profileFlag) {
+		if cmd.Flags().Changed(name) {
+			fmt.Fprintf(&text, " --%s %s", name, shell.Word(cmd.Flag(name).Value.String()))
+		}
+	}
+	return text.String()
+}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -27,35 +28,87 @@ const (
 	maxAnswer = 1 << 30
 )
 
-// Node is the node that a command asks, with the flags of all client commands.
+// Node is the node that a command asks, with the flags of all client commands. If there are several addresses, it is one
+// that serves, and another one when that fails. Several goroutines may send requests at once.
 type Node struct {
-	Addr    string
+	Addrs   []string      // at least one
 	JSON    bool          // print JSON
 	Silence time.Duration // replaces answerTimeout, unless it is 0
 	Access  Access
+
+	mu      sync.Mutex // guards the fields below
+	chosen  int        // index of the address in use
+	checked bool       // it has been chosen, and has not failed since
 }
 
 // Register adds the flags.
 func (n *Node) Register(cmd *cobra.Command, jsonUsage string) {
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringVar(&n.Addr, "addr", AddrFromEnv(), "address (host:port or URL) of any node of the cluster; DYNAMO_ADDR sets the default")
+	list := cmd.Flags().String("addr", AddrFromEnv(), AddrUsage)
 	n.Access.Register(cmd)
 	cmd.Flags().BoolVar(&n.JSON, "json", false, jsonUsage)
 	cmd.PreRunE = func(*cobra.Command, []string) (err error) {
-		n.Addr, err = n.Access.ParseAddr(n.Addr)
+		n.Addrs, err = n.Access.ParseAddrs(*list)
 		return cli.Exit(cli.ExitUsage, err)
 	}
 }
 
+// Addr returns the address that has got the latest request.
+func (n *Node) Addr() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.Addrs[n.chosen]
+}
+
 // Do sends a request to the node. If the node answers with an error, Do returns both. Several siblings
-// are no error.
+// are no error. If the node is gone or does not serve, Do goes on with another one, unless the request may have changed
+// something.
 func (n *Node) Do(ctx context.Context, r *nodehttp.Request) (nodehttp.Answer, error) {
 	o, err := n.Access.Options()
 	if err != nil {
 		return nodehttp.Answer{}, cli.Exit(cli.ExitUsage, err)
 	}
 	o.Silence = cmp.Or(n.Silence, answerTimeout)
-	r.Addr, r.Method = n.Addr, cmp.Or(r.Method, http.MethodGet)
+	r.Method = cmp.Or(r.Method, http.MethodGet)
+	for left := len(n.Addrs) - 1; ; left-- {
+		if r.Addr, err = n.address(ctx, o); err != nil {
+			return nodehttp.Answer{}, err
+		}
+		a, err := n.send(ctx, o, r)
+		if err == nil || !isDown(a, err) {
+			return a, err
+		}
+		n.mu.Lock()
+		n.checked = false
+		n.mu.Unlock()
+		proxied := a.Status != 0 && a.Failure().Code == "" // a proxy that answers 502 may have passed the request on
+		if left == 0 || cli.CodeOf(err) == cli.ExitUnknown || proxied && r.Method != http.MethodGet {
+			return a, err
+		}
+	}
+}
+
+// address returns the address for the next request.
+func (n *Node) address(ctx context.Context, o nodehttp.Options) (addr string, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.Addrs) > 1 && !n.checked {
+		n.chosen, err = n.Choose(ctx, o)
+		n.checked = err == nil
+	}
+	return n.Addrs[n.chosen], err
+}
+
+// isDown reports whether a request has failed because of the node that has got it, so that another node may do better.
+func isDown(a nodehttp.Answer, err error) bool {
+	if code := a.Failure().Code; code != "" {
+		return code == "not_ready" || code == "stopped"
+	}
+	return cli.CodeOf(err) == cli.ExitUnreachable || cli.CodeOf(err) == cli.ExitUnknown
+}
+
+// send sends a request to its address.
+func (n *Node) send(ctx context.Context, o nodehttp.Options, r *nodehttp.Request) (nodehttp.Answer, error) {
 	a, err := nodehttp.New(o).Do(ctx, r, maxAnswer)
 	switch {
 	case errors.As(err, &nodehttp.InvalidError{}):
@@ -63,9 +116,9 @@ func (n *Node) Do(ctx context.Context, r *nodehttp.Request) (nodehttp.Answer, er
 	case errors.Is(err, nodehttp.ErrTooLarge):
 		return nodehttp.Answer{}, cli.Exitf(cli.ExitNotDone, "the answer has more than %d bytes; use another client, such as curl", maxAnswer)
 	case err != nil:
-		return nodehttp.Answer{}, n.noAnswer(ctx, r.Method, err)
+		return nodehttp.Answer{}, n.noAnswer(ctx, r, err)
 	}
-	return a, n.check(r.Method, a)
+	return a, check(r, a)
 }
 
 // Fetch is like Do, and also decodes the answer.
@@ -80,7 +133,7 @@ func (n *Node) Fetch(ctx context.Context, r *nodehttp.Request, into any) (nodeht
 // Decode decodes the JSON of an answer.
 func (n *Node) Decode(a nodehttp.Answer, into any) error {
 	if err := json.Unmarshal(a.Body, into); err != nil {
-		return cli.Exitf(cli.ExitUnreachable, "the server at %s is not a node of this database: %w", n.Addr, err)
+		return cli.Exitf(cli.ExitUnreachable, "the server at %s is not a node of this database: %w", n.Addr(), err)
 	}
 	return nil
 }
@@ -107,8 +160,8 @@ func (n *Node) Show(cmd *cobra.Command, r *nodehttp.Request, into any, text func
 
 // noAnswer returns the error of a request without a response. ctx is the context of the
 // command.
-func (n *Node) noAnswer(ctx context.Context, method string, err error) error {
-	if ctx.Err() != nil && method == http.MethodGet {
+func (n *Node) noAnswer(ctx context.Context, r *nodehttp.Request, err error) error {
+	if ctx.Err() != nil && r.Method == http.MethodGet {
 		return cli.Exitf(cli.ExitNotDone, "interrupted")
 	}
 	if dial := nodehttp.DialError(err); dial != nil {
@@ -116,10 +169,11 @@ func (n *Node) noAnswer(ctx context.Context, method string, err error) error {
 		if !errors.Is(err, syscall.ECONNREFUSED) {
 			why = fmt.Sprintf(" (%v)", dial)
 		}
-		return &cli.Error{
-			Code: cli.ExitUnreachable, Err: fmt.Errorf("no node answers at %s%s", n.Addr, why),
-			Hint: "Start a cluster with 'dynamo dev', or name the address of a node with --addr.",
+		hint := "Start the node, or name other nodes with --addr, separated by commas."
+		if len(n.Addrs) == 1 && r.Addr == cli.DefaultAddr && !n.Access.HasTLS() { // the user may have no cluster yet
+			hint = "Start a cluster with 'dynamo dev', or name the nodes of yours with --addr, separated by commas."
 		}
+		return &cli.Error{Code: cli.ExitUnreachable, Err: fmt.Errorf("no node answers at %s%s", r.Addr, why), Hint: hint}
 	}
 	hint := ""
 	switch {
@@ -128,27 +182,27 @@ func (n *Node) noAnswer(ctx context.Context, method string, err error) error {
 	case errors.Is(err, io.EOF) && !n.Access.HasTLS():
 		hint = "If the nodes use TLS, set --tls-ca to their certificate authority."
 	}
-	e := &cli.Error{Code: cli.ExitUnreachable, Hint: hint, Err: fmt.Errorf("no answer from the node at %s: %w", n.Addr, err)}
-	switch method {
+	e := &cli.Error{Code: cli.ExitUnreachable, Hint: hint, Err: fmt.Errorf("no answer from the node at %s: %w", r.Addr, err)}
+	switch r.Method {
 	case http.MethodGet:
 	case http.MethodPost:
 		e.Code = cli.ExitUnknown
 		e.Hint = strings.TrimSpace("Repeat the command, because it may or may not have had an effect.\n" + hint)
 	default:
 		e.Code = cli.ExitUnknown
-		e.Err = fmt.Errorf("no answer from the node at %s, so the write may or may not be stored: %w", n.Addr, err)
+		e.Err = fmt.Errorf("no answer from the node at %s, so the write may or may not be stored: %w", r.Addr, err)
 	}
 	return e
 }
 
 // check returns an error if the response is one.
-func (n *Node) check(method string, a nodehttp.Answer) error {
+func check(r *nodehttp.Request, a nodehttp.Answer) error {
 	if a.Status < 400 {
 		return nil
 	}
 	f := a.Failure()
 	if f.Code == "" {
-		return cli.Exitf(cli.ExitUnreachable, "the server at %s is not a node of this database: status %d", n.Addr, a.Status)
+		return cli.Exitf(cli.ExitUnreachable, "the server at %s is not a node of this database: status %d", r.Addr, a.Status)
 	}
 	e := &cli.Error{Err: errors.New(f.Message)}
 	switch {
@@ -160,7 +214,7 @@ func (n *Node) check(method string, a nodehttp.Answer) error {
 		e.Code, e.Hint = cli.ExitUsage, "Set --credentials-file, or DYNAMO_CREDENTIALS to NAME:SECRET."
 	case a.Status < 500 && a.Status != http.StatusConflict:
 		e.Code = cli.ExitUsage
-	case method != http.MethodGet && f.Outcome == "unknown", method == http.MethodPost && f.Code == "timeout":
+	case r.Method != http.MethodGet && f.Outcome == "unknown", r.Method == http.MethodPost && f.Code == "timeout":
 		e.Code = cli.ExitUnknown
 	default:
 		e.Code = cli.ExitNotDone

@@ -21,7 +21,7 @@ func exitCode(t *testing.T, status int, body string) int {
 		}
 	}))
 	defer srv.Close()
-	n := Node{Addr: srv.Listener.Addr().String()}
+	n := Node{Addrs: []string{srv.Listener.Addr().String()}}
 	_, err := n.Do(t.Context(), &nodehttp.Request{Method: http.MethodPut, Path: "/v1/kv/k", Body: []byte("v")})
 	return cli.Report(io.Discard, err)
 }
@@ -64,7 +64,7 @@ func TestLostAnswer(t *testing.T) {
 		panic(http.ErrAbortHandler) // closes the connection
 	}))
 	defer srv.Close()
-	q := Node{Addr: strings.TrimPrefix(srv.URL, "http://")}
+	q := Node{Addrs: []string{strings.TrimPrefix(srv.URL, "http://")}}
 	for method, want := range map[string]int{http.MethodPut: cli.ExitUnknown, http.MethodGet: cli.ExitUnreachable} {
 		_, err := q.Do(t.Context(), &nodehttp.Request{Method: method, Path: "/v1/kv/k"})
 		if cli.CodeOf(err) != want {
@@ -85,7 +85,7 @@ func TestVeryLargeAnswer(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
-	q := Node{Addr: strings.TrimPrefix(srv.URL, "http://")}
+	q := Node{Addrs: []string{strings.TrimPrefix(srv.URL, "http://")}}
 	a, err := q.Do(t.Context(), &nodehttp.Request{Path: "/v1/kv/k"})
 	if err != nil || len(a.Body) != size {
 		t.Errorf("%d bytes of %d, %v", len(a.Body), size, err)

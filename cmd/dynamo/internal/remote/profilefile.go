@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxProfileBytes limits the size of a profile, which has one address and four paths.
+	// maxProfileBytes limits the size of a profile, which has some addresses and four paths.
 	maxProfileBytes = 64 << 10
 
 	profileHeader = "# Defaults for the commands that ask a cluster. 'dynamo profile --help' describes this file.\n"
@@ -88,7 +88,7 @@ func resolve(folder, file string) string {
 	return filepath.Join(folder, file)
 }
 
-// Save writes the profile for this user only. It makes the paths absolute, so that they work in every folder.
+// Save writes the profile; only this user can read a new one. It makes the paths absolute, so that they work in every folder.
 func (p Profile) Save(path string) error {
 	saved := Profile{}
 	for name, value := range p {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 )
 
 const (
@@ -266,7 +268,7 @@ func addrFlag(addr string) string {
 	if addr == cli.DefaultAddr {
 		return ""
 	}
-	return " --addr " + addr
+	return " --addr " + shell.Word(addr)
 }
 
 // programName returns the command to call this program again.
@@ -278,8 +280,10 @@ func programName() string {
 	switch {
 	case err == nil && strings.Contains(self, "go-build"): // go run builds in such a directory
 		return "go run ./cmd/dynamo"
-	case strings.ContainsRune(os.Args[0], filepath.Separator):
+	case strings.ContainsRune(os.Args[0], filepath.Separator) && runtime.GOOS == "windows": // its shells take no command in quotes
 		return os.Args[0]
+	case strings.ContainsRune(os.Args[0], filepath.Separator):
+		return shell.Word(os.Args[0])
 	}
 	return "dynamo"
 }
