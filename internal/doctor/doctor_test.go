@@ -8,8 +8,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -463,5 +465,34 @@ func TestFlippedBytesOfBolt(t *testing.T) {
 	}
 	if r, err := doctor.Check(doctor.Options{Dir: o.Dir}); err != nil || !r.Healthy {
 		t.Errorf("with the original bytes: %+v, %v", r, err)
+	}
+}
+
+// A check that lacks rights or resources fails, and calls nothing damaged. An error of the disk is damage.
+func TestOwnFailuresAreNoDamage(t *testing.T) {
+	for _, engine := range []string{"pebble", "lss"} {
+		fs := faultfs.NewDisk().FS()
+		writeStore(t, completeStore(t), storage.Options{Engine: engine, Dir: "data", Node: self, FS: fs})
+		for errno, isDamage := range map[syscall.Errno]bool{syscall.EACCES: false, syscall.EMFILE: false, syscall.EIO: true} {
+			failing := faultfs.Watch(fs, func(op faultfs.Op) error {
+				if strings.HasSuffix(op.Path, ".sst") || strings.HasSuffix(op.Path, ".seg") {
+					return &os.PathError{Op: "open", Path: op.Path, Err: errno}
+				}
+				return nil
+			})
+			if r, err := doctor.Check(doctor.Options{Dir: "data", FS: failing}); (err == nil) != isDamage || err == nil && r.Healthy {
+				t.Errorf("%s, %v: the report is %+v, and the error %v", engine, errno, r, err)
+			}
+		}
+	}
+}
+
+// The image has no /tmp.
+func TestWithoutTemporaryFolder(t *testing.T) {
+	dir := t.TempDir()
+	writeStore(t, completeStore(t), storage.Options{Engine: "badger", Dir: dir, Node: self})
+	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
+	if r, err := doctor.Check(doctor.Options{Dir: dir}); err == nil && !r.Healthy || err != nil && runtime.GOOS == "linux" {
+		t.Errorf("the report is %+v, and the error %v", r, err)
 	}
 }

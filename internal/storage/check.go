@@ -1,12 +1,14 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/dynamo-kv/dynamo/internal/storage/keyfile"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -103,7 +105,27 @@ func (d directory) check(own bool, o Options, x Examiner) (found Directory, err 
 	default:
 		defer func() { err = errors.Join(err, lock.Close()) }()
 	}
-	return found, driver.Check(d.join(driver.Name), CheckOptions{FS: vfs.ReadOnly(d.fs), Own: own, Keys: o.Keys}, x)
+	sorted := &faultSorter{Examiner: x}
+	err = driver.Check(d.join(driver.Name), CheckOptions{FS: vfs.ReadOnly(d.fs), Own: own, Keys: o.Keys}, sorted)
+	return found, cmp.Or(sorted.failure, err)
+}
+
+// faultSorter passes on damage, and keeps back the faults that come from the rights or limits of this process. Nobody
+// may discard data because of these. Errors of the disk are damage.
+type faultSorter struct {
+	Examiner
+	failure error // the first such fault
+}
+
+// Fault implements Examiner. It looks at the text, because the libraries of engines do not wrap all errors.
+func (s *faultSorter) Fault(f Fault) {
+	own := []syscall.Errno{syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM}
+	if slices.ContainsFunc(own, func(e syscall.Errno) bool { return strings.Contains(f.What, ": "+e.Error()) }) {
+		s.failure = cmp.Or(s.failure, fmt.Errorf("the check has failed, which says nothing about the data: %s; "+
+			"run it as the user of the node, with the node's limits of memory and open files", f.What))
+		return
+	}
+	s.Examiner.Fault(f)
 }
 
 // identify reads the identity of the directory, and returns the driver of its engine.

@@ -19,6 +19,9 @@ import (
 // larger one would not help.
 const checkCacheBytes = 8 << 20
 
+// sharedMemory is the folder for temporary files in containers, whose images may have no /tmp, or are read-only.
+const sharedMemory = "/dev/shm"
+
 // Check verifies a store that is not open: the checksums of all blocks of all tables,
 // the manifest, and all pairs with their checksums in the value log. It changes
 // nothing.
@@ -34,7 +37,12 @@ func Check(dir string, o storage.CheckOptions, x storage.Examiner) error {
 	if err := c.checkFiles(); err != nil {
 		return fmt.Errorf("badger: %w", err)
 	}
-	err := c.checkStore()
+	links, err := c.linkFiles()
+	if err != nil {
+		return fmt.Errorf("badger: the check needs a temporary folder; set TMPDIR to one that this user can write to: %w", err)
+	}
+	defer func() { _ = os.RemoveAll(links) }() // it has only links
+	err = c.checkStore(links)
 	if err != nil && strings.Contains(err.Error(), badger.ErrTruncateNeeded.Error()) { // badger does not wrap this error
 		return errors.New("badger: the node had no clean shutdown, so its log must be recovered first; start the node, stop it, and check again")
 	}
@@ -82,7 +90,10 @@ func (c *checker) linkFiles() (dir string, err error) {
 		return "", err
 	}
 	if dir, err = os.MkdirTemp("", "dynamo-doctor-"); err != nil {
-		return "", err
+		var again error
+		if dir, again = os.MkdirTemp(sharedMemory, "dynamo-doctor-"); again != nil {
+			return "", err
+		}
 	}
 	for _, e := range entries {
 		if err := os.Symlink(filepath.Join(c.dir, e.Name()), filepath.Join(dir, e.Name())); err != nil {
@@ -92,18 +103,13 @@ func (c *checker) linkFiles() (dir string, err error) {
 	return dir, nil
 }
 
-// checkStore reads the store with badger. It turns panics into errors, because badger
-// panics on damage.
-func (c *checker) checkStore() (err error) {
-	dir, err := c.linkFiles()
-	if err != nil {
-		return err
-	}
+// checkStore reads the store with badger, through the links in dir. It turns panics into
+// errors, because badger panics on damage.
+func (c *checker) checkStore(dir string) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: %v", storage.ErrDamaged, p)
 		}
-		err = errors.Join(err, os.RemoveAll(dir))
 	}()
 	o := Options{Options: storage.Options{CacheBytes: checkCacheBytes}, Folder: dir}.badgerOptions(c.log)
 	if err := c.checkManifest(o); err != nil {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/keyfile"
@@ -74,6 +75,9 @@ func newKeyring(fs vfs.FS, dir string, keys []keyfile.Key) *keyring {
 // encrypted it, and an ErrDamaged if the file is missing or damaged.
 func readKeyring(fs vfs.FS, dir string, keys []keyfile.Key) (*keyring, error) {
 	b, err := vfs.ReadFile(fs, fs.PathJoin(dir, keyringName), maxKeyringBytes)
+	if errors.Is(err, os.ErrPermission) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: the keys of its data: %w; put back the file, or start with another directory as a node whose disk was lost", storage.ErrDamaged, err)
 	}

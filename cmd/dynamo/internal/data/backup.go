@@ -146,10 +146,10 @@ func checkBackups(cmd *cobra.Command, paths []string, asJSON bool) error {
 		}
 	})
 	p.End()
-	switch {
+	switch unread, ok := errors.AsType[*os.PathError](err); {
 	case errors.Is(err, context.Canceled):
 		return cli.Exitf(cli.ExitNotDone, "interrupted")
-	case errors.Is(err, os.ErrNotExist), errors.Is(err, os.ErrPermission):
+	case ok && unread.Op == "open": // which says nothing about the content
 		return cli.Exit(cli.ExitUsage, err)
 	case err != nil:
 		return cli.Exit(cli.ExitDamaged, err)
