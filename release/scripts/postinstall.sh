@@ -14,6 +14,8 @@ if [ -d /run/systemd/system ]; then
 	if systemctl is-active --quiet dynamo; then
 		echo "The node still runs the old program. Restart it when the cluster allows it:"
 		echo "  dynamo status --may-stop ID --wait && systemctl restart dynamo"
+		echo "A single node has no other to stand in for it. When its clients can wait, run only:"
+		echo "  systemctl restart dynamo"
 		exit 0
 	fi
 fi

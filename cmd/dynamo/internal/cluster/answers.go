@@ -206,6 +206,16 @@ func (l *layoutAnswer) withHealth(status string) (nodes []string) {
 	return nodes
 }
 
+// count returns the number of nodes in a state.
+func (l *layoutAnswer) count(state string) (nodes int) {
+	for _, n := range l.Nodes {
+		if n.State == state {
+			nodes++
+		}
+	}
+	return nodes
+}
+
 // awaits reports whether a node is waited for.
 func (l *layoutAnswer) awaits(node string) bool {
 	return slices.ContainsFunc(l.WaitsFor, func(w nodestatus.Wait) bool { return w.Node == node })

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/rules"
@@ -22,6 +24,7 @@ const layoutPath = "/v1/layout"
 // newLayout returns the command dynamo layout with its subcommands.
 func newLayout() *cobra.Command {
 	var o operation
+	var nodes int
 	cmd := &cobra.Command{
 		Use:   "layout",
 		Short: "Show and change how partitions are spread over the nodes",
@@ -31,20 +34,28 @@ has copied (COPIED). Above the table are the nodes that the change waits for,
 with the reason, and those that refill an empty disk.
 
 STATE is 'joining', 'active', 'leaving', 'left' (the node may be stopped) or
-'spare' (it has no partitions until it replaces another node).`,
+'spare' (it has no partitions until it replaces another node).
+
+The layout is also stable before a new node has joined. So after you start one,
+give --wait the number of nodes that you expect.`,
 		Example: `  dynamo layout
+  dynamo layout --wait --nodes 4
   dynamo layout --json | jq -r '.waits_for[]?.node'`,
 		Args: cli.Arguments(0, 0),
 	}
 	o.Register(cmd, "print the answer of the node as JSON")
 	o.wait.register(cmd, "wait until the layout is stable and empty disks are refilled")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return o.showLayout(cmd) }
+	cmd.Flags().IntVar(&nodes, "nodes", 0, "with --wait: also wait until at least so many nodes are active, in all datacentres together")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return o.showLayout(cmd, nodes) }
 	cmd.AddCommand(newLayoutSet(), newLayoutCancel(), newLayoutAcceptLoss())
 	return cmd
 }
 
-// showLayout prints the layout, with --wait as soon as it is stable and all disks are filled.
-func (o *operation) showLayout(cmd *cobra.Command) error {
+// showLayout prints the layout, with --wait as soon as it is stable, has so many nodes, and all disks are filled.
+func (o *operation) showLayout(cmd *cobra.Command, nodes int) error {
+	if err := cmp.Or(cli.Require(o.wait.on, "--nodes needs --wait"), cli.Between("nodes", nodes, 1, id.MaxMembers)); err != nil && cmd.Flags().Changed("nodes") {
+		return cli.Usage(cmd, err)
+	}
 	if err := o.wait.check(cmd); err != nil {
 		return err
 	}
@@ -52,7 +63,7 @@ func (o *operation) showLayout(cmd *cobra.Command) error {
 	if !o.wait.on {
 		return o.Show(cmd, &nodehttp.Request{Path: layoutPath}, &l, l.text)
 	}
-	l, a, err := o.awaitLayout(cmd, &goal{stable: true, filled: true, startBy: time.Now().Add(startTime)}, 0)
+	l, a, err := o.awaitLayout(cmd, &goal{stable: true, filled: true, nodes: nodes, startBy: time.Now().Add(startTime)}, 0)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 
@@ -13,7 +14,7 @@ import (
 )
 
 // mayStop asks whether a node may stop, and prints the answer. With --wait it asks until the
-// answer is yes.
+// answer is yes, unless the cluster is too small for that.
 func (o *operation) mayStop(cmd *cobra.Command, node string) error {
 	if _, err := id.ParseNode(node); err != nil {
 		return cli.Usagef(cmd, "--may-stop: %w", err)
@@ -29,12 +30,44 @@ func (o *operation) mayStop(cmd *cobra.Command, node string) error {
 		if cli.CodeOf(err) != cli.ExitMustRun {
 			return err == nil, err
 		}
+		if l, _, failed := o.layout(ctx, false); failed == nil {
+			if err := l.checkSpare(node); err != nil {
+				return true, err
+			}
+		}
 		if refusal != err.Error() {
 			refusal = err.Error()
 			p.Say(refusal)
 		}
 		return false, nil
 	})
+}
+
+// checkSpare returns an error if requests need every owner of a node's keys, and no change of the cluster is under way.
+func (l *layoutAnswer) checkSpare(node string) error {
+	if n := l.node(node); n == nil || n.Partitions == 0 || n.Datacentre != l.Datacentre ||
+		l.Phase != "stable" || len(l.WaitsFor) > 0 || l.count("joining") > 0 {
+		return nil
+	}
+	owners := 0
+	for _, n := range l.Nodes {
+		if n.Partitions > 0 && n.Datacentre == l.Datacentre {
+			owners++
+		}
+	}
+	owners = min(owners, l.Replicas)
+	need := max(l.R, l.W)
+	if l.Guarded != nil && l.Datacentre == "" {
+		need = max(need, owners/2+1)
+	}
+	if owners > need {
+		return nil
+	}
+	return &cli.Error{
+		Code: cli.ExitMustRun,
+		Err:  fmt.Errorf("waiting cannot help: each key has %s, so requests fail without %s", cli.Plural(owners, "owner"), node),
+		Hint: "Stop it without this check when its clients can do without it, or first add nodes or replicas.",
+	}
 }
 
 // askToStop asks once. A refusal has the code cli.ExitMustRun.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -221,7 +222,12 @@ func TestOperations(t *testing.T) {
 			stderr: "dynamo: the node waits for a seed\n", code: cli.ExitNotDone,
 		},
 		{
-			line: "status --may-stop n2 --wait --json", answers: []string{refused, refused, "", permitted},
+			line: "status --may-stop n1 --wait", layouts: []string{goneLayout}, answers: []string{refused}, sent: "POST /v1/may-stop?node=n1",
+			stderr: "dynamo: waiting cannot help: each key has 1 owner, so requests fail without n1\n" +
+				"Stop it without this check when its clients can do without it, or first add nodes or replicas.\n", code: cli.ExitMustRun,
+		},
+		{
+			line: "status --may-stop n2 --wait --json", layouts: []string{beforeLeave}, answers: []string{refused, refused, "", permitted},
 			sent:   strings.Repeat("POST /v1/may-stop?node=n2\n", 3) + "POST /v1/may-stop?node=n2",
 			stdout: permitted,
 			stderr: "n2 must not stop yet: n1 may stop until noon\nno answer from the node at ADDR: EOF; asking again until it answers\n",
@@ -255,6 +261,8 @@ func TestOperationsCheckArguments(t *testing.T) {
 		"replace n4":                                "an argument is missing: replace OLD NEW",
 		"replace n4 n4":                             "n4 is named twice",
 		"layout n4":                                 "layout takes no arguments",
+		"layout --nodes 4":                          "--nodes needs --wait",
+		"layout --wait --nodes 0":                   "nodes is 0; it must be between 1 and",
 		"layout set":                                "set the number of replicas, such as --replicas 3",
 		"layout set --replicas 17":                  "replicas is 17; it must be between 1 and 16",
 		"layout set --replicas 3 --r 0":             "r is 0; it must be at least 1 and at most replicas, which is 3",
@@ -349,4 +357,45 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{Use: "dynamo", SilenceErrors: true, SilenceUsage: true}
 	root.AddCommand(Commands()...)
 	return root
+}
+
+// --may-stop --wait gives up only if requests need all owners.
+func TestCheckSpare(t *testing.T) {
+	for _, c := range []struct {
+		nodes, replicas, w int
+		guarded, spare     bool
+	}{
+		{1, 1, 1, false, false},
+		{2, 3, 2, false, false},
+		{5, 3, 3, false, false},
+		{2, 2, 1, true, false},
+		{2, 2, 1, false, true},
+		{3, 3, 2, true, true},
+	} {
+		l := layoutAnswer{Phase: "stable", Replicas: c.replicas, R: 1, W: c.w}
+		for i := range c.nodes {
+			l.Nodes = append(l.Nodes, nodestatus.Node{ID: fmt.Sprint("n", i+1), Status: "dead", State: "active", Partitions: 8})
+		}
+		if c.guarded {
+			l.Guarded = new(nodestatus.Guarded)
+		}
+		if err := l.checkSpare("n1"); (err == nil) != c.spare {
+			t.Errorf("%+v: %v", c, err)
+		}
+		l.Nodes = append(l.Nodes, nodestatus.Node{ID: "new", State: "joining"})
+		if err := l.checkSpare("n1"); err != nil {
+			t.Errorf("%+v, while a node joins: %v", c, err)
+		}
+	}
+}
+
+// With --nodes, a stable layout is not enough before the new node has joined.
+func TestWaitForNodes(t *testing.T) {
+	with := func(state string) string {
+		return strings.Replace(goneLayout, "}]}", `},{"id":"n2","status":"alive","state":"`+state+`"}]}`, 1)
+	}
+	f := &fakeNode{layouts: []string{goneLayout, with("spare"), with("joining"), with("active")}}
+	if _, stderr, code := f.run(t, "layout --wait --nodes 2"); code != cli.ExitOK || f.asks != 4 || stderr != "waiting for new nodes: 1 of 2 are in the cluster\n" {
+		t.Errorf("exit code %d after %d answers: %s", code, f.asks, stderr)
+	}
 }

@@ -102,6 +102,7 @@ func isTemporary(err error) bool {
 type goal struct {
 	leaving string // node that leaves; empty: none
 	stable  bool   // the layout must be stable
+	nodes   int    // that must be active at least
 	// filled means that all owners must serve and be filled. After startBy, those that do not answer count as filled,
 	// unless they are known to refill.
 	filled  bool
@@ -128,7 +129,7 @@ func (g *goal) reached(l *layoutAnswer) (bool, error) {
 		}
 		return false, nil
 	}
-	if g.stable && !l.settled() || g.filled && !g.isFilled(l) {
+	if g.stable && !l.settled() || g.filled && !g.isFilled(l) || l.count("active") < g.nodes {
 		return false, nil
 	}
 	for _, c := range g.copies {
@@ -166,6 +167,9 @@ func (g *goal) obstacles(l *layoutAnswer) []string {
 		if len(lines) > 0 && l.movesOnlyGuarded() && w.Node == g.leaving && l.advice(w.Node) == "" {
 			lines = append(lines, w.Node+" must not stop yet: "+w.Why)
 		}
+	}
+	if known := l.count("active") + l.count("joining"); known < g.nodes {
+		lines = append(lines, fmt.Sprintf("waiting for new nodes: %d of %d are in the cluster", known, g.nodes))
 	}
 	return lines
 }
