@@ -1,6 +1,7 @@
 package dynamo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,6 +178,7 @@ func (n *Node) Status() Status {
 	out := statusOf(st)
 	out.Availability = availabilityOf(nodestatus.AvailabilityOf(&st, n.service.Policy()))
 	out.TLS, out.UsersFault = TLSStatus(n.service.TLS()), n.service.UsersFault()
+	out.NotJoined = cmp.Or(out.NotJoined, n.service.SeedFault())
 	return out
 }
 

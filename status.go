@@ -25,7 +25,7 @@ type Status struct {
 	// RemovedBy is a member that has removed this node by force, or empty. They belong to two
 	// clusters now.
 	RemovedBy string
-	// NotJoined names an address of Config.Seeds that is in another cluster, and says why this
+	// NotJoined names an address of Config.Seeds that is in another cluster or has other TLS settings, and says why this
 	// node does not join that cluster and what to do. It is empty if there is no such address.
 	NotJoined string
 	// UnderReplicated means that the cluster has fewer than N nodes to store a key.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -57,7 +58,7 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) healthOf(st *core.ClusterStatus) healthJSON {
-	out := healthJSON{Status: "serving", Node: string(st.Self), NotJoined: st.NotJoined, Refill: nodestatus.RefillOf(st.Member(st.Self))}
+	out := healthJSON{Status: "serving", Node: string(st.Self), NotJoined: cmp.Or(st.NotJoined, s.SeedFault()), Refill: nodestatus.RefillOf(st.Member(st.Self))}
 	switch certificate := s.TLS(); {
 	case s.stopping.Load():
 		out.Status = "stopping"

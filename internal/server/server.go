@@ -59,6 +59,8 @@ type Options struct {
 	Change Changer
 	// TLS returns the state of the node's certificate. It may be nil.
 	TLS func() nodestatus.TLS
+	// SeedFault returns why the node cannot connect to a seed, or nothing. It may be nil.
+	SeedFault func() string
 	// Others has handlers for further paths, which must match exactly. One of PeerPaths that ends with a slash is the
 	// beginning of others.
 	Others map[string]http.Handler
@@ -102,6 +104,9 @@ type Server struct {
 func New(o Options) *Server {
 	if o.TLS == nil {
 		o.TLS = func() nodestatus.TLS { return nodestatus.TLS{} }
+	}
+	if o.SeedFault == nil {
+		o.SeedFault = func() string { return "" }
 	}
 	s := &Server{
 		Options: o, bodies: newBudget(), explains: semaphore.NewWeighted(maxExplains), progressAsks: semaphore.NewWeighted(maxProgressAsks),

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"net/http"
 	"time"
 
@@ -20,6 +21,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 func (s *Server) statusOf(st *core.ClusterStatus) nodestatus.Status {
 	out := nodestatus.Of(*st, time.UTC)
 	out.Advice, out.TLS, out.UsersFault = operator.Advice(st), s.TLS(), s.Users.Fault()
+	out.NotJoined = cmp.Or(out.NotJoined, s.SeedFault())
 	return out
 }
 

@@ -64,7 +64,7 @@ type Parts struct {
 	leaving  chan struct{}      // closed when clients must use other nodes
 	replaced chan struct{}      // closed when other parts have replaced these
 	failed   chan error         // the first failure outside of the runtime
-	cancel   context.CancelFunc // ends syncing, the history, the log of a refill and the checks of the certificate
+	cancel   context.CancelFunc // ends syncing, the history, the log of a refill and the checks of the certificate and the seeds
 	routines sync.WaitGroup     // servers, and what cancel ends
 }
 
@@ -109,6 +109,9 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 	p.routines.Go(func() { p.logRefill(ctx, s.logger, volatile) })
 	if s.certs != nil {
 		p.routines.Go(func() { s.watchValidity(ctx) })
+	}
+	if len(seeds) > 0 {
+		p.routines.Go(func() { s.watchSeeds(ctx, p, seeds) })
 	}
 	if s.options.Runtime.Durability == core.NoSync {
 		p.routines.Go(func() { p.sync(ctx) })
@@ -194,7 +197,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
-		TLS:    s.TLS,
+		TLS: s.TLS, SeedFault: s.SeedFault,
 		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},

@@ -51,7 +51,8 @@ type Service struct {
 	monitor *monitor     // guarded by mu; nil if there is none
 	users   *users.Guard // set by Start; nil if there is no file of users
 
-	failure atomic.Pointer[error] // why the node has stopped by itself
+	failure   atomic.Pointer[error]  // why the node has stopped by itself
+	seedFault atomic.Pointer[string] // see SeedFault; may be nil
 
 	refusals transport.LogLimiter // limits the log lines about certificates of peers
 }

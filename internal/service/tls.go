@@ -79,21 +79,25 @@ func (s *Service) watchValidity(ctx context.Context) {
 	}
 }
 
+// dial connects to a host and port, without TLS.
+func (s *Service) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if s.options.Dial != nil {
+		return s.options.Dial(ctx, addr)
+	}
+	return transport.Dial(ctx, addr)
+}
+
 // dialPeer connects to the host and port of a peer, with TLS if that is on. While a cluster moves to
 // TLS, it uses a connection without TLS to a peer that has none yet.
 func (s *Service) dialPeer(ctx context.Context, addr string) (net.Conn, error) {
-	dial := s.options.Dial
-	if dial == nil {
-		dial = transport.Dial
-	}
-	conn, err := dial(ctx, addr)
+	conn, err := s.dial(ctx, addr)
 	if err != nil || s.certs == nil {
 		return conn, err
 	}
 	secure, err := s.certs.Client(ctx, conn, addr)
 	switch {
 	case s.options.PeerRule.Plain && certs.IsPlain(err):
-		return dial(ctx, addr)
+		return s.dial(ctx, addr)
 	case err == nil:
 		if _, err = s.options.PeerRule.Nodes(certs.StateOf(secure)); err != nil {
 			err = errors.Join(err, secure.Close())

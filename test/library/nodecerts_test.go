@@ -402,3 +402,21 @@ func TestOptionalTLS(t *testing.T) {
 		})
 	}
 }
+
+// A new node says if TLS is why its seed does not answer.
+func TestSeedWithOtherTLS(t *testing.T) {
+	t.Parallel()
+	ours, theirs, plain := tlstest.NewAuthority(t), tlstest.NewAuthority(t), memoryConfig(1)
+	secureSeed, plainSeed := startNode(t, "n1", withCertificate(plain, ours.Node("n1"))), startNode(t, "n1", plain)
+	joining := func(c *dynamo.Config, seed *dynamo.Node) *dynamo.Node {
+		c.Seeds = []string{"127.0.0.1:1", seed.Addr()}
+		return startNode(t, "n2", c)
+	}
+	for want, n := range map[string]*dynamo.Node{
+		"uses TLS, and this node does not":         joining(clone(plain), secureSeed),
+		"this node uses TLS, and the seed":         joining(withCertificate(plain, ours.Node("n2")), plainSeed),
+		"do not accept each other's certificates;": joining(withCertificate(plain, theirs.Node("n2")), secureSeed),
+	} {
+		eventually.Reaches(t, want, n.Status, func(s dynamo.Status) bool { return strings.Contains(s.NotJoined, want) })
+	}
+}

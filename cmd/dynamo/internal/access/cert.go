@@ -5,11 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
+	"net/netip"
+	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	yamlv3 "go.yaml.in/yaml/v3"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/certs"
@@ -127,12 +133,51 @@ files of the node. It reads them again without a restart.`,
 		if err != nil {
 			return err
 		}
-		return c.save(cmd, made, args[0], fmt.Sprintf("the node %s at %s", node, strings.Join(hosts, ", ")), fmt.Sprintf(
-			"Copy both files and %s to the node, and start it with them:\n  dynamo serve --id %s --listen %s %s --node-certificates\n"+
-				"Add --join HOST:PORT, with the address of a running node, unless this is the first node of its cluster.",
-			c.path(authorityName+".pem"), node, shell.Word(bracketed(hosts[0])+":7171"), c.tlsFlags(args[0])))
+		return c.save(cmd, made, args[0], fmt.Sprintf("the node %s at %s", node, strings.Join(hosts, ", ")), c.nodeAdvice(args[0], hosts[0]))
 	}
 	return cmd
+}
+
+// nodeAdvice returns the next step for the certificate of a node, before that is saved.
+func (c *certificate) nodeAdvice(node, host string) string {
+	if _, err := os.Lstat(c.file(node + ".pem")); err == nil {
+		return "If the node has its own copies of both files, replace them. It reads them again without a restart."
+	}
+	others := c.listenAddrs(node)
+	join, more := " --join "+shell.Word(strings.Join(others, ",")), ""
+	if len(others) == 0 {
+		join, more = "", "\nAdd --join HOST:PORT, with the address of a running node, unless this is the first node of its cluster."
+	}
+	return fmt.Sprintf("Copy both files and %s to the node, and start it with them:\n  dynamo serve --id %s --listen %s %s --node-certificates%s%s",
+		c.path(authorityName+".pem"), node, shell.Word(freeAddr(host, others)), c.tlsFlags(node), join, more)
+}
+
+// listenAddrs returns the addresses of the other nodes for which dynamo cert cluster has written settings into the folder.
+func (c *certificate) listenAddrs(except string) (addrs []string) {
+	folder := os.DirFS(c.dir)
+	names, _ := fs.Glob(folder, "*.yaml") // fails only for a wrong pattern
+	for _, name := range names[:min(len(names), maxNewNodes)] {
+		var f nodeFile
+		if text, err := fs.ReadFile(folder, name); err == nil && yamlv3.Unmarshal(text, &f) == nil && f.Listen != "" && f.ID != except {
+			addrs = append(addrs, f.Listen)
+		}
+	}
+	return addrs
+}
+
+// freeAddr returns the address of a host with the default port, or with the next one that is not taken.
+func freeAddr(host string, taken []string) string {
+	host = strings.Trim(host, "[]")
+	names := []string{host}
+	if slices.Contains(loopbackHosts(), host) {
+		names = loopbackHosts()
+	}
+	port := int(netip.MustParseAddrPort(cli.DefaultAddr).Port())
+	at := func(name string) string { return net.JoinHostPort(name, strconv.Itoa(port)) }
+	for slices.ContainsFunc(names, func(name string) bool { return slices.Contains(taken, at(name)) }) {
+		port++
+	}
+	return at(host)
 }
 
 // newCertClient returns the command dynamo cert client.
@@ -219,12 +264,4 @@ func (c *certificate) folderFlag() string {
 		return ""
 	}
 	return " --dir " + shell.Word(c.dir)
-}
-
-// bracketed returns a host as it is written before a port.
-func bracketed(host string) string {
-	if strings.Contains(host, ":") && !strings.HasPrefix(host, "[") {
-		return "[" + host + "]"
-	}
-	return host
 }

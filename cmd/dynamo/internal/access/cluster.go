@@ -237,11 +237,15 @@ func (c *newCluster) summary(until time.Time, profile string) string {
 	for _, n := range c.nodes {
 		b.Linef("  dynamo serve --config %s", c.path(string(n.id)+".yaml"))
 	}
+	if c.overwrite {
+		b.Linef("Nodes that run read their new certificates without a restart.")
+	}
 	if profile != "" {
 		b.Linef("\nYour commands use this cluster, until 'dynamo profile remove' removes %s:\n  dynamo status", shell.Word(profile))
 	} else {
 		b.Linef("\nAsk the cluster with these flags, or save them with 'dynamo profile save':\n  dynamo status --addr %s %s",
 			shell.Word(strings.Join(c.addrs(), ",")), c.tlsFlags(operatorName))
 	}
+	b.Linef("docs/console.md says how a browser gets the certificates for the console.")
 	return b.String()
 }
