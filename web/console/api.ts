@@ -25,6 +25,8 @@ export interface Status {
   cluster: string;
   members: Member[];
   availability: Availability;
+  /** Missing until the cluster has had a request for a guarded key. */
+  guarded?: object;
   layout: { version: number; partitions: number; replicas: number; r?: number; w?: number; phase: string };
 }
 

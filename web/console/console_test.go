@@ -162,6 +162,20 @@ func TestKeys(t *testing.T) {
 	showKey(p, "..", "browsers cannot send")
 }
 
+// A lock that is held exists, in whichever database it is.
+func TestGuardedKeys(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	_, err := c.nodes[0].Guarded("job", dynamo.WithDatabase(15), dynamo.WithTTL(time.Hour), dynamo.WithTimeout(time.Minute)).Put(t.Context(), []byte("anna"))
+	must(t, err)
+	p := browser.Open(t, c.url(), browser.Options{Allow: regexp.MustCompile(`status of 404 .*/v1/(kv|guarded)/`)})
+	showKey(p, "job", "Guarded key in database 15")
+	p.WaitText("#content", "job is no ordinary key")
+	p.WaitText("#content .version", "anna")
+	p.WaitText("#content .version", ", ends ")
+	showKey(p, "other", "other does not exist")
+}
+
 func TestUsersOverTLS(t *testing.T) {
 	t.Parallel()
 	hash, err := users.Hash("the secret")

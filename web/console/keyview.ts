@@ -6,6 +6,7 @@ import { type Explanation, getJSON, messageOf, type Rights } from "./api.ts";
 import { type Content, pathOf, put, read, remove, type Sibling } from "./content.ts";
 import { dotOf, drawCopies, isSibling, versionsIn } from "./copies.ts";
 import { decode, maxShownBytes, moment, size, visible } from "./format.ts";
+import { drawGuarded, type GuardedKey, readGuarded } from "./guarded.ts";
 
 /** All that is known about a key. What the user may not see, or what has failed, is undefined. */
 interface Found {
@@ -13,6 +14,7 @@ interface Found {
   rights: Rights;
   content: Content | undefined;
   explanation: Explanation | undefined;
+  guarded: GuardedKey[] | undefined;
 }
 
 const maxEntries = 200;
@@ -40,10 +42,14 @@ async function show(key: string, notes: HTMLElement[]): Promise<void> {
   // The explanation comes first, because a read repairs the differences that it shows.
   const explanation = rights?.admin ? await attempt(() => getJSON<Explanation>(pathOf("explain", key))) : undefined;
   const content = rights?.read ? await attempt(() => read(key)) : undefined;
+  const guarded = rights?.read ? await attempt(() => readGuarded(key)) : undefined;
   if (turn !== asked) return;
-  const found = rights && { key, rights, content, explanation };
+  const found = rights && { key, rights, content, explanation, guarded };
   fill(byId("outcome", HTMLElement), notes);
-  fill(byId("content", HTMLElement), found && [el("div", { class: "stack" }, drawContent(found)), drawEditor(found)]);
+  fill(byId("content", HTMLElement), found && [
+    el("div", { class: "stack" }, drawContent(found), guarded?.map(drawGuarded)),
+    drawEditor(found),
+  ]);
   fill(
     byId("copies", HTMLElement),
     explanation && drawCopies(explanation, siblingsOf(content)),
@@ -61,7 +67,7 @@ function drawContent(found: Found): Child {
   if (!content) return heading(rights.read ? "could not be read" : "is hidden: you need the right read");
   if (content.type === "values") {
     const count = content.siblings.length;
-    const summary = ["does not exist", "has one value"][count] ?? `has ${count} siblings`;
+    const summary = [found.guarded?.length === 0 ? "does not exist" : "is no ordinary key", "has one value"][count] ?? `has ${count} siblings`;
     return [heading(summary), content.siblings.map((sibling) => drawSibling(found, sibling))];
   }
   const lines = content.entries
@@ -95,7 +101,7 @@ function drawSibling(found: Found, sibling: Sibling): HTMLElement {
   );
 }
 
-function drawEditor({ key, content, rights }: Found): Child {
+function drawEditor({ key, content, rights, guarded }: Found): Child {
   if (!rights.write) return el("p", { class: "muted" }, "You need the right write to change this key.");
   if (rights.read && !content) return null; // a write would replace values that the user has not seen
   const siblings = siblingsOf(content);
@@ -116,11 +122,12 @@ function drawEditor({ key, content, rights }: Found): Child {
     const done = merges ? "The siblings are merged." : "The value is stored.";
     void change(key, done, put(key, content, value.value, { ttl: ttl.value.trim() }));
   };
+  const single = guarded?.length ? "New value of the ordinary key; guarded keys stay as they are" : "New value";
   const putButton = el("button", { id: "put", class: "primary", type: "submit" }, merges ? "Merge" : "Put");
   return el(
     "form",
     { class: "stack", onsubmit: submit },
-    el("label", { for: "value" }, merges ? "One value that replaces all siblings" : "New value"),
+    el("label", { for: "value" }, merges ? "One value that replaces all siblings" : single),
     value,
     el("div", { class: "row" }, el("label", { for: "ttl" }, "Ends after"), ttl, putButton, deleteButton),
   );
