@@ -7,7 +7,7 @@ imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
 # Nodes at the installation, at least 2. They wait for each other and form one cluster. Upgrades keep
-# the number that 'kubectl scale' has set since.
+# the number that 'kubectl scale' has set since. 'helm rollback' does not; see docs/deploy.md.
 nodes: 3
 
 # Further settings of 'dynamo serve', with the names of its flags, such as engine or sync.

@@ -423,6 +423,9 @@ func TestUpgradeKeepsTheScale(t *testing.T) {
 	if !strings.Contains(o.notes, "leave kv-6 --wait") || !strings.Contains(o.notes, "--replicas 6") || !strings.Contains(o.notes, "--replicas 8") {
 		t.Errorf("the notes are not about 7 nodes:\n%s", o.notes)
 	}
+	if !strings.Contains(o.notes, "Do not use 'helm rollback'") { // it renders no template, so it cannot keep the number
+		t.Errorf("the notes do not warn of a rollback:\n%s", o.notes)
+	}
 }
 
 // The program has the commands of the notes.
