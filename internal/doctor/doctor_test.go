@@ -472,7 +472,9 @@ func TestFlippedBytesOfBolt(t *testing.T) {
 func TestOwnFailuresAreNoDamage(t *testing.T) {
 	for _, engine := range []string{"pebble", "lss"} {
 		fs := faultfs.NewDisk().FS()
-		writeStore(t, completeStore(t), storage.Options{Engine: engine, Dir: "data", Node: self, FS: fs})
+		for range 2 { // pebble writes its first table at its second start
+			writeStore(t, completeStore(t), storage.Options{Engine: engine, Dir: "data", Node: self, FS: fs})
+		}
 		for errno, isDamage := range map[syscall.Errno]bool{syscall.EACCES: false, syscall.EMFILE: false, syscall.EIO: true} {
 			failing := faultfs.Watch(fs, func(op faultfs.Op) error {
 				if strings.HasSuffix(op.Path, ".sst") || strings.HasSuffix(op.Path, ".seg") {

@@ -29,9 +29,9 @@ type keyList struct {
 	count  bool
 	// deletes means that dynamo delete --prefix lists the keys, and deletes them instead of printing them.
 	deletes bool
-	found  int     // keys so far
-	from   float64 // share of all keys before the first page
-	shown  *cli.Progress
+	found   int     // keys so far
+	from    float64 // share of all keys before the first page
+	shown   *cli.Progress
 }
 
 // newKeys returns the command dynamo keys.

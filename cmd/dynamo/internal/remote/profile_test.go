@@ -45,7 +45,7 @@ func TestUseProfile(t *testing.T) {
 			if err := UseProfile(cmd); err != nil {
 				t.Fatal(err)
 			}
-			all := strings.Join([]string{n.Addr, n.Access.ca, n.Access.cert, n.Access.key, n.Access.credentialsFile}, " ")
+			all := strings.Join([]string{cmd.Flag("addr").Value.String(), n.Access.ca, n.Access.cert, n.Access.key, n.Access.credentialsFile}, " ")
 			if got := strings.Join(strings.Fields(strings.ReplaceAll(all, folder+string(filepath.Separator), "")), " "); got != c.want {
 				t.Errorf("the command has %q; want %q", got, c.want)
 			}
