@@ -1,10 +1,16 @@
 package main
 
 import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
-	"path/filepath"
+	"strings"
+	"time"
 
 	"github.com/goreleaser/nfpm/v2"
 	"github.com/goreleaser/nfpm/v2/deb"
@@ -23,11 +29,39 @@ const (
 const (
 	summary = "Leaderless, replicated key-value database"
 	license = "Apache-2.0"
+	authors = "The Dynamo in Go Authors"
+	// maintainer has an address because Debian requires one. The project takes no mail.
+	maintainer = authors + " <dynamo-kv@users.noreply.github.com>"
+)
+
+// The files that Debian's policy asks for. lintian checks them.
+const (
+	debCopyright = "Copyright 2026 " + authors + `
+
+Licensed under the Apache License, Version 2.0, which is in
+/usr/share/common-licenses/Apache-2.0.
+
+THIRD-PARTY-LICENSES in this folder has the licences of the libraries in the
+program.
+`
+	debChangelog = "dynamo (%s) stable; urgency=medium\n\n  * CHANGELOG.md in this folder lists the changes.\n\n -- %s  %s\n"
+	debOverrides = "# The program needs no libraries, so that one package works on all releases.\ndynamo: statically-linked-binary [usr/bin/dynamo]\n"
 )
 
 // writeDeb writes the package for Debian and Ubuntu.
 func (t *target) writeDeb(w io.Writer) error {
-	info, err := t.packageInfo("/usr/share/doc/dynamo/copyright", "/usr/share/zsh/vendor-completions/_dynamo")
+	var changelog bytes.Buffer
+	zipper, _ := gzip.NewWriterLevel(&changelog, gzip.BestCompression) // fails only for a wrong level
+	_, err := fmt.Fprintf(zipper, debChangelog, strings.Replace(string(t.version), "-", "~", 1), maintainer, t.time.Format(time.RFC1123Z))
+	if err := errors.Join(err, zipper.Close()); err != nil {
+		return err
+	}
+	info, err := t.packageInfo(map[string][]byte{
+		"/usr/share/doc/dynamo/copyright":           []byte(debCopyright),
+		"/usr/share/doc/dynamo/changelog.gz":        changelog.Bytes(),
+		"/usr/share/lintian/overrides/dynamo":       []byte(debOverrides),
+		"/usr/share/zsh/vendor-completions/_dynamo": t.completions["zsh"],
+	})
 	if err != nil {
 		return err
 	}
@@ -38,7 +72,14 @@ func (t *target) writeDeb(w io.Writer) error {
 
 // writeRPM writes the package for Fedora, Red Hat and SUSE.
 func (t *target) writeRPM(w io.Writer) error {
-	info, err := t.packageInfo("/usr/share/doc/dynamo/LICENSE", "/usr/share/zsh/site-functions/_dynamo")
+	ours, err := os.ReadFile(t.path("LICENSE"))
+	if err != nil {
+		return err
+	}
+	info, err := t.packageInfo(map[string][]byte{
+		"/usr/share/doc/dynamo/LICENSE":         ours,
+		"/usr/share/zsh/site-functions/_dynamo": t.completions["zsh"],
+	})
 	if err != nil {
 		return err
 	}
@@ -49,8 +90,8 @@ func (t *target) writeRPM(w io.Writer) error {
 	return rpm.DefaultRPM.Package(info, w)
 }
 
-// packageInfo describes what both kinds of packages have. They expect two of the files in different places.
-func (t *target) packageInfo(licensePath, zshPath string) (*nfpm.Info, error) {
+// packageInfo describes what both kinds of packages have. own has the further files of one kind, by their paths.
+func (t *target) packageInfo(own map[string][]byte) (*nfpm.Info, error) {
 	file := func(from, to string, mode fs.FileMode) *files.Content {
 		return &files.Content{Source: from, Destination: to, FileInfo: &files.ContentFileInfo{Mode: mode, MTime: t.time}}
 	}
@@ -60,17 +101,16 @@ func (t *target) packageInfo(licensePath, zshPath string) (*nfpm.Info, error) {
 		file(t.program, "/usr/bin/dynamo", 0o755),
 		settings,
 		file(t.path(unitFile), "/usr/lib/systemd/system/dynamo.service", 0o644),
-		file(t.path("LICENSE"), licensePath, 0o644),
 		file(t.path("CHANGELOG.md"), "/usr/share/doc/dynamo/CHANGELOG.md", 0o644),
 	}
-	for to, content := range map[string][]byte{
+	maps.Copy(own, map[string][]byte{
 		"/usr/share/doc/dynamo/THIRD-PARTY-LICENSES":       t.licenses,
 		"/usr/share/bash-completion/completions/dynamo":    t.completions["bash"],
 		"/usr/share/fish/vendor_completions.d/dynamo.fish": t.completions["fish"],
-		zshPath: t.completions["zsh"],
-	} {
+	})
+	for to, content := range own {
 		// nfpm takes only files, and sorts them.
-		from := t.program + "-" + filepath.Base(to)
+		from := t.program + strings.ReplaceAll(to, "/", "-")
 		if err := os.WriteFile(from, content, 0o600); err != nil {
 			return nil, err
 		}
@@ -79,7 +119,7 @@ func (t *target) packageInfo(licensePath, zshPath string) (*nfpm.Info, error) {
 	return nfpm.WithDefaults(&nfpm.Info{
 		Name: "dynamo", Version: string(t.version), Platform: t.platform.os, Arch: t.platform.arch,
 		Description: summary + "\nAny node takes any request, and writes go on while nodes fail or the\nnetwork is cut. Clients use HTTP, gRPC or the protocol of Redis.",
-		Maintainer:  "The Dynamo authors", License: license, MTime: t.time, DisableGlobbing: true,
+		Maintainer:  maintainer, License: license, MTime: t.time, DisableGlobbing: true,
 		Overridables: nfpm.Overridables{
 			Contents: contents,
 			Scripts: nfpm.Scripts{

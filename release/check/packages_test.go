@@ -3,6 +3,7 @@
 package check
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,14 @@ const installed = "/usr/bin/dynamo"
 
 func TestDeb(t *testing.T) {
 	testPackage(t, ".deb", "dpkg --install", "dpkg --purge dynamo")
+}
+
+// The package follows Debian's policy.
+func TestLintian(t *testing.T) {
+	if _, err := exec.LookPath("lintian"); err != nil {
+		t.Skipf("Debian's package lintian has the check: %v", err)
+	}
+	onHost(t, t.TempDir(), "lintian", "--allow-root", "--fail-on", "error", released(newVersion, ".deb"))
 }
 
 // Debian's rpm does not know the packages of the system, so it cannot check dependencies.
