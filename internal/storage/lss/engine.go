@@ -72,8 +72,8 @@ func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error))
 		}
 		writes = append(writes, x)
 	}
-	if n := frameBytes(writes); n > maxFrameBytes {
-		e.disk.Fail(fmt.Errorf("a batch takes %d bytes in the log; the limit is %d bytes", n, maxFrameBytes))
+	if n := int64(frameBytes(writes)); n > maxFrameBytes {
+		e.disk.Fail(fmt.Errorf("a batch takes %d bytes in the log; the limit is %d bytes", n, int64(maxFrameBytes)))
 	}
 	if completed, err := e.submit(writes, d, done); completed {
 		done(err)
