@@ -46,10 +46,10 @@ async function show(key: string, notes: HTMLElement[]): Promise<void> {
   if (turn !== asked) return;
   const found = rights && { key, rights, content, explanation, guarded };
   fill(byId("outcome", HTMLElement), notes);
-  fill(byId("content", HTMLElement), found && [
-    el("div", { class: "stack" }, drawContent(found), guarded?.map(drawGuarded)),
-    drawEditor(found),
-  ]);
+  fill(
+    byId("content", HTMLElement),
+    found && [el("div", { class: "stack" }, drawContent(found), guarded?.map(drawGuarded)), drawEditor(found)],
+  );
   fill(
     byId("copies", HTMLElement),
     explanation && drawCopies(explanation, siblingsOf(content)),
@@ -67,7 +67,8 @@ function drawContent(found: Found): Child {
   if (!content) return heading(rights.read ? "could not be read" : "is hidden: you need the right read");
   if (content.type === "values") {
     const count = content.siblings.length;
-    const summary = [found.guarded?.length === 0 ? "does not exist" : "is no ordinary key", "has one value"][count] ?? `has ${count} siblings`;
+    const summary =
+      [found.guarded?.length === 0 ? "does not exist" : "is no ordinary key", "has one value"][count] ?? `has ${count} siblings`;
     return [heading(summary), content.siblings.map((sibling) => drawSibling(found, sibling))];
   }
   const lines = content.entries
