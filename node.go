@@ -1,6 +1,7 @@
 package dynamo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -176,7 +177,8 @@ func (n *Node) Status() Status {
 	}
 	out := statusOf(st)
 	out.Availability = availabilityOf(nodestatus.AvailabilityOf(&st, n.service.Policy()))
-	out.TLS = TLSStatus(n.service.TLS())
+	out.TLS, out.UsersFault = TLSStatus(n.service.TLS()), n.service.UsersFault()
+	out.NotJoined = cmp.Or(out.NotJoined, n.service.SeedFault())
 	return out
 }
 

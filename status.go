@@ -25,7 +25,7 @@ type Status struct {
 	// RemovedBy is a member that has removed this node by force, or empty. They belong to two
 	// clusters now.
 	RemovedBy string
-	// NotJoined names an address of Config.Seeds that is in another cluster, and says why this
+	// NotJoined names an address of Config.Seeds that is in another cluster or has other TLS settings, and says why this
 	// node does not join that cluster and what to do. It is empty if there is no such address.
 	NotJoined string
 	// UnderReplicated means that the cluster has fewer than N nodes to store a key.
@@ -42,6 +42,8 @@ type Status struct {
 	Guarded     GuardedStatus // zero until the cluster has had a request for a guarded key
 	Room        Room
 	TLS         TLSStatus // zero without TLS
+	// UsersFault says why the node cannot use the file Config.Users, so that it keeps the users that it had.
+	UsersFault string
 }
 
 // Availability says whether a node's clients can read and write, and how many more nodes may fail.

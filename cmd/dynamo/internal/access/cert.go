@@ -5,17 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
+	"net/netip"
+	"os"
 	"path/filepath"
-	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
+	yamlv3 "go.yaml.in/yaml/v3"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/certs"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/shell"
 )
 
 const (
@@ -128,12 +133,51 @@ files of the node. It reads them again without a restart.`,
 		if err != nil {
 			return err
 		}
-		return c.save(cmd, made, args[0], fmt.Sprintf("the node %s at %s", node, strings.Join(hosts, ", ")), fmt.Sprintf(
-			"Copy both files and %s to the node, and start it with them:\n  dynamo serve --id %s --listen %s %s --node-certificates\n"+
-				"Add --join HOST:PORT, with the address of a running node, unless this is the first node of its cluster.",
-			c.path(authorityName+".pem"), node, shellWord(bracketed(hosts[0])+":7171"), c.tlsFlags(args[0])))
+		return c.save(cmd, made, args[0], fmt.Sprintf("the node %s at %s", node, strings.Join(hosts, ", ")), c.nodeAdvice(args[0], hosts[0]))
 	}
 	return cmd
+}
+
+// nodeAdvice returns the next step for the certificate of a node, before that is saved.
+func (c *certificate) nodeAdvice(node, host string) string {
+	if _, err := os.Lstat(c.file(node + ".pem")); err == nil {
+		return "If the node has its own copies of both files, replace them. It reads them again without a restart."
+	}
+	others := c.listenAddrs(node)
+	join, more := " --join "+shell.Word(strings.Join(others, ",")), ""
+	if len(others) == 0 {
+		join, more = "", "\nAdd --join HOST:PORT, with the address of a running node, unless this is the first node of its cluster."
+	}
+	return fmt.Sprintf("Copy both files and %s to the node, and start it with them:\n  dynamo serve --id %s --listen %s %s --node-certificates%s%s",
+		c.path(authorityName+".pem"), node, shell.Word(freeAddr(host, others)), c.tlsFlags(node), join, more)
+}
+
+// listenAddrs returns the addresses of the other nodes for which dynamo cert cluster has written settings into the folder.
+func (c *certificate) listenAddrs(except string) (addrs []string) {
+	folder := os.DirFS(c.dir)
+	names, _ := fs.Glob(folder, "*.yaml") // fails only for a wrong pattern
+	for _, name := range names[:min(len(names), maxNewNodes)] {
+		var f nodeFile
+		if text, err := fs.ReadFile(folder, name); err == nil && yamlv3.Unmarshal(text, &f) == nil && f.Listen != "" && f.ID != except {
+			addrs = append(addrs, f.Listen)
+		}
+	}
+	return addrs
+}
+
+// freeAddr returns the address of a host with the default port, or with the next one that is not taken.
+func freeAddr(host string, taken []string) string {
+	host = strings.Trim(host, "[]")
+	names := []string{host}
+	if slices.Contains(loopbackHosts(), host) {
+		names = loopbackHosts()
+	}
+	port := int(netip.MustParseAddrPort(cli.DefaultAddr).Port())
+	at := func(name string) string { return net.JoinHostPort(name, strconv.Itoa(port)) }
+	for slices.ContainsFunc(names, func(name string) bool { return slices.Contains(taken, at(name)) }) {
+		port++
+	}
+	return at(host)
 }
 
 // newCertClient returns the command dynamo cert client.
@@ -200,7 +244,7 @@ func (c *certificate) save(cmd *cobra.Command, made *certs.Issued, name, of, nex
 		return cli.Exit(cli.ExitNotDone, err)
 	}
 	return cli.Printf(cmd, "%s: certificate of %s, until %s\n%s: its private key, which must stay secret\n\n%s\n",
-		shellWord(cert), of, made.Until.Format(time.DateOnly), shellWord(key), next)
+		shell.Word(cert), of, made.Until.Format(time.DateOnly), shell.Word(key), next)
 }
 
 // tlsFlags returns the flags for a node or client with the certificate of this name.
@@ -212,31 +256,12 @@ func (c *certificate) tlsFlags(name string) string {
 func (c *certificate) file(name string) string { return filepath.Join(c.dir, name) }
 
 // path returns the same for a command line.
-func (c *certificate) path(name string) string { return shellWord(c.file(name)) }
+func (c *certificate) path(name string) string { return shell.Word(c.file(name)) }
 
 // folderFlag returns the flag for the folder, unless it is the default.
 func (c *certificate) folderFlag() string {
 	if c.dir == certFolder {
 		return ""
 	}
-	return " --dir " + shellWord(c.dir)
-}
-
-// shellWord returns a text as one word of a command line, without characters that disturb a terminal.
-func shellWord(s string) string {
-	if regexp.MustCompile(`^[\w@%+=:,./-]+$`).MatchString(s) {
-		return s
-	}
-	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return fmt.Sprintf("%q", s)
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// bracketed returns a host as it is written before a port.
-func bracketed(host string) string {
-	if strings.Contains(host, ":") && !strings.HasPrefix(host, "[") {
-		return "[" + host + "]"
-	}
-	return host
+	return " --dir " + shell.Word(c.dir)
 }
