@@ -12,7 +12,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // startNode returns a node that serves, with all data in memory.
-func startNode(t *testing.T, change func(*dynamo.Config)) *dynamo.Node {
+func startNode(t testing.TB, change func(*dynamo.Config)) *dynamo.Node {
 	t.Helper()
 	n := start(t, "n1", change)
 	if err := n.Ready(t.Context()); err != nil {
@@ -22,7 +22,7 @@ func startNode(t *testing.T, change func(*dynamo.Config)) *dynamo.Node {
 }
 
 // start returns a node that may still wait for others.
-func start(t *testing.T, id string, change func(*dynamo.Config)) *dynamo.Node {
+func start(t testing.TB, id string, change func(*dynamo.Config)) *dynamo.Node {
 	t.Helper()
 	c := dynamo.DefaultConfig()
 	c.N, c.R, c.W, c.Partitions, c.StorageEngine = 1, 1, 1, 16, "memory"

@@ -1,0 +1,39 @@
+package redis_test
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo"
+)
+
+// BenchmarkCommands measures SET and GET at a node in memory, over TCP. An operation is one round trip.
+func BenchmarkCommands(b *testing.B) {
+	n := startNode(b, func(c *dynamo.Config) { c.RequestTimeout = dynamo.DefaultConfig().RequestTimeout })
+	conn, err := (&net.Dialer{}).DialContext(b.Context(), "tcp", n.Addr())
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	value := strings.Repeat("v", 100)
+	for _, test := range []struct{ name, commands, replies string }{
+		{"set", encode("SET", "k", value), "+OK\r\n"},
+		{"get", encode("GET", "k"), "$100\r\n" + value + "\r\n"},
+		{"16-gets", strings.Repeat(encode("GET", "k"), 16), strings.Repeat("$100\r\n"+value+"\r\n", 16)},
+	} {
+		b.Run(test.name, func(b *testing.B) {
+			commands, replies := []byte(test.commands), make([]byte, len(test.replies))
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := conn.Write(commands); err != nil {
+					b.Fatal(err)
+				}
+				if _, err := io.ReadFull(conn, replies); err != nil || string(replies) != test.replies {
+					b.Fatalf("%q, %v", replies, err)
+				}
+			}
+		})
+	}
+}
