@@ -7,7 +7,8 @@ import (
 
 // One goroutine at a time reads the commands of a connection. With plain TCP on Linux that is a poller, which reads many
 // connections, and calls Process once for all of them. With TLS and on other systems, each connection has its own goroutine.
-// Before the goroutine waits for anything, it must call beforeWait.
+// Before the goroutine waits for anything, it must call beforeWait. If it is delayed without knowing that before, as by the
+// disk in Process, the poller goes on without it after pollerPatience.
 
 // errQuit ends a session after QUIT.
 var errQuit = errors.New("the client has quit")

@@ -62,7 +62,7 @@ func New(o Options) *Server {
 	commands := onekey.NewTable()
 	s.guarded, s.scripts = newGuardedTable(commands), script.NewEngine(commands)
 	s.batches = batch.New(batch.Options{Do: s.do, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: min(o.Limits.MaxValueBytes, core.MaxGuardedBytes)}})
-	s.pollers = poll.NewGroup(max(1, runtime.GOMAXPROCS(0)/coresPerPoller), o.Backend.Process)
+	s.pollers = poll.NewGroup(max(1, runtime.GOMAXPROCS(0)/coresPerPoller), pollerPatience, o.Backend.Process)
 	s.conns = frame.NewAsyncServer(func(c net.Conn, ended func()) { s.serve(c, false, ended) })
 	s.texts = frame.NewAsyncServer(func(c net.Conn, ended func()) { s.serve(c, true, ended) })
 	return s

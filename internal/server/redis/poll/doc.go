@@ -13,6 +13,6 @@
 //     commands. The usual alternative makes each step resumable, as a state machine.
 //   - The sockets stay those of package net, whose listener also serves HTTP and peers. panjf2000/gnet and cloudwego/netpoll
 //     need a listener of their own.
-//   - afterRound runs on the goroutine of the poller, because waking another one costs more than most rounds. While it waits
-//     for a disk that hangs, the connections of this poller get no reply, not even to PING.
+//   - afterRound runs on the goroutine of the poller, because waking another one costs more than most rounds. It may still wait,
+//     for example for a disk, and nobody knows that before. So a watchdog takes the poller away from any call that takes long.
 package poll

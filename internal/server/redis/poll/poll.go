@@ -1,9 +1,13 @@
 package poll
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/watchdog"
 )
 
 // maxReady limits the sockets that one call of epoll returns. A round makes no further call after so many reads.
@@ -15,6 +19,7 @@ const maxSpare = 64
 
 // Group has some pollers, which start with their first connections. It is safe for concurrent use.
 type Group struct {
+	patience   time.Duration
 	afterRound func()
 	running    sync.WaitGroup // all goroutines
 	toSpare    chan *poller   // spare goroutines wait for it
@@ -27,10 +32,10 @@ type Group struct {
 	next    int        // the poller for the next connection
 }
 
-// NewGroup returns a Group with n pollers. Each calls afterRound when it has read the connections that had data. Its
-// connections wait until afterRound returns.
-func NewGroup(n int, afterRound func()) *Group {
-	g := &Group{afterRound: afterRound, pollers: make([]*poller, n), toSpare: make(chan *poller), closed: make(chan struct{})}
+// NewGroup returns a Group with n pollers. Each calls afterRound when it has read the connections that had data. If that
+// call or the read of a connection takes longer than once or twice the patience, the poller continues on another goroutine.
+func NewGroup(n int, patience time.Duration, afterRound func()) *Group {
+	g := &Group{patience: patience, afterRound: afterRound, pollers: make([]*poller, n), toSpare: make(chan *poller), closed: make(chan struct{})}
 	g.endSpare = sync.OnceFunc(func() { close(g.closed) })
 	return g
 }
@@ -60,6 +65,7 @@ func (g *Group) nextPoller() *poller {
 			return nil
 		}
 		p := &poller{group: g, sockets: sockets, watches: map[int32]*Watch{}}
+		p.calls = watchdog.New(g.patience, p.overdue)
 		g.pollers[g.next] = p
 		g.start(p)
 	}
@@ -111,30 +117,52 @@ func (g *Group) Close() {
 // poller reads connections, on one goroutine at a time.
 type poller struct {
 	group   *Group
-	sockets *socketSet // of the connections that have no goroutine of their own
+	sockets *socketSet // of the resting connections, and of others until they are reported
 	ready   []int32    // sockets of this round that were not read yet; only the goroutine of the poller uses it
+	// calls has a step for each call of read and of afterRound. Whoever ends the step decides where the poller continues.
+	calls *watchdog.Watchdog
 
 	mu      sync.Mutex // guards watches
 	watches map[int32]*Watch
 }
 
-// run is the goroutine of the poller, until a connection takes it or the group is closed.
+// run is the goroutine of the poller, until a call keeps it or the group is closed.
 func (p *poller) run() {
-	taken := false
 	for ok := true; ok; p.ready, ok = p.sockets.wait() {
 		for reads := 1; len(p.ready) > 0; reads++ {
 			w := p.find(p.ready[0])
 			p.ready = p.ready[1:]
-			if w != nil && w.resume(&taken) {
-				if w.read(); taken {
-					return
-				}
+			call := p.calls.Begin()
+			if w != nil && w.resume(call) {
+				w.read()
+			}
+			if !p.calls.End(call) {
+				return
 			}
 			if len(p.ready) == 0 && reads < maxReady {
 				p.ready = p.sockets.readyNow() // what has arrived meanwhile joins the round
 			}
 		}
-		p.group.afterRound()
+		call := p.calls.Begin()
+		if p.group.afterRound(); !p.calls.End(call) {
+			return
+		}
+	}
+}
+
+// leave leaves the present goroutine to a call, and continues on another one. It does nothing if the call has ended.
+func (p *poller) leave(call watchdog.Step) {
+	if p.calls.End(call) {
+		p.group.start(p)
+	}
+}
+
+// overdue leaves a call that takes too long, unless the group is closed.
+func (p *poller) overdue(call watchdog.Step, _ time.Duration) {
+	p.group.mu.Lock()
+	defer p.group.mu.Unlock()
+	if slices.Contains(p.group.pollers, p) {
+		p.leave(call)
 	}
 }
 
@@ -165,36 +193,38 @@ type Watch struct {
 	conn   syscall.RawConn
 	fd     int32
 	read   func()
-	// taken tells the poller that Detach has taken its goroutine. It is nil if the connection has a goroutine of its own.
-	taken *bool
+	call   watchdog.Step // in which the poller has last called read
 
 	mu      sync.Mutex // guards the fields below
 	resting bool
+	inSet   bool // the socket is in poller.sockets
 	closed  bool
 }
 
-// resume ends the rest, and reports whether the caller must call read.
-func (w *Watch) resume(taken *bool) bool {
+// resume ends the rest, and reports whether the caller must call read. If another goroutine reads the connection, resume
+// stops the reports about its socket.
+func (w *Watch) resume(call watchdog.Step) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.resting {
-		return false
+	if w.resting {
+		w.resting, w.call = false, call
+		return true
 	}
-	w.resting, w.taken = false, taken
-	return true
+	if w.inSet {
+		w.inSet = false
+		_ = w.poller.sockets.remove(w.conn) // a closed socket was removed by the system
+	}
+	return false
 }
 
-// IsShared reports whether the present goroutine is that of the poller, which calls afterRound soon.
-func (w *Watch) IsShared() bool { return w != nil && w.taken != nil }
+// IsShared reports whether the present goroutine is that of the poller. Then a call of afterRound follows soon.
+func (w *Watch) IsShared() bool { return w != nil && w.poller.calls.Runs(w.call) }
 
 // Detach makes the present goroutine that of the connection, so that it may wait or work for long.
 func (w *Watch) Detach() {
-	if !w.IsShared() {
-		return
+	if w != nil {
+		w.poller.leave(w.call)
 	}
-	*w.taken, w.taken = true, nil
-	_ = w.poller.sockets.remove(w.conn) // a closed socket was removed by the system
-	w.poller.group.start(w.poller)
 }
 
 // Rest leaves the connection to the poller. If it returns true, the caller must return without using the connection again.
@@ -205,7 +235,10 @@ func (w *Watch) Rest() bool {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.resting = !w.closed && (w.taken != nil || w.poller.sockets.add(w.conn) == nil)
+	if !w.closed {
+		w.inSet = w.inSet || w.poller.sockets.add(w.conn) == nil
+		w.resting = w.inSet
+	}
 	return w.resting
 }
 
@@ -215,7 +248,7 @@ func (w *Watch) Closed() {
 	w.mu.Lock()
 	w.closed = true
 	w.mu.Unlock()
-	if w.resume(nil) {
+	if w.resume(0) {
 		w.poller.group.running.Go(w.read)
 	}
 }
@@ -224,6 +257,7 @@ func (w *Watch) Closed() {
 func (w *Watch) End() {
 	if w != nil {
 		w.Detach()
+		w.resume(0) // removes the socket
 		w.poller.remove(w)
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -24,18 +26,23 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
+	events := make(chan string, 1000)
+	read := false // in this round
+	return fixtureOf(t, events, NewGroup(1, time.Hour, func() {
+		if read {
+			events <- "round"
+		}
+		read = true // a poller begins with an empty round
+	}))
+}
+
+func fixtureOf(t *testing.T, events chan string, g *Group) *fixture {
+	t.Helper()
 	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fixture{t: t, ln: ln, events: make(chan string, 1000)}
-	read := false // in this round
-	f.group = NewGroup(1, func() {
-		if read {
-			f.events <- "round"
-		}
-		read = true // a poller begins with an empty round
-	})
+	f := &fixture{t: t, ln: ln, events: events, group: g}
 	t.Cleanup(func() {
 		_ = ln.Close()
 		f.group.Close()
@@ -161,6 +168,28 @@ func TestDetachedConnectionDelaysNoOther(t *testing.T) {
 	f.want("x")
 	other.send("y")
 	f.want("y") // and not b, because one goroutine at a time reads a connection
+	close(release)
+	f.want("b")
+}
+
+func TestCallsThatWaitDelayNoOtherConnection(t *testing.T) {
+	events, release := make(chan string, 1000), make(chan struct{})
+	var roundWaits atomic.Bool
+	f := fixtureOf(t, events, NewGroup(1, time.Millisecond, func() {
+		if roundWaits.Swap(false) {
+			events <- "waits"
+			<-release
+		}
+	}))
+	slow, other := f.connect(func(*Watch) { <-release }), f.connect(nil)
+	slow.send("ab")
+	f.want("a")
+	other.send("x")
+	f.want("x")
+	f.connect(func(*Watch) { roundWaits.Store(true) }).send("r")
+	f.want("r waits")
+	other.send("y")
+	f.want("y")
 	close(release)
 	f.want("b")
 }
