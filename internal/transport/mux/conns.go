@@ -2,6 +2,7 @@ package mux
 
 import (
 	"container/list"
+	"crypto/tls"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -49,11 +50,16 @@ func (g *group) longestIdle() *conn {
 }
 
 // addSilent adds a connection whose protocol is not known yet. If there are too many, it
-// closes the oldest one.
+// closes the oldest one. Those of a pool may be silent for long, so they can also have the places that no client has. That
+// does not hold if TLS is required: handshakes of strangers would take much memory.
 func (s *conns) addSilent(c net.Conn) *list.Element {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.silent.Len() >= s.silentLimit {
+	limit := s.silentLimit
+	if _, secure := c.(*tls.Conn); !secure {
+		limit += s.clients.limit - s.clients.open
+	}
+	if s.silent.Len() >= limit {
 		s.closed++
 		_ = s.silent.Remove(s.silent.Front()).(net.Conn).Close() // its goroutine ends with an error
 	}

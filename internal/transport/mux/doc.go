@@ -10,12 +10,12 @@
 //
 // A connection that begins with the preface of HTTP/2 goes to HTTP2, and one without a
 // known preface to HTTP1. The listener gets all bytes. With TLS, ln is a TLS listener or that of
-// OptionalTLS, and the handshake is part of the time in which a connection must show its protocol.
+// OptionalTLS, and the Mux makes the handshake.
 //
 // A connection whose first byte is * is that of a Redis client. Add accepts the connections of an address of their own.
 //
-// The number of connections without a known protocol is limited, and so is their time. If
-// there are too many, the oldest one is closed. So silent connections cannot block others.
+// The number of connections without a known protocol is limited, and so is their time after the first
+// byte. If there are too many, the oldest one is closed. So silent connections cannot block others.
 //
 // The limit of open files determines the numbers of connections. Clients and peers have
 // separate limits. When a limit is reached, the connection that has been idle for longest

@@ -6,7 +6,7 @@ type Limits struct {
 	// Peers includes connections with HTTP/2 that have not had a request yet, because they
 	// may be from clients or peers.
 	Peers  int
-	Silent int // connections whose protocol is not known yet
+	Silent int // connections whose protocol is not known yet; see conns.addSilent for further ones
 }
 
 const (
@@ -19,7 +19,7 @@ const (
 	// of the 1024 members that a cluster may have, and as many for reconnecting.
 	maxPeers = 4096
 
-	// maxSilent limits the connections whose protocol is not known yet. A client sends its
+	// maxSilent limits the connections whose protocol is not known yet. Most clients send their
 	// first bytes at once, so these are the connections of one round trip.
 	maxSilent = 1024
 

@@ -3,6 +3,8 @@ package mux
 import (
 	"cmp"
 	"container/list"
+	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"log/slog"
@@ -30,8 +32,8 @@ const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 const redisArray = "*"
 
 const (
-	// detectTimeout limits the time until the protocol of a connection is known. It allows a
-	// TLS handshake and some round trips around the world.
+	// detectTimeout limits the time for a TLS handshake, and that from the first byte of a connection until its protocol is
+	// known. It allows some round trips around the world.
 	detectTimeout = 10 * time.Second
 
 	// Accept fails while the process has no free file descriptors. The pause before the
@@ -279,31 +281,54 @@ func (m *Mux) logClosed() {
 }
 
 // detect reads from raw until the protocol is known. It returns the connection to use from then on, also
-// with an error, and the bytes that it has read. If only is not nil, any first byte is enough.
+// with an error, and the bytes that it has read. If only is not nil, any first byte is enough. That byte may take any time,
+// because clients of Redis connect in advance, and send nothing before their first command.
 func (m *Mux) detect(raw net.Conn, only *listener) (to *listener, c net.Conn, head []byte, err error) {
-	c = raw
-	if err := c.SetReadDeadline(time.Now().Add(detectTimeout)); err != nil {
-		return nil, c, nil, err
-	}
-	head = make([]byte, 0, len(preface))
+	c, head = raw, make([]byte, 0, len(preface))
 	if u, ok := raw.(*undecided); ok {
 		decided, first, err := u.decide()
 		if err != nil {
 			return nil, c, nil, err
 		}
-		if c, head = decided, append(head, first...); len(head) > 0 {
-			to = cmp.Or(only, m.listenerFor(string(head)))
+		c, head = decided, append(head, first...)
+	}
+	if secure, ok := c.(*tls.Conn); ok {
+		if err := withTimeout(c, func() error { return secure.HandshakeContext(context.Background()) }); err != nil {
+			return nil, c, nil, err
 		}
 	}
-	for to == nil {
+	read := func() error {
 		n, err := c.Read(head[len(head):cap(head)])
-		if n == 0 {
-			return nil, c, nil, cmp.Or(err, io.ErrNoProgress)
+		if head = head[:len(head)+n]; n == 0 {
+			return cmp.Or(err, io.ErrNoProgress)
 		}
-		head = head[:len(head)+n]
-		to = cmp.Or(only, m.listenerFor(string(head)))
+		return nil
 	}
-	return to, c, head, c.SetReadDeadline(time.Time{})
+	if len(head) == 0 {
+		if err := read(); err != nil {
+			return nil, c, nil, err
+		}
+	}
+	err = withTimeout(c, func() (err error) {
+		for to == nil && err == nil {
+			if to = cmp.Or(only, m.listenerFor(string(head))); to == nil {
+				err = read()
+			}
+		}
+		return err
+	})
+	return to, c, head, err
+}
+
+// withTimeout calls f, whose reads from c fail after detectTimeout.
+func withTimeout(c net.Conn, f func() error) error {
+	if err := c.SetReadDeadline(time.Now().Add(detectTimeout)); err != nil {
+		return err
+	}
+	if err := f(); err != nil {
+		return err
+	}
+	return c.SetReadDeadline(time.Time{})
 }
 
 // listenerFor returns the listener for connections that begin with head, or nil if the protocol

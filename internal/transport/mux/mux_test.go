@@ -3,6 +3,7 @@ package mux
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"log/slog"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/grpcstream"
 )
@@ -173,7 +175,8 @@ func ended(c net.Conn) bool {
 	return errors.Is(err, io.EOF)
 }
 
-func TestSilentConnectionsAreClosed(t *testing.T) {
+// A connection may wait with its first byte, but must then show its protocol in time.
+func TestSlowConnectionsAreClosed(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pipes, m *Mux) {
 		silent, slow := p.dial(t), p.dial(t)
 		var writing sync.WaitGroup
@@ -197,19 +200,25 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 		}
 		pass(time.Second)
 		synctest.Wait()
-		if !ended(silent) || !ended(slow) {
-			t.Errorf("a silent connection is open after %s", detectTimeout)
+		if !ended(slow) {
+			t.Errorf("a slow connection is open after %s", detectTimeout)
 		}
+		pass(time.Hour)
+		if _, err := io.WriteString(silent, redisArray); err != nil {
+			t.Fatalf("the first command after an hour: %v", err)
+		}
+		_ = (<-accepted(m.Redis())).Close()
 		if n := m.silent.Len(); n > 0 {
 			t.Errorf("%d connections are still waited for", n)
 		}
 	})
 }
 
+// Silent connections have their own places, and those that no client has.
 func TestSilentConnectionsAreBounded(t *testing.T) {
-	inBubble(t, func(t *testing.T, p *pipes, m *Mux) {
+	withLimits(t, Limits{Clients: 20, Silent: 5}, func(t *testing.T, p *pipes, m *Mux) {
 		var clients []net.Conn
-		for range maxSilent + 3 {
+		for range 20 + 5 + 3 {
 			clients = append(clients, p.dial(t))
 		}
 		synctest.Wait()
@@ -223,6 +232,28 @@ func TestSilentConnectionsAreBounded(t *testing.T) {
 			t.Errorf("a connection with data is not served: %v", err)
 		}
 		_ = (<-conns).Close()
+	})
+}
+
+// With TLS only the handshake has a time limit.
+func TestSilenceWithTLS(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p, config := newPipes(), tlstest.Config(t)
+		config.ServerName, config.SessionTicketsDisabled = "127.0.0.1", true // a pipe has no buffer for tickets
+		m := New(tls.NewListener(p, config), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
+		defer func() { _ = m.Close() }()
+		stranger, quiet := p.dial(t), tls.Client(p.dial(t), config)
+		if err := quiet.HandshakeContext(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		pass(time.Minute)
+		if !ended(stranger) {
+			t.Error("a connection without a handshake is open")
+		}
+		if _, err := io.WriteString(quiet, redisArray); err != nil {
+			t.Fatalf("the first command after a minute: %v", err)
+		}
+		_ = (<-accepted(m.Redis())).Close()
 	})
 }
 
