@@ -9,6 +9,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/watchdog"
 )
 
 // ClientPreface is the first data that a client sends on a connection for frames. The frames have the
@@ -30,6 +32,9 @@ const (
 
 	// maxWriteBuffer is the largest buffer that a connection keeps for its next message.
 	maxWriteBuffer = 256 << 10
+
+	// watchedBytes limits one step of Conn.Writes, so that a large message to a slow reader does not look like a stall.
+	watchedBytes = 256 << 10
 )
 
 // Conn sends and receives messages over a connection. Each message is a frame: its length in four
@@ -37,13 +42,16 @@ const (
 // may send.
 type Conn struct {
 	net.Conn
+	// Writes has a step for each write that may wait for the other side. It may be nil, and must be set before the first write.
+	Writes *watchdog.Watchdog
+
 	unframed   bool    // messages are sent without their length
 	socket     *socket // nil if writes without waiting are not possible
 	readSocket bool    // read from socket, because no data is buffered in Conn
 	in         Reader
 	out        []byte // the frame that is being sent; its memory is reused
 
-	deadline time.Time // the read deadline that NextWithin has set
+	deadline time.Time // the read deadline that ReadWithin has set
 }
 
 // NewConn returns a Conn that accepts messages of up to most bytes.
@@ -98,17 +106,26 @@ func (c *Conn) More() bool { return c.in.More() }
 // Peek waits for the first n bytes of the next frame, and returns them.
 func (c *Conn) Peek(n int) ([]byte, error) { return c.in.Peek(n) }
 
-// NextWithin is Next with a timeout between limit-slack and limit. It does not set a new deadline for
-// each message, because that costs as much as reading one.
+// NextWithin is Next after ReadWithin.
 func (c *Conn) NextWithin(now time.Time, limit, slack time.Duration) ([]byte, error) {
-	if c.deadline.Sub(now) < limit-slack {
-		c.deadline = now.Add(limit)
-		if err := c.SetReadDeadline(c.deadline); err != nil {
-			return nil, err
-		}
+	if err := c.ReadWithin(now, limit, slack); err != nil {
+		return nil, err
 	}
 	return c.Next()
 }
+
+// ReadWithin gives the following reads a timeout between limit-slack and limit. It does not set a new deadline for
+// each message, because that costs as much as reading one.
+func (c *Conn) ReadWithin(now time.Time, limit, slack time.Duration) error {
+	if c.deadline.Sub(now) >= limit-slack {
+		return nil
+	}
+	c.deadline = now.Add(limit)
+	return c.SetReadDeadline(c.deadline)
+}
+
+// NextSize waits for the length of the next message, and returns it.
+func (c *Conn) NextSize() (int, error) { return c.in.NextSize() }
 
 // Alloc returns memory for the next message. Send and SendAtOnce send it.
 func (c *Conn) Alloc(size int) (message []byte) {
@@ -135,9 +152,19 @@ func (c *Conn) SendAtOnce() (rest []byte) {
 
 // Finish sends the rest of a frame.
 func (c *Conn) Finish(rest []byte) error {
-	_, err := c.Write(rest)
-	c.trim()
-	return err
+	defer c.trim()
+	if c.Writes == nil {
+		_, err := c.Write(rest)
+		return err
+	}
+	for part := range slices.Chunk(rest, watchedBytes) {
+		step := c.Writes.Begin()
+		_, err := c.Write(part)
+		if c.Writes.End(step); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // trim releases the memory of the last frame if it is large.
@@ -158,20 +185,29 @@ type Reader struct {
 
 // Next returns the next message. It is valid until the next call.
 func (r *Reader) Next() ([]byte, error) {
-	head, err := r.Peek(lengthBytes)
+	size, err := r.NextSize()
 	if err != nil {
 		return nil, err
 	}
-	size := int64(binary.BigEndian.Uint32(head))
-	if size > int64(r.Most) {
-		return nil, fmt.Errorf("%w: it has %d bytes, but only %d are allowed", ErrTooLarge, size, r.Most)
-	}
-	frame, err := r.Peek(lengthBytes + int(size))
+	frame, err := r.Peek(lengthBytes + size)
 	if err != nil {
 		return nil, err
 	}
 	r.begin += len(frame)
 	return frame[lengthBytes:], nil
+}
+
+// NextSize waits for the length of the next message, and returns it.
+func (r *Reader) NextSize() (int, error) {
+	head, err := r.Peek(lengthBytes)
+	if err != nil {
+		return 0, err
+	}
+	size := int64(binary.BigEndian.Uint32(head))
+	if size > int64(r.Most) {
+		return 0, fmt.Errorf("%w: it has %d bytes, but only %d are allowed", ErrTooLarge, size, r.Most)
+	}
+	return int(size), nil
 }
 
 // More reports whether the buffer has a complete message.

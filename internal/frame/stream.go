@@ -1,5 +1,7 @@
 package frame
 
+import "github.com/dynamo-kv/dynamo/internal/watchdog"
+
 // Stream is a gRPC stream of a client or a server.
 type Stream interface {
 	SendMsg(m any) error
@@ -8,6 +10,9 @@ type Stream interface {
 
 // Streamed sends and receives messages over a gRPC stream, as Conn does over TCP.
 type Streamed struct {
+	// Writes has a step for each message that is sent. It may be nil, and must be set before the first one.
+	Writes *watchdog.Watchdog
+
 	stream   Stream
 	end      func() // ends the stream
 	out      Message
@@ -38,7 +43,12 @@ func (s *Streamed) More() bool { return false }
 func (s *Streamed) Alloc(size int) []byte { return s.out.Alloc(size) }
 
 // Send sends the message in the memory from Alloc.
-func (s *Streamed) Send() error { return s.stream.SendMsg(&s.out) }
+func (s *Streamed) Send() error {
+	if s.Writes != nil {
+		defer s.Writes.End(s.Writes.Begin())
+	}
+	return s.stream.SendMsg(&s.out)
+}
 
 // Close ends the stream.
 func (s *Streamed) Close() error {

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"log/slog"
 	"maps"
 	"net"
 	"slices"
@@ -12,6 +13,12 @@ import (
 type Connections interface {
 	BeginRequest(from net.Addr)
 	EndRequest(from net.Addr)
+}
+
+// CloseStalled closes the connection of a client that does not read its replies, which have held bytes. See MaxStall.
+func CloseStalled(c net.Conn, held int64, logger *slog.Logger) {
+	_ = c.Close()
+	logger.Warn("connection closed because its client reads no replies, and holds memory that others need", "from", c.RemoteAddr().String(), "bytes", held)
 }
 
 // Sessions has the open connections of a server, so that it can tell them when the node stops. The zero value is

@@ -85,9 +85,9 @@ func (s *Service) sessionOf(ctx context.Context) *users.Session {
 	}
 	if p, ok := peer.FromContext(ctx); ok {
 		c.Addr = p.Addr.String()
-		if from, ok := p.Addr.(interface{ NetConn() net.Conn }); ok {
-			c.Certificate = users.NameOf(from.NetConn())
-		}
+	}
+	if conn := connOf(ctx); conn != nil {
+		c.Certificate = users.NameOf(conn)
 	}
 	return s.Users.Session(c)
 }

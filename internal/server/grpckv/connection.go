@@ -3,9 +3,33 @@ package grpckv
 import (
 	"context"
 	"net"
+	"time"
 
 	"google.golang.org/grpc/peer"
+
+	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/watchdog"
 )
+
+// connOf returns the connection of a call, or nil if the listener does not tell it.
+func connOf(ctx context.Context) net.Conn {
+	if p, ok := peer.FromContext(ctx); ok {
+		if from, ok := p.Addr.(interface{ NetConn() net.Conn }); ok {
+			return from.NetConn()
+		}
+	}
+	return nil
+}
+
+// watchWrites returns a watchdog for the writes of the session. It closes the connection if the client does not read, and
+// keeps memory that others need. arriving returns what it has of Service.arriving.
+func (t *session) watchWrites(conn net.Conn, arriving func() int64) *watchdog.Watchdog {
+	return watchdog.New(rules.StallInterval, func(_ watchdog.Step, lasted time.Duration) {
+		if held := t.held.Load(); lasted >= rules.MaxStall && (t.service.memory.IsShort(held) || arriving() > 0) {
+			rules.CloseStalled(conn, held, t.service.Logger)
+		}
+	})
+}
 
 // markBusy reports that a request has started on the connection of a call. It returns the
 // argument for markIdle.

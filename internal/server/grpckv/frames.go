@@ -3,14 +3,19 @@ package grpckv
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 const (
@@ -31,21 +36,70 @@ const (
 )
 
 // framed is the connection of a client that uses frames.
-type framed struct{ *frame.Conn }
+type framed struct {
+	*frame.Conn
+	ctx      context.Context //nolint:containedctx // ends with the connection
+	cancel   context.CancelFunc
+	arriving *semaphore.Weighted // of the service
+	held     atomic.Int64        // bytes of arriving that the latest message has
+}
 
-// Next returns the next message, which is valid until the next call. It fails if the client
-// has been silent for silentFor.
-func (f *framed) Next() ([]byte, error) { return f.NextWithin(time.Now(), silentFor, silentFor/6) }
+// Next returns the next message, which is valid until the next call. It fails if that takes longer than silentFor.
+func (f *framed) Next() ([]byte, error) {
+	f.release()
+	if err := f.ReadWithin(time.Now(), silentFor, silentFor/6); err != nil {
+		return nil, err
+	}
+	size, err := f.NextSize()
+	if err == nil && size > rules.SmallBytes {
+		err = f.reserve(int64(size))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f.Conn.Next()
+}
+
+// reserve waits for the memory of a large message. The node cannot refuse its requests, because it does not know their IDs
+// yet. It reserves all at once, since messages that have a part each could wait for each other.
+func (f *framed) reserve(size int64) error {
+	if _, err := f.Peek(rules.SmallBytes); err != nil { // a length alone reserves nothing
+		return err
+	}
+	if !f.arriving.TryAcquire(size) {
+		ctx, cancel := context.WithTimeout(f.ctx, silentFor)
+		defer cancel()
+		if err := f.arriving.Acquire(ctx, size); err != nil {
+			return fmt.Errorf("waiting for the memory for a message of %d bytes: %w", size, err)
+		}
+	}
+	f.held.Store(size)
+	return nil
+}
+
+// release releases the memory of the latest message.
+func (f *framed) release() {
+	if f.held.Load() > 0 {
+		f.arriving.Release(f.held.Swap(0))
+	}
+}
+
+// Close closes the connection, and ends all that waits for it.
+func (f *framed) Close() error {
+	f.cancel()
+	return f.Conn.Close()
+}
 
 // serveFrames serves the requests of one connection until it ends.
 func (s *Service) serveFrames(conn net.Conn) {
-	over := &framed{Conn: frame.NewConn(conn, maxFrame)}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	over := &framed{Conn: frame.NewConn(conn, maxFrame), ctx: ctx, cancel: cancel, arriving: s.arriving}
 	if err := s.handshake(over); err != nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	t := s.newSession(ctx, maxFramedReply, over.Conn, s.sessionOn(conn))
+	t := s.newSession(ctx, maxFramedReply, over, s.sessionOn(conn))
+	over.Writes = t.watchWrites(over, over.held.Load)
 	if s.Connections != nil {
 		t.from = conn.RemoteAddr()
 		s.markIdle(t.from) // the listener has counted a request, which was only the preface
@@ -55,8 +109,8 @@ func (s *Service) serveFrames(conn net.Conn) {
 	}
 	err := t.receive(ctx, over)
 	s.open.Remove(t)
-	_ = conn.Close()
-	cancel()
+	_ = over.Close()
+	over.release()
 	t.end()
 	if !errors.Is(err, io.EOF) {
 		s.Logger.Debug("client connection ended", "from", conn.RemoteAddr().String(), "error", err)

@@ -49,7 +49,8 @@ type Service struct {
 	dynamov1.UnimplementedListsServer
 	dynamov1.UnimplementedTypesServer
 	Options
-	memory rules.Memory
+	memory   rules.Memory
+	arriving *semaphore.Weighted // limits the bytes of large frames
 
 	list  rules.Lister
 	lists *semaphore.Weighted // limits concurrent calls of list
@@ -62,6 +63,7 @@ type Service struct {
 // New returns a service.
 func New(o Options) *Service {
 	s := &Service{Options: o, overloaded: newRefusals(), list: rules.ListKeys, lists: semaphore.NewWeighted(maxLists)}
+	s.arriving = semaphore.NewWeighted(rules.MaxArrivingBytes)
 	s.framed = frame.NewServer(s.serveFrames)
 	return s
 }

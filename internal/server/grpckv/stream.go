@@ -94,6 +94,9 @@ func (s *Service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dyna
 	defer cancel()
 	over := frame.NewStreamed(stream, cancel)
 	t := s.newSession(ctx, maxReply(ctx), over, s.sessionOf(ctx))
+	if conn := connOf(ctx); conn != nil { // nothing else ends a send that waits
+		over.Writes = t.watchWrites(conn, func() int64 { return 0 })
+	}
 	from := s.markBusy(ctx)
 	s.markIdle(from) // from now on running decides whether the connection has a request
 	t.from = from
