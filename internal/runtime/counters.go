@@ -71,7 +71,7 @@ func (r *Runtime) Counters() core.Counters {
 		}
 	}
 	r.refused.add(&sum)
-	sum.Keys = r.keys.latest.Load()
+	sum.Keys = r.keys.latest[0].Load()
 	return sum
 }
 

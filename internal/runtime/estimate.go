@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/guarded"
 	"github.com/dynamo-kv/dynamo/internal/replica"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -25,9 +26,25 @@ const (
 
 // keyCount is the latest estimate of the number of keys that this node stores.
 type keyCount struct {
-	latest   atomic.Uint64
-	counting atomic.Bool // the next estimate is under way
-	due      time.Time   // when the next estimate may begin; used by the one that has set counting
+	latest   [core.MaxDatabase + 1]atomic.Uint64 // by database; 0 has the ordinary keys
+	counting atomic.Bool                         // the next estimate is under way
+	due      time.Time                           // when the next estimate may begin; used by the one that has set counting
+}
+
+// byDatabase has a number of keys for each database.
+type byDatabase [core.MaxDatabase + 1]uint64
+
+// keyRange is core.DataRange or core.GuardedRange.
+type keyRange func(first, last ring.Position) (from, to []byte)
+
+// StoredKeys estimates how many keys this node stores in each database. The first one has the ordinary keys.
+func (r *Runtime) StoredKeys() []uint64 {
+	r.Counters() // renews the estimate
+	keys := make([]uint64, len(r.keys.latest))
+	for database := range keys {
+		keys[database] = r.keys.latest[database].Load()
+	}
+	return keys
 }
 
 // countKeys starts the next estimate if it is due. It reads the engine beside the loops, and sends to done
@@ -38,8 +55,12 @@ func (r *Runtime) countKeys(done chan<- struct{}) (began bool) {
 	}
 	start := time.Now()
 	began = !start.Before(r.keys.due) && r.reads.begin(func() {
-		if n, err := r.estimateKeys(); err == nil { // otherwise the engine has failed, which stops the node
-			r.keys.latest.Store(n)
+		ordinary, err := r.estimateKeys(core.DataRange)
+		others, othersErr := r.estimateKeys(core.GuardedRange)
+		if err == nil && othersErr == nil { // otherwise the engine has failed, which stops the node
+			for database := range r.keys.latest {
+				r.keys.latest[database].Store(ordinary[database] + others[database])
+			}
 		}
 		end := time.Now()
 		r.keys.due = end.Add(estimatePause * end.Sub(start))
@@ -54,47 +75,58 @@ func (r *Runtime) countKeys(done chan<- struct{}) (began bool) {
 // estimateKeys estimates how many keys this node stores. Hashes spread the keys evenly over the node's
 // partitions, so a few stretches of the ring show how dense they are. The first stretch has all keys if
 // there are few, and then their number is exact.
-func (r *Runtime) estimateKeys() (uint64, error) {
+func (r *Runtime) estimateKeys(in keyRange) (keys byDatabase, err error) {
 	l := r.view.Load().ReadLayout()
 	if l == nil {
-		return 0, nil
+		return byDatabase{}, nil
 	}
-	keys, partitions := 0, 0.0
+	partitions := 0.0
 	for i := range keySamples {
 		first := ring.Position(0)
 		if i > 0 {
 			first = ring.Position(rand.Uint64())
 		}
-		n, end, whole, err := r.sampleKeys(first)
-		if err != nil {
-			return 0, err
+		end, whole, err := r.sampleKeys(in, first, &keys)
+		if err != nil || i == 0 && whole {
+			return keys, err
 		}
-		if i == 0 && whole {
-			return uint64(n), nil
-		}
-		keys += n
 		partitions += r.owned(l, first, end)
 	}
 	if partitions == 0 {
-		return 0, nil // all keys are unowned
+		return byDatabase{}, nil // all keys are unowned
 	}
-	return uint64(math.Round(float64(keys) / partitions * float64(l.Load(r.self)))), nil
+	for database, n := range keys {
+		keys[database] = uint64(math.Round(float64(n) / partitions * float64(l.Load(r.self))))
+	}
+	return keys, nil
 }
 
-// sampleKeys counts the keys from a position on. The count ends before the position end, or includes the
+// sampleKeys adds the keys from a position on to a count. It ends before the position end, or includes the
 // whole rest of the ring.
-func (r *Runtime) sampleKeys(first ring.Position) (keys int, end ring.Position, whole bool, err error) {
-	from, to := core.DataRange(first, ^ring.Position(0))
-	next, err := r.engine.Scan(from, to, core.Limit{Keys: sampleKeys, Bytes: sampleBytes}, func(_, value []byte) bool {
-		if set, err := replica.StoredSet(value); err == nil && len(set.Live()) > 0 {
-			keys++
+func (r *Runtime) sampleKeys(in keyRange, first ring.Position, count *byDatabase) (end ring.Position, whole bool, err error) {
+	from, to := in(first, ^ring.Position(0))
+	now := time.Now().UnixNano()
+	next, err := r.engine.Scan(from, to, core.Limit{Keys: sampleKeys, Bytes: sampleBytes}, func(key, value []byte) bool {
+		if database, exists := databaseOf(key, value, now); exists {
+			count[database]++
 		}
 		return true
 	})
 	if err != nil || next == nil {
-		return keys, ^ring.Position(0), true, err
+		return ^ring.Position(0), true, err
 	}
-	return keys, core.DataPosition(next), false, nil
+	return core.DataPosition(next), false, nil
+}
+
+// databaseOf returns the database of a record, and whether its key has a value.
+func databaseOf(key, record []byte, now int64) (database uint8, exists bool) {
+	if !core.IsGuardedKey(key) {
+		set, err := replica.StoredSet(record)
+		return 0, err == nil && len(set.Live()) > 0
+	}
+	_, _, v, err := guarded.Inspect(record)
+	database = core.GuardedKeyAt(key).Database()
+	return database, err == nil && database <= core.MaxDatabase && v.Exists() && (v.Expires == 0 || v.Expires > now)
 }
 
 // owned returns how many partitions this node owns between two positions, with fractions at both ends.

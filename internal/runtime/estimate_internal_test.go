@@ -46,7 +46,8 @@ func TestKeysAreEstimated(t *testing.T) {
 		store.Commit(out.Writes)
 		node := &Runtime{self: "n1", engine: storeEngine{store}}
 		node.view.Store(&core.View{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}})
-		got, err := node.estimateKeys()
+		keys, err := node.estimateKeys(core.DataRange)
+		got := keys[0]
 		if off := math.Abs(float64(got)/float64(want) - 1); err != nil || off > 0.2 || most < sampleKeys && got != uint64(want) {
 			t.Errorf("%d nodes: %d keys are estimated, %v; there are %d", nodes, got, err, want)
 		}

@@ -102,7 +102,7 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 	s.serve(p, listener)
 	if redisListener != nil {
 		only := p.Mux.Add(s.withTLS(redisListener))
-		p.run("Redis on an address of its own", func() error { return p.redis.ServeText(only) })
+		p.run("Redis on an address of its own", func() error { return p.redis.Serve(only) })
 		s.logger.Info("clients of Redis are served", "addr", p.forRedis)
 	}
 	volatile := s.options.Storage.Engine == "memory" && s.options.Runtime.Node.Expect > 1
@@ -207,7 +207,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	p.redis = redis.New(redis.Options{
 		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
-		StoredKeys: func() uint64 { return p.Runtime.Counters().Keys },
+		StoredKeys: p.Runtime.StoredKeys,
 	})
 	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })
 	p.run("frames of clients", func() error { return p.grpc.ServeFrames(p.Mux.ClientFrames()) })

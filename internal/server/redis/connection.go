@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/credentials"
 	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/users"
 )
@@ -23,11 +26,11 @@ const defaultUser = "default"
 
 func connectionCommands() []command {
 	return []command{
-		{"ping", -1, quick, 0, 0, 0, ping, "PONG, or the argument"},
-		{"echo", 2, quick, 0, 0, 0, echo, "the argument"},
+		{"ping", -1, quick | queues, 0, 0, 0, ping, "PONG, or the argument"},
+		{"echo", 2, quick | queues, 0, 0, 0, echo, "the argument"},
 		{"auth", -2, open, 0, 0, 0, auth, "says who the client is: AUTH [user] secret"},
 		{"hello", -1, open, 0, 0, 0, hello, "chooses RESP2 or RESP3; with AUTH and SETNAME"},
-		{"select", 2, 0, 0, 0, 0, selectDB, "chooses ordinary keys with 0, and guarded keys with 1 to 15"},
+		{"select", 2, queues, 0, 0, 0, selectDB, "chooses ordinary keys with 0, and guarded keys with 1 to 15"},
 		{"client", -2, 0, 0, 0, 0, client, "ID, INFO, LIST, GETNAME, SETNAME, SETINFO, REPLY, NO-EVICT and NO-TOUCH"},
 		{"reset", 1, open, 0, 0, 0, reset, "makes the connection like a new one"},
 		{"quit", -1, open, 0, 0, 0, quit, "ends the connection"},
@@ -35,45 +38,63 @@ func connectionCommands() []command {
 	}
 }
 
+// ping answers only while the node serves keys, because load balancers and probes ask with it.
 func ping(c *call, args [][]byte) {
-	switch len(args) {
-	case 1:
-		c.text = "PONG"
-	case 2:
+	switch {
+	case len(args) > 2:
+		c.refuse(syntax.WrongArity("ping"))
+	case !c.session.server.Backend.Status().Serving:
+		c.refuse(failureOf(core.OpGet, core.NotExecuted(core.CodeNotReady)))
+	case len(args) == 2:
 		echo(c, args)
+	case c.session.transaction != nil:
+		c.queue(args, func() onekey.Reply { return onekey.Status("PONG") })
 	default:
-		c.fail(syntax.WrongArity("ping"))
+		c.text = "PONG"
 	}
 }
 
 func echo(c *call, args [][]byte) {
-	text := string(args[1])
-	c.reply = func(_ *call, w *writer) { w.text(text) }
+	text := bytes.Clone(args[1])
+	if c.session.transaction != nil {
+		c.queue(args, func() onekey.Reply { return onekey.Bulk(text) })
+	} else if c.reserve(core.OpGet, int64(len(text))) {
+		c.reply = func(_ *call, w *writer) { w.bulk(text) }
+	}
 }
 
 func selectDB(c *call, args [][]byte) {
 	n, err := strconv.Atoi(string(args[1]))
 	switch {
 	case err != nil:
-		c.fail("ERR invalid DB index")
+		c.refuse("ERR invalid DB index")
 	case n < 0 || n > core.MaxDatabase:
-		c.fail("ERR DB index is out of range")
+		c.refuse("ERR DB index is out of range")
+	case c.session.transaction != nil:
+		c.session.transaction.selected = uint8(n)
+		c.queue(args, replyOK)
 	default:
-		c.session.mu.Lock()
-		c.session.database = uint8(n)
-		c.session.mu.Unlock()
+		c.session.use(uint8(n))
 	}
+}
+
+// use selects a database.
+func (t *session) use(database uint8) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.database = database
 }
 
 func quit(c *call, _ [][]byte) { c.session.ends = errQuit }
 
 func reset(c *call, _ [][]byte) {
 	t := c.session
-	t.resp, t.silence, t.transaction, t.watch = 2, speaks, nil, nil
+	t.silence = speaks
+	t.endTransaction()
 	t.access = t.newAccess("")
 	t.in.stranger = t.isStranger()
 	t.mu.Lock()
-	t.name, t.user, t.database = "", "", 0
+	t.name, t.user, t.database, t.resp = "", "", 0, 2
 	t.mu.Unlock()
 	c.resp, c.text = 2, "RESET"
 }
@@ -176,7 +197,9 @@ func hello(c *call, args [][]byte) {
 	if g.name != nil {
 		c.fail(t.setName(*g.name))
 	}
+	t.mu.Lock()
 	t.resp, c.resp = g.resp, g.resp
+	t.mu.Unlock()
 	c.reply = func(_ *call, w *writer) {
 		w.mapping(7)
 		for _, pair := range [][2]string{{"server", "dynamo"}, {"version", redisVersion}} {
@@ -332,6 +355,7 @@ func (c *call) clients(filter [][]byte) {
 			all.WriteString(other.describe())
 		}
 	}
+	c.reserve(core.OpGet, int64(all.Len()))
 	c.reply = func(_ *call, w *writer) { w.verbatim(all.String()) }
 }
 
@@ -359,14 +383,15 @@ func parseClientFilter(args [][]byte) (wanted func(id int64) bool, line string) 
 	return func(id int64) bool { return ids[id] }, ""
 }
 
-// describe returns a line about the connection, as in CLIENT LIST.
+// describe returns a line about the connection, as in CLIENT LIST. It has all fields of Redis, because libraries convert them.
+// Those that are not measured here have the value of a new connection.
 func (t *session) describe() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	user := t.user
-	if user == "" {
-		user = defaultUser
-	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d db=%d user=%s lib-name=%s lib-ver=%s\n",
-		t.id, t.conn.RemoteAddr(), t.conn.LocalAddr(), t.name, int(time.Since(t.began).Seconds()), t.database, user, t.library[0], t.library[1])
+	held := t.held.Load()
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=0 flags=N db=%d sub=0 psub=0 ssub=0 multi=-1 "+
+		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=r cmd=NULL "+
+		"user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
+		t.id, t.conn.RemoteAddr(), t.conn.LocalAddr(), t.name, int(time.Since(t.began).Seconds()), t.database, t.ready, held, held,
+		cmp.Or(t.user, defaultUser), t.resp, t.library[0], t.library[1])
 }

@@ -9,6 +9,7 @@
 //	read.go        commands in the received data
 //	write.go       replies
 //	session.go     the queue of calls, their order and their replies
+//	unread.go      the limits of a pipeline whose client reads no replies
 //	call.go        a command that runs, and its requests to the runtime
 //	recent.go      the latest writes of a connection, which its requests must see
 //	table.go       the commands of database 0, with a handler for each

@@ -16,7 +16,7 @@ import (
 func (t *session) execute(args [][]byte) error {
 	t.server.commands.Add(1)
 	var memory [32]byte
-	c := &call{session: t, resp: t.resp, database: t.database, text: "OK"}
+	c := &call{session: t, resp: t.resp, database: t.selected(), text: "OK"}
 	c.command = t.table()[string(syntax.Lower(args[0], &memory))]
 	c.running.Store(1) // until the handler has returned
 	c.pipelined = t.fresh || !t.in.isEmpty()
@@ -40,9 +40,17 @@ func (t *session) execute(args [][]byte) error {
 	return t.ends
 }
 
+// selected returns the database of the next command.
+func (t *session) selected() uint8 {
+	if t.transaction != nil {
+		return t.transaction.selected
+	}
+	return t.database
+}
+
 // table returns the commands of the selected database.
 func (t *session) table() map[string]*command {
-	if t.database == 0 {
+	if t.selected() == 0 {
 		return t.server.table
 	}
 	return t.server.guarded

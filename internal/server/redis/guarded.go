@@ -88,28 +88,36 @@ func showsPrevious(args [][]byte) bool {
 }
 
 // sizeOf returns the memory of a command with these arguments, in bytes.
-func sizeOf(args [][]byte) int64 {
-	n := int64(jobBytes)
+func sizeOf(args [][]byte) int64 { return jobBytes + bytesOf(args) }
+
+// bytesOf returns the memory of arguments or keys.
+func bytesOf(args [][]byte) (n int64) {
 	for _, arg := range args {
 		n += replyEntryBytes + int64(len(arg))
 	}
 	return n
 }
 
-// submit executes a command that needs size bytes, and makes its reply that of the call. In a transaction, it queues the command.
+// submit is start outside of a transaction. In one, it queues the command.
 func (c *call) submit(cmd onekey.Command, size int64) {
 	if t := c.session.transaction; t != nil {
 		t.add(c, cmd, size)
-		return
+	} else {
+		c.start(cmd, size)
 	}
+}
+
+// start executes a command that needs size bytes, and makes its reply that of the call. It returns where that reply will be.
+func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	var reply onekey.Reply
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
 	if cmd.Key != nil {
 		c.startJob(cmd, size, func(r onekey.Reply) { reply = r })
-		return
+	} else {
+		reply = c.session.server.batches.ApplyWithoutKey(cmd)
+		c.reserve(core.OpGuardedGet, int64(reply.Size()))
 	}
-	reply = c.session.server.batches.ApplyWithoutKey(cmd)
-	c.reserve(core.OpGuardedGet, int64(reply.Size()))
+	return &reply
 }
 
 // startJob starts a command that needs size bytes, and passes its reply to then unless the job fails. It returns false if the

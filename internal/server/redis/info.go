@@ -3,11 +3,13 @@ package redis
 import (
 	"fmt"
 	"os"
+	"runtime/metrics"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 
@@ -17,19 +19,24 @@ func infoCommands() []command {
 		{"config", -2, 0, 0, 0, 0, config, "only GET"},
 		{"command", -1, 0, 0, 0, 0, describeCommands, "COUNT, LIST, INFO, DOCS and GETKEYS"},
 		{"role", 1, 0, 0, 0, 0, role, "master, because every node accepts writes"},
-		{"time", 1, 0, 0, 0, 0, tell, "the time of the node"},
+		{"time", 1, queues, 0, 0, 0, tell, "the time of the node"},
 		{"cluster", -2, 0, 0, 0, 0, cluster, "not supported: any node serves any key"},
 	}
 }
 
 // tell replies with the time in seconds and microseconds.
-func tell(c *call, _ [][]byte) {
-	at := time.Now()
-	c.reply = func(_ *call, w *writer) {
-		w.array(2)
-		w.text(fmt.Sprint(at.Unix()))
-		w.text(fmt.Sprint(at.Nanosecond() / 1000))
+func tell(c *call, args [][]byte) {
+	if c.session.transaction != nil {
+		c.queue(args, timeReply)
+		return
 	}
+	reply := timeReply()
+	c.reply = func(_ *call, w *writer) { w.reply(reply) }
+}
+
+func timeReply() onekey.Reply {
+	at := time.Now()
+	return onekey.Array(onekey.Bulk(fmt.Append(nil, at.Unix())), onekey.Bulk(fmt.Append(nil, at.Nanosecond()/1000)))
 }
 
 // cluster has the text by which clients know a server that needs no slots.
@@ -66,6 +73,7 @@ func info(c *call, args [][]byte) {
 		{"Server", fmt.Sprintf("redis_version:%s\nserver_name:dynamo\ndynamo_version:%s\nredis_mode:standalone\nprocess_id:%d\nuptime_in_seconds:%d\nuptime_in_days:%d\n",
 			redisVersion, s.Version, os.Getpid(), uptime, uptime/(24*3600))},
 		{"Clients", fmt.Sprintf("connected_clients:%d\n", len(s.open.List()))},
+		{"Memory", s.describeMemory()},
 		{"Persistence", fmt.Sprintf("loading:%d\n", loading)},
 		{"Stats", fmt.Sprintf("total_commands_processed:%d\n", s.commands.Load())},
 		{"Replication", "role:master\nconnected_slaves:0\n"},
@@ -85,18 +93,28 @@ func info(c *call, args [][]byte) {
 	c.reply = func(_ *call, w *writer) { w.verbatim(text.String()) }
 }
 
-// describeKeys returns the line with the number of keys, which is estimated from this node's share. Like Redis it has no
-// line for an empty database. Tools need the two other fields, which are not counted here.
+// describeMemory returns the lines about memory. used_memory is the heap of the process.
+func (s *Server) describeMemory() string {
+	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(heap)
+	used := heap[0].Value.Uint64()
+	return fmt.Sprintf("used_memory:%d\nused_memory_human:%.2fM\nmaxmemory:%d\nmaxmemory_policy:noeviction\n", used, float64(used)/(1<<20), s.MaxMemory)
+}
+
+// describeKeys returns a line for each database with its number of keys, which is estimated from this node's share. Like Redis
+// it has no line for an empty database. Tools need the two other fields, which are not counted here.
 func (s *Server) describeKeys(st *core.ClusterStatus) string {
 	layout := st.Layouts.Reading()
 	if s.StoredKeys == nil || layout == nil || layout.Load(st.Self) == 0 {
 		return ""
 	}
-	keys := s.StoredKeys() * uint64(layout.Partitions()) / uint64(layout.Load(st.Self))
-	if keys == 0 {
-		return ""
+	var lines strings.Builder
+	for database, stored := range s.StoredKeys() {
+		if stored > 0 {
+			fmt.Fprintf(&lines, "db%d:keys=%d,expires=0,avg_ttl=0\n", database, stored*uint64(layout.Partitions())/uint64(layout.Load(st.Self)))
+		}
 	}
-	return fmt.Sprintf("db0:keys=%d,expires=0,avg_ttl=0\n", keys)
+	return lines.String()
 }
 
 // countMembers returns the number of members, this node included.
@@ -253,9 +271,8 @@ func (c *call) replyKeys(cmd *command, args [][]byte) {
 		c.fail("ERR The command has no key arguments")
 		return
 	}
-	var keys [][]byte
-	for key := range cmd.keysIn(args) {
-		keys = append(keys, slices.Clone(key))
+	keys := cloneAll(slices.Collect(cmd.keysIn(args)))
+	if c.reserve(core.OpGet, bytesOf(keys)) {
+		c.reply = func(_ *call, w *writer) { writeKeys(w, keys) }
 	}
-	c.reply = func(_ *call, w *writer) { writeKeys(w, keys) }
 }

@@ -19,7 +19,7 @@ func TestKeysOfTheClusterAreEstimated(t *testing.T) {
 		stored uint64
 		want   string
 	}{{"n1", 500, "db0:keys=1000,expires=0,avg_ttl=0\n"}, {"n1", 0, ""}, {"spare", 0, ""}} {
-		s := &Server{Options: Options{StoredKeys: func() uint64 { return test.stored }}}
+		s := &Server{Options: Options{StoredKeys: func() []uint64 { return []uint64{test.stored} }}}
 		st := core.ClusterStatus{Self: test.node, Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
 		if got := s.describeKeys(&st); got != test.want {
 			t.Errorf("%s with %d keys: %q, want %q", test.node, test.stored, got, test.want)

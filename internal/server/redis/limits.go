@@ -8,12 +8,21 @@ import (
 )
 
 const (
-	// maxRunning limits the commands of a connection that run at the same time, and maxQueued those without a sent
-	// reply. When one is reached, the node reads no further commands from the connection. An overloaded node lets each
-	// connection run fewer, but at least minRunning.
+	// maxRunning limits the commands of a connection that run at the same time. When it is reached, the node reads no further
+	// commands from the connection. An overloaded node lets each connection run fewer, but at least minRunning.
 	maxRunning = 1024
 	minRunning = 8
-	maxQueued  = 4096
+
+	// maxQueued limits the calls of a connection that are neither sent nor packed. Each has about callBytes beside its data.
+	maxQueued = 4096
+	callBytes = 1 << 10
+
+	// refuseAfter is the time for which a pipeline waits for a client that has too many unread replies, and reads none. It leaves
+	// the client time to get the error before rules.MaxStall.
+	refuseAfter = rules.MaxStall / 2
+
+	// silentFor is the time after which a connection is closed that has sent only a part of a large command.
+	silentFor = 30 * time.Second
 
 	// maxKeysAtOnce limits the requests of a command that run at the same time.
 	maxKeysAtOnce = 256
@@ -41,7 +50,7 @@ const (
 	firstPause = 5 * time.Millisecond
 	lastPause  = 500 * time.Millisecond
 
-	// maxArgs limits the arguments of a command. Each needs 40 bytes beside its data while the command is read.
+	// maxArgs limits the arguments of a command. Each needs argBytes beside its data while the command is read.
 	maxArgs = 1 << 20
 
 	// replyEntryBytes is the memory that an element of a reply needs beside its data.
@@ -76,7 +85,7 @@ const (
 	maxPrompt = 64 << 10
 
 	// keepBytes limits the buffers that an idle connection keeps.
-	keepBytes = 64 << 10
+	keepBytes = rules.SmallBytes
 
 	// keepArgs limits the arguments for which an idle connection keeps memory.
 	keepArgs = 1024

@@ -167,6 +167,9 @@ func (l *listing) scan(begin uint64, count int) {
 	if l.ofType != "" {
 		found = slices.DeleteFunc(found, func(key []byte) bool { return !l.hasType(key) })
 	}
+	if !l.call.reserve(core.OpList, bytesOf(found)) {
+		return
+	}
 	l.call.reply = func(_ *call, w *writer) {
 		w.array(2)
 		w.text(strconv.FormatUint(next, 10))

@@ -7,6 +7,8 @@ import (
 	"io"
 	"strconv"
 	"sync"
+
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 // protocolError is a fault after which the next command cannot be found. The connection ends.
@@ -15,11 +17,14 @@ type protocolError string
 // Error returns the text after "Protocol error: ".
 func (e protocolError) Error() string { return string(e) }
 
-// skippedError is the error of a command that was larger than allowed. The next one can be read.
+// skippedError is the error line for a command that was too large. The next one can be read.
 type skippedError string
 
-// Error returns what is allowed.
+// Error returns the line.
 func (e skippedError) Error() string { return string(e) }
+
+// errNoMemory means that other large commands have the memory.
+const errNoMemory = skippedError("TRYAGAIN the node has no memory for another large command; nothing was written, so retry with exponential backoff")
 
 // errCrossProtocol means that a web page has made a browser send HTTP to the address for Redis clients.
 var errCrossProtocol = errors.New("the client speaks HTTP")
@@ -31,17 +36,22 @@ const (
 	sharedBuffer = 16 << 10
 	// maxLine is the longest line with a number.
 	maxLine = 32
+	// maxBuffer has space for the largest command, and for the line of an argument that would exceed it.
+	maxBuffer = maxCommandBytes + 2*maxLine
+	// argBytes is the memory of an argument in reader.places and reader.args.
+	argBytes = 40
 )
 
 // reader reads commands. It has a buffer of its own that grows only as data arrives, so that a client cannot make it
 // large with a false length.
 type reader struct {
 	from     io.Reader
-	before   func() // is called before the reader waits for data
-	inline   bool   // lines of text are commands, too
-	maxValue int    // largest argument, in bytes
-	stranger bool   // the client has not said who it is
+	before   func()        // is called before the reader waits for data
+	memory   *rules.Memory // for large commands
+	maxValue int           // largest argument, in bytes
+	stranger bool          // the client has not said who it is
 
+	held       int64 // bytes of memory
 	buf        []byte
 	begin, end int      // the range of buf with data that was not returned yet
 	places     [][2]int // of the arguments, relative to begin
@@ -67,7 +77,7 @@ func (b *buffers) put(buf []byte) {
 // isEmpty reports whether next has returned all data that was read.
 func (r *reader) isEmpty() bool { return r.begin == r.end }
 
-// release returns the buffer of an empty reader, which keeps nothing that refers to it.
+// release returns the buffer, and keeps nothing that refers to it. It drops data that next has not returned.
 func (r *reader) release() []byte {
 	buf := r.buf
 	r.buf, r.begin, r.end = nil, 0, 0
@@ -88,6 +98,21 @@ func (r *reader) trim() {
 	if cap(r.places) > keepArgs {
 		r.places, r.args = nil, nil
 	}
+	r.hold(len(r.buf), cap(r.places))
+}
+
+// hold reserves or releases memory, so that the reader has that for a buffer and a number of arguments. It returns false if
+// there is not enough. Small commands need none.
+func (r *reader) hold(bufBytes, args int) bool {
+	need := int64(max(0, bufBytes-rules.SmallBytes) + max(0, args-keepArgs)*argBytes)
+	switch {
+	case need < r.held:
+		r.memory.Release(r.held - need)
+	case need > r.held && !r.memory.Reserve(r.held, need-r.held):
+		return false
+	}
+	r.held = need
+	return true
 }
 
 // next returns the arguments of the next command, and none for an empty one. They are valid until the next call.
@@ -98,9 +123,6 @@ func (r *reader) next() ([][]byte, error) {
 		return nil, err
 	}
 	if first[0] != '*' {
-		if !r.inline {
-			return nil, protocolError("expected '*', got " + quote(first))
-		}
 		return r.nextInline()
 	}
 	count, at, err := r.number(0, "multibulk")
@@ -119,53 +141,68 @@ func (r *reader) next() ([][]byte, error) {
 // arguments reads the arguments of a command, which begin at an offset.
 func (r *reader) arguments(count, at int) ([][]byte, error) {
 	r.places = r.places[:0]
-	var tooLarge error
 	if count > maxArgs {
-		tooLarge = skippedError(fmt.Sprintf("the command has %d arguments; at most %d are allowed, so send several commands", count, maxArgs))
+		return nil, r.skip(count, at, skippedError(fmt.Sprintf("ERR the command has %d arguments; at most %d are allowed, so send several commands", count, maxArgs)))
 	}
-	for range count {
-		b, err := r.peek(at, 1)
+	for i := range count {
+		next, err := r.argument(at)
 		if err != nil {
-			return nil, err
-		}
-		if b[0] != '$' {
-			return nil, protocolError("expected '$', got " + quote(b))
-		}
-		size, begin, err := r.number(at, "bulk")
-		switch {
-		case err != nil:
-			return nil, err
-		case size < 0 || size > maxSkippedBytes:
-			return nil, protocolError("invalid bulk length")
-		case r.stranger && size > maxStrangerBytes:
-			return nil, protocolError("unauthenticated bulk length")
-		case tooLarge != nil:
-		case size > r.maxValue:
-			tooLarge = skippedError(fmt.Sprintf("an argument has %d bytes; at most %d are allowed (MaxValueBytes)", size, r.maxValue))
-		case begin+size > maxCommandBytes:
-			tooLarge = skippedError(fmt.Sprintf("the command has more than %d bytes; send several commands", maxCommandBytes))
-		}
-		if tooLarge != nil {
-			if err := r.skip(begin, size); err != nil {
-				return nil, err
+			if why, ok := errors.AsType[skippedError](err); ok {
+				err = r.skip(count-i, at, why)
 			}
-			at = 0
-			continue
-		}
-		whole, err := r.peek(begin, size+2)
-		if err != nil {
 			return nil, err
 		}
-		if whole[size] != '\r' || whole[size+1] != '\n' {
-			return nil, protocolError("a bulk string is longer than its length")
-		}
-		r.places = append(r.places, [2]int{begin, begin + size})
-		at = begin + size + 2
-	}
-	if tooLarge != nil {
-		return nil, tooLarge
+		at = next
 	}
 	return r.take(at), nil
+}
+
+// argument adds the argument at an offset to places, and returns the offset of the next one.
+func (r *reader) argument(at int) (next int, err error) {
+	size, begin, err := r.length(at)
+	switch {
+	case err != nil:
+		return 0, err
+	case size > r.maxValue:
+		return 0, skippedError(fmt.Sprintf("ERR an argument has %d bytes; at most %d are allowed (MaxValueBytes)", size, r.maxValue))
+	case begin+size > maxCommandBytes:
+		return 0, skippedError(fmt.Sprintf("ERR the command has more than %d bytes; send several commands", maxCommandBytes))
+	}
+	whole, err := r.peek(begin, size+2)
+	if err != nil {
+		return 0, err
+	}
+	if whole[size] != '\r' || whole[size+1] != '\n' {
+		return 0, protocolError("a bulk string is longer than its length")
+	}
+	if n := len(r.places); n == cap(r.places) {
+		more := max(4, 2*n)
+		if !r.hold(len(r.buf), more) {
+			return 0, errNoMemory
+		}
+		r.places = append(make([][2]int, 0, more), r.places...)
+	}
+	r.places = append(r.places, [2]int{begin, begin + size})
+	return begin + size + 2, nil
+}
+
+// length reads the line before the argument at an offset. It returns the size of the argument, and the offset of its data.
+func (r *reader) length(at int) (size, begin int, err error) {
+	b, err := r.peek(at, 1)
+	if err != nil {
+		return 0, 0, err
+	}
+	if b[0] != '$' {
+		return 0, 0, protocolError("expected '$', got " + quote(b))
+	}
+	switch size, begin, err = r.number(at, "bulk"); {
+	case err != nil:
+	case size < 0 || size > maxSkippedBytes:
+		err = protocolError("invalid bulk length")
+	case r.stranger && size > maxStrangerBytes:
+		err = protocolError("unauthenticated bulk length")
+	}
+	return size, begin, err
 }
 
 // take returns the arguments in places, and continues after size bytes.
@@ -179,18 +216,26 @@ func (r *reader) take(size int) [][]byte {
 	return r.args
 }
 
-// skip continues after an argument that begins at an offset, and forgets what is before it.
-func (r *reader) skip(begin, size int) error {
-	r.begin += begin
-	for left := size + 2; left > 0; {
-		if _, err := r.peek(0, 1); err != nil {
+// skip continues after some arguments that begin at an offset, and forgets what is before them. It returns why, or the error
+// of the connection.
+func (r *reader) skip(count, at int, why skippedError) error {
+	r.begin += at
+	r.trim()
+	for range count {
+		size, begin, err := r.length(0)
+		if err != nil {
 			return err
 		}
-		n := min(left, r.end-r.begin)
-		r.begin += n
-		left -= n
+		for left := begin + size + 2; left > 0; {
+			if _, err := r.peek(0, 1); err != nil {
+				return err
+			}
+			n := min(left, r.end-r.begin)
+			r.begin += n
+			left -= n
+		}
 	}
-	return nil
+	return why
 }
 
 // number reads the number in the line at an offset, after its first byte. It returns the offset of the next line.
@@ -243,17 +288,17 @@ func (r *reader) peek(at, size int) ([]byte, error) {
 
 // fill reads more data. need is the number of bytes that the caller waits for.
 func (r *reader) fill(need int) error {
-	if r.before != nil {
-		r.before()
-	}
 	if r.begin == r.end {
 		r.begin, r.end = 0, 0
-		if len(r.buf) > keepBytes && need <= keepBytes {
-			r.buf = nil // it was needed for a large command
+		if len(r.buf) > keepBytes {
+			r.release() // it was needed for a large command
 		}
 	}
-	if r.end == len(r.buf) {
-		r.reserve(need)
+	if r.end == len(r.buf) && !r.reserve(need) {
+		return errNoMemory
+	}
+	if r.before != nil {
+		r.before()
 	}
 	n, err := r.from.Read(r.buf[r.end:])
 	r.end += n
@@ -269,20 +314,25 @@ func (r *reader) fill(need int) error {
 	return err
 }
 
-// reserve ensures that the buffer has free space.
-func (r *reader) reserve(need int) {
-	buf := r.buf
+// reserve ensures that the buffer has free space. It returns false if one command fills it, and there is no memory for more.
+func (r *reader) reserve(need int) bool {
+	buf, size := r.buf, len(r.buf)
 	switch {
-	case len(buf) == 0:
-		buf = make([]byte, minBuffer)
-	case r.begin > len(buf)/2: // the data moves to the front
-	case len(buf) < keepBytes:
-		buf = make([]byte, 2*len(buf))
+	case size == 0:
+		size = minBuffer
+	case r.begin > size/2: // the data moves to the front
+	case size < keepBytes:
+		size *= 2
 	default:
-		buf = make([]byte, max(2*len(buf), min(8*len(buf), need)))
+		size = min(max(2*size, min(8*size, need)), maxBuffer)
+	}
+	if size > len(buf) && r.hold(size, cap(r.places)) {
+		buf = make([]byte, size)
+		clear(r.args) // they would keep the old one
 	}
 	r.end = copy(buf, r.buf[r.begin:r.end])
 	r.buf, r.begin = buf, 0
+	return r.end < len(buf)
 }
 
 // nextInline returns the words of a line. Quotes work as in Redis.

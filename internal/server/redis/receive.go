@@ -2,7 +2,7 @@ package redis
 
 import (
 	"errors"
-	"net"
+	"time"
 )
 
 // One goroutine at a time reads the commands of a connection. With plain TCP on Linux that is a poller, which reads many
@@ -37,6 +37,7 @@ func (t *session) receive(err error) {
 		err = t.receiveCommand()
 	}
 	t.beforeWait()
+	t.in.release()
 	t.logEnd(err)
 	t.finish(err)
 	t.end()
@@ -45,18 +46,32 @@ func (t *session) receive(err error) {
 // receiveCommand reads and starts one command. An error ends the connection.
 func (t *session) receiveCommand() error {
 	args, err := t.in.next()
-	if skipped, ok := errors.AsType[skippedError](err); ok {
+	t.hurry(false)
+	skipped, isSkipped := errors.AsType[skippedError](err)
+	if !isSkipped && len(args) == 0 {
+		return err
+	}
+	if err := t.admit(); err != nil {
+		return err
+	}
+	if isSkipped {
 		t.transaction.abort()
-		t.reply("ERR " + skipped.Error())
+		t.reply(skipped.Error())
 		return nil
 	}
-	switch {
-	case err != nil || len(args) == 0:
-		return err
-	case !t.admit():
-		return net.ErrClosed
-	}
 	return t.execute(args)
+}
+
+// hurry limits the time for the next read to silentFor, or removes the limit. Otherwise a client that stops within a large
+// command would keep its memory for ever.
+func (t *session) hurry(yes bool) {
+	switch {
+	case yes:
+		_ = t.conn.SetReadDeadline(time.Now().Add(silentFor)) // fails only if the read will
+	case t.hurried:
+		_ = t.conn.SetReadDeadline(time.Time{})
+	}
+	t.hurried = yes
 }
 
 // rest leaves the connection to its poller until more data arrives. If it returns true, another goroutine may use the session.
@@ -77,6 +92,7 @@ func (t *session) rest() bool {
 func (t *session) beforeRead() {
 	t.endBatch()
 	t.beforeWait()
+	t.hurry(t.in.held > 0)
 }
 
 // beforeWait executes the requests that were started, and lets another goroutine read the other connections.

@@ -86,7 +86,7 @@ func withRecorder(t *testing.T, test func(c *recorded)) {
 		var all sync.WaitGroup
 		defer all.Wait()
 		defer func() { _ = here.Close() }()
-		all.Go(func() { s.serve(there, true, func() {}) })
+		all.Go(func() { s.serve(there, func() {}) })
 		all.Go(func() { _, _ = io.Copy(io.Discard, here) })
 		test(&recorded{b, t, here})
 	})

@@ -45,7 +45,7 @@ func TestOverload(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.serve(there, false, func() {})
+		s.serve(there, func() {})
 	}()
 	for _, tt := range []struct {
 		refusals int32

@@ -29,7 +29,7 @@ type Options struct {
 	Version     string            // of the program
 	InMemory    bool              // the node keeps no data on its disk
 	MaxMemory   int64             // for the data of such a node, in bytes; 0: no limit
-	StoredKeys  func() uint64     // estimates the keys that this node stores; nil: they are not known
+	StoredKeys  func() []uint64   // estimates the keys that this node stores, by database; nil: they are not known
 	Logger      *slog.Logger
 }
 
@@ -43,14 +43,14 @@ type Server struct {
 	batches   *batch.Runner
 	scripts   *script.Engine
 	needs     needs
-	conns     *frame.Server // connections that begin with a command in RESP
-	texts     *frame.Server // connections that may also send lines of text
+	conns     *frame.Server
 	pollers   *poll.Group
 	buffers   buffers
 	open      rules.Sessions[*session]
 	lastID    atomic.Int64 // of a session
 	commands  atomic.Uint64
-	memory    rules.Memory
+	memory    rules.Memory // of running commands and unsent replies
+	arriving  rules.Memory // of large commands that are being read, and of large transactions before EXEC
 	lists     *semaphore.Weighted
 	bookmarks bookmarks
 	previous  atomic.Bool // returnsPrevious is true, and stays so
@@ -63,16 +63,12 @@ func New(o Options) *Server {
 	s.guarded, s.scripts = newGuardedTable(commands), script.NewEngine(commands)
 	s.batches = batch.New(batch.Options{Do: s.do, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: min(o.Limits.MaxValueBytes, core.MaxGuardedBytes)}})
 	s.pollers = poll.NewGroup(max(1, runtime.GOMAXPROCS(0)/coresPerPoller), pollerPatience, o.Backend.Process)
-	s.conns = frame.NewAsyncServer(func(c net.Conn, ended func()) { s.serve(c, false, ended) })
-	s.texts = frame.NewAsyncServer(func(c net.Conn, ended func()) { s.serve(c, true, ended) })
+	s.conns = frame.NewAsyncServer(s.serve)
 	return s
 }
 
 // Serve serves the connections that ln accepts, until Close or until ln is closed.
 func (s *Server) Serve(ln net.Listener) error { return s.conns.Serve(ln) }
-
-// ServeText is Serve for an address that only clients of Redis use. They may also send lines of text as commands.
-func (s *Server) ServeText(ln net.Listener) error { return s.texts.Serve(ln) }
 
 // Leave ends each connection as soon as none of its commands runs, because the node stops. It does not wait.
 func (s *Server) Leave() {
@@ -84,7 +80,6 @@ func (s *Server) Leave() {
 // Close closes all connections and waits for their goroutines. The backend must have answered all requests.
 func (s *Server) Close() {
 	s.conns.Close()
-	s.texts.Close()
 	s.pollers.Close()
 	s.batches.Wait()
 }

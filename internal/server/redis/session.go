@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/frame"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/poll"
 	"github.com/dynamo-kv/dynamo/internal/users"
+	"github.com/dynamo-kv/dynamo/internal/watchdog"
 )
 
 // lingerFor limits the time for which a connection stays open after its last reply, so that the client can read it.
@@ -42,8 +44,11 @@ type session struct {
 
 	mu       sync.Mutex // guards the fields below, and some of call
 	progress *sync.Cond // signals that a call was completed or sent, or that the session was closed
-	queue    []*call    // without a sent reply, in the order of their commands
+	queue    []*call    // whose replies the sender has not taken, in the order of their commands
 	ready    int        // the number of calls at the front of queue that are done
+	packed   int        // the number of calls at the front of queue that pack has made
+	writing  bool       // the sender has replies that are not sent yet
+	stalled  bool       // the client has read nothing for refuseAfter; admit resets it before it waits
 	running  int        // calls that are not done
 	window   int        // limit for running; see request.repeat
 	slow     bool       // writing or logging a reply would block the goroutine that sends it
@@ -62,26 +67,28 @@ type input struct {
 	in      reader
 	polled  *poll.Watch    // nil if the connection always has a goroutine of its own
 	access  *users.Session // says what the client may do
-	resp    int            // version of the protocol
 	fresh   bool           // calls were added since the last endBatch
 	started int            // keys of commands since execute has called Process
 	ends    error          // why the connection ends after the present command, or nil
 	jobs    []*batch.Job   // for guarded keys, until the goroutine waits or the connection rests
+	hurried bool           // the connection has a read deadline, because a large command is arriving
 	silence silence
-	// database is the selected one. Changes need session.mu, because other connections read it for CLIENT LIST.
-	database    uint8
+	// Changes of the next two need session.mu, because other connections read them for CLIENT LIST.
+	database    uint8        // the selected one
+	resp        int          // version of the protocol
 	transaction *transaction // from MULTI until EXEC or DISCARD; otherwise nil
 	watch       *watch       // from WATCH until the transaction ends; otherwise nil
 }
 
 // serve serves the commands of one connection, and calls ended at its end. It may return before that.
-func (s *Server) serve(conn net.Conn, inline bool, ended func()) {
+func (s *Server) serve(conn net.Conn, ended func()) {
 	t := &session{server: s, ended: ended, conn: frame.NewUnframed(conn), input: input{resp: 2}, id: s.lastID.Add(1), began: time.Now(), window: maxRunning}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.progress = sync.NewCond(&t.mu)
+	t.conn.Writes = watchdog.New(rules.StallInterval, t.noticeStall)
 	t.sender = frame.NewSender(carrier{t.conn, t}, t)
 	t.access = s.Users.Session(users.Client{Certificate: users.NameOf(conn), Addr: conn.RemoteAddr().String()})
-	t.in = reader{from: t.conn.Source(), before: t.beforeRead, inline: inline, maxValue: s.Limits.MaxValueBytes}
+	t.in = reader{from: t.conn.Source(), before: t.beforeRead, memory: &s.arriving, maxValue: s.Limits.MaxValueBytes}
 	t.in.stranger = t.isStranger()
 	if s.Connections != nil {
 		t.from = conn.RemoteAddr()
@@ -113,21 +120,6 @@ func (t *session) reply(line string) {
 	c.running.Store(1)
 	t.enqueue(c)
 	c.end()
-}
-
-// admit waits until there is space for another command. It returns false if the connection has ended.
-func (t *session) admit() bool {
-	t.mu.Lock()
-	if len(t.queue) < maxQueued && t.running < t.window {
-		defer t.mu.Unlock()
-		return !t.closed
-	}
-	t.mu.Unlock()
-	t.endBatch() // or the calls in the queue would wait for further ones
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.waitWhile(func() bool { return !t.closed && (len(t.queue) >= maxQueued || t.running >= t.window) })
-	return !t.closed
 }
 
 // enqueue adds a call. It first waits for earlier ones that must end before. It returns false if the connection has
@@ -182,10 +174,7 @@ func (t *session) endBatch() {
 // complete marks a call as done. The caller must flush the session.
 func (t *session) complete(c *call) {
 	t.mu.Lock()
-	c.done = true
-	for t.ready < len(t.queue) && t.queue[t.ready].done {
-		t.ready++
-	}
+	t.markDone(c)
 	t.window = min(t.window+1, maxRunning)
 	t.slow = t.slow || c.failed || c.held.Load() > maxPrompt
 	if t.running--; t.running == 0 && t.from != nil && !t.closed {
@@ -195,13 +184,21 @@ func (t *session) complete(c *call) {
 	t.mu.Unlock()
 }
 
+// markDone lets the sender have a call. The caller holds t.mu.
+func (t *session) markDone(c *call) {
+	c.done = true
+	for t.ready < len(t.queue) && t.queue[t.ready].done {
+		t.ready++
+	}
+}
+
 // Flush implements core.Flusher. It sends the replies that are due.
 func (t *session) Flush() { t.sender.Flush() }
 
 // Next implements frame.Source. It writes the next replies.
 func (t *session) Next(_ func(size int) []byte, prompt bool) frame.Waiting {
 	t.mu.Lock()
-	n := t.due()
+	n := t.due(0)
 	switch {
 	case n == 0:
 		t.mu.Unlock()
@@ -214,27 +211,32 @@ func (t *session) Next(_ func(size int) []byte, prompt bool) frame.Waiting {
 	if t.queue = slices.Delete(t.queue, 0, n); len(t.queue) == 0 {
 		t.slow = false
 	}
-	t.ready -= n
+	t.ready, t.packed, t.writing = t.ready-n, max(0, t.packed-n), true
 	t.mu.Unlock()
 	t.out.b = t.out.b[:0]
-	for _, c := range t.sending {
-		if !prompt {
-			c.log()
-		}
-		if !c.silent {
-			c.answer(&t.out)
-		}
-	}
+	writeReplies(&t.out, t.sending, prompt)
 	t.conn.Use(t.out.b)
 	return frame.Written
 }
 
-// due returns the number of calls whose replies are to be sent now. Replies to commands that have arrived together
-// leave together, unless they are many. The caller holds t.mu.
-func (t *session) due() int {
+// writeReplies writes the replies of calls. It also logs their failures, unless the caller must not be delayed.
+func writeReplies(w *writer, calls []*call, prompt bool) {
+	for _, c := range calls {
+		if !prompt {
+			c.log()
+		}
+		if !c.silent {
+			c.answer(w)
+		}
+	}
+}
+
+// due returns the number of calls, from a position in the queue on, whose replies are to be sent now. Replies to commands that
+// have arrived together leave together, unless they are many. The caller holds t.mu.
+func (t *session) due(from int) int {
 	size := int64(0)
 	n := 0
-	for i, c := range t.queue[:t.ready] {
+	for i, c := range t.queue[from:t.ready] {
 		size += c.held.Load()
 		if c.last || i+1 >= maxReplies || size >= maxReplyBytes {
 			n = i + 1
@@ -255,6 +257,7 @@ func (t *session) Sent() {
 		t.out.b = nil
 	}
 	t.mu.Lock()
+	t.writing, t.stalled = false, false
 	t.progress.Signal()
 	ends := t.leaving && len(t.queue) == 0
 	t.mu.Unlock()
@@ -277,41 +280,45 @@ func (t *session) release(calls []*call) {
 func (t *session) leave() {
 	t.mu.Lock()
 	t.leaving = true
-	idle := len(t.queue) == 0
+	idle := len(t.queue) == 0 && !t.writing
 	t.mu.Unlock()
 	if idle {
 		_ = t.conn.Close()
 	}
 }
 
-// finish sends what is left after the last command, and the error because of which there are no more.
+// finish sends what is left after the last command, and the error because of which there are no more. Meanwhile it drops what
+// the client still sends. Such a client may read nothing before it has sent everything, and may lose the last reply if the
+// connection is closed with unread data.
 func (t *session) finish(err error) {
-	if fault, ok := errors.AsType[protocolError](err); ok {
+	switch fault, isFault := errors.AsType[protocolError](err); {
+	case isFault:
 		t.reply("ERR Protocol error: " + fault.Error())
-	} else if !errors.Is(err, errQuit) && !errors.Is(err, io.EOF) {
+	case errors.Is(err, errUnread):
+		t.reply("ERR " + err.Error())
+	case !errors.Is(err, errQuit) && !errors.Is(err, io.EOF):
 		return
 	}
 	t.endBatch()
+	var dropping sync.WaitGroup
+	dropping.Go(func() { _, _ = io.CopyN(io.Discard, t.conn.Source(), maxSkippedBytes) }) // ends with an error
 	t.mu.Lock()
-	t.waitWhile(func() bool { return !t.closed && len(t.queue) > 0 })
+	t.waitWhile(func() bool { return !t.closed && (len(t.queue) > 0 || t.writing) })
 	t.mu.Unlock()
-	if !errors.Is(err, io.EOF) {
-		t.linger()
+	if !t.linger() {
+		_ = t.conn.Close()
 	}
+	dropping.Wait()
 }
 
-// linger ends the connection in one direction, and reads what the client still sends. If a connection is closed with
-// unread data, the client may lose the last reply.
-func (t *session) linger() {
+// linger ends the connection in one direction, and lets reads end after lingerFor. It reports whether that was possible.
+func (t *session) linger() bool {
 	conn := t.conn.Conn
 	if outer, ok := conn.(interface{ NetConn() net.Conn }); ok { // that of the listener
 		conn = outer.NetConn()
 	}
 	half, ok := conn.(interface{ CloseWrite() error })
-	if !ok || half.CloseWrite() != nil || t.conn.SetReadDeadline(time.Now().Add(lingerFor)) != nil {
-		return
-	}
-	_, _ = io.CopyN(io.Discard, t.conn.Source(), maxSkippedBytes) // ends with an error
+	return ok && half.CloseWrite() == nil && t.conn.SetReadDeadline(time.Now().Add(lingerFor)) == nil
 }
 
 // close ends the session, because nothing can be sent any more.
@@ -329,6 +336,7 @@ func (t *session) close() {
 func (t *session) end() {
 	defer t.ended()
 	t.polled.End()
+	t.endTransaction()
 	t.server.open.Remove(t)
 	_ = t.conn.Close()
 	t.cancel()

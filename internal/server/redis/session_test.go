@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -141,7 +142,6 @@ func TestProtocolErrors(t *testing.T) {
 		"*1\r\n$4\r\nPINGS\r\n": "a bulk string is longer than its length",
 		"*1\r\n$9999999999\r\n": "invalid bulk length",
 		"*1\n$4\r\nPING\r\n":    "invalid multibulk length",
-		"*0\r\nPING\r\n":        "expected '*', got 'P'",
 	} {
 		c := connect(t, n.Addr())
 		c.send(encode("PING") + data)
@@ -150,6 +150,31 @@ func TestProtocolErrors(t *testing.T) {
 		}
 		c.wantEnd()
 	}
+}
+
+// After its first command a connection may send lines of text. redis-cli --pipe sends an empty one before its last command.
+func TestLinesAtTheMainAddress(t *testing.T) {
+	c := connect(t, startNode(t, nil).Addr())
+	c.send(encode("SET", "k", "v") + "\r\n" + encode("ECHO", "end") + "GET k\r\n")
+	if got := c.reply() + c.reply() + c.reply(); got != `+OK"end""v"` {
+		t.Error(got)
+	}
+}
+
+// Load balancers ask with PING whether a node serves.
+func TestPingWhileLoading(t *testing.T) {
+	seed, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0") // it never answers
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = seed.Close() }()
+	c := connect(t, start(t, "n1", func(c *dynamo.Config) { c.Seeds = []string{seed.Addr().String()} }).Addr())
+	loading := c.do("GET", "k")
+	if !strings.HasPrefix(loading, "-LOADING ") {
+		t.Fatalf("GET: %s", loading)
+	}
+	c.want(loading, "PING")
+	c.want(loading, "PING", "text")
 }
 
 // The text of a client cannot end the line of an error.

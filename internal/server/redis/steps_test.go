@@ -33,7 +33,7 @@ type stepper struct {
 func (*stepper) Process() {}
 
 func (*stepper) Status() (s core.ClusterStatus) {
-	s.Decisions.Format = uint32(core.FormatTypes)
+	s.Decisions.Format, s.Serving = uint32(core.FormatTypes), true
 	return s
 }
 
@@ -65,7 +65,7 @@ func withStepper(t *testing.T, test func(b *stepper)) {
 			Backend: b, Logger: slog.New(slog.DiscardHandler),
 			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 100, Timeout: time.Second},
 		})
-		go b.server.serve(there, true, func() {})
+		go b.server.serve(there, func() {})
 		test(b)
 		b.wantWaiting(0)
 		if held := b.server.memory.Held(); held != 0 {

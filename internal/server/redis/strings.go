@@ -125,19 +125,22 @@ func (c *call) store(value []byte, o syntax.SetOptions) {
 		return
 	}
 	data := bytes.Clone(value)
-	c.get(c.key, func(r *request) {
+	write := func(r *request) {
 		expires := o.End.At
-		if before := r.value(); o.KeepTTL && before != nil {
-			expires = before.Expires
+		if o.KeepTTL && r.typ() != types.None {
+			expires = types.Ends(r.result.Set, now())
 		}
 		if o.End.IsPast(now()) {
 			r.removeAt(o.End, o.Get)
 		} else {
 			r.replace(data, expires, o.Get)
 		}
-	})
-	if o.Get {
+	}
+	if o.Get { // only this option needs a string
 		c.reply = replyPrevious
+		c.get(c.key, write)
+	} else {
+		c.read(write)
 	}
 }
 

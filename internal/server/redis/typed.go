@@ -24,6 +24,9 @@ func (r *request) typ() types.Type {
 // fields reads a set or map, and replies with write. A missing key has no fields. Only some fields are read if there are
 // names, which must stay valid.
 func (c *call) fields(typ types.Type, names [][]byte, write func(*writer, []types.Field)) {
+	if !c.reserve(core.OpGet, bytesOf(names)) {
+		return
+	}
 	var fields []types.Field
 	c.reply = func(_ *call, w *writer) { write(w, fields) }
 	c.read(func(r *request) {

@@ -200,7 +200,7 @@ func redisShapes(t *testing.T) map[string]string {
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		_ = s.ServeText(ln) // it ends when the listener is closed
+		_ = s.Serve(ln) // it ends when the listener is closed
 	}()
 	t.Cleanup(func() {
 		_ = ln.Close()

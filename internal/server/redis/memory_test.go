@@ -1,0 +1,184 @@
+package redis
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+)
+
+// pages is a server whose keys all have the same value. Its connections have no buffers.
+type pages struct {
+	rules.Backend
+
+	t      *testing.T
+	server *Server
+	result core.Result
+	reply  string // to GET
+	others int64  // bytes of each memory that the test has taken
+}
+
+func (*pages) Process() {}
+
+func (*pages) Status() core.ClusterStatus { return core.ClusterStatus{Serving: true} }
+
+func (p *pages) Enqueue(q *core.Request, _ time.Duration, to core.ResultReceiver) {
+	if f := to.Take(&core.Reply{Request: q, Result: p.result}); f != nil {
+		f.Flush()
+	}
+}
+
+// withPages runs a test with values of a size. Others have all memory but some free bytes, so that the test needs little.
+func withPages(t *testing.T, size int, free int64, test func(p *pages)) {
+	t.Helper()
+	bubble.Test(t, func(t *testing.T) {
+		value := strings.Repeat("v", size)
+		p := &pages{t: t, result: withValue(value, 0), reply: fmt.Sprintf("$%d\r\n%s\r\n", size, value), others: rules.MaxHeldBytes - free}
+		p.server = New(Options{
+			Backend: p, Logger: slog.New(slog.DiscardHandler),
+			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 1 << 20, Timeout: time.Second},
+		})
+		p.server.memory.Add(p.others)
+		p.server.arriving.Add(p.others)
+		t.Cleanup(func() { // after the connections were closed
+			synctest.Wait()
+			if held, arriving := p.server.memory.Held()-p.others, p.server.arriving.Held()-p.others; held != 0 || arriving != 0 {
+				t.Errorf("%d and %d bytes are still reserved", held, arriving)
+			}
+		})
+		test(p)
+	})
+}
+
+// pipe is the client's end of a connection.
+type pipe struct {
+	net.Conn
+	t  *testing.T
+	in *bufio.Reader
+}
+
+func (p *pages) connect() pipe {
+	here, there := net.Pipe()
+	p.t.Cleanup(func() { _ = here.Close() })
+	_ = here.SetDeadline(time.Now().Add(time.Hour))
+	go p.server.serve(there, func() {})
+	return pipe{here, p.t, bufio.NewReader(here)}
+}
+
+func (c pipe) send(data string) {
+	c.t.Helper()
+	if _, err := io.WriteString(c, data); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c pipe) want(replies string) {
+	c.t.Helper()
+	got := make([]byte, len(replies))
+	if _, err := io.ReadFull(c.in, got); err != nil || string(got) != replies {
+		c.t.Fatalf("got %.200q, %v; want %.200q", got, err, replies)
+	}
+}
+
+func TestPipelineIsSentBeforeItIsRead(t *testing.T) {
+	withPages(t, 10, rules.MaxHeldBytes, func(p *pages) {
+		var commands, replies strings.Builder
+		for i := range 5 * maxQueued {
+			fmt.Fprintf(&commands, "GET k\r\nECHO %06d\r\n", i)
+			fmt.Fprintf(&replies, "%s$6\r\n%06d\r\n", p.reply, i)
+		}
+		c := p.connect()
+		c.send(commands.String())
+		<-time.After(10 * rules.MaxStall) // nobody needs the memory
+		c.want(replies.String())
+	})
+}
+
+// The pipelines of these tests have more than the share of a connection, which is 2 MiB.
+const (
+	littleFree = 68 << 20
+	pageBytes  = 1000
+	manyPages  = 10_000
+)
+
+func TestTooLongPipelineGetsAnError(t *testing.T) {
+	withPages(t, pageBytes, littleFree, func(p *pages) {
+		c := p.connect()
+		c.send(strings.Repeat("GET k\r\n", manyPages))
+		all, err := io.ReadAll(c)
+		n := strings.Count(string(all), p.reply)
+		if rest := string(all[n*len(p.reply):]); err != nil || n < 2000 || n > 2200 || rest != "-ERR "+errUnread.Error()+"\r\n" {
+			t.Errorf("%d values, then %.200q, %v", n, rest, err)
+		}
+	})
+}
+
+func TestSlowReaderGetsAllReplies(t *testing.T) {
+	withPages(t, pageBytes, littleFree, func(p *pages) {
+		c := p.connect()
+		go func() { _, _ = io.WriteString(c, strings.Repeat("GET k\r\n", manyPages)) }()
+		for range manyPages / 500 {
+			<-time.After(refuseAfter - time.Second)
+			c.want(strings.Repeat(p.reply, 500))
+		}
+	})
+}
+
+func TestStalledReadersLeaveMemory(t *testing.T) {
+	withPages(t, 100*pageBytes, littleFree, func(p *pages) {
+		for range 20 {
+			c := p.connect()
+			go func() { _, _ = io.WriteString(c, strings.Repeat("GET k\r\n", manyPages)) }()
+			synctest.Wait()
+		}
+		other := p.connect()
+		other.send("MGET" + strings.Repeat(" k", 50) + "\r\n")
+		other.want("*50\r\n" + strings.Repeat(p.reply, 50))
+		<-time.After(rules.MaxStall + 2*rules.StallInterval)
+		if p.server.memory.IsShort(0) {
+			t.Errorf("the stalled clients still have %d bytes", p.server.memory.Held()-p.others)
+		}
+	})
+}
+
+// setLarge returns a command with a value of a size.
+func setLarge(size int) string {
+	return fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", size, strings.Repeat("v", size))
+}
+
+func TestArrivingCommandsShareMemory(t *testing.T) {
+	withPages(t, 10, rules.MaxHeldBytes, func(p *pages) {
+		p.server.arriving.Add(rules.MaxArrivingBytes - 2<<20)
+		defer p.server.arriving.Release(rules.MaxArrivingBytes - 2<<20)
+		large, refused := setLarge(1<<20), "-"+errNoMemory.Error()+"\r\n"
+		stalled, c := p.connect(), p.connect()
+		stalled.send(large[:len(large)-10])
+		c.send(large + setLarge(60<<10) + "*40000\r\n" + strings.Repeat("$0\r\n\r\n", 40000))
+		c.want(refused + "+OK\r\n" + refused)
+		c.send("MULTI\r\nSELECT 1\r\n" + strings.Repeat(setLarge(50<<10), 20))
+		c.want("+OK\r\n+QUEUED\r\n")
+		for line := ""; line != refused; line, _ = c.in.ReadString('\n') {
+			if line != "" && line != "+QUEUED\r\n" {
+				t.Fatalf("a large transaction gets %q", line)
+			}
+		}
+		_ = c.Close()
+
+		<-time.After(silentFor + time.Second)
+		c = p.connect()
+		c.send(large)
+		c.want("+OK\r\n")
+		<-time.After(2 * silentFor) // the time limit has ended with the command
+		c.send("PING\r\n")
+		c.want("+PONG\r\n")
+	})
+}
