@@ -3,6 +3,7 @@ package frame
 import (
 	"errors"
 	"io"
+	"math"
 	"net"
 	"testing"
 )
@@ -58,7 +59,7 @@ func (i *incomplete) Read(b []byte) (int, error) {
 
 // TestFalseLength checks that a reader does not allocate memory only because of the length of a frame.
 func TestFalseLength(t *testing.T) {
-	r := Reader{From: &incomplete{[]byte{0xff, 0, 0, 0, 1, 2, 3}}, Most: 1 << 32}
+	r := Reader{From: &incomplete{[]byte{0x7f, 0, 0, 0, 1, 2, 3}}, Most: math.MaxInt32}
 	if _, err := r.Next(); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("the error is %v, want io.ErrUnexpectedEOF", err)
 	}
