@@ -111,15 +111,19 @@ const (
 )
 
 func TestTooLongPipelineGetsAnError(t *testing.T) {
-	withPages(t, pageBytes, littleFree, func(p *pages) {
-		c := p.connect()
-		c.send(strings.Repeat("GET k\r\n", manyPages))
-		all, err := io.ReadAll(c)
-		n := strings.Count(string(all), p.reply)
-		if rest := string(all[n*len(p.reply):]); err != nil || n < 2000 || n > 2200 || rest != "-ERR "+errUnread.Error()+"\r\n" {
-			t.Errorf("%d values, then %.200q, %v", n, rest, err)
-		}
-	})
+	for _, pause := range []time.Duration{0, 2 * rules.MaxStall} { // before the pipeline reaches the limit
+		withPages(t, pageBytes, littleFree, func(p *pages) {
+			c := p.connect()
+			c.send(strings.Repeat("GET k\r\n", 100))
+			<-time.After(pause)
+			c.send(strings.Repeat("GET k\r\n", manyPages))
+			all, err := io.ReadAll(c)
+			n := strings.Count(string(all), p.reply)
+			if rest := string(all[n*len(p.reply):]); err != nil || n < 2000 || n > 2200 || rest != "-ERR "+errUnread.Error()+"\r\n" {
+				t.Errorf("after a pause of %v: %d values, then %.200q, %v", pause, n, rest, err)
+			}
+		})
+	}
 }
 
 func TestSlowReaderGetsAllReplies(t *testing.T) {

@@ -48,7 +48,8 @@ type session struct {
 	ready    int        // the number of calls at the front of queue that are done
 	packed   int        // the number of calls at the front of queue that pack has made
 	writing  bool       // the sender has replies that are not sent yet
-	stalled  bool       // the client has read nothing for refuseAfter; admit resets it before it waits
+	waitedAt time.Time  // when admit has last begun to wait
+	stalled  bool       // since then, the client has read nothing for refuseAfter
 	running  int        // calls that are not done
 	window   int        // limit for running; see request.repeat
 	slow     bool       // writing or logging a reply would block the goroutine that sends it

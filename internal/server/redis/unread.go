@@ -29,7 +29,7 @@ func (t *session) admit() error {
 	t.endBatch() // or the calls in the queue would wait for further ones
 	t.beforeWait()
 	t.mu.Lock()
-	for t.stalled = false; !t.closed; {
+	for t.waitedAt, t.stalled = time.Now(), false; !t.closed; {
 		switch {
 		case !t.isFull():
 			return nil
@@ -82,14 +82,15 @@ func (t *session) pack() {
 	t.mu.Lock()
 }
 
-// noticeStall is called at intervals while the client reads nothing of the replies that are being sent.
+// noticeStall is called at intervals while the client reads nothing of the replies that are being sent. The time in which the
+// session still read its commands does not count: otherwise a long pipeline would be cut off without its error.
 func (t *session) noticeStall(_ watchdog.Step, lasted time.Duration) {
-	if held := t.held.Load(); lasted >= rules.MaxStall && t.server.memory.IsShort(held) {
-		rules.CloseStalled(carrier{t.conn, t}, held, t.server.Logger)
-		return
-	}
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	lasted = min(lasted, time.Since(t.waitedAt))
 	t.stalled = lasted >= refuseAfter
 	t.progress.Signal() // also because other sessions may have released memory
+	t.mu.Unlock()
+	if held := t.held.Load(); lasted >= rules.MaxStall && t.server.memory.IsShort(held) {
+		rules.CloseStalled(carrier{t.conn, t}, held, t.server.Logger)
+	}
 }
