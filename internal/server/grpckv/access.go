@@ -18,7 +18,7 @@ import (
 // metaAuthorization is the metadata that says who the client of a call is.
 const metaAuthorization = "authorization"
 
-// checked registers services whose methods first check what the client may do.
+// checked registers services whose methods limit the memory of their requests, and check what the client may do.
 type checked struct {
 	grpc.ServiceRegistrar
 	service *Service
@@ -33,7 +33,7 @@ func (g checked) RegisterService(d *grpc.ServiceDesc, impl any) {
 		handle, path := m.Handler, "/"+d.ServiceName+"/"+m.MethodName
 		m.Handler = func(impl any, ctx context.Context, decode func(any) error, outer grpc.UnaryServerInterceptor) (any, error) {
 			return handle(impl, ctx, func(message any) error {
-				if err := decode(message); err != nil {
+				if err := g.service.readRequest(ctx, message, decode); err != nil {
 					return err
 				}
 				return g.service.admit(ctx, path, message)
@@ -55,14 +55,21 @@ func (g checked) RegisterService(d *grpc.ServiceDesc, impl any) {
 
 // admit returns the error of a call that its client may not make.
 func (s *Service) admit(ctx context.Context, path string, message any) error {
+	if s.Users == nil {
+		return nil
+	}
 	err := s.check(ctx, s.sessionOf(ctx), path, keysIn(message))
 	if err == nil {
 		return nil
 	}
+	return s.turnAway(ctx, opOf(message), refusal(opOf(message), err))
+}
+
+// turnAway returns the error of a call that does not reach its method.
+func (s *Service) turnAway(ctx context.Context, op core.Op, f *failure) error {
 	s.markIdle(s.markBusy(ctx)) // marks the connection as one of a client
 	o, _ := incoming(ctx)
-	q := core.Request{Op: opOf(message)}
-	return s.fail(ctx, &o, &q, refusal(q.Op, err))
+	return s.fail(ctx, &o, &core.Request{Op: op}, f)
 }
 
 // check returns a *rules.Refused if a client may not make a call with this path.

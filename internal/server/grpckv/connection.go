@@ -22,10 +22,10 @@ func connOf(ctx context.Context) net.Conn {
 }
 
 // watchWrites returns a watchdog for the writes of the session. It closes the connection if the client does not read, and
-// keeps memory that others need. arriving returns what it has of Service.arriving.
-func (t *session) watchWrites(conn net.Conn, arriving func() int64) *watchdog.Watchdog {
+// keeps memory that others need.
+func (t *session) watchWrites(conn net.Conn, latest *arrival) *watchdog.Watchdog {
 	return watchdog.New(rules.StallInterval, func(_ watchdog.Step, lasted time.Duration) {
-		if held := t.held.Load(); lasted >= rules.MaxStall && (t.service.memory.IsShort(held) || arriving() > 0) {
+		if held := t.held.Load(); lasted >= rules.MaxStall && (t.service.memory.IsShort(held) || latest.held.Load() > 0) {
 			rules.CloseStalled(conn, held, t.service.Logger)
 		}
 	})

@@ -17,4 +17,6 @@
 //     whole stream. They are text: the 24 bytes that nodes send each other have no flag for "not
 //     sampled". The client does not give all requests an ID, which would cost 18 bytes and an
 //     allocation each.
+//   - The service reads the messages of gRPC itself, to limit their memory while they arrive. A limit on
+//     the bytes of connections could only close them, with all their calls.
 package grpckv

@@ -3,13 +3,9 @@ package grpckv
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/frame"
@@ -38,10 +34,9 @@ const (
 // framed is the connection of a client that uses frames.
 type framed struct {
 	*frame.Conn
-	ctx      context.Context //nolint:containedctx // ends with the connection
-	cancel   context.CancelFunc
-	arriving *semaphore.Weighted // of the service
-	held     atomic.Int64        // bytes of arriving that the latest message has
+	arrival
+	ctx    context.Context //nolint:containedctx // ends with the connection
+	cancel context.CancelFunc
 }
 
 // Next returns the next message, which is valid until the next call. It fails if that takes longer than silentFor.
@@ -52,36 +47,14 @@ func (f *framed) Next() ([]byte, error) {
 	}
 	size, err := f.NextSize()
 	if err == nil && size > rules.SmallBytes {
-		err = f.reserve(int64(size))
+		if _, err = f.Peek(rules.SmallBytes); err == nil {
+			err = f.reserve(f.ctx, int64(size))
+		}
 	}
 	if err != nil {
 		return nil, err
 	}
 	return f.Conn.Next()
-}
-
-// reserve waits for the memory of a large message. The node cannot refuse its requests, because it does not know their IDs
-// yet. It reserves all at once, since messages that have a part each could wait for each other.
-func (f *framed) reserve(size int64) error {
-	if _, err := f.Peek(rules.SmallBytes); err != nil { // a length alone reserves nothing
-		return err
-	}
-	if !f.arriving.TryAcquire(size) {
-		ctx, cancel := context.WithTimeout(f.ctx, silentFor)
-		defer cancel()
-		if err := f.arriving.Acquire(ctx, size); err != nil {
-			return fmt.Errorf("waiting for the memory for a message of %d bytes: %w", size, err)
-		}
-	}
-	f.held.Store(size)
-	return nil
-}
-
-// release releases the memory of the latest message.
-func (f *framed) release() {
-	if f.held.Load() > 0 {
-		f.arriving.Release(f.held.Swap(0))
-	}
 }
 
 // Close closes the connection, and ends all that waits for it.
@@ -94,12 +67,12 @@ func (f *framed) Close() error {
 func (s *Service) serveFrames(conn net.Conn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	over := &framed{Conn: frame.NewConn(conn, maxFrame), ctx: ctx, cancel: cancel, arriving: s.arriving}
+	over := &framed{Conn: frame.NewConn(conn, maxFrame), arrival: arrival{of: s.arriving}, ctx: ctx, cancel: cancel}
 	if err := s.handshake(over); err != nil {
 		return
 	}
 	t := s.newSession(ctx, maxFramedReply, over, s.sessionOn(conn))
-	over.Writes = t.watchWrites(over, over.held.Load)
+	over.Writes = t.watchWrites(over, &over.arrival)
 	if s.Connections != nil {
 		t.from = conn.RemoteAddr()
 		s.markIdle(t.from) // the listener has counted a request, which was only the preface

@@ -5,13 +5,18 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding/gzip"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/core"
@@ -69,6 +74,88 @@ func TestArrivingFramesShareMemory(t *testing.T) {
 			t.Error("memory is still reserved")
 		}
 	})
+}
+
+// Over gRPC a large call is refused while others have the memory. This test fails if gRPC has dropped a method of rawStream.
+func TestArrivingCallsShareMemory(t *testing.T) {
+	kv, s := start(t, &fake{result: found(dotted("v"))})
+	small, large := put(1, "v").GetPut(), put(2, strings.Repeat("v", 2*rules.SmallBytes)).GetPut()
+	s.arriving.TryAcquire(rules.MaxArrivingBytes)
+	if _, err := kv.Put(t.Context(), small); err != nil {
+		t.Errorf("a small call: %v", err)
+	}
+	_, err := kv.Put(t.Context(), large)
+	if _, f := failureOf(t, err); f.Reason != dynamov1.Reason_REASON_OVERLOADED || f.Outcome != dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN {
+		t.Errorf("a large call: %v", f)
+	}
+	s.arriving.Release(rules.MaxArrivingBytes)
+	for _, options := range [][]grpc.CallOption{nil, {grpc.UseCompressor(gzip.Name)}} {
+		if _, err := kv.Put(t.Context(), large, options...); err != nil {
+			t.Errorf("a large call with free memory and the options %v: %v", options, err)
+		}
+	}
+	if !s.arriving.TryAcquire(rules.MaxArrivingBytes) {
+		t.Error("memory is still reserved")
+	}
+}
+
+// A large message of a stream waits for the memory that others have.
+func TestArrivingMessagesShareMemory(t *testing.T) {
+	kv, s := start(t, &fake{result: found(dotted("v"))})
+	stream, err := kv.Stream(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.arriving.TryAcquire(rules.MaxArrivingBytes - 1)
+	if err := stream.Send(&dynamov1.Requests{Requests: []*dynamov1.Request{put(1, strings.Repeat("v", 2*rules.SmallBytes))}}); err != nil {
+		t.Fatal(err)
+	}
+	for limit := time.Now().Add(time.Minute); s.arriving.TryAcquire(1); runtime.Gosched() { // fails when the message waits
+		if s.arriving.Release(1); time.Now().After(limit) {
+			t.Fatal("the message does not wait for memory")
+		}
+	}
+	s.arriving.Release(rules.MaxArrivingBytes - 1)
+	if got := collect(t, stream.Recv, 1); got[1].GetWritten() == nil {
+		t.Errorf("the reply is %v", got)
+	}
+	wantEnd(t, stream)
+	if !s.arriving.TryAcquire(rules.MaxArrivingBytes) {
+		t.Error("memory is still reserved")
+	}
+}
+
+// rawBytes is a rawStream with some data.
+type rawBytes struct{ from io.Reader }
+
+func (rawBytes) RecvCompress() string { return "" }
+
+func (r rawBytes) ReadMessageHeader(header []byte) error {
+	_, err := io.ReadFull(r.from, header)
+	return err
+}
+
+func (r rawBytes) Read(n int) (mem.BufferSlice, error) {
+	b := make([]byte, n)
+	return mem.BufferSlice{mem.SliceBuffer(b)}, r.ReadMessageHeader(b)
+}
+
+func TestMalformedMessagesOfGRPC(t *testing.T) {
+	for data, want := range map[string]codes.Code{
+		"\x00\x00\x00\x00\x00":       codes.OK,
+		"\x01\x00\x00\x00\x00":       codes.Internal,          // compressed
+		"\x00\x00\x00\x00\x02\n\xff": codes.Internal,          // no protobuf
+		"\x00\x01\x00\x00\x00":       codes.Internal,          // only a length
+		"\x00\xff\x00\x00\x00":       codes.ResourceExhausted, // too large
+	} {
+		err := readMessage(rawBytes{strings.NewReader(data)}, new(dynamov1.GetRequest), func(int64) error {
+			t.Errorf("%q reserves memory", data)
+			return nil
+		})
+		if status.Code(err) != want {
+			t.Errorf("%q: %v; want %v", data, err, want)
+		}
+	}
 }
 
 // A client that reads no replies loses its connection, but only if others need the memory.

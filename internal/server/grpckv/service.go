@@ -50,7 +50,7 @@ type Service struct {
 	dynamov1.UnimplementedTypesServer
 	Options
 	memory   rules.Memory
-	arriving *semaphore.Weighted // limits the bytes of large frames
+	arriving *semaphore.Weighted // limits the bytes of large messages that are being read
 
 	list  rules.Lister
 	lists *semaphore.Weighted // limits concurrent calls of list
@@ -70,9 +70,7 @@ func New(o Options) *Service {
 
 // Register adds the service to a gRPC server. The server must use frame.Codec.
 func (s *Service) Register(to grpc.ServiceRegistrar) {
-	if s.Users != nil {
-		to = checked{to, s}
-	}
+	to = checked{to, s}
 	dynamov1.RegisterKVServer(to, s)
 	dynamov1.RegisterListsServer(to, s)
 	dynamov1.RegisterTypesServer(to, s)

@@ -92,10 +92,12 @@ func (s *Service) newSession(ctx context.Context, maxReply int64, over carrier, 
 func (s *Service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dynamov1.Replies]) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	over := frame.NewStreamed(stream, cancel)
+	limited := &limitedStream{ServerStream: stream, arrival: arrival{of: s.arriving}}
+	defer limited.release()
+	over := frame.NewStreamed(limited, cancel)
 	t := s.newSession(ctx, maxReply(ctx), over, s.sessionOf(ctx))
 	if conn := connOf(ctx); conn != nil { // nothing else ends a send that waits
-		over.Writes = t.watchWrites(conn, func() int64 { return 0 })
+		over.Writes = t.watchWrites(conn, &limited.arrival)
 	}
 	from := s.markBusy(ctx)
 	s.markIdle(from) // from now on running decides whether the connection has a request
