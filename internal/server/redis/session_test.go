@@ -152,12 +152,15 @@ func TestProtocolErrors(t *testing.T) {
 	}
 }
 
-// After its first command a connection may send lines of text. redis-cli --pipe sends an empty one before its last command.
+// Health checks and imports send lines of text. redis-cli --pipe sends an empty one before its last command.
 func TestLinesAtTheMainAddress(t *testing.T) {
-	c := connect(t, startNode(t, nil).Addr())
-	c.send(encode("SET", "k", "v") + "\r\n" + encode("ECHO", "end") + "GET k\r\n")
-	if got := c.reply() + c.reply() + c.reply(); got != `+OK"end""v"` {
-		t.Error(got)
+	n := startNode(t, nil)
+	for _, first := range []string{encode("SET", "k", "v"), "SET k v\n", "\r\nset k v\r\n", "PING\r\n"} {
+		c := connect(t, n.Addr())
+		c.send(first + "\r\n" + encode("ECHO", "end") + "GET k\r\n")
+		if got := c.reply() + c.reply() + c.reply(); got != `+OK"end""v"` && got != `+PONG"end""v"` {
+			t.Errorf("%q: %s", first, got)
+		}
 	}
 }
 

@@ -12,7 +12,8 @@
 // known preface to HTTP1. The listener gets all bytes. With TLS, ln is a TLS listener or that of
 // OptionalTLS, and the Mux makes the handshake.
 //
-// A connection whose first byte is * is that of a Redis client. Add accepts the connections of an address of their own.
+// A connection that begins with *, or with a line of text that cannot be HTTP, is that of a Redis client. Add accepts the
+// connections of an address of their own.
 //
 // The number of connections without a known protocol is limited, and so is their time after the first
 // byte. If there are too many, the oldest one is closed. So silent connections cannot block others.

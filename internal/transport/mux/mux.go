@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -344,10 +345,27 @@ func (m *Mux) listenerFor(head string) *listener {
 		}
 		unmatched = unmatched && !strings.HasPrefix(begin, head)
 	}
-	if unmatched {
-		return m.http1
+	switch line, known := isRedisLine(head); {
+	case !unmatched || !known:
+		return nil
+	case line:
+		return m.redis
 	}
-	return nil
+	return m.http1
+}
+
+// isRedisLine reports whether head begins a command of Redis in a line of text, as health checks and imports send it. In HTTP
+// the first word is a usual method, or a path follows it. known is false if that depends on further bytes.
+func isRedisLine(head string) (line, known bool) {
+	rest := strings.TrimLeft(head, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz")
+	switch {
+	case rest == "" || rest == " ":
+		return false, len(head) == len(preface)
+	case rest[0] != ' ':
+		return rest[0] == '\r' || rest[0] == '\n', true
+	}
+	others := []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "CONNECT", "TRACE", "PRI", "DYNAMO"}
+	return rest[1] != '/' && !slices.Contains(others, head[:len(head)-len(rest)]), true
 }
 
 // listener returns the connections with one protocol.

@@ -110,8 +110,12 @@ func TestProtocols(t *testing.T) {
 		"PUT":                  {"PUT /v1/kv/k HTTP/1.1\r\n\r\n", false},
 		"nearly the preface":   {"PRI * HTTP/2.0\r\n\r\nSM\r\n\r!", false},
 		"PRI with HTTP/1.1":    {"PRI * HTTP/1.1\r\n\r\n", false},
+		"a rare method":        {"PROPFIND /v1 HTTP/1.1\r\n\r\n", false},
+		"a whole URL":          {"GET http://n1/health HTTP/1.1\r\n\r\n", false},
+		"OPTIONS":              {"OPTIONS * HTTP/1.1\r\n\r\n", false},
+		"a long word":          {"Aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n", false},
 		"a TLS hello":          {"\x16\x03\x01\x02\x00", false},
-		"one byte":             {"x", false},
+		"one byte":             {"{", false},
 	} {
 		for _, pieces := range []int{1, 7, len(c.text)} {
 			t.Run(name, func(t *testing.T) {
@@ -155,14 +159,14 @@ func TestFirstDeadlineIsRemoved(t *testing.T) {
 		conns := accepted(m.HTTP1())
 		client := p.dial(t)
 		go func() {
-			_, _ = io.WriteString(client, "G")
+			_, _ = io.WriteString(client, "GET /")
 			pass(10 * detectTimeout)
-			_, _ = io.WriteString(client, "ET")
+			_, _ = io.WriteString(client, "health")
 			_ = client.Close()
 		}()
 		conn := <-conns
 		defer func() { _ = conn.Close() }()
-		if got, err := io.ReadAll(conn); string(got) != "GET" || err != nil {
+		if got, err := io.ReadAll(conn); string(got) != "GET /health" || err != nil {
 			t.Errorf("the connection reads %q, %v", got, err)
 		}
 	})
@@ -228,7 +232,7 @@ func TestSilentConnectionsAreBounded(t *testing.T) {
 			}
 		}
 		conns := accepted(m.HTTP1())
-		if _, err := io.WriteString(p.dial(t), "GET"); err != nil {
+		if _, err := io.WriteString(p.dial(t), "GET /"); err != nil {
 			t.Errorf("a connection with data is not served: %v", err)
 		}
 		_ = (<-conns).Close()
@@ -260,7 +264,7 @@ func TestSilenceWithTLS(t *testing.T) {
 func TestClose(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pipes, m *Mux) {
 		silent, spoken := p.dial(t), p.dial(t)
-		_, _ = io.WriteString(spoken, "GET") // no listener accepts it
+		_, _ = io.WriteString(spoken, "GET /") // no listener accepts it
 		synctest.Wait()
 		results := make(chan error, 2)
 		go func() {
@@ -292,7 +296,7 @@ func TestCloseOfOneListener(t *testing.T) {
 			}
 		}
 		http1, http2 := p.dial(t), p.dial(t)
-		_, _ = io.WriteString(http1, "GET")
+		_, _ = io.WriteString(http1, "GET /")
 		_, _ = io.WriteString(http2, preface)
 		_ = (<-conns).Close()
 		synctest.Wait()
@@ -310,7 +314,7 @@ func TestAcceptIsTriedAgain(t *testing.T) {
 			p.fails <- errors.New("too many open files")
 		}
 		conns := accepted(m.HTTP1())
-		_, _ = io.WriteString(p.dial(t), "GET")
+		_, _ = io.WriteString(p.dial(t), "GET /")
 		_ = (<-conns).Close()
 		// 5 + 10 + … + 640 ms, then seconds. The last pause ends with the dial.
 		if took := time.Since(began); took < 3*time.Second || took > 4*time.Second {
