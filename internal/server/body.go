@@ -17,6 +17,10 @@ const (
 	// is enough for 16 of the largest values. Further requests are refused as overloaded.
 	maxBodies = 16 * id.MaxValueBytes
 
+	// maxAnswers is the part of maxBodies that answers may have. So clients that do not read
+	// theirs cannot stop all writes.
+	maxAnswers = maxBodies * 3 / 4
+
 	// firstBytes is the initial size of a body's buffer. Nearly all bodies fit.
 	firstBytes = 64 << 10
 
@@ -43,9 +47,14 @@ const (
 var errBodies = errors.New("too many bytes of request bodies in memory")
 
 // budget limits the memory of bodies. It is safe for concurrent use.
-type budget struct{ bytes *semaphore.Weighted }
+type budget struct {
+	bytes   *semaphore.Weighted
+	answers *semaphore.Weighted // an answer counts in both
+}
 
-func newBudget() budget { return budget{bytes: semaphore.NewWeighted(maxBodies)} }
+func newBudget() budget {
+	return budget{bytes: semaphore.NewWeighted(maxBodies), answers: semaphore.NewWeighted(maxAnswers)}
+}
 
 // read returns a body and a function that releases its memory. length is the announced
 // length, or -1 if it is not known. The buffer grows as bytes arrive, so that a client

@@ -59,8 +59,15 @@ func (b budget) reserve(size int64) (release func(), ok bool) {
 		return func() {}, true
 	}
 	size = min(size, maxHeld)
-	if !b.bytes.TryAcquire(size) {
+	if !b.answers.TryAcquire(size) {
 		return nil, false
 	}
-	return func() { b.bytes.Release(size) }, true
+	if !b.bytes.TryAcquire(size) {
+		b.answers.Release(size)
+		return nil, false
+	}
+	return func() {
+		b.bytes.Release(size)
+		b.answers.Release(size)
+	}, true
 }
