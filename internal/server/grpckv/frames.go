@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/frame"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
 )
 
 const (
@@ -31,21 +32,47 @@ const (
 )
 
 // framed is the connection of a client that uses frames.
-type framed struct{ *frame.Conn }
+type framed struct {
+	*frame.Conn
+	arrival
+	ctx    context.Context //nolint:containedctx // ends with the connection
+	cancel context.CancelFunc
+}
 
-// Next returns the next message, which is valid until the next call. It fails if the client
-// has been silent for silentFor.
-func (f *framed) Next() ([]byte, error) { return f.NextWithin(time.Now(), silentFor, silentFor/6) }
+// Next returns the next message, which is valid until the next call. It fails if that takes longer than silentFor.
+func (f *framed) Next() ([]byte, error) {
+	f.release()
+	if err := f.ReadWithin(time.Now(), silentFor, silentFor/6); err != nil {
+		return nil, err
+	}
+	size, err := f.NextSize()
+	if err == nil && size > rules.SmallBytes {
+		if _, err = f.Peek(rules.SmallBytes); err == nil {
+			err = f.reserve(f.ctx, int64(size))
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f.Conn.Next()
+}
+
+// Close closes the connection, and ends all that waits for it.
+func (f *framed) Close() error {
+	f.cancel()
+	return f.Conn.Close()
+}
 
 // serveFrames serves the requests of one connection until it ends.
 func (s *Service) serveFrames(conn net.Conn) {
-	over := &framed{Conn: frame.NewConn(conn, maxFrame)}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	over := &framed{Conn: frame.NewConn(conn, maxFrame), arrival: arrival{of: s.arriving}, ctx: ctx, cancel: cancel}
 	if err := s.handshake(over); err != nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	t := s.newSession(ctx, maxFramedReply, over.Conn, s.sessionOn(conn))
+	t := s.newSession(ctx, maxFramedReply, over, s.sessionOn(conn))
+	over.Writes = t.watchWrites(over, &over.arrival)
 	if s.Connections != nil {
 		t.from = conn.RemoteAddr()
 		s.markIdle(t.from) // the listener has counted a request, which was only the preface
@@ -55,8 +82,8 @@ func (s *Service) serveFrames(conn net.Conn) {
 	}
 	err := t.receive(ctx, over)
 	s.open.Remove(t)
-	_ = conn.Close()
-	cancel()
+	_ = over.Close()
+	over.release()
 	t.end()
 	if !errors.Is(err, io.EOF) {
 		s.Logger.Debug("client connection ended", "from", conn.RemoteAddr().String(), "error", err)

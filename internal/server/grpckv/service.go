@@ -49,7 +49,8 @@ type Service struct {
 	dynamov1.UnimplementedListsServer
 	dynamov1.UnimplementedTypesServer
 	Options
-	memory rules.Memory
+	memory   rules.Memory
+	arriving *semaphore.Weighted // limits the bytes of large messages that are being read
 
 	list  rules.Lister
 	lists *semaphore.Weighted // limits concurrent calls of list
@@ -62,15 +63,14 @@ type Service struct {
 // New returns a service.
 func New(o Options) *Service {
 	s := &Service{Options: o, overloaded: newRefusals(), list: rules.ListKeys, lists: semaphore.NewWeighted(maxLists)}
+	s.arriving = semaphore.NewWeighted(rules.MaxArrivingBytes)
 	s.framed = frame.NewServer(s.serveFrames)
 	return s
 }
 
 // Register adds the service to a gRPC server. The server must use frame.Codec.
 func (s *Service) Register(to grpc.ServiceRegistrar) {
-	if s.Users != nil {
-		to = checked{to, s}
-	}
+	to = checked{to, s}
 	dynamov1.RegisterKVServer(to, s)
 	dynamov1.RegisterListsServer(to, s)
 	dynamov1.RegisterTypesServer(to, s)

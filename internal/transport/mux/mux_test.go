@@ -3,6 +3,7 @@ package mux
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"log/slog"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 	"github.com/dynamo-kv/dynamo/internal/transport"
 	"github.com/dynamo-kv/dynamo/internal/transport/grpcstream"
 )
@@ -108,8 +110,12 @@ func TestProtocols(t *testing.T) {
 		"PUT":                  {"PUT /v1/kv/k HTTP/1.1\r\n\r\n", false},
 		"nearly the preface":   {"PRI * HTTP/2.0\r\n\r\nSM\r\n\r!", false},
 		"PRI with HTTP/1.1":    {"PRI * HTTP/1.1\r\n\r\n", false},
+		"a rare method":        {"PROPFIND /v1 HTTP/1.1\r\n\r\n", false},
+		"a whole URL":          {"GET http://n1/health HTTP/1.1\r\n\r\n", false},
+		"OPTIONS":              {"OPTIONS * HTTP/1.1\r\n\r\n", false},
+		"a long word":          {"Aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n", false},
 		"a TLS hello":          {"\x16\x03\x01\x02\x00", false},
-		"one byte":             {"x", false},
+		"one byte":             {"{", false},
 	} {
 		for _, pieces := range []int{1, 7, len(c.text)} {
 			t.Run(name, func(t *testing.T) {
@@ -153,14 +159,14 @@ func TestFirstDeadlineIsRemoved(t *testing.T) {
 		conns := accepted(m.HTTP1())
 		client := p.dial(t)
 		go func() {
-			_, _ = io.WriteString(client, "G")
+			_, _ = io.WriteString(client, "GET /")
 			pass(10 * detectTimeout)
-			_, _ = io.WriteString(client, "ET")
+			_, _ = io.WriteString(client, "health")
 			_ = client.Close()
 		}()
 		conn := <-conns
 		defer func() { _ = conn.Close() }()
-		if got, err := io.ReadAll(conn); string(got) != "GET" || err != nil {
+		if got, err := io.ReadAll(conn); string(got) != "GET /health" || err != nil {
 			t.Errorf("the connection reads %q, %v", got, err)
 		}
 	})
@@ -173,7 +179,8 @@ func ended(c net.Conn) bool {
 	return errors.Is(err, io.EOF)
 }
 
-func TestSilentConnectionsAreClosed(t *testing.T) {
+// A connection may wait with its first byte, but must then show its protocol in time.
+func TestSlowConnectionsAreClosed(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pipes, m *Mux) {
 		silent, slow := p.dial(t), p.dial(t)
 		var writing sync.WaitGroup
@@ -197,19 +204,25 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 		}
 		pass(time.Second)
 		synctest.Wait()
-		if !ended(silent) || !ended(slow) {
-			t.Errorf("a silent connection is open after %s", detectTimeout)
+		if !ended(slow) {
+			t.Errorf("a slow connection is open after %s", detectTimeout)
 		}
+		pass(time.Hour)
+		if _, err := io.WriteString(silent, redisArray); err != nil {
+			t.Fatalf("the first command after an hour: %v", err)
+		}
+		_ = (<-accepted(m.Redis())).Close()
 		if n := m.silent.Len(); n > 0 {
 			t.Errorf("%d connections are still waited for", n)
 		}
 	})
 }
 
+// Silent connections have their own places, and those that no client has.
 func TestSilentConnectionsAreBounded(t *testing.T) {
-	inBubble(t, func(t *testing.T, p *pipes, m *Mux) {
+	withLimits(t, Limits{Clients: 20, Silent: 5}, func(t *testing.T, p *pipes, m *Mux) {
 		var clients []net.Conn
-		for range maxSilent + 3 {
+		for range 20 + 5 + 3 {
 			clients = append(clients, p.dial(t))
 		}
 		synctest.Wait()
@@ -219,17 +232,39 @@ func TestSilentConnectionsAreBounded(t *testing.T) {
 			}
 		}
 		conns := accepted(m.HTTP1())
-		if _, err := io.WriteString(p.dial(t), "GET"); err != nil {
+		if _, err := io.WriteString(p.dial(t), "GET /"); err != nil {
 			t.Errorf("a connection with data is not served: %v", err)
 		}
 		_ = (<-conns).Close()
 	})
 }
 
+// With TLS only the handshake has a time limit.
+func TestSilenceWithTLS(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p, config := newPipes(), tlstest.Config(t)
+		config.ServerName, config.SessionTicketsDisabled = "127.0.0.1", true // a pipe has no buffer for tickets
+		m := New(tls.NewListener(p, config), LimitsFor(0, 0), slog.New(slog.DiscardHandler))
+		defer func() { _ = m.Close() }()
+		stranger, quiet := p.dial(t), tls.Client(p.dial(t), config)
+		if err := quiet.HandshakeContext(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		pass(time.Minute)
+		if !ended(stranger) {
+			t.Error("a connection without a handshake is open")
+		}
+		if _, err := io.WriteString(quiet, redisArray); err != nil {
+			t.Fatalf("the first command after a minute: %v", err)
+		}
+		_ = (<-accepted(m.Redis())).Close()
+	})
+}
+
 func TestClose(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pipes, m *Mux) {
 		silent, spoken := p.dial(t), p.dial(t)
-		_, _ = io.WriteString(spoken, "GET") // no listener accepts it
+		_, _ = io.WriteString(spoken, "GET /") // no listener accepts it
 		synctest.Wait()
 		results := make(chan error, 2)
 		go func() {
@@ -261,7 +296,7 @@ func TestCloseOfOneListener(t *testing.T) {
 			}
 		}
 		http1, http2 := p.dial(t), p.dial(t)
-		_, _ = io.WriteString(http1, "GET")
+		_, _ = io.WriteString(http1, "GET /")
 		_, _ = io.WriteString(http2, preface)
 		_ = (<-conns).Close()
 		synctest.Wait()
@@ -279,7 +314,7 @@ func TestAcceptIsTriedAgain(t *testing.T) {
 			p.fails <- errors.New("too many open files")
 		}
 		conns := accepted(m.HTTP1())
-		_, _ = io.WriteString(p.dial(t), "GET")
+		_, _ = io.WriteString(p.dial(t), "GET /")
 		_ = (<-conns).Close()
 		// 5 + 10 + … + 640 ms, then seconds. The last pause ends with the dial.
 		if took := time.Since(began); took < 3*time.Second || took > 4*time.Second {
