@@ -24,6 +24,7 @@ RATE      ?= 200
 CUT       ?= 10m
 COUNTS    ?= 10000
 KEYS      ?= 20000
+SCRIPTS   ?= 100000
 MEASURE   ?= 20s
 ENGINES   ?= pebble lss bolt badger memory
 
@@ -101,7 +102,13 @@ deploy-check: build ## test the files for Kubernetes, systemd and Docker, with t
 
 .PHONY: redis-check
 redis-check: build ## test with clients of Redis in Go, Python, JavaScript, Java, Ruby and PHP; the first run installs them
-	@cd test/redis && clients=$$(./install) && REDIS_CLIENTS=$$clients $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
+	@cd test/redis && clients=$$(./install) && server=$$(./install-server) && \
+		REDIS_CLIENTS=$$clients REDIS_SERVER=$$server $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
+
+.PHONY: redis-scripts
+redis-scripts: build ## compare generated scripts of Lua with Redis 7.2: make redis-scripts SCRIPTS=100000 SEED=1
+	@cd test/redis && server=$$(./install-server) && REDIS_SERVER=$$server \
+		$(GO) test -count=1 -v -timeout 24h -run '^TestGeneratedScripts$$' -scripts.count=$(SCRIPTS) -scripts.seed=$(SEED)
 
 .PHONY: peers-check
 peers-check: ## test and lint bench/peers, which needs the modules of other stores
@@ -193,6 +200,10 @@ generate-check: generate ## fail if the committed protobuf code is not up to dat
 generate: ## generate the protobuf code and the documentation of settings; the first run builds buf for minutes
 	@$(BUF) generate
 	@$(MAKE) docs
+
+.PHONY: lua
+lua: ## translate the interpreter of scripts from C to Go; needs Debian 12
+	@internal/server/redis/script/lua/build/generate
 
 # Folders with modules of their own bring their targets.
 include $(wildcard */*.mk)

@@ -12,8 +12,8 @@ import (
 func scriptCommands() []command {
 	const reading = reads | queues | countsKeys
 	return []command{
-		{"eval", -3, reading | writes, 0, 0, 0, eval((*script.Engine).Load), "runs a script of Lua with one key or none"},
-		{"eval_ro", -3, reading, 0, 0, 0, eval((*script.Engine).Load), "EVAL for a script that only reads"},
+		{"eval", -3, reading | writes, 0, 0, 0, eval(loadScript), "runs a script of Lua with one key or none"},
+		{"eval_ro", -3, reading, 0, 0, 0, eval(loadScript), "EVAL for a script that only reads"},
 		{"evalsha", -3, reading | writes, 0, 0, 0, eval(findScript), "EVAL for a script that this node knows"},
 		{"evalsha_ro", -3, reading, 0, 0, 0, eval(findScript), "EVALSHA for a script that only reads"},
 		{"script", -2, 0, 0, 0, 0, manageScripts, "LOAD, EXISTS and FLUSH, for the scripts of this node"},
@@ -34,16 +34,25 @@ func countKeys(args [][]byte) (n int, line string) {
 	return int(count), ""
 }
 
+// loadScript returns the script with a source, or an error line.
+func loadScript(t *session, source []byte) (*script.Script, string) {
+	if s := t.server.scripts.Known(source); s != nil {
+		return s, ""
+	}
+	t.beforeWait()
+	return t.server.scripts.Load(source)
+}
+
 // findScript returns the script with a SHA, or an error line.
-func findScript(e *script.Engine, sha []byte) (*script.Script, string) {
-	if s := e.Find(strings.ToLower(string(syntax.Shorten(sha)))); s != nil {
+func findScript(t *session, sha []byte) (*script.Script, string) {
+	if s := t.server.scripts.Find(strings.ToLower(string(syntax.Shorten(sha)))); s != nil {
 		return s, ""
 	}
 	return nil, "NOSCRIPT No matching script. Please use EVAL."
 }
 
 // eval returns a handler that runs the script that find returns for the first argument.
-func eval(find func(*script.Engine, []byte) (*script.Script, string)) func(*call, [][]byte) {
+func eval(find func(*session, []byte) (*script.Script, string)) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
 		keys, line := countKeys(args)
 		if keys > 1 {
@@ -53,7 +62,7 @@ func eval(find func(*script.Engine, []byte) (*script.Script, string)) func(*call
 			c.refuse(line)
 			return
 		}
-		s, line := find(c.session.server.scripts, args[1])
+		s, line := find(c.session, args[1])
 		if line != "" {
 			c.refuse(line)
 			return
@@ -68,17 +77,16 @@ func eval(find func(*script.Engine, []byte) (*script.Script, string)) func(*call
 }
 
 func manageScripts(c *call, args [][]byte) {
-	scripts := c.session.server.scripts
 	var memory [32]byte
 	switch sub := string(syntax.Lower(args[1], &memory)); {
 	case sub == "load" && len(args) == 3:
-		s, line := scripts.Load(args[2])
+		s, line := loadScript(c.session, args[2])
 		c.fail(line)
 		c.reply = func(_ *call, w *writer) { w.text(s.SHA) }
 	case sub == "exists" && len(args) > 2:
 		known := make([]bool, len(args)-2)
 		for i, sha := range args[2:] {
-			_, line := findScript(scripts, sha)
+			_, line := findScript(c.session, sha)
 			known[i] = line == ""
 		}
 		c.reply = func(_ *call, w *writer) {
@@ -91,7 +99,7 @@ func manageScripts(c *call, args [][]byte) {
 		c.fail(syntax.WrongArity("script|" + sub))
 	case sub == "flush" && (len(args) == 2 || len(args) == 3 && (syntax.Is(args[2], "sync") || syntax.Is(args[2], "async"))):
 		if c.allows(c.session.server.needs.admin, "") {
-			scripts.Flush()
+			c.session.server.scripts.Flush()
 		}
 	case sub == "flush":
 		c.fail("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
@@ -99,5 +107,22 @@ func manageScripts(c *call, args [][]byte) {
 		c.fail("ERR only SCRIPT LOAD, EXISTS and FLUSH are supported; a script ends by itself at its limits")
 	default:
 		c.fail(unknownSubcommand("script", args[1]))
+	}
+}
+
+// scriptText writes a reply that has a type of its own in RESP3, and is a bulk string in RESP2.
+func (w *writer) scriptText(r onekey.Reply) {
+	switch {
+	case w.resp < 3 && r.Kind == onekey.KindVerbatim:
+		w.bulk(r.Data[len("txt:"):])
+	case w.resp < 3:
+		w.bulk(r.Data)
+	case r.Kind == onekey.KindDouble:
+		w.line(',', string(r.Data))
+	case r.Kind == onekey.KindBigNumber:
+		w.line('(', string(r.Data))
+	default:
+		w.head('=', int64(len(r.Data)))
+		w.b = append(append(w.b, r.Data...), '\r', '\n')
 	}
 }

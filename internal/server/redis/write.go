@@ -119,6 +119,8 @@ func (w *writer) reply(r onekey.Reply) {
 		w.set(len(r.Items))
 	case onekey.KindMap:
 		w.mapping(len(r.Items) / 2)
+	case onekey.KindDouble, onekey.KindBigNumber, onekey.KindVerbatim:
+		w.scriptText(r)
 	}
 	for _, item := range r.Items {
 		w.reply(item)

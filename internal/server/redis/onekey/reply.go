@@ -19,6 +19,12 @@ const (
 	KindArray
 	KindSet
 	KindMap // its items are names and values in turns
+
+	// Only scripts return the following kinds. In RESP2 they are bulk strings.
+
+	KindDouble
+	KindBigNumber
+	KindVerbatim // its data begins with three bytes for the format, and a colon
 )
 
 // Reply is the reply to a command, in any version of the protocol. The zero Reply is null.

@@ -1,14 +1,11 @@
 // Package script runs the Lua scripts of EVAL on one guarded key. A script is a onekey.Command like any other: it gets a value,
 // and returns the new one and a reply.
 //
-// Each run has an interpreter of its own, with only the functions that this package gives it. The interpreter, gopher-lua,
-// limits neither memory nor the time inside a function. So the package rewrites the operations that allocate, and replaces
-// the functions that can allocate much or take long.
+// Package lua has the interpreter, and enforces the limits of a run. This package adds what Redis adds to Lua.
 //
-//	engine.go      compiled scripts and their cache
-//	rewrite.go     makes a script call the functions in hooks.go
-//	budget.go      the limits of a run
-//	run.go         one run, its global variables and its errors
-//	redis.go       redis.call, and conversions between replies and values of Lua
-//	base.go …      the libraries
+//	engine.go      compiled scripts, their cache and the limits
+//	run.go         one run and its errors
+//	library.go     the global variables, and the functions that differ from those of Lua
+//	redis.go       the table redis
+//	reply.go       conversions between replies and values of Lua
 package script

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"bytes"
 	"container/list"
 	"crypto/sha1"
 	"encoding/hex"
@@ -11,23 +12,26 @@ import (
 	"sync"
 	"time"
 
-	lua "github.com/yuin/gopher-lua"
-	"github.com/yuin/gopher-lua/parse"
-
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
 
 const (
-	// maxSourceBytes limits a script. The time to compile one grows with the square of its constants.
+	// The limits of a run. Lua itself limits the depth of calls.
+	maxSteps = 5_000_000
+	maxTime  = time.Second
+	maxBytes = 64 << 20
+
+	// maxSourceBytes limits a script, whose bytecode each run loads.
 	maxSourceBytes = 64 << 10
 
-	// The cache has at most maxScripts, and maxCachedBytes of their sources. Compiled, they need up to 30 times as much.
+	// The cache has at most maxScripts, and maxCachedBytes of their sources. Compiled, they need up to 10 times as much.
 	maxScripts     = 1000
 	maxCachedBytes = 2 << 20
 
 	// chunkName is the name of a script in errors.
-	chunkName = "user_script"
+	chunkName = "@user_script"
 
 	errBusy = "TRYAGAIN the node runs too many scripts; nothing was written"
 )
@@ -35,8 +39,9 @@ const (
 // Engine compiles scripts, and keeps those that were used last. It is safe for concurrent use.
 type Engine struct {
 	commands onekey.Table
-	library  func() library
-	turns    chan struct{} // has an element for each script that runs or is compiled; this limits their memory
+	limits   lua.Limits
+	image    func() *lua.Image // the first script creates it
+	turns    chan struct{}     // has an element for each script that runs or is compiled; this limits their memory
 
 	mu     sync.Mutex
 	cached map[string]*list.Element // by SHA
@@ -47,7 +52,8 @@ type Engine struct {
 // NewEngine returns an Engine whose scripts can call the commands.
 func NewEngine(commands onekey.Table) *Engine {
 	return &Engine{
-		commands: commands, library: sync.OnceValue(newLibrary),
+		commands: commands, limits: lua.Limits{Steps: maxSteps, Time: maxTime, Bytes: maxBytes},
+		image: sync.OnceValue(func() *lua.Image { return lua.NewImage(openLibrary) }),
 		turns: make(chan struct{}, min(max(2, runtime.GOMAXPROCS(0)), 8)), cached: map[string]*list.Element{},
 	}
 }
@@ -56,11 +62,10 @@ func NewEngine(commands onekey.Table) *Engine {
 type Script struct {
 	SHA string // of its source, in hexadecimal digits
 
-	engine       *Engine
-	proto        *lua.FunctionProto
-	size         int  // of its source, in bytes
-	readOnly     bool // its first line has the flag no-writes
-	closureBytes int  // the memory of its largest closure
+	engine   *Engine
+	code     []byte
+	size     int  // of its source, in bytes
+	readOnly bool // its first line has the flag no-writes
 }
 
 func shaOf(data []byte) string {
@@ -68,7 +73,15 @@ func shaOf(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Load returns the script with a source, or an error line.
+// Known returns the script with a source if the engine has it, or nil. It never waits.
+func (e *Engine) Known(source []byte) *Script {
+	if len(source) > maxSourceBytes {
+		return nil
+	}
+	return e.Find(shaOf(source))
+}
+
+// Load returns the script with a source, or an error line. Unless the script is known, Load waits for a turn and compiles it.
 func (e *Engine) Load(source []byte) (*Script, string) {
 	if len(source) > maxSourceBytes {
 		return nil, fmt.Sprintf("ERR the script has %d bytes; at most %d are allowed", len(source), maxSourceBytes)
@@ -82,8 +95,8 @@ func (e *Engine) Load(source []byte) (*Script, string) {
 	}
 	defer e.endTurn()
 	s := &Script{SHA: sha, engine: e, size: len(source)}
-	if err := s.compile(string(source)); err != nil {
-		return nil, "ERR Error compiling script (new function): " + shorten(strings.Join(strings.Fields(err.Error()), " "))
+	if message := s.compile(source); message != "" {
+		return nil, "ERR Error compiling script (new function): " + message[:min(len(message), maxErrorBytes)]
 	}
 	e.add(s)
 	return s, ""
@@ -137,35 +150,18 @@ func (e *Engine) takeTurn() bool {
 
 func (e *Engine) endTurn() { <-e.turns }
 
-func (s *Script) compile(source string) (err error) {
-	defer func() {
-		if fault := recover(); fault != nil { // of rewrite, or of the compiler
-			err = fmt.Errorf("%s: %v", chunkName, fault)
-		}
-	}()
-	if first, _, _ := strings.Cut(source, "\n"); strings.HasPrefix(first, "#!lua") {
-		_, flags, _ := strings.Cut(strings.TrimSpace(first), "flags=")
+// compile sets the code of the script, or returns what is wrong with its source.
+func (s *Script) compile(source []byte) (message string) {
+	if first, _, _ := bytes.Cut(source, []byte("\n")); bytes.HasPrefix(first, []byte("#!lua")) {
+		_, flags, _ := strings.Cut(strings.TrimSpace(string(first)), "flags=")
 		s.readOnly = slices.Contains(strings.Split(flags, ","), "no-writes")
 		source = source[len(first):]
 	}
-	chunk, err := parse.Parse(strings.NewReader(source), chunkName)
+	err := s.engine.image().Run(s.engine.limits, nil, func(l *lua.State) { s.code, message = l.Compile(source, chunkName) })
 	if err != nil {
-		return err
+		return err.Error()
 	}
-	if s.proto, err = lua.Compile(rewrite(chunk), chunkName); err != nil {
-		return err
-	}
-	s.prepare(s.proto)
-	return nil
-}
-
-// prepare finds the largest closure. It also takes from each function the table arg of Lua 5.0, which each call would allocate.
-func (s *Script) prepare(p *lua.FunctionProto) {
-	p.IsVarArg &^= lua.VarArgNeedsArg
-	s.closureBytes = max(s.closureBytes, closureBytes+int(p.NumUpvalues)*upvalueBytes)
-	for _, inner := range p.FunctionPrototypes {
-		s.prepare(inner)
-	}
+	return message
 }
 
 // Command returns the command that runs the script. key may be nil. The command keeps key and args.
@@ -176,13 +172,10 @@ func (s *Script) Command(key []byte, args [][]byte, readOnly bool) onekey.Comman
 			return v, onekey.Abort(errBusy)
 		}
 		defer s.engine.endTurn()
-		r := &run{script: s, library: s.engine.library(), key: key, args: args, readOnly: readOnly, value: v, env: env}
-		reply, line := r.execute()
-		switch {
-		case r.exceeded != nil:
-			return v, onekey.Abort(line)
-		case line != "":
-			return v, onekey.Error(line)
+		r := &run{script: s, key: key, args: args, readOnly: readOnly, value: v, env: env}
+		reply, ok := r.execute()
+		if !ok {
+			return v, reply
 		}
 		return r.value, reply
 	}

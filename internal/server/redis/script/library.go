@@ -1,78 +1,113 @@
 package script
 
 import (
+	"bytes"
+	"fmt"
 	"math"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 )
 
-// library has all functions that scripts can call. It is immutable.
-type library struct {
-	base    map[string]function
-	modules map[string]map[string]function
+// openLibrary sets the global variables that all runs share. It leaves the handler of errors on the stack.
+func openLibrary(l *lua.State) {
+	l.PushValue(lua.Globals)
+	for _, name := range []string{"_G", "coroutine", "newproxy"} {
+		l.PushNil()
+		l.SetField(name)
+	}
+	setFunction(l, "pcall", pcall)
+	pushRedis(l)
+	l.SetField("redis")
+
+	l.RawField(lua.Globals, "math")
+	setFunction(l, "random", random)
+	setFunction(l, "randomseed", randomSeed)
+	l.RawField(lua.Globals, "string")
+	setFunction(l, "rep", repeat)
+	l.Pop(2)
+
+	for _, name := range []string{"cjson", "math", "redis", "string", "table"} {
+		l.RawField(lua.Globals, name)
+		l.SetReadOnly(-1)
+		l.Pop(1)
+	}
+	l.NewTable()
+	setFunction(l, "__index", missingGlobal)
+	l.SetMetatable(lua.Globals)
+	l.Pop(1)
+	l.PushFunction(notePlace)
 }
 
-func newLibrary() library {
-	l := lua.NewState(lua.Options{SkipOpenLibs: true})
-	defer l.Close()
-	// adopt adds functions of the interpreter to ours. These allocate little, end soon and have no state.
-	adopt := func(ours map[string]function, open lua.LGFunction, names ...string) map[string]function {
-		module := call(l, l.NewFunction(open))
-		for _, name := range names {
-			f := l.GetField(module, name).(*lua.LFunction).GFunction
-			ours[name] = func(_ *run, l *lua.LState) int { return f(l) }
+// setFunction adds a function to the table on top of the stack.
+func setFunction(l *lua.State, name string, f lua.Function) {
+	l.PushFunction(f)
+	l.SetField(name)
+}
+
+func missingGlobal(l *lua.State) int {
+	return l.RaiseText(fmt.Sprintf("Script attempted to access nonexistent global variable '%s'", l.Bytes(2)))
+}
+
+// pcall returns the text of an error of redis.call in place of its table. Any other table is followed by its field err, as in Redis.
+func pcall(l *lua.State) int {
+	l.CheckAny(1)
+	ok := l.PCall(l.Top()-1, lua.AllResults, 0)
+	if !ok && l.Type(1) == lua.Table {
+		l.PushString("err")
+		if l.GetTable(1); l.IsText(2) {
+			l.Remove(1)
 		}
-		return ours
 	}
-	return library{
-		base: adopt(baseFunctions(), lua.OpenBase, "assert", "error", "getmetatable", "next", "rawequal", "rawget", "select", "type"),
-		modules: map[string]map[string]function{
-			"redis":  redisFunctions(),
-			"cjson":  {"encode": encodeJSON, "decode": decodeJSON},
-			"string": adopt(stringFunctions(), lua.OpenString, "len"),
-			"table":  adopt(tableFunctions(), lua.OpenTable, "getn", "maxn", "remove"),
-			"math": adopt(map[string]function{"random": random, "randomseed": ignore}, lua.OpenMath,
-				"abs", "acos", "asin", "atan", "atan2", "ceil", "cos", "cosh", "deg", "exp", "floor", "fmod", "frexp", "ldexp",
-				"log", "log10", "max", "min", "modf", "pow", "rad", "sin", "sinh", "sqrt", "tan", "tanh"),
-		},
+	if !l.CheckStack(1) {
+		return l.RaiseText("stack overflow")
 	}
+	l.PushBoolean(ok)
+	l.Insert(1)
+	return l.Top()
 }
 
-// module returns a new table with the functions and constants of a module.
-func (r *run) module(l *lua.LState, name string) *lua.LTable {
-	functions := r.library.modules[name]
-	t := l.CreateTable(0, len(functions))
-	for field, f := range functions {
-		t.RawSetString(field, r.bind(l, f))
-	}
-	switch name {
-	case "math":
-		t.RawSetString("pi", lua.LNumber(math.Pi))
-		t.RawSetString("huge", lua.LNumber(math.Inf(1)))
-	case "cjson":
-		r.null = l.NewUserData()
-		t.RawSetString("null", r.null)
-	case "redis":
-		for level, name := range []string{"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"} {
-			t.RawSetString(name, lua.LNumber(level))
-		}
-	}
-	return t
+// repeat is string.rep. That of Lua appends byte by byte, and would run out of time before it runs out of memory.
+func repeat(l *lua.State) int {
+	size, n := len(l.CheckString(1)), max(0, int(l.CheckInt(2)))
+	l.CheckBytes(size * n)
+	l.PushBytes(bytes.Repeat(l.Bytes(1), n))
+	return 1
 }
 
-func ignore(*run, *lua.LState) int { return 0 }
+// rand48 is the generator of POSIX. Redis uses it, so a seed gives the same numbers as there.
+type rand48 uint64
 
-func random(r *run, l *lua.LState) int {
-	f := r.env.Random.Float64()
-	if l.GetTop() == 0 {
-		return results(l, lua.LNumber(f))
+// next returns a number from 0 to 1, without 1.
+func (x *rand48) next() float64 {
+	*x = (*x*0x5DEECE66D + 0xB) % (1 << 48)
+	return float64(*x>>17%math.MaxInt32) / math.MaxInt32
+}
+
+func randomSeed(l *lua.State) int {
+	runOf(l).random = new(rand48(uint32(l.CheckInt(1)))<<16 | 0x330E)
+	return 0
+}
+
+func random(l *lua.State) int {
+	r := runOf(l)
+	if r.random == nil {
+		r.random = new(rand48(r.env.Random.Uint64()))
 	}
-	low, high := 1.0, math.Trunc(float64(l.CheckNumber(l.GetTop())))
-	if l.GetTop() > 1 {
-		low = math.Trunc(float64(l.CheckNumber(1)))
+	f, low := r.random.next(), int32(1)
+	switch l.Top() {
+	case 0:
+		l.PushNumber(f)
+		return 1
+	case 1:
+	case 2:
+		low = l.CheckInt(1)
+	default:
+		return l.RaiseText("wrong number of arguments")
 	}
+	high := l.CheckInt(l.Top())
 	if low > high {
-		l.ArgError(l.GetTop(), "interval is empty")
+		return l.RaiseArgument(l.Top(), "interval is empty")
 	}
-	return results(l, lua.LNumber(low+math.Floor(f*(high-low+1))))
+	l.PushNumber(math.Floor(f*float64(high-low+1)) + float64(low))
+	return 1
 }

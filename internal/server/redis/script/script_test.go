@@ -7,14 +7,13 @@ import (
 	"testing"
 	"time"
 
-	lua "github.com/yuin/gopher-lua"
-
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 )
 
-// The files in ../testdata compare what scripts compute with Redis.
+// The files in ../testdata and the generated scripts of test/redis compare what scripts compute with Redis.
 
 // evaluate runs a script on a missing key, and returns the new value and the text of the reply.
 func evaluate(e *Engine, source string) (core.GuardedValue, string) {
@@ -26,75 +25,98 @@ func evaluate(e *Engine, source string) (core.GuardedValue, string) {
 	return v, string(reply.Data)
 }
 
-// A script that reaches a limit ends, and changes nothing. The time stands still here, so it is never the reason.
+// A script that reaches a limit ends, and changes nothing. The limits are low here, so that the test ends soon.
 func TestLimits(t *testing.T) {
 	const (
-		steps  = "needs more than 5000000 steps"
-		memory = "allocates more than 64 MiB"
-		// begin changes the key, and uses most of the budget, so that the tests end soon.
-		begin = "redis.call('set', KEYS[1], 1) local s = ('x'):rep(2^16) redis.spend() local t = {} "
+		steps  = "needs more than 100000 steps"
+		memory = "allocates more than 1 MiB"
+		begin  = "redis.call('set', KEYS[1], 1) local s = ('x'):rep(2^16) local t = {} "
 	)
+	e := NewEngine(onekey.NewTable())
+	e.limits = lua.Limits{Steps: 100_000, Time: time.Hour, Bytes: 1 << 20}
 	for source, want := range map[string]string{
+		"while true do end": steps,
 		"while true do pcall(function() while true do end end) end": steps,
-		"s:find('.-.-.-y')":                                         steps,
-		"s:rep(2^30)":                                               memory,
-		"while true do s = s .. s end":                              memory,
-		"while true do pcall(s.rep, s, 2^20) end":                   memory,
-		"t[6e7] = 1":                                                memory,
-		"t.a, t[6e7] = 1, 1":                                        memory,
-		"t = {[6e7] = 1}":                                           memory,
-		"rawset(t, 6e7, 1)":                                         memory,
-		"table.insert(t, 6e7, 1)":                                   memory,
-		"setmetatable({}, {__newindex = t})[6e7] = 1":               memory,
-		"for i = 1, 1e9 do t[i] = i end":                            memory,
-		"for i = 1, 1e9 do t[-i] = i end":                           memory,
-		"while true do t = {t} end":                                 memory,
-		"while true do t = {t, s:byte(1, 5000)} end":                memory,
-		"while true do local u = t t = function() return u end end": memory,
-		"while true do local u = t local function f() return u end t = f end": memory,
-		"while true do pcall(error, s) end":                                   memory,
-		"while true do s:upper() end":                                         memory,
-		"s:gsub('.', s)":                                                      memory,
-		"for i = 1, 999 do t[i] = s end table.concat(t)":                      memory,
-		"while true do s = string.format('%s%s', s, s) end":                   memory,
-		"for i = 1, 40 do t = {t, t, s} end cjson.encode(t)":                  memory,
-		"while true do redis.call('set', KEYS[1], s) end":                     memory,
-		"for i = 1, 40 do t = {s, t, t} end return t":                         "the reply of the script has more than 16 MiB",
-		"t[1] = t return t":                                                   "nested in more than 64 levels",
-		"t[1] = t cjson.encode(t)":                                            "nested in more than 64 levels",
-		"cjson.decode(('['):rep(99) .. (']'):rep(99))":                        "nested in more than 64 levels",
-		"local function f() return 1 + f() end f()":                           "stack overflow",
-		"local function f() assert(pcall(f)) end f()":                         "stack overflow",
-		"s:find(('x?'):rep(999))":                                             "pattern too complex",
-		"unpack(t, 1, 1e8)":                                                   "too many results",
-		"s:byte(1, -1)":                                                       "registry overflow",
-		"string.format('%999999d', 1)":                                        "invalid option",
-		"redis.call('setrange', KEYS[1], 2^20, 'x')":                          "the value would have more than",
-		"return " + strings.Repeat("not ", 1000) + "1":                        "more than 400 levels",
-		"return '" + strings.Repeat("x", maxSourceBytes) + "'":                "at most 65536 are allowed",
+		"xpcall(error, function() while true do end end)":           steps,
+		"s:rep(2^30)":                                                           memory,
+		"pcall(s.rep, s, 2^20)":                                                 memory,
+		"while true do s = s .. s end":                                          memory,
+		"for i = 1, 1e9 do t[-i] = i end":                                       memory,
+		"while true do t = {t} end":                                             memory,
+		"while true do local u = t t = function() return u end end":             memory,
+		"s:gsub('.', s:sub(1, 999))":                                            memory,
+		"for i = 1, 999 do t[i] = s end table.concat(t)":                        memory,
+		"for i = 1, 40 do t = {t, t, s} end cjson.encode(t)":                    memory,
+		"for i = 1, 999 do t[i] = s end redis.call('sadd', KEYS[1], unpack(t))": memory,
+		"for i = 1, 40 do t = {s, t, t} end return t":                           "the reply of the script has more than 16 MiB",
+		"t[1] = t return t":                                                     "nested in more than 64 levels",
+		"t.map = t return t":                                                    "nested in more than 64 levels",
+		"t[1] = t cjson.encode(t)":                                              "excessive nesting (1001)",
+		"cjson.decode(('['):rep(9999))":                                         "too many nested data structures (1001)",
+		"cjson.decode_max_depth(1e6) cjson.decode(('['):rep(9999))":             "crashed its interpreter",
+		"local function f() error(select(2, pcall(f)), 0) end f()":              "C stack overflow",
+		"local function f() ('x'):gsub('x', f) end f()":                         "C stack overflow",
+		"s:find(('x?'):rep(2^16))":                                              "a pattern that needs more than 10000 nested calls",
+		"unpack(t, 1, 1e8)":                                                     "too many results",
+		"unpack(t, -2, 2^31 - 1)":                                               "too many results",
+		"s:byte(1, -1)":                                                         "string slice too long",
+		"string.format('%999999d', 1)":                                          "invalid format",
+		"redis.call('setrange', KEYS[1], 2^20, 'x')":                            "the value would have more than",
+		"return " + strings.Repeat("not ", 1000) + "1":                          "too many syntax levels",
+		"return '" + strings.Repeat("x", maxSourceBytes) + "'":                  "at most 65536 are allowed",
 	} {
-		bubble.Test(t, func(t *testing.T) {
-			e := NewEngine(onekey.NewTable())
-			e.library().modules["redis"]["spend"] = func(r *run, _ *lua.LState) int {
-				r.steps, r.bytes = maxSteps-200_000, maxBytes-1<<20
-				return 0
-			}
-			if v, got := evaluate(e, begin+source); !strings.Contains(got, want) || v.Exists() {
-				t.Errorf("%.100s\ngot  %.200s, and the value %q\nwant %s", source, got, v.Data, want)
-			}
-		})
+		if v, got := evaluate(e, begin+source); !strings.Contains(got, want) || v.Exists() {
+			t.Errorf("%.100s\ngot  %.200s, and the value %q\nwant %s", source, got, v.Data, want)
+		}
+		if _, got := evaluate(e, "return 'done'"); got != "done" {
+			t.Fatalf("after %.100s: %s", source, got)
+		}
 	}
 }
 
-func TestTimeLimit(t *testing.T) {
-	b := budget{deadline: time.Now().Add(-time.Second)}
-	for range stepsPerCheck {
-		b.Done()
+func TestUsualLimits(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) { // the time stands still
+		e := NewEngine(onekey.NewTable())
+		for source, want := range map[string]string{
+			"for i = 1, 1e7 do end":                     "needs more than 5000000 steps",
+			"local function f() return 1 + f() end f()": "stack overflow",
+			"return tostring(#('x'):rep(2^26 + 1))":     "allocates more than 64 MiB",
+		} {
+			if _, got := evaluate(e, source); !strings.Contains(got, want) {
+				t.Errorf("%s\ngot  %.200s\nwant %s", source, got, want)
+			}
+		}
+	})
+}
+
+func TestGarbageDoesNotCount(t *testing.T) {
+	e := NewEngine(onekey.NewTable())
+	e.limits.Time, e.limits.Bytes = time.Hour, 1<<20
+	if _, got := evaluate(e, "for i = 1, 400 do local s = ('x'):rep(9999) .. i end return 'done'"); got != "done" {
+		t.Error(got)
 	}
-	select {
-	case <-b.Done():
-	default:
-		t.Error("the script may go on after its deadline")
+}
+
+// The time also ends inside functions of the library, where no steps pass.
+func TestTimeLimit(t *testing.T) {
+	e := NewEngine(onekey.NewTable())
+	e.limits.Time = -time.Second
+	for _, source := range []string{
+		"while true do end",
+		"pcall(string.find, ('x'):rep(999), '.-.-.-.-.-y')",
+		"table.insert({1}, -2^31, 1)",
+		"redis.pcall('set', KEYS[1], 1)",
+	} {
+		if v, got := evaluate(e, source); got != "ERR the script needs more than -1s; nothing was written" || v.Exists() {
+			t.Errorf("%s: %s", source, got)
+		}
+	}
+}
+
+func TestNoInterpreterBeforeTheFirstScript(t *testing.T) {
+	commands := onekey.NewTable()
+	if n := testing.AllocsPerRun(1, func() { NewEngine(commands) }); n > 20 {
+		t.Errorf("a new engine makes %v allocations", n)
 	}
 }
 
@@ -132,17 +154,22 @@ func TestTransactionWithoutATurnChangesNothing(t *testing.T) {
 
 func TestScriptsAreIsolated(t *testing.T) {
 	e := NewEngine(onekey.NewTable())
-	for name := range strings.FieldsSeq("os io debug package coroutine channel load loadstring loadfile dofile require module print " +
-		"collectgarbage getfenv setfenv newproxy _G _printregs") {
+	for name := range strings.FieldsSeq("os io debug package coroutine load loadstring loadfile dofile require module print " +
+		"collectgarbage gcinfo getfenv setfenv newproxy _G") {
 		if _, got := evaluate(e, "return "+name); !strings.Contains(got, "nonexistent global variable") {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
-	const source = "local before = ('a'):upper() .. type(math.seen) string.upper, math.seen = string.lower, 1 getmetatable('').__index = nil return before"
+	const source = "local before = ('a'):upper() .. cjson.encode(1/3) .. type(string.dump) " +
+		"cjson.encode_number_precision(2) getmetatable('').__index = nil return before"
 	for range 2 {
-		if _, got := evaluate(e, source); got != "Anil" {
+		if _, got := evaluate(e, source); got != "A0.33333333333333nil" {
 			t.Error(got)
 		}
+	}
+	compiled, _ := e.Load([]byte("return 'bytecode'"))
+	if _, got := evaluate(e, string(compiled.code)); !strings.HasPrefix(got, "ERR Error compiling script") {
+		t.Error(got)
 	}
 	if _, got := evaluate(e, "#!lua flags=no-writes\n\nredis.call('del', KEYS[1])"); !strings.Contains(got, "read-only") || !strings.HasSuffix(got, ":3.") {
 		t.Error(got)
@@ -170,11 +197,25 @@ func TestCacheKeepsWhatWasUsedLast(t *testing.T) {
 	}
 }
 
-// BenchmarkRelease runs the script with which clients release a lock.
-func BenchmarkRelease(b *testing.B) {
-	e := NewEngine(onekey.NewTable())
-	b.ReportAllocs()
-	for b.Loop() {
-		evaluate(e, "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0")
+func BenchmarkScripts(b *testing.B) {
+	for name, source := range map[string]string{
+		"release": "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0",
+		"bucket": `local state = redis.call('hmget', KEYS[1], 'tokens', 'at')
+			local now, tokens = 1700000000.25, tonumber(state[1]) or 10
+			tokens = math.min(10, tokens + (now - (tonumber(state[2]) or now)) * 5) - 1
+			redis.call('hset', KEYS[1], 'tokens', tokens, 'at', now)
+			redis.call('pexpire', KEYS[1], 2000)
+			return {tostring(tokens >= 0), tostring(tokens)}`,
+		"json": `local v = cjson.decode('{"user":"ann","roles":["a","b"],"visits":7}') v.visits = v.visits + 1
+			return redis.call('set', KEYS[1], cjson.encode(v))`,
+		"loop": "local t, sum = {}, 0 for i = 1, 1000 do t[i] = i % 7 end for _, v in ipairs(t) do sum = sum + v end return sum",
+	} {
+		b.Run(name, func(b *testing.B) {
+			e := NewEngine(onekey.NewTable())
+			b.ReportAllocs()
+			for b.Loop() {
+				evaluate(e, source)
+			}
+		})
 	}
 }
