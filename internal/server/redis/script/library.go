@@ -69,7 +69,7 @@ func pcall(l *lua.State) int {
 // repeat is string.rep. That of Lua appends byte by byte, and would run out of time before it runs out of memory.
 func repeat(l *lua.State) int {
 	size, n := len(l.CheckString(1)), max(0, int(l.CheckInt(2)))
-	l.CheckBytes(size * n)
+	l.CheckBytes(int64(size) * int64(n))
 	l.PushBytes(bytes.Repeat(l.Bytes(1), n))
 	return 1
 }

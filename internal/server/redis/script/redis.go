@@ -68,7 +68,6 @@ func sha1hex(l *lua.State) int {
 		return l.Raise()
 	}
 	l.PushString(shaOf(l.Bytes(1)))
-	l.CheckTime()
 	return 1
 }
 
@@ -99,7 +98,7 @@ func arguments(l *lua.State) (args [][]byte, line string) {
 		case lua.String:
 			arg := l.Bytes(i + 1)
 			size += len(arg)
-			l.CheckBytes(size)
+			l.CheckBytes(int64(size))
 			args[i] = bytes.Clone(arg)
 		default:
 			return nil, "ERR Lua redis lib command arguments must be strings or integers"

@@ -38,32 +38,34 @@ func TestLimits(t *testing.T) {
 		"while true do end": steps,
 		"while true do pcall(function() while true do end end) end": steps,
 		"xpcall(error, function() while true do end end)":           steps,
-		"s:rep(2^30)":                                                           memory,
-		"pcall(s.rep, s, 2^20)":                                                 memory,
-		"while true do s = s .. s end":                                          memory,
-		"for i = 1, 1e9 do t[-i] = i end":                                       memory,
-		"while true do t = {t} end":                                             memory,
-		"while true do local u = t t = function() return u end end":             memory,
-		"s:gsub('.', s:sub(1, 999))":                                            memory,
-		"for i = 1, 999 do t[i] = s end table.concat(t)":                        memory,
-		"for i = 1, 40 do t = {t, t, s} end cjson.encode(t)":                    memory,
-		"for i = 1, 999 do t[i] = s end redis.call('sadd', KEYS[1], unpack(t))": memory,
-		"for i = 1, 40 do t = {s, t, t} end return t":                           "the reply of the script has more than 16 MiB",
-		"t[1] = t return t":                                                     "nested in more than 64 levels",
-		"t.map = t return t":                                                    "nested in more than 64 levels",
-		"t[1] = t cjson.encode(t)":                                              "excessive nesting (1001)",
-		"cjson.decode(('['):rep(9999))":                                         "too many nested data structures (1001)",
-		"cjson.decode_max_depth(1e6) cjson.decode(('['):rep(9999))":             "crashed its interpreter",
-		"local function f() error(select(2, pcall(f)), 0) end f()":              "C stack overflow",
-		"local function f() ('x'):gsub('x', f) end f()":                         "C stack overflow",
-		"s:find(('x?'):rep(2^16))":                                              "a pattern that needs more than 10000 nested calls",
-		"unpack(t, 1, 1e8)":                                                     "too many results",
-		"unpack(t, -2, 2^31 - 1)":                                               "too many results",
-		"s:byte(1, -1)":                                                         "string slice too long",
-		"string.format('%999999d', 1)":                                          "invalid format",
-		"redis.call('setrange', KEYS[1], 2^20, 'x')":                            "the value would have more than",
-		"return " + strings.Repeat("not ", 1000) + "1":                          "too many syntax levels",
-		"return '" + strings.Repeat("x", maxSourceBytes) + "'":                  "at most 65536 are allowed",
+		"s:rep(2^30)":                                                                         memory,
+		"pcall(s.rep, s, 2^20)":                                                               memory,
+		"while true do s = s .. s end":                                                        memory,
+		"for i = 1, 1e9 do t[-i] = i end":                                                     memory,
+		"while true do t = {t} end":                                                           memory,
+		"while true do local u = t t = function() return u end end":                           memory,
+		"s:gsub('.', s:sub(1, 999))":                                                          memory,
+		"for i = 1, 999 do t[i] = s end table.concat(t)":                                      memory,
+		"for i = 1, 40 do t = {t, t, s} end cjson.encode(t)":                                  memory,
+		"for i = 1, 999 do t[i] = s end redis.call('sadd', KEYS[1], unpack(t))":               memory,
+		"for i = 1, 40 do t = {s, t, t} end return t":                                         "the reply of the script has more than 16 MiB",
+		"t[1] = t return t":                                                                   "nested in more than 64 levels",
+		"t.map = t return t":                                                                  "nested in more than 64 levels",
+		"t[1] = t cjson.encode(t)":                                                            "excessive nesting (1001)",
+		"cjson.decode(('['):rep(9999))":                                                       "too many nested data structures (1001)",
+		"cjson.decode_max_depth(1e6) cjson.decode(('['):rep(9999))":                           "nested too deeply",
+		"local function f() error(select(2, pcall(f)), 0) end f()":                            "C stack overflow",
+		"local m = {} m.__index = function(t, k) return t[k] end return setmetatable(t, m).x": "C stack overflow",
+		"cjson.encode_max_depth(1e6) t[1] = t pcall(cjson.encode, t)":                         "nested too deeply",
+		"local function f() ('x'):gsub('x', f) end f()":                                       "C stack overflow",
+		"s:find(('x?'):rep(2^16))":                                                            "a pattern that needs more than 10000 nested calls",
+		"unpack(t, 1, 1e8)":                                                                   "too many results",
+		"unpack(t, -2, 2^31 - 1)":                                                             "too many results",
+		"s:byte(1, -1)":                                                                       "string slice too long",
+		"string.format('%999999d', 1)":                                                        "invalid format",
+		"redis.call('setrange', KEYS[1], 2^20, 'x')":                                          "the value would have more than",
+		"return " + strings.Repeat("not ", 1000) + "1":                                        "too many syntax levels",
+		"return '" + strings.Repeat("x", maxSourceBytes) + "'":                                "at most 65536 are allowed",
 	} {
 		if v, got := evaluate(e, begin+source); !strings.Contains(got, want) || v.Exists() {
 			t.Errorf("%.100s\ngot  %.200s, and the value %q\nwant %s", source, got, v.Data, want)
@@ -106,9 +108,32 @@ func TestTimeLimit(t *testing.T) {
 		"pcall(string.find, ('x'):rep(999), '.-.-.-.-.-y')",
 		"table.insert({1}, -2^31, 1)",
 		"redis.pcall('set', KEYS[1], 1)",
+		// These handle many bytes in few calls.
+		"('x'):rep(2^20)",
+		"local s = ('x'):rep(2^14) for i = 1, 40 do redis.sha1hex(s) end",
+		"local s = 'a ' .. ('\\n'):rep(2^14) for i = 1, 40 do redis.error_reply(s) end",
+		"local s = ('x'):rep(2^14) for i = 1, 40 do s:sub(i) end",
+		"local e, t = {err = ('\\n'):rep(2^14)}, {} for i = 1, 40 do t[i] = e end return t",
 	} {
 		if v, got := evaluate(e, source); got != "ERR the script needs more than -1s; nothing was written" || v.Exists() {
 			t.Errorf("%s: %s", source, got)
+		}
+	}
+}
+
+// A script runs again when its write has lost. Even addresses, and the order that depends on them, are then the same.
+func TestRunsAreDeterministic(t *testing.T) {
+	const source = "local t, s = {}, math.random() .. tostring(pcall) for i = 1, 50 do t[{}] = i end " +
+		"for k, v in pairs(t) do s = s .. tostring(k) .. v end return s"
+	_, want := evaluate(NewEngine(onekey.NewTable()), source)
+	if !strings.Contains(want, "table: 0x") {
+		t.Fatal(want)
+	}
+	e := NewEngine(onekey.NewTable())
+	for _, earlier := range []string{"math.randomseed(7)", "local t = {} for i = 1, 9999 do t[i] = {i} end", "error('x')", "return ('x'):rep(2^30)"} {
+		evaluate(e, earlier)
+		if _, got := evaluate(e, source); got != want {
+			t.Errorf("after %s\ngot  %s\nwant %s", earlier, got, want)
 		}
 	}
 }

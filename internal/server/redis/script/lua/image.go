@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,6 +12,9 @@ const (
 	// The memory of C begins with its stack, followed by its static data. The script build/generate has the same sizes.
 	stackBytes   = 256 << 10
 	initialBytes = stackBytes + 2*pageBytes
+
+	// leafBytes is how far a function of C that calls no other may reach below the stack pointer.
+	leafBytes = 1 << 10
 
 	// maxIdleBytes limits the memory of a machine that is kept for another run.
 	maxIdleBytes = 4 << 20
@@ -63,10 +67,19 @@ func (i *Image) Run(limits Limits, data any, f func(*State)) (err error) {
 		case stop:
 			err = fault.error
 		default:
-			err = fmt.Errorf("the script has crashed its interpreter: %v", fault)
+			err = s.explainCrash(fault)
 		}
 	}()
 	s.m.Xlimit_steps(s.l, int32(limits.Steps))
 	f(s)
 	return nil
+}
+
+// explainCrash returns the error for a panic of the C code. Its stack grows towards the address 0, so an overflow leaves the memory,
+// and overwrites nothing.
+func (s *State) explainCrash(fault any) error {
+	if s.m.___stack_pointer < leafBytes {
+		return errors.New("the calls and tables of the script are nested too deeply")
+	}
+	return fmt.Errorf("the script has crashed its interpreter: %v", fault)
 }

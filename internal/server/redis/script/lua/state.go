@@ -38,19 +38,19 @@ const (
 // Stop ends the run, which returns err.
 func (s *State) Stop(err error) { panic(stop{err}) }
 
-// CheckTime ends the run if its time is over. A Function that can take long must call it.
+// CheckTime ends the run if its time is over. A Function must call it if it can take long with short arguments.
 func (s *State) CheckTime() { s.host.checkTime() }
 
 // CheckBytes ends the run if n bytes are more than it may have. A Function must call it before it allocates much.
-func (s *State) CheckBytes(n int) {
-	if n > s.host.limits.Bytes {
+func (s *State) CheckBytes(n int64) {
+	if n > int64(s.host.limits.Bytes) {
 		s.host.outOfMemory()
 	}
 }
 
 // allocate returns the address of n bytes in the memory of C. The caller frees them.
 func (s *State) allocate(n int) int32 {
-	s.CheckBytes(n)
+	s.CheckBytes(int64(n))
 	return s.m.Xmalloc(int32(n))
 }
 
@@ -59,6 +59,7 @@ func copyIn[T string | []byte](s *State, text T) int32 {
 	at := s.allocate(len(text) + 1)
 	to := s.host.memory[at:][:len(text)+1]
 	to[copy(to, text)] = 0
+	s.host.count(len(text))
 	return at
 }
 
@@ -148,6 +149,7 @@ func (s *State) Bytes(i int) []byte {
 		return nil
 	}
 	n := s.m.Xlua_objlen(s.l, int32(i))
+	s.host.count(int(n)) // for what the caller does with them
 	return s.host.memory[at:][:n:n]
 }
 
