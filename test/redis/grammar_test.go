@@ -9,7 +9,7 @@ import (
 )
 
 // maxDepth is the distance from the root after which a text takes only the simple alternatives of rules.
-const maxDepth = 8
+const maxDepth = 9
 
 // grammar has rules by their names. The file testdata/lua.grammar explains them.
 type grammar map[string]*rule

@@ -12,7 +12,8 @@ const (
 
 	// ticksPerCheck is how many calls and turns of loops of the C code pass between two looks at the clock and the stack.
 	ticksPerCheck = 1 << 15
-	// bytesPerTick is how many bytes count as a tick where Go handles them without a loop of the C code.
+	// bytesPerTick is how many bytes of a string count as a tick when Go reads it. The C code has a tick for each byte of
+	// a new string, whose hash it computes.
 	bytesPerTick = 16
 	// maxFrames limits the stack of Go. Lua limits all its recursions to less, except that of patterns.
 	maxFrames = 10_000
@@ -73,15 +74,6 @@ func (h *host) outOfMemory() {
 // Xout_of_steps ends the run.
 func (h *host) Xout_of_steps() { //nolint:revive,staticcheck // machine.go needs this name
 	panic(stop{fmt.Errorf("the script needs more than %d steps", h.limits.Steps)})
-}
-
-// count makes the next check come sooner, for work on n bytes.
-func (h *host) count(n int) { h.ticks -= int32(n / bytesPerTick) }
-
-// move is memmove for machine.go.
-func (h *host) move(memory []byte, to, from, n uint32) {
-	memory_copy(memory, to, from, n)
-	h.count(int(n))
 }
 
 // check is called by machine.go when it has counted ticks down.

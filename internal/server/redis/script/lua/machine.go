@@ -125,7 +125,7 @@ func (m *Module) _fpconv_strtod(v0, v1 int32) float64 {
 						}
 					}
 				l7:
-					m._env.move(mem, uint32(v5), uint32(v0), uint32(v3))
+					memory_copy(mem, uint32(v5), uint32(v0), uint32(v3))
 					mem[uint32(v5+v3)] = byte(i32(0))
 					{
 						t4 := m._strchr(v5, i32(46))
@@ -638,7 +638,7 @@ l0:
 						if v1 >= v16+i32(7) {
 							goto l31
 						}
-						m._env.move(mem, uint32(v5), uint32(v2), uint32(v16))
+						memory_copy(mem, uint32(v5), uint32(v2), uint32(v16))
 						memory_fill(mem, uint32(v5+v16), i32(48), uint32(v42))
 						return v11 + v3
 					l31:
@@ -654,10 +654,10 @@ l0:
 					l33:
 						{
 							if v11 > i32(0) {
-								m._env.move(mem, uint32(v5), uint32(v2), uint32(v11))
+								memory_copy(mem, uint32(v5), uint32(v2), uint32(v11))
 								v1 = v5 + v11
 								mem[uint32(v1)] = byte(i32(46))
-								m._env.move(mem, uint32(v1+i32(1)), uint32(v2+v11), uint32(i32(0)-v42))
+								memory_copy(mem, uint32(v1+i32(1)), uint32(v2+v11), uint32(i32(0)-v42))
 								return v16 + i32(1) + v3
 							}
 							store16(mem, uint32(v5), uint16(i32(11824)))
@@ -665,7 +665,7 @@ l0:
 							t52 := v1
 							v13 = i32(0) - v11
 							memory_fill(mem, uint32(t52), i32(48), uint32(v13))
-							m._env.move(mem, uint32(v1+v13), uint32(v2), uint32(v16))
+							memory_copy(mem, uint32(v1+v13), uint32(v2), uint32(v16))
 							return v16 - v11 + i32(2) + v3
 						}
 					l32:
@@ -686,7 +686,7 @@ l0:
 							goto l35
 						}
 						mem[uint32(v5+i32(1))] = byte(i32(46))
-						m._env.move(mem, uint32(v5+i32(2)), uint32(v2|i32(1)), uint32(v11+i32(-1)))
+						memory_copy(mem, uint32(v5+i32(2)), uint32(v2|i32(1)), uint32(v11+i32(-1)))
 						v13 = v11 + i32(1)
 					l35:
 						v14 = v5 + v13
@@ -939,7 +939,7 @@ func (m *Module) _memcpy(v0, v1, v2 int32) int32 {
 	if m._env.ticks--; m._env.ticks < 0 {
 		m._env.check()
 	}
-	m._env.move(*m.memory, uint32(v0), uint32(v1), uint32(v2))
+	memory_copy(*m.memory, uint32(v0), uint32(v1), uint32(v2))
 	return v0
 }
 func (m *Module) _memset(v0, v1, v2 int32) int32 {
@@ -5493,7 +5493,7 @@ func (m *Module) _luaL_addvalue(v0 int32) {
 			if uint32(t4) > uint32(t6-v6+i32(512)) {
 				goto l0
 			}
-			m._env.move(mem, uint32(v6), uint32(v3), uint32(v4))
+			memory_copy(mem, uint32(v6), uint32(v3), uint32(v4))
 			t7 := int32(load32(mem, uint32(v0)))
 			t8 := int32(load32(mem, uint64(uint32(v1))+12))
 			store32(mem, uint32(v0), uint32(t7+t8))
@@ -24585,7 +24585,7 @@ l1:
 		mem[uint64(uint32(v4))+4] = byte(i32(4))
 		mem[uint64(uint32(v4))+5] = byte(v5 & i32(3))
 		v5 = v4 + i32(16)
-		m._env.move(mem, uint32(v5), uint32(v1), uint32(v2))
+		memory_copy(mem, uint32(v5), uint32(v1), uint32(v2))
 		mem[uint32(v5+v2)] = byte(i32(0))
 		t19 := int32(load32(mem, uint64(uint32(v0))+16))
 		t20 := v4
@@ -31565,7 +31565,7 @@ l0:
 					v4 = t44
 					t45 := int32(load32(mem, uint32(v4)))
 					t46 := int32(load32(mem, uint64(uint32(v4))+8))
-					m._env.move(mem, uint32(t45+t46), uint32(v2), uint32(v6))
+					memory_copy(mem, uint32(t45+t46), uint32(v2), uint32(v6))
 					t47 := int32(load32(mem, uint64(uint32(v4))+8))
 					store32(mem, uint64(uint32(v4))+8, uint32(t47+v6))
 					t48 := int32(load32(mem, uint64(uint32(v0))+4))
@@ -32292,7 +32292,7 @@ func (m *Module) _strbuf_append_mem(v0, v1, v2 int32) {
 	}
 l0:
 	t3 := int32(load32(mem, uint32(v0)))
-	m._env.move(mem, uint32(t3+v3), uint32(v1), uint32(v2))
+	memory_copy(mem, uint32(t3+v3), uint32(v1), uint32(v2))
 	t4 := int32(load32(mem, uint64(uint32(v0))+8))
 	store32(mem, uint64(uint32(v0))+8, uint32(t4+v2))
 }
@@ -34085,7 +34085,7 @@ l11:
 					t26 := int32(load32(mem, uint64(uint32(v10))+12))
 					t27 := v10 + i32(16)
 					v10 = t26
-					m._env.move(mem, uint32(t25), uint32(t27), uint32(v10))
+					memory_copy(mem, uint32(t25), uint32(t27), uint32(v10))
 					v8 = v8 + i32(16)
 					v7 = v10 + v7
 					v6 = v6 + i32(-1)
@@ -36029,7 +36029,7 @@ func (m *Module) _luaZ_read(v0, v1, v2 int32) int32 {
 				p8 = v2
 			}
 			v7 = p8
-			m._env.move(mem, uint32(t9), uint32(t10), uint32(v7))
+			memory_copy(mem, uint32(t9), uint32(t10), uint32(v7))
 			t11 := int32(load32(mem, uint32(v0)))
 			t12 := v0
 			v5 = t11 - v7

@@ -59,7 +59,6 @@ func copyIn[T string | []byte](s *State, text T) int32 {
 	at := s.allocate(len(text) + 1)
 	to := s.host.memory[at:][:len(text)+1]
 	to[copy(to, text)] = 0
-	s.host.count(len(text))
 	return at
 }
 
@@ -149,7 +148,7 @@ func (s *State) Bytes(i int) []byte {
 		return nil
 	}
 	n := s.m.Xlua_objlen(s.l, int32(i))
-	s.host.count(int(n)) // for what the caller does with them
+	s.host.ticks -= n / bytesPerTick // for what the caller does with them
 	return s.host.memory[at:][:n:n]
 }
 
