@@ -58,6 +58,9 @@ func TestGeneratedScripts(t *testing.T) {
 		}
 	}
 	t.Logf("%d of %d scripts differ; %d end with an error in Redis", differing, *scriptCount, raising)
+	if raising > 10+int(*scriptCount/10) {
+		t.Error("too many scripts end early: look for a mistake in the grammar")
+	}
 }
 
 // startRedis starts a Redis, which ends with the test, and returns the path of its socket.
