@@ -26,11 +26,11 @@ type Limits struct {
 	Bytes int // memory beside that of the image, with garbage that is not collected yet
 }
 
-// machine.go needs these names for the type that has the functions and the memory that the C code imports.
-type (
-	Xenv   = *host //nolint:revive // see above
-	Memory = *host //nolint:revive // see above
-)
+// Xenv is the name in machine.go for the functions that the C code imports.
+type Xenv = *host
+
+// Memory is the name in machine.go for the memory that the C code imports.
+type Memory = *host
 
 // host has the memory of a machine, and watches its limits.
 type host struct {
@@ -72,7 +72,7 @@ func (h *host) outOfMemory() {
 }
 
 // Xout_of_steps ends the run.
-func (h *host) Xout_of_steps() { //nolint:revive,staticcheck // machine.go needs this name
+func (h *host) Xout_of_steps() { //nolint:staticcheck // machine.go needs this name
 	panic(stop{fmt.Errorf("the script needs more than %d steps", h.limits.Steps)})
 }
 
