@@ -224,10 +224,15 @@ func TestListsOfETags(t *testing.T) {
 		method, header, tags string // $ stands for the present version
 		status               int
 	}{
-		{"GET", "If-None-Match", `"1", W/"$" ,, "a,b"`, 304}, {"GET", "If-None-Match", `"$-gzip"`, 200},
-		{"GET", "If-Match", `"1","$"`, 200}, {"GET", "If-Match", `"1","2"`, 412},
-		{"PUT", "If-Match", `"1", "$"`, 204}, {"PUT", "If-Match", `$, "x", 1`, 204}, {"DELETE", "If-Match", `"$", "0"`, 204},
-		{"PUT", "If-Match", `"$-gzip"`, 412}, {"DELETE", "If-Match", `"1", "2"`, 412},
+		{"GET", "If-None-Match", `"1", W/"$" ,, "a,b"`, 304},
+		{"GET", "If-None-Match", `"$-gzip"`, 200},
+		{"GET", "If-Match", `"1","$"`, 200},
+		{"GET", "If-Match", `"1","2"`, 412},
+		{"PUT", "If-Match", `"1", "$"`, 204},
+		{"PUT", "If-Match", `$, "x", 1`, 204},
+		{"DELETE", "If-Match", `"$", "0"`, 204},
+		{"PUT", "If-Match", `"$-gzip"`, 412},
+		{"DELETE", "If-Match", `"1", "2"`, 412},
 	} {
 		key := n.Guarded("k")
 		before := must(key.Put(t.Context(), []byte("old")))(t)
