@@ -249,8 +249,8 @@ func TestRefusedReadLeavesTheOutcomeOfTheForwardUnknown(t *testing.T) {
 }
 
 // A forwarded write is not forwarded again. If this node loses the key before it has written
-// anything, it refuses the write.
-func TestForwardedDeleteFailsWhenTheKeyMoves(t *testing.T) {
+// anything, it refuses the write, so that the sender asks a new owner.
+func TestForwardedDeleteIsRefusedWhenTheKeyMoves(t *testing.T) {
 	b := newBench(t, "a", 6)
 	old := b.Coordinator.view.ReadLayout()
 	m := b.forwardOf()
@@ -258,8 +258,8 @@ func TestForwardedDeleteFailsWhenTheKeyMoves(t *testing.T) {
 	b.forward(m, 1)
 	b.take(b.sent[0].To) // its read
 	b.move(core.PhaseDone, without(t, old, "a"))
-	got := b.take("e").Msg.(*core.Forwarded).Result
-	if got.Code != core.CodeQuorum || got.Outcome != core.NotWritten || b.Active() != 0 || len(b.out.Writes) > 0 {
+	got, ok := b.take("e").Msg.(*core.Refused)
+	if !ok || got.Why != core.RefusedNotOwner || b.Active() != 0 || len(b.out.Writes) > 0 {
 		t.Errorf("%+v, %d slots open, %d records written", got, b.Active(), len(b.out.Writes))
 	}
 }

@@ -171,9 +171,8 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, s
 // answerForward answers the node that has forwarded the write.
 func (r *request) answerForward(now core.Now, result core.Result, out *core.Out) {
 	c, key, m := r.c, executionKey{r.from.From, r.Options.WriteID}, r.from.Msg.(*core.Forward)
-	if result.Code == core.CodeTimeout && result.Outcome == core.NotWritten && r.IsLate(now) {
-		why := core.RefusedLate
-		if m.BeginBy == 0 { // its sender does not know that reason
+	if why := r.refusalOf(now, result); why != 0 {
+		if why == core.RefusedLate && m.BeginBy == 0 { // its sender does not know that reason
 			why = core.RefusedExpired
 		}
 		c.executed.refuse(key, m.Attempt)
@@ -186,6 +185,18 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 		return
 	}
 	out.Sends = append(out.Sends, c.reply(now, r.from, &core.Forwarded{Result: result, Clock: now.Mono}))
+}
+
+// refusalOf says why the sender of a forwarded write should try again, here or elsewhere. It returns 0 if the result stands.
+func (r *request) refusalOf(now core.Now, result core.Result) core.Refusal {
+	switch {
+	case result.Outcome != core.NotWritten:
+	case result.Code == core.CodeTimeout && r.IsLate(now):
+		return core.RefusedLate
+	case result.Code == core.CodeQuorum && !r.ownsRead() && !r.standsIn: // reads have moved to other owners
+		return core.RefusedNotOwner
+	}
+	return 0
 }
 
 func (c *Coordinator) refuse(now core.Now, e *core.Envelope, why core.Refusal, out *core.Out) {
