@@ -165,11 +165,29 @@ func (c *Change) extends() bool { return c.SetsEnd && c.Type == types.None }
 // whyRemoved says which write has certainly replaced an item.
 func (v *verdicts) whyRemoved(i int, item *Item) string {
 	for n, r := range v.Changes {
-		if n != i && v.certain.Has(n) && r.Outcome == Done && r.replaces(item.Field) && r.Seen.Has(i) && !r.Partly.Has(i) {
+		if n != i && v.certain.Has(n) && r.Outcome == Done && r.replaces(item.Field) && r.Seen.Has(i) && !r.Partly.Has(i) && !v.mayGoByEarlierEnd(r) {
 			return fmt.Sprintf("write %d has replaced it", r.Number)
 		}
 	}
 	return ""
+}
+
+// mayGoByEarlierEnd reports whether a change of some fields may have found the key ended, because it has not found a write
+// that has moved the end. It then removes nothing (docs/design.md, "Values that end").
+func (v *verdicts) mayGoByEarlierEnd(c *Change) bool {
+	for n, later := range v.Changes {
+		if c.All || !later.extends() || later.Outcome == NotWritten || c.Seen.Has(n) || c.precedes(later) {
+			continue
+		}
+		hadPassed := func(e *Change) bool {
+			return e != later && e.SetsEnd && e.Outcome != NotWritten && e.End != 0 && !later.precedes(e) &&
+				later.Began < e.End+v.ClockError && e.End-v.ClockError <= c.Ended
+		}
+		if slices.ContainsFunc(v.Changes, hadPassed) {
+			return true
+		}
+	}
+	return false
 }
 
 // mayMiss reports whether an item need not be read.

@@ -106,6 +106,20 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+// A set is to end, and a cut hides a later end from the removal of a member.
+func TestJudgeHiddenEnd(t *testing.T) {
+	for began, broken := range map[time.Duration]bool{ended / 2: true, 2 * ended: false} {
+		changes := sequence(
+			Change{Type: types.Set, Adds: []Item{{Field: "a", Digit: -1}}},
+			Change{SetsEnd: true, End: ended}, Change{SetsEnd: true}, Change{Fields: []string{"a"}})
+		changes[3].Began, changes[3].Ended, changes[3].Seen = began, began+time.Millisecond, seen(0, 1)
+		j := Judge{Changes: changes, ClockError: time.Second}
+		if p := j.Check(time.Hour, seen(0, 1, 2, 3), types.Set, members("a")); len(p) > 0 != broken {
+			t.Errorf("the member stays after a removal at %v: %v", began, p)
+		}
+	}
+}
+
 // Writes at the same time need not have found each other.
 func TestJudgeConcurrentWrites(t *testing.T) {
 	changes := sequence(Change{Type: types.Set, Adds: []Item{{Field: "a", Digit: -1}}}, Change{All: true})

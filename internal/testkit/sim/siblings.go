@@ -43,7 +43,7 @@ func (w *world) canAskMinter(p *process, a *attempt, v *version.Version) bool {
 
 // checkFirstVersion fails if an overwrite has a second version, and a get has shown the first one as a sibling.
 func (h *history) checkFirstVersion(wr *write) {
-	if !wr.overwrite || len(wr.mints) < 2 {
+	if !wr.overwrite || len(wr.mints) < 2 || wr.attempts > 1 { // a repeat may also replace later writes
 		return
 	}
 	mints := wr.key.mints
