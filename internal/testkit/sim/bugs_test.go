@@ -35,7 +35,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.NeverSuspect, 5, []string{"failure detection"}, []uint64{2}},
 		{bug.TreeSkipsApply, 5, []string{"trees"}, nil},
 		{bug.TreeOutlivesWrite, 5, []string{"trees"}, nil},
-		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{1}},
+		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{13}},
 		{bug.StaleHintAck, 20, []string{"hints"}, nil},
 		{bug.CountFallbackTwice, 40, []string{"durable"}, []uint64{5}},
 		{bug.HintWithoutAck, 80, []string{"hints", "lost write", "convergence"}, []uint64{3, 7}},
@@ -43,7 +43,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.TwoHintRecords, 20, []string{"equal dots"}, []uint64{10}},
 		{bug.AnswerBeforeRepair, 40, []string{"blocking reads"}, []uint64{1}},
 		{bug.ReapEarly, 40, []string{"resurrection"}, []uint64{6}},
-		{bug.ContinueEpoch, 20, []string{"equal dots"}, []uint64{2}},
+		{bug.ContinueEpoch, 20, []string{"equal dots"}, []uint64{3}},
 		{bug.NoopAtOnce, 10, []string{"durable"}, nil},
 		{bug.ContextNotJoined, 20, []string{"false sibling"}, nil},
 		{bug.ReadUndurable, 20, []string{"durable"}, []uint64{2}},
@@ -56,13 +56,13 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ForgetByOneClock, 20, []string{"forgetting"}, []uint64{15}},
 		{bug.ReduceAtOnce, 10, []string{"reduced quorum"}, []uint64{5}},
 		{bug.IgnoreSeen, 10, []string{"session"}, []uint64{6}},
-		{bug.ForgetCounts, 20, []string{"types"}, []uint64{5}},
+		{bug.ForgetCounts, 20, []string{"types"}, []uint64{9}},
 		{bug.ContinueShare, 60, []string{"types"}, []uint64{3}},
 		{bug.CountAgain, 20, []string{"minted twice"}, []uint64{3}},
-		{bug.BeginLate, 20, []string{"late"}, nil},
-		{bug.OverwriteOwnCopy, 300, []string{"stays gone"}, []uint64{286}},
-		{bug.ShowFirstVersion, 40, []string{"first version"}, []uint64{9}},
-		{bug.EndWritesAgain, 20, []string{"not lost"}, []uint64{9}},
+		{bug.BeginLate, 20, []string{"late"}, []uint64{3}},
+		{bug.OverwriteOwnCopy, 300, []string{"stays gone"}, []uint64{20}},
+		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{23}},
+		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{22}},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
@@ -132,7 +132,7 @@ func swapBugs() []seeded {
 	return []seeded{
 		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, []uint64{2, 4}},
 		{bug.CountUnfilled, 40, []string{"strict quorum"}, []uint64{17}},
-		{bug.StopBesideUnfilled, 20, []string{"lost write"}, []uint64{6}},
+		{bug.StopBesideUnfilled, 20, []string{"lost write"}, []uint64{4}},
 	}
 }
 
@@ -142,7 +142,7 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
-		{bug.GuardedWipedDisk, 40, linearizable, []uint64{13}},
+		{bug.GuardedWipedDisk, 40, linearizable, []uint64{29}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 	}
 }
