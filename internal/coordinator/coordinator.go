@@ -111,7 +111,7 @@ type Coordinator struct {
 	free       []uint32              // indexes of the free slots
 	background int                   // requests that are answered and still running
 	searches   int                   // see searching
-	comparing  map[ring.Position]int // the overwrites of each key that may get a second version
+	comparing  map[ring.Position]int // for each key, how many of its overwrites may get a second version
 	timers     timers
 	batches    []batchWait // in the order of their batches
 	limiter    *admission.RequestLimiter

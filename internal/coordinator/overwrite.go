@@ -61,8 +61,8 @@ func (w *writing) compare(had version.Siblings) bool {
 }
 
 // isFollowedIn reports whether a set has the version of the write, and a newer one that must stay. A change of a counter,
-// set or map may have built on the write. If it names its life, that says so whatever the clocks show. Any write may have
-// begun after a named one was acknowledged.
+// set or map may have built on the write. If the change names its life, the life decides this; otherwise the
+// timestamp does. Any write may have begun after one with an idempotency key was acknowledged.
 func (w *writing) isFollowedIn(set version.Siblings) bool {
 	own, ok := set.Find(w.Options.WriteID)
 	return ok && slices.ContainsFunc(set.Versions, func(v version.Version) bool {

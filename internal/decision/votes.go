@@ -119,7 +119,7 @@ func (p *Proposal) Silent() []Disk {
 
 // Found returns the value that must be decided before any other one, because it may be
 // decided already. Without a majority, a value that removes one of the remaining voters does not count:
-// it is that of the lost ones, which may be another cluster by now.
+// only the lost voters can have decided it, and they may run as another cluster.
 func (p *Proposal) Found() (State, bool) {
 	removed := func(d Disk) bool { _, ok := p.found.FindRemoved(d); return ok }
 	return p.found, p.found.Number != 0 && (p.ByMajority() || !slices.ContainsFunc(p.yes, removed))
