@@ -23,19 +23,23 @@ const (
 
 // unfinished is the wait of a get for the second version of an overwrite.
 type unfinished struct {
-	puts  int           // for which it has waited; 0: it does not wait
-	put   version.Dot   // the latest of them
-	votes tally         // of the quorum that it had before
-	pause time.Duration // the next one
-	again time.Duration // Mono, when it asks again; core.Never: it awaits an answer
-	until time.Duration // Mono, when it shows what it has
+	puts   int           // for which it has waited; 0: it does not wait
+	put    version.Dot   // the latest of them
+	votes  tally         // of the quorum that it had before
+	asking bool          // the question about put is sent; otherwise it is due at askAt
+	askAt  time.Duration // Mono
+	pause  time.Duration // before the question after this one
+	until  time.Duration // Mono, when it shows what it has
 }
 
 func (u *unfinished) due() time.Duration {
-	if u.puts == 0 {
+	switch {
+	case u.puts == 0:
 		return core.Never
+	case u.asking:
+		return u.until
 	}
-	return min(u.again, u.until)
+	return min(u.askAt, u.until)
 }
 
 // IsComparing reports whether an overwrite of the key may still get a second version from this node.
@@ -43,6 +47,22 @@ func (c *Coordinator) IsComparing(key core.Key) bool { return c.comparing[key.Po
 
 // awaitsSecondVersion reports whether a read that has its quorum must go on, and asks the next question if that is due.
 func (r *reading) awaitsSecondVersion(now core.Now, t tally, out *core.Out) bool {
+	for r.chooseAwaited(now, t) {
+		minter := r.unfinished.put.Actor.Node
+		if !r.unfinished.mayAsk(now, r.stateOf(minter) == asked) {
+			return true
+		}
+		if minter != r.c.shard.Self {
+			r.ask(now, r.owner(minter), out)
+			return true
+		}
+		r.readHere(now, false, out) // this node may answer at once
+	}
+	return false
+}
+
+// chooseAwaited chooses the put for which the get waits, and reports whether there is one.
+func (r *reading) chooseAwaited(now core.Now, t tally) bool {
 	u := &r.unfinished
 	if u.puts > 0 && u.until <= now.Mono {
 		return false
@@ -55,24 +75,20 @@ func (r *reading) awaitsSecondVersion(now core.Now, t tally, out *core.Out) bool
 		u.votes, u.until = t, now.Mono+min(r.c.config.PeerTimeout, (r.Deadline-now.Mono)/2)
 	}
 	if put != u.put {
-		u.puts, u.put, u.pause, u.again = u.puts+1, put, firstPause, now.Mono
-	}
-	minter := put.Actor.Node
-	switch {
-	case r.stateOf(minter) == asked:
-		u.again = core.Never
-	case u.again == core.Never:
-		u.again, u.pause = now.Mono+u.pause, 2*u.pause
-	case u.again > now.Mono:
-	case minter == r.c.shard.Self:
-		u.again = core.Never
-		r.readHere(now, false, out)
-		return r.awaitsSecondVersion(now, t, out)
-	default:
-		u.again = core.Never
-		r.ask(now, r.owner(minter), out)
+		u.puts, u.put, u.asking, u.askAt, u.pause = u.puts+1, put, false, now.Mono, firstPause
 	}
 	return true
+}
+
+// mayAsk reports whether the next question is due, and notes it as sent. unanswered says that the node that has minted the
+// put owes an answer. A pause follows each answer.
+func (u *unfinished) mayAsk(now core.Now, unanswered bool) bool {
+	if u.asking && !unanswered {
+		u.askAt, u.pause = now.Mono+u.pause, 2*u.pause
+	}
+	due := !unanswered && u.askAt <= now.Mono
+	u.asking = unanswered || due
+	return due
 }
 
 // findUnfinished returns a recent put that a get has found beside something else, and that may get a second version.
