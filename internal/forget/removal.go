@@ -24,6 +24,9 @@ const (
 	maxAttempts = 5
 	retryPause  = time.Second
 
+	// LongestStep is how long a step may wait for one member, when the others have answered.
+	LongestStep = maxAttempts * (answerTimeout + retryPause)
+
 	// roundGap is the time between the two rounds. A longer Config.TTL passes before the first one, when
 	// the key needs no memory.
 	roundGap = id.MinTombstoneTTL

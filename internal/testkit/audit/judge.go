@@ -78,6 +78,8 @@ type Judge struct {
 	Changes []*Change
 	// ClockError is by how much earlier or later than its end a value may end.
 	ClockError time.Duration
+	// EarlierEnds counts the removals that Check has not insisted on, because they may have found the key ended.
+	EarlierEnds uint64
 }
 
 // Check compares what is read at a time with the changes. A reader of a value that has siblings sees several fields with
@@ -184,6 +186,7 @@ func (v *verdicts) mayGoByEarlierEnd(c *Change) bool {
 				later.Began < e.End+v.ClockError && e.End-v.ClockError <= c.Ended
 		}
 		if slices.ContainsFunc(v.Changes, hadPassed) {
+			v.EarlierEnds++
 			return true
 		}
 	}

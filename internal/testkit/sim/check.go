@@ -68,11 +68,11 @@ func (h *history) checkStrictRead(who string, o *operation, seen audit.Set) {
 	if o.answeredIn != o.site || !o.mustSee.IsEmpty() && h.w.excuseRevert(o) {
 		return
 	}
+	must := o.mustSee
 	if o.isEach() && o.apart && !h.w.apart { // the other datacentre was lost meanwhile, with what it had not sent
-		seen = seen.Clone()
-		seen.AddAll(o.key.lost)
+		must = excuse(must, o.key.lost, &h.w.report.Stats.Excuses.LostSite)
 	}
-	o.mustSee.Minus(seen).Minus(o.key.forgotten).Minus(o.key.ended(h.w.endedBy())).Each(func(i int) {
+	must.Minus(seen).Minus(o.key.forgotten).Minus(o.key.ended(h.w.endedBy())).Each(func(i int) {
 		m := &o.key.mints[i]
 		h.w.fail("strict quorum", "%s R=%d misses %v of write %d to %s, which W=%d had acknowledged before it began",
 			who, o.r, m.dot, m.write.number, o.key.key, m.write.required)

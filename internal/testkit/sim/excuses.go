@@ -7,7 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
-// ExcuseStats counts how often a lost disk has made a check weaker, whether or not the check would have failed. An empty
+// ExcuseStats counts how often a lost disk or another fault has made a check weaker, whether or not the check would have failed. An empty
 // disk excuses only writes below the configured W, and the order of blocking reads. LostDiskStats.VersionsGone counts the
 // acknowledged writes that were lost because all their disks were.
 type ExcuseStats struct {
@@ -22,12 +22,19 @@ type ExcuseStats struct {
 	OlderLayout uint64
 	// OldDisk: a read may show a deleted value, while a node has an old copy and the clock that was restored with it.
 	OldDisk uint64
+	// JustLost: a tombstone is removed although an owner lacks it, because that owner lost its disk after it had confirmed.
+	JustLost uint64
+	// LostSite: a read of each datacentre need not find a write of one that was lost during the read.
+	LostSite uint64
+	// EarlierEnd: a removal of members or fields need not work, because it may have missed a write that moved the key's end.
+	EarlierEnd uint64
 }
 
 // String lists the counts.
 func (s *ExcuseStats) String() string {
-	return fmt.Sprintf("%d writes below W; after old copies %d missing writes, %d requests under way, %d older layouts, %d restored clocks",
-		s.BelowW, s.Reverted, s.DuringRevert, s.OlderLayout, s.OldDisk)
+	return fmt.Sprintf("%d writes below W; after old copies %d missing writes, %d requests under way, %d older layouts, %d restored clocks; "+
+		"%d tombstones just lost, %d reads of a lost datacentre, %d removals beside a moved end",
+		s.BelowW, s.Reverted, s.DuringRevert, s.OlderLayout, s.OldDisk, s.JustLost, s.LostSite, s.EarlierEnd)
 }
 
 // excuse returns must without the excused mints, and counts if there are any.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/forget"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -70,14 +71,11 @@ func (h *history) checkReaped(p *process, v *core.View, k *keyHistory) {
 	k.reaped, k.removed = true, true
 }
 
-// longestRound is how long the last round of a removal may wait for one member, when the others have confirmed.
-const longestRound = 20 * time.Second
-
 // hasJustLost reports whether a node had a version on a disk that it may have lost after its last confirmation. No
 // protocol can notice that in time. It does no harm, because the node has no replaced version either.
 func (w *world) hasJustLost(p *process, k *keyHistory, d version.Dot) bool {
 	lost := &p.lostDisk
-	return lost.covered != nil && w.now-lost.at < longestRound && lost.covered[k.index].Covers(d)
+	return counted(lost.covered != nil && w.now-lost.at < forget.LongestStep && lost.covered[k.index].Covers(d), &w.report.Stats.Excuses.JustLost)
 }
 
 // checkPruned checks the removal of clock entries. The versions and the entries of their actors

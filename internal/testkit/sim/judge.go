@@ -113,6 +113,7 @@ func (h *history) judge(who string, k *keyHistory, final bool, certain audit.Set
 		}
 	}
 	problems := j.Check(h.w.now, certain, typ, fields)
+	h.w.report.Stats.Excuses.EarlierEnd += j.EarlierEnds
 	if len(problems) == 0 {
 		return
 	}
