@@ -108,6 +108,12 @@ const (
 	NeverClose Bug = "never-close"
 	// AcceptRemoved: messages and records of removed disks are accepted.
 	AcceptRemoved Bug = "accept-removed"
+	// KeepEarlierVoter: a removed node stays a voter with an earlier disk.
+	KeepEarlierVoter Bug = "keep-earlier-voter"
+	// KeepEarlierDisk: a node that has missed a removal keeps its record of another disk of the removed node.
+	KeepEarlierDisk Bug = "keep-earlier-disk"
+	// AcceptEarlierDisk: a node takes the record of a removed node from a sender that has missed the removal.
+	AcceptEarlierDisk Bug = "accept-earlier-disk"
 	// KeepRemovedDisk: a node goes on with a disk that was removed.
 	KeepRemovedDisk Bug = "keep-removed-disk"
 	// DecideAlone: a decision needs no majority.

@@ -252,7 +252,7 @@ func (s State) WithoutLeaving(n id.Node) State {
 	return s
 }
 
-// WithRemoved returns the state in which a disk is removed. Its node is no voter any more.
+// WithRemoved returns the state in which a disk is removed, and is no voter any more.
 func (s State) WithRemoved(r Removal) State {
 	if _, ok := s.FindRemoved(r.Disk); ok {
 		return s
@@ -287,6 +287,12 @@ func (s State) WithTakenOver(l *ring.Layout) State {
 func (s State) WithVoters(voters []Disk) State {
 	slices.SortFunc(voters, compareNodes)
 	s.Voters = voters
+	return s
+}
+
+// WithoutVoter returns the state in which a node votes with none of its disks.
+func (s State) WithoutVoter(n id.Node) State {
+	s.Voters = slices.DeleteFunc(slices.Clone(s.Voters), func(d Disk) bool { return d.Node == n })
 	return s
 }
 

@@ -80,6 +80,64 @@ func removedStops(t *testing.T) string {
 	return ""
 }
 
+// earlierDisk plays the scenario earlier-disk: while n5 is cut off, n4 gets a new disk and is then removed. n5 knows
+// only the first disk, which the removal does not name.
+func earlierDisk(t *testing.T) string {
+	t.Helper()
+	w, nodes := growCluster(t, 5)
+	cutBetween(w, nodes[:4], nodes[4:], true)
+	nodes[3].crash()
+	nodes[3].beginEmpty(t, nodes[0])
+	w.run(5 * time.Second)
+	nodes[3].crash()
+	w.run(15 * time.Second)
+	nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{"n4"}, Force: true})
+	w.run(3 * time.Second)
+	if code := nodes[0].latestCode(); code != core.CodeOK {
+		t.Fatalf("n4 is not removed: %v", code)
+	}
+	cutBetween(w, nodes[:4], nodes[4:], false)
+	late := w.now + 5*time.Second
+	w.sending = func(e *core.Envelope) { // the removal reaches n5 late
+		if w.now < late {
+			stateOf(e).Decisions = decision.State{}
+		}
+	}
+	w.run(30 * time.Second)
+	for _, n := range []*node{nodes[0], nodes[1], nodes[2], nodes[4]} {
+		if n.lists("n4") {
+			return fmt.Sprintf("%s lists n4 as a member again", n.cfg.Self)
+		}
+	}
+	return ""
+}
+
+// earlierVoter plays the scenario earlier-voter: two of three voters get new disks while a dead node holds up a layout
+// change, so the voters stay as they are. Then one of the two is removed.
+func earlierVoter(t *testing.T) string {
+	t.Helper()
+	w, nodes := growCluster(t, 3)
+	joiner := w.join(t, "n4", "", "n1")
+	for nodes[0].machine.Status().Layouts.Phase == core.PhaseDone {
+		w.run(time.Millisecond)
+	}
+	joiner.crash()
+	for _, n := range nodes[1:] {
+		n.crash()
+		n.beginEmpty(t, nodes[0])
+	}
+	nodes[2].crash()
+	w.run(15 * time.Second)
+	for _, n := range []id.Node{"n3", "n4"} {
+		nodes[0].request(core.Change{Kind: core.RemoveNodes, Nodes: []id.Node{n}, Force: true})
+		w.run(10 * time.Second)
+		if code := nodes[0].latestCode(); code != core.CodeOK {
+			return fmt.Sprintf("the removal of %s ends with %v", n, code)
+		}
+	}
+	return ""
+}
+
 // removeEachOther plays the scenario remove-each-other: the network is cut, and each side removes
 // the other one. At most one removal may take effect.
 func removeEachOther(t *testing.T) string {
@@ -161,6 +219,9 @@ func operatorScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "removed-returns", Bug: bug.AcceptRemoved, Run: removedReturns},
 		{Name: "removed-stops", Bug: bug.KeepRemovedDisk, Run: removedStops},
+		{Name: "earlier-disk", Bug: bug.KeepEarlierDisk, Run: earlierDisk},
+		{Name: "earlier-disk", Bug: bug.AcceptEarlierDisk, Run: earlierDisk},
+		{Name: "earlier-voter", Bug: bug.KeepEarlierVoter, Run: earlierVoter},
 		{Name: "remove-each-other", Bug: bug.DecideAlone, Run: removeEachOther},
 		{Name: "last-copy-warning", Bug: bug.WarnAtLastCopy, Run: lastCopyWarning},
 		{Name: "cancel-after-reads", Bug: bug.CancelMoved, Run: cancelAfterReads},

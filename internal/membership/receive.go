@@ -121,7 +121,7 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	if !foreign {
 		t.NoteLayoutNumber(e.Stamp)
 	}
-	m.roster.Merge(now, e.From, state.Members)
+	m.roster.Merge(now, &sender, state)
 	if own {
 		t.AdoptLayouts(state.Layouts)
 	} else if out.Failed = m.learnSite(now, e.From, state); out.Failed != nil {
@@ -156,12 +156,13 @@ func (m *Machine) learnSite(now core.Now, from id.Node, state *core.GossipState)
 	if expelled, err := m.topology.ObeyRemoval(&m.roster.Self, from, &state.Decisions); expelled || err != nil {
 		return err
 	}
+	newly := m.topology.NewlyRemoved(&state.Decisions)
 	askAgain, decided := m.topology.LearnSite(state)
 	if askAgain {
 		m.gossip.Hasten(now)
 	}
 	if decided {
-		m.roster.Obey(now, &state.Decisions)
+		m.roster.Obey(now, &state.Decisions, newly)
 	}
 	return nil
 }

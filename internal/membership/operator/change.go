@@ -207,6 +207,9 @@ func (a *applier) removeDisk(m core.MemberStatus, replacement id.Node) bool {
 		a.refuse("%s is %v; use 'dynamo leave %s', or stop it first and wait until 'dynamo status' shows it as dead", m.ID, m.Status, m.ID)
 	default:
 		a.state = a.state.WithRemoved(decision.Removal{Disk: m.Disk()}).WithTakenOver(a.layout).WithoutLeaving(m.ID)
+		if !bug.On(bug.KeepEarlierVoter) {
+			a.state = a.state.WithoutVoter(m.ID)
+		}
 		if replacement != "" {
 			a.state = a.state.WithLeaving(decision.Leaving{Disk: m.Disk(), Replacement: replacement})
 		}

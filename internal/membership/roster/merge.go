@@ -3,6 +3,7 @@ package roster
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/id"
@@ -10,17 +11,26 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
-// Merge merges the records in a message. from is its sender, or empty if it is not known.
-func (r *Roster) Merge(now core.Now, from id.Node, records []core.Member) {
-	for _, rec := range records {
-		switch {
-		case Check(rec) != nil || rec.Incarnation == 0 || !r.plausibleRecord(&rec):
-			r.counters.Invalid++
-		case rec.ID == r.Self.ID:
-			r.handleOwnRecord(now, rec)
-		default:
-			r.mergePeer(now, rec, rec.ID == from)
+// Merge merges the records in a member's message. A sender that has missed the removal of another node may have the
+// record of an earlier disk of it, so this record is ignored.
+func (r *Roster) Merge(now core.Now, sender *core.Member, state *core.GossipState) {
+	for _, rec := range state.Members {
+		own := rec.ID == sender.ID
+		if own || rec.ID == r.Self.ID || !r.topology.MayHaveMissedRemoval(sender, state, rec.ID) || bug.On(bug.AcceptEarlierDisk) {
+			r.mergeRecord(now, rec, own)
 		}
+	}
+}
+
+// mergeRecord merges a record of any node. own says that it is the sender's.
+func (r *Roster) mergeRecord(now core.Now, rec core.Member, own bool) {
+	switch {
+	case Check(rec) != nil || rec.Incarnation == 0 || !r.plausibleRecord(&rec):
+		r.counters.Invalid++
+	case rec.ID == r.Self.ID:
+		r.handleOwnRecord(now, rec)
+	default:
+		r.mergePeer(now, rec, own)
 	}
 }
 
@@ -139,10 +149,15 @@ func PersistentPart(rec core.Member) core.Member {
 	return rec
 }
 
-// Obey forgets the peers that new decisions have removed. The programs of the others may be too
-// old by now.
-func (r *Roster) Obey(now core.Now, s *decision.State) {
-	r.removePeers(func(p *Peer) bool { return topology.Removes(s, &p.Record) })
+// Obey forgets the peers that new decisions have removed. The programs of the others may be too old by now.
+//
+// newly has the nodes of the new removals. This node may know such a node by an earlier disk, because it has missed a
+// replacement. So it forgets the node with any disk, unless it runs.
+func (r *Roster) Obey(now core.Now, s *decision.State, newly []id.Node) {
+	r.removePeers(func(p *Peer) bool {
+		runs := p.Health.EverHeard && p.Health.Status == core.Alive
+		return topology.Removes(s, &p.Record) || slices.Contains(newly, p.Record.ID) && !runs && !bug.On(bug.KeepEarlierDisk)
+	})
 	r.health.Recheck(now)
 }
 

@@ -106,12 +106,12 @@ func (r *Roster) SetCluster(cluster uint64) {
 // Join replaces the members with those in a seed's answer. The topology must have joined already.
 func (r *Roster) Join(now core.Now, state *core.GossipState) {
 	r.Reset(state.Cluster)
-	for i, rec := range state.Members {
+	for _, rec := range state.Members {
 		if rec.ID == r.Self.ID && rec.Start != r.Self.Start && rec.Incarnation >= r.Self.Incarnation {
 			r.refute(rec.Incarnation) // the seed assumes that this earlier instance has stopped
 			continue
 		}
-		r.Merge(now, "", state.Members[i:i+1])
+		r.mergeRecord(now, rec, false)
 	}
 }
 

@@ -60,7 +60,7 @@ func TestRemovedDiskIsForgottenAndRefused(t *testing.T) {
 	n := membertest.Start(t, "a", "b")
 	removed := n.Topology.Decisions.WithRemoved(decision.Removal{Disk: n.Roster.Peers[0].Record.Disk()})
 	n.Topology.Learn(&removed)
-	n.Roster.Obey(core.Now{}, &removed)
+	n.Roster.Obey(core.Now{}, &removed, nil)
 	if n.Hear(core.Now{}, "b", func(*core.Member) {}); !n.Roster.IsGone("b", n.Topology.Layouts.Newest()) {
 		t.Error("the removed disk is a member")
 	}

@@ -193,6 +193,28 @@ func (t *Topology) IsRemoved(rec *core.Member) bool {
 	return !bug.On(bug.AcceptRemoved) && t.AnyDecisions(func(s *decision.State) bool { return Removes(s, rec) })
 }
 
+// NewlyRemoved returns the nodes of the disks that s has removed, and the known decisions have not.
+func (t *Topology) NewlyRemoved(s *decision.State) (nodes []id.Node) {
+	for _, r := range s.Removed {
+		if !t.AnyDecisions(func(known *decision.State) bool { _, ok := known.FindRemoved(r.Disk); return ok }) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
+// MayHaveMissedRemoval reports whether the sender of a message lacks decisions of a site that has removed a disk of node n.
+func (t *Topology) MayHaveMissedRemoval(sender *core.Member, state *core.GossipState, n id.Node) bool {
+	missed := func(site string, s *decision.State) bool {
+		decided := state.Decided
+		if site != sender.Site {
+			_, decided = VersionOf(state.Sites, site)
+		}
+		return decided < s.Number && s.HasRemoved(n)
+	}
+	return missed(t.Site, &t.Decisions) || slices.ContainsFunc(t.Others, func(s Site) bool { return missed(s.Name, &s.Decisions) })
+}
+
 // RemovalOf returns the decisions that have removed a member, and their site.
 func (t *Topology) RemovalOf(rec *core.Member) (name string, d decision.State) {
 	for i := range t.Others {

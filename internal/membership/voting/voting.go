@@ -99,8 +99,9 @@ func (v *Voting) Learn(now core.Now, from id.Node, s *decision.State) error {
 		return err
 	}
 	v.proposal, v.own, v.defeats, v.due = nil, nil, 0, now.Mono
+	newly := v.topology.NewlyRemoved(s)
 	v.topology.Learn(s)
-	v.roster.Obey(now, s)
+	v.roster.Obey(now, s, newly)
 	return nil
 }
 

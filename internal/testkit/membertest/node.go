@@ -63,5 +63,5 @@ func (n Node) Hear(now core.Now, peer id.Node, change func(*core.Member)) {
 	rec.Heartbeat++
 	rec.Changed = rec.Heartbeat
 	change(&rec)
-	n.Roster.Merge(now, peer, []core.Member{rec})
+	n.Roster.Merge(now, &rec, &core.GossipState{Members: []core.Member{rec}})
 }

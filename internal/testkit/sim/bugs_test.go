@@ -77,7 +77,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.PassToFewer, bug.PlanAlone, bug.PlanBehind, bug.MoveReplacedPlan,
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,
-		bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,
+		bug.KeepEarlierVoter, bug.KeepEarlierDisk, bug.AcceptEarlierDisk, bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,
 		bug.TrustUncomparedClock, bug.ChangeByWrongClock, bug.ReadByWrongClock,
 		bug.OneLife, bug.ReplaceEnds, bug.RemoveEndedAtOnce,
 		bug.DropAtEnd, bug.KeepEndedSiblings, bug.OverwriteUnread,
