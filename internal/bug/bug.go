@@ -302,6 +302,8 @@ const (
 	GuardedLateWrite Bug = "guarded-late-write"
 	// GuardedAnswerEarly: a client gets an error while another node may still begin its write.
 	GuardedAnswerEarly Bug = "guarded-answer-early"
+	// GuardedForgetPromise: a proposer forgets the higher promise of an owner if it has won with the others.
+	GuardedForgetPromise Bug = "guarded-forget-promise"
 	// GuardedErasePromise: an owner forgets its promise with the record.
 	GuardedErasePromise Bug = "guarded-erase-promise"
 	// GuardedEraseEarly: owners erase a record when a majority has the empty state.

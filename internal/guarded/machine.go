@@ -56,8 +56,9 @@ type Machine struct {
 	owners  []id.Node           // memory for ownersOf
 
 	// The proposer.
-	rounds    map[string]*rounds // by store key
-	turns     map[string]*turn   // by store key
+	rounds    map[string]*rounds             // by store key
+	turns     map[string]*turn               // by store key
+	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard for which owners have refused a round
 	proposals int
 	needs     uint64        // see core.GuardedReport
 	needsTill time.Duration // Mono
@@ -80,7 +81,8 @@ func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Mac
 	m := &Machine{
 		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
 		tasks: map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
-		rounds: map[string]*rounds{}, turns: map[string]*turn{}, records: newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}},
+		rounds: map[string]*rounds{}, turns: map[string]*turn{}, promises: map[ring.Partition]core.Ballot{},
+		records: newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}},
 	}
 	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
 	m.copier.onAnswer, m.catchUp.onAnswer = m.copier.settle, m.catchUp.settle
@@ -112,6 +114,7 @@ func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
 		}
 		m.records.damaged, m.damaged = nil, 0
 	}
+	clear(m.promises)
 	m.pool.Release(now.Mono, &m.sweeper.slot)
 	m.copier.restart(now, out)
 	m.catchUp.restart(now, false)
@@ -140,6 +143,9 @@ func (m *Machine) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	if m.clock.hear(e); e.From != m.config.Self {
 		m.contact(e.From).hear(now, e)
+	}
+	if a, ok := e.Msg.(*core.Prepared); ok && !a.Granted {
+		m.notePromise(e.Partition, a.Promised)
 	}
 	if t := m.tasks[e.Req]; t != nil {
 		t.deliver(now, e, out)

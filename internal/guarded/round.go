@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
 const (
@@ -163,7 +164,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		r.step, r.running, r.waiting = reading, r.waiting, nil
 	} else {
 		lowest := m.firstBallot()
-		r.first = max(r.highest, own.highest(), lowest) + 1
+		r.first = max(r.highest, own.highest(), m.promises[r.partition], lowest) + 1
 		r.last = r.first + core.Ballot(len(r.waiting)+spareVersions)
 		if r.last-lowest > renewAt {
 			m.need(now, question.Guard.Number+1)
@@ -178,6 +179,14 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 		})
 	}
 	r.ask(now, question, len(own.state), out)
+}
+
+// notePromise remembers why an owner has refused a round, so that the next ones begin above. A round that wins with the
+// others is not repeated, and this owner would otherwise miss all later ones too.
+func (m *Machine) notePromise(p ring.Partition, promised core.Ballot) {
+	if g := m.view.Guard; g != nil && int(p) < g.Partitions() && promised.Guard() == g.Name.Number && !bug.On(bug.GuardedForgetPromise) {
+		m.promises[p] = max(m.promises[p], promised)
+	}
 }
 
 // firstBallot returns the lowest ballot of the present guard.

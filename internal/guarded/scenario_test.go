@@ -27,6 +27,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "guarded-old-records", Bug: bug.GuardedOldRecords, Run: oldRecords},
 		{Name: "guarded-erase-promise", Bug: bug.GuardedErasePromise, Run: erasePromise},
 		{Name: "guarded-erase-early", Bug: bug.GuardedEraseEarly, Run: eraseEarly},
+		{Name: "guarded-forget-promise", Bug: bug.GuardedForgetPromise, Run: forgetPromise},
 		{Name: "guarded-repeat", Bug: bug.GuardedRepeat, Run: repeatedCreate},
 		{Name: "guarded-loss-unstored", Bug: bug.GuardedLossUnstored, Run: lateAfterLoss},
 		{Name: "guarded-read-undecided", Bug: bug.GuardedReadUndecided, Run: readUndecided},
@@ -205,6 +206,22 @@ func eraseEarly(t *testing.T) string {
 	c.run("ab", 10*time.Minute)
 	c.queue = nil
 	return c.mustRead("ac", missing)
+}
+
+// forgetPromise lets each owner in turn be the only one with a high promise.
+func forgetPromise(t *testing.T) string {
+	for _, ahead := range each("abc") {
+		c := newCluster(t, "abc")
+		c.raise(ahead)
+		for _, data := range []string{"x", "y"} {
+			c.set("dabc", value(data))
+		}
+		v, _ := c.nodes[ahead].load(core.NewGuardedKey(1, core.NewKey(c.key)), new(core.Out))
+		if string(valueIn(v.state).Data) != "y" {
+			return string(ahead) + " misses each write, although it answers"
+		}
+	}
+	return ""
 }
 
 // forward begins a create at d, which passes it to the first owner. It returns the owners in the order in which d asks them.

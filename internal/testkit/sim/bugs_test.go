@@ -95,7 +95,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.GuardedOneSource, bug.GuardedCopyRefused, bug.GuardedStayUncopied, bug.GuardedOldRecords, bug.GuardedOldDisk,
 		bug.GuardedErasePromise, bug.GuardedEraseEarly, bug.GuardedLossUnstored, bug.GuardedReadUndecided,
 		bug.GuardedEndUnstored, bug.GuardedWrongClock, bug.GuardedYoungDisk, bug.GuardedVoteEarly, bug.GuardedWallTTL,
-		bug.GuardedOneAge, bug.GuardedAgeAnew, bug.GuardedLateWrite, bug.GuardedAnswerEarly,
+		bug.GuardedForgetPromise, bug.GuardedOneAge, bug.GuardedAgeAnew, bug.GuardedLateWrite, bug.GuardedAnswerEarly,
 	}
 	source, err := os.ReadFile("../../bug/bug.go")
 	if err != nil {
