@@ -24,6 +24,7 @@ RATE      ?= 200
 CUT       ?= 10m
 COUNTS    ?= 10000
 KEYS      ?= 20000
+VOLUME    ?= 1000000,10000000
 SCRIPTS   ?= 100000
 MEASURE   ?= 20s
 ENGINES   ?= pebble lss bolt badger memory
@@ -187,6 +188,10 @@ bench: ## run benchmarks: make bench BENCH=Put; BENCHTIME=1x only checks that th
 peers: build ## compare the store with others, in 15 minutes: make peers PEERS='-stores redis,dynamo-memory -rounds 1'
 	@cd bench/peers && $(GO) build -o ../../bin/peer-bench .
 	@DYNAMO=$(CURDIR)/bin/dynamo bin/peer-bench $(PEERS)
+
+.PHONY: volume
+volume: ## measure nodes with 1 GB and 10 GB each, beside Cassandra and cp, in hours: make volume VOLUME=100000 for 0.1 GB
+	@$(MAKE) --no-print-directory peers PEERS='-volume $(VOLUME) -warm 20 -seconds 20 $(PEERS)'
 
 .PHONY: cover
 cover: ## print the total test coverage

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -154,17 +153,13 @@ func (c *command) measureStore(name string, all *conditionalResults) error {
 
 // chooseConditional applies the defaults of -conditional, checks the flags, and returns the stores to measure.
 func (c *command) chooseConditional() ([]string, error) {
-	given := map[string]bool{}
-	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	for _, name := range []string{"callers", "keys", "op", "out", "quiet"} {
-		if given[name] {
-			return nil, fmt.Errorf("-%s does not apply to -conditional", name)
-		}
+	if err := refuseFlags("-conditional", "callers", "keys", "op", "out", "quiet"); err != nil {
+		return nil, err
 	}
-	if !given["stores"] {
+	if !isGiven("stores") {
 		c.stores = conditionalStores
 	}
-	if !given["rounds"] {
+	if !isGiven("rounds") {
 		c.rounds = 1
 	}
 	names, err := installedStores(c.stores)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"slices"
 	"time"
 
@@ -19,6 +20,8 @@ type dynamo struct {
 	processes
 	engine  string
 	flags   []string // further ones of serve
+	memory  string   // GOMEMLIMIT of the nodes; empty: that of this process
+	dir     string   // parent of their data directories
 	cluster procs.Cluster
 	client  *client.Client
 }
@@ -32,6 +35,10 @@ func (d *dynamo) installed() error {
 
 func (d *dynamo) start(dir string, _ int) (err error) {
 	d.cluster = procs.NewCluster(os.Getenv("DYNAMO"), dir, 3, append([]string{"--engine", d.engine}, d.flags...)...)
+	d.dir = dir
+	for _, n := range d.cluster {
+		n.Spawn = d.limitMemory
+	}
 	config := client.DefaultConfig()
 	if d.relays == nil {
 		err = d.cluster.Start(context.Background(), procs.AnyPort)
@@ -56,6 +63,14 @@ func (d *dynamo) start(dir string, _ int) (err error) {
 		}
 		return nil
 	})
+}
+
+// limitMemory starts the process of a node with the limit for its memory.
+func (d *dynamo) limitMemory(cmd *exec.Cmd) error {
+	if d.memory != "" {
+		cmd.Env = append(cmd.Environ(), "GOMEMLIMIT="+d.memory)
+	}
+	return cmd.Start()
 }
 
 // startWithRelays starts nodes that advertise their relays, and makes the client go past these.

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -51,7 +50,8 @@ type load struct {
 }
 
 const (
-	writers     = 512       // callers that write all keys before the first phase
+	maxWriters  = 512       // callers that write all keys before the first phase
+	maxWriting  = 16 << 20  // bytes that they send at once; more would time out on a slow disk
 	keysPerLine = 1_000_000 // of the progress of these writes
 )
 
@@ -73,12 +73,10 @@ func (l load) withServers(name string, s store, callers int, use func() error) e
 
 // withKeys starts a store for at least n callers, writes all keys, and calls use.
 func (l load) withKeys(name string, n int, use func(store, []caller) error) error {
-	s, callers := stores()[name], make([]caller, max(n, writers))
-	return l.withServers(name, s, len(callers), func() error {
-		for i := range callers {
-			callers[i] = s.caller(i)
-		}
-		if err := l.fill(callers[:writers]); err != nil {
+	s, n := stores()[name], max(n, maxWriters)
+	return l.withServers(name, s, n, func() error {
+		callers := callersOf(s, n)
+		if err := l.fill(callers); err != nil {
 			return fmt.Errorf("write the keys of %s: %w", name, err)
 		}
 		if err := settle(s); err != nil {
@@ -86,6 +84,14 @@ func (l load) withKeys(name string, n int, use func(store, []caller) error) erro
 		}
 		return use(s, callers)
 	})
+}
+
+func callersOf(s store, n int) []caller {
+	callers := make([]caller, n)
+	for i := range callers {
+		callers[i] = s.caller(i)
+	}
+	return callers
 }
 
 // measure starts a store, writes all keys, and calls each with the results of each phase.
@@ -130,8 +136,9 @@ func value(size int, rng *rand.Rand) []byte {
 	return b
 }
 
-// fill writes all keys.
+// fill writes all keys. If callers fail, it returns the error of one.
 func (l load) fill(callers []caller) error {
+	callers = callers[:min(len(callers), maxWriters, max(maxWriting/l.size, 1))]
 	errs := make([]error, len(callers))
 	var all sync.WaitGroup
 	for i, c := range callers {
@@ -149,7 +156,7 @@ func (l load) fill(callers []caller) error {
 		})
 	}
 	all.Wait()
-	return errors.Join(errs...)
+	return cmp.Or(errs...)
 }
 
 // settle waits until the servers have finished the background work after the first writes, so

@@ -73,6 +73,16 @@ func memoryMiB(pid int) float64 {
 	return kib / 1024
 }
 
+// ioBytes returns the sum of a field in /proc/PID/io of some processes. write_bytes counts what they have sent to the disk,
+// and rchar what they have read from files and sockets, also from the kernel's cache.
+func ioBytes(field string, pids ...int) (total float64) {
+	for _, pid := range pids {
+		n, _ := strconv.ParseFloat(procField(fmt.Sprintf("/proc/%d/io", pid), field), 64)
+		total += n
+	}
+	return total
+}
+
 // machineName describes the machine for the results.
 func machineName() string {
 	model := cmp.Or(procField("/proc/cpuinfo", "model name"), runtime.GOARCH)

@@ -6,6 +6,7 @@
 //	peer-bench -goals
 //	peer-bench -conditional
 //	peer-bench -renewals
+//	peer-bench -volume 1000000,10000000
 //	peer-bench -table results.jsonl
 package main
 
@@ -23,6 +24,12 @@ import (
 	"time"
 )
 
+// Without -keys there are defaultKeys, but no more than have defaultBytes, because several stores keep all in memory.
+const (
+	defaultKeys  = 10_000
+	defaultBytes = 256 << 20
+)
+
 type command struct {
 	load
 	stores       string
@@ -35,6 +42,7 @@ type command struct {
 	conditional  bool
 	onlyRenewals bool
 	goals        bool
+	volume       string
 	manyKeys     int
 	serve        string
 	server       config
@@ -55,7 +63,7 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 3, "number of times that each store is started and measured")
 	flag.Float64Var(&c.seconds, "seconds", 4, "length of a phase in seconds")
 	flag.Float64Var(&c.warm, "warm", 1, "seconds of load before each phase that are not measured; Java programs need 20")
-	flag.IntVar(&c.keys, "keys", 10000, "number of keys; all are written before the first phase")
+	flag.IntVar(&c.keys, "keys", defaultKeys, "number of keys; all are written before the first phase; if it is not set, their values have at most 256 MiB")
 	flag.StringVar(&c.dir, "dir", "", "parent of the data directories (default: the folder for temporary files)")
 	flag.StringVar(&c.out, "out", "", "append the results of each phase to this file, as a line of JSON")
 	flag.StringVar(&c.table, "table", "", "measure nothing; print the tables for a file that -out has written")
@@ -65,6 +73,7 @@ func main() {
 	flag.BoolVar(&c.onlyRenewals, "renewals", false, "measure only the last part of -conditional: the pauses of the renewals of locks")
 	flag.BoolVar(&c.goals, "goals", false, "measure only what the table of goals needs, and print it")
 	flag.IntVar(&c.manyKeys, "many-keys", 10_000_000, "number of keys for the goal with many keys; 0 leaves it out")
+	flag.StringVar(&c.volume, "volume", "", "measure requests and the moving of data with so many keys of 1 KiB; several numbers are separated by commas")
 	flag.BoolVar(&c.list, "list", false, "list the stores")
 	flag.StringVar(&c.serve, "serve", "", "internal: run a server of this store")
 	flag.IntVar(&c.server.id, "id", 0, "internal")
@@ -110,6 +119,9 @@ func (c *command) run() error {
 	c.load.warm = time.Duration(c.warm * float64(time.Second))
 	if c.conditional || c.onlyRenewals {
 		return c.measureConditional()
+	}
+	if c.volume != "" {
+		return c.measureVolume()
 	}
 	if c.goals {
 		return c.recording(c.measureGoals)
@@ -176,6 +188,9 @@ func (c *command) measureAll(record func(round int, f figures)) error {
 	}
 	for round := range c.rounds {
 		for _, c.size = range sizes {
+			if !isGiven("keys") {
+				c.keys = min(defaultKeys, max(defaultBytes/c.size, 1))
+			}
 			for _, name := range names {
 				if err := c.measure(name, func(f figures) { record(round, f) }); err != nil {
 					return err
@@ -206,6 +221,20 @@ func (c *command) print(all rounds) error {
 	all.writeMedians(&out)
 	_, err := os.Stdout.WriteString(out.String())
 	return err
+}
+
+// isGiven reports whether the command line has a flag.
+func isGiven(name string) (given bool) {
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
+	return given
+}
+
+// refuseFlags returns an error if the command line has one of some flags, which do not apply to a mode.
+func refuseFlags(mode string, names ...string) error {
+	if i := slices.IndexFunc(names, isGiven); i >= 0 {
+		return fmt.Errorf("-%s does not apply to %s", names[i], mode)
+	}
+	return nil
 }
 
 // chooseOneSize sets the size of values for a mode that measures only one.

@@ -106,7 +106,7 @@ func (n *Node) awaitReady(ctx context.Context, nodes int) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
-		s, err := n.status(ctx)
+		s, err := n.Status(ctx)
 		reason := notReady(&s, nodes)
 		if err == nil && reason == "" {
 			return nil
@@ -124,7 +124,8 @@ func (n *Node) awaitReady(ctx context.Context, nodes int) error {
 	}
 }
 
-func (n *Node) status(ctx context.Context) (s nodestatus.Status, err error) {
+// Status asks the node for its status.
+func (n *Node) Status(ctx context.Context) (s nodestatus.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	a, err := nodehttp.New(nodehttp.Options{}).Do(ctx, &nodehttp.Request{Addr: n.Addr, Path: "/v1/status"}, maxStatus)

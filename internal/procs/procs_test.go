@@ -169,7 +169,7 @@ func TestSuspendAndResume(t *testing.T) {
 	awaitSuspended(t, n)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if s, err := n.status(ctx); err == nil {
+	if s, err := n.Status(ctx); err == nil {
 		t.Errorf("a suspended node answers %+v", s)
 	}
 	if err := n.Resume(); err != nil {
