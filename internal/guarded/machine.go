@@ -175,6 +175,7 @@ func (m *Machine) Durable(now core.Now, n uint64, out *core.Out) {
 
 // Damaged handles records that the disk has lost.
 func (m *Machine) Damaged(now core.Now, d core.Damage, out *core.Out) {
+	m.records.evict(0) // memory must not hide the damage, because scans read the disk
 	for _, key := range d.Keys {
 		if core.IsGuardedKey(key) || core.IsTenureKey(key) {
 			m.records.get(key, out) // it may have been written again

@@ -255,6 +255,7 @@ func TestDamagedRecordTakesTheVote(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.set("ab", value("x"))
 	c.nodes["b"].store.Damage(core.NewGuardedKey(1, core.NewKey(c.key)).Data())
+	c.restart("b") // it has the record in memory
 	if got := c.read("cb"); got == missing || c.nodes["b"].Report(core.Now{}).Damaged != 1 {
 		t.Fatalf("b and c read %s, and b reports %+v", got, c.nodes["b"].Report(core.Now{}))
 	}
@@ -262,6 +263,17 @@ func TestDamagedRecordTakesTheVote(t *testing.T) {
 	c.move("abc", "abc")
 	if bad := c.mustRead("bc", "x"); bad != "" {
 		t.Error(bad)
+	}
+}
+
+func TestMemoryDoesNotHideReportedDamage(t *testing.T) {
+	c := newCluster(t, "abc")
+	c.set("ab", value("x"))
+	b, key := c.nodes["b"], core.NewGuardedKey(1, core.NewKey(c.key)).Data()
+	b.store.Damage(key)
+	c.step("b", func(now core.Now, out *core.Out) { b.Damaged(now, core.Damage{Keys: [][]byte{key}}, out) })
+	if report := b.Report(core.Now{}); report.Damaged != 1 {
+		t.Errorf("b reports %+v", report)
 	}
 }
 

@@ -109,36 +109,50 @@ func CheckTenure(value []byte) error {
 	return err
 }
 
-// records shows the store with the writes that are not durable yet.
+const (
+	// recentBytes limits the durable writes that a shard keeps in memory. A round reads its record for each question, and the
+	// next round of a lock or counter follows soon.
+	recentBytes = 2 << 20
+	// writeOverhead is the memory that a write needs there beside its key and value.
+	writeOverhead = 128
+)
+
+// records shows the store with the recent writes, also those that are not durable yet.
 type records struct {
 	base    core.Store
-	batch   uint64                  // which will contain the next write
-	latest  uint64                  // the latest batch with a write, until it is durable; then 0
-	pending map[string]pendingWrite // by store key
-	order   []pendingKey            // in the order of their batches
+	batch   uint64                 // which will contain the next write
+	latest  uint64                 // the latest batch with a write, until it is durable; then 0
+	synced  uint64                 // the latest batch that is known to be durable
+	recent  map[string]recentWrite // by store key
+	order   []recentKey            // in the order of their batches
+	bytes   int                    // of the writes in order
 	tenures map[ring.Partition]tenure
 	damaged [][]byte // store keys of records that the disk has lost
 }
 
-type pendingWrite struct {
+type recentWrite struct {
 	value []byte // nil: the record is removed
 	batch uint64
 }
 
-type pendingKey struct {
+type recentKey struct {
 	key   string
 	batch uint64
+	bytes int
 }
 
 func newRecords(base core.Store) records {
-	return records{base: base, batch: 1, pending: map[string]pendingWrite{}, tenures: map[ring.Partition]tenure{}}
+	return records{base: base, batch: 1, recent: map[string]recentWrite{}, tenures: map[ring.Partition]tenure{}}
 }
 
 // get returns the value of a store key or nil, and the batch that makes this durable or 0. ok is false if the record is
 // damaged, or the store has failed.
 func (s *records) get(key []byte, out *core.Out) (value []byte, batch uint64, ok bool) {
-	if w, found := s.pending[string(key)]; found {
-		return w.value, w.batch, true
+	if w, found := s.recent[string(key)]; found {
+		if w.batch > s.synced {
+			batch = w.batch
+		}
+		return w.value, batch, true
 	}
 	switch value, err := s.base.Get(key); {
 	case err == nil, errors.Is(err, core.ErrNotFound):
@@ -168,9 +182,9 @@ func fail(err error, out *core.Out) bool {
 // put writes a value, or removes the key if it is nil. It returns the batch that makes this durable.
 func (s *records) put(key, value []byte, out *core.Out) uint64 {
 	out.Writes, out.Sync = append(out.Writes, core.Write{Key: key, Value: value, Delete: value == nil}), true
-	name := string(key)
-	s.pending[name], s.latest = pendingWrite{value, s.batch}, s.batch
-	s.order = append(s.order, pendingKey{name, s.batch})
+	name, bytes := string(key), len(key)+len(value)+writeOverhead
+	s.recent[name], s.latest = recentWrite{value, s.batch}, s.batch
+	s.order, s.bytes = append(s.order, recentKey{name, s.batch, bytes}), s.bytes+bytes
 	return s.batch
 }
 
@@ -183,14 +197,20 @@ func (s *records) replace(key core.GuardedKey, old, value []byte, out *core.Out)
 
 // durable is called when batch n is durable, and with it all before it.
 func (s *records) durable(n uint64) {
-	done := 0
-	for ; done < len(s.order) && s.order[done].batch <= n; done++ {
-		if key := s.order[done].key; s.pending[key].batch <= n {
-			delete(s.pending, key)
-		}
-	}
-	if s.order = slices.Delete(s.order, 0, done); s.latest <= n {
+	if s.synced = n; s.latest <= n {
 		s.latest = 0
+	}
+	s.evict(recentBytes)
+}
+
+// evict drops the oldest durable writes from memory, until the others have at most so many bytes.
+func (s *records) evict(keep int) {
+	for s.bytes > keep && s.order[0].batch <= s.synced {
+		oldest := s.order[0]
+		if s.recent[oldest.key].batch == oldest.batch {
+			delete(s.recent, oldest.key)
+		}
+		s.order[0], s.order, s.bytes = recentKey{}, s.order[1:], s.bytes-oldest.bytes
 	}
 }
 
