@@ -24,7 +24,7 @@ import (
 	"time"
 )
 
-// Without -keys there are defaultKeys, but no more than have defaultBytes, because several stores keep all in memory.
+// Without -keys a run uses defaultKeys, or fewer if their values would exceed defaultBytes. Several stores keep all values in memory.
 const (
 	defaultKeys  = 10_000
 	defaultBytes = 256 << 20

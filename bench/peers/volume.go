@@ -42,12 +42,13 @@ func (r *readings) add(row, goal string, cost float64, format string, args ...an
 	fmt.Fprintf(os.Stderr, "%d keys: %s: %s\n", r.keys, row, text)
 }
 
-func (r *readings) find(row string) (reading, bool) {
+// find returns the result of a row. It is empty if the run has failed before this row.
+func (r *readings) find(row string) reading {
 	i := slices.IndexFunc(r.all, func(x reading) bool { return x.row == row })
 	if i < 0 {
-		return reading{}, false
+		return reading{}
 	}
-	return r.all[i], true
+	return r.all[i]
 }
 
 // measureVolume measures requests and the moving of data with each amount of data. After an error it prints what it has.
@@ -130,10 +131,8 @@ func (l load) measureRequests(s store) (*requests, error) {
 	if q.get, err = l.measurePhase(s, callers, manyCallers, "get"); err != nil {
 		return nil, err
 	}
-	if q.put, err = l.measurePhase(s, callers, manyCallers, "put"); err != nil {
-		return nil, err
-	}
-	return q, settle(s)
+	q.put, err = l.measurePhase(s, callers, manyCallers, "put")
+	return q, err
 }
 
 // addTo adds the rows of the requests. theirs is nil if Cassandra is not installed.
@@ -147,7 +146,7 @@ func (q *requests) addTo(r *readings, theirs *requests) {
 		r.add(row, goal, ours.Servers, "%s", text)
 	}
 	add("puts of new keys", "2 × Cassandra", q.fill, peer.fill)
-	r.add("bytes written for a byte of them", "at most 3.5", q.written, "%.1f", q.written)
+	r.add("bytes written for a byte of new values", "at most 3.5", q.written, "%.1f", q.written)
 	add("overwrites", "2 × Cassandra", q.put, peer.put)
 	add("gets, uniform", "cost at most 1.5 ×", q.get, peer.get)
 }
@@ -178,7 +177,7 @@ func volumeTable(columns []*readings) string {
 	for _, first := range columns[0].all {
 		cells, last := []string{first.row}, first
 		for _, c := range columns {
-			last, _ = c.find(first.row)
+			last = c.find(first.row)
 			cells = append(cells, last.text)
 		}
 		switch {

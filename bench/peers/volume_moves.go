@@ -21,10 +21,10 @@ const (
 	moveGoal = "0.25 × cp"
 	// fewPartitions makes partitions as large as those of a node with 64 times the data and the default settings.
 	fewPartitions = "16"
-	// keysPerDifference is the number of keys of which one is repaired.
+	// keysPerDifference says how many keys need repair: one in so many.
 	keysPerDifference = 1000
-	// slowestStep is the time for a key after which a step is given up, beyond a few minutes. That is 1 MB a second.
-	slowestStep = time.Millisecond
+	// timeoutPerKey is added to the timeout of a step for each key, so a step must move at least 1 MB a second.
+	timeoutPerKey = time.Millisecond
 	// statusPause is the time between two requests for the status.
 	statusPause = 100 * time.Millisecond
 )
@@ -67,14 +67,14 @@ func (m *moves) withCluster(flags []string, steps ...func() error) error {
 	})
 }
 
-// limited returns the context of a step.
-func (m *moves) limited() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.Background(), 5*time.Minute+time.Duration(m.keys)*slowestStep)
+// stepContext returns a context with the timeout of a step.
+func (m *moves) stepContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), 5*time.Minute+time.Duration(m.keys)*timeoutPerKey)
 }
 
 // runProgram runs a program to its end.
 func (m *moves) runProgram(name string, args ...string) error {
-	ctx, cancel := m.limited()
+	ctx, cancel := m.stepContext()
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Env = procs.Environment()
@@ -99,7 +99,7 @@ func (m *moves) dataOf(id string) string { return filepath.Join(m.dynamo.dir, id
 
 // stopThird shuts the third node down, and returns its data directory.
 func (m *moves) stopThird() (dir string, err error) {
-	ctx, cancel := m.limited()
+	ctx, cancel := m.stepContext()
 	defer cancel()
 	n := m.cluster[2]
 	return m.dataOf(n.ID), n.Stop(ctx)
@@ -107,7 +107,7 @@ func (m *moves) stopThird() (dir string, err error) {
 
 // startThird starts the third node again, and returns when it serves.
 func (m *moves) startThird() error {
-	ctx, cancel := m.limited()
+	ctx, cancel := m.stepContext()
 	defer cancel()
 	if err := m.cluster[2].Restart(ctx); err != nil {
 		return err
@@ -118,7 +118,7 @@ func (m *moves) startThird() error {
 
 // await waits until the status of a node meets a condition.
 func (m *moves) await(n *procs.Node, what string, met func(*nodestatus.Status) bool) error {
-	ctx, cancel := m.limited()
+	ctx, cancel := m.stepContext()
 	defer cancel()
 	for ctx.Err() == nil && n.Process().Err() == nil {
 		if s, err := n.Status(ctx); err == nil && met(&s) {
@@ -226,7 +226,7 @@ func (m *moves) refill() error {
 
 // startNode starts a further node.
 func (m *moves) startNode(id string, flags ...string) (*procs.Node, error) {
-	ctx, cancel := m.limited()
+	ctx, cancel := m.stepContext()
 	defer cancel()
 	first := m.cluster[0]
 	args := slices.Concat([]string{"serve", "--id", id, "--data", m.dataOf(id), "--join", first.Addr}, flags)
@@ -236,7 +236,7 @@ func (m *moves) startNode(id string, flags ...string) (*procs.Node, error) {
 
 // discard stops a node that has left, and frees its disk space.
 func (m *moves) discard(n *procs.Node) error {
-	ctx, cancel := m.limited()
+	ctx, cancel := m.stepContext()
 	defer cancel()
 	return errors.Join(n.Stop(ctx), os.RemoveAll(m.dataOf(n.ID)))
 }
