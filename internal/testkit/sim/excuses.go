@@ -28,13 +28,16 @@ type ExcuseStats struct {
 	LostSite uint64
 	// EarlierEnd: a removal of members or fields need not work, because it may have missed a write that moved the key's end.
 	EarlierEnd uint64
+	// NamedRepeat: an overwrite that is repeated with an idempotency key need not replace what its first version has missed, if
+	// a wrong clock has given that a later timestamp.
+	NamedRepeat uint64
 }
 
 // String lists the counts.
 func (s *ExcuseStats) String() string {
 	return fmt.Sprintf("%d writes below W; after old copies %d missing writes, %d requests under way, %d older layouts, %d restored clocks; "+
-		"%d tombstones just lost, %d reads of a lost datacentre, %d removals beside a moved end",
-		s.BelowW, s.Reverted, s.DuringRevert, s.OlderLayout, s.OldDisk, s.JustLost, s.LostSite, s.EarlierEnd)
+		"%d tombstones just lost, %d reads of a lost datacentre, %d removals beside a moved end, %d repeats with a wrong clock",
+		s.BelowW, s.Reverted, s.DuringRevert, s.OlderLayout, s.OldDisk, s.JustLost, s.LostSite, s.EarlierEnd, s.NamedRepeat)
 }
 
 // excuse returns must without the excused mints, and counts if there are any.
@@ -71,4 +74,11 @@ func (w *world) excuseOldDisk() bool {
 	return counted(slices.ContainsFunc(w.nodes, func(p *process) bool {
 		return (p.lostDisk.provablyOld || p.lostDisk.revertedOld) && p.lostDisk.wrongClock
 	}), &w.report.Stats.Excuses.OldDisk)
+}
+
+// excuseNamedRepeat reports whether the repeat of an overwrite takes an earlier version for one that followed its answer.
+func (w *world) excuseNamedRepeat(o *operation) bool {
+	wr := o.write
+	named := wr.overwrite && wr.attempts > 1 && !o.client.namesLimits()
+	return counted(named && o.mayNotRead() && wr.missedNewer, &w.report.Stats.Excuses.NamedRepeat)
 }

@@ -112,6 +112,8 @@ type write struct {
 	found     audit.Set // the mints of a mixed key that it has certainly found
 	// firstReplaced is set if another write of a mixed key has replaced its first version.
 	firstReplaced bool
+	// missedNewer is set if its first version of a mixed key has missed an earlier one that has a later timestamp.
+	missedNewer bool
 }
 
 // clientContext is a context that a client got.
@@ -272,6 +274,9 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	switch {
 	case k.mixed != nil: // its clocks say what was replaced
 		k.noteReplacedWrites(wr, set)
+		if len(wr.mints) == 0 {
+			wr.missedNewer = slices.ContainsFunc(k.mints, func(o mint) bool { return o.timestamp > m.timestamp && !set.Clock.Covers(o.dot) })
+		}
 	case wr.update != nil:
 		past = k.replacedByUpdate(set, &m)
 		k.partial = k.partial || set.Size() > replica.WholeSetBytes

@@ -203,7 +203,8 @@ func (h *history) noteFound(o *operation, r *core.Result) {
 	case wr.change.OnlySeen: // see noteEarlier
 	case o.reverts != h.w.reverts, o.answeredIn != o.site, isReduced(r), h.w.plan.MinR > 0 && h.w.mayReduce(o):
 	case o.mayNotRead() && (wr.firstReplaced || (wr.attempts > 1 || wr.forwarded) && wr.isFollowed()):
-		// These are the limits in docs/design.md, "Overwrites".
+		// This case and the next are the limits in docs/design.md, "Overwrites".
+	case h.w.excuseNamedRepeat(o):
 	default:
 		wr.found = o.mustFind
 	}
