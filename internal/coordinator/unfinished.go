@@ -49,7 +49,7 @@ func (c *Coordinator) IsComparing(key core.Key) bool { return c.comparing[key.Po
 func (r *reading) awaitsSecondVersion(now core.Now, t tally, out *core.Out) bool {
 	for r.chooseAwaited(now, t) {
 		minter := r.unfinished.put.Actor.Node
-		if !r.unfinished.mayAsk(now, r.stateOf(minter) == asked) {
+		if !r.unfinished.takeTurn(now, r.stateOf(minter) == asked) {
 			return true
 		}
 		if minter != r.c.shard.Self {
@@ -80,9 +80,9 @@ func (r *reading) chooseAwaited(now core.Now, t tally) bool {
 	return true
 }
 
-// mayAsk reports whether the next question is due, and notes it as sent. unanswered says that the node that has minted the
+// takeTurn notes the next question as sent if it is due, and reports that. unanswered says that the node that has minted the
 // put owes an answer. A pause follows each answer.
-func (u *unfinished) mayAsk(now core.Now, unanswered bool) bool {
+func (u *unfinished) takeTurn(now core.Now, unanswered bool) bool {
 	if u.asking && !unanswered {
 		u.askAt, u.pause = now.Mono+u.pause, 2*u.pause
 	}

@@ -195,12 +195,12 @@ func (m *Machine) queueScan(now core.Now, e *core.Envelope, q *core.Scan, out *c
 	switch why := m.compareGuard(e, q.Guard, out); {
 	case why != 0:
 		m.reply(now, e, &core.Refused{Why: why}, 0, out)
-	case m.records.latest == 0:
+	case m.records.pending() == 0:
 		m.scan(now, e, out)
 	case len(m.scans) >= maxScans:
 		m.reply(now, e, &core.Refused{Why: core.RefusedOverloaded}, 0, out)
 	default:
-		m.scans = append(m.scans, waitingScan{e, m.records.latest})
+		m.scans = append(m.scans, waitingScan{e, m.records.pending()})
 	}
 }
 

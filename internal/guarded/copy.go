@@ -48,7 +48,7 @@ func (c *copier) restart(now core.Now, out *core.Out) {
 			c.left = append(c.left, position{partition: p})
 		}
 	}
-	c.target, c.durable = core.GuardedReport{Copied: g.Name.Digest, Disk: m.disk().Instance}, m.records.latest
+	c.target, c.durable = core.GuardedReport{Copied: g.Name.Digest, Disk: m.disk().Instance}, m.records.pending()
 }
 
 // report says for which guard and disk all copies are durable.
@@ -133,7 +133,7 @@ func (c *copier) store(now core.Now, out *core.Out) {
 		c.left = c.left[1:]
 	}
 	if bytes > admission.MessageCost || len(c.left) == 0 { // empty partitions do not wait for the disk one by one
-		c.durable = m.records.latest
+		c.durable = m.records.pending()
 	}
 	if c.durable != 0 || len(c.left) == 0 {
 		m.pool.Release(now.Mono, &c.slot)

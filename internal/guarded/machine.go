@@ -163,7 +163,7 @@ func (m *Machine) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 
 // Durable notes that batch n and all earlier ones are durable.
 func (m *Machine) Durable(now core.Now, n uint64, out *core.Out) {
-	if m.clock.noteDurable(n); m.records.latest == 0 {
+	if m.clock.noteDurable(n); m.records.pending() == 0 {
 		return
 	}
 	m.records.durable(n)

@@ -121,7 +121,6 @@ const (
 type records struct {
 	base    core.Store
 	batch   uint64                 // which will contain the next write
-	latest  uint64                 // the latest batch with a write, until it is durable; then 0
 	synced  uint64                 // the latest batch that is known to be durable
 	recent  map[string]recentWrite // by store key
 	order   []recentKey            // in the order of their batches
@@ -183,7 +182,7 @@ func fail(err error, out *core.Out) bool {
 func (s *records) put(key, value []byte, out *core.Out) uint64 {
 	out.Writes, out.Sync = append(out.Writes, core.Write{Key: key, Value: value, Delete: value == nil}), true
 	name, bytes := string(key), len(key)+len(value)+writeOverhead
-	s.recent[name], s.latest = recentWrite{value, s.batch}, s.batch
+	s.recent[name] = recentWrite{value, s.batch}
 	s.order, s.bytes = append(s.order, recentKey{name, s.batch, bytes}), s.bytes+bytes
 	return s.batch
 }
@@ -197,10 +196,16 @@ func (s *records) replace(key core.GuardedKey, old, value []byte, out *core.Out)
 
 // durable is called when batch n is durable, and with it all before it.
 func (s *records) durable(n uint64) {
-	if s.synced = n; s.latest <= n {
-		s.latest = 0
-	}
+	s.synced = n
 	s.evict(recentBytes)
+}
+
+// pending returns the latest batch with a write, or 0 if that is durable.
+func (s *records) pending() uint64 {
+	if n := len(s.order); n > 0 && s.order[n-1].batch > s.synced {
+		return s.order[n-1].batch
+	}
+	return 0
 }
 
 // evict drops the oldest durable writes from memory, until the others have at most so many bytes.
