@@ -17,7 +17,8 @@
 //
 // Control gives each shard an equal part of the slots, and at least one (core.Budget). Within
 // a shard, slots are given in the order of the requests for them. Each holder either ends or
-// reaches a point at which it can hand over its slot. So work of every kind always continues.
+// reaches a point at which it can hand over its slot. A holder that has paused for its rate must
+// take the slot again, or loses it. So work of every kind always continues.
 //
 // # Costs
 //

@@ -36,7 +36,8 @@ const (
 	waiting           // in the pool's queue
 	offered           // reserved until MayStep takes it; EndRound takes it back
 	held
-	unpaid // released, but its cost is not yet paid
+	resting // MayStep has refused it for its rate; it joins the queue when its cost is paid
+	unpaid  // released, but its cost is not yet paid
 )
 
 // SlotPool has the background slots of one shard and gives them to its machines in turn. The
@@ -72,28 +73,29 @@ func (p *SlotPool) Unlimit(now time.Duration) {
 
 // MayStep reports whether the work of s may do its next step. A machine calls it only where
 // the work can pause: if others wait, a holder gives up its slot and waits for the next one.
-// Work without a slot starts to wait for one.
+// Work without a slot starts to wait for one. Work that was refused need not call Release if
+// it is no longer needed.
 func (p *SlotPool) MayStep(now time.Duration, s *Slot) bool {
 	p.update(now)
 	switch s.state {
 	case unpaid: // it gives up the slot when the cost is paid
 		s.state, s.paused = held, s.paused || p.Contended()
 	case held:
-		if p.isPaused(now, s) {
-			return false
-		}
-		if p.Contended() {
+		if !p.isPaused(now, s) && p.Contended() {
 			p.free(s)
 			p.enqueue(now, s)
 		}
 	case idle:
 		p.enqueue(now, s)
-	case waiting, offered:
+	case waiting, offered, resting:
 	}
 	if s.state == offered {
 		s.state = held
 	}
-	return s.state == held && !p.isPaused(now, s)
+	if s.state == held && p.isPaused(now, s) {
+		s.state = resting
+	}
+	return s.state == held
 }
 
 // MayContinue reports whether the work of s may go on between two calls of MayStep: it holds a
@@ -106,7 +108,7 @@ func (p *SlotPool) MayContinue(now time.Duration, s *Slot) bool {
 // cost is paid.
 func (p *SlotPool) Release(now time.Duration, s *Slot) {
 	switch s.state {
-	case held:
+	case held, resting:
 		s.state = unpaid
 		if s.paidAt <= now || !p.hasRate() {
 			p.free(s)
@@ -133,18 +135,15 @@ func (p *SlotPool) Charge(now time.Duration, s *Slot, cost int) {
 // RetryAt returns when MayStep can succeed for s. It is never while s waits: then Next wakes
 // the shard when a slot is offered.
 func (p *SlotPool) RetryAt(s *Slot) time.Duration {
-	switch {
-	case s.state == waiting:
-		return never
-	case s.state == held && s.paused && p.hasRate():
-		return s.paidAt
+	if at := p.PausedUntil(s); at != never || s.state == waiting {
+		return at
 	}
 	return 0
 }
 
 // PausedUntil returns when the pause of s for its rate ends, or never if s is not paused.
 func (p *SlotPool) PausedUntil(s *Slot) time.Duration {
-	if s.state == held && s.paused && p.hasRate() {
+	if s.state == resting || s.state == held && s.paused && p.hasRate() {
 		return s.paidAt
 	}
 	return never
@@ -157,14 +156,14 @@ func (p *SlotPool) Contended() bool {
 }
 
 // Next returns when the shard must call its machines: at once while a slot is offered, else
-// when an unpaid slot becomes free.
+// when the cost of a slot is paid.
 func (p *SlotPool) Next() time.Duration {
 	at := never
 	for _, s := range p.taken {
 		switch s.state {
 		case offered:
 			return 0
-		case unpaid:
+		case unpaid, resting:
 			at = min(at, s.paidAt)
 		case idle, waiting, held:
 		}
@@ -223,14 +222,20 @@ func (p *SlotPool) enqueue(now time.Duration, s *Slot) {
 	}
 }
 
-// update frees slots whose cost is paid, and offers free slots to those that wait.
+// update frees slots whose cost is paid, and offers free slots to those that wait. Work that has rested waits like
+// any other, so EndRound takes its slot back if it does not go on.
 func (p *SlotPool) update(now time.Duration) {
 	for i := 0; i < len(p.taken); {
-		if s := p.taken[i]; s.state == unpaid && (s.paidAt <= now || !p.hasRate()) {
-			s.state, s.paused = idle, false
-			p.taken = slices.Delete(p.taken, i, i+1)
-		} else {
+		s := p.taken[i]
+		if s.state != unpaid && s.state != resting || s.paidAt > now && p.hasRate() {
 			i++
+			continue
+		}
+		p.taken = slices.Delete(p.taken, i, i+1)
+		if s.paused = false; s.state == resting {
+			s.state, p.queue = waiting, append(p.queue, s)
+		} else {
+			s.state = idle
 		}
 	}
 	for len(p.queue) > 0 && (!p.limited || len(p.taken) < p.slots) {

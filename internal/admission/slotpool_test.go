@@ -129,7 +129,7 @@ func TestSlotIsPaidFor(t *testing.T) {
 	if pool.MayStep(now, &b) || pool.InUse() != 1 || pool.Demand() != 1 || pool.Next() != now+time.Second {
 		t.Fatalf("%d slots in use, next %v; want the slot to become free at %v, when it is paid", pool.InUse(), pool.Next(), now+time.Second)
 	}
-	if pool.MayStep(now, &a); a.state != held || pool.MayStep(now+time.Second/2, &a) {
+	if pool.MayStep(now, &a); a.state != resting || pool.MayStep(now+time.Second/2, &a) {
 		t.Error("work that starts again does not pause for its old cost")
 	}
 	now += time.Second
@@ -238,5 +238,29 @@ func TestUnpaidSlotBecomesFree(t *testing.T) {
 	}
 	if pool.EndRound(500 * time.Millisecond); pool.InUse() != 0 || pool.Next() != never {
 		t.Errorf("%d slots are in use after that, and the shard is woken at %v", pool.InUse(), pool.Next())
+	}
+}
+
+// TestPausedSlotIsTakenBack checks that work which is no longer needed after its pause does not keep the only slot.
+func TestPausedSlotIsTakenBack(t *testing.T) {
+	for name, released := range map[string]bool{"between two steps": false, "before its first step": true} {
+		pool := newPool(1)
+		var paused, other Slot
+		pool.MayStep(0, &paused)
+		if pool.Charge(0, &paused, rate); released {
+			pool.Release(0, &paused)
+		}
+		if pool.MayStep(0, &paused) || pool.RetryAt(&paused) != time.Second {
+			t.Fatalf("%s: the work does not pause for a second", name)
+		}
+		if at := pool.Next(); at != time.Second {
+			t.Errorf("%s: the pool is due at %v", name, at)
+		}
+		for pool.Next() <= time.Second {
+			pool.EndRound(time.Second)
+		}
+		if !pool.MayStep(time.Second, &other) {
+			t.Errorf("%s: other work gets no slot", name)
+		}
 	}
 }
