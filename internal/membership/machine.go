@@ -142,7 +142,7 @@ func (m *Machine) finishStep(now core.Now, out *core.Out) {
 func (m *Machine) afterRound(now core.Now, out *core.Out) {
 	m.joiner.AfterRound(now, out)
 	if m.roster.CheckDuplicate(now) {
-		m.disk.StampSoon(now)
+		m.disk.DuplicateEnded(now)
 	}
 	m.health.JudgeClock(now)
 	m.health.RefreshLatencies(now)

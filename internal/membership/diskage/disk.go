@@ -215,6 +215,14 @@ func (d *Disk) countConfirmations() (have, needed int) {
 // StampSoon makes a new stamp due.
 func (d *Disk) StampSoon(now core.Now) { d.due = now.Mono }
 
+// DuplicateEnded notes that this node has its ID back. Answers did not count until then, so the time for them begins again.
+func (d *Disk) DuplicateEnded(now core.Now) {
+	d.due, d.askAt = now.Mono, now.Mono
+	if !d.Serving {
+		d.serveAt = max(d.serveAt, now.Mono+confirmTimeout)
+	}
+}
+
 // nextStamp returns when to write the next stamp. The disk must be in use, with no other stamp
 // being written. A node that has a duplicate writes none, because the duplicate is the member.
 //

@@ -45,6 +45,22 @@ func TestHalfOfThePeersConfirmADisk(t *testing.T) {
 	}
 }
 
+// An old copy at a new address takes the record of the node's later disk for a duplicate, until that has been silent.
+func TestAnswersAreAwaitedAfterADuplicate(t *testing.T) {
+	d, n := start(t, 0)
+	n.Roster.Duplicate = &core.Member{ID: "a"}
+	now := core.Now{Mono: 20 * time.Second}
+	d.Advance(now, false)
+	n.Roster.Duplicate = nil
+	d.DuplicateEnded(now)
+	if d.Advance(now, false); d.Serving {
+		t.Fatal("the disk is served before an answer could count")
+	}
+	if d.Advance(core.Now{Mono: now.Mono + time.Second}, false); !d.Serving {
+		t.Error("the disk is not served although no peer answers")
+	}
+}
+
 func TestRememberedStampProvesAnOldCopy(t *testing.T) {
 	for lead, want := range map[time.Duration]error{id.MaxDiskAge: nil, id.MaxDiskAge + 1: core.ErrOldDisk} {
 		d, n := start(t, 0)
