@@ -221,7 +221,7 @@ func (w *world) changeAnswered(p *process, r *core.Reply) {
 	case Remove:
 		w.removeNode(o)
 	case Swap:
-		w.swapDisk(o, p)
+		w.queue.push(w.now, func() { w.swapDisk(o, p) }) // the node that stops may be in the middle of this step
 	case Divide:
 		w.divided = true
 		w.endOperator(o)

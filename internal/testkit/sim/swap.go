@@ -104,7 +104,7 @@ func (w *world) operateSwap(o *operator) {
 // swapDisk stops a node that may stop, and mostly gives it an empty disk. by has allowed it.
 func (w *world) swapDisk(o *operator, by *process) {
 	p := o.node
-	if !p.up || !p.joined || !p.created || w.healing || w.overlooksLoss(by) {
+	if o.state != opAsking || !p.up || !p.joined || !p.created || w.healing || w.overlooksLoss(by) {
 		return
 	}
 	seeds := knownAddrs(p)
