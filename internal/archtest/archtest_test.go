@@ -34,7 +34,7 @@ func floors() [][]string {
 			"internal/antientropy", "internal/membership/...", "internal/forget", "internal/guarded",
 		},
 		{"internal/node"}, // the last one without IO
-		{"internal/credentials", "internal/safefile", "internal/textfile", "internal/shell", "internal/opaque", "internal/watchdog"},
+		{"internal/credentials", "internal/openfiles", "internal/safefile", "internal/textfile", "internal/shell", "internal/opaque", "internal/watchdog"},
 		{"store"},
 		{"internal/wrap"},
 		{"api/...", "internal/certs", "internal/frame"},

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dynamo-kv/dynamo/internal/metrics"
+	"github.com/dynamo-kv/dynamo/internal/openfiles"
 	"github.com/dynamo-kv/dynamo/internal/rpc"
 	"github.com/dynamo-kv/dynamo/internal/server"
 	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
@@ -73,7 +74,7 @@ func (s *Service) routes(p *Parts) map[string]http.Handler {
 
 // connectionLimits divides the open files of the process.
 func (s *Service) connectionLimits() mux.Limits {
-	files, most := mux.OpenFiles(), s.options.MaxClients
+	files, most := openfiles.Limit(), s.options.MaxClients
 	l := mux.LimitsFor(files, most)
 	if l.Clients < most {
 		s.logger.Warn("the process's limit of open files allows fewer clients than MaxConnections; raise it",

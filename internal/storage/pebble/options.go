@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
 
+	"github.com/dynamo-kv/dynamo/internal/openfiles"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -65,9 +66,6 @@ const (
 	// catch up. Without the limit, reads would have to check more and more tables, and
 	// the disk could become full.
 	l0StopTables = 20
-	// openFiles limits the number of open tables. This is enough for 64 GiB with tables
-	// of the usual size, and below the usual limit of 1024 open files for a process.
-	openFiles = 512
 )
 
 // Options configure an engine. FS is required.
@@ -119,7 +117,7 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 		L0StopWritesThreshold:       l0StopTables,
 		BytesPerSync:                bytesPerSync,
 		WALBytesPerSync:             bytesPerSync,
-		MaxOpenFiles:                openFiles,
+		MaxOpenFiles:                openfiles.Tables(openfiles.Limit()),
 		CompactionConcurrencyRange:  o.compactions,
 		Logger:                      pebbleLogger{o.Logger, disk},
 		EventListener: &pebble.EventListener{

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/openfiles"
 )
 
 // If the limit of open files is low, the storage gets most of them. If it is high, clients
@@ -16,7 +18,7 @@ func TestLimitsFor(t *testing.T) {
 	for files, want := range map[int]Limits{
 		256:     {Clients: 52, Peers: 16, Silent: 12},
 		1024:    {Clients: 208, Peers: 64, Silent: 48},
-		65536:   {Clients: 59776, Peers: 2048, Silent: 1024},
+		65536:   {Clients: 56192, Peers: 2048, Silent: 1024},
 		1 << 20: {Clients: 100_000, Peers: 2048, Silent: 1024},
 		0:       {Clients: 100_000, Peers: 2048, Silent: 1024},
 	} {
@@ -31,7 +33,7 @@ func TestLimitsFor(t *testing.T) {
 	}
 	for files := 16; files <= 1<<20; files += 1 + files/7 {
 		l := LimitsFor(files, 0)
-		if used := l.Clients + 2*l.Peers + l.Silent; used > files-min(storageFiles, files*5/8) || l.Clients < 1 || l.Peers < 1 {
+		if used := l.Clients + 2*l.Peers + l.Silent; used > files-openfiles.Reserved(files) || l.Clients < 1 || l.Peers < 1 {
 			t.Errorf("%d files: %+v", files, l)
 		}
 	}

@@ -2,7 +2,7 @@
 // detects the protocol of a connection by its first bytes and passes it to the listener of
 // this protocol.
 //
-//	m := mux.New(ln, mux.LimitsFor(mux.OpenFiles(), 0), logger)
+//	m := mux.New(ln, mux.LimitsFor(openfiles.Limit(), 0), logger)
 //	go grpcServer.Serve(m.HTTP2())
 //	go httpServer.Serve(m.HTTP1())
 //	…

@@ -1,5 +1,7 @@
 package mux
 
+import "github.com/dynamo-kv/dynamo/internal/openfiles"
+
 // Limits has the largest numbers of open connections.
 type Limits struct {
 	Clients int // connections of clients
@@ -10,11 +12,6 @@ type Limits struct {
 }
 
 const (
-	// storageFiles is the number of open files that are reserved for the storage engine and
-	// the process. The engine has up to 512 open tables, its logs, and the files that it is
-	// writing.
-	storageFiles = 640
-
 	// maxPeers limits the connections between nodes, in both directions. It is two for each
 	// of the 1024 members that a cluster may have, and as many for reconnecting.
 	maxPeers = 4096
@@ -38,7 +35,7 @@ func LimitsFor(files, clients int) Limits {
 	if files <= 0 {
 		return Limits{Clients: clients, Peers: maxPeers / 2, Silent: maxSilent}
 	}
-	left := files - min(storageFiles, files*5/8)
+	left := files - openfiles.Reserved(files)
 	peers := min(left/3, maxPeers) // half of them are this node's own connections to others
 	silent := min(left/8, maxSilent)
 	return Limits{Clients: min(left-peers-silent, clients), Peers: peers / 2, Silent: silent}

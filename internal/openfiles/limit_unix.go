@@ -1,14 +1,14 @@
 //go:build unix
 
-package mux
+package openfiles
 
 import (
 	"math"
 	"syscall"
 )
 
-// OpenFiles returns the limit of open files of this process, or 0 if it is not known.
-func OpenFiles() int {
+// Limit returns the limit of open files of this process, or 0 if it is not known.
+func Limit() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return 0
