@@ -115,6 +115,16 @@ func (w *world) copyDisk(i int) {
 	}
 }
 
+// discardCopies keeps faults from restoring the disks of a node that was removed by force. The runbook says that they must
+// never run again, because they would go on as a second cluster.
+func (w *world) discardCopies(p *process) {
+	for i := range w.diskCopies {
+		if p.isIn(w.plan.Faults[i].Nodes) {
+			delete(w.diskCopies, i)
+		}
+	}
+}
+
 // loseDisk ends a node and replaces its disk, for the faults Wipe and Restore. It returns false
 // if the node may not lose its disk now.
 func (w *world) loseDisk(i int, f *Fault, p *process) bool {

@@ -241,6 +241,9 @@ func (w *world) changeAnswered(p *process, r *core.Reply) {
 func (w *world) removeNode(o *operator) {
 	p := o.node
 	w.report.Stats.Operators.Removed++
+	if o.force {
+		w.discardCopies(p)
+	}
 	if p.up { // it has started again, and sets its data aside when it hears of the removal
 		w.endOperator(o)
 		return
