@@ -227,6 +227,9 @@ func (w *world) whyUnsettled() string {
 		case stamp.Phase != core.PhaseDone:
 			return fmt.Sprintf("the change to layout %v has not ended", stamp)
 		}
+		if m, ok := p.view.Layouts.Live[0].Member(p.id); ok && m.Weight != p.weight {
+			return fmt.Sprintf("%v has weight %d, and %d in the layout", p.id, p.weight, m.Weight)
+		}
 	}
 	for i, first := range firsts {
 		if first == nil {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -33,6 +34,15 @@ func TestNotSettledWhileNodeIsAway(t *testing.T) {
 	}
 	s.runUntil(s.now + 30*time.Second)
 	if why, want := s.whyUnsettled(), "n4 has not returned"; why != want {
+		t.Errorf("got %q, want %q", why, want)
+	}
+}
+
+// A new weight changes the layout only after a delay, so the cluster has not settled meanwhile (seed 83000503).
+func TestNotSettledBeforeNewWeight(t *testing.T) {
+	s := newPlaces(t)
+	s.nodes[0].weight++
+	if why, want := s.whyUnsettled(), "n1 has weight"; !strings.HasPrefix(why, want) {
 		t.Errorf("got %q, want %q", why, want)
 	}
 }
