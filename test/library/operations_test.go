@@ -152,13 +152,14 @@ func TestReplace(t *testing.T) {
 		t.Errorf("the moves are %+v", r.Moves)
 	}
 	awaitLayout(t, nodes[0])
-	s := nodes[0].Status()
-	if old, replacement := memberOf(s, "n2").State, memberOf(s, "n5").State; old != "left" || replacement != "active" {
-		t.Errorf("n2 is %s, and n5 is %s", old, replacement)
+	if got := memberOf(nodes[0].Status(), "n2").State; got != "left" {
+		t.Errorf("n2 is %s", got)
 	}
 	if err := nodes[1].Stop(); err != nil {
 		t.Fatal(err)
 	}
+	// The layout does not wait until n5 has gossiped its new state.
+	until(t, nodes[0], "see n5 as active", func(s dynamo.Status) bool { return memberOf(s, "n5").State == "active" })
 	wantKeys(t, nodes[0], nodes[2], n5)
 }
 
