@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,10 +25,14 @@ func TestManualCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	more, err := filepath.Glob("../../contributing/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	known := flagsOf(newRoot())
 	inline := regexp.MustCompile("`(dynamo [a-z][^`]*|--[a-z][^`]*)`")
 	examples := 0
-	for _, path := range append(paths, "../../README.md") {
+	for _, path := range slices.Concat(paths, more, []string{"../../README.md"}) {
 		content, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

@@ -1,6 +1,6 @@
 // Package coordinator is the machine of requests: the gets, puts, deletes and lists of a shard's clients,
 // and writes that other nodes forward. It has no goroutine, lock, clock or IO. docs/design.md has the
-// protocols, the terms and the rules.
+// protocols and the terms, and README.md the safety rules.
 //
 // # Where to read
 //

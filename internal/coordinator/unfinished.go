@@ -11,7 +11,7 @@ import (
 
 // The first version of an overwrite stands beside what it has missed, until the second one replaces both. A get must not
 // show this, because no writes were concurrent. So it asks the node that has minted a recent put whether that is finished
-// (docs/design.md, "Overwrites").
+// (README.md, "The second version of an overwrite").
 
 const (
 	// firstPause is how long a get waits before it asks about the same put again. Each further pause is twice as long.

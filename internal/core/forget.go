@@ -6,7 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 )
 
-// The messages of forgetting (docs/design.md, "Forgetting"). The first owner of a partition
+// The messages of forgetting (docs/design.md, "Removing tombstones"). The first owner of a partition
 // sends the requests to the members.
 type (
 	// Confirm asks a member to confirm a round. An owner confirms that it durably stores

@@ -14,7 +14,7 @@ import (
 // MaxGuardNumber is the highest number of a Guard. Ballots have 20 bits for it.
 const MaxGuardNumber = 1<<20 - 1
 
-// Guard says which disks vote on guarded keys (docs/design.md, "Guarded keys"). It follows the layouts, but is a decision,
+// Guard says which disks vote on guarded keys (internal/guarded/README.md). It follows the layouts, but is a decision,
 // so that each Guard has one successor. It is immutable.
 type Guard struct {
 	Name ring.Name // the number grows with each Guard

@@ -1,5 +1,5 @@
 // Package forget removes data that is no longer needed: the tombstones of deleted keys, and
-// clock entries without a version. docs/design.md has the rules ("Rules for forgetting"). A
+// clock entries without a version. README.md has the safety rules. A
 // Forget has no goroutines, locks, clock or IO. Each shard has one.
 //
 // # Tombstones

@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// endedScenarios are the counterexamples about clocks (docs/design.md, "Rules for values that end").
+// endedScenarios are the counterexamples about clocks (internal/replica/README.md, "Rules for values that end").
 func endedScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "ended-by-one-clock", Bug: bug.ForgetByOneClock, Run: endedByOneClock},

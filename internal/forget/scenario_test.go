@@ -13,7 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// scenarios are the counterexamples of docs/design.md ("Rules for forgetting"). internal/node has another
+// scenarios are the counterexamples of README.md. internal/node has another
 // one, reap-old-message, because the shard drops old messages.
 func scenarios() []coretest.Scenario {
 	return []coretest.Scenario{

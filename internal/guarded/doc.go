@@ -1,6 +1,6 @@
 // Package guarded runs the keys on which only one conditional write may win. Each key has a consensus of its own among
 // its owners, without a log or a leader: CASPaxos (arXiv 1802.07000). A Machine belongs to one shard, and has no
-// goroutines, locks, clock or IO. docs/design.md, "Guarded keys", has the protocol and its rules.
+// goroutines, locks, clock or IO. README.md has the protocol and its rules.
 //
 //	request.go   a client's request, which this node passes to the first live owner
 //	contact.go   whether a peer answers, and its clock

@@ -12,7 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
-// scenarios play the failures in docs/design.md, "Rules for guarded keys".
+// scenarios play the failures in README.md.
 func scenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "guarded-volatile-promise", Bug: bug.GuardedVolatilePromise, Run: volatilePromise},

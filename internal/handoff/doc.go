@@ -2,7 +2,7 @@
 // partitions (plan.go, sources.go, pull.go, progress.go, serve.go). A node sends the keys that it does not own to their owners (push.go,
 // compare.go), and delivers hints when their owners return (hint.go, sweep.go). If fewer than W
 // nodes have a key, fallbacks get copies meanwhile (copies.go). A node that leaves the cluster gets
-// rid of its keys and hints (leave.go). docs/design.md defines the terms.
+// rid of its keys and hints (leave.go). README.md has the safety rules.
 //
 // A Handoff has no goroutines, locks, clock or IO. Each method takes the time, changes the
 // state and appends effects to a core.Out.

@@ -2,7 +2,7 @@
 //
 // A Machine has no goroutines, locks or clock. Each method takes the time, changes the state,
 // and appends effects to a core.Out. The event loop Control (package node) calls it, in the
-// runtime and in the simulator. docs/design.md defines the terms and the safety rules.
+// runtime and in the simulator. contributing/rules.md has the terms, and README.md the safety rules.
 //
 // # Parts
 //

@@ -1,8 +1,8 @@
 // Package replica stores a node's replicas and hints. It applies sibling sets that
 // other nodes send, and mints versions for writes that this node coordinates. A Replica
 // belongs to one shard. It has no goroutines, locks, clock or IO: it reads from a
-// core.Store and appends its writes to a core.Out. docs/design.md defines the terms and
-// the safety rules.
+// core.Store and appends its writes to a core.Out. contributing/rules.md has the terms,
+// and README.md the safety rules.
 //
 //	file                    content
 //	replica.go              reads, writes and removals of replicas

@@ -17,7 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// endedScenarios are the counterexamples about values that end (docs/design.md, "Rules for values that
+// endedScenarios are the counterexamples about values that end (README.md, "Rules for values that
 // end").
 func endedScenarios() []coretest.Scenario {
 	return []coretest.Scenario{

@@ -253,7 +253,7 @@ func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
 // Prune removes the clock entries of actors that have no version in the set. It does so
 // only if the key's set is durable and equal to the given one. It returns the number of
 // removed actors. The caller must know from the two rounds of docs/design.md,
-// "Forgetting", that no node has a version that these entries cover. If the node's own
+// "Removing tombstones", that no node has a version that these entries cover. If the node's own
 // entry is removed, the record loses its actor too (scenario pruned-own-entry).
 func (r *Replica) Prune(key core.Key, set version.Siblings, out *core.Out) int {
 	dataKey := key.Data()
@@ -280,7 +280,7 @@ func (r *Replica) putPruned(dataKey []byte, rec record, pruned version.Siblings,
 // Drop removes the given clock entries, except those that a version in the set needs. It
 // does so even if the key has changed. It returns the number of removed actors. The
 // caller must know that these actors mint no more versions, and from the two rounds of
-// docs/design.md, "Forgetting", that no node has a version of them.
+// docs/design.md, "Removing tombstones", that no node has a version of them.
 func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
 	dataKey := key.Data()
 	rec, found, _, _ := r.load(dataKey, out)

@@ -88,7 +88,7 @@ func TestRecordKeepsItsActor(t *testing.T) {
 }
 
 // TestReasonsForNewEpoch covers the cases in which a counter could otherwise be used
-// twice (docs/design.md, "Rules for dots").
+// twice (README.md, "Rules for dots").
 func TestReasonsForNewEpoch(t *testing.T) {
 	foreign := func(a version.Actor, counter uint64, value string) version.Siblings {
 		d := version.Dot{Actor: a, Counter: counter}

@@ -10,7 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// scenarios returns the counterexamples of docs/design.md whose rules this package
+// scenarios returns the counterexamples of README.md whose rules this package
 // implements.
 func scenarios() []coretest.Scenario {
 	return []coretest.Scenario{

@@ -1,6 +1,6 @@
 // Package rpc answers the requests by which people, scripts and tests access a single node:
 // get, put, hint, gossip and sync, as JSON over HTTP. Nodes do not send them to each other.
-// docs/protocol.md describes them with examples.
+// contributing/protocol.md describes them with examples.
 //
 // A Handler parses and checks a request and passes it to the event loops of the node, which
 // process it like a message of a peer. All JSON types are in types.go. They are separate from

@@ -9,7 +9,7 @@ import (
 )
 
 // Life names a life of a key. A put, or a change of a missing key, begins one, and later changes carry its name. A
-// version of the kind End says when a life ends (docs/design.md, "Values that end").
+// version of the kind End says when a life ends (internal/replica/README.md, "Lives of keys").
 //
 // The lives of sets and maps have odd names, and those of values and counters even ones.
 type Life uint64

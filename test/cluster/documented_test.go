@@ -47,7 +47,7 @@ func TestDocumentedHTTP(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			nodes := embedded(t, 3, func(cfg *dynamo.Config) { cfg.Partitions = dynamo.DefaultConfig().Partitions })
-			for _, doc := range []string{"README.md", "docs/http-api.md", "docs/types.md"} {
+			for _, doc := range []string{"README.md", "docs/http-api.md", "docs/types.md", "docs/modelling.md"} {
 				testDocumentedHTTP(t, doc, first, nodes)
 			}
 		})

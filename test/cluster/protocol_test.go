@@ -60,11 +60,11 @@ func maskVolatile(out string) string {
 	return out
 }
 
-// TestDocumentedProtocol runs the examples in docs/protocol.md in order against a live cluster,
+// TestDocumentedProtocol runs the examples in contributing/protocol.md in order against a live cluster,
 // and compares the output with the document.
 func TestDocumentedProtocol(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join("..", "..", "docs", "protocol.md")
+	path := filepath.Join("..", "..", "contributing", "protocol.md")
 	nodes := embedded(t, 3, func(cfg *dynamo.Config) { cfg.AntiEntropyInterval = 0 })
 	untilRarely(t, "all members to be active in a stable layout", func() error {
 		out, err := shell(t, `curl -s -d '{"from_node":"me"}' $NODE/rpc/gossip`, nil, "NODE=http://"+nodes[0].Addr()).Output()

@@ -259,7 +259,7 @@ func (u *upgrade) settle() {
 // it also know values that end, contexts that reads must cover, and clients of Redis.
 const typedFormat = 6
 
-// format returns the latest format of messages that a node can read (docs/storage.md, "Formats").
+// format returns the latest format of messages that a node can read (contributing/formats.md).
 func (u *upgrade) format(p *process) int {
 	u.t.Helper()
 	var hello struct{ Format int }

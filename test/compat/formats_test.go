@@ -11,10 +11,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
-// TestFormatsAreListed checks that docs/storage.md names, for each version of a format, the
+// TestFormatsAreListed checks that contributing/formats.md names, for each version of a format, the
 // commit that introduced it.
 func TestFormatsAreListed(t *testing.T) {
-	manual, err := os.ReadFile(filepath.Join("..", "..", "docs", "storage.md"))
+	manual, err := os.ReadFile(filepath.Join("..", "..", "contributing", "formats.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func TestFormatsAreListed(t *testing.T) {
 		for version := 1; version <= newest; version++ {
 			line := regexp.MustCompile(fmt.Sprintf("(?m)^\\| %s[^|]*\\| %d \\| `[0-9a-f]{7}`", format, version))
 			if !line.Match(manual) {
-				t.Errorf("the table of formats in docs/storage.md has no line with a commit for the %s, version %d", format, version)
+				t.Errorf("the table of formats in contributing/formats.md has no line with a commit for the %s, version %d", format, version)
 			}
 		}
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/wrap"
 )
 
-// These are the tests of tier 2 (docs/testing.md). Whole nodes, as users embed them, run in virtual
+// These are the tests of tier 2 (contributing/testing.md). Whole nodes, as users embed them, run in virtual
 // time, with networks and disks in memory. Clients use a few keys and record their operations and the
 // results. At the end, the checks of package audit compare them with the promises of the database.
 //

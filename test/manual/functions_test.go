@@ -9,7 +9,7 @@ import (
 )
 
 // TestPathOfARequest checks that the files and functions exist which
-// docs/ARCHITECTURE.md lists.
+// contributing/ARCHITECTURE.md lists.
 func TestPathOfARequest(t *testing.T) {
 	known := map[string]bool{}
 	declared := regexp.MustCompile(`(?m)^func (?:\([^)]*\) )?(\w+)`)
@@ -27,7 +27,7 @@ func TestPathOfARequest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(root + "/docs/ARCHITECTURE.md")
+	page, err := os.ReadFile(root + "/contributing/ARCHITECTURE.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestPathOfARequest(t *testing.T) {
 	section, _, _ = strings.Cut(section, "\n## Packages\n")
 	for _, m := range regexp.MustCompile(`[\w/]+\.go\b`).FindAllString(string(page), -1) {
 		if _, err := fs.Stat(internal, m); err != nil {
-			t.Errorf("docs/ARCHITECTURE.md names a file: %v", err)
+			t.Errorf("contributing/ARCHITECTURE.md names a file: %v", err)
 		}
 	}
 	listed := regexp.MustCompile("`(?:[\\w.]+\\.)?(\\w+)`").FindAllStringSubmatch(section, -1)
@@ -44,7 +44,7 @@ func TestPathOfARequest(t *testing.T) {
 	}
 	for _, m := range listed {
 		if !known[m[1]] && m[1] != "writing" && m[1] != "reading" { // these are types
-			t.Errorf("docs/ARCHITECTURE.md lists %s, which does not exist", m[0])
+			t.Errorf("contributing/ARCHITECTURE.md lists %s, which does not exist", m[0])
 		}
 	}
 }

@@ -15,11 +15,13 @@ type page struct {
 	lines []string
 }
 
-// pages returns the README, the changelog, and all pages under docs, bench and test.
+// pages returns the README, the changelog, and the manual, and the pages for contributors.
 func pages(t *testing.T) []page {
 	t.Helper()
 	var out []page
-	for _, pattern := range []string{"*.md", "docs/*.md", "bench/*/*.md", "test/*/README.md"} {
+	for _, pattern := range []string{
+		"*.md", "docs/*.md", "contributing/*.md", "bench/*/*.md", "test/*/README.md", "internal/*/README.md", "internal/server/redis/*/README.md",
+	} {
 		paths, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil {
 			t.Fatal(err)

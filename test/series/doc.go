@@ -1,2 +1,2 @@
-// Package series checks that the names to which docs/series.md leads exist.
+// Package series checks that the names to which contributing/series.md leads exist.
 package series

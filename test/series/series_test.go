@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-const docs = "../../docs"
+const folder = "../../contributing"
 
 // TestNames checks each name in the second column of the page's tables.
 func TestNames(t *testing.T) {
@@ -26,12 +26,12 @@ func TestNames(t *testing.T) {
 		for _, m := range name.FindAllStringSubmatch(cells[2], -1) {
 			checked++
 			if !exists(t, m[1], m[2]) {
-				t.Errorf("docs/series.md has %s %s, which does not exist", m[1], m[2])
+				t.Errorf("contributing/series.md has %s %s, which does not exist", m[1], m[2])
 			}
 		}
 	}
 	if checked < 40 {
-		t.Errorf("only %d names are found in docs/series.md", checked)
+		t.Errorf("only %d names are found in contributing/series.md", checked)
 	}
 }
 
@@ -68,7 +68,7 @@ func exists(t *testing.T, name, link string) bool {
 		}
 		return typ != ""
 	}
-	return strings.HasPrefix(name, "dynamo_") && strings.Contains(read(t, "metrics.md"), "`"+name+"`")
+	return strings.HasPrefix(name, "dynamo_") && strings.Contains(read(t, "../docs/metrics.md"), "`"+name+"`")
 }
 
 // fields has the types of a struct's fields by their names.
@@ -120,7 +120,7 @@ func parse(t *testing.T, link string) *ast.File {
 // read returns the file to which a link of the page leads.
 func read(t *testing.T, link string) string {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join(docs, filepath.FromSlash(link)))
+	content, err := os.ReadFile(filepath.Join(folder, filepath.FromSlash(link)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,7 @@ func suites() []suite {
 		{"deploy-check", []string{"cmd/dynamo/", "deploy/", "internal/metrics/", "internal/settings/", "test/deploy/"}},
 		{"peers-check", []string{"bench/", "internal/procs/"}},
 		{"web-check", []string{"web/", "internal/server/", "internal/nodestatus/", "internal/metrics/", "internal/service/"}},
-		{"lab-check", append(machines(), "web/", "docs/design.md", "internal/testkit/lab/", "internal/testkit/sim/", "internal/testkit/audit/")},
+		{"lab-check", append(machines(), "web/", "internal/testkit/lab/", "internal/testkit/sim/", "internal/testkit/audit/")},
 		{"examples-check", []string{"examples/", "internal/server/", "internal/types/", "store/", "internal/procs/", "cmd/dynamo/internal/serve/"}},
 		{"balancers-check", []string{"deploy/", "test/deploy/balancers/", "internal/server/"}},
 		{"release-check", []string{"release/", "deploy/systemd/", "deploy/docker/", "cmd/dynamo/", "internal/settings/"}},

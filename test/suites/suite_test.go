@@ -24,7 +24,7 @@ func affected(file string) string {
 func TestAffected(t *testing.T) {
 	for file, want := range map[string]string{
 		"README.md":                         "",
-		"docs/design.md":                    "lab-check",
+		"docs/design.md":                    "",
 		"bench/peers/main.go":               "race install-test peers-check",
 		"deploy/systemd/dynamo.service":     "deploy-check balancers-check release-check",
 		"internal/server/redis/command.go":  "race tier3 install-test redis-check web-check examples-check balancers-check",

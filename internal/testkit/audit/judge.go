@@ -175,7 +175,7 @@ func (v *verdicts) whyRemoved(i int, item *Item) string {
 }
 
 // mayGoByEarlierEnd reports whether a change of some fields may have found the key ended, because it has not found a write
-// that has moved the end. It then removes nothing (docs/design.md, "Values that end").
+// that has moved the end. It then removes nothing (docs/design.md, "Expiry").
 func (v *verdicts) mayGoByEarlierEnd(c *Change) bool {
 	for n, later := range v.Changes {
 		if c.All || !later.extends() || later.Outcome == NotWritten || c.Seen.Has(n) || c.precedes(later) {

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -37,13 +38,25 @@ func findRule(name string) (bug.Bug, error) {
 	return bug.Bug(name), nil
 }
 
-// Rules returns the rules with their sentences from the text of docs/design.md.
-func Rules(design string) (all []Rule, err error) {
-	byName := readTables(design)
+// Rules returns the rules with their sentences, which it reads from the READMEs of the packages in the repository.
+func Rules(repository fs.FS) (all []Rule, err error) {
+	paths, err := fs.Glob(repository, "internal/*/README.md")
+	if err != nil {
+		return nil, err
+	}
+	var pages strings.Builder
+	for _, path := range paths {
+		page, err := fs.ReadFile(repository, path)
+		if err != nil {
+			return nil, err
+		}
+		pages.Write(page)
+	}
+	byName := readTables(pages.String())
 	for _, b := range reachableBugs() {
 		r, ok := byName[string(b)]
 		if !ok {
-			return nil, fmt.Errorf("no table of docs/design.md has a rule that is shown by the bug `%s`", b)
+			return nil, fmt.Errorf("no README of a package has a rule that is shown by the bug `%s`", b)
 		}
 		r.Bug = b
 		all = append(all, r)
@@ -52,9 +65,9 @@ func Rules(design string) (all []Rule, err error) {
 }
 
 // readTables returns the first row for each bug in the last column of the tables with three columns.
-func readTables(design string) map[string]Rule {
+func readTables(pages string) map[string]Rule {
 	byName, heading := make(map[string]Rule), ""
-	for line := range strings.Lines(design) {
+	for line := range strings.Lines(pages) {
 		if strings.HasPrefix(line, "#") {
 			heading = strings.TrimSpace(strings.TrimLeft(line, "#"))
 		}

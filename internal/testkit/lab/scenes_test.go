@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 )
 
@@ -102,11 +103,7 @@ func TestChallengesBreakNothingWithTheirRules(t *testing.T) {
 }
 
 func TestRulesHaveTheirSentences(t *testing.T) {
-	design, err := os.ReadFile("../../../docs/design.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rules, err := Rules(string(design))
+	rules, err := Rules(os.DirFS("../../.."))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +112,7 @@ func TestRulesHaveTheirSentences(t *testing.T) {
 			t.Errorf("%+v has no plain sentences", r)
 		}
 	}
-	if _, err := Rules("| a rule | a failure | `another-scenario` |"); err == nil {
+	if _, err := Rules(fstest.MapFS{"internal/replica/README.md": {Data: []byte("| a rule | a failure | `another-scenario` |")}}); err == nil {
 		t.Error("a page without the rules is accepted")
 	}
 	if got := plainText(" A [reduced quorum](#reduced) mints `a1`. "); got != "A reduced quorum mints a1." {

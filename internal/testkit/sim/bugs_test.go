@@ -68,7 +68,7 @@ func TestSeededBugs(t *testing.T) {
 	}
 	guarded, swaps := guardedBugs(), swapBugs()
 	// Random runs seldom find these bugs. They have scenarios instead, which
-	// docs/design.md names.
+	// its safety rule names.
 	scenarios := []bug.Bug{
 		bug.EpochFromMerge, bug.PruneKeepsActor, bug.OverwriteOwnDot,
 		bug.PullFromOne, bug.IgnoreStamp, bug.RetireAtOnce, bug.SyncedByNumber,

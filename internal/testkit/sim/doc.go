@@ -24,7 +24,7 @@
 // # The checkers
 //
 // Clients use few keys, so that they conflict. They read, write with the context of a read,
-// write without a context, overwrite and delete. Each value is unique. docs/testing.md lists
+// write without a context, overwrite and delete. Each value is unique. contributing/testing.md lists
 // the checkers:
 //
 //   - check.go compares the results and the final siblings with the history.

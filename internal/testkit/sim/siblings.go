@@ -8,7 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// A get must not show the first version of an overwrite beside what the second one replaces. docs/design.md, "Overwrites", has
+// A get must not show the first version of an overwrite beside what the second one replaces. internal/coordinator/README.md has
 // the limits.
 
 // manyWrites is the number of versions that must be minted during a get before it may stop waiting for them.

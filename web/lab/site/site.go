@@ -48,11 +48,7 @@ func Build(source, commit string) (bundle.Files, error) {
 }
 
 func buildContent(source, commit string) ([]byte, error) {
-	design, err := os.ReadFile(filepath.Join(source, "../../docs/design.md"))
-	if err != nil {
-		return nil, err
-	}
-	rules, err := lab.Rules(string(design))
+	rules, err := lab.Rules(os.DirFS(filepath.Join(source, "../..")))
 	if err != nil {
 		return nil, err
 	}
