@@ -21,6 +21,7 @@ const module = "github.com/dynamo-kv/dynamo"
 func floors() [][]string {
 	return [][]string{
 		{"internal/id", "internal/bug"},
+		{"internal/invariant"},
 		{
 			"internal/version", "internal/ring", "internal/merkle", "internal/phi", "internal/breaker", "internal/backoff",
 			"internal/admission", "internal/latency", "internal/histogram", "internal/space", "internal/remoteclock",

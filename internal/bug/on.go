@@ -22,3 +22,9 @@ func Set(bugs ...Bug) {
 	on := slices.Clone(bugs)
 	active.Store(&on)
 }
+
+// Any reports whether any bug is turned on.
+func Any() bool {
+	on := active.Load()
+	return on != nil && slices.ContainsFunc(*on, func(b Bug) bool { return b != None })
+}
