@@ -29,7 +29,7 @@ func floors() [][]string {
 		{"internal/kv", "internal/decision"},
 		{"internal/types"},
 		{"internal/core"},
-		{"internal/peercall", "internal/nodestatus"},
+		{"internal/peercall", "internal/nodestatus", "internal/quorum"},
 		{
 			"internal/replica", "internal/coordinator", "internal/handoff",
 			"internal/antientropy", "internal/membership/...", "internal/forget", "internal/guarded",

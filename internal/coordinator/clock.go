@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // compareWithin is for how long a node does not act on ends after its start, or after its clock was set, unless it has
@@ -16,9 +17,12 @@ const maxUncompared = 1024
 
 // ownClock is what a coordinator knows about the wall clock beside the view.
 type ownClock struct {
-	unknownSince time.Duration // Mono; core.Never while the state of the clock is known
-	uncompared   queue         // writes that set an end, and wait for the comparison
-	origin       time.Duration // of the clock by which their ends were computed, as in core.Clock
+	// unknownSince is the Mono since which the clock has not been compared, or core.Never if its state is known.
+	unknownSince time.Duration
+	// uncompared has the writes that set a TTL, and wait for the comparison.
+	uncompared queue
+	// origin is Wall minus Mono at the time when their expiry was computed. It changes if the clock is set.
+	origin time.Duration
 }
 
 // clockCode returns why this node must not act on ends, or CodeOK.
@@ -47,16 +51,16 @@ func (c *Coordinator) commonWall(now core.Now) time.Duration {
 	return now.Wall
 }
 
-// clockCode returns why this node must not answer a read with what it has found, or CodeOK. A wrong clock matters if the
+// readClockCode returns why this node must not answer a read with what it has found, or CodeOK. A wrong clock matters if the
 // others disagree about whether something has ended. The client would replace a value that it was not shown, or write
 // one again that has ended.
-func (r *reading) clockCode(now core.Now) core.Code {
-	code := r.c.clockCode(now)
-	if code == core.CodeOK || r.Options.ByClock && r.merged.DependsOnTime() {
+func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byClock bool) core.Code {
+	code := c.clockCode(now)
+	if code == core.CodeOK || byClock && found.DependsOnTime() {
 		return code
 	}
-	others := r.c.commonWall(now)
-	if code == core.CodeWrongClock && r.merged.CountNotEnded(int64(now.Wall)) != r.merged.CountNotEnded(int64(others)) && !bug.On(bug.ReadByWrongClock) {
+	others := c.commonWall(now)
+	if code == core.CodeWrongClock && found.CountNotEnded(int64(now.Wall)) != found.CountNotEnded(int64(others)) && !bug.On(bug.ReadByWrongClock) {
 		return code
 	}
 	return core.CodeOK

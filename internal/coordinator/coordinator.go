@@ -12,7 +12,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/backoff"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -70,16 +72,22 @@ type Local interface {
 
 // Config has the settings of requests. They are the same for all shards of a node.
 type Config struct {
-	R, W   int  // lowered to the number of owners
-	Strict bool // the default of requests: only owners have votes
-	Each   bool // the default of requests: they need a strict quorum in each datacentre
+	// R and W are the sizes of quorums. They are lowered to the number of owners.
+	R, W int
+	// Strict is set if only owners have votes, unless a request says otherwise.
+	Strict bool
+	// Each is set if requests need a strict quorum in each datacentre, unless they say otherwise.
+	Each bool
 	// MinR and MinW are the votes with which a request succeeds if no more nodes can be reached; 0: it needs
 	// R or W. They do not apply to requests that choose their own quorum.
 	MinR, MinW  int
 	PeerTimeout time.Duration
-	Retry       backoff.Policy // of calls to peers; the zero value does not retry
-	ReadAll     bool           // a read asks all owners at once, where R of them would do
-	ReadHedge   bool           // a read asks one more owner when the others are slower than usual
+	// Retry says how calls to peers are repeated. With the zero value they are not.
+	Retry backoff.Policy
+	// ReadAll is set if a read asks all owners at once, where R of them would do.
+	ReadAll bool
+	// ReadHedge is set if a read asks one more owner when the others are slower than usual.
+	ReadHedge bool
 	// Select has the fastest known owner execute forwarded writes and answer reads. Without it
 	// the first of the preference list that is alive does.
 	Select bool
@@ -92,43 +100,61 @@ type Config struct {
 
 // Shard says which shard a Coordinator belongs to.
 type Shard struct {
-	Self         id.Node
-	Start        uint64 // the random number of this start of the process
-	Seed         uint64
-	Index, Count int                 // of the shards of the node
-	Slots        *admission.SlotPool // for lists, which are background work; nil: there is no limit
+	Self id.Node
+	// Start is the random number of this start of the process.
+	Start uint64
+	Seed  uint64
+	// Index is the number of this shard among the Count shards of the node.
+	Index, Count int
+	// Slots limits lists, which are background work. If it is nil, there is no limit.
+	Slots *admission.SlotPool
 }
 
 // Coordinator runs the requests of one shard.
 type Coordinator struct {
-	config     Config
-	shard      Shard
-	local      Local
-	rng        *rand.Rand
-	caller     *peercall.Caller
-	view       *core.View
-	slots      []*request            // each slot is in use or free
-	free       []uint32              // indexes of the free slots
-	background int                   // requests that are answered and still running
-	searches   int                   // see searching
-	comparing  map[ring.Position]int // for each key, how many of its overwrites may get a second version
+	config Config
+	shard  Shard
+	local  Local
+	rng    *rand.Rand
+	caller *peercall.Caller
+	view   *core.View
+
+	// slots has all requests, running or free. free has the indexes of the free ones.
+	slots []*request
+	free  []uint32
+	// background counts the running requests for which nobody waits.
+	background int
 	timers     timers
-	batches    []batchWait // in the order of their batches
-	limiter    *admission.RequestLimiter
-	queue      queue
-	unagreed   queue // see refuseUnsupported
-	clock      ownClock
-	executed   executions
-	attempts   uint32 // the number of the latest try of a forward, over all requests
-	clocks     remoteclock.Peers
-	full       map[id.Node]time.Duration // Mono until which a peer that lacks disk space gets no puts
+	// batches has the requests that wait for this node's disk, in the order of their batches.
+	batches []batchWait
+	spares  spares
+	// quorum is the memory in which request.quorum describes a request.
+	quorum quorum.Quorum
+
+	limiter *admission.RequestLimiter
+	// queue has the requests that wait for the limiter, and unagreed those that wait until the members agree on a format.
+	queue, unagreed queue
+	clock           ownClock
+
+	executed executions
+	// attempts is the number of the latest try of a forward, over all requests.
+	attempts uint32
+	clocks   remoteclock.Peers
+	// full has the Mono until which a peer that lacks disk space gets no puts.
+	full       map[id.Node]time.Duration
 	firstPulls map[id.Node]firstPull
-	repairs    repairs
-	probes     probes
-	lists      lists
-	latencies  []time.Duration // a ring buffer; see addLatency
-	answers    int             // since TakeLatencies
-	counters   core.Counters
+	// comparing counts, for each key, the overwrites that may still get a second version.
+	comparing map[ring.Position]int
+	// searches counts the requests that are asking all members.
+	searches int
+	repairs  repairs
+	probes   probes
+	lists    lists
+
+	// latencies is a ring buffer with the times of the latest answers. answers counts those since TakeLatencies.
+	latencies []time.Duration
+	answers   int
+	counters  core.Counters
 }
 
 // batchWait is a request that waits until this node's own replica is durable.
@@ -163,6 +189,11 @@ func New(c Config, s Shard, local Local) *Coordinator {
 // for replicas beyond their quorum.
 func (c *Coordinator) Active() int { return len(c.slots) - len(c.free) }
 
+// isIdle reports whether nothing is left that only a running request may hold.
+func (c *Coordinator) isIdle() bool {
+	return c.timers.due() == core.Never && c.searches == 0 && c.probes.open == 0 && c.repairs.open == 0 && c.repairs.held == 0 && len(c.comparing) == 0
+}
+
 // Deliver processes a peer's answer. It ignores answers to requests that have ended.
 func (c *Coordinator) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	if r := c.find(e.Req); r != nil {
@@ -186,11 +217,8 @@ func (c *Coordinator) Durable(now core.Now, n uint64, out *core.Out) {
 		ready++
 	}
 	for i := range ready { // these may add others, for later batches
-		if r := c.find(c.batches[i].id); r != nil && r.local == asked && r.localBatch == c.batches[i].batch {
-			r.local = done
-			r.traceDurable(now, out)
-			r.read.mergeOwn()
-			r.advance(now, out)
+		if r := c.find(c.batches[i].id); r != nil {
+			r.durable(now, c.batches[i].batch, out)
 		}
 	}
 	c.batches = slices.Delete(c.batches, 0, ready)
@@ -226,17 +254,9 @@ func (c *Coordinator) SetView(now core.Now, v *core.View, out *core.Out) {
 	c.clocks.Keep(func(n id.Node) bool { _, member := v.Peer(n); return member })
 	maps.DeleteFunc(c.firstPulls, func(n id.Node, _ firstPull) bool { _, member := v.Peer(n); return !member })
 	for _, r := range c.slots {
-		if r.task == nil {
-			continue
+		if r.isRunning() {
+			r.relayout(now, out)
 		}
-		r.fallbacks = fallbacks{}
-		r.task.relayout(now, out)
-		for i := range r.peers {
-			if r.task != nil && r.peers[i].state == stale {
-				r.askStale(now, &r.peers[i], out)
-			}
-		}
-		r.advance(now, out)
 	}
 	c.admitQueued(now, out)
 }
@@ -257,6 +277,7 @@ func (c *Coordinator) newRequest() *request {
 		return nil
 	}
 	r := c.slots[i]
+	invariant.Check(!r.isRunning(), "a free slot has no task")
 	r.id = c.reqID(i, r.id.Generation()+1)
 	return r
 }
@@ -268,7 +289,7 @@ func (c *Coordinator) reqID(i, generation uint32) core.ReqID {
 // find returns the running request with this ID, or nil.
 func (c *Coordinator) find(req core.ReqID) *request {
 	i := req.Slot()
-	if int(i) >= len(c.slots) || c.slots[i].id != req || c.slots[i].task == nil {
+	if int(i) >= len(c.slots) || c.slots[i].id != req || !c.slots[i].isRunning() {
 		return nil
 	}
 	return c.slots[i]

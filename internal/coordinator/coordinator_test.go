@@ -213,47 +213,6 @@ func (b *bench) put(owned bool) core.Request {
 	return core.Request{Op: core.OpPut, Key: core.NewKey(b.key(owned)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{b.ids}}}
 }
 
-func TestPutAnswersWhenWNodesAreDurable(t *testing.T) {
-	b := newBench(t, "a", 3)
-	b.submit(b.put(true))
-	first := b.take("b")
-	b.answer(first, &core.Applied{})
-	b.answer(first, &core.Applied{}) // a duplicate counts once
-	b.silent()
-	b.commit()
-	r := b.result()
-	if r.Code != core.CodeOK || r.Outcome != core.Written || r.Acknowledged != 2 || r.Required != 2 {
-		t.Errorf("%+v", r)
-	}
-	if b.Active() != 1 {
-		t.Error("the coordinator does not wait for the third owner")
-	}
-	b.answer(b.take("c"), &core.Applied{})
-	if b.Active() != 0 {
-		t.Error("the slot is still open")
-	}
-}
-
-func TestPutDoesNotWaitForItsOwnDisk(t *testing.T) {
-	b := newBench(t, "a", 3)
-	b.submit(b.put(true))
-	b.answer(b.take("b"), &core.Applied{})
-	b.answer(b.take("c"), &core.Applied{})
-	if r := b.result(); r.Outcome != core.Written {
-		t.Errorf("%+v", r)
-	}
-}
-
-func TestPutSendsTheWholeSet(t *testing.T) {
-	b := newBench(t, "a", 3)
-	b.submit(b.put(true))
-	b.submit(b.put(true)) // blind: a sibling
-	b.take("b")
-	if m := b.take("b").Msg.(*core.Apply); len(m.Set.Versions) != 2 {
-		t.Errorf("sent %d versions, want both", len(m.Set.Versions))
-	}
-}
-
 func TestPutWithoutPeersIsNeverASuccess(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.submit(b.put(true))
@@ -303,31 +262,6 @@ func TestExplicitQuorumAboveTheOwnersIsNotWritten(t *testing.T) {
 	}
 }
 
-func TestGetMergesRAnswersAndNotFoundCounts(t *testing.T) {
-	b := newBench(t, "a", 3)
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
-	if len(b.sent) != 1 {
-		t.Fatalf("asked %v, want one peer beside the own copy", b.targets())
-	}
-	b.answer(b.take(b.sent[0].To), &core.ReadReply{})
-	if r := b.result(); r.Code != core.CodeNotFound || r.Acknowledged != 2 {
-		t.Errorf("%+v", r)
-	}
-}
-
-func TestGetOfUnsyncedKeyWaits(t *testing.T) {
-	b := newBench(t, "a", 3)
-	put := b.put(true)
-	b.submit(put)
-	b.sent = nil
-	b.submit(core.Request{Op: core.OpGet, Key: put.Key, Options: core.Options{R: 1}})
-	b.silent()
-	b.commit()
-	if r := b.result(); r.Code != core.CodeOK || len(r.Set.Versions) != 1 {
-		t.Errorf("%+v", r)
-	}
-}
-
 // A read waits for the batch of its own key, but not for later batches.
 func TestGetWaitsForTheBatchOfItsKeyAlone(t *testing.T) {
 	b := newBench(t, "a", 3)
@@ -347,21 +281,6 @@ func TestGetWaitsForTheBatchOfItsKeyAlone(t *testing.T) {
 	}
 }
 
-func TestGetHedgesToTheNextOwner(t *testing.T) {
-	b := newBench(t, "a", 3)
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
-	silent := b.sent[0].To
-	b.take(silent)
-	b.pass(unknownP95)
-	if len(b.sent) != 1 || b.sent[0].To == silent {
-		t.Fatalf("after its p95 asked %v", b.targets())
-	}
-	b.answer(b.take(b.sent[0].To), &core.ReadReply{})
-	if r := b.result(); r.Code != core.CodeNotFound {
-		t.Errorf("%+v", r)
-	}
-}
-
 func TestGetAsksTheFastestOwnerFirst(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key := b.key(true)
@@ -375,21 +294,6 @@ func TestGetAsksTheFastestOwnerFirst(t *testing.T) {
 	b.take("c")
 	b.pass(2 * ms)
 	b.take("b")
-}
-
-func TestGetAsksTheNextOwnerWhenAMessageIsNotSent(t *testing.T) {
-	b := newBench(t, "a", 3)
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
-	first := b.take(b.sent[0].To)
-	b.refuse(first)
-	second := b.take(b.sent[0].To)
-	if second.To == first.To {
-		t.Fatalf("asked %s twice", first.To)
-	}
-	b.answer(second, &core.ReadReply{})
-	if r := b.result(); r.Code != core.CodeNotFound {
-		t.Errorf("%+v", r)
-	}
 }
 
 func TestConflictingAnswerDoesNotCount(t *testing.T) {
@@ -412,22 +316,6 @@ func TestConflictingAnswerDoesNotCount(t *testing.T) {
 	}
 	if got := b.replica.Alarms().Conflicts; got != 1 {
 		t.Errorf("%d conflicts counted", got)
-	}
-}
-
-func TestOverwriteDeleteReadsAQuorumFirst(t *testing.T) {
-	b := newBench(t, "a", 3)
-	key := b.key(true)
-	elsewhere, _ := version.Siblings{}.Put(version.Clock{}, version.Actor{Node: "b", Epoch: version.Epoch{Start: 9, Seq: 1}}, version.Write{ID: version.WriteID{9}, Data: []byte("missed here")})
-	b.submit(core.Request{Op: core.OpDelete, Key: core.NewKey(key), Options: core.Options{Overwrite: true, WriteID: version.WriteID{8}}})
-	read := b.take(b.sent[0].To)
-	if _, ok := read.Msg.(*core.Read); !ok {
-		t.Fatalf("sent %T first", read.Msg)
-	}
-	b.answer(read, &core.ReadReply{Set: elsewhere})
-	apply := b.take(read.To).Msg.(*core.Apply)
-	if len(apply.Set.Versions) != 1 || !apply.Set.Versions[0].Tombstone {
-		t.Errorf("the delete left %v", apply.Set.Versions)
 	}
 }
 

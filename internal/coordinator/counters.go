@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 )
 
 // Count adds what this coordinator has counted since the start.
@@ -28,17 +29,17 @@ func (c *Coordinator) countAnswer(op core.Op, code core.Code) {
 
 // countQuorum counts how a quorum has ended, undecided at its deadline. Of one that was met it also counts the
 // votes of fallbacks, and whether votes were missing.
-func (c *Coordinator) countQuorum(kind core.QuorumKind, v verdict, t tally) {
+func (c *Coordinator) countQuorum(kind core.QuorumKind, v quorum.Verdict, t quorum.Tally) {
 	switch v {
-	case won:
+	case quorum.Won:
 		c.counters.Quorums[kind][core.QuorumMet]++
-		c.counters.Fallbacks[kind] += uint64(t.fallbacks)
-		if t.missing() > 0 {
+		c.counters.Fallbacks[kind] += uint64(t.Fallbacks)
+		if t.Missing() > 0 {
 			c.counters.Reduced[kind]++
 		}
-	case lost:
+	case quorum.Lost:
 		c.counters.Quorums[kind][core.QuorumLost]++
-	case undecided:
+	case quorum.Undecided:
 		c.counters.Quorums[kind][core.QuorumExpired]++
 	}
 }

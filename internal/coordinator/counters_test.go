@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -228,7 +229,7 @@ func TestLimitsAreCounted(t *testing.T) {
 
 // countOne does the counting of one request.
 func countOne(c *Coordinator) {
-	c.countQuorum(core.QuorumWrite, won, tally{})
+	c.countQuorum(core.QuorumWrite, quorum.Won, quorum.Tally{})
 	c.countAnswer(core.OpPut, core.CodeOK)
 }
 

@@ -2,31 +2,58 @@
 // and writes that other nodes forward. It has no goroutine, lock, clock or IO. docs/design.md has the
 // protocols and the terms, and README.md the safety rules.
 //
-// # Where to read
+// # A request is a state machine
 //
-// queue.go admits a request, and request.go chooses its first task. Each task is a type of its
-// own, and one follows another:
+// queue.go admits a request. From then on the request has one task at a time. A task returns an outcome, which says what
+// follows it, and request.run in task.go has all transitions:
 //
-//	file         task        what it does                              what may follow
-//	read.go      reading     asks R owners for their siblings          repairing; searching; writing, for a delete
-//	seen.go      searching   asks all members for what a client saw    reading, after a pause; repairing
-//	write.go     writing     mints a version and replicates it         forwarding, without disk space
-//	forward.go   forwarding  has another owner coordinate the write    writing, as a fallback
-//	repair.go    repairing   brings owners up to date after a read
-//	probe.go     probing     reads only to learn an owner's latency
-//	listing.go   listing     reads a part of a partition from R owners, as background work
+//	                  ┌──────────────── restart ◀────────────────┐
+//	                  ▼                                          │ other layouts, a pause is over,
+//	client ───────▶ route                                        │ or no owner can be reached
+//	                  ├─ this node is no owner ──▶ forwarding ───┤
+//	                  │                                ▲         │
+//	                  │                                │ no disk space, or a long clock
+//	                  ├─ a write ────────────────▶ writing       │
+//	                  │                              ▲ │         │
+//	                  │      a write has read, or    │ │ it finds a counter,
+//	                  │      has given up reading    │ ▼ set or map
+//	                  └─ a get, or a write ──────▶ reading ──────┤
+//	                     that must read first        │ │         │
+//	                                           a get │ └─▶ searching (then as after reading)
+//	                                                 ▼     the client has seen more
+//	                                             repairing
 //
-// The tasks share the calls to peers (peer.go), the count of votes (votes.go, unfilled.go), the choice of fallbacks (fallbacks.go)
-// and the timers (timers.go). execute.go has the receiving end of forwarded writes, late.go says until when a write
-// may begin, overwrite.go how an overwrite learns what it has missed, and unfinished.go how a get waits for that.
+// Each task may also finish the request. Four more tasks run alone, in requests of their own.
 //
-// With all owners alive and one layout a put is: Coordinator.admit, request.chooseTask, writing.mint,
-// writing.askOwners; then writing.answered and writing.settle until W have it.
+//	file         task         what it does
+//	read.go      reading      asks R owners for their siblings
+//	search.go    searching    asks all members for what a client has seen
+//	repair.go    repairing    brings owners up to date after a get
+//	write.go     writing      mints a version and replicates it
+//	forward.go   forwarding   has another node coordinate the write
+//	listing.go   listing      reads a part of a partition from R owners, as background work
+//	probe.go     probing      reads only to learn an owner's latency
+//	relay.go     relaying     sends a write to another datacentre
+//	spread.go    spreading    passes a write of another datacentre on to the owners in this one
+//
+// No code outside a task reads its fields or asks which task runs. The tasks share these parts:
+//
+//	request.go                what the client has asked, and the answer to it
+//	inputs.go                 answers, the disk, the timer and layout changes on their way to the task
+//	calls.go                  timeouts and retries of calls to peers, by a policy that the task sets
+//	votes.go                  the request as a quorum.Quorum, which counts the votes
+//	fallbacks.go, choice.go   whom to ask next
+//	findings.go               what reads have found
+//
+// execute.go has the receiving end of forwarded writes, overwrite.go says how an overwrite learns what it has missed, and
+// unfinished.go how a get waits for that. The files in testdata show requests step by step.
 //
 // # Layout changes
 //
-// A replica with a newer layout refuses; the request waits for the view that Control fetches, and goes
-// on by it. What nodes have acknowledged stays valid. A read starts over where its layout has changed.
+// While two layouts are live, a write needs W votes in each, and goes to the owners of both. A new owner may be a fallback
+// in the old layout, and an old one in the new layout. A replica with a newer layout refuses; the request waits for the view
+// that Control fetches, and goes on by it. What nodes have acknowledged stays valid. A read needs a quorum only in the layout
+// that reads use, and starts over if that changes.
 //
 // # Order of owners
 //

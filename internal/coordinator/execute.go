@@ -6,6 +6,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -23,8 +25,10 @@ const (
 // whatever copies and tries of it come, and a try that was refused never is. A write that has failed is
 // not executed again either: its version may have been minted and replaced since, and would come back.
 type executions struct {
-	byKey map[executionKey]*execution // looked up by key only
-	order []expiry                    // in the order of receipt
+	// byKey is never iterated, because its order is random.
+	byKey map[executionKey]*execution
+	// order has the expiries in the order in which the forwards have arrived.
+	order []expiry
 }
 
 // executionKey names a forwarded write at its receiver.
@@ -33,16 +37,20 @@ type executionKey struct {
 	write  version.WriteID
 }
 
+// execution is what a node knows of one forwarded write.
 type execution struct {
-	until   time.Duration // Mono, after which it is forgotten
-	refused uint32        // the latest try that was refused; 0: none
-	begun   bool
-	ended   bool // with result
-	result  core.Result
+	// until is the Mono after which the write is forgotten.
+	until time.Duration
+	// refused is the latest attempt that was refused, or 0.
+	refused uint32
+	// begun is set if an attempt has begun and was not refused. ended is set once it has its result.
+	begun, ended bool
+	result       core.Result
 }
 
+// expiry says when an execution may be forgotten. If the execution's until is later than at, it has another expiry.
 type expiry struct {
-	at  time.Duration // Mono; there is a later expiry if the execution's until is later
+	at  time.Duration
 	key executionKey
 }
 
@@ -164,7 +172,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, s
 	}
 	c.counters.Executed++
 	r.from, r.standsIn = e, standsIn
-	r.chooseTask(now, out)
+	r.run(now, then(route), out)
 	return 0
 }
 
@@ -172,6 +180,7 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, s
 func (r *request) answerForward(now core.Now, result core.Result, out *core.Out) {
 	c, key, m := r.c, executionKey{r.from.From, r.Options.WriteID}, r.from.Msg.(*core.Forward)
 	if why := r.refusalOf(now, result); why != 0 {
+		invariant.Require(!r.minted, "a write that was stored is not refused, because its sender would execute it again")
 		if why == core.RefusedLate && m.BeginBy == 0 { // its sender does not know that reason
 			why = core.RefusedExpired
 		}
@@ -180,7 +189,7 @@ func (r *request) answerForward(now core.Now, result core.Result, out *core.Out)
 		return
 	}
 	c.executed.finish(key, result)
-	if r.local == failed && result.Code == core.CodeStorageFull && result.Outcome == core.NotWritten {
+	if r.own.State == quorum.Failed && result.Code == core.CodeStorageFull && result.Outcome == core.NotWritten {
 		c.refuse(now, r.from, core.RefusedStorageFull, out) // this node is full, whatever W is
 		return
 	}

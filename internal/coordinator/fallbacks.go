@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -12,17 +13,18 @@ import (
 // another.
 const maxFallbacks = 32
 
-// fallbacks are the nodes that may still be asked to vote for owners, the next one first. They are
-// looked up when the first one is needed.
+// fallbacks has the nodes that may still be asked to vote for owners.
 type fallbacks struct {
+	// nodes has the next one first.
 	nodes []id.Node
+	// known is set once the nodes were looked up, which happens when the first one is needed.
 	known bool
 }
 
-// findFallbacks returns the nodes that may still be asked to vote for an owner: members on a
+// Fallbacks returns the nodes that may still be asked to vote for an owner: members on a
 // preference list that are no owners in one layout at least. Those that are alive come first. Dead
 // ones are left out, so that a request that cannot succeed ends at once.
-func (r *request) findFallbacks() []id.Node {
+func (r *request) Fallbacks() []id.Node {
 	f := &r.fallbacks
 	if f.known {
 		return f.nodes
@@ -44,17 +46,19 @@ func (r *request) findFallbacks() []id.Node {
 
 // mayStandIn reports whether a node can vote for an owner in a layout, and was not asked to.
 func (r *request) mayStandIn(live []*ring.Layout, n id.Node) bool {
-	if r.task == &r.write && n == r.c.shard.Self {
+	if r.minted && n == r.c.shard.Self {
 		return false // it has the write
 	}
 	foreign := slices.ContainsFunc(live, func(l *ring.Layout) bool { return !l.Owns(n, r.partition) })
-	return foreign && r.fallback(n) == nil && !slices.Contains(r.fallbacks.nodes, n) && !r.lacksRoom(n)
+	return foreign && r.calls.fallback(n) == nil && !slices.Contains(r.fallbacks.nodes, n) && !r.lacksSpace(n)
 }
 
 // takeFallback returns the next fallback in l.
 func (r *request) takeFallback(l *ring.Layout) (id.Node, bool) {
-	for i, n := range r.findFallbacks() {
+	invariant.Check(r.rule.Sloppy, "only a sloppy quorum asks fallbacks")
+	for i, n := range r.Fallbacks() {
 		if !l.Owns(n, r.partition) {
+			invariant.Check(r.calls.fallback(n) == nil, "a fallback votes for one owner")
 			r.fallbacks.nodes = slices.Delete(r.fallbacks.nodes, i, i+1)
 			return n, true
 		}
@@ -62,55 +66,8 @@ func (r *request) takeFallback(l *ring.Layout) (id.Node, bool) {
 	return "", false
 }
 
-// spareFallbacks returns how many fallbacks may still be asked in l, for the first time or again.
-func (r *request) spareFallbacks(l *ring.Layout) (n int) {
-	for _, node := range r.findFallbacks() {
-		if !l.Owns(node, r.partition) {
-			n++
-		}
-	}
-	for i := range r.peers {
-		if p := &r.peers[i]; p.owner != "" && p.state == waiting && !l.Owns(p.node, r.partition) {
-			n++
-		}
-	}
-	return n
-}
-
-// lackFallback returns the owners in l that cannot be reached, and for which no other node votes.
-func (r *request) lackFallback(l *ring.Layout) (owners []id.Node) {
-	for _, owner := range l.Owners(r.partition) {
-		if r.unreachable(owner) && r.fallbackVote(l, owner) == no {
-			owners = append(owners, owner)
-		}
-	}
-	return owners
-}
-
-// withoutVote returns the owners in l for which a fallback must be asked.
-func (r *request) withoutVote(l *ring.Layout) []id.Node {
-	owners := r.lackFallback(l)
-	if len(owners) > 0 && r.votesHere(l) {
-		return owners[1:] // this node votes for one of them
-	}
-	return owners
-}
-
 // skips reports whether an owner is not asked while there are other nodes to ask. A strict
 // request also asks owners that look dead, unless their breaker is open.
 func (r *request) skips(owner id.Node) bool {
-	return r.sloppy && r.c.status(owner) == core.Dead || r.c.caller.Open(owner)
-}
-
-// askSkipped asks the owners that were skipped, because there is no other node to ask. It
-// reports whether there are any.
-func (r *request) askSkipped(now core.Now, out *core.Out) bool {
-	found := false
-	for i := range r.peers {
-		if p := &r.peers[i]; p.state == skipped {
-			r.ask(now, p, out)
-			found = true
-		}
-	}
-	return found
+	return r.rule.Sloppy && r.c.status(owner) == core.Dead || r.c.caller.Open(owner)
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/remoteclock"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 const (
@@ -26,14 +27,20 @@ const (
 // forwarding has an owner coordinate a write. One owner at a time is asked. Where none can be reached,
 // a fallback writes into its hints, which may be this node.
 type forwarding struct {
-	*request
-	untimed
-	layout     ring.Name // whose owners are asked
-	overloaded bool      // an owner refused the write because of its load
-	longClock  bool      // an owner refused it because the clock of the key is too long
-	// result is the answer of an owner, while another one may still begin the write; nil: there is none.
-	result    *core.Result
-	executors []executor // nodes that may have executed the write as its coordinators
+	defaults
+	r *request
+	// chosen has the owners to which the write is handed over. It is empty if all owners are asked.
+	chosen []peer
+	// layout names the layout whose owners are asked.
+	layout ring.Name
+	// held is the answer of an owner, which is held back while another one may still begin the write. It is nil if there is none.
+	held *core.Result
+}
+
+// forwards is what a request remembers of its forwards, also when this node executes the write after all.
+type forwards struct {
+	// executors are the nodes that may have executed the write as its coordinators.
+	executors []executor
 	handover  handover
 }
 
@@ -42,95 +49,138 @@ type forwarding struct {
 // So it gets the same start and limits again, and refuses the write if it may have forgotten it.
 // Otherwise it could execute the write twice after a restart and a layout change.
 type executor struct {
-	node    id.Node
-	start   uint64
-	beginBy time.Duration // its Mono; 0: it is an older release
-	limit   time.Duration // Wall
-	sent    int           // times that it may have executed
+	node  id.Node
+	start uint64
+	// beginBy is the Mono of the node until which the write may begin. It is 0 for a node of an older release.
+	beginBy time.Duration
+	// limit is the same for older releases, as a time of the wall clock.
+	limit time.Duration
+	// sent counts the forwards that the node may have executed.
+	sent int
 }
 
 // try is what the sender of a forward keeps of its latest try at one node.
 type try struct {
-	attempt   uint32
-	start     uint64        // of the node
-	asksClock bool          // the try has no write, and asks only for the node's clock
-	slack     time.Duration // that the node gets beside its timeout, after it was late
-	late      int           // tries that it has refused as late
+	attempt uint32
+	// start is the start of the node that the try has named.
+	start uint64
+	// asksClock is set if the try has no write, and asks only for the node's clock.
+	asksClock bool
+	// late counts the tries that the node has refused as late.
+	late int
 	// refused is set at the first refusal. Those of older releases do not name their attempt, so another one may be a
 	// copy of it, though the try that followed is being executed.
 	refused bool
 }
 
-// chooseOwner asks the owners in turn, the fastest one first. An overwrite goes to the first one that is alive,
-// so that overwrites in sequence meet at one node and need no second version.
-func (f *forwarding) chooseOwner(now core.Now, out *core.Out) {
-	f.turn(out)
-	f.addOwners(f.c.view.ReadLayout()) // if this node is an owner, it has no disk space
-	for i := range f.peers {
-		if p := &f.peers[i]; f.skips(p.node) || f.lacksRoom(p.node) {
-			p.state = skipped
-		}
-	}
-	if f.Options.Overwrite {
-		slices.SortStableFunc(f.peers, func(a, b peer) int { return cmp.Compare(f.c.status(a.node), f.c.status(b.node)) })
-	} else {
-		f.c.rank(f.peers)
-	}
-	f.advance(now, out)
+func (fs *forwards) find(n id.Node) int {
+	return slices.IndexFunc(fs.executors, func(e executor) bool { return e.node == n })
 }
 
-// turn makes forwarding the task, without peers.
-func (f *forwarding) turn(out *core.Out) {
-	f.task, f.repeats, f.reads = f, false, false
-	f.layout = f.c.view.ReadLayout().Name()
-	f.release(out)
+// notExecuted notes that a node has not executed one of the forwards that it was sent, and never will.
+func (fs *forwards) notExecuted(n id.Node) {
+	i := fs.find(n)
+	if i < 0 {
+		return // it says so twice
+	}
+	if fs.executors[i].sent--; fs.executors[i].sent == 0 {
+		fs.executors = slices.Delete(fs.executors, i, i+1)
+	}
+}
+
+func newForwarding(r *request, chosen []peer) *forwarding {
+	return r.c.spares.forwarding.take(forwarding{r: r, chosen: chosen, layout: r.c.view.ReadLayout().Name()})
+}
+
+func (f *forwarding) stop() { f.r.c.spares.forwarding.keep(f) }
+
+func (f *forwarding) begin(_ core.Now, out *core.Out) outcome {
+	r := f.r
+	invariant.Check(r.from == nil, "a forwarded write is not forwarded again")
+	invariant.Require(!r.minted, "a write that was stored here is not executed elsewhere")
+	r.calls.policy = policy{executes: true}
+	r.countVotesAs(quorum.Write)
+	r.calls.release(out)
+	if len(f.chosen) > 0 {
+		r.calls.peers = append(r.calls.peers, f.chosen...)
+	} else {
+		f.listOwners()
+	}
+	return then(settle)
+}
+
+// listOwners makes the other owners the peers, the fastest one first. An overwrite goes to the first one that is alive,
+// so that overwrites in sequence meet at one node and need no second version.
+func (f *forwarding) listOwners() {
+	r, c := f.r, f.r.c
+	r.calls.addOwners(r.partition, c.view.ReadLayout()) // if this node is an owner, it has no disk space
+	peers := r.calls.peers
+	for i := range peers {
+		if p := &peers[i]; r.skips(p.Node) || r.lacksSpace(p.Node) {
+			p.State = quorum.Skipped
+		}
+	}
+	if r.Options.Overwrite {
+		slices.SortStableFunc(peers, func(a, b peer) int { return cmp.Compare(c.status(a.Node), c.status(b.Node)) })
+	} else {
+		c.rank(peers)
+	}
 }
 
 // message returns the write with the time until which it may begin. If the clock of the node is not known, it first
 // returns a forward that each release refuses, because the refusal has the clock.
 func (f *forwarding) message(now core.Now, p *peer) (core.Message, int) {
-	c := f.c
+	r, c := f.r, f.r.c
+	invariant.Check(!f.mayBegin(), "no node is asked while another one may begin the write")
 	c.attempts = max(1, c.attempts+1)
-	options := f.Options
-	options.Repeat = f.repeat()
+	options := r.Options
+	options.Repeat = r.repeat()
 	to := f.executorFor(now, p)
 	p.forward.attempt, p.forward.asksClock = c.attempts, to == nil
 	if to == nil {
-		return &core.Forward{Start: p.forward.start, Attempt: c.attempts, Op: core.OpPut, Key: f.Key, Options: core.Options{WriteID: options.WriteID}}, 0
+		return &core.Forward{Start: p.forward.start, Attempt: c.attempts, Op: core.OpPut, Key: r.Key, Options: core.Options{WriteID: options.WriteID}}, 0
 	}
 	to.sent++
 	c.counters.Forwarded++
 	return &core.Forward{
-		Start: to.start, BeginBy: to.beginBy, Limit: to.limit, Timeout: f.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.owner != "",
-		Op: f.Op, Key: f.Key, Value: f.Value, Update: f.Update, Restore: f.Restore, Context: f.Context, Options: options,
-	}, f.Size()
+		Start: to.start, BeginBy: to.beginBy, Limit: to.limit, Timeout: r.Deadline - now.Mono, Attempt: c.attempts, Fallback: p.For != "",
+		Op: r.Op, Key: r.Key, Value: r.Value, Update: r.Update, Restore: r.Restore, Context: r.Context, Options: options,
+	}, r.Size()
 }
 
 // executorFor returns a node as an executor of the write, or nil if its clock is not known. A new executor may begin
 // the write until the next node is asked, and no longer than this node may.
 func (f *forwarding) executorFor(now core.Now, p *peer) *executor {
-	if i := f.executor(p.node); i >= 0 {
-		p.forward.start = f.executors[i].start
-		return &f.executors[i]
+	r, fs := f.r, &f.r.forwards
+	if i := fs.find(p.Node); i >= 0 {
+		p.forward.start = fs.executors[i].start
+		return &fs.executors[i]
 	}
-	known, _ := f.c.view.Peer(p.node)
+	invariant.Require(len(fs.executors) == 0 || !f.counts(), "at most one node may have added to a counter")
+	known, _ := r.c.view.Peer(p.Node)
 	p.forward.start = known.Start
-	clock, ok := f.c.clocks.Current(now.Mono, p.node, known.Start)
+	clock, ok := r.c.clocks.Current(now.Mono, p.Node, known.Start)
 	if !ok {
 		return nil
 	}
-	until := min(f.Limit(), now.Mono+forwardLimit)
+	until := min(r.Limit(), now.Mono+forwardLimit)
 	if !f.counts() { // otherwise there is no next node
-		until = min(until, f.answerDue(now, p, f.Size()))
+		until = min(until, r.calls.answerBy(now, p, r.Size(), r.Deadline))
 	}
-	f.executors = append(f.executors, executor{node: p.node, start: known.Start, beginBy: clock.Earliest(until), limit: now.Wall + forwardLimit})
-	return &f.executors[len(f.executors)-1]
+	fs.executors = append(fs.executors, executor{node: p.Node, start: known.Start, beginBy: clock.Earliest(until), limit: now.Wall + forwardLimit})
+	return &fs.executors[len(fs.executors)-1]
 }
 
-// noteRefusal notes what a refusal says about the write and the node's clock. It reports whether the node has failed.
-// Otherwise it is asked again, or the refusal was of an earlier try.
-func (f *forwarding) noteRefusal(now core.Now, p *peer, m *core.Refused) (failed bool) {
-	t := &p.forward
+func (f *forwarding) notSent(e *core.Envelope) {
+	if m, ok := e.Msg.(*core.Forward); ok && m.Limit != 0 { // otherwise it asks only for the clock
+		f.r.forwards.notExecuted(e.To)
+	}
+}
+
+// refused notes what a refusal says about the write and the node's clock. If the call has not failed, the node is asked again,
+// or the refusal was of an earlier try.
+func (f *forwarding) refused(now core.Now, p *peer, m *core.Refused) (failed bool) {
+	t, fs := &p.forward, &f.r.forwards
 	if m.Attempt != 0 && m.Attempt != t.attempt {
 		return false
 	}
@@ -142,17 +192,17 @@ func (f *forwarding) noteRefusal(now core.Now, p *peer, m *core.Refused) (failed
 	case t.asksClock && m.Why != core.RefusedExpired:
 		return true
 	case m.Why == core.RefusedLate:
-		f.executors = slices.DeleteFunc(f.executors, func(e executor) bool { return e.node == p.node })
-		t.late, t.slack = t.late+1, now.Mono-p.sent
+		fs.executors = slices.DeleteFunc(fs.executors, func(e executor) bool { return e.node == p.Node })
+		t.late, p.slack = t.late+1, now.Mono-p.sent
 	case m.Why != core.RefusedExpired && !mayBeCopy:
-		f.notExecuted(p.node)
+		fs.notExecuted(p.Node)
 	}
 	if m.Clock != 0 || t.asksClock {
 		f.readClock(now, p, m.Clock)
 	}
 	if t.asksClock || m.Why == core.RefusedLate && t.late <= maxLate {
-		p.state = idle
-		f.c.caller.Refused(&p.call)
+		p.State = quorum.Idle
+		f.r.c.caller.Refused(&p.call)
 		return false
 	}
 	return true
@@ -160,238 +210,150 @@ func (f *forwarding) noteRefusal(now core.Now, p *peer, m *core.Refused) (failed
 
 // readClock notes the time in a node's answer.
 func (f *forwarding) readClock(now core.Now, p *peer, clock time.Duration) {
-	f.c.clocks.Add(p.node, p.forward.start, remoteclock.Reading{At: now.Mono, Remote: clock})
-}
-
-func (f *forwarding) executor(n id.Node) int {
-	return slices.IndexFunc(f.executors, func(e executor) bool { return e.node == n })
-}
-
-// notExecuted notes that a node has not executed one of the forwards that it was sent, and never will.
-func (f *forwarding) notExecuted(n id.Node) {
-	i := f.executor(n)
-	if i < 0 {
-		return // it says so twice
-	}
-	if f.executors[i].sent--; f.executors[i].sent == 0 {
-		f.executors = slices.Delete(f.executors, i, i+1)
-	}
+	f.r.c.clocks.Add(p.Node, p.forward.start, remoteclock.Reading{At: now.Mono, Remote: clock})
 }
 
 // answered passes an owner's result on. If the owner has no disk space for the write, or would make the
 // clock of the key too long, the next owner may take it. The next one also completes a write whose time was over.
-func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.Out) {
+func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
+	r := f.r
 	reply, ok := m.(*core.Forwarded)
 	if !ok {
-		return
+		return then(wait)
 	}
-	f.c.caller.Answered(now.Mono, &p.call, 0, out) // the time that it took says as much about others
+	r.c.caller.Answered(now.Mono, &p.call, 0, out) // the time that it took says as much about others
 	f.readClock(now, p, reply.Clock)
 	result := reply.Result
-	if result.Code == core.CodeTimeout && result.Outcome == core.Unknown && now.Mono < f.Deadline && !f.counts() {
-		p.state = failed
-		f.advance(now, out)
-		return
+	p.State = quorum.Failed
+	if result.Code == core.CodeTimeout && result.Outcome == core.Unknown && now.Mono < r.Deadline && !f.counts() {
+		return then(settle)
 	}
 	if result.Outcome == core.NotWritten {
-		f.notExecuted(p.node)
-		full, long := result.Code == core.CodeStorageFull, result.Code == core.CodeClockTooLong
-		if full || long {
-			p.state, f.full, f.longClock = failed, f.full || full, f.longClock || long
-			f.advance(now, out)
-			return
+		r.forwards.notExecuted(p.Node)
+		if full, long := result.Code == core.CodeStorageFull, result.Code == core.CodeClockTooLong; full || long {
+			r.refusals.full, r.refusals.longClock = r.refusals.full || full, r.refusals.longClock || long
+			return then(settle)
 		}
 	}
-	p.state = done
+	p.State = quorum.Done
 	switch {
-	case f.result != nil && f.result.Outcome == core.Written:
+	case f.held != nil && f.held.Outcome == core.Written:
 	case f.mayBegin():
 		held := result
-		f.result = &held
+		f.held = &held
 	default:
-		f.finish(now, result, out)
-		return
+		return finishWith(result)
 	}
-	f.advance(now, out)
+	return then(settle)
 }
 
 // mayBegin reports whether a node may still begin the write. Until then no other one is asked, and the client gets no
 // answer, because it would go on to newer writes.
 func (f *forwarding) mayBegin() bool {
-	return slices.ContainsFunc(f.peers, func(p peer) bool { return p.state == asked && p.due != core.Never })
-}
-
-// settle asks the next owner if none is awaited. One that has not answered in time may still do it: the
-// next one gets the same write ID.
-func (f *forwarding) settle(now core.Now, out *core.Out) {
-	if f.mayBegin() {
-		return
-	}
-	if f.result != nil {
-		f.expire(now, out)
-		return
-	}
-	if len(f.executors) > 0 && f.counts() { // also when the layout has changed: this node may be an owner now
-		if f.inState(asked) == nil {
-			f.fail(now, out)
-		}
-		return
-	}
-	if f.IsLate(now) {
-		f.expire(now, out)
-		return
-	}
-	if f.c.view.ReadLayout().Name() != f.layout {
-		f.restart(now, out)
-		return
-	}
-	if next := f.inState(idle); next != nil {
-		f.ask(now, next, out)
-		if !next.forward.asksClock {
-			f.c.probeBeside(now, f.request, out)
-		}
-		return
-	}
-	if !f.awaits() {
-		if f.handover == handedOver {
-			f.restart(now, out)
-			return
-		}
-		if f.sloppy && !f.longClock && f.askFallback(now, out) {
-			return
-		}
-	}
-	if f.open() {
-		return
-	}
-	if p := f.inState(skipped); p != nil {
-		f.ask(now, p, out) // there is no other node to ask, and this one may be alive
-		return
-	}
-	f.fail(now, out)
+	return f.r.calls.first(func(p *peer) bool { return p.State == quorum.Asked && p.answerBy != core.Never }) != nil
 }
 
 // counts reports whether the write adds to a counter. If a node may have done that, no other one is asked, because
 // it would count twice.
 func (f *forwarding) counts() bool {
-	return f.Update != nil && f.Update.Counts() && !bug.On(bug.CountAgain)
+	return f.r.Update != nil && f.r.Update.Counts() && !bug.On(bug.CountAgain)
 }
 
-// awaits reports whether any node is awaited or will be asked again.
-func (f *forwarding) awaits() bool {
-	return f.mayBegin() || f.inState(waiting, stale, idle) != nil
-}
-
-// fail ends a write that no node takes.
-func (f *forwarding) fail(now core.Now, out *core.Out) {
-	result := f.withoutVotes(core.CodeQuorum)
+// settle asks the next node if none is awaited. One that has not answered in time may still execute the write, so the
+// next one gets the same write ID.
+func (f *forwarding) settle(now core.Now, out *core.Out) outcome {
+	r := f.r
 	switch {
-	case f.overloaded:
-		result.Code = core.CodeOverloaded
-	case f.longClock:
-		result.Code = core.CodeClockTooLong
-	case f.full:
-		result.Code = core.CodeStorageFull
+	case f.mayBegin():
+		return then(wait)
+	case f.held != nil:
+		return finishWith(*f.held)
+	case len(r.forwards.executors) > 0 && f.counts(): // also when the layout has changed: this node may be an owner now
+		if r.calls.inState(quorum.Asked) != nil {
+			return then(wait)
+		}
+		return f.fail()
+	case r.IsLate(now):
+		return f.expire(now, out)
+	case r.c.view.ReadLayout().Name() != f.layout:
+		return then(restart)
 	}
-	f.finish(now, result, out)
+	return f.askNext(now, out)
 }
 
-func (f *forwarding) expire(now core.Now, out *core.Out) {
-	if f.result != nil {
-		f.finish(now, *f.result, out)
-		return
+// askNext asks an owner that is alive, then a fallback, and last an owner that was skipped.
+func (f *forwarding) askNext(now core.Now, out *core.Out) outcome {
+	r := f.r
+	if next := r.calls.inState(quorum.Idle); next != nil {
+		r.ask(now, next, out)
+		if !next.forward.asksClock {
+			r.c.probeBeside(now, r, out)
+		}
+		return then(wait)
 	}
-	f.finish(now, f.withoutVotes(core.CodeTimeout), out)
+	switch {
+	case r.calls.inState(quorum.Waiting, quorum.Stale) != nil:
+		return then(wait)
+	case r.forwards.handover == handedOver:
+		return then(restart)
+	case r.rule.Sloppy && !r.refusals.longClock:
+		if o, found := f.askFallback(now, out); found {
+			return o
+		}
+	}
+	if r.calls.isOpen() {
+		return then(wait)
+	}
+	if p := r.calls.inState(quorum.Skipped); p != nil {
+		r.ask(now, p, out) // there is no other node to ask, and this one may be alive
+		return then(wait)
+	}
+	return f.fail()
 }
-
-// relayout does nothing: the next owner that is asked is one of the newest layout.
-func (f *forwarding) relayout(core.Now, *core.Out) {}
 
 // askFallback has a fallback execute a write for which no owner can be reached. This node does it
 // itself, unless it is no member of the layout, leaves the cluster or lacks space. An overwrite goes to
 // the first fallback that is alive, so that overwrites in sequence meet there as well.
-func (f *forwarding) askFallback(now core.Now, out *core.Out) bool {
-	self := f.c.shard.Self
-	l := f.c.view.ReadLayout()
-	here := l.Has(self) && !l.Owns(self, f.partition) && f.c.mayHint(f.Key, f.Size())
-	if f.Options.Overwrite || !here {
-		for n, ok := f.takeFallback(l); ok; n, ok = f.takeFallback(l) {
+func (f *forwarding) askFallback(now core.Now, out *core.Out) (o outcome, found bool) {
+	r, c := f.r, f.r.c
+	self, l := c.shard.Self, c.view.ReadLayout()
+	here := l.Has(self) && !l.Owns(self, r.partition) && c.mayHint(r.Key, r.Size())
+	if r.Options.Overwrite || !here {
+		for n, ok := r.takeFallback(l); ok; n, ok = r.takeFallback(l) {
 			if n == self && here {
 				break
 			}
-			if n == self || here && f.c.status(n) != core.Alive {
+			if n == self || here && c.status(n) != core.Alive {
 				continue
 			}
-			f.ask(now, f.add(peer{node: n, owner: l.Owners(f.partition)[0]}), out)
-			return true
+			r.ask(now, r.calls.add(newFallback(n, l.Owners(r.partition)[0])), out)
+			return then(wait), true
 		}
 	}
-	if !here {
-		return false
+	if here {
+		r.calls.release(out)
+		r.standsIn, r.own.State = true, quorum.Idle
 	}
-	f.release(out)
-	f.standsIn, f.local = true, idle
-	f.restart(now, out)
-	return true
+	return then(restart), here
 }
 
-// Each start of a node adds an entry to the clock of each key that it writes, and entries are only
-// removed while no member restarts. So that a node which restarts all the time does not make a clock
-// ever longer, it hands the writes of a key with a long clock to an owner that restarts less often.
-
-// handover is how far an owner is in handing a write to another one.
-type handover uint8
-
-const (
-	notHandedOver handover = iota
-	handedOver             // and not answered yet
-	takenBack              // no owner has executed it in time, so this node does
-)
-
-// mayHandOver reports whether this node may hand the write to another owner: a client's write, and once.
-// A forwarded one is executed here, since its sender asks the next owner when this one is slow.
-func (f *forwarding) mayHandOver() bool {
-	return f.handover == notHandedOver && !f.standsIn && f.from == nil
+// fail ends a write that no node takes.
+func (f *forwarding) fail() outcome {
+	code := core.CodeQuorum
+	switch why := f.r.refusals; {
+	case why.overloaded:
+		code = core.CodeOverloaded
+	case why.longClock:
+		code = core.CodeClockTooLong
+	case why.full:
+		code = core.CodeStorageFull
+	}
+	return finishWith(f.r.withoutVotes(code))
 }
 
-// handOver has another owner execute a write that would add an entry to a long clock here. If none is
-// any better, this node does it.
-func (f *forwarding) handOver(now core.Now, stored version.Clock, out *core.Out) {
-	f.handover = takenBack
-	to := f.steadier(stored.Join(f.Context))
-	if len(to) == 0 {
-		f.write.mint(now, out)
-		return
+func (f *forwarding) expire(core.Now, *core.Out) outcome {
+	if f.held != nil {
+		return finishWith(*f.held)
 	}
-	if f.Options.Overwrite {
-		f.Context = f.Context.Join(stored) // it replaces what this node has stored, as it would here
-	}
-	f.turn(out)
-	f.handover, f.local = handedOver, idle
-	f.peers = append(f.peers, to...)
-	f.advance(now, out)
-}
-
-// steadier returns the other owners that are alive and would add no entry to a key's clock, the fastest
-// first. If there are none, it returns the one with the fewest entries, fewer than this node has.
-func (f *forwarding) steadier(clock version.Clock) []peer {
-	var add, none []peer
-	least, _ := clock.EntriesOf(f.c.shard.Self, 0)
-	for _, owner := range f.c.view.ReadLayout().Owners(f.partition) {
-		p, known := f.c.view.Peer(owner)
-		if !known || f.c.status(owner) != core.Alive || f.lacksRoom(owner) {
-			continue
-		}
-		switch n, current := clock.EntriesOf(owner, p.Start); {
-		case current:
-			none = append(none, peer{node: owner})
-		case n < least:
-			add, least = []peer{{node: owner}}, n
-		}
-	}
-	if len(none) > 0 {
-		f.c.rank(none)
-		return none
-	}
-	return add
+	return finishWith(f.r.withoutVotes(core.CodeTimeout))
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -25,15 +27,17 @@ const (
 // lists has the lists of a shard's clients. Each needs a background slot, because it reads as much as
 // hundreds of gets, and waits for one until its deadline.
 type lists struct {
-	pool    *admission.SlotPool
-	slots   [maxLists]listSlot
-	waiting []*core.Request // in the order of their arrival
+	pool  *admission.SlotPool
+	slots [maxLists]listSlot
+	// waiting has the lists without a slot, in the order of their arrival.
+	waiting []*core.Request
 }
 
 // listSlot is a background slot for one list after the other.
 type listSlot struct {
 	admission.Slot
-	used bool // a list is under way
+	// used is set while a list runs in the slot.
+	used bool
 }
 
 // due returns when a waiting list may begin or is late.
@@ -115,22 +119,24 @@ func (c *Coordinator) startList(now core.Now, q *core.Request, s *listSlot, out 
 	s.used = true
 	r.Request, r.began = q, now.Mono
 	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
-	r.sloppy = c.quorumKind(r.Options.Quorum) == core.QuorumSloppy
+	r.rule.Sloppy = c.quorumKind(r.Options.Quorum) == core.QuorumSloppy
 	r.partition = c.view.ReadLayout().At(q.Range.First)
-	list := &listing{request: r, slot: s, options: q.List.Bounded()}
-	list.askOwners(now, out)
+	r.run(now, r.start(now, &listing{r: r, slot: s, options: q.List.Bounded()}, out), out)
 }
 
 // listing reads a page of a partition from R owners. It is the task of lists. It asks like a get, and shows
 // what gets of the keys would find.
 type listing struct {
-	*request
-	untimed
+	defaults
+	r       *request
 	slot    *listSlot
 	options core.ListOptions
-	layout  ring.Name  // by which votes are counted
-	own     *core.Page // this node's answer, until it is durable and merged
-	merged  *core.Page // of all answers so far; nil: there is none
+	// layout names the layout by which votes are counted.
+	layout ring.Name
+	// own is this node's answer until it is durable and merged.
+	own *core.Page
+	// merged is the merge of all answers so far, or nil.
+	merged *core.Page
 
 	// Root and built identify this node's replicas when it read its answer. Owners with the same ones do not
 	// send theirs.
@@ -138,30 +144,30 @@ type listing struct {
 	built uint64
 }
 
-// askOwners asks R owners, this node among them if it is one.
-func (l *listing) askOwners(now core.Now, out *core.Out) {
-	c := l.c
+// begin reads this node's replicas if it is an owner. The other owners are asked as far as votes are missing.
+func (l *listing) begin(now core.Now, out *core.Out) outcome {
+	r, c := l.r, l.r.c
 	at := c.view.ReadLayout()
-	l.task, l.repeats, l.reads = l, true, true
-	l.layout, l.local, l.own, l.merged, l.root = at.Name(), idle, nil, nil, core.TreeHash{}
-	l.fallbacks = fallbacks{}
-	l.release(out)
-	if l.Options.R > at.OwnerCount() {
-		l.end(now, core.Result{Code: core.CodeQuorum, Required: l.Options.R}, out)
-		return
+	r.calls.policy = policy{retries: true}
+	r.countVotesAs(quorum.Read)
+	l.layout, l.own, l.merged, l.root = at.Name(), nil, nil, core.TreeHash{}
+	r.own.State, r.fallbacks = quorum.Idle, fallbacks{}
+	r.calls.release(out)
+	if r.Options.R > at.OwnerCount() {
+		return l.end(now, core.Result{Code: core.CodeQuorum, Required: r.Options.R}, out)
 	}
-	l.addOwners(at)
-	c.rank(l.peers)
-	if l.ownsRead() {
-		l.readHere(false, out)
-		l.root, l.built = c.local.Content(l.partition)
+	r.calls.addOwners(r.partition, at)
+	c.rank(r.calls.peers)
+	if r.ownsRead() {
+		l.readOwn(false, out)
+		l.root, l.built = c.local.Content(r.partition)
 	}
-	l.advance(now, out)
+	return then(settle)
 }
 
 // question returns what a node is asked.
 func (l *listing) question(hints bool) *core.List {
-	return &core.List{After: l.Range.After, Hints: hints, ListOptions: l.options}
+	return &core.List{After: l.r.Range.After, Hints: hints, ListOptions: l.options}
 }
 
 func (l *listing) message(_ core.Now, p *peer) (core.Message, int) {
@@ -169,44 +175,47 @@ func (l *listing) message(_ core.Now, p *peer) (core.Message, int) {
 	if l.options.Data {
 		bytes = l.options.Limit.Bytes
 	}
-	m := l.question(p.owner != "")
+	m := l.question(p.For != "")
 	if !m.Hints {
 		m.Root = l.root
 	}
 	return m, bytes
 }
 
-// readHere reads this node's replicas, or its hints if it is a fallback.
-func (l *listing) readHere(hints bool, out *core.Out) {
-	first, last := l.c.view.ReadLayout().Range(l.partition)
-	page, batch := l.c.local.List(first, last, l.question(hints), out)
+// readOwn reads this node's replicas, or its hints if it is a fallback.
+func (l *listing) readOwn(hints bool, out *core.Out) {
+	r := l.r
+	first, last := r.c.view.ReadLayout().Range(r.partition)
+	page, batch := r.c.local.List(first, last, l.question(hints), out)
 	l.own = &page
-	l.awaitLocal(batch)
+	r.awaitOwn(batch)
 }
 
-func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out) {
+func (l *listing) readOwnHints(_ core.Now, out *core.Out) { l.readOwn(true, out) }
+
+func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
+	r := l.r
 	reply, ok := m.(*core.Listed)
 	if !ok {
-		return
+		return then(wait)
 	}
 	valid := false
-	switch root, built := l.c.local.Content(l.partition); {
+	switch root, built := r.c.local.Content(r.partition); {
 	case !reply.Same:
-		valid = reply.Continues(l.c.view.ReadLayout(), l.partition, l.Range.After) && l.merge(&reply.Page)
+		valid = reply.Continues(r.c.view.ReadLayout(), r.partition, r.Range.After) && l.merge(&reply.Page)
 	case root == l.root && built == l.built && root != (core.TreeHash{}):
 		valid = l.mergeOwn()
 	default: // this node may have lost a part of what it had, or has more
 		l.root = core.TreeHash{}
-		l.ask(now, p, out)
-		return
+		r.ask(now, p, out)
+		return then(wait)
 	}
-	p.state = failed
-	l.noteAnswer(p, reply.Unfilled)
+	p.State, p.Unfilled = quorum.Failed, reply.Unfilled
 	if valid {
-		p.state = done
-		l.c.caller.Answered(now.Mono, &p.call, 0, out) // a get is much faster
+		p.State = quorum.Done
+		r.c.caller.Answered(now.Mono, &p.call, 0, out) // a get is much faster
 	}
-	l.advance(now, out)
+	return then(settle)
 }
 
 // mergeOwn merges this node's answer, unless that was done. It reports whether the answer is consistent with
@@ -225,7 +234,7 @@ func (l *listing) merge(p *core.Page) bool {
 	}
 	merged, err := core.MergePages(l.merged, p)
 	if err != nil {
-		l.c.local.Conflict()
+		l.r.c.local.Conflict()
 		return false
 	}
 	l.merged = merged
@@ -233,54 +242,55 @@ func (l *listing) merge(p *core.Page) bool {
 }
 
 // settle answers once R owners have answered, or cannot any more.
-func (l *listing) settle(now core.Now, out *core.Out) {
-	for {
-		if l.local == done && !l.mergeOwn() {
-			l.local = failed
-		}
-		switch t := l.count(l.c.view.ReadLayout()); t.verdict() {
-		case won:
-			l.end(now, t.result(core.CodeOK, 0), out)
-			return
-		case lost:
-			l.end(now, t.result(core.CodeQuorum, 0), out)
-			return
-		case undecided:
-		}
-		l.read.askMissing(now, out)
-		if l.own == nil || l.local != done {
-			return
-		}
+func (l *listing) settle(now core.Now, out *core.Out) outcome {
+	r := l.r
+	if r.own.State == quorum.Done && !l.mergeOwn() {
+		r.own.State = quorum.Failed
 	}
+	switch votes := l.votes(); votes.Verdict() {
+	case quorum.Won:
+		return l.end(now, votes.Result(core.CodeOK, 0), out)
+	case quorum.Lost:
+		return l.end(now, votes.Result(core.CodeQuorum, 0), out)
+	case quorum.Undecided:
+	}
+	r.askMissing(now, l, out)
+	if l.own != nil && r.own.State == quorum.Done { // this node has answered as a fallback
+		return then(settle)
+	}
+	return then(wait)
 }
 
-func (l *listing) expire(now core.Now, out *core.Out) {
-	l.end(now, l.count(l.c.view.ReadLayout()).result(core.CodeTimeout, 0), out)
+func (l *listing) votes() quorum.Tally { return l.r.quorum().Count(l.r.c.view.ReadLayout()) }
+
+func (l *listing) expire(now core.Now, out *core.Out) outcome {
+	return l.end(now, l.votes().Result(core.CodeTimeout, 0), out)
 }
 
 // relayout starts the page over if the owners may be others.
-func (l *listing) relayout(now core.Now, out *core.Out) {
-	if l.c.view.ReadLayout().Name() != l.layout {
-		l.renew()
-		l.askOwners(now, out)
+func (l *listing) relayout(now core.Now, out *core.Out) outcome {
+	if l.r.c.view.ReadLayout().Name() == l.layout {
+		return then(wait)
 	}
+	l.r.renew()
+	return l.begin(now, out)
 }
 
 // end answers the client and frees the slot. A list does not count among the latencies of requests, because
 // background work gets fewer slots when those grow.
-func (l *listing) end(now core.Now, result core.Result, out *core.Out) {
-	c, s := l.c, l.slot
+func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
+	c, s := l.r.c, l.slot
+	invariant.Check(s.used, "a running list has a slot")
 	if result.Code == core.CodeOK {
 		result.Page = l.merged
 	}
 	c.counters.Requests[core.OpList][result.Code]++
-	out.Replies = append(out.Replies, core.Reply{Request: l.Request, Result: result})
+	out.Replies = append(out.Replies, core.Reply{Request: l.r.Request, Result: result})
 	c.lists.pool.Charge(now.Mono, &s.Slot, l.cost(result.Page))
 	c.lists.pool.Release(now.Mono, &s.Slot)
 	s.used = false
-	l.replied = true
-	c.background++ // until finish
-	l.finish(now, core.Result{}, out)
+	l.r.noteReplied()
+	return then(finish)
 }
 
 // cost returns the cost of a page, in bytes. Keys without the prefix cost as much as others: unless the

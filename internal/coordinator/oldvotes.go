@@ -11,7 +11,8 @@ import (
 // firstPull is when a peer's process has first asked this shard for hints.
 type firstPull struct {
 	start uint64
-	at    time.Duration // Mono
+	// at is the Mono of the first pull from that start.
+	at time.Duration
 }
 
 // MayCountOldVote reports whether a request for the partition of e may still be answered with the vote of a disk that
@@ -23,6 +24,6 @@ func (c *Coordinator) MayCountOldVote(now core.Now, e *core.Envelope) bool {
 		c.firstPulls[e.From] = first
 	}
 	return !bug.On(bug.PullBesideOldVote) && slices.ContainsFunc(c.slots, func(r *request) bool {
-		return r.task != nil && !r.replied && r.partition == e.Partition && r.began <= first.at
+		return r.isRunning() && !r.replied && r.partition == e.Partition && r.began <= first.at
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 )
 
 const (
@@ -20,13 +21,18 @@ const (
 // without probes this node would not notice when they are fast again. A probe runs beside a
 // request, which does not wait for it.
 type probing struct {
-	untimed
-	*request
+	defaults
+	r *request
+	// get stands in for the request of a client.
+	get   core.Request
+	owner id.Node
 }
 
 // probes decides when an owner is probed.
 type probes struct {
-	rng  *rand.Rand // of its own, so that other draws do not depend on it
+	// rng is used for nothing else, so that other draws do not depend on probes.
+	rng *rand.Rand
+	// open counts the probes under way.
 	open int
 }
 
@@ -48,11 +54,8 @@ func (c *Coordinator) probeBeside(now core.Now, r *request, out *core.Out) {
 	if beside == nil {
 		return
 	}
-	beside.inBackground(now, probing{request: beside}, r.partition)
-	beside.Request = &core.Request{Op: core.OpGet, Key: r.Key, Deadline: now.Mono + 2*c.timeoutOf(node)} // it ends by its timeout
-	c.counters.Calls.Probes++
-	p.open++
-	beside.ask(now, beside.add(peer{node: node}), out)
+	get := core.Request{Op: core.OpGet, Key: r.Key, Deadline: now.Mono + 2*c.timeoutOf(node)} // it ends by its timeout
+	beside.runInBackground(now, &probing{r: beside, get: get, owner: node}, r.partition, out)
 }
 
 // drawProbed draws one of the owners whose latency the request does not show: those that it has not
@@ -60,40 +63,48 @@ func (c *Coordinator) probeBeside(now core.Now, r *request, out *core.Out) {
 // known.
 func (r *request) drawProbed(unknown bool) (found id.Node, ok bool) {
 	n := 0
-	for i := range r.peers {
-		p := &r.peers[i]
-		shown := p.state != idle && r.task != &r.forward
-		if shown || p.owner != "" || r.c.status(p.node) != core.Alive {
+	for i := range r.calls.peers {
+		p := &r.calls.peers[i]
+		shown := p.State != quorum.Idle && !r.calls.policy.executes
+		if shown || p.For != "" || r.c.status(p.Node) != core.Alive {
 			continue
 		}
-		known, _ := r.c.view.Peer(p.node)
-		if unknown && known.P99 > 0 || !unknown && p.state != idle {
+		known, _ := r.c.view.Peer(p.Node)
+		if unknown && known.P99 > 0 || !unknown && p.State != quorum.Idle {
 			continue
 		}
 		if n++; r.c.probes.rng.IntN(n) == 0 {
-			found = p.node
+			found = p.Node
 		}
 	}
 	return found, n > 0
 }
 
-func (p probing) message(core.Now, *peer) (core.Message, int) { return &core.Read{Key: p.Key}, 0 }
+func (t *probing) begin(now core.Now, out *core.Out) outcome {
+	r := t.r
+	r.Request, r.calls.policy = &t.get, policy{reportsSlow: true}
+	r.c.counters.Calls.Probes++
+	r.c.probes.open++
+	r.ask(now, r.calls.add(newOwner(t.owner)), out)
+	return then(wait)
+}
 
-func (p probing) answered(now core.Now, from *peer, m core.Message, out *core.Out) {
+func (t *probing) stop() { t.r.c.probes.open-- }
+
+func (t *probing) message(core.Now, *peer) (core.Message, int) { return &core.Read{Key: t.get.Key}, 0 }
+
+func (t *probing) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
 	if _, ok := m.(*core.ReadReply); ok {
-		p.succeeded(now, from, out)
+		t.r.calls.succeeded(now, p, out)
 	}
+	return then(settle)
 }
 
-func (p probing) settle(now core.Now, out *core.Out) {
-	if !p.open() {
-		p.expire(now, out)
+func (t *probing) settle(core.Now, *core.Out) outcome {
+	if t.r.calls.isOpen() {
+		return then(wait)
 	}
+	return then(finish)
 }
 
-func (p probing) expire(now core.Now, out *core.Out) {
-	p.c.probes.open--
-	p.finish(now, core.Result{}, out)
-}
-
-func (p probing) relayout(core.Now, *core.Out) {}
+func (t *probing) expire(core.Now, *core.Out) outcome { return then(finish) }

@@ -12,7 +12,8 @@ import (
 // them is done, and only their clients know of them.
 type queue struct {
 	waiting []*core.Request
-	lateAt  time.Duration // Mono, when one of them may be late
+	// lateAt is the earliest Mono at which one of the requests may be late.
+	lateAt time.Duration
 }
 
 func (q *queue) add(r *core.Request) {
@@ -61,7 +62,7 @@ func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(core.CodeTimeout)})
 	default:
 		if r := c.prepare(now, q); r != nil {
-			r.chooseTask(now, out)
+			r.run(now, then(route), out)
 		} else {
 			c.refuseRequest(q, core.CodeOverloaded, out)
 		}
@@ -169,7 +170,7 @@ func (c *Coordinator) Abandon(out *core.Out) {
 		c.refuseRequest(q, core.CodeStopped, out)
 	}
 	for _, r := range c.slots {
-		if r.task != nil && !r.replied && r.from == nil {
+		if r.isRunning() && !r.replied && r.from == nil {
 			out.Replies = append(out.Replies, core.Reply{
 				Request: r.Request, Result: core.Result{Code: core.CodeStopped, Outcome: core.Unknown},
 			})

@@ -2,87 +2,82 @@ package coordinator
 
 import (
 	"encoding/binary"
-	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// task is what a request does at present. Each has a file of its own.
-type task interface {
-	// message returns what a peer is to be asked, and how many bytes the question or its answer
-	// may have.
-	message(now core.Now, p *peer) (m core.Message, bytes int)
-	// answered takes the answer of a peer that was asked, unless it refused.
-	answered(now core.Now, p *peer, m core.Message, out *core.Out)
-	// settle ends the request if it is decided, and asks further peers if that is needed.
-	settle(now core.Now, out *core.Out)
-	// expire ends the request at its deadline.
-	expire(now core.Now, out *core.Out)
-	// relayout goes on by other layouts.
-	relayout(now core.Now, out *core.Out)
-	// due returns the Mono at which the task has something to do by itself, or core.Never.
-	due() time.Duration
-	// tick does this, if it is time to.
-	tick(now core.Now, out *core.Out)
+// request is a running request, or a free slot for one. It has one task at a time: a delete may read before it writes, and
+// a get repairs after its answer. What only one task needs is in that task, and what outlasts a task is here.
+type request struct {
+	c *Coordinator
+	// id names the request in its questions. A new ID makes the answers to earlier questions void.
+	id    core.ReqID
+	timer timer
+	// trace is nil if the request is not traced.
+	trace *trace
+
+	// Request is what the client has asked. An overwrite adds the clock that it has read to the context.
+	*core.Request
+	// given is the context as the client has sent it.
+	given version.Clock
+	// from is the message of the node that has passed the write on. It is nil if a client has sent the request here.
+	from *core.Envelope
+	// began is the Mono at which this node has begun the request.
+	began     time.Duration
+	partition ring.Partition
+	// each is set if the request needs a quorum in each datacentre.
+	each bool
+	// standsIn is set if this node is no owner and can reach none, so that it writes into its hints.
+	standsIn bool
+	// minted is set once this node has stored the version of the write.
+	minted bool
+	// replied is set once nobody waits for a result any more. The request may still be running.
+	replied bool
+
+	// task is nil if the slot is free. It sets the rule and the policy of the calls when it begins.
+	task      task
+	rule      quorum.Rule
+	own       ownPart
+	calls     calls
+	fallbacks fallbacks
+
+	// These fields have what the tasks so far have learnt. A restart keeps them.
+	found    findings
+	forwards forwards
+	refusals refusals
 }
 
-// untimed is a part of the tasks that only wait for peers and for the deadline.
-type untimed struct{}
+// ownPart is this node's part in a request. It is Asked once the replica was read or written, and Done once that is durable.
+type ownPart struct {
+	quorum.Voter
+	// batch is the batch that must be durable before this node's own vote counts.
+	batch uint64
+}
 
-func (untimed) due() time.Duration       { return core.Never }
-func (untimed) tick(core.Now, *core.Out) {}
-
-// request is a running request, or a free slot for one. It has one task at a time: a delete may
-// read before it writes, and a read repairs after its answer. Fields that only one task needs
-// are in that task.
-type request struct {
-	c     *Coordinator
-	id    core.ReqID // of questions to peers; a new one makes answers to earlier questions void
-	timer timer
-	trace *trace // nil: the request is not traced
-
-	// The client's request. A delete adds the clock that it has read to the context. The value is in the
-	// sibling set once it is written.
-	*core.Request
-	from      *core.Envelope // the Forward of another node; nil: a client's request
-	began     time.Duration  // Mono, at this node
-	partition ring.Partition
-	sloppy    bool // fallbacks may vote for owners
-	each      bool // it needs a quorum in each datacentre
-	standsIn  bool // no owner can be reached and this node is no owner, so it writes into its hints
-	full      bool // a node had no disk space for the write, this one perhaps
-	replied   bool // the result was sent; the request may still be running
-
-	// The present task, and the nodes that have a part in it.
-	task       task // nil: the slot is free
-	repeats    bool // a call that has failed is tried again
-	reads      bool // the votes are answers to a read
-	peers      []peer
-	fallbacks  fallbacks
-	local      state  // of this node's own replica: asked once it has the request, done once that is durable
-	localBatch uint64 // after which it is
-	// localUnfilled is set if this node was not filled when it read or wrote its replica. anyUnfilled is set if any node
-	// has answered so; without it, counting votes skips this question.
-	localUnfilled, anyUnfilled bool
-
-	// The tasks that can follow each other. Each keeps its results for the next ones.
-	read    reading
-	search  searching
-	repair  repairing
-	write   writing
-	forward forwarding
+// refusals says why nodes have refused a request. If it fails, the client is told one of these reasons.
+type refusals struct {
+	// full is set if a node, perhaps this one, had no disk space for the write.
+	full bool
+	// overloaded is set if a node had too many requests.
+	overloaded bool
+	// longClock is set if the write would have made the clock of the key too long at a node.
+	longClock bool
 }
 
 // reset frees the slot. It keeps the memory of its lists.
 func (r *request) reset(c *Coordinator, id core.ReqID) {
-	*r = request{c: c, id: id, peers: r.peers[:0], forward: forwarding{request: r, executors: r.forward.executors[:0]}}
-	r.read.request, r.search.request, r.repair.request, r.write.request = r, r, r, r
+	*r = request{c: c, id: id, calls: calls{c: c, peers: r.calls.peers[:0]}, forwards: forwards{executors: r.forwards.executors[:0]}}
+	r.own.Node = c.shard.Self
 }
+
+func (r *request) isRunning() bool { return r.task != nil }
 
 // prepare returns a request that is ready to begin, or nil if maxRequests are running.
 func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
@@ -90,14 +85,14 @@ func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
 	if r == nil {
 		return nil
 	}
-	r.Request, r.write.given, r.began = q, q.Context, now.Mono
+	r.Request, r.given, r.began = q, q.Context, now.Mono
 	r.trace = newTrace(now, q.Trace)
 	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
 	if r.Options.Repair == core.RepairBlocking {
 		r.Options.Quorum = core.QuorumStrict // with the answers of fallbacks two reads need not meet
 	}
 	kind := c.quorumKind(r.Options.Quorum)
-	r.sloppy, r.each = kind == core.QuorumSloppy, kind == core.QuorumEach
+	r.rule.Sloppy, r.each = kind == core.QuorumSloppy, kind == core.QuorumEach
 	r.Options.Overwrite = r.Options.Overwrite || r.Op == core.OpUpdate
 	if r.Options.WriteID.IsZero() {
 		r.Options.WriteID = c.drawWriteID()
@@ -105,10 +100,11 @@ func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
 	return r
 }
 
-// inBackground makes a new request one for which no client waits.
-func (r *request) inBackground(now core.Now, t task, partition ring.Partition) {
-	r.task, r.replied, r.partition, r.began = t, true, partition, now.Mono
-	r.c.background++
+// runInBackground runs a task for which no client waits, in a new request.
+func (r *request) runInBackground(now core.Now, t task, partition ring.Partition, out *core.Out) {
+	r.partition, r.began = partition, now.Mono
+	r.noteReplied()
+	r.run(now, r.start(now, t, out), out)
 }
 
 // quorumKind returns the kind of quorum of a request that asks for q: sloppy, strict, or each in a divided cluster.
@@ -131,39 +127,22 @@ func (c *Coordinator) drawWriteID() version.WriteID {
 	return w
 }
 
-// chooseTask starts the first task by the present view.
-func (r *request) chooseTask(now core.Now, out *core.Out) {
-	r.traceEnd(now, out)
+// locate finds the partition of the key by the present view, and drops what was chosen by an earlier one. It reports
+// whether this node is an owner.
+func (r *request) locate(now core.Now, out *core.Out) (owned bool) {
+	invariant.Require(!r.minted, "a write that was stored does not begin again")
+	invariant.Check(!r.replied, "a request that was answered does not begin again")
+	r.trace.giveUp(now, r.calls.peers, out)
 	r.c.expireFull(now)
-	l := r.c.view.ReadLayout()
-	r.partition = l.At(r.Key.Position())
-	owned := l.Owns(r.c.shard.Self, r.partition)
+	r.partition = r.c.view.ReadLayout().At(r.Key.Position())
+	r.trace.locate(r.partition)
+	owned = r.ownsRead()
 	r.standsIn = r.standsIn && !owned
 	r.fallbacks = fallbacks{}
-	r.read.ended = undecided
-	if r.forward.handover == handedOver {
-		r.forward.handover = takenBack
+	if r.forwards.handover == handedOver {
+		r.forwards.handover = takenBack
 	}
-	wanted := r.Options.W
-	if r.Op == core.OpGet {
-		wanted = r.Options.R
-	}
-	switch {
-	case wanted > l.OwnerCount():
-		r.finish(now, core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: wanted}, out)
-	case r.Op == core.OpGet:
-		r.read.askOwners(now, core.Never, out)
-	case r.IsLate(now):
-		r.finish(now, core.NotExecuted(core.CodeTimeout), out)
-	case !owned && !r.standsIn:
-		r.forward.chooseOwner(now, out)
-	case r.mustRead():
-		r.read.askOwners(now, core.Never, out)
-	case r.repeat() != core.NoRepeat && !bug.On(bug.RepeatUnasked):
-		r.read.askOptional(now, out)
-	default:
-		r.write.mint(now, out)
-	}
+	return owned
 }
 
 // mustRead reports whether a write fails unless it has read a quorum. Other owners may have acknowledged what this one
@@ -175,16 +154,10 @@ func (r *request) mustRead() bool {
 
 // repeat says whether a node may have executed the write.
 func (r *request) repeat() core.Repeat {
-	if r.Options.Repeat == core.NoRepeat && len(r.forward.executors) > 0 {
+	if r.Options.Repeat == core.NoRepeat && len(r.forwards.executors) > 0 {
 		return core.RepeatUnanswered
 	}
 	return r.Options.Repeat
-}
-
-// restart begins the request once more: by a newer layout, or as a fallback.
-func (r *request) restart(now core.Now, out *core.Out) {
-	r.renew()
-	r.chooseTask(now, out)
 }
 
 // renew gives the request another ID, so that no answer to an earlier question is taken for one
@@ -199,84 +172,25 @@ func (r *request) ownsRead() bool {
 	return r.c.view.ReadLayout().Owns(r.c.shard.Self, r.partition)
 }
 
-// awaitLocal notes the batch after which this node's own replica is durable: nearly always the
-// latest, and an earlier one where a read finds a key that is being written.
-func (r *request) awaitLocal(batch uint64) {
-	r.noteOwnAnswer()
-	if batch == 0 {
-		r.local = done
-		return
-	}
-	r.local, r.localBatch = asked, batch
-	waits := r.c.batches
-	at := len(waits)
-	for at > 0 && waits[at-1].batch > batch {
-		at--
-	}
-	r.c.batches = slices.Insert(waits, at, batchWait{batch: batch, id: r.id})
-}
-
-// advance lets the task settle, and has the request woken when it is due.
-func (r *request) advance(now core.Now, out *core.Out) {
-	if r.task != nil {
-		r.task.settle(now, out)
-	}
-	r.arm()
-}
-
-// arm has the request woken when it is due, if it is under way.
-func (r *request) arm() {
-	if r.task == nil {
-		return
-	}
-	if at := r.wakeAt(); r.timer.index == 0 || at < r.timer.at {
-		r.c.timers.arm(r, at)
-	}
-}
-
-// wakeAt returns when the request is to be woken.
-func (r *request) wakeAt() time.Duration {
-	at := min(r.Deadline, r.task.due())
-	for i := range r.peers {
-		if p := &r.peers[i]; p.state == asked || p.state == waiting || p.state == stale {
-			at = min(at, p.due)
-		}
-	}
-	return at
-}
-
-// wake does what is due.
-func (r *request) wake(now core.Now, out *core.Out) {
-	if r.Deadline <= now.Mono {
-		r.task.expire(now, out)
-		return
-	}
-	for i := range r.peers {
-		r.wakePeer(now, &r.peers[i], out)
-	}
-	r.task.tick(now, out)
-	r.advance(now, out)
-}
-
 // answer sends the result to the client or to the forwarding node. The request may continue
 // after that.
 func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	c := r.c
-	if len(r.forward.executors) > 0 && result.Outcome == core.NotWritten {
+	invariant.Check(!r.minted || result.Outcome != core.NotWritten, "a write that was stored is not reported as not written")
+	if len(r.forwards.executors) > 0 && result.Outcome == core.NotWritten {
 		result.Outcome = core.Unknown
 	}
 	if result.Outcome == core.Unknown && (result.Code == core.CodeOverloaded || result.Code == core.CodeClockTooLong) {
 		// These codes say that nothing was written.
-		result.Code, result.Required = core.CodeQuorum, r.need(c.view.ReadLayout())
+		result.Code, result.Required = core.CodeQuorum, r.rule.Need(c.view.ReadLayout())
 	}
-	r.replied = true
-	c.background++
-	searched := r.search.tries > 0 // it took long because of what its client has seen, not because of the load
+	r.noteReplied()
+	searched := r.found.searches > 0 // it took long because of what its client has seen, not because of the load
 	if !searched {
 		c.addLatency(now.Mono - r.Arrived)
 	}
-	c.limiter.Finished(now.Mono-r.began, len(r.peers) > 0 && !searched)
-	r.traceAnswer(now, result, out)
+	c.limiter.Finished(now.Mono-r.began, len(r.calls.peers) > 0 && !searched)
+	r.trace.end(now, r.Op, result, out)
 	if r.from == nil {
 		c.countAnswer(r.Op, result.Code)
 		out.Replies = append(out.Replies, core.Reply{Request: r.Request, Result: result})
@@ -285,30 +199,33 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	r.answerForward(now, result, out)
 }
 
+// noteReplied counts the request as background work from here on.
+func (r *request) noteReplied() {
+	invariant.Check(!r.replied, "a request is answered once")
+	r.replied = true
+	r.c.background++
+}
+
 // withoutVotes returns the result of a write that has ended before any node has voted.
 func (r *request) withoutVotes(code core.Code) core.Result {
-	return tally{need: r.need(r.c.view.ReadLayout())}.result(code, core.NotWritten)
+	return quorum.Tally{Need: r.rule.Need(r.c.view.ReadLayout())}.Result(code, core.NotWritten)
 }
 
 // finish ends the request and frees its slot. It sends the result, unless that was done before.
 func (r *request) finish(now core.Now, result core.Result, out *core.Out) {
+	c := r.c
 	if !r.replied {
 		r.answer(now, result, out)
 	}
-	r.traceEnd(now, out)
-	r.release(out)
-	r.write.closeComparison()
-	r.c.timers.disarm(r)
-	r.c.background--
-	r.reset(r.c, r.id)
-	r.c.free = append(r.c.free, r.id.Slot())
-}
-
-// release ends the calls to all peers.
-func (r *request) release(out *core.Out) {
-	for i := range r.peers {
-		r.c.caller.Dropped(&r.peers[i].call, out)
+	r.trace.giveUp(now, r.calls.peers, out)
+	r.calls.release(out)
+	if r.task != nil {
+		r.task.stop()
 	}
-	clear(r.peers)
-	r.peers = r.peers[:0]
+	c.timers.disarm(r)
+	c.background--
+	r.reset(c, r.id)
+	c.free = append(c.free, r.id.Slot())
+	invariant.Check(0 <= c.background && c.background <= c.Active(), "each request in the background has a slot")
+	invariant.Check(c.Active() > 0 || c.isIdle(), "without requests, no timer, search, probe, repair or comparison is left")
 }

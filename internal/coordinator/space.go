@@ -29,9 +29,9 @@ func (c *Coordinator) expireFull(now core.Now) {
 	maps.DeleteFunc(c.full, func(_ id.Node, until time.Duration) bool { return until <= now.Mono })
 }
 
-// lacksRoom reports whether a peer is not asked to store the write. A delete goes everywhere, since it
+// lacksSpace reports whether a peer is not asked to store the write. A delete goes everywhere, since it
 // may free space.
-func (r *request) lacksRoom(n id.Node) bool {
+func (r *request) lacksSpace(n id.Node) bool {
 	return r.Op != core.OpDelete && r.c.full[n] != 0
 }
 
@@ -45,12 +45,12 @@ func (r *request) mayFit() bool {
 	for _, l := range c.view.Layouts.Live {
 		fit := 0
 		l.Preference(r.partition, func(n id.Node) bool {
-			if owner := l.Owns(n, r.partition); !r.lacksRoom(n) && (owner || r.sloppy && c.status(n) != core.Dead) {
+			if owner := l.Owns(n, r.partition); !r.lacksSpace(n) && (owner || r.rule.Sloppy && c.status(n) != core.Dead) {
 				fit++
 			}
-			return fit < r.need(l)
+			return fit < r.rule.Need(l)
 		})
-		if fit < r.need(l) {
+		if fit < r.rule.Need(l) {
 			return false
 		}
 	}

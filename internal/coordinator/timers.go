@@ -16,9 +16,12 @@ type timers struct {
 
 // timer is when a request is woken.
 type timer struct {
-	at    time.Duration // Mono
-	seq   uint64        // the order among equals
-	index int           // index in the heap plus 1; 0: not in the heap
+	// at is the Mono at which the request is woken.
+	at time.Duration
+	// seq orders timers with the same time.
+	seq uint64
+	// index is the position in the heap plus 1, or 0 if the timer is not armed.
+	index int
 }
 
 // arm has r woken at a time, and at no other.

@@ -4,19 +4,25 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
+	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
-// trace has what is noted of a traced request. The methods of a request whose names begin with trace do
-// nothing without it, and decide nothing with it.
+// trace has the spans of a traced request. It decides nothing, and a nil trace notes nothing.
 type trace struct {
-	own      *core.Trace // of the request at this node
-	parent   core.SpanID // span of the caller
-	began    time.Duration
-	children uint64 // spans below own
+	// own is the span of the request at this node, and parent that of its caller.
+	own    *core.Trace
+	parent core.SpanID
+	// began is the Mono at which own has begun.
+	began     time.Duration
+	partition ring.Partition
+	// children counts the spans below own.
+	children uint64
 
-	// The wait for this node's own batch.
-	local      string // what waits; empty: nothing does
-	localSince time.Duration
+	// engine names the open span of this node's own replica. It is empty if there is none.
+	engine string
+	// engineBegan is the Mono at which that span has begun.
+	engineBegan time.Duration
 }
 
 // newTrace returns what to note of a request below parent, nil where it is not traced.
@@ -27,84 +33,89 @@ func newTrace(now core.Now, parent *core.Trace) *trace {
 	return &trace{own: parent.Child(0), parent: parent.Span, began: now.Mono}
 }
 
+// locate notes the partition of the request.
+func (t *trace) locate(p ring.Partition) {
+	if t != nil {
+		t.partition = p
+	}
+}
+
 func (t *trace) child() *core.Trace {
 	t.children++
 	return t.own.Child(t.children)
 }
 
-// traceAsk begins the span of a question to a peer.
-func (r *request) traceAsk(p *peer, m core.Message) *core.Trace {
-	if r.trace == nil {
+// asked begins the span of a question to a peer.
+func (t *trace) asked(p *peer, m core.Message) *core.Trace {
+	if t == nil {
 		return nil
 	}
-	p.trace = r.trace.child()
+	p.span = t.child()
 	switch m.(type) {
 	case *core.Read:
-		p.question = "read"
+		p.spanName = "read"
 	case *core.Forward:
-		p.question = "forward"
+		p.spanName = "forward"
 	case *core.Hint:
-		p.question = "hint"
+		p.spanName = "hint"
 	case *core.Apply:
-		p.question = "apply"
+		p.spanName = "apply"
 		if p.repaired {
-			p.question = "repair"
+			p.spanName = "repair"
 		}
 	}
-	return p.trace
+	return p.span
 }
 
-// traceReply ends the span of a question that a peer has answered.
-func (r *request) traceReply(now core.Now, p *peer, m core.Message, out *core.Out) {
+// replied ends the span of a question that a peer has answered.
+func (t *trace) replied(now core.Now, p *peer, m core.Message, out *core.Out) {
 	why := ""
-	if refused, ok := m.(*core.Refused); ok && p.trace != nil {
+	if refused, ok := m.(*core.Refused); ok && p.span != nil {
 		why = refused.Why.String()
 	}
-	r.traceAnswered(now, p, why, out)
+	t.answered(now, p, why, out)
 }
 
-// traceAnswered ends the span of a question, with why it has failed if it has.
-func (r *request) traceAnswered(now core.Now, p *peer, why string, out *core.Out) {
-	if p.trace == nil {
+// answered ends the span of a question, with why it has failed if it has.
+func (t *trace) answered(now core.Now, p *peer, why string, out *core.Out) {
+	if p.span == nil {
 		return
 	}
 	out.Spans = append(out.Spans, core.Span{
-		Trace: p.trace, Parent: r.trace.own.Span, Kind: core.SpanAsk, Name: p.question, Peer: p.node,
-		Partition: r.partition, Begin: p.sent, End: now.Mono, Failed: why,
+		Trace: p.span, Parent: t.own.Span, Kind: core.SpanAsk, Name: p.spanName, Peer: p.Node,
+		Partition: t.partition, Begin: p.sent, End: now.Mono, Failed: why,
 	})
-	p.trace = nil
+	p.span = nil
 }
 
-// traceLocal begins the span of this node's own replica, which ends at once or when its batch is durable.
-func (r *request) traceLocal(now core.Now, name string, out *core.Out) {
-	if r.trace == nil {
+// awaitOwn begins the span of this node's own replica, which ends at once or when its batch is durable.
+func (t *trace) awaitOwn(now core.Now, name string, state quorum.State, out *core.Out) {
+	if t == nil {
 		return
 	}
-	r.trace.local, r.trace.localSince = name, now.Mono
-	if r.local == done {
-		r.traceEngine(0, "", out) // within this step
+	t.engine, t.engineBegan = name, now.Mono
+	if state == quorum.Done {
+		t.endEngine(0, "", out) // within this step
 	}
 }
 
-// traceDurable ends the span of this node's own replica.
-func (r *request) traceDurable(now core.Now, out *core.Out) {
-	if r.trace != nil && r.trace.local != "" {
-		r.traceEngine(now.Mono, "", out)
+// durable ends the span of this node's own replica.
+func (t *trace) durable(now core.Now, out *core.Out) {
+	if t != nil && t.engine != "" {
+		t.endEngine(now.Mono, "", out)
 	}
 }
 
-func (r *request) traceEngine(end time.Duration, why string, out *core.Out) {
-	t := r.trace
+func (t *trace) endEngine(end time.Duration, why string, out *core.Out) {
 	out.Spans = append(out.Spans, core.Span{
-		Trace: t.child(), Parent: t.own.Span, Kind: core.SpanEngine, Name: t.local,
-		Partition: r.partition, Begin: t.localSince, End: end, Failed: why,
+		Trace: t.child(), Parent: t.own.Span, Kind: core.SpanEngine, Name: t.engine,
+		Partition: t.partition, Begin: t.engineBegan, End: end, Failed: why,
 	})
-	t.local = ""
+	t.engine = ""
 }
 
-// traceAnswer ends the request's own span with its answer. Spans of what is still awaited may end later.
-func (r *request) traceAnswer(now core.Now, result core.Result, out *core.Out) {
-	t := r.trace
+// end ends the request's own span with its answer. Spans of what is still awaited may end later.
+func (t *trace) end(now core.Now, op core.Op, result core.Result, out *core.Out) {
 	if t == nil {
 		return
 	}
@@ -113,23 +124,23 @@ func (r *request) traceAnswer(now core.Now, result core.Result, out *core.Out) {
 		why = result.Code.String()
 	}
 	out.Spans = append(out.Spans, core.Span{
-		Trace: t.own, Parent: t.parent, Kind: core.SpanCoordinate, Name: r.Op.String(),
-		Partition: r.partition, Begin: t.began, End: now.Mono, Failed: why,
+		Trace: t.own, Parent: t.parent, Kind: core.SpanCoordinate, Name: op.String(),
+		Partition: t.partition, Begin: t.began, End: now.Mono, Failed: why,
 		Result: core.SpanResult{
 			Code: result.Code, Acknowledged: result.Acknowledged, Required: result.Required, Fallbacks: result.Fallbacks,
 		},
 	})
 }
 
-// traceEnd ends the spans of what is not awaited any more.
-func (r *request) traceEnd(now core.Now, out *core.Out) {
-	if r.trace == nil {
+// giveUp ends the spans of what is not awaited any more.
+func (t *trace) giveUp(now core.Now, peers []peer, out *core.Out) {
+	if t == nil {
 		return
 	}
-	for i := range r.peers {
-		r.traceAnswered(now, &r.peers[i], "given up", out)
+	for i := range peers {
+		t.answered(now, &peers[i], "given up", out)
 	}
-	if r.trace.local != "" {
-		r.traceEngine(now.Mono, "given up", out)
+	if t.engine != "" {
+		t.endEngine(now.Mono, "given up", out)
 	}
 }

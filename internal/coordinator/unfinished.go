@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -23,13 +24,20 @@ const (
 
 // unfinished is the wait of a get for the second version of an overwrite.
 type unfinished struct {
-	puts   int           // for which it has waited; 0: it does not wait
-	put    version.Dot   // the latest of them
-	votes  tally         // of the quorum that it had before
-	asking bool          // the question about put is sent; otherwise it is due at askAt
-	askAt  time.Duration // Mono
-	pause  time.Duration // before the question after this one
-	until  time.Duration // Mono, when it shows what it has
+	// puts counts the puts for which the get has waited. It is 0 if the get does not wait.
+	puts int
+	// put is the latest of these puts.
+	put version.Dot
+	// votes are the votes of the quorum that the get had before it waited.
+	votes quorum.Tally
+	// asking is set while a question about the put is unanswered.
+	asking bool
+	// askAt is the Mono at which the next question is due.
+	askAt time.Duration
+	// pause is the time between the next answer and the question after it.
+	pause time.Duration
+	// until is the Mono at which the get shows what it has.
+	until time.Duration
 }
 
 func (u *unfinished) due() time.Duration {
@@ -46,33 +54,34 @@ func (u *unfinished) due() time.Duration {
 func (c *Coordinator) IsComparing(key core.Key) bool { return c.comparing[key.Position()] > 0 }
 
 // awaitsSecondVersion reports whether a read that has its quorum must go on, and asks the next question if that is due.
-func (r *reading) awaitsSecondVersion(now core.Now, t tally, out *core.Out) bool {
-	for r.chooseAwaited(now, t) {
-		minter := r.unfinished.put.Actor.Node
-		if !r.unfinished.takeTurn(now, r.stateOf(minter) == asked) {
+func (t *reading) awaitsSecondVersion(now core.Now, votes quorum.Tally, out *core.Out) bool {
+	r := t.r
+	for t.chooseAwaited(now, votes) {
+		minter := t.unfinished.put.Actor.Node
+		if !t.unfinished.takeTurn(now, r.stateOf(minter) == quorum.Asked) {
 			return true
 		}
 		if minter != r.c.shard.Self {
-			r.ask(now, r.owner(minter), out)
+			r.ask(now, r.calls.owner(minter), out)
 			return true
 		}
-		r.readHere(now, false, out) // this node may answer at once
+		r.readOwn(now, false, out) // this node may answer at once
 	}
 	return false
 }
 
 // chooseAwaited chooses the put for which the get waits, and reports whether there is one.
-func (r *reading) chooseAwaited(now core.Now, t tally) bool {
-	u := &r.unfinished
+func (t *reading) chooseAwaited(now core.Now, votes quorum.Tally) bool {
+	r, u := t.r, &t.unfinished
 	if u.puts > 0 && u.until <= now.Mono {
 		return false
 	}
-	put, ok := r.findUnfinished(now)
+	put, ok := t.findUnfinished(now)
 	switch {
 	case !ok, put != u.put && u.puts == maxAwaited:
 		return false
 	case u.puts == 0:
-		u.votes, u.until = t, now.Mono+min(r.c.config.PeerTimeout, (r.Deadline-now.Mono)/2)
+		u.votes, u.until = votes, now.Mono+min(r.c.config.PeerTimeout, (r.Deadline-now.Mono)/2)
 	}
 	if put != u.put {
 		u.puts, u.put, u.asking, u.askAt, u.pause = u.puts+1, put, false, now.Mono, firstPause
@@ -92,15 +101,16 @@ func (u *unfinished) takeTurn(now core.Now, unanswered bool) bool {
 }
 
 // findUnfinished returns a recent put that a get has found beside something else, and that may get a second version.
-func (r *reading) findUnfinished(now core.Now) (version.Dot, bool) {
+func (t *reading) findUnfinished(now core.Now) (version.Dot, bool) {
+	r := t.r
 	// Of several whole values, a typed get shows only the newest.
-	if r.Op != core.OpGet || len(r.merged.Versions) < 2 || r.Options.Typed && !r.merged.HasCounts() ||
-		!hasTwoLives(r.merged) || bug.On(bug.ShowFirstVersion) {
+	if r.Op != core.OpGet || len(r.found.merged.Versions) < 2 || r.Options.Typed && !r.found.merged.HasCounts() ||
+		!hasTwoLives(r.found.merged) || bug.On(bug.ShowFirstVersion) {
 		return version.Dot{}, false
 	}
-	for i := range r.merged.Versions {
-		v := &r.merged.Versions[i]
-		if v.IsPut() && (now.Wall-time.Duration(v.Timestamp)).Abs() < core.MaxClockError && r.mayBeUnfinished(v.Dot) {
+	for i := range r.found.merged.Versions {
+		v := &r.found.merged.Versions[i]
+		if v.IsPut() && (now.Wall-time.Duration(v.Timestamp)).Abs() < core.MaxClockError && t.mayBeUnfinished(v.Dot) {
 			return v.Dot, true
 		}
 	}
@@ -120,14 +130,15 @@ func hasTwoLives(set version.Siblings) bool {
 
 // mayBeUnfinished reports whether the node that has minted a version can be asked, and has not said that its write is
 // finished. An answer from before the version says nothing.
-func (r *reading) mayBeUnfinished(d version.Dot) bool {
+func (t *reading) mayBeUnfinished(d version.Dot) bool {
+	r := t.r
 	minter := d.Actor.Node
 	if minter == r.c.shard.Self {
-		return r.ownsRead() && (r.local == asked || r.ownComparing || !r.own.Clock.Covers(d))
+		return r.ownsRead() && (r.own.State == quorum.Asked || r.found.ownComparing || !r.found.own.Clock.Covers(d))
 	}
-	p := r.owner(minter)
-	if p == nil || p.missed || r.c.status(minter) != core.Alive {
+	p := r.calls.owner(minter)
+	if p == nil || p.Missed || r.c.status(minter) != core.Alive {
 		return false
 	}
-	return p.state == idle || p.state == asked || p.state == done && (p.comparing || !p.answer.Clock.Covers(d))
+	return p.State == quorum.Idle || p.State == quorum.Asked || p.State == quorum.Done && (p.comparing || !p.answer.Clock.Covers(d))
 }

@@ -6,237 +6,275 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
+	"github.com/dynamo-kv/dynamo/internal/quorum"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // writing mints a version in this node's own replica and sends the whole set to the other owners of
 // each live layout, until W of each have it durably.
 type writing struct {
-	*request
-	untimed
-	given  version.Clock    // the context as the client has sent it
-	set    version.Siblings // that every owner is to have
-	seen   version.Clock    // the context to answer with
-	number int64            // the result of an update
-	before version.Siblings // what an overwrite has replaced, if the client wants it
-	minted core.Stamp       // the view's when the version was minted
+	defaults
+	r *request
+	// read says how the read before the write has ended. It is Undecided if there was none.
+	read quorum.Verdict
 
-	repeated bool // the version is that of an earlier execution
+	// set is the sibling set that every owner is to have.
+	set version.Siblings
+	// stamp is the stamp of the view in which the version was minted.
+	stamp core.Stamp
+	// repeated is set if the version is that of an earlier execution of the write.
+	repeated bool
 	compared comparison
+
+	// context is the context that the client gets.
+	context version.Clock
+	// number is the result of an update.
+	number int64
+	// previous is what an overwrite has replaced. It is kept only if the client has asked for it.
+	previous version.Siblings
 }
 
-// mint mints the version and replicates it. A node without disk space hands the write to one that may have some.
-func (w *writing) mint(now core.Now, out *core.Out) {
-	c := w.c
-	w.reads = false
+func newWriting(r *request, read quorum.Verdict) *writing {
+	return r.c.spares.writing.take(writing{r: r, read: read})
+}
+
+func (w *writing) stop() {
+	w.closeComparison()
+	w.r.c.spares.writing.keep(w)
+}
+
+// begin mints the version and replicates it. If this node cannot mint it, another task follows.
+func (w *writing) begin(now core.Now, out *core.Out) outcome {
+	r := w.r
+	invariant.Require(!r.minted, "a request mints its first version once")
+	invariant.Check(r.standsIn || r.ownsRead(), "a node mints as an owner, or into its hints")
+	invariant.Check(w.read == quorum.Won || !r.mustRead(), "a write that depends on what it finds has read a quorum")
+	r.countVotesAs(quorum.Write)
 	switch {
-	case w.IsLate(now):
-		w.finish(now, core.NotExecuted(core.CodeTimeout), out)
-		return
-	case !w.mayFit():
-		w.finish(now, core.NotExecuted(core.CodeStorageFull), out)
-		return
-	case w.standsIn && c.view.Leaving: // since it has begun to read for a delete
-		w.finish(now, w.withoutVotes(core.CodeQuorum), out)
-		return
+	case r.IsLate(now):
+		return finishWith(core.NotExecuted(core.CodeTimeout))
+	case !r.mayFit():
+		return finishWith(core.NotExecuted(core.CodeStorageFull))
+	case r.standsIn && r.c.view.Leaving: // since it has begun to read for a delete
+		return finishWith(r.withoutVotes(core.CodeQuorum))
 	}
-	local := core.LocalWrite{
-		For: w.hintsFor(), RefuseLongClock: w.forward.mayHandOver(), Earlier: w.earlier(), Replaced: w.read.replaced,
-		// Changes may come all the time, and a second version would replace those that have seen the first one.
-		RefuseParts: w.mayMiss() && w.read.ended == undecided,
-		Key:         w.Key, Context: w.Context, Overwrite: w.Options.Overwrite,
-		Wall: int64(now.Wall), ReplaceEnded: c.view.Clock.At(now) == core.ClockRight, Known: w.read.merged,
-		ClockCode: c.clockCode(now), Lives: c.view.Agreed >= core.FormatLives,
-		Write: version.Write{
-			ID: w.Options.WriteID, Tombstone: w.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: w.Options.Expires, Data: w.Value,
-		},
-	}
-	switch {
-	case w.Restore != nil:
-		local.Write, local.More = w.Restore.Writes[0], w.Restore.Writes[1:]
-	case w.Update != nil:
-		local.Update, local.Wall = w.Update, int64(c.commonWall(now))
-	}
-	res := c.local.Write(local, out)
+	local := w.localWrite(now)
+	res := r.c.local.Write(local, out)
 	switch {
 	case res.Code == core.CodeOK:
 		w.repeated = res.Repeated
 		w.openComparison(res)
-		w.replicate(now, res, out)
+		return w.replicate(now, res, out)
 	case res.Code == core.CodeWrongType && local.RefuseParts:
-		w.read.askOptional(now, out)
-	case res.Code == core.CodeClockTooLong && w.forward.mayHandOver():
-		w.forward.handOver(now, res.Set.Clock, out)
-	case res.Code == core.CodeStorageFull && w.from == nil && !w.standsIn:
-		w.full, w.local = true, idle
-		w.Context = w.given // the next owner reads for itself what else it replaces
-		w.forward.chooseOwner(now, out)
-	default:
-		if res.Code == core.CodeStorageFull {
-			w.local = failed
-		}
-		w.finish(now, core.NotExecuted(res.Code), out)
+		return then(readIfPossible)
+	case res.Code == core.CodeClockTooLong && local.RefuseLongClock:
+		return r.handOver(res.Set.Clock, w.read)
+	case res.Code == core.CodeStorageFull && r.from == nil && !r.standsIn:
+		r.refusals.full, r.own.State = true, quorum.Idle
+		r.Context = r.given // the next owner reads for itself what else it replaces
+		return then(forward)
+	case res.Code == core.CodeStorageFull:
+		r.own.State = quorum.Failed
 	}
+	return finishWith(core.NotExecuted(res.Code))
 }
 
-// earlier returns what is known of earlier executions of the write.
-func (w *writing) earlier() core.Earlier {
-	if w.repeat() == core.NoRepeat {
-		return core.EarlierUnknown
+// localWrite returns what this node's replica is to mint.
+func (w *writing) localWrite(now core.Now) core.LocalWrite {
+	r, c := w.r, w.r.c
+	local := core.LocalWrite{
+		For: w.hintsFor(), RefuseLongClock: r.mayHandOver(), Earlier: core.EarlierUnknown, Replaced: r.found.replaced,
+		// Changes may come all the time, and a second version would replace those that have seen the first one.
+		RefuseParts: w.mayMiss() && w.read == quorum.Undecided,
+		Key:         r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
+		Wall: int64(now.Wall), ReplaceEnded: c.view.Clock.At(now) == core.ClockRight, Known: r.found.merged,
+		ClockCode: c.clockCode(now), Lives: c.view.Agreed >= core.FormatLives,
+		Write: version.Write{
+			ID: r.Options.WriteID, Tombstone: r.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: r.Options.Expires, Data: r.Value,
+		},
 	}
-	return core.EarlierPossible
+	if r.repeat() != core.NoRepeat {
+		local.Earlier = core.EarlierPossible
+	}
+	switch {
+	case r.Restore != nil:
+		local.Write, local.More = r.Restore.Writes[0], r.Restore.Writes[1:]
+	case r.Update != nil:
+		local.Update, local.Wall = r.Update, int64(c.commonWall(now))
+	}
+	return local
 }
 
 // hintsFor returns the owners for which this node writes into its hints, if it does.
 func (w *writing) hintsFor() []id.Node {
-	if !w.standsIn {
+	if !w.r.standsIn {
 		return nil
 	}
-	return w.c.view.HintOwners(w.partition)
+	return w.r.c.view.HintOwners(w.r.partition)
 }
 
 // replicate sends what this node has written to the other owners.
-func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) {
-	w.traceEnd(now, out) // of a read before it
-	w.task, w.repeats = w, true
-	w.fallbacks = fallbacks{}
-	w.set, w.seen, w.number, w.minted = res.Set, res.Context, res.Number, w.c.view.Stamp()
-	if w.Options.Previous {
-		w.before = res.Previous
+func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) outcome {
+	r := w.r
+	invariant.Require(!r.IsLate(now), "no version is minted after the time that its sender has named")
+	r.trace.giveUp(now, r.calls.peers, out) // of a read before it
+	r.minted, r.calls.policy, r.fallbacks = true, policy{retries: true, skipsBroken: true}, fallbacks{}
+	w.set, w.context, w.number, w.stamp = res.Set, res.Context, res.Number, r.c.view.Stamp()
+	if r.Options.Previous {
+		w.previous = res.Previous
 	}
 	if !w.compared.open {
-		w.Value, w.Update, w.Restore = nil, nil, nil // they are in the set
+		r.Value, r.Update, r.Restore = nil, nil, nil // they are in the set
 	}
-	w.release(out)
-	w.awaitLocal(res.Batch)
-	w.traceLocal(now, "write", out)
+	r.calls.release(out)
+	r.awaitOwn(res.Batch)
+	r.trace.awaitOwn(now, "write", r.own.State, out)
 	w.askOwners(now, out)
-	w.relay(now, out)
-	w.advance(now, out)
+	r.c.relay(now, r, w.set, out)
+	return then(settle)
 }
 
-func (w *writing) relayout(now core.Now, out *core.Out) { w.askOwners(now, out) }
+// relayout also sends the set to the new owners. The votes so far stay valid.
+func (w *writing) relayout(now core.Now, out *core.Out) outcome {
+	w.askOwners(now, out)
+	return then(wait)
+}
 
-// askOwners sends the set to each owner of each live layout that has not got it.
+// askOwners sends the set to each owner of each live layout that has no part in the request yet.
 func (w *writing) askOwners(now core.Now, out *core.Out) {
-	for _, l := range w.layouts() {
-		for _, owner := range l.Owners(w.partition) {
-			if owner == w.c.shard.Self || w.owner(owner) != nil {
+	r := w.r
+	for _, l := range r.layouts() {
+		for _, owner := range l.Owners(r.partition) {
+			if owner == r.c.shard.Self || r.calls.owner(owner) != nil {
 				continue
 			}
-			p := w.add(peer{node: owner})
+			p := r.calls.add(newOwner(owner))
 			switch {
-			case w.skips(owner):
-				p.state = skipped
-			case w.lacksRoom(owner):
-				p.state, w.full = failed, true
+			case r.skips(owner):
+				p.State = quorum.Skipped
+			case r.lacksSpace(owner):
+				p.State, r.refusals.full = quorum.Failed, true
 			default:
-				w.ask(now, p, out)
+				r.ask(now, p, out)
 			}
 		}
 	}
 }
 
 func (w *writing) message(_ core.Now, p *peer) (core.Message, int) {
-	if p.owner != "" {
-		return &core.Hint{Key: w.Key, Set: w.set, Owner: p.owner}, w.set.Size()
+	if p.For != "" {
+		return &core.Hint{Key: w.r.Key, Set: w.set, Owner: p.For}, w.set.Size()
 	}
-	return &core.Apply{Key: w.Key, Set: w.set, Compare: w.compared.open}, w.set.Size()
+	return &core.Apply{Key: w.r.Key, Set: w.set, Compare: w.compared.open}, w.set.Size()
 }
 
-func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out) {
+func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
 	switch m := m.(type) {
 	case *core.Applied:
-		w.noteAnswer(p, m.Unfilled)
-		w.succeeded(now, p, out)
+		p.Unfilled = m.Unfilled
 	case *core.Hinted:
-		w.succeeded(now, p, out)
-	case *core.ReadReply:
-		w.noteAnswer(p, m.Unfilled)
-		if w.compare(m.Set) {
-			w.succeeded(now, p, out)
-			return
+	case *core.ReadReply: // the owner has stored the write, and had something beside it
+		p.Unfilled = m.Unfilled
+		if !w.compare(m.Set) {
+			p.State = quorum.Failed
+			return then(settle)
 		}
-		p.state = failed
-		w.advance(now, out)
+	default:
+		return then(wait)
 	}
+	w.r.calls.succeeded(now, p, out)
+	return then(settle)
 }
 
-// settle answers once there are W votes in each live layout, or cannot be any more. The request is over
-// when all other owners have answered, or when too many requests wait for that.
-func (w *writing) settle(now core.Now, out *core.Out) {
-	if !w.replied {
-		verdict, t := w.votesOfFilled(w.votes())
-		result := w.result(verdict, t)
-		if verdict == lost && w.askSkipped(now, out) {
-			verdict = undecided
-		}
-		if w.compared.open && w.isCompared(verdict) && !w.endComparison(now, out) {
-			return
-		}
-		if verdict == undecided {
-			w.askFallbacks(now, out)
-			return
-		}
-		if verdict == won && w.compared.open {
-			return
-		}
-		w.c.countQuorum(core.QuorumWrite, verdict, t)
-		if verdict == lost {
-			w.end(now, result, out)
-			return
-		}
-		w.answer(now, result, out)
-		if t.missing() > 0 { // the markers must not wait for nodes that cannot be reached
-			w.end(now, core.Result{}, out)
-			return
+// votes counts the votes in each live layout.
+func (w *writing) votes() (quorum.Verdict, quorum.Tally) {
+	if w.compared.open {
+		return w.r.quorum().DecideOverwrite(w.r.layouts())
+	}
+	return w.r.quorum().Decide(w.r.layouts())
+}
+
+// settle answers once there are W votes in each live layout, or cannot be any more.
+func (w *writing) settle(now core.Now, out *core.Out) outcome {
+	r := w.r
+	if r.replied {
+		return w.awaitRest(now, out)
+	}
+	verdict, votes := w.votes()
+	if verdict == quorum.Lost && w.askSkipped(now, out) {
+		verdict = quorum.Undecided
+	}
+	if w.compared.open && r.quorum().IsCompared(r.layouts(), verdict) {
+		if o, void := w.endComparison(now, out); void {
+			return o
 		}
 	}
-	open := w.open()
-	if open && w.c.background > maxBackground {
-		w.c.counters.Limits[core.LimitStragglers]++
-		open = false
+	switch {
+	case verdict == quorum.Undecided:
+		w.askFallbacks(now, out)
+		return then(wait)
+	case verdict == quorum.Won && w.compared.open:
+		return then(wait)
 	}
-	if !open {
-		w.end(now, core.Result{}, out)
+	invariant.Require(verdict == quorum.Lost || r.hasEnough(votes), "a write is acknowledged only with enough votes")
+	r.c.countQuorum(core.QuorumWrite, verdict, votes)
+	r.answer(now, w.result(verdict, votes), out)
+	if verdict == quorum.Lost || votes.Missing() > 0 { // the markers must not wait for nodes that cannot be reached
+		return w.end(now, out)
 	}
+	return w.awaitRest(now, out)
+}
+
+// awaitRest ends a write that was acknowledged when all other owners have answered, or when too many requests wait for that.
+func (w *writing) awaitRest(now core.Now, out *core.Out) outcome {
+	c := w.r.c
+	if w.r.calls.isOpen() {
+		if c.background <= maxBackground {
+			return then(wait)
+		}
+		c.counters.Limits[core.LimitStragglers]++
+	}
+	return w.end(now, out)
 }
 
 // result returns how the write ends with these votes, unless it is undecided.
-func (w *writing) result(v verdict, t tally) core.Result {
-	r := t.result(core.CodeOK, core.Written)
-	r.Context, r.Number, r.Set = w.seen, w.number, w.before
-	if v == lost {
+func (w *writing) result(v quorum.Verdict, votes quorum.Tally) core.Result {
+	result := votes.Result(core.CodeOK, core.Written)
+	result.Context, result.Number, result.Set = w.context, w.number, w.previous
+	if v == quorum.Lost {
 		// This node has the version, so others may still get it.
-		r.Code, r.Outcome = core.CodeQuorum, core.Unknown
-		if w.full {
-			r.Code = core.CodeStorageFull
+		result.Code, result.Outcome = core.CodeQuorum, core.Unknown
+		if w.r.refusals.full {
+			result.Code = core.CodeStorageFull
 		}
 	}
-	return r
+	return result
 }
 
-func (w *writing) expire(now core.Now, out *core.Out) {
-	r := w.result(w.votesOfFilled(w.votes()))
-	if !w.replied {
-		w.c.countQuorum(core.QuorumWrite, undecided, tally{})
+func (w *writing) expire(now core.Now, out *core.Out) outcome {
+	if r := w.r; !r.replied {
+		result := w.result(w.votes())
+		result.Code, result.Outcome = core.CodeTimeout, core.Unknown
+		r.c.countQuorum(core.QuorumWrite, quorum.Undecided, quorum.Tally{})
+		r.answer(now, result, out)
 	}
-	r.Code, r.Outcome = core.CodeTimeout, core.Unknown
-	w.end(now, r, out)
+	return w.end(now, out)
 }
 
 // askFallbacks asks the next fallbacks to vote for the owners that cannot be reached. Where none is
 // left for one that has failed, or whose fallback has, the owners that were skipped are asked.
 func (w *writing) askFallbacks(now core.Now, out *core.Out) {
-	if !w.sloppy {
+	r := w.r
+	if !r.rule.Sloppy {
 		return
 	}
-	for _, l := range w.c.view.Layouts.Live {
-		for _, owner := range w.withoutVote(l) {
-			n, ok := w.takeFallback(l)
+	for _, l := range r.c.view.Layouts.Live {
+		for _, owner := range r.quorum().WithoutVote(l) {
+			n, ok := r.takeFallback(l)
 			if ok {
-				w.ask(now, w.add(peer{node: n, owner: owner}), out)
-			} else if !w.onlySkipped(owner) {
+				r.ask(now, r.calls.add(newFallback(n, owner)), out)
+			} else if !w.isOnlySkipped(owner) {
 				w.askSkipped(now, out)
 				break
 			}
@@ -244,50 +282,67 @@ func (w *writing) askFallbacks(now core.Now, out *core.Out) {
 	}
 }
 
-// onlySkipped reports whether an owner was skipped and no fallback was asked instead.
-func (w *writing) onlySkipped(owner id.Node) bool {
-	p := w.owner(owner)
-	return p != nil && p.state == skipped && !slices.ContainsFunc(w.peers, func(p peer) bool { return p.owner == owner })
+// isOnlySkipped reports whether an owner was skipped and no fallback was asked instead.
+func (w *writing) isOnlySkipped(owner id.Node) bool {
+	return w.r.stateOf(owner) == quorum.Skipped && w.r.calls.first(func(p *peer) bool { return p.For == owner }) == nil
 }
 
-// end ends the write. Each owner that may have missed it, and for which no fallback has it, gets a
-// marker, so that it is sent the write later. What an owner missed of the key before comes with it.
-func (w *writing) end(now core.Now, result core.Result, out *core.Out) {
-	if !w.replied {
-		w.answer(now, result, out)
+// askSkipped asks the owners that were skipped, because there is no other node to ask. It reports whether there are any.
+func (w *writing) askSkipped(now core.Now, out *core.Out) (found bool) {
+	r := w.r
+	for i := range r.calls.peers {
+		if p := &r.calls.peers[i]; p.State == quorum.Skipped {
+			r.ask(now, p, out)
+			found = true
+		}
 	}
-	var missed []id.Node
-	live := w.layouts()
+	return found
+}
+
+// end ends a write that was answered. Each owner that may have missed it, and for which no fallback has it, gets a
+// marker, so that it is sent the write later. What an owner missed of the key before comes with it.
+func (w *writing) end(now core.Now, out *core.Out) outcome {
+	r, c := w.r, w.r.c
+	invariant.Check(r.minted && r.replied, "a write leaves markers after it was stored and answered")
+	switch missed := w.settleHints(out); {
+	case len(missed) == 0, bug.On(bug.NoMarkers):
+	case c.view.Leaving && !c.view.Layouts.Owns(c.shard.Self, r.partition):
+		// This node gives its copy to all owners. It must not store anything else, because it may be stopped.
+	case !r.standsIn:
+		c.local.Mark(now, r.Key, missed, out)
+	case w.stamp != c.view.Stamp(): // there may be owners that the hint is not for yet
+		for _, owner := range missed {
+			c.local.Hint(now, &core.Hint{Key: r.Key, Set: w.set, Owner: owner}, false, out)
+		}
+	}
+	return then(finish)
+}
+
+// settleHints removes this node's hints of the key for the owners that have the set. It returns the owners for which
+// no other node has it.
+func (w *writing) settleHints(out *core.Out) (missed []id.Node) {
+	r, c := w.r, w.r.c
+	live := r.layouts()
 	for i, l := range live {
-		for _, owner := range l.Owners(w.partition) {
+		for _, owner := range l.Owners(r.partition) {
 			switch {
-			case owner == w.c.shard.Self, i > 0 && live[0].Owns(owner, w.partition):
-			case w.stateOf(owner) == done:
-				if w.c.local.HintsFor(w.Key, owner) {
-					w.c.local.RemoveHint(w.Key, owner, w.set, out)
+			case owner == c.shard.Self, i > 0 && live[0].Owns(owner, r.partition):
+			case r.stateOf(owner) == quorum.Done:
+				if c.local.HintsFor(r.Key, owner) {
+					c.local.RemoveHint(r.Key, owner, w.set, out)
 				}
-			case !slices.ContainsFunc(w.peers, func(p peer) bool { return p.owner == owner && p.state == done }):
+			case r.calls.first(func(p *peer) bool { return p.For == owner && p.State == quorum.Done }) == nil:
 				missed = w.addMissed(missed, owner)
 			}
 		}
 	}
-	switch {
-	case len(missed) == 0, bug.On(bug.NoMarkers):
-	case w.c.view.Leaving && !w.c.view.Layouts.Owns(w.c.shard.Self, w.partition):
-		// This node gives its copy to all owners. It must not store anything else, because it may be stopped.
-	case !w.standsIn:
-		w.c.local.Mark(now, w.Key, missed, out)
-	case w.minted != w.c.view.Stamp(): // there may be owners that the hint is not for yet
-		for _, owner := range missed {
-			w.c.local.Hint(now, &core.Hint{Key: w.Key, Set: w.set, Owner: owner}, false, out)
-		}
-	}
-	w.finish(now, core.Result{}, out)
+	return missed
 }
 
 // addMissed adds an owner that gets a marker. Another site gets one for all its owners.
 func (w *writing) addMissed(missed []id.Node, owner id.Node) []id.Node {
-	if site := w.c.view.FindSiteOwner(owner); site != nil && !w.c.view.Layouts.Owns(owner, w.partition) {
+	view := w.r.c.view
+	if site := view.FindSiteOwner(owner); site != nil && !view.Layouts.Owns(owner, w.r.partition) {
 		owner = site.Owner
 	}
 	if slices.Contains(missed, owner) {
