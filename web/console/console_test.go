@@ -125,7 +125,7 @@ func TestKeys(t *testing.T) {
 	p.Click("#put")
 	p.WaitText("#content", key+" has one value")
 	p.WaitText("#content .version", value)
-	p.WaitText("#content .version", ", ends ")
+	p.WaitText("#content .version", ", expires ")
 	wantValues(t, c, key, value)
 	wantTrue(t, p, `document.querySelector("main script, main img") === null`)
 	p.Click("#delete")
@@ -172,7 +172,7 @@ func TestGuardedKeys(t *testing.T) {
 	showKey(p, "job", "Guarded key in database 15")
 	p.WaitText("#content", "job is no ordinary key")
 	p.WaitText("#content .version", "anna")
-	p.WaitText("#content .version", ", ends ")
+	p.WaitText("#content .version", ", expires ")
 	showKey(p, "other", "other does not exist")
 }
 

@@ -43,7 +43,7 @@ function listed(set: StoredSet, siblings: Sibling[]): KeyVersion[] {
   const versions = set.siblings.slice(0, maxVersions).map((version): KeyVersion => {
     const sibling = siblings.find((sibling) => isSibling(version, sibling));
     const text = sibling && visible(sibling.data);
-    const end = version.expires ? `, ${version.ended ? "ended" : "ends"} ${moment(version.expires)}` : "";
+    const end = version.expires ? `, ${version.ended ? "expired" : "expires"} ${moment(version.expires)}` : "";
     return {
       dot: dotOf(version),
       value: text && text.length > maxValueLength ? `${text.slice(0, maxValueLength)}…` : text,

@@ -37,6 +37,6 @@ async function readOne(key: string, database: number): Promise<GuardedKey[]> {
 export function drawGuarded({ database, value }: GuardedKey): HTMLElement[] {
   const heading = el("h3", {}, `Guarded key in database ${database}`);
   if (!value) return [heading, el("p", { class: "muted" }, "It is a set or a hash. A client of Redis can read it.")];
-  const detail = `${size(value.data.length)}, ${value.expires ? `ends ${moment(value.expires)}` : "never ends"}`;
+  const detail = `${size(value.data.length)}, ${value.expires ? `expires ${moment(value.expires)}` : "never expires"}`;
   return [heading, drawVersion({ dot: `version ${value.version}`, value: visible(value.data), detail })];
 }

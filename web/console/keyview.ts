@@ -87,7 +87,7 @@ function drawSibling(found: Found, sibling: Sibling): HTMLElement {
   const version = versions.find((version) => isSibling(version, sibling));
   const dot = version ? dotOf(version) : "";
   const origin = version ? ` by ${dot.split(":")[0]}` : "";
-  const end = sibling.expires ? `ends ${moment(sibling.expires)}` : "never ends";
+  const end = sibling.expires ? `expires ${moment(sibling.expires)}` : "never expires";
   const detail = `${size(sibling.data.length)}, written${origin} on ${moment(sibling.timestamp)}, ${end}`;
   const colour = Math.max(0, [...new Set(versions.map(dotOf))].sort().indexOf(dot)); // as on the cards of the nodes
   const keep = () =>
@@ -130,7 +130,7 @@ function drawEditor({ key, content, rights, guarded }: Found): Child {
     { class: "stack", onsubmit: submit },
     el("label", { for: "value" }, merges ? "One value that replaces all siblings" : single),
     value,
-    el("div", { class: "row" }, el("label", { for: "ttl" }, "Ends after"), ttl, putButton, deleteButton),
+    el("div", { class: "row" }, el("label", { for: "ttl" }, "Expires after"), ttl, putButton, deleteButton),
   );
 }
 

@@ -92,7 +92,7 @@ export class Controls {
         button("snapshot", "Copy", `snapshot ${id}`, { title: "Take a snapshot of the disk" }),
         button("revert", "Revert", `revert ${id}`, { disabled: !node.hasSnapshot, title: "Go back to the snapshot" }),
       ]),
-      group("Clock", [clock, button("wait", "Wait 8 min", "wait 8m", { title: "Long enough to forget a tombstone" })]),
+      group("Clock", [clock, button("wait", "Wait 8 min", "wait 8m", { title: "Long enough to remove a tombstone" })]),
     ];
   }
 }

@@ -15,7 +15,7 @@ const kinds = {
   request: "read, write",
   hint: "hint",
   tree: "hash tree",
-  forget: "forgetting",
+  forget: "tombstones",
   gossip: "gossip",
 };
 

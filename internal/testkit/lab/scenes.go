@@ -141,12 +141,12 @@ func Challenges() []Challenge {
 			isolate n3; revert n3; wait 2s; get bob n3 cart r=1; wait 3s; check`,
 		},
 		{
-			"Forget while an owner is down", bug.ReapWithoutSilent, "revived", 3,
+			"Remove a tombstone while an owner is down", bug.ReapWithoutSilent, "revived", 3,
 			`put alice n1 cart tea; wait 1s; isolate n3; delete alice n1 cart; wait 100ms
 			kill n1; kill n3; connect n3; start n1; wait 10m; start n3; wait 5s; check`,
 		},
 		{
-			"Forget while a hint waits", bug.ReapWithoutOthers, "revived", 5,
+			"Remove a tombstone while a hint waits", bug.ReapWithoutOthers, "revived", 5,
 			`kill n5; wait 15s; put alice n4 cart tea w=3; wait 1s; kill n1; start n5; wait 5s
 			delete alice n4 cart; wait 8m; start n1; wait 5s; check`,
 		},
