@@ -253,7 +253,7 @@ groups:
         for: 24h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot remove deleted keys, because a member does not answer."
+          summary: "{{ $labels.instance }} cannot remove the tombstones of deleted keys, because a member does not answer."
           runbook_url: docs/runbook.md#dynamoforgettingblocked
       - alert: DynamoGuardedCopiesLacking
         expr: >-
@@ -269,7 +269,7 @@ groups:
         for: 2h
         labels: {severity: warning}
         annotations:
-          summary: "A layout change has not ended for hours."
+          summary: "A layout change has been running for hours."
           runbook_url: docs/runbook.md#dynamolayoutstuck
       - alert: DynamoLeftovers
         expr: >-
@@ -343,7 +343,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The storage of {{ $labels.instance }} has little space left."
+          summary: "The storage of {{ $labels.instance }} has little free space left."
           runbook_url: docs/runbook.md#dynamostoragelow
       - alert: DynamoStorageDamaged
         expr: >-
@@ -411,7 +411,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}."
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           runbook_url: docs/runbook.md#dynamocertificateends
       - alert: DynamoCertificateFiles
         expr: >-

@@ -170,7 +170,7 @@ tests:
       - {expr: 'count(ALERTS{alertname="DynamoNodesDisagree"})', eval_time: 10m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="DynamoNodesDisagree",alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: "{}", value: 1}]}
 
-  - name: a certificate that ends in 14 days, one that ends later, and a node without TLS
+  - name: a certificate that expires in 14 days, one that expires later, and a node without TLS
     interval: 1m
     input_series:
       - {series: 'dynamo_certificate_end_time_seconds{instance="n1"}', values: "1210200x40"}
@@ -188,7 +188,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, severity: warning}
             exp_annotations:
-              summary: "The certificate of n1 ends in 13d 23h 53m 0s."
+              summary: "The certificate of n1 expires in 13d 23h 53m 0s."
               runbook_url: docs/runbook.md#dynamocertificateends
 
   - name: guarded keys that stay unavailable fire, and a short cut does not
