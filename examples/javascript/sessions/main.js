@@ -28,7 +28,7 @@ class SessionStore {
   }
 
   /**
-   * Returns the fields of a session and extends it, or returns null if it has ended.
+   * Returns the fields of a session and extends it, or returns null if it has expired.
    * @param {string} id
    */
   async load(id) {
@@ -95,7 +95,7 @@ const sessions = new SessionStore(db, { idleSeconds: 30 * 60 });
 const id = await sessions.create("ada");
 console.log("after the login:", describe(await sessions.load(id)));
 const minutes = Math.round((await db.ttl(`session:${id}`)) / 60);
-console.log(`the session ends in ${minutes} minutes`);
+console.log(`the session expires in ${minutes} minutes`);
 
 await Promise.all([sessions.set(id, "theme", "dark"), sessions.set(id, "language", "en")]);
 console.log("after two changes:", describe(await sessions.load(id)));

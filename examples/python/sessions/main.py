@@ -24,7 +24,7 @@ class SessionStore:
         return session_id
 
     def load(self, session_id: str) -> dict[str, str] | None:
-        """Return the fields of a session and extend it, or return None if it has ended."""
+        """Return the fields of a session and extend it, or return None if it has expired."""
         key = f"session:{session_id}"
         fields = cast("dict[str, str]", self.db.hgetall(key))
         # A write that races with a logout creates the hash again, but without the field "user".
@@ -65,7 +65,7 @@ def main() -> None:
         session_id = sessions.create("ada")
         print("after the login:", describe(sessions.load(session_id)))
         minutes = round(db.ttl(f"session:{session_id}") / 60)
-        print(f"the session ends in {minutes} minutes")
+        print(f"the session expires in {minutes} minutes")
 
         sessions.set(session_id, "theme", "dark")
         sessions.set(session_id, "language", "en")
