@@ -123,11 +123,15 @@ func TestTLSManual(t *testing.T) {
 	m.renew(m.dir, 0)
 }
 
-// TestSecurityManual starts a cluster with certificates, users and encrypted disks, as in docs/security.md.
+// TestSecurityManual starts a cluster with the certificates of docs/start.md, and the users and encrypted disks of
+// docs/security.md.
 func TestSecurityManual(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	code := codeIn(t, manualSections(t, "security.md")["Set up all of it"], 3)
+	tls := codeIn(t, manualSections(t, "start.md")["Turn on TLS"], 3)
+	code := codeIn(t, manualSections(t, "security.md")["Set up users and encryption"], 3)
+	code[0] = "export DYNAMO_PROFILE=profile.yaml\n" + tls[0] + code[0]
+	code[1] = tls[1] + code[1]
 	nodes, here := startSecure(t, dir, code, func(folder string) *certs.Store {
 		return tlstest.Open(t, certs.Files{CA: filepath.Join(folder, "ca.pem")})
 	})
