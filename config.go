@@ -175,8 +175,8 @@ type Config struct {
 	//
 	// It is necessary if the node listens on all interfaces. Port 0 means the listening port.
 	AdvertiseAddr string
-	// Name of the rack or room that can fail as a whole, up to 64 bytes of UTF-8; replicas are
-	// in different zones if possible.
+	// Name of the failure domain, such as a rack or an availability zone, up to 64 bytes of
+	// UTF-8; replicas are in different zones if possible.
 	Zone string
 	// Name of the datacentre, up to 64 bytes of UTF-8; each can have its own copies of all keys,
 	// see dynamo layout set.
@@ -224,8 +224,8 @@ type Config struct {
 	// The time begins again when a node joins or restarts, so it must be shorter than the time
 	// between restarts.
 	TombstoneTTL time.Duration
-	// Pause between two searches for keys that can be forgotten, between 1s and 24h (default
-	// 1m0s).
+	// Pause between two scans for tombstones that can be removed (garbage collection), between
+	// 1s and 24h (default 1m0s).
 	TombstoneInterval time.Duration
 
 	Admission            AdmissionConfig
@@ -308,14 +308,14 @@ type RoomConfig struct {
 	//
 	// Otherwise the node stops with an error when its disk or memory is really full.
 	Enabled bool
-	// Free space below which a node warns, in bytes, at least Room.FullBytes (default
+	// Free disk space below which a node warns, in bytes, at least Room.FullBytes (default
 	// 21474836480).
 	LowBytes int64
 	// The same as a share of the total; the lower limit applies; at least Room.FullShare and
 	// below 1 (default 0.15).
 	LowShare float64
-	// Free space below which a node refuses writes except deletes, in bytes, at least 0 (default
-	// 2147483648).
+	// Free disk space below which a node refuses writes except deletes, in bytes, at least 0
+	// (default 2147483648).
 	FullBytes int64
 	// The same as a share of the total; the lower limit applies; at least 0 (default 0.05).
 	FullShare float64

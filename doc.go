@@ -25,7 +25,7 @@
 //   - With [Overwrite], it replaces all values that a quorum has stored. Use this for data
 //     where the last write may win.
 //
-// Deletes follow the same rules. With [WithTTL] or [WithExpires], a value ends by itself, and the key
+// Deletes follow the same rules. With [WithTTL] or [WithExpires], a value expires, and the key
 // then reads as deleted. [Node.Keys] lists the keys of the cluster.
 //
 // # Counters, sets and maps
@@ -35,9 +35,9 @@
 //
 // # Guarded keys
 //
-// [Node.Guarded] returns a key that a majority of its owners changes, so that only one of several conditional writes
-// wins. Use it for locks and for names that must be unique (docs/guarded.md). [store.Guarded.Lock] takes a [Lock] that
-// renews itself.
+// [Node.Guarded] returns a linearizable key that supports compare-and-set: a majority of its owners decides each write,
+// so only one of several conditional writes wins. Use it for locks and for names that must be unique (docs/guarded.md).
+// [store.Guarded.Lock] takes a [Lock] that renews itself.
 //
 // # Nodes and clients
 //

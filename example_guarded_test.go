@@ -11,7 +11,7 @@ import (
 )
 
 // printer is what a lock protects. It refuses a holder whose token is older than one that it has seen, because a holder
-// that was paused cannot know that its lock has ended.
+// that was paused cannot know that its lock has expired.
 type printer struct{ highest uint64 }
 
 func (p *printer) print(token uint64, text string) {
@@ -23,7 +23,7 @@ func (p *printer) print(token uint64, text string) {
 	fmt.Println("printed:", text)
 }
 
-// A lock that ends by itself, with the version as a fencing token. A client works in the same way.
+// A lock with a TTL, with the version as a fencing token. A client works in the same way.
 func ExampleNode_Guarded() {
 	ctx := context.Background()
 
@@ -51,7 +51,7 @@ func ExampleNode_Guarded() {
 	var p printer
 	p.print(ann, "ann's letter")
 
-	// With the condition, Ann cannot release a lock that has ended and that somebody else holds.
+	// With the condition, Ann cannot release a lock that has expired and that somebody else holds.
 	if _, err := lock.Delete(ctx, dynamo.IfVersion(ann)); err != nil {
 		log.Print(err)
 		return

@@ -106,7 +106,7 @@ type TLSStatus struct {
 	LastPlain time.Time
 }
 
-// Room is the space that a node's storage has left, in bytes.
+// Room is the free disk space of a node, in bytes, or its free memory with the engine memory.
 type Room struct {
 	// State is "plenty", "low" or "full". A full node refuses writes except deletes. State
 	// is empty if the space is not measured.
@@ -149,8 +149,8 @@ type Hints struct {
 	Expired         uint64            // markers, which have no data, that became too old since the start
 }
 
-// Forgetting says how many deleted keys and clock entries a node has removed since its
-// start.
+// Forgetting reports on garbage collection: how many tombstones and vector clock entries a node has removed
+// since its start.
 type Forgetting struct {
 	Reaped  uint64 // deleted keys that were removed from this node
 	Pruned  uint64 // entries that were removed from the clocks of keys

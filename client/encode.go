@@ -92,7 +92,7 @@ func (e *encoder) encode(alloc func(size int) []byte) {
 	e.requests.Requests = e.requests.Requests[:0]
 }
 
-// expiresOf returns the fixed end of a lifetime in Unix nanoseconds, or 0 if it has none.
+// expiresOf returns the fixed expiry time of a lifetime in Unix nanoseconds, or 0 if it has none.
 func expiresOf(l kv.Lifetime) int64 {
 	if l.Expires.IsZero() {
 		return 0

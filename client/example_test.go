@@ -133,7 +133,7 @@ func ExampleClient_GetMany() {
 	// c failed: true
 }
 
-// A session ends half an hour after its latest write.
+// A session expires half an hour after its latest write.
 func ExampleWithTTL() {
 	addr, stop := startExample()
 	defer stop()
@@ -153,10 +153,10 @@ func ExampleWithTTL() {
 		log.Fatal(err)
 	}
 	left := time.Until(result.Values[0].Expires)
-	fmt.Printf("%s ends in %v\n", result.Values[0].Data, left.Round(time.Minute))
+	fmt.Printf("%s expires in %v\n", result.Values[0].Data, left.Round(time.Minute))
 
 	// Output:
-	// token ends in 30m0s
+	// token expires in 30m0s
 }
 
 // A list of many keys continues after an error.

@@ -10,7 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/wrap"
 )
 
-// Guarded returns the guarded key with a name: one that only one of several concurrent writes can change. It sends no
+// Guarded returns the guarded key with a name: a linearizable key that supports compare-and-set. It sends no
 // request. The options apply to each of its requests, but [WithTTL] and [WithExpires] only to those that store a value.
 func (c *Client) Guarded(key string, options ...Option) *Guarded {
 	return wrap.Guarded(&guardedKey{c, key}, options)

@@ -21,10 +21,10 @@ func WithR(n int) Option { return store.WithR(n) }
 // WithW sets the number of replicas that must store a write. See [store.WithW].
 func WithW(n int) Option { return store.WithW(n) }
 
-// WithTTL makes the value of a put end after d. See [store.WithTTL].
+// WithTTL makes the value of a put expire after d. See [store.WithTTL].
 func WithTTL(d time.Duration) Option { return store.WithTTL(d) }
 
-// WithExpires makes the value of a put end at t, unless t is zero. See [store.WithExpires].
+// WithExpires makes the value of a put expire at t, unless t is zero. See [store.WithExpires].
 func WithExpires(t time.Time) Option { return store.WithExpires(t) }
 
 // WithTimeout sets the timeout of the request, instead of Config.Timeout. See [store.WithTimeout].
@@ -63,7 +63,7 @@ func IfVersion(version uint64) Option { return store.IfVersion(version) }
 // WithDatabase sets the database of a guarded key, from 1 to 15, instead of 1. See [store.WithDatabase].
 func WithDatabase(n int) Option { return store.WithDatabase(n) }
 
-// KeepExpiry makes the change of a guarded key keep the end of the old value. See [store.KeepExpiry].
+// KeepExpiry makes the change of a guarded key keep the expiry time of the old value. See [store.KeepExpiry].
 func KeepExpiry() Option { return store.KeepExpiry() }
 
 // WithRequestID names the request in logs and traces of the nodes, and in its error. The

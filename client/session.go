@@ -11,7 +11,7 @@ import "context"
 // when their memory reaches its limit. The next read of a forgotten key can return any state, like a read
 // without a session. A write with the outcome Unknown is not remembered.
 //
-// A session is safe for concurrent use and needs no end. For an order between programs, pass a context as
+// A session is safe for concurrent use and need not be closed. For an order between programs, pass a context as
 // text and use [WithSeen].
 type Session struct {
 	client *Client

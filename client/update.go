@@ -42,8 +42,8 @@ type Resolver func(siblings []Version) ([]byte, error)
 // Overwrite and WithIdempotencyKey. WithR, BlockingRepair and WithSeen apply to the reads,
 // and WithW to the writes. WithTimeout limits the whole update.
 //
-// The new value does not inherit the end of the old ones. With [WithTTL] or [WithExpires] it
-// ends, and otherwise it never does.
+// The new value does not inherit the TTL of the old ones. With [WithTTL] or [WithExpires] it
+// expires, and otherwise it never does.
 func (c *Client) Update(
 	ctx context.Context, key string, change func(siblings []Version) ([]byte, error), options ...Option,
 ) (*Context, error) {

@@ -13,7 +13,7 @@
 //
 // Many clients can change a [Counter], a [Set] or a [Map] at the same time. All changes count, and there are no siblings.
 //
-// Of concurrent conditional writes of a [Guarded] key only one wins. Use it for locks and for names that must be unique.
+// A [Guarded] key is linearizable and supports compare-and-set. Use it for locks and for names that must be unique.
 // [Guarded.Lock] takes a [Lock] that renews itself.
 //
 // # Errors

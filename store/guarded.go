@@ -22,12 +22,12 @@ type GuardedStore interface {
 	GuardedKeys(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error]
 }
 
-// Guarded is a key that only one of several concurrent writes can change. A majority of its owners decides each request,
-// so all callers see its values in the same order, and it has no siblings. Without this majority its requests fail with
-// [ErrNoMajority] or [ErrTimeout]. It is apart from an ordinary key with the same name.
+// Guarded is a linearizable key that supports compare-and-set: of several concurrent conditional writes, only one wins.
+// A majority of its owners decides each request, so it has no siblings. Without this majority its requests fail with
+// [ErrNoMajority] or [ErrTimeout]. It is separate from an ordinary key with the same name.
 //
 // Each write returns a version that is higher than all earlier ones of the key, also after the key was deleted or has
-// ended. So it can serve as a fencing token.
+// expired. So it can serve as a fencing token.
 //
 // Nothing repeats a write whose outcome is [Unknown]. Read the key then. The write can still take effect while its
 // condition holds.
@@ -39,7 +39,7 @@ type Guarded struct{ guardedBox }
 type GuardedValue struct {
 	Data    []byte    // a copy, which the caller may change
 	Version uint64    // of the write that has stored the value; below 2^63
-	Expires time.Time // when the value ends, or zero if it never does
+	Expires time.Time // when the value expires, or zero if it never does
 }
 
 // Exists reports whether the key has a value.
@@ -80,7 +80,7 @@ func (g *Guarded) Get(ctx context.Context, options ...Option) (GuardedValue, err
 }
 
 // Put stores a value of at most 1 MiB and returns its version. With [IfMissing], [IfExists] or [IfVersion] it fails with
-// [ErrConditionFailed] unless the condition holds; then [*ConditionError] has the present version. The value ends only
+// [ErrConditionFailed] unless the condition holds; then [*ConditionError] has the present version. The value expires only
 // with [WithTTL] or [WithExpires].
 func (g *Guarded) Put(ctx context.Context, value []byte, options ...Option) (version uint64, err error) {
 	return g.write(ctx, opaque.GuardedPut, value, options)
@@ -99,7 +99,7 @@ func (g *Guarded) Delete(ctx context.Context, options ...Option) (version uint64
 // If change returns [ErrDelete], the key is deleted. After [ErrUnchanged] nothing is written, and Change returns the
 // version that change has seen. Any other error ends Change, whose error wraps it. So does a request that fails.
 //
-// The new value ends only with [WithTTL], [WithExpires] or [KeepExpiry]. [WithTimeout] applies to each request.
+// The new value expires only with [WithTTL], [WithExpires] or [KeepExpiry]. [WithTimeout] applies to each request.
 func (g *Guarded) Change(ctx context.Context, change func(old GuardedValue) ([]byte, error), options ...Option) (version uint64, err error) {
 	o := g.options(opaque.GuardedPut, options)
 	if o.If.Kind != opaque.Always {

@@ -44,6 +44,6 @@ func WithDatabase(n int) Option {
 	}
 }
 
-// KeepExpiry makes the value of [Guarded.Change] end when the one that it replaces would have ended. [WithTTL] and
+// KeepExpiry makes the value of [Guarded.Change] keep the expiry time of the one that it replaces. [WithTTL] and
 // [WithExpires] then apply only if the key does not exist, as for the window of a rate limit.
 func KeepExpiry() Option { return func(o *options) { o.KeepExpiry = true } }

@@ -47,9 +47,9 @@ func checkReplicas(name string, n int) error {
 	return nil
 }
 
-// WithTTL makes the value of a put end after d, which is at most 100 years. The time begins when a node gets the put.
+// WithTTL makes the value of a put expire after d, its time to live, of at most 100 years. The TTL begins when a node gets the put.
 // Then the key reads as deleted, and what the value replaced does not come back. A later put without this option has a
-// value that never ends.
+// value that never expires.
 func WithTTL(d time.Duration) Option {
 	return func(o *options) {
 		o.Reject(kv.CheckTTL(d))
@@ -57,12 +57,12 @@ func WithTTL(d time.Duration) Option {
 	}
 }
 
-// WithExpires makes the value of a put end at t, like [WithTTL]. The clocks of the nodes decide. A zero t means never,
+// WithExpires makes the value of a put expire at t, like [WithTTL]. The clocks of the nodes decide. A zero t means never,
 // so that a put can keep the Expires of a [Version].
 func WithExpires(t time.Time) Option {
 	return func(o *options) {
 		if s := t.Unix(); !t.IsZero() && (s <= 0 || s >= math.MaxInt64/int64(time.Second)) { // no node would accept it
-			o.Reject(fmt.Errorf("the value would end at %v; it must end in the future and within 100 years", t))
+			o.Reject(fmt.Errorf("the value would expire at %v; it must expire in the future and within 100 years", t))
 		}
 		o.Lifetime.Expires = t
 	}

@@ -10,7 +10,7 @@ type Version struct {
 	VectorClock VectorClock
 	// Timestamp is the time of the node that coordinated the write. The database does not use it to order siblings.
 	Timestamp time.Time
-	// Expires is when the value ends, or zero if it never does.
+	// Expires is when the value expires, or zero if it never does.
 	Expires time.Time
 }
 

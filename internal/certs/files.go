@@ -220,7 +220,7 @@ func (l *loaded) checkNow(now time.Time) error {
 	case now.Before(l.from):
 		return fmt.Errorf("the certificate is valid only from %s on", l.from.Format(time.RFC3339))
 	case now.After(l.until):
-		return errors.New("the certificate or its authority has ended at " + l.until.Format(time.RFC3339))
+		return errors.New("the certificate or its authority expired at " + l.until.Format(time.RFC3339))
 	}
 	return nil
 }

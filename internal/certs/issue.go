@@ -96,7 +96,7 @@ func (a *Authority) Client(name string, now time.Time, lifetime time.Duration) (
 // issue issues a certificate that ends with that of the authority, if not before.
 func (a *Authority) issue(template *x509.Certificate, now time.Time, lifetime time.Duration) (*Issued, error) {
 	if now.After(a.cert.NotAfter) {
-		return nil, errors.New("the authority has ended at " + a.cert.NotAfter.Format(time.RFC3339) + "; create another one")
+		return nil, errors.New("the authority expired at " + a.cert.NotAfter.Format(time.RFC3339) + "; create another one")
 	}
 	template.NotBefore, template.NotAfter = now.Add(-clockError), now.Add(lifetime)
 	if template.NotAfter.After(a.cert.NotAfter) {

@@ -108,7 +108,7 @@ func TestHosts(t *testing.T) {
 
 func TestEndedAuthority(t *testing.T) {
 	f := newFolder(t, time.Hour)
-	if _, err := f.Client("alice", time.Now().Add(2*time.Hour), time.Hour); err == nil || !strings.Contains(err.Error(), "has ended") {
+	if _, err := f.Client("alice", time.Now().Add(2*time.Hour), time.Hour); err == nil || !strings.Contains(err.Error(), "expired at") {
 		t.Errorf("an authority that has ended issues a certificate: %v", err)
 	}
 }

@@ -152,7 +152,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 		f.save("n1")(f.Node("n2", []string{"127.0.0.1"}, time.Now(), time.Hour))
 		w.want("the certificate of another node", second, "is for the node n2", 1)
 		f.save("n1")(f.Node("n1", []string{"127.0.0.1"}, time.Now().Add(-3*time.Hour), time.Hour))
-		w.want("a certificate that has ended", second, "has ended", 1)
+		w.want("a certificate that has ended", second, "expired at", 1)
 		f.save("n1")(f.Node("n1", []string{"127.0.0.1"}, time.Now().Add(time.Hour+10*time.Second), time.Hour))
 		w.want("one that begins later", second, "is valid only from", 1)
 		<-time.After(10 * time.Second)
@@ -286,6 +286,6 @@ func TestInvalidCertificate(t *testing.T) {
 		<-time.After(3 * time.Hour)
 		want(files, "")
 		<-time.After(8 * time.Hour)
-		want(files, "has ended at 2000-01-01T10:00:00Z") // with its authority
+		want(files, "expired at 2000-01-01T10:00:00Z") // with its authority
 	})
 }

@@ -39,7 +39,7 @@ type Code uint8
 const (
 	_ Code = iota
 	CodeOK
-	// CodeNotFound means that the key was never written, is deleted, or its value has ended. A later write can
+	// CodeNotFound means that the key was never written, is deleted, or its value has expired. A later write can
 	// use the context of the result.
 	CodeNotFound
 	// CodeQuorum means that too few replicas can be reached. Repeat the request.
@@ -68,7 +68,7 @@ const (
 	// CodeStorageFull means that too few nodes have space for the write. Reads and deletes still work. Repeat
 	// the write when there is space.
 	CodeStorageFull
-	// CodeWrongClock means that the node's clock is more than 10 s off, so the key would end at the wrong
+	// CodeWrongClock means that the node's clock is more than 10 s off, so the key would expire at the wrong
 	// time. Nothing was written. Ask another node.
 	CodeWrongClock
 	// CodeUnsupported means that a member may run a release that does not know the operation. Nothing was
@@ -182,7 +182,7 @@ var infos = [...]CodeInfo{ //nolint:gochecknoglobals // a table that is never wr
 	},
 	CodeNotReady: {
 		Name: "not_ready", Err: ErrNotReady, HTTPStatus: 503, RetryAfter: true, GRPCStatus: grpcUnavailable,
-		Message: "the node is not ready: it has no layout yet, or has not compared its clock for a key that ends; /health says what it waits for",
+		Message: "the node is not ready: it has no layout yet, or has not compared its clock for a key with a TTL; /health says what it waits for",
 	},
 	CodeStopped: {
 		Name: "stopped", Err: ErrStopped, HTTPStatus: 503, RetryAfter: true, GRPCStatus: grpcUnavailable,
@@ -198,7 +198,7 @@ var infos = [...]CodeInfo{ //nolint:gochecknoglobals // a table that is never wr
 	},
 	CodeWrongClock: {
 		Name: "wrong_clock", Err: ErrNotReady, HTTPStatus: 503, RetryAfter: true, GRPCStatus: grpcUnavailable,
-		Message: "the clock of this node is wrong, so the key would end at the wrong time; use another node, or set the clock",
+		Message: "the clock of this node is wrong, so the key would expire at the wrong time; use another node, or set the clock",
 	},
 	CodeUnsupported: {
 		Name: "unsupported", Err: ErrUnsupported, HTTPStatus: 501, GRPCStatus: grpcUnimplemented,

@@ -128,7 +128,7 @@ func (m *Machine) memberStatuses() []core.MemberStatus {
 func (m *Machine) waitReason() string {
 	switch {
 	case !m.started:
-		return "the end of its start"
+		return "its start to complete"
 	case m.roster.Duplicate != nil:
 		return fmt.Sprintf("node ID %s, which is already used by the live node at %s; stop one of the two nodes, or give one of them another ID and an empty data directory", m.roster.Self.ID, m.roster.Duplicate.Addr)
 	case m.roster.DurableCluster != 0 && m.topology.Forming():

@@ -13,6 +13,6 @@ func guardedFamilies(r *Reading) []family {
 		counter("guarded_forwards_total", c.Forwarded, "Requests for guarded keys that this node has passed to an owner."),
 		counter("guarded_forwards_repeated_total", c.Repeated, "Times that this node has asked a further owner, because one has not answered."),
 		counter("guarded_keys_copied_total", c.Copied, "Guarded keys that this node has copied as a new owner."),
-		counter("guarded_keys_erased_total", c.Erased, "Records of guarded keys that were deleted or have ended, and that this node has removed."),
+		counter("guarded_keys_erased_total", c.Erased, "Records of guarded keys that were deleted or have expired, and that this node has removed."),
 	}
 }

@@ -25,10 +25,10 @@ func repairFamilies(r *Reading) []family {
 
 func forgettingFamilies(r *Reading) []family {
 	return []family{
-		counter("tombstones_reaped_total", r.Status.Forgetting.Reaped, "Keys that were deleted or have ended, and that this node has removed."),
+		counter("tombstones_reaped_total", r.Status.Forgetting.Reaped, "Tombstones of deleted or expired keys that this node has removed (garbage collection)."),
 		counter("clock_entries_pruned_total", r.Status.Forgetting.Pruned, "Clock entries that this node has removed."),
-		gauge("forgetting_keys_waiting", r.Status.Forgetting.Waiting, "Keys that all members have confirmed once, and that are removed after 7 minutes if nothing changes."),
-		counter("forgetting_rounds_cancelled_total", r.Status.Forgetting.Cancelled, "Rounds of forgetting that were cancelled because a member restarted, joined or did not answer."),
+		gauge("forgetting_keys_waiting", r.Status.Forgetting.Waiting, "Tombstones that all members have confirmed once, and that are removed after 7 minutes if nothing changes."),
+		counter("forgetting_rounds_cancelled_total", r.Status.Forgetting.Cancelled, "Rounds of tombstone garbage collection that were cancelled because a member restarted, joined or did not answer."),
 		gauge("forgetting_blocked", boolValue(r.Status.Forgetting.Blocker != ""), "1 if a member blocks the removal of tombstones, otherwise 0. The command dynamo status names the member."),
 		counter("lost_data_total", r.Status.Alarms.LostData, "Sibling sets which show that this node's disk has lost acknowledged data."),
 		counter("conflicts_total", r.Status.Alarms.Conflicts, "Sibling sets that were refused because one dot had two different values."),

@@ -250,7 +250,7 @@ func migrateWithFault(t *testing.T, from, to string, f *fault) error {
 		return fmt.Errorf("no operation failed, but the migration did: %w", err)
 	case err != nil && !errors.Is(err, f.err):
 		return fmt.Errorf("the error is %w, which is not the injected one", err)
-	case errors.Is(err, syscall.ENOSPC) && !strings.Contains(err.Error(), "make room on"):
+	case errors.Is(err, syscall.ENOSPC) && !strings.Contains(err.Error(), "free some disk space"):
 		return fmt.Errorf("error without advice: %w", err)
 	}
 	was, ownerErr := n.owner(from, to)

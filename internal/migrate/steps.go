@@ -86,7 +86,7 @@ func (r *migration) checkSpace(taken int64) error {
 	room := driver.CopyRoom(r.total.keys, r.total.bytes)
 	need := spaceMargin + room - min(room, uint64(max(0, taken)))
 	if free, known := r.dir.Available(); known && free < need {
-		return fmt.Errorf("%w: it needs up to %s for %d keys, but %s are free; make room on it, or move the directory to a larger disk",
+		return fmt.Errorf("%w: it needs up to %s for %d keys, but %s are free; free some disk space, or move the directory to a larger disk",
 			ErrNoRoom, storage.Size(need), r.total.keys, storage.Size(free))
 	}
 	return nil

@@ -44,7 +44,7 @@ type Owner struct {
 type GuardedValue struct {
 	Type    string    `json:"type"`             // value, set or map
 	Version string    `json:"version"`          // a decimal number
-	Expires time.Time `json:"expires,omitzero"` // when the value ends; absent if it never does
+	Expires time.Time `json:"expires,omitzero"` // when the value expires; absent if it never does
 	Bytes   int       `json:"bytes"`
 }
 

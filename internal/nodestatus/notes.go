@@ -136,7 +136,7 @@ func (n *noteList) addWork(st *Status) {
 func (n *noteList) addCertificate(t *TLS, now time.Time) {
 	const soon = 14 * 24 * time.Hour // as in the alert DynamoCertificateEnds
 	n.urgentWhen(!t.Until.IsZero() && t.Until.Sub(now) < soon,
-		"the certificate ends soon or has ended; renew it with 'dynamo cert', or with the authority that has issued it")
+		"the certificate expires soon or has expired; renew it with 'dynamo cert', or with the authority that has issued it")
 	n.urgentWhen(t.Fault != "", "the certificate files have changed and cannot be used, so the node keeps its certificate: %s", t.Fault)
 	last := "there was none since the start"
 	if !t.LastPlain.IsZero() {

@@ -382,7 +382,7 @@ func TestFailures(t *testing.T) {
 		},
 		"not ready": {
 			"GET", result(core.CodeNotReady, 0, 0, 0), 503,
-			`{"error":{"code":"not_ready","message":"the node is not ready: it has no layout yet, or has not compared its clock for a key that ends; /health says what it waits for","request_id":"r1"}}`, true,
+			`{"error":{"code":"not_ready","message":"the node is not ready: it has no layout yet, or has not compared its clock for a key with a TTL; /health says what it waits for","request_id":"r1"}}`, true,
 		},
 		"stopped": {
 			"GET", result(core.CodeStopped, 0, 0, 0), 503,
@@ -390,7 +390,7 @@ func TestFailures(t *testing.T) {
 		},
 		"a wrong clock": {
 			"PUT", result(core.CodeWrongClock, core.NotWritten, 0, 0), 503,
-			`{"error":{"code":"wrong_clock","message":"the clock of this node is wrong, so the key would end at the wrong time; ` +
+			`{"error":{"code":"wrong_clock","message":"the clock of this node is wrong, so the key would expire at the wrong time; ` +
 				`use another node, or set the clock","outcome":"not_written","request_id":"r1"}}`, true,
 		},
 		"not known to all nodes": {

@@ -132,7 +132,7 @@ func cluster() []Setting {
 		setting("AdvertiseAddr", "advertise-addr", "", nil,
 			"host:port at which other nodes reach this one; if empty, the listening address"),
 		setting("Zone", "zone", "", upToBytes(ring.MaxZoneBytes),
-			"name of the rack or room that can fail as a whole, %s; replicas are in different zones if possible"),
+			"name of the failure domain, such as a rack or an availability zone, %s; replicas are in different zones if possible"),
 		setting("Datacentre", "datacentre", "", upToBytes(ring.MaxZoneBytes),
 			"name of the datacentre, %s; each can have its own copies of all keys, see dynamo layout set"),
 		setting("Weight", "weight", uint32(1), between[uint32](1, 1<<16),
@@ -156,7 +156,7 @@ func cluster() []Setting {
 		setting("TombstoneTTL", "tombstone-ttl", 7*day, between(id.MinTombstoneTTL, 365*day),
 			"shortest time between a delete and the removal of its tombstone, %s"),
 		setting("TombstoneInterval", "tombstone-interval", time.Minute, between(time.Second, day),
-			"pause between two searches for keys that can be forgotten, %s"),
+			"pause between two scans for tombstones that can be removed (garbage collection), %s"),
 	}
 }
 
@@ -179,11 +179,11 @@ func background() []Setting {
 		setting("Room.Enabled", "room-enabled", true, nil,
 			"measure the free space of the disk or memory, and refuse writes if it is full"),
 		setting("Room.LowBytes", "room-low-bytes", int64(thresholds.Low.Bytes), atLeast[int64](0),
-			"free space below which a node warns, in bytes, at least Room.FullBytes"),
+			"free disk space below which a node warns, in bytes, at least Room.FullBytes"),
 		setting("Room.LowShare", "room-low-share", thresholds.Low.Share, atLeast(0.0),
 			"the same as a share of the total; the lower limit applies; at least Room.FullShare and below 1"),
 		setting("Room.FullBytes", "room-full-bytes", int64(thresholds.Full.Bytes), atLeast[int64](0),
-			"free space below which a node refuses writes except deletes, in bytes, %s"),
+			"free disk space below which a node refuses writes except deletes, in bytes, %s"),
 		setting("Room.FullShare", "room-full-share", thresholds.Full.Share, atLeast(0.0),
 			"the same as a share of the total; the lower limit applies; %s"),
 	}

@@ -46,7 +46,7 @@ func Open(o Options, drivers ...Driver) (Engine, Identity, error) {
 func advice(err error) string {
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return "; the disk is full: make room on it, or give the node another directory"
+		return "; the disk is full: free some disk space, or give the node another directory"
 	case errors.Is(err, syscall.EROFS):
 		return "; the file system is read-only: mount it for writing, or give the node another directory"
 	case errors.Is(err, fs.ErrPermission):

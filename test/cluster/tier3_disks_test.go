@@ -112,7 +112,7 @@ func TestTier3FullDisk(t *testing.T) {
 // report why, and so must a restart on the full disk. No acknowledged write may be lost, the
 // other nodes must continue, and the node must start again when the disk has space.
 func TestTier3DiskRunsFull(t *testing.T) {
-	const noSpace, advice = "no space left on device", "the disk is full: make room on it"
+	const noSpace, advice = "no space left on device", "the disk is full: free some disk space"
 	for engine, says := range map[string]struct {
 		stopping []string // one of these texts
 		starting string

@@ -258,7 +258,7 @@ const (
 	Reason_REASON_NOT_READY         Reason = 10 // the node has no layout yet; use another node
 	Reason_REASON_STOPPED           Reason = 11 // the node is stopping; use another node
 	Reason_REASON_STORAGE_FULL      Reason = 12 // too few nodes have space for the write
-	Reason_REASON_WRONG_CLOCK       Reason = 13 // the node's clock is wrong, and the value would end at the wrong time; use another node
+	Reason_REASON_WRONG_CLOCK       Reason = 13 // the node's clock is wrong, and the value would expire at the wrong time; use another node
 	Reason_REASON_UNSUPPORTED       Reason = 14 // some nodes run a release that does not know this operation
 	Reason_REASON_STALE             Reason = 15 // the nodes that can be reached miss a write that the client has seen
 	Reason_REASON_UNAUTHENTICATED   Reason = 16 // the client has not proven who it is
@@ -672,7 +672,7 @@ type Value struct {
 	// Timestamp is the wall clock of the coordinator at the write, in nanoseconds since 1970. It is
 	// only informative.
 	Timestamp int64 `protobuf:"fixed64,3,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
-	// Expires is the time at which the value ends, in nanoseconds since 1970. 0 means never.
+	// Expires is the time at which the value expires, in nanoseconds since 1970. 0 means never.
 	Expires       int64 `protobuf:"fixed64,4,opt,name=expires,proto3" json:"expires,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -752,8 +752,8 @@ type PutRequest struct {
 	// Write_id names the write, so that a retry is not executed twice. It has 16 random bytes, not
 	// all zero, or is empty.
 	WriteId []byte `protobuf:"bytes,7,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
-	// Ttl is the time in nanoseconds after which the value ends, and expires the time at which it
-	// ends, in nanoseconds since 1970. At most one of them is set. 0 means never.
+	// Ttl is the time in nanoseconds after which the value expires, and expires the time at which it
+	// does, in nanoseconds since 1970. At most one of them is set. 0 means never.
 	Ttl           uint64 `protobuf:"varint,8,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	Expires       int64  `protobuf:"fixed64,9,opt,name=expires,proto3" json:"expires,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2477,7 +2477,7 @@ type Request_Keys struct {
 
 type Request_EndingPut struct {
 	// Ending_put is a put with ttl or expires. A node of an older release refuses it. In put it would
-	// ignore these fields, and the value would never end.
+	// ignore these fields, and the value would never expire.
 	EndingPut *PutRequest `protobuf:"bytes,9,opt,name=ending_put,json=endingPut,proto3,oneof"`
 }
 

@@ -216,7 +216,7 @@ func TestFullDisk(t *testing.T) {
 			if err = e.Close(); err == nil {
 				t.Errorf("operation %d: the disk is full, but no error was returned", at)
 			}
-		case !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "the disk is full: make room on it"):
+		case !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "the disk is full: free some disk space"):
 			t.Errorf("operation %d: %v, want an error that says to free space", at, err)
 		}
 		o.FS = disk.FS()

@@ -108,7 +108,7 @@ func TestFullDisk(t *testing.T) {
 		case err == nil:
 			// The failing operation was in the background, or will be in Close.
 			_ = e.Close()
-		case !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "the disk is full: make room on it"):
+		case !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "the disk is full: free some disk space"):
 			t.Errorf("operation %d: %v; want an error that says to free space", at, err)
 		}
 		if n := open.Load(); n != 0 {

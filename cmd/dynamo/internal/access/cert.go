@@ -68,7 +68,7 @@ func (c *certificate) register(cmd *cobra.Command, days int) {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&c.dir, "dir", certFolder, "folder for the files of all certificates")
-	f.IntVar(&c.days, "days", days, "days until the certificate ends")
+	f.IntVar(&c.days, "days", days, "days until the certificate expires")
 	f.BoolVar(&c.overwrite, "overwrite", false, "replace the certificate and its key if they exist")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		return cli.Usage(cmd, cmp.Or(cli.Between("days", c.days, 1, maxDays), cli.Require(c.dir != "", "dir is empty; it must be the name of a folder")))

@@ -210,7 +210,7 @@ This command lets them go on with what is left. A guarded key may then have an
 older value or be missing, so a lock can have two holders.
 
 Without --force it only says what would be lost. Stop the holders of locks
-first, or wait until their locks have ended.`,
+first, or wait until their locks have expired.`,
 		Example: `  dynamo layout accept-loss
   dynamo layout accept-loss --force`,
 		Args: cli.Arguments(0, 0),

@@ -112,7 +112,7 @@ func (st *status) text(coloured bool) string {
 		b.Linef("guarded keys: available in %d of %s", g.Partitions-g.Unavailable, cli.Plural(g.Partitions, "partition"))
 	}
 	if t := &st.TLS; !t.Until.IsZero() {
-		b.Linef("the certificate ends at %s", t.Until.Format(time.RFC3339))
+		b.Linef("the certificate expires at %s", t.Until.Format(time.RFC3339))
 	}
 	for _, note := range (*nodestatus.Status)(st).Notes(time.Now()) {
 		colour := cli.Yellow

@@ -34,9 +34,9 @@ in which they were made. With - the backup is read from standard input.
 
 Only keys that do not exist are written. With --replace, keys whose values
 differ from the backup get its values. Keys that are not in the backup stay, and
-values that have ended since then are left out. In another cluster, the versions
-of all guarded keys go on far above those of the backup's cluster. --replace
-also replaces locks that clients hold, unless you add --skip-guarded.
+values that have expired since then are left out. In another cluster, the
+versions of all guarded keys go on far above those of the backup's cluster.
+--replace also replaces locks that clients hold, unless you add --skip-guarded.
 
 If the command is interrupted, run it again to continue.`,
 		Example: `  dynamo restore full.bak --addr 10.0.0.1:7171
@@ -129,7 +129,7 @@ func (r *restoration) text(result *backup.Restoration) string {
 	} else {
 		line(result.Present, "not changed: exists already; --replace replaces values that differ")
 	}
-	line(result.Ended, "left out: all values have ended since the backup")
+	line(result.Ended, "left out: all values have expired since the backup")
 	listSome(&b, result.Failed, result.MoreFailed, backup.MaxFailed, func(f *backup.FailedKey) {
 		where := ""
 		if f.Database != 0 {

@@ -89,18 +89,18 @@ func (v *explainedSibling) content() (what, size string) {
 	size = strconv.Itoa(v.Bytes)
 	switch {
 	case v.SetsEnd:
-		return "end", "-"
+		return "expiry", "-"
 	case v.Tombstone:
 		return "tombstone", size
 	case v.Dropped:
 		return "dropped value", "-"
 	case v.Ended:
-		return "ended value", size
+		return "expired value", size
 	}
 	return "value", size
 }
 
-// end returns when the value ends, or "-" if it never does.
+// end returns when the value expires, or "-" if it never does.
 func (v *explainedSibling) end() string {
 	if v.Expires.IsZero() {
 		return "-"
@@ -121,16 +121,18 @@ func newExplain() *cobra.Command {
 partition of the key, the layout, the owners in order, and the fallbacks. For
 each node it shows the dot and the size of every sibling, including tombstones,
 or why the node has not answered. It also shows hints for the key. A second
-table has the time, the end and the clock of each sibling. Values are not shown.
+table has the timestamp, the expiry time and the vector clock of each sibling.
+Values are not shown.
 
 Of a counter it shows the number that each node has, and of a set or map the
 number of members or fields. Their siblings are the changes that still count;
 the second table has the latest 100.
 
-A value with a ttl ends. Soon after the end, each node drops its data.
+Soon after a value has expired, each node drops its data. It is then shown as a
+dropped value.
 
 With --guarded it shows the owners of a guarded key with their disks, whether
-the node reaches a majority of them, and the version and the end of the key.`,
+the node reaches a majority of them, and the key's version and expiry time.`,
 		Example: `  dynamo explain greeting
   dynamo explain greeting --json | jq '.nodes[] | {id, copy: .held.copy}'`,
 		Args: cli.Arguments(1, 1),
@@ -181,11 +183,11 @@ func (e *explained) text(key string, coloured bool) string {
 	return b.String()
 }
 
-// siblings returns a table with the time, the end and the clock of each sibling. Each clock entry
+// siblings returns a table with the time, the expiry and the clock of each sibling. Each clock entry
 // has its own line. If nodes store a sibling with different clocks, the table has all of
 // them.
 func (e *explained) siblings() [][]string {
-	rows := [][]string{{"DOT", "TIME", "ENDS", "CLOCK"}}
+	rows := [][]string{{"DOT", "TIME", "EXPIRES", "CLOCK"}}
 	seen := map[string]bool{}
 	add := func(s *explainedSet) {
 		for i := range s.Siblings {

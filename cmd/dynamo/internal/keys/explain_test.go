@@ -33,16 +33,16 @@ n3 uses layout 3-00000abc, stable
 n3 has a marker since 2026-11-26T10:00:00Z that n1 missed a write
 n3 has a hint for node-2
 
-NODE    ROLE      STATUS  HOLDS               BYTES  DOT
-n1      owner     alive   value               5      n1~0000000000000007.1:3
-n1      owner     alive   tombstone           0      node-2~0000000000000009.1:1
-n1      owner     alive   dropped value       -      node-2~0000000000000009.1:2
-node-2  incoming  dead    ?                   -      -
-n3      fallback  alive   value (hint)        5      n1~0000000000000007.1:3
-n3      fallback  alive   ended value (hint)  7      node-2~0000000000000009.1:2
-n4      fallback  alive   nothing             -      -
+NODE    ROLE      STATUS  HOLDS                 BYTES  DOT
+n1      owner     alive   value                 5      n1~0000000000000007.1:3
+n1      owner     alive   tombstone             0      node-2~0000000000000009.1:1
+n1      owner     alive   dropped value         -      node-2~0000000000000009.1:2
+node-2  incoming  dead    ?                     -      -
+n3      fallback  alive   value (hint)          5      n1~0000000000000007.1:3
+n3      fallback  alive   expired value (hint)  7      node-2~0000000000000009.1:2
+n4      fallback  alive   nothing               -      -
 
-DOT                          TIME                  ENDS                  CLOCK
+DOT                          TIME                  EXPIRES               CLOCK
 n1~0000000000000007.1:3      2026-11-26T15:41:18Z  -                     a~0000000000000001.1:2
                                                                          n1~0000000000000007.1:3
 node-2~0000000000000009.1:1  2026-11-26T15:41:19Z  -                     -

@@ -44,7 +44,7 @@ prints {"version","data","expires"}, or the version "0" if the key is not found.
   dynamo get lock --guarded --json | jq -r .version`,
 		Args: cli.Arguments(1, 1),
 	}
-	q.register(cmd, `print {"context","siblings":[{"data","timestamp","expires"}]}, with the data in base64; expires is missing if the value never ends`)
+	q.register(cmd, `print {"context","siblings":[{"data","timestamp","expires"}]}, with the data in base64; expires is missing if the value never expires`)
 	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
 	cmd.Flags().StringVar(&q.seen, "seen", "", "context of an earlier get or put of the key, which the answer must cover")
 	cmd.Flags().String("repair", "", "read repair: background (unless set), or blocking, so that later blocking reads never return an older state")

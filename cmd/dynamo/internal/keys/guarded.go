@@ -20,7 +20,7 @@ import (
 
 // registerGuarded adds the flags for guarded keys, and the check that they are not mixed with those for ordinary ones.
 func (q *request) registerGuarded(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&q.guarded, "guarded", false, "use guarded keys, which a majority of their owners changes")
+	cmd.Flags().BoolVar(&q.guarded, "guarded", false, "use guarded keys, which are linearizable and support compare-and-set; they are separate from ordinary keys")
 	cmd.Flags().IntVar(&q.database, "db", core.DefaultDatabase, fmt.Sprintf("with --guarded: the database, 1 to %d", core.MaxDatabase))
 	before := cmd.PreRunE
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error { return cmp.Or(before(cmd, args), q.checkKind(cmd)) }
@@ -139,9 +139,9 @@ func (e *explainedGuarded) text(key string, coloured bool) string {
 	case v == nil:
 		b.Linef("it does not exist")
 	case v.Expires.IsZero():
-		b.Linef("%s of %s, version %s, no end", v.Type, cli.Plural(v.Bytes, "byte"), v.Version)
+		b.Linef("%s of %s, version %s, never expires", v.Type, cli.Plural(v.Bytes, "byte"), v.Version)
 	default:
-		b.Linef("%s of %s, version %s, ends at %s", v.Type, cli.Plural(v.Bytes, "byte"), v.Version, v.Expires.Format(time.RFC3339))
+		b.Linef("%s of %s, version %s, expires at %s", v.Type, cli.Plural(v.Bytes, "byte"), v.Version, v.Expires.Format(time.RFC3339))
 	}
 	rows := [][]string{{"NODE", "ROLE", "STATUS", "DISK"}}
 	for i, g := range e.Groups {

@@ -28,11 +28,13 @@ standard input. With --file, read it from a file.
 The value replaces all stored values. With --context it replaces only the values
 that the context covers. Use this to resolve siblings from 'dynamo get'.
 
-With --ttl or --expires the value ends. Then the key reads as deleted.
+With --ttl (time to live) or --expires, the value expires, and the key then
+reads as deleted. A later put without them stores a value that never expires.
 
-With --guarded it prints the new version of the key, which is a fencing token.
-If the condition of --if-missing or --if-version does not hold, nothing is
-written, and the exit code is 9.`,
+With --guarded the write is linearizable, and prints the new version of the key,
+which is a fencing token. --if-missing or --if-version makes it a
+compare-and-set: if the condition does not hold, nothing is written, and the
+exit code is 9.`,
 		Example: `  dynamo put greeting hello
   date | dynamo put now -
   dynamo put session/7 token --ttl 30m
@@ -43,8 +45,8 @@ written, and the exit code is 9.`,
 	}
 	q.register(cmd, "print the context that covers the new value, or the version, as JSON")
 	q.registerWrite(cmd, "replace only the values that this context covers")
-	cmd.Flags().String("ttl", "", "the value ends after this time, such as 90s, 30m, 12h or 7d")
-	cmd.Flags().String("expires", "", "the value ends at this time: RFC 3339, such as 2030-01-31T10:00:00Z, or Unix seconds")
+	cmd.Flags().String("ttl", "", "time to live: the value expires after this time, such as 90s, 30m, 12h or 7d")
+	cmd.Flags().String("expires", "", "the value expires at this time: RFC 3339, such as 2030-01-31T10:00:00Z, or Unix seconds")
 	cmd.Flags().StringVar(&file, "file", "", "read the value from this file")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		value, err := valueFrom(cmd, args[1:], file)

@@ -36,15 +36,16 @@ func newLock() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lock NAME -- COMMAND [ARGUMENT...]",
 		Short: "Run a command while holding a lock",
-		Long: `Wait for the lock NAME, which is a guarded key, and run COMMAND. Renew the lock
-while the command runs, and release it when the command exits. The command finds
-the fencing token in DYNAMO_LOCK_TOKEN. Signals are passed on to it.
+		Long: `Wait for the lock NAME, and run COMMAND. The lock is a guarded (linearizable)
+key with a TTL. Renew it while the command runs, and release it when the command
+exits. The command finds the fencing token in DYNAMO_LOCK_TOKEN. Signals are
+passed on to it.
 
 If the lock cannot be renewed, the command and its children get SIGTERM, and
 SIGKILL before the lock can expire. Children that outlive the command are
 stopped in the same way. On Windows they are killed at once.
 
-The exit code is that of the command, or 128 plus the signal that has ended it.
+The exit code is that of the command, or 128 plus the signal that killed it.
 It is 9 if somebody else holds the lock at the end of --wait, 11 if the lock was
 lost, 126 if the command cannot be run, and 127 if it is not found.`,
 		Example: `  dynamo lock migration -- ./migrate.sh --all

@@ -55,7 +55,7 @@ func listenDebug(cmd *cobra.Command, addr string) (*debugServer, error) {
 	go func() {
 		defer close(d.ended)
 		if err := d.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			cmd.PrintErrf("dynamo: warning: the debug server ended: %v\n", err)
+			cmd.PrintErrf("dynamo: warning: the debug server stopped: %v\n", err)
 		}
 	}()
 	return d, nil

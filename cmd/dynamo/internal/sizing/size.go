@@ -106,7 +106,7 @@ func (e *estimate) text() string {
 		{"disk", size(e.Uses.DiskBytes), size(e.Provide.DiskBytes)},
 		{"cores", fmt.Sprintf("%.2f", e.Uses.Cores), fmt.Sprintf("%.0f", e.Provide.Cores)},
 	})
-	b.Linef("\nPROVIDE has room for rewritten data, peaks and a failed node.")
+	b.Linef("\nPROVIDE includes a reserve for rewritten data, peaks and a failed node.")
 	if e.Uses.DiskBytes > 0 {
 		b.Linef("With about %s of memory, reads do not wait for the disk.", size(e.CachedMemoryBytes))
 	}
