@@ -46,7 +46,7 @@ func StoresTypes(format string) bool { return format != "" && format != "1" }
 func (d *decoder) types(records []Record) {
 	for i := range records {
 		for j := range records[i].Values {
-			if len(d.rest) == 0 || d.rest[0] > byte(types.Map) {
+			if len(d.rest) == 0 || d.rest[0] > byte(types.MaxType) {
 				d.failed = true
 				return
 			}

@@ -195,7 +195,7 @@ func (d *decoder) head() (s state) {
 		d.rest, d.err = nil, errMalformed
 		return state{}
 	}
-	s.value.Type, s.value.Version, s.value.Expires = types.Type(d.number(uint64(types.Map))), d.number(math.MaxInt64), int64(d.number(math.MaxInt64))
+	s.value.Type, s.value.Version, s.value.Expires = types.Type(d.number(uint64(types.MaxType))), d.number(math.MaxInt64), int64(d.number(math.MaxInt64))
 	return s
 }
 

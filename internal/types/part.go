@@ -18,6 +18,9 @@ const (
 	Value
 	Set
 	Map
+
+	// MaxType is the highest valid Type, for range checks and for arrays that are indexed by type. It must stay last.
+	MaxType Type = iota - 1
 )
 
 // String returns the name that clients see.

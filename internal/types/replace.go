@@ -39,7 +39,7 @@ func Replace(set version.Siblings, context version.Clock, w version.Write) []ver
 // versions: counters has the first one, and next the one that follows an index, or -1.
 func countersOf(set version.Siblings, context version.Clock) (counters, next []int) {
 	next = make([]int, len(set.Versions))
-	var byName [Map + 1]map[string]int // the index in counters
+	var byName [MaxType + 1]map[string]int // the index in counters
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		if v.Kind != version.Count || !context.Covers(v.Dot) {

@@ -110,7 +110,7 @@ func (u *Update) Check() error {
 	}
 	for i := range u.Changes {
 		c := &u.Changes[i]
-		possible := c.Action > 0 && c.Action < actions && u.Type <= Map
+		possible := c.Action > 0 && c.Action < actions && u.Type <= MaxType
 		switch {
 		case c.Action == End:
 			possible = len(u.Changes) == 1

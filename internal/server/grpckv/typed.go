@@ -37,7 +37,7 @@ func (s *Service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) error 
 		return err
 	}
 	// Check refuses an unknown type or action, which becomes 0.
-	u := types.Update{Type: known(m.Type, types.Map), Changes: make([]types.Change, len(m.Changes))}
+	u := types.Update{Type: known(m.Type, types.MaxType), Changes: make([]types.Change, len(m.Changes))}
 	for i, c := range m.Changes {
 		u.Changes[i] = types.Change{Action: known(c.GetAction(), types.Remove), Field: c.GetField(), Value: c.GetValue(), Number: c.GetNumber()}
 	}

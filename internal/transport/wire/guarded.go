@@ -183,7 +183,7 @@ func guardedValue(in *dynamov1.ProposedValue) (core.GuardedValue, error) {
 	if in.GetExpires() < 0 {
 		return core.GuardedValue{}, fmt.Errorf("the end of a guarded value is %d; it must not be negative", in.GetExpires())
 	}
-	typ, err := enum(int32(in.GetType()), types.Map)
+	typ, err := enum(int32(in.GetType()), types.MaxType)
 	out := core.GuardedValue{
 		Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion(),
 		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()),
