@@ -13,12 +13,14 @@
 //	call.go        a command that runs, and its requests to the runtime
 //	recent.go      the latest writes of a connection, which its requests must see
 //	table.go       the commands of database 0, with a handler for each
-//	strings.go …   handlers, one file for each group
+//	reading.go     fetches keys for the commands that only read; package onekey has their replies, for all databases
+//	strings.go …   the other handlers, one file for each group
 //	guarded.go     the table of the databases 1 to 15, whose commands are in package onekey and run in package batch
 //	scripts.go     EVAL and SCRIPT; package script runs them
 //
-// A new command needs a line in the table and a handler. The handler checks the arguments, starts requests with
-// call.get, call.write and their like, and sets call.reply, which writes the reply when all requests have ended.
+// A new command that only reads needs an entry in onekey.Readers. Any other needs a line in the table and a handler. The
+// handler checks the arguments, starts requests with call.get, call.write and their like, and sets call.reply, which
+// writes the reply when all requests have ended.
 //
 // The package reads the protocol itself. The usual library, tidwall/redcon, has no limit for the size of a command,
 // and its parser panics on a negative length such as $-2.

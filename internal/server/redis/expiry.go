@@ -14,10 +14,6 @@ func expiryCommands() []command {
 		{"expireat", -3, writes, 1, 1, 1, expire(syntax.UnixSeconds), "sets when a value ends"},
 		{"pexpireat", -3, writes, 1, 1, 1, expire(syntax.UnixMilliseconds), "sets when a value ends"},
 		{"persist", 2, writes, 1, 1, 1, persist, "keeps a value for ever"},
-		{"ttl", 2, reads, 1, 1, 1, left(syntax.Seconds), "the time until a value ends"},
-		{"pttl", 2, reads, 1, 1, 1, left(syntax.Milliseconds), "the time until a value ends"},
-		{"expiretime", 2, reads, 1, 1, 1, left(syntax.UnixSeconds), "when a value ends"},
-		{"pexpiretime", 2, reads, 1, 1, 1, left(syntax.UnixMilliseconds), "when a value ends"},
 	}
 }
 
@@ -72,9 +68,10 @@ func persist(c *call, _ [][]byte) {
 
 func replyFound(c *call, w *writer) { w.truth(c.first.found) }
 
+// getex reports an invalid time only if the key is a string, as Redis does.
 func getex(c *call, args [][]byte) {
 	e, line := syntax.ParseGetEx(args[2:], now())
-	if line != "" {
+	if line == syntax.ErrSyntax {
 		c.fail(line)
 		return
 	}
@@ -88,7 +85,10 @@ func getex(c *call, args [][]byte) {
 	c.get(c.key, func(r *request) {
 		before = r.value()
 		switch {
-		case before == nil || !e.Given || e.At == before.Expires:
+		case before == nil:
+		case line != "":
+			c.fail(line)
+		case !e.Given || e.At == before.Expires:
 		case e.IsPast(now()):
 			if previous {
 				r.then = changed
@@ -100,19 +100,4 @@ func getex(c *call, args [][]byte) {
 		}
 	})
 	c.reply = func(_ *call, w *writer) { writeVersion(w, before) }
-}
-
-// left replies with the time until a value ends, or the Unix time at which it does. -2 means that there is no value, and
-// -1 that it has no end.
-func left(u syntax.Unit) func(*call, [][]byte) {
-	return func(c *call, _ [][]byte) {
-		c.reply = func(c *call, w *writer) {
-			if c.first.typ() == types.None {
-				w.integer(-2)
-			} else {
-				w.integer(u.Left(types.Ends(c.first.result.Set, now()), now()))
-			}
-		}
-		c.read(nil)
-	}
 }

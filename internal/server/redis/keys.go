@@ -3,7 +3,6 @@ package redis
 import (
 	"sync/atomic"
 
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -11,16 +10,8 @@ func keyCommands() []command {
 	return []command{
 		{"del", -2, writes, 1, -1, 1, del, "deletes keys"},
 		{"unlink", -2, writes, 1, -1, 1, del, "DEL"},
-		{"exists", -2, reads, 1, -1, 1, count, "the number of keys that exist"},
-		{"touch", -2, reads, 1, -1, 1, count, "EXISTS"},
 		{"rename", 3, reads | writes, 1, 2, 1, rename, "copies a key to another one, and then deletes it"},
-		{"type", 2, reads, 1, 1, 1, typeOfKey, "the type of a value"},
 	}
-}
-
-func typeOfKey(c *call, _ [][]byte) {
-	c.reply = func(c *call, w *writer) { w.status(syntax.TypeName(c.first.typ())) }
-	c.read(nil)
 }
 
 // del deletes the keys that it finds. It counts those that still existed when they were deleted, because another client
@@ -51,17 +42,6 @@ func del(c *call, args [][]byte) {
 			return
 		}
 		r.read(remove)
-	}
-}
-
-func count(c *call, args [][]byte) {
-	found := c.replyCount()
-	for _, arg := range args[1:] {
-		r := c.next(arg)
-		if r == nil {
-			return
-		}
-		r.read(found)
 	}
 }
 

@@ -11,18 +11,13 @@ import (
 
 func stringCommands() []command {
 	return []command{
-		{"get", 2, reads, 1, 1, 1, get, "the value of a key"},
 		{"set", -3, writes, 1, 1, 1, set, "replaces a value; with EX, PX, EXAT, PXAT, KEEPTTL and GET"},
 		{"setex", 4, writes, 1, 1, 1, setWithTTL(syntax.Seconds), "SET with EX"},
 		{"psetex", 4, writes, 1, 1, 1, setWithTTL(syntax.Milliseconds), "SET with PX"},
 		{"getset", 3, reads | writes, 1, 1, 1, getset, "SET with GET"},
 		{"getdel", 2, reads | writes, 1, 1, 1, getdel, "reads and deletes a key"},
 		{"getex", -2, reads | writes, 1, 1, 1, getex, "reads a value and changes when it ends"},
-		{"mget", -2, reads, 1, -1, 1, mget, "the values of several keys"},
 		{"mset", -3, writes, 1, -1, 2, mset, "writes several keys, each on its own"},
-		{"strlen", 2, reads, 1, 1, 1, strlen, "the length of a value"},
-		{"getrange", 4, reads, 1, 1, 1, getrange, "a part of a value"},
-		{"substr", 4, reads, 1, 1, 1, getrange, "GETRANGE"},
 	}
 }
 
@@ -33,68 +28,6 @@ func (r *request) value() *version.Version { return types.Newest(r.result.Set) }
 func (r *request) shown() *version.Version {
 	values, _ := types.AsValues(r.result.Set, now())
 	return types.Newest(values)
-}
-
-func get(c *call, _ [][]byte) {
-	c.reply = replyValue
-	c.get(c.key, nil)
-}
-
-func replyValue(c *call, w *writer) { writeVersion(w, c.first.value()) }
-
-func strlen(c *call, _ [][]byte) {
-	c.reply = func(c *call, w *writer) {
-		if v := c.first.value(); v != nil {
-			w.integer(int64(len(v.Data)))
-		} else {
-			w.integer(0)
-		}
-	}
-	c.get(c.key, nil)
-}
-
-// mget replies with null for a key that is a set or hash, as Redis does.
-func mget(c *call, args [][]byte) {
-	keys := args[1:]
-	if !c.reserve(core.OpGet, int64(len(keys))*replyEntryBytes) {
-		return
-	}
-	values := make([][]byte, len(keys))
-	c.reply = func(_ *call, w *writer) {
-		w.array(len(values))
-		for _, value := range values {
-			writeData(w, value)
-		}
-	}
-	for i, key := range keys {
-		r := c.next(key)
-		if r == nil {
-			return
-		}
-		r.read(func(r *request) {
-			if v := r.shown(); v != nil {
-				values[i] = notNil(v.Data)
-				r.keep()
-			}
-		})
-	}
-}
-
-func getrange(c *call, args [][]byte) {
-	first, ok1 := types.Number(args[2])
-	last, ok2 := types.Number(args[3])
-	if !ok1 || !ok2 {
-		c.fail(syntax.ErrInteger)
-		return
-	}
-	c.reply = func(c *call, w *writer) {
-		if v := c.first.value(); v != nil {
-			w.bulk(syntax.Part(v.Data, first, last))
-		} else {
-			w.text("")
-		}
-	}
-	c.get(c.key, nil)
 }
 
 // set replaces a value. Without a need to read, one request is enough.

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
@@ -21,42 +20,7 @@ func (r *request) typ() types.Type {
 	return typ
 }
 
-// fields reads a set or map, and replies with write. A missing key has no fields. Only some fields are read if there are
-// names, which must stay valid.
-func (c *call) fields(typ types.Type, names [][]byte, write func(*writer, []types.Field)) {
-	if !c.reserve(core.OpGet, bytesOf(names)) {
-		return
-	}
-	var fields []types.Field
-	c.reply = func(_ *call, w *writer) { write(w, fields) }
-	c.read(func(r *request) {
-		var found types.Type
-		if len(names) > 0 && len(names) <= fewNames {
-			found, fields = types.ReadOnly(r.result.Set, now(), names)
-		} else {
-			found, fields = types.Read(r.result.Set, now())
-		}
-		if found != typ && found != types.None {
-			c.fail(syntax.ErrWrongType)
-		}
-		if len(names) > 1 { // a name may be repeated, and then its value is too
-			c.reserve(core.OpGet, replySize(fields, names))
-		}
-	})
-}
-
-// fewNames is for how many names it is faster not to read all fields.
-const fewNames = 16
-
-// replySize returns the memory of a reply with a value for each name, in bytes.
-func replySize(fields []types.Field, names [][]byte) (n int64) {
-	for _, name := range names {
-		n += replyEntryBytes + int64(len(syntax.Find(fields, name)))
-	}
-	return n
-}
-
-// notNil returns data that writeData does not take for null.
+// notNil returns data that is not nil, where nil would mean that there is no value.
 func notNil(data []byte) []byte {
 	if data == nil {
 		return []byte{}

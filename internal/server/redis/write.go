@@ -113,16 +113,32 @@ func (w *writer) reply(r onekey.Reply) {
 		w.integer(r.Number)
 	case onekey.KindBulk:
 		w.bulk(r.Data)
-	case onekey.KindArray:
-		w.array(len(r.Items))
-	case onekey.KindSet:
-		w.set(len(r.Items))
-	case onekey.KindMap:
-		w.mapping(len(r.Items) / 2)
+	case onekey.KindArray, onekey.KindSet, onekey.KindMap:
+		output{w}.Begin(r.Kind, len(r.Items))
 	case onekey.KindDouble, onekey.KindBigNumber, onekey.KindVerbatim:
 		w.scriptText(r)
 	}
 	for _, item := range r.Items {
 		w.reply(item)
+	}
+}
+
+// output adapts a writer to onekey.Output.
+type output struct{ w *writer }
+
+func (o output) Null()              { o.w.null() }
+func (o output) Status(text string) { o.w.status(text) }
+func (o output) Error(line string)  { o.w.fail(line) }
+func (o output) Integer(n int64)    { o.w.integer(n) }
+func (o output) Bulk(data []byte)   { o.w.bulk(data) }
+
+func (o output) Begin(kind onekey.Kind, items int) {
+	switch kind {
+	case onekey.KindSet:
+		o.w.set(items)
+	case onekey.KindMap:
+		o.w.mapping(items / 2)
+	default:
+		o.w.array(items)
 	}
 }

@@ -15,9 +15,6 @@ import (
 // have this format, so it must stay readable.
 const fieldsFormat = 1
 
-// maxMatchSteps limits the time for matching a pattern, during which other commands for the key wait.
-const maxMatchSteps = 1 << 27
-
 const errUnreadable = "ERR the set or hash is damaged, or a newer release has written it; delete the key, or upgrade this node"
 
 // fields has the members of a set or the fields of a hash, sorted by name.
@@ -82,15 +79,6 @@ func (f fields) names(kind Kind) Reply {
 	return r
 }
 
-// pairs returns names and values in turns as a reply.
-func (f fields) pairs(kind Kind) Reply {
-	r := Reply{Kind: kind, Items: make([]Reply, 0, 2*len(f))}
-	for i := range f {
-		r.Items = append(r.Items, excerpt(f[i].Name), excerpt(f[i].Value))
-	}
-	return r
-}
-
 // collection is a key that is a set or a hash. A missing key has no fields.
 type collection struct {
 	*key
@@ -125,10 +113,6 @@ func (c collection) save(f fields, reply Reply) Reply {
 	return reply
 }
 
-func size(c collection, _ [][]byte) Reply { return count(len(c.fields)) }
-
-func hasField(c collection, args [][]byte) Reply { return truth(c.fields.has(args[0])) }
-
 func removeFields(c collection, names [][]byte) Reply {
 	removed := make([]bool, len(c.fields))
 	for _, name := range names {
@@ -146,21 +130,4 @@ func removeFields(c collection, names [][]byte) Reply {
 		return count(0)
 	}
 	return c.save(kept, count(len(c.fields)-len(kept)))
-}
-
-// scan replies with all members or fields that match, so the next cursor is always 0.
-func scan(c collection, args [][]byte) Reply {
-	pattern, line := syntax.ParseScan(args)
-	switch {
-	case line != "":
-		return Error(line)
-	case int64(len(pattern))*int64(len(c.Data)) > maxMatchSteps:
-		return Error("ERR the pattern is too long for a key of this size; use a shorter one")
-	}
-	found := slices.DeleteFunc(c.fields, func(f types.Field) bool { return pattern != nil && !syntax.Matches(pattern, f.Name) })
-	cursor := Bulk([]byte("0"))
-	if c.typ == types.Set {
-		return Array(cursor, found.names(KindArray))
-	}
-	return Array(cursor, found.pairs(KindArray))
 }

@@ -15,15 +15,6 @@ func hashCommands() []Spec {
 		{"hdel", -3, Writes, 0, on(types.Map, removeFields)},
 		{"hincrby", 4, Reads | Writes, 0, on(types.Map, hincrby)},
 		{"hincrbyfloat", 4, Reads | Writes, 0, on(types.Map, hincrbyfloat)},
-		{"hget", 3, Reads, 0, on(types.Map, hget)},
-		{"hmget", -3, Reads, 0, on(types.Map, hmget)},
-		{"hgetall", 2, Reads, 0, on(types.Map, hgetall)},
-		{"hkeys", 2, Reads, 0, on(types.Map, hkeys)},
-		{"hvals", 2, Reads, 0, on(types.Map, hvals)},
-		{"hlen", 2, Reads, 0, on(types.Map, size)},
-		{"hexists", 3, Reads, 0, on(types.Map, hasField)},
-		{"hstrlen", 3, Reads, 0, on(types.Map, hstrlen)},
-		{"hscan", -3, Reads, 0, on(types.Map, scan)},
 	}
 }
 
@@ -81,24 +72,3 @@ func (f fields) number(name []byte) []byte {
 	}
 	return []byte("0")
 }
-
-func hget(c collection, args [][]byte) Reply {
-	if value := syntax.Find(c.fields, args[0]); value != nil {
-		return excerpt(value)
-	}
-	return Reply{}
-}
-
-func hmget(c collection, names [][]byte) Reply {
-	return collect(len(names), func(i int) Reply { return hget(c, names[i:]) })
-}
-
-func hgetall(c collection, _ [][]byte) Reply { return c.fields.pairs(KindMap) }
-
-func hkeys(c collection, _ [][]byte) Reply { return c.fields.names(KindArray) }
-
-func hvals(c collection, _ [][]byte) Reply {
-	return collect(len(c.fields), func(i int) Reply { return excerpt(c.fields[i].Value) })
-}
-
-func hstrlen(c collection, args [][]byte) Reply { return count(len(syntax.Find(c.fields, args[0]))) }

@@ -2,7 +2,6 @@ package onekey
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
@@ -13,21 +12,13 @@ import (
 type key struct {
 	core.GuardedValue
 	Env
-	command string // its name
+	command string  // its name
+	out     builder // for a Reader; it is here to save an allocation
 }
 
 // put replaces the value, and keeps its end.
 func (k *key) put(typ types.Type, data []byte) {
 	k.Type, k.Data, k.Version = typ, data, 0
-}
-
-// end returns when the key ends, for a command that counts in a unit. The time left does not depend on this node's clock.
-// It is rounded down, because clients rely on it.
-func (k *key) end(u syntax.Unit) int64 {
-	if k.Left == 0 || u.IsAbsolute() {
-		return k.Expires
-	}
-	return k.Now + int64(k.Left.Truncate(time.Millisecond))
 }
 
 func (k *key) remove() { k.GuardedValue = core.GuardedValue{} }

@@ -13,18 +13,11 @@ func keyCommands() []Spec {
 	return []Spec{
 		{"del", -2, Writes, 1, del},
 		{"unlink", -2, Writes, 1, del},
-		{"exists", -2, Reads, 1, exists},
-		{"touch", -2, Reads, 1, exists},
-		{"type", 2, Reads, 0, typeOfKey},
 		{"expire", -3, Writes, 0, expire(syntax.Seconds)},
 		{"pexpire", -3, Writes, 0, expire(syntax.Milliseconds)},
 		{"expireat", -3, Writes, 0, expire(syntax.UnixSeconds)},
 		{"pexpireat", -3, Writes, 0, expire(syntax.UnixMilliseconds)},
 		{"persist", 2, Writes, 0, persist},
-		{"ttl", 2, Reads, 0, left(syntax.Seconds)},
-		{"pttl", 2, Reads, 0, left(syntax.Milliseconds)},
-		{"expiretime", 2, Reads, 0, left(syntax.UnixSeconds)},
-		{"pexpiretime", 2, Reads, 0, left(syntax.UnixMilliseconds)},
 		{versionCommand, 2, Reads, 0, version},
 	}
 }
@@ -34,16 +27,6 @@ func del(k *key, _ [][]byte) Reply {
 	k.remove()
 	return truth(existed)
 }
-
-// exists counts the key as often as the command names it.
-func exists(k *key, again [][]byte) Reply {
-	if !k.Exists() {
-		return count(0)
-	}
-	return count(1 + len(again))
-}
-
-func typeOfKey(k *key, _ [][]byte) Reply { return Status(syntax.TypeName(k.Type)) }
 
 func expire(u syntax.Unit) handler {
 	return func(k *key, args [][]byte) Reply {
@@ -55,7 +38,7 @@ func expire(u syntax.Unit) handler {
 		if line != "" {
 			return Error(line)
 		}
-		allowed := k.Exists() && only.Allow(k.end(u), end.At)
+		allowed := k.Exists() && only.Allow(k.view().expiry(u), end.At)
 		if allowed {
 			k.setEnd(end)
 		}
@@ -69,15 +52,6 @@ func persist(k *key, _ [][]byte) Reply {
 		k.setEnd(syntax.End{})
 	}
 	return truth(hasEnd)
-}
-
-func left(u syntax.Unit) handler {
-	return func(k *key, _ [][]byte) Reply {
-		if !k.Exists() {
-			return Integer(-2)
-		}
-		return Integer(u.Left(k.end(u), k.Now))
-	}
 }
 
 // version replies with the value and the version. The version is a string, because JavaScript would round the number.

@@ -13,11 +13,6 @@ func setCommands() []Spec {
 		{"srem", -3, Writes, 0, on(types.Set, removeFields)},
 		{"spop", -2, Reads | Writes, 0, on(types.Set, spop)},
 		{"srandmember", -2, Reads, 0, on(types.Set, srandmember)},
-		{"smembers", 2, Reads, 0, on(types.Set, smembers)},
-		{"sismember", 3, Reads, 0, on(types.Set, hasField)},
-		{"smismember", -3, Reads, 0, on(types.Set, smismember)},
-		{"scard", 2, Reads, 0, on(types.Set, size)},
-		{"sscan", -3, Reads, 0, on(types.Set, scan)},
 	}
 }
 
@@ -88,10 +83,4 @@ func (f fields) first() Reply {
 		return Reply{}
 	}
 	return excerpt(f[0].Name)
-}
-
-func smembers(c collection, _ [][]byte) Reply { return c.fields.names(KindSet) }
-
-func smismember(c collection, members [][]byte) Reply {
-	return collect(len(members), func(i int) Reply { return hasField(c, members[i:]) })
 }

@@ -9,7 +9,6 @@ import (
 
 func stringCommands() []Spec {
 	return []Spec{
-		{"get", 2, Reads, 0, onString(get)},
 		{"set", -3, Writes, 0, set},
 		{"setnx", 3, Writes, 0, setnx},
 		{"setex", 4, Writes, 0, setWithTTL(syntax.Seconds)},
@@ -17,17 +16,11 @@ func stringCommands() []Spec {
 		{"getset", 3, Reads | Writes, 0, getset},
 		{"getdel", 2, Reads | Writes, 0, onString(getdel)},
 		{"getex", -2, Reads | Writes, 0, getex},
-		{"mget", -2, Reads, 1, mget},
 		{"mset", -3, Writes, 2, mset},
 		{"append", 3, Writes, 0, onString(appendTo)},
-		{"strlen", 2, Reads, 0, onString(strlen)},
-		{"getrange", 4, Reads, 0, getrange},
-		{"substr", 4, Reads, 0, getrange},
 		{"setrange", 4, Writes, 0, setrange},
 	}
 }
-
-func get(k *key, _ [][]byte) Reply { return k.value() }
 
 func set(k *key, args [][]byte) Reply {
 	o, line := syntax.ParseSet(args[1:], k.Now)
@@ -100,29 +93,11 @@ func getex(k *key, args [][]byte) Reply {
 	return before
 }
 
-func mget(k *key, again [][]byte) Reply {
-	return collect(1+len(again), func(int) Reply { return k.value() })
-}
-
 func mset(k *key, args [][]byte) Reply { return k.store(args[len(args)-1], syntax.SetOptions{}) }
 
 func appendTo(k *key, args [][]byte) Reply {
 	k.put(types.Value, slices.Concat(k.Data, args[0]))
 	return count(len(k.Data))
-}
-
-func strlen(k *key, _ [][]byte) Reply { return count(len(k.Data)) }
-
-func getrange(k *key, args [][]byte) Reply {
-	first, ok1 := types.Number(args[0])
-	last, ok2 := types.Number(args[1])
-	switch {
-	case !ok1 || !ok2:
-		return Error(syntax.ErrInteger)
-	case k.isNot(types.Value):
-		return Error(syntax.ErrWrongType)
-	}
-	return excerpt(syntax.Part(k.Data, first, last))
 }
 
 func setrange(k *key, args [][]byte) Reply {

@@ -41,6 +41,9 @@ func NewTable() Table {
 	for _, s := range slices.Concat(stringCommands(), counterCommands(), keyCommands(), hashCommands(), setCommands()) {
 		t[s.Name] = s
 	}
+	for _, r := range Readers() {
+		t[r.Name] = r.spec()
+	}
 	return t
 }
 

@@ -46,12 +46,9 @@ func Part(data []byte, first, last int64) []byte {
 	return data[first : last+1]
 }
 
-// ParseScan returns the pattern of SSCAN and HSCAN, or an error line. args begin with the cursor.
+// ParseScan returns the pattern in the options of SSCAN and HSCAN, or an error line.
 func ParseScan(args [][]byte) (pattern []byte, line string) {
-	if _, err := strconv.ParseUint(string(args[0]), 10, 64); err != nil {
-		return nil, ErrCursor
-	}
-	for i := 1; i < len(args); i += 2 {
+	for i := 0; i < len(args); i += 2 {
 		switch {
 		case i+1 == len(args):
 			return nil, ErrSyntax

@@ -1,0 +1,98 @@
+package onekey
+
+import (
+	"bytes"
+
+	"github.com/dynamo-kv/dynamo/internal/types"
+)
+
+// maxMatchSteps limits the time for matching a pattern, during which other commands for the key wait.
+const maxMatchSteps = 1 << 27
+
+// spec returns the Reader as a command for guarded keys.
+func (r *Reader) spec() Spec {
+	s := Spec{Name: r.Name, Arity: r.Arity, Access: Reads, run: r.run}
+	if r.Form == KeyList || r.Form == KeyCount {
+		s.Step = 1
+	}
+	return s
+}
+
+// run is the handler of a Reader. If the command takes several keys, args repeat the first one.
+func (r *Reader) run(k *key, args [][]byte) Reply {
+	q, line := r.Parse(args)
+	if line != "" {
+		return Error(line)
+	}
+	v := k.view()
+	if k.Exists() && k.Type == r.Type && k.Type != types.Value {
+		f, valid := decodeFields(k.Data)
+		if !valid {
+			return Error(errUnreadable)
+		}
+		v.Fields, v.maxPattern = f, maxMatchSteps/len(k.Data)
+	}
+	k.out = builder{valueBytes: len(k.Data)}
+	switch r.Form {
+	case KeyCount:
+		if !k.Exists() {
+			return count(0)
+		}
+		return count(1 + len(args))
+	case KeyList:
+		k.out.Begin(KindArray, 1+len(args))
+		for range 1 + len(args) {
+			r.Answer(&k.out, v, q)
+		}
+	default:
+		r.Answer(&k.out, v, q)
+	}
+	if k.out.size > MaxReplyBytes {
+		return TooLargeReply()
+	}
+	return k.out.reply
+}
+
+// view returns the key without its fields.
+func (k *key) view() View {
+	return View{Type: k.Type, Data: k.Data, Expires: k.Expires, Now: k.Now, left: k.Left}
+}
+
+// builder is an Output that builds a Reply.
+type builder struct {
+	valueBytes int // size of the stored value
+	reply      Reply
+	open       *Reply // the array, set or map that gets the next item; nil: none has begun
+	size       int    // of all items in bytes; those beyond MaxReplyBytes are dropped
+}
+
+func (b *builder) Null()              { b.add(Reply{}) }
+func (b *builder) Status(text string) { b.add(Status(text)) }
+func (b *builder) Error(line string)  { b.add(Error(line)) }
+func (b *builder) Integer(n int64)    { b.add(Integer(n)) }
+
+// Bulk copies a part of the value, so that the reply does not keep the whole value in memory.
+func (b *builder) Bulk(data []byte) {
+	if added := b.add(Bulk(data)); added != nil && len(data) < b.valueBytes {
+		added.Data = bytes.Clone(data)
+	}
+}
+
+func (b *builder) Begin(kind Kind, items int) {
+	if added := b.add(Reply{Kind: kind, Items: make([]Reply, 0, min(items, MaxReplyBytes/ItemBytes))}); added != nil {
+		b.open = added
+	}
+}
+
+// add adds r to the reply and returns its place there, or nil if the reply is too large.
+func (b *builder) add(r Reply) *Reply {
+	if b.open == nil {
+		b.reply = r
+		return &b.reply
+	}
+	if b.size += r.Size(); b.size > MaxReplyBytes {
+		return nil
+	}
+	b.open.Items = append(b.open.Items, r)
+	return &b.open.Items[len(b.open.Items)-1]
+}

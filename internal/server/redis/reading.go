@@ -1,0 +1,155 @@
+package redis
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+	"github.com/dynamo-kv/dynamo/internal/types"
+)
+
+// fewNames is for how many names it is faster not to read all fields.
+const fewNames = 16
+
+// readingCommands returns the commands of database 0 that only read. Their handlers fetch the keys, and leave arguments
+// and replies to a onekey.Reader.
+func readingCommands() (all []command) {
+	for _, reader := range onekey.Readers() {
+		cmd := command{reader.Name, reader.Arity, reads, 1, 1, 1, nil, reader.About}
+		switch {
+		case reader.Form == onekey.KeyList:
+			cmd.last, cmd.run = -1, readValues(&reader)
+		case reader.Form == onekey.KeyCount:
+			cmd.last, cmd.run = -1, countExisting
+		case reader.Type == types.Set || reader.Type == types.Map:
+			cmd.run = readFields(&reader)
+		default:
+			cmd.run = readKey(&reader)
+		}
+		all = append(all, cmd)
+	}
+	return all
+}
+
+// readKey returns the handler of a command that needs a string, or the type and TTL of any key.
+func readKey(reader *onekey.Reader) func(*call, [][]byte) {
+	replyTo := func(q onekey.Query) func(*call, *writer) {
+		return func(c *call, w *writer) { reader.Answer(output{w}, c.first.view(reader), q) }
+	}
+	withoutArgs := replyTo(onekey.Query{}) // saves GET an allocation
+	return func(c *call, args [][]byte) {
+		c.reply = withoutArgs
+		if len(args) > 2 {
+			q, line := reader.Parse(args[2:])
+			if line != "" {
+				c.fail(line)
+				return
+			}
+			c.reply = replyTo(q)
+		}
+		if reader.Type == types.Value {
+			c.get(c.key, nil)
+		} else {
+			c.read(nil)
+		}
+	}
+}
+
+// view returns what a reader needs of the key that readKey has fetched.
+func (r *request) view(reader *onekey.Reader) onekey.View {
+	switch {
+	case reader.Form == onekey.Expiry:
+		return onekey.View{Type: r.typ(), Expires: types.Ends(r.result.Set, now()), Now: now()}
+	case reader.Type == types.None:
+		return onekey.View{Type: r.typ()}
+	}
+	if v := r.value(); v != nil {
+		return onekey.View{Type: types.Value, Data: v.Data}
+	}
+	return onekey.View{}
+}
+
+// readFields returns the handler of a command for a set or hash.
+func readFields(reader *onekey.Reader) func(*call, [][]byte) {
+	return func(c *call, args [][]byte) {
+		q, line := reader.Parse(args[2:])
+		if line != "" {
+			c.fail(line)
+			return
+		}
+		if c.reserve(core.OpGet, bytesOf(q.Names)) {
+			q.Names = cloneAll(q.Names)
+			c.answerFromFields(reader, q)
+		}
+	}
+}
+
+// answerFromFields starts to read a set or hash, and replies with the reader's answer.
+func (c *call) answerFromFields(reader *onekey.Reader, q onekey.Query) {
+	c.read(func(r *request) {
+		typ, fields := r.fields(q.Names)
+		if len(q.Names) > 1 { // a name may be repeated, and then its value is too
+			c.reserve(core.OpGet, replySize(fields, q.Names))
+		}
+		c.reply = func(_ *call, w *writer) { reader.Answer(output{w}, onekey.View{Type: typ, Fields: fields}, q) }
+	})
+}
+
+// fields returns the type and the fields that a request has read. If there are names, it may leave out other fields.
+func (r *request) fields(names [][]byte) (types.Type, []types.Field) {
+	if len(names) > 0 && len(names) <= fewNames {
+		return types.ReadOnly(r.result.Set, now(), names)
+	}
+	return types.Read(r.result.Set, now())
+}
+
+// replySize returns the memory of a reply with a value for each name, in bytes.
+func replySize(fields []types.Field, names [][]byte) (n int64) {
+	for _, name := range names {
+		n += replyEntryBytes + int64(len(syntax.Find(fields, name)))
+	}
+	return n
+}
+
+// readValues returns the handler of MGET. It keeps only strings, so the reader sees a set or hash as a missing key.
+func readValues(reader *onekey.Reader) func(*call, [][]byte) {
+	return func(c *call, args [][]byte) {
+		if !c.reserve(core.OpGet, int64(c.keys)*replyEntryBytes) {
+			return
+		}
+		values := make([][]byte, c.keys)
+		c.reply = func(_ *call, w *writer) {
+			w.array(len(values))
+			for _, value := range values {
+				v := onekey.View{Data: value}
+				if value != nil {
+					v.Type = types.Value
+				}
+				reader.Answer(output{w}, v, onekey.Query{})
+			}
+		}
+		for i, key := range args[1:] {
+			r := c.next(key)
+			if r == nil {
+				return
+			}
+			r.read(func(r *request) {
+				if v := r.shown(); v != nil {
+					values[i] = notNil(v.Data)
+					r.keep()
+				}
+			})
+		}
+	}
+}
+
+// countExisting counts a key as often as the command names it.
+func countExisting(c *call, args [][]byte) {
+	found := c.replyCount()
+	for _, arg := range args[1:] {
+		r := c.next(arg)
+		if r == nil {
+			return
+		}
+		r.read(found)
+	}
+}
