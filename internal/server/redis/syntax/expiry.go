@@ -90,7 +90,7 @@ func ParseAnyEnd(arg []byte, u Unit, command string, now int64) (End, string) {
 	case n <= 0:
 		return End{Given: true, At: Past}, ""
 	case n > (latest-from)/int64(u.size):
-		return End{}, invalidEnd(command) + "; a value can live for up to 100 years"
+		return End{}, invalidEnd(command) + "; the TTL can be at most 100 years"
 	}
 	e := End{Given: true, At: from + n*int64(u.size)}
 	if !u.absolute {
