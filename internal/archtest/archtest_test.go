@@ -20,7 +20,7 @@ const module = "github.com/dynamo-kv/dynamo"
 // includes all folders below it.
 func floors() [][]string {
 	return [][]string{
-		{"internal/id", "internal/bug"},
+		{"internal/id", "internal/bug", "internal/decode"},
 		{"internal/invariant"},
 		{
 			"internal/version", "internal/ring", "internal/merkle", "internal/phi", "internal/breaker", "internal/backoff",
