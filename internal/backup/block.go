@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -206,22 +207,24 @@ func (c *Codec) block(f *frame) (*Block, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := decoder{rest: values}
+	d := decoder{decode.NewReader(values)}
 	for i, n := range counts {
-		if n > len(d.rest)/(8+8+1) {
+		if n > d.Len()/(8+8+1) {
 			return nil, errMalformed
 		}
 		if n > 0 {
 			b.Records[i].Values = make([]Value, n)
 		}
 		for j := range b.Records[i].Values {
-			b.Records[i].Values[j] = Value{Timestamp: int64(d.uint64()), Expires: int64(d.uint64()), Data: d.bytes()}
+			b.Records[i].Values[j] = Value{
+				Timestamp: int64(d.LittleEndian64("timestamp")), Expires: int64(d.LittleEndian64("expiry")), Data: d.bytes(),
+			}
 		}
 	}
 	if f.kind != kindBlock {
 		d.types(b.Records)
 	}
-	if d.failed || len(d.rest) > 0 {
+	if d.End() != nil {
 		return nil, errMalformed
 	}
 	return b, nil
@@ -237,52 +240,32 @@ func (c *Codec) keys(h *header, section []byte) (*Block, []int, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	d := decoder{rest: keys}
+	d := decoder{decode.NewReader(keys)}
 	b := &Block{Partition: h.partition, Through: d.name(h.kind)}
-	most := len(d.rest) / minRecordBytes
+	most := d.Len() / minRecordBytes
 	b.Records = make([]Record, 0, min(most, 1<<10))
 	counts := make([]int, 0, min(most, 1<<10))
-	for len(d.rest) > 0 && !d.failed {
-		name, digest, count := d.name(h.kind), d.uint64(), d.length()
+	for d.Len() > 0 {
+		name, digest, count := d.name(h.kind), d.LittleEndian64("digest"), d.length()
 		if name.IsZero() || name.IsGuarded() && count > 1 {
 			return nil, nil, errMalformed
 		}
 		b.Records = append(b.Records, Record{Key: name.Key, Database: name.Database, Digest: digest})
 		counts = append(counts, count)
 	}
-	if d.failed {
+	if d.Err() != nil {
 		return nil, nil, errMalformed
 	}
 	return b, counts, nil
 }
 
-// decoder reads from the start of rest. After the first failure its methods return zero values.
-type decoder struct {
-	rest   []byte
-	failed bool
-}
+// decoder reads the parts of a section.
+type decoder struct{ decode.Reader }
 
 // length reads the length or number of something that may follow.
-func (d *decoder) length() int {
-	n, size := binary.Uvarint(d.rest)
-	if size <= 0 || n > math.MaxUint32 {
-		d.failed, d.rest = true, nil
-		return 0
-	}
-	d.rest = d.rest[size:]
-	return int(n)
-}
+func (d *decoder) length() int { return int(d.Uvarint(math.MaxUint32)) }
 
-func (d *decoder) bytes() []byte {
-	n := d.length()
-	if n > len(d.rest) {
-		d.failed, d.rest = true, nil
-		return nil
-	}
-	out := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return out
-}
+func (d *decoder) bytes() []byte { return d.Bytes(math.MaxUint32) }
 
 // name reads the name of a key in a block of this kind. It may be the zero name.
 func (d *decoder) name(k kind) Name {
@@ -296,18 +279,8 @@ func (d *decoder) name(k kind) Name {
 	}
 	key, err := core.ParseKey(b)
 	if err != nil || database > core.MaxDatabase {
-		d.failed, d.rest = true, nil
+		d.Check(errMalformed)
 		return Name{}
 	}
 	return Name{uint8(database), key}
-}
-
-func (d *decoder) uint64() uint64 {
-	if len(d.rest) < 8 {
-		d.failed, d.rest = true, nil
-		return 0
-	}
-	n := binary.LittleEndian.Uint64(d.rest)
-	d.rest = d.rest[8:]
-	return n
 }

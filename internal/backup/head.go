@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -171,9 +172,9 @@ func (c *Codec) decodeEnd(f *frame, offset int64) (t Totals, places []place, err
 	if err != nil {
 		return t, nil, err
 	}
-	for d := (decoder{rest: index}); len(d.rest) > 0; {
+	for d := (decoder{decode.NewReader(index)}); d.Len() > 0; {
 		p := place{offset: offset, partition: ring.Partition(d.length()), size: uint32(d.length())}
-		if d.failed || p.size < headerBytes || p.partition >= id.MaxPartitions {
+		if d.Err() != nil || p.size < headerBytes || p.partition >= id.MaxPartitions {
 			return t, nil, errMalformed
 		}
 		places = append(places, p)

@@ -3,6 +3,7 @@ package backup
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -22,11 +23,11 @@ func contentOf(set version.Siblings, at int64) Value {
 
 // Fields returns the members of a set or the fields of a map.
 func (v *Value) Fields() (fields []types.Field, err error) {
-	d := decoder{rest: v.Data}
-	for len(d.rest) > 0 {
+	d := decoder{decode.NewReader(v.Data)}
+	for d.Len() > 0 {
 		fields = append(fields, types.Field{Name: d.bytes(), Value: d.bytes()})
 	}
-	if d.failed || len(fields) == 0 {
+	if d.Err() != nil || len(fields) == 0 {
 		return nil, errMalformed
 	}
 	return fields, nil
@@ -46,12 +47,12 @@ func StoresTypes(format string) bool { return format != "" && format != "1" }
 func (d *decoder) types(records []Record) {
 	for i := range records {
 		for j := range records[i].Values {
-			if len(d.rest) == 0 || d.rest[0] > byte(types.MaxType) {
-				d.failed = true
+			typ := types.Type(d.Byte("type"))
+			if d.Err() != nil || typ > types.MaxType {
+				d.Check(errMalformed)
 				return
 			}
-			records[i].Values[j].Type = types.Type(d.rest[0])
-			d.rest = d.rest[1:]
+			records[i].Values[j].Type = typ
 		}
 	}
 }

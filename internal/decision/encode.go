@@ -9,6 +9,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -110,80 +111,43 @@ func appendBool(b []byte, v bool) []byte {
 // DecodeState decodes a state that uses all of b. It checks everything, because b may come
 // from another node.
 func DecodeState(b []byte) (State, error) {
-	d := decoder{rest: b}
+	d := decoder{decode.NewReader(b)}
 	s := d.state()
 	return s, d.end()
 }
 
 // DecodeVotes decodes votes that use all of b.
 func DecodeVotes(b []byte) (Votes, error) {
-	d := decoder{rest: b}
+	d := decoder{decode.NewReader(b)}
 	d.version()
-	v := Votes{Number: d.uvarint(math.MaxUint64)}
+	v := Votes{Number: d.Uvarint(math.MaxUint64)}
 	v.Promised, v.Accepted = d.ballot(), d.ballot()
 	v.Value = d.state()
 	return v, d.end()
 }
 
-// decoder reads from rest. After an error it returns zeros and keeps the error.
-type decoder struct {
-	rest []byte
-	err  error
-}
+// decoder reads the parts of states, votes and guards.
+type decoder struct{ decode.Reader }
 
-func (d *decoder) fail(format string, args ...any) {
-	if d.err == nil {
-		d.err = fmt.Errorf("%w: %w", ErrInvalid, fmt.Errorf(format, args...))
-	}
-	d.rest = nil
-}
-
+// end returns the first error as an ErrInvalid, or nil. No bytes may be left.
 func (d *decoder) end() error {
-	if d.err == nil && len(d.rest) > 0 {
-		d.fail("%d extra bytes at the end", len(d.rest))
+	if err := d.End(); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	return d.err
+	return nil
 }
 
 func (d *decoder) version() {
-	if v := d.uvarint(math.MaxUint64); d.err == nil && v != formatVersion {
-		d.fail("format version is %d; this program reads only %d", v, formatVersion)
+	if v := d.Uvarint(math.MaxUint64); d.Err() == nil && v != formatVersion {
+		d.Failf("format version is %d; this program reads only %d", v, formatVersion)
 	}
-}
-
-func (d *decoder) uvarint(limit uint64) uint64 {
-	v, n := binary.Uvarint(d.rest)
-	switch {
-	case d.err != nil:
-		return 0
-	case n <= 0:
-		d.fail("they end within a number, or the number is too long")
-		return 0
-	case v > limit:
-		d.fail("a number is %d; at most %d is allowed", v, limit)
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-// bytes reads a string of at most this number of bytes.
-func (d *decoder) bytes(limit uint64) string {
-	n := d.uvarint(limit)
-	if uint64(len(d.rest)) < n {
-		d.fail("they end within a name")
-		return ""
-	}
-	text := string(d.rest[:n])
-	d.rest = d.rest[n:]
-	return text
 }
 
 // text reads the name of a datacentre or site, or nothing.
 func (d *decoder) text() string {
-	s := d.bytes(maxNameBytes)
+	s := string(d.Bytes(maxNameBytes))
 	if !utf8.ValidString(s) {
-		d.fail("the name of a datacentre or site is not valid UTF-8")
+		d.Failf("the name of a datacentre or site is not valid UTF-8")
 		return ""
 	}
 	return s
@@ -191,93 +155,91 @@ func (d *decoder) text() string {
 
 // node reads a node ID, or nothing.
 func (d *decoder) node() id.Node {
-	text := d.bytes(id.MaxNodeBytes)
+	text := string(d.Bytes(id.MaxNodeBytes))
 	if text == "" {
 		return ""
 	}
 	node, err := id.ParseNode(text)
-	if err != nil {
-		d.fail("%w", err)
-	}
+	d.Check(err)
 	return node
 }
 
 func (d *decoder) disk() Disk {
-	disk := Disk{d.node(), d.uvarint(math.MaxUint64)}
+	disk := Disk{d.node(), d.Uvarint(math.MaxUint64)}
 	if disk.Node == "" {
-		d.fail("a disk has no node")
+		d.Failf("a disk has no node")
 	}
 	return disk
 }
 
 func (d *decoder) ballot() Ballot {
-	return Ballot{d.uvarint(math.MaxUint64), d.uvarint(math.MaxUint64)}
+	return Ballot{d.Uvarint(math.MaxUint64), d.Uvarint(math.MaxUint64)}
 }
 
 func (d *decoder) name() ring.Name {
-	return ring.Name{Number: d.uvarint(math.MaxUint64), Digest: d.uvarint(math.MaxUint64)}
+	return ring.Name{Number: d.Uvarint(math.MaxUint64), Digest: d.Uvarint(math.MaxUint64)}
 }
 
 // state reads a state, which is the last part of each encoding.
 func (d *decoder) state() State {
 	var guard *Guard
-	if len(d.rest) > 0 && d.rest[0] == guardedVersion {
-		d.rest = d.rest[1:]
+	if d.Len() > 0 && d.Rest()[0] == guardedVersion {
+		d.Byte("format version")
 		guard = d.guard()
 	}
 	d.version()
 	s := State{
 		Guard:   guard,
-		Number:  d.uvarint(math.MaxUint64),
+		Number:  d.Uvarint(math.MaxUint64),
 		Voters:  list(d, id.MaxMembers, d.disk),
 		Leaving: list(d, id.MaxMembers, func() Leaving { return Leaving{d.disk(), d.node()} }),
-		Removed: list(d, MaxRemoved, func() Removal { return Removal{d.disk(), d.uvarint(1) == 1, d.uvarint(math.MaxUint64)} }),
+		Removed: list(d, MaxRemoved, func() Removal { return Removal{d.disk(), d.Uvarint(1) == 1, d.Uvarint(math.MaxUint64)} }),
 	}
-	s.Replicas = int(d.uvarint(ring.MaxReplicas))
-	s.Quorums = ring.Quorums{R: int(d.uvarint(uint64(s.Replicas))), W: int(d.uvarint(uint64(s.Replicas)))}
+	s.Replicas = int(d.Uvarint(ring.MaxReplicas))
+	s.Quorums = ring.Quorums{R: int(d.Uvarint(uint64(s.Replicas))), W: int(d.Uvarint(uint64(s.Replicas)))}
 	s.Moved, s.Cancelled = d.name(), d.name()
-	s.Stop = Stop{d.node(), d.uvarint(math.MaxUint64), int64(d.uvarint(math.MaxInt64))}
-	if len(d.rest) > 0 {
-		if s.Format = uint32(d.uvarint(math.MaxUint32)); s.Format == 0 {
-			d.fail("the format is 0")
+	s.Stop = Stop{d.node(), d.Uvarint(math.MaxUint64), int64(d.Uvarint(math.MaxInt64))}
+	if d.Len() > 0 {
+		if s.Format = uint32(d.Uvarint(math.MaxUint32)); s.Format == 0 {
+			d.Failf("the format is 0")
 		}
 	}
-	if len(d.rest) > 0 {
+	if d.Len() > 0 {
 		if s.Home = d.text(); s.Home == "" {
-			d.fail("the home site has no datacentre")
+			d.Failf("the home site has no datacentre")
 		}
 		s.Sites = list(d, MaxSites, d.site)
 	}
-	if len(d.rest) > 0 {
+	if d.Len() > 0 {
 		if s.RemovedSites = list(d, MaxSites, func() RemovedSite { return RemovedSite{d.text(), d.text()} }); s.RemovedSites == nil {
-			d.fail("the list of removed sites is empty")
+			d.Failf("the list of removed sites is empty")
 		}
 	}
-	if d.err == nil && !slices.IsSortedFunc(s.Sites, func(a, b Site) int { return cmp.Compare(a.Datacentre, b.Datacentre) }) {
-		d.fail("the sites are not sorted")
+	if d.Err() == nil && !slices.IsSortedFunc(s.Sites, func(a, b Site) int { return cmp.Compare(a.Datacentre, b.Datacentre) }) {
+		d.Failf("the sites are not sorted")
 	}
-	if d.err == nil && !slices.IsSortedFunc(s.Voters, compareNodes) {
-		d.fail("the voters are not sorted")
+	if d.Err() == nil && !slices.IsSortedFunc(s.Voters, compareNodes) {
+		d.Failf("the voters are not sorted")
 	}
-	if d.err == nil && !slices.IsSortedFunc(s.Leaving, func(a, b Leaving) int { return compareNodes(a.Disk, b.Disk) }) {
-		d.fail("the leaving nodes are not sorted")
+	if d.Err() == nil && !slices.IsSortedFunc(s.Leaving, func(a, b Leaving) int { return compareNodes(a.Disk, b.Disk) }) {
+		d.Failf("the leaving nodes are not sorted")
 	}
-	if d.err != nil {
+	if d.Err() != nil {
 		return State{}
 	}
 	return s
 }
 
 func (d *decoder) site() Site {
-	s := Site{Datacentre: d.text(), Replicas: int(d.uvarint(ring.MaxReplicas))}
-	s.Quorums = ring.Quorums{R: int(d.uvarint(uint64(s.Replicas))), W: int(d.uvarint(uint64(s.Replicas)))}
+	s := Site{Datacentre: d.text(), Replicas: int(d.Uvarint(ring.MaxReplicas))}
+	s.Quorums = ring.Quorums{R: int(d.Uvarint(uint64(s.Replicas))), W: int(d.Uvarint(uint64(s.Replicas)))}
 	s.Founders = list(d, id.MaxMembers, d.disk)
 	s.Layout = d.name()
-	if d.err == nil && (s.Datacentre == "" || s.Replicas == 0 || s.Quorums.R == 0 || s.Quorums.W == 0) {
-		d.fail("a site has no datacentre, replicas or quorums")
+	if d.Err() == nil && (s.Datacentre == "" || s.Replicas == 0 || s.Quorums.R == 0 || s.Quorums.W == 0) {
+		d.Failf("a site has no datacentre, replicas or quorums")
 	}
-	if d.err == nil && !slices.IsSortedFunc(s.Founders, compareNodes) {
-		d.fail("the founders of a site are not sorted")
+	if d.Err() == nil && !slices.IsSortedFunc(s.Founders, compareNodes) {
+		d.Failf("the founders of a site are not sorted")
 	}
 	return s
 }
@@ -285,8 +247,8 @@ func (d *decoder) site() Site {
 // list reads a list of at most limit elements. It returns nil for an empty one.
 func list[T any](d *decoder, limit uint64, read func() T) []T {
 	var all []T
-	for range d.uvarint(limit) {
-		if one := read(); d.err == nil {
+	for range d.Uvarint(limit) {
+		if one := read(); d.Err() == nil {
 			all = append(all, one)
 		} else {
 			return nil

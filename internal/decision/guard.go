@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -145,18 +146,18 @@ func (g *Guard) Encoded() []byte { return g.encoded }
 
 // DecodeGuard decodes a Guard that uses all of b. It checks everything, because b may come from another node.
 func DecodeGuard(b []byte) (*Guard, error) {
-	d := decoder{rest: b}
+	d := decoder{decode.NewReader(b)}
 	g := d.guard()
 	return g, d.end()
 }
 
 func (d *decoder) guard() *Guard {
-	number, forced := d.uvarint(MaxGuardNumber), d.uvarint(1) == 1
+	number, forced := d.Uvarint(MaxGuardNumber), d.Uvarint(1) == 1
 	live := list(d, 2, d.group)
-	if d.err == nil && (number == 0 || len(live) == 0 || len(live[0].owners) != len(live[len(live)-1].owners)) {
-		d.fail("a guard has no number, no group, or groups with different partitions")
+	if d.Err() == nil && (number == 0 || len(live) == 0 || len(live[0].owners) != len(live[len(live)-1].owners)) {
+		d.Failf("a guard has no number, no group, or groups with different partitions")
 	}
-	if d.err != nil {
+	if d.Err() != nil {
 		return nil
 	}
 	return NewGuard(number, forced, live...)
@@ -164,18 +165,16 @@ func (d *decoder) guard() *Guard {
 
 func (d *decoder) group() *Group {
 	layouts := list(d, MaxSites+1, func() *ring.Layout {
-		l, err := ring.DecodeLayout([]byte(d.bytes(id.MaxMessageBytes)))
-		if err != nil {
-			d.fail("%w", err)
-		}
+		l, err := ring.DecodeLayout(d.Bytes(id.MaxMessageBytes))
+		d.Check(err)
 		return l
 	})
 	disks := list(d, id.MaxMembers, d.disk)
 	differs := func(l *ring.Layout) bool { return l.Partitions() != layouts[0].Partitions() }
-	if d.err == nil && (len(layouts) == 0 || slices.ContainsFunc(layouts, differs) || !slices.IsSortedFunc(disks, compareNodes)) {
-		d.fail("a group has no layout, layouts with different partitions, or disks that are not sorted")
+	if d.Err() == nil && (len(layouts) == 0 || slices.ContainsFunc(layouts, differs) || !slices.IsSortedFunc(disks, compareNodes)) {
+		d.Failf("a group has no layout, layouts with different partitions, or disks that are not sorted")
 	}
-	if d.err != nil {
+	if d.Err() != nil {
 		return nil
 	}
 	return NewGroup(layouts, disks)

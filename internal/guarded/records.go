@@ -38,19 +38,19 @@ func (r *record) encode() []byte {
 
 func decodeRecord(b []byte) (record, error) {
 	d := newDecoder(b)
-	d.number(0)
+	d.Uvarint(0)
 	r := record{
-		since: d.number(math.MaxUint64), promised: core.Ballot(d.number(math.MaxInt64)), accepted: core.Ballot(d.number(math.MaxInt64)),
-		start: d.number(math.MaxUint64), stored: time.Duration(d.number(math.MaxInt64)),
+		since: d.Uvarint(math.MaxUint64), promised: core.Ballot(d.Uvarint(math.MaxInt64)), accepted: core.Ballot(d.Uvarint(math.MaxInt64)),
+		start: d.Uvarint(math.MaxUint64), stored: time.Duration(d.Uvarint(math.MaxInt64)),
 	}
-	if r.ages = len(d.rest) > 0 && d.rest[0] == 0; r.ages {
-		d.number(0)
-		r.born = time.Duration(d.number(math.MaxUint64))
+	if r.ages = d.Len() > 0 && d.Rest()[0] == 0; r.ages {
+		d.Uvarint(0)
+		r.born = time.Duration(d.Uvarint(math.MaxUint64))
 	}
-	if len(d.rest) > 0 {
-		r.state = d.rest
+	if d.Len() > 0 {
+		r.state = d.Rest()
 	}
-	return r, d.err
+	return r, d.malformed()
 }
 
 // tenure is what an owner stores for a partition.
@@ -68,11 +68,11 @@ func (t *tenure) encode() []byte {
 
 func decodeTenure(b []byte) (tenure, error) {
 	d := newDecoder(b)
-	t := tenure{since: d.number(math.MaxUint64), floor: core.Ballot(d.number(math.MaxInt64)), copied: d.number(math.MaxUint64)}
-	if len(d.rest) > 0 {
+	t := tenure{since: d.Uvarint(math.MaxUint64), floor: core.Ballot(d.Uvarint(math.MaxInt64)), copied: d.Uvarint(math.MaxUint64)}
+	if d.End() != nil {
 		return t, errMalformed
 	}
-	return t, d.err
+	return t, nil
 }
 
 // Inspect returns the content of a guarded key's record, for tools.

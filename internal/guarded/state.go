@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/types"
 )
@@ -164,38 +165,41 @@ func decodeState(b []byte) (s state, err error) {
 	if len(b) == 0 {
 		return s, nil
 	}
-	d := decoder{rest: b}
+	d := decoder{decode.NewReader(b)}
 	s = d.head()
-	for n := d.number(maxOutcomes); n > 0 && d.err == nil; n-- {
-		from := sender{start: d.number(math.MaxUint64), open: d.number(math.MaxUint64), keep: time.Duration(d.number(uint64(keepOutcomes)))}
-		for n := d.number(maxOutcomes); n > 0 && d.err == nil; n-- {
-			from.outcomes = append(from.outcomes, outcome{from.open + d.number(math.MaxUint64), d.number(math.MaxInt64)})
+	for n := d.Uvarint(maxOutcomes); n > 0 && d.Err() == nil; n-- {
+		from := sender{start: d.Uvarint(math.MaxUint64), open: d.Uvarint(math.MaxUint64), keep: time.Duration(d.Uvarint(uint64(keepOutcomes)))}
+		for n := d.Uvarint(maxOutcomes); n > 0 && d.Err() == nil; n-- {
+			from.outcomes = append(from.outcomes, outcome{from.open + d.Uvarint(math.MaxUint64), d.Uvarint(math.MaxInt64)})
 		}
 		s.senders = append(s.senders, from)
 	}
-	if len(d.rest) > 0 {
-		s.value.Data = d.rest
+	if d.Len() > 0 {
+		s.value.Data = d.Rest()
 	}
-	return s, d.err
+	return s, d.malformed()
 }
 
 // headOf returns an encoded state without its data and senders. It is empty if that part is malformed.
 func headOf(b []byte) state {
-	d := decoder{rest: b}
+	if len(b) == 0 { // the usual case for a new key, which must not allocate an error
+		return state{}
+	}
+	d := decoder{decode.NewReader(b)}
 	return d.head()
 }
 
 // head reads a state up to its senders.
 func (d *decoder) head() (s state) {
-	format := d.number(formatAges)
+	format := d.Uvarint(formatAges)
 	if format == formatAges {
-		s.value.TTL, s.began = time.Duration(d.number(math.MaxInt64/2)), d.number(math.MaxInt64)
+		s.value.TTL, s.began = time.Duration(d.Uvarint(math.MaxInt64/2)), d.Uvarint(math.MaxInt64)
 	}
 	if format != formatVersion && (s.value.TTL == 0 || s.began == 0) {
-		d.rest, d.err = nil, errMalformed
+		d.Check(errMalformed)
 		return state{}
 	}
-	s.value.Type, s.value.Version, s.value.Expires = types.Type(d.number(uint64(types.MaxType))), d.number(math.MaxInt64), int64(d.number(math.MaxInt64))
+	s.value.Type, s.value.Version, s.value.Expires = types.Type(d.Uvarint(uint64(types.MaxType))), d.Uvarint(math.MaxInt64), int64(d.Uvarint(math.MaxInt64))
 	return s
 }
 
@@ -208,26 +212,22 @@ func appendNumbers(b []byte, numbers ...uint64) []byte {
 
 var errMalformed = errors.New("a record of guarded keys is malformed, or has the format of a newer release")
 
-// decoder reads numbers from rest. After an error it returns zeros and keeps the error.
-type decoder struct {
-	rest []byte
-	err  error
-}
+// decoder reads the parts of states and records.
+type decoder struct{ decode.Reader }
 
+// newDecoder returns a decoder that has read the format of a record.
 func newDecoder(b []byte) decoder {
-	d := decoder{rest: b}
-	if d.number(formatVersion) != formatVersion {
-		d.rest, d.err = nil, errMalformed
+	d := decoder{decode.NewReader(b)}
+	if d.Uvarint(formatVersion) != formatVersion {
+		d.Check(errMalformed)
 	}
 	return d
 }
 
-func (d *decoder) number(limit uint64) uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if n <= 0 || v > limit {
-		d.rest, d.err = nil, errMalformed
-		return 0
+// malformed returns errMalformed after any error, and otherwise nil.
+func (d *decoder) malformed() error {
+	if d.Err() != nil {
+		return errMalformed
 	}
-	d.rest = d.rest[n:]
-	return v
+	return nil
 }

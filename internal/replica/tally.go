@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -41,45 +43,20 @@ func decodeTally(b []byte) (t tally, err error) {
 	if len(b) < 1 || b[0] != tallyFormat {
 		return t, fmt.Errorf("stored hint tally does not have format %d, which this program reads", tallyFormat)
 	}
-	b = b[1:]
-	number := func() (v uint64) {
-		v, n := binary.Uvarint(b)
-		if n <= 0 || n > 1 && b[n-1] == 0 {
-			err = fmt.Errorf("stored hint tally has a damaged number")
-			b = nil
-			return 0
-		}
-		b = b[n:]
-		return v
-	}
-	t.bytes, t.records = number(), number()
-	count := number()
-	if err == nil && count > maxOwners {
-		return tally{}, fmt.Errorf("stored hint tally has %d targets; at most %d are allowed", count, maxOwners)
-	}
-	for i := uint64(0); i < count && err == nil; i++ {
-		name, rest, ok := cutName(b)
-		if !ok {
-			return tally{}, fmt.Errorf("stored hint tally ends within its targets")
-		}
-		b = rest
-		p := core.HintsPending{Keys: number()}
-		if err != nil {
+	d := decode.NewReader(b[1:])
+	t.bytes, t.records = d.ShortestUvarint(math.MaxUint64, "size"), d.ShortestUvarint(math.MaxUint64, "number of records")
+	for i := range d.ShortestUvarint(maxOwners, "number of targets") {
+		target, err := id.ParseNode(string(d.Take(uint64(d.Byte("length of a target")), "target")))
+		d.Check(err)
+		keys := d.ShortestUvarint(math.MaxUint64, "number of keys")
+		if keys == 0 || i > 0 && t.pending[i-1].Target >= target {
+			d.Failf("a target has no keys, or is out of order")
 			break
 		}
-		if p.Target, err = id.ParseNode(name); err != nil {
-			return tally{}, fmt.Errorf("stored hint tally: %w", err)
-		}
-		if p.Keys == 0 || i > 0 && t.pending[i-1].Target >= p.Target {
-			return tally{}, fmt.Errorf("stored hint tally has its targets out of order")
-		}
-		t.pending = append(t.pending, p)
+		t.pending = append(t.pending, core.HintsPending{Target: target, Keys: keys})
 	}
-	if err == nil && len(b) > 0 {
-		err = fmt.Errorf("stored hint tally has %d bytes too many", len(b))
-	}
-	if err != nil {
-		return tally{}, err
+	if err := d.End(); err != nil {
+		return tally{}, fmt.Errorf("stored hint tally: %w", err)
 	}
 	return t, nil
 }

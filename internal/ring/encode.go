@@ -2,11 +2,13 @@ package ring
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 )
 
@@ -90,153 +92,97 @@ func indexBytes(members int) int {
 // come from a malicious peer. The layout shares no memory with b. The allocated memory is
 // proportional to the length of b.
 func DecodeLayout(b []byte) (*Layout, error) {
-	d := decoder{rest: b}
-	version := d.byte("version")
-	if d.err == nil && version != formatVersion && version != versionQuorums {
+	d := decoder{decode.NewReader(b)}
+	version := d.Byte("version")
+	if d.Err() == nil && version != formatVersion && version != versionQuorums {
 		return nil, fmt.Errorf("%w: format version is %d; this program reads %d and %d", ErrInvalid, version, formatVersion, versionQuorums)
 	}
-	bits := d.byte("partitions")
-	if d.err == nil && bits > maxBits {
-		d.fail("2^%d partitions; at most %d are allowed", bits, id.MaxPartitions)
+	bits := d.Byte("partitions")
+	if d.Err() == nil && bits > maxBits {
+		d.Failf("2^%d partitions; at most %d are allowed", bits, id.MaxPartitions)
 	}
-	replicas := int(d.uvarint("replicas", MaxReplicas))
-	if d.err == nil {
-		d.err = checkReplicas(replicas)
-	}
+	replicas := int(d.ShortestUvarint(MaxReplicas, "replicas"))
+	d.Check(checkReplicas(replicas))
 	quorums := d.quorums(version, replicas)
 	number, parent := d.layoutNumbers()
 	members := d.members()
 	index := d.index(1<<min(bits, maxBits), min(replicas, len(members)), len(members))
-	sum := xxhash.Sum64(b[:len(b)-len(d.rest)])
-	digest := d.uint64("digest")
-	if d.err == nil && len(d.rest) > 0 {
-		d.fail("%d extra bytes at the end", len(d.rest))
+	sum := xxhash.Sum64(b[:len(b)-d.Len()])
+	digest := d.BigEndian64("digest")
+	if d.End() == nil && sum != digest {
+		d.Failf("the digest is %016x, but the content has the digest %016x", digest, sum)
 	}
-	if d.err == nil && sum != digest {
-		d.fail("the digest is %016x, but the content has the digest %016x", digest, sum)
-	}
-	if d.err != nil {
-		return nil, d.err
+	if err := d.end(); err != nil {
+		return nil, err
 	}
 	return newLayout(number, parent, bits, replicas, quorums, members, index), nil
 }
 
-// decoder reads from rest. After an error it returns zeros and keeps the error.
-type decoder struct {
-	rest []byte
-	err  error
+// decoder reads the parts of a layout.
+type decoder struct{ decode.Reader }
+
+// end returns the first error as an ErrInvalid, or nil.
+func (d *decoder) end() error {
+	err := d.End()
+	if err == nil || errors.Is(err, ErrInvalid) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrInvalid, err)
 }
 
-func (d *decoder) fail(format string, args ...any) {
-	d.err = fmt.Errorf("%w: "+format, append([]any{ErrInvalid}, args...)...)
-}
-
-// take returns the next n bytes, or nil and an error.
-func (d *decoder) take(n int, what string) []byte {
-	if d.err != nil {
-		return nil
-	}
-	if len(d.rest) < n {
-		d.fail("the encoding ends within %s: %d of %d bytes are there", what, len(d.rest), n)
-		return nil
-	}
-	b := d.rest[:n]
-	d.rest = d.rest[n:]
-	return b
-}
-
-func (d *decoder) byte(what string) byte {
-	if b := d.take(1, what); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
-func (d *decoder) uint64(what string) uint64 {
-	if b := d.take(8, what); b != nil {
-		return binary.BigEndian.Uint64(b)
-	}
-	return 0
-}
-
-func (d *decoder) uvarint(what string, limit uint64) uint64 {
-	if d.err != nil {
-		return 0
-	}
-	v, n := binary.Uvarint(d.rest)
-	switch {
-	case n <= 0:
-		d.fail("%s is not a uvarint", what)
-	case n > 1 && d.rest[n-1] == 0:
-		d.fail("%s is not in its shortest form", what)
-	case v > limit:
-		d.fail("%s is %d; at most %d is allowed", what, v, limit)
-	default:
-		d.rest = d.rest[n:]
-		return v
-	}
-	return 0
-}
-
-func (d *decoder) readString(what string, limit int) string {
-	return string(d.take(int(d.uvarint(what, uint64(limit))), what))
+func (d *decoder) readString(limit uint64, what string) string {
+	return string(d.Take(d.ShortestUvarint(limit, what), what))
 }
 
 func (d *decoder) quorums(version byte, replicas int) Quorums {
 	if version != versionQuorums {
 		return Quorums{}
 	}
-	q := Quorums{R: int(d.uvarint("R", MaxReplicas)), W: int(d.uvarint("W", MaxReplicas))}
-	if d.err == nil && q == (Quorums{}) {
-		d.fail("there are no quorums, but version %d is for layouts with quorums", version)
+	q := Quorums{R: int(d.ShortestUvarint(MaxReplicas, "R")), W: int(d.ShortestUvarint(MaxReplicas, "W"))}
+	if d.Err() == nil && q == (Quorums{}) {
+		d.Failf("there are no quorums, but version %d is for layouts with quorums", version)
 	}
-	if d.err == nil {
-		d.err = q.check(replicas)
-	}
+	d.Check(q.check(replicas))
 	return q
 }
 
 // layoutNumbers decodes the layout's number and its parent's name.
 func (d *decoder) layoutNumbers() (uint64, Name) {
-	number := d.uvarint("number", math.MaxUint64)
-	parent := Name{Number: d.uvarint("parent", math.MaxUint64), Digest: d.uint64("parent")}
+	number := d.ShortestUvarint(math.MaxUint64, "number")
+	parent := Name{Number: d.ShortestUvarint(math.MaxUint64, "parent"), Digest: d.BigEndian64("parent")}
 	switch {
-	case d.err != nil:
+	case d.Err() != nil:
 	case number == 0:
-		d.fail("the number is 0; numbers start at 1")
+		d.Failf("the number is 0; numbers start at 1")
 	case parent.Number >= number:
-		d.fail("number %d is not above the parent's number %d", number, parent.Number)
+		d.Failf("number %d is not above the parent's number %d", number, parent.Number)
 	case (number == 1) != (parent.Number == 0), parent.Number == 0 && parent.Digest != 0:
-		d.fail("layout %d has the parent %s; only layout 1 must have none", number, parent)
+		d.Failf("layout %d has the parent %s; only layout 1 must have none", number, parent)
 	}
 	return number, parent
 }
 
 func (d *decoder) members() []Member {
-	count := int(d.uvarint("member count", id.MaxMembers))
-	if d.err == nil {
-		d.err = checkCount(count)
+	count := int(d.ShortestUvarint(id.MaxMembers, "member count"))
+	d.Check(checkCount(count))
+	if d.Err() == nil && count*minMemberBytes > d.Len() {
+		d.Failf("%d members do not fit into %d bytes", count, d.Len())
 	}
-	if d.err == nil && count*minMemberBytes > len(d.rest) {
-		d.fail("%d members do not fit into %d bytes", count, len(d.rest))
-	}
-	if d.err != nil {
+	if d.Err() != nil {
 		return nil
 	}
 	members := make([]Member, count)
 	for i := range members {
 		m := Member{
-			ID:     id.Node(d.readString("node ID", id.MaxNodeBytes)),
-			Zone:   d.readString("zone", MaxZoneBytes),
-			Weight: uint32(d.uvarint("weight", math.MaxUint32)),
+			ID:     id.Node(d.readString(id.MaxNodeBytes, "node ID")),
+			Zone:   d.readString(MaxZoneBytes, "zone"),
+			Weight: uint32(d.ShortestUvarint(math.MaxUint32, "weight")),
 		}
-		if d.err == nil {
-			d.err = m.check()
+		d.Check(m.check())
+		if d.Err() == nil && i > 0 && m.ID <= members[i-1].ID {
+			d.Failf("member %s must not follow %s", m.ID, members[i-1].ID)
 		}
-		if d.err == nil && i > 0 && m.ID <= members[i-1].ID {
-			d.fail("member %s must not follow %s", m.ID, members[i-1].ID)
-		}
-		if d.err != nil {
+		if d.Err() != nil {
 			return nil
 		}
 		members[i] = m
@@ -247,12 +193,12 @@ func (d *decoder) members() []Member {
 // index decodes the owners of all partitions and checks that those of each partition are
 // distinct members.
 func (d *decoder) index(partitions, width, members int) []uint16 {
-	if d.err != nil {
+	if d.Err() != nil {
 		return nil
 	}
 	size := indexBytes(members)
-	b := d.take(partitions*width*size, "owners")
-	if d.err != nil {
+	b := d.Take(uint64(partitions*width*size), "owners")
+	if d.Err() != nil {
 		return nil
 	}
 	index := make([]uint16, partitions*width)
@@ -262,12 +208,12 @@ func (d *decoder) index(partitions, width, members int) []uint16 {
 			m = m<<8 | uint16(b[i*size+1])
 		}
 		if int(m) >= members {
-			d.fail("partition %d has owner %d, but there are only %d members", i/width, m, members)
+			d.Failf("partition %d has owner %d, but there are only %d members", i/width, m, members)
 			return nil
 		}
 		for j := i - i%width; j < i; j++ {
 			if index[j] == m {
-				d.fail("partition %d has owner %d twice", i/width, m)
+				d.Failf("partition %d has owner %d twice", i/width, m)
 				return nil
 			}
 		}

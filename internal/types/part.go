@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"math"
 
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -165,25 +167,25 @@ func nameOf(v *version.Version) []byte {
 	if typ := headOf(v).typ; typ != Set && typ != Map {
 		return nil
 	}
-	d := decoder{rest: v.Data[1:]}
-	return d.bytes()
+	d := decode.NewReader(v.Data[1:])
+	return d.Bytes(math.MaxUint64)
 }
 
 var errMalformed = errors.New("malformed part of a set, map or counter")
 
 // decodePart decodes the data of a version. The result uses the memory of the data.
 func decodePart(v *version.Version) (part, error) {
-	d := decoder{rest: v.Data}
-	flags := d.byte()
+	d := decoder{decode.NewReader(v.Data)}
+	flags := d.Byte("flags")
 	p := part{typ: Type(flags & typeBits), hasText: flags&hasText != 0, counts: flags&hasShare != 0}
 	if p.typ == None || flags&^allFlags != 0 {
 		return part{}, errMalformed
 	}
 	if p.typ != Value {
-		p.field = d.bytes()
+		p.field = d.Bytes(math.MaxUint64)
 	}
 	if p.hasText {
-		p.text = d.bytes()
+		p.text = d.Bytes(math.MaxUint64)
 	}
 	if p.counts {
 		p.share = d.share()
@@ -195,86 +197,34 @@ func decodePart(v *version.Version) (part, error) {
 	if flags&hasSeen != 0 {
 		p.seen = d.amounts()
 	}
-	if d.failed || len(d.rest) > 0 {
+	if d.End() != nil {
 		return part{}, errMalformed
 	}
 	return p, nil
 }
 
-// decoder reads from the start of rest. After the first error its methods return zero values.
-type decoder struct {
-	rest   []byte
-	failed bool
-}
-
-func (d *decoder) take(n uint64) []byte {
-	if d.failed || n > uint64(len(d.rest)) {
-		d.failed = true
-		return nil
-	}
-	out := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return out
-}
-
-func (d *decoder) byte() byte {
-	if b := d.take(1); !d.failed {
-		return b[0]
-	}
-	return 0
-}
-
-func (d *decoder) uvarint() uint64 {
-	x, n := binary.Uvarint(d.rest)
-	if d.take(uint64(max(n, 0))); n <= 0 {
-		d.failed = true
-	}
-	if d.failed {
-		return 0
-	}
-	return x
-}
-
-func (d *decoder) varint() int64 {
-	x := d.uvarint()
-	return int64(x>>1) ^ -int64(x&1)
-}
-
-func (d *decoder) bytes() []byte { return d.take(d.uvarint()) }
+// decoder reads the parts of updates and of the data of versions.
+type decoder struct{ decode.Reader }
 
 // count reads the number of entries of a list. Each entry has more than one byte.
-func (d *decoder) count() uint64 {
-	n := d.uvarint()
-	if n > uint64(len(d.rest)) {
-		d.failed = true
-		return 0
-	}
-	return n
-}
+func (d *decoder) count() uint64 { return d.Uvarint(uint64(d.Len())) }
 
-func (d *decoder) actor() (a version.Actor) {
-	node, err := id.ParseNode(string(d.bytes()))
-	if err != nil {
-		d.failed = true
-	}
-	a.Node = node
-	if start := d.take(8); !d.failed {
-		a.Epoch.Start = binary.LittleEndian.Uint64(start)
-	}
-	a.Epoch.Seq = d.uvarint()
-	return a
+func (d *decoder) actor() version.Actor {
+	node, err := id.ParseNode(string(d.Bytes(math.MaxUint64)))
+	d.Check(err)
+	return version.Actor{Node: node, Epoch: version.Epoch{Start: d.LittleEndian64("start"), Seq: d.Uvarint(math.MaxUint64)}}
 }
 
 func (d *decoder) share() (s share) {
-	s.first, s.sum, s.before = d.uvarint(), d.varint(), d.varint()
+	s.first, s.sum, s.before = d.Uvarint(math.MaxUint64), d.Varint(), d.Varint()
 	s.carried = d.amounts()
 	return s
 }
 
 func (d *decoder) amounts() (list []amount) {
-	for n := d.count(); n > 0 && !d.failed; n-- {
-		a := amount{actor: d.actor(), first: d.uvarint(), at: d.uvarint()}
-		a.sum, a.before = d.varint(), d.varint()
+	for n := d.count(); n > 0 && d.Err() == nil; n-- {
+		a := amount{actor: d.actor(), first: d.Uvarint(math.MaxUint64), at: d.Uvarint(math.MaxUint64)}
+		a.sum, a.before = d.Varint(), d.Varint()
 		list = append(list, a)
 	}
 	return list

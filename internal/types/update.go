@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/kv"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -90,14 +91,14 @@ func (u *Update) Detach() {
 
 // DecodeUpdate decodes and checks an update.
 func DecodeUpdate(b []byte) (u Update, err error) {
-	d := decoder{rest: b}
-	u.Type = Type(d.byte())
-	for n := d.count(); n > 0 && !d.failed; n-- {
-		c := Change{Action: Action(d.byte()), Field: d.bytes(), Value: d.bytes()}
-		c.Number = d.varint()
+	d := decoder{decode.NewReader(b)}
+	u.Type = Type(d.Byte("type"))
+	for n := d.count(); n > 0 && d.Err() == nil; n-- {
+		c := Change{Action: Action(d.Byte("action")), Field: d.Bytes(math.MaxUint64), Value: d.Bytes(math.MaxUint64)}
+		c.Number = d.Varint()
 		u.Changes = append(u.Changes, c)
 	}
-	if d.failed || len(d.rest) > 0 {
+	if d.End() != nil {
 		return Update{}, errors.New("malformed update")
 	}
 	return u, u.Check()

@@ -1,113 +1,54 @@
 package version
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
 	"unique"
 
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 )
 
 // DecodeClock decodes the clock at the start of b, and returns the rest of b. The clock shares no
 // memory with b. The error wraps ErrMalformed.
 func DecodeClock(b []byte) (c Clock, rest []byte, err error) {
-	d := decoder{rest: b}
+	d := decoder{decode.NewReader(b)}
 	d.format()
 	c, _ = d.table()
-	if d.err != nil {
-		return Clock{}, nil, fmt.Errorf("%w clock: %w", ErrMalformed, d.err)
+	if d.Err() != nil {
+		return Clock{}, nil, fmt.Errorf("%w clock: %w", ErrMalformed, d.Err())
 	}
-	return c, d.rest, nil
+	return c, d.Rest(), nil
 }
 
 // DecodeSiblings decodes the set at the start of b, and returns the rest of b. The set uses the
 // memory of b, so the caller must not modify b any more. The set is valid. The error wraps
 // ErrMalformed.
 func DecodeSiblings(b []byte) (s Siblings, rest []byte, err error) {
-	d := decoder{rest: b}
+	d := decoder{decode.NewReader(b)}
 	d.format()
 	clock, table := d.table()
 	s = Siblings{Clock: clock, Versions: d.versions(clock, table)}
-	if d.err != nil {
-		return Siblings{}, nil, fmt.Errorf("%w siblings: %w", ErrMalformed, d.err)
+	if d.Err() != nil {
+		return Siblings{}, nil, fmt.Errorf("%w siblings: %w", ErrMalformed, d.Err())
 	}
-	n := len(b) - len(d.rest)
+	n := len(b) - d.Len()
 	s.encoded = b[:n:n]
-	return s, d.rest, nil
+	return s, d.Rest(), nil
 }
 
-// decoder reads values from the start of rest. After the first error, which err has, its methods
-// return zero values.
-type decoder struct {
-	rest []byte
-	err  error
-}
-
-func (d *decoder) failf(format string, args ...any) {
-	if d.err == nil {
-		d.err = fmt.Errorf(format, args...)
-	}
-}
-
-// bytes reads n bytes. Appending to the result does not overwrite the following bytes.
-func (d *decoder) bytes(n uint64, what string) []byte {
-	if d.err != nil {
-		return nil
-	}
-	if n > uint64(len(d.rest)) {
-		d.failf("%s: %d bytes needed, %d left", what, n, len(d.rest))
-		return nil
-	}
-	out := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return out
-}
-
-func (d *decoder) byte(what string) byte {
-	if b := d.bytes(1, what); d.err == nil {
-		return b[0]
-	}
-	return 0
-}
-
-func (d *decoder) uint64(what string) uint64 {
-	if b := d.bytes(8, what); d.err == nil {
-		return binary.LittleEndian.Uint64(b)
-	}
-	return 0
-}
-
-// uvarint reads a varint, which must have the shortest form and be at most limit.
-func (d *decoder) uvarint(limit uint64, what string) uint64 {
-	if d.err != nil {
-		return 0
-	}
-	x, n := binary.Uvarint(d.rest)
-	switch {
-	case n <= 0:
-		d.failf("%s: not a varint of 64 bits", what)
-		return 0
-	case n > 1 && d.rest[n-1] == 0:
-		d.failf("%s: not the shortest form", what)
-		return 0
-	case x > limit:
-		d.failf("%s is %d; at most %d is allowed", what, x, limit)
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return x
-}
+// decoder reads the parts of clocks and sibling sets.
+type decoder struct{ decode.Reader }
 
 // count reads the number of entries of a list. size is the smallest size of an entry. The number
 // is invalid if so many entries do not fit into the rest.
 func (d *decoder) count(size int, what string) int {
-	return int(d.uvarint(uint64(len(d.rest)/size), what))
+	return int(d.ShortestUvarint(uint64(d.Len()/size), what))
 }
 
 func (d *decoder) format() {
-	if v := d.byte("format version"); d.err == nil && v != formatVersion {
-		d.failf("format version %d; only %d is known", v, formatVersion)
+	if v := d.Byte("format version"); d.Err() == nil && v != formatVersion {
+		d.Failf("format version %d; only %d is known", v, formatVersion)
 	}
 }
 
@@ -115,7 +56,7 @@ func (d *decoder) format() {
 // have isolated dots have the counter 0.
 func (d *decoder) table() (Clock, []Dot) {
 	n := d.count(minActorBytes, "number of actors")
-	if d.err != nil {
+	if d.Err() != nil {
 		return Clock{}, nil
 	}
 	var table []Dot
@@ -126,8 +67,8 @@ func (d *decoder) table() (Clock, []Dot) {
 	var actor Actor
 	for i := range table {
 		actor = d.actor(actor)
-		table[i] = Dot{Actor: actor, Counter: d.uvarint(MaxCounter, "counter")}
-		if d.err != nil {
+		table[i] = Dot{Actor: actor, Counter: d.ShortestUvarint(MaxCounter, "counter")}
+		if d.Err() != nil {
 			return Clock{}, nil
 		}
 		if table[i].Counter == 0 {
@@ -135,7 +76,7 @@ func (d *decoder) table() (Clock, []Dot) {
 		}
 	}
 	c := Clock{vector: table, dots: d.dots(table, absent)}
-	if absent > 0 && d.err == nil {
+	if absent > 0 && d.Err() == nil {
 		c.vector = vectorOf(table, len(table)-absent)
 	}
 	return c, table
@@ -158,35 +99,35 @@ func vectorOf(table []Dot, n int) []Dot {
 // actor reads an actor, which must be sorted after the previous one.
 func (d *decoder) actor(previous Actor) Actor {
 	a := Actor{Node: previous.Node}
-	if n := d.byte("length of a node ID"); n > 0 {
+	if n := d.Byte("length of a node ID"); n > 0 {
 		a.Node = d.node(n, previous.Node)
 	} else if a.Node == "" {
-		d.failf("the first actor has no node ID")
+		d.Failf("the first actor has no node ID")
 	}
-	a.Epoch.Start = d.uint64("start")
-	a.Epoch.Seq = d.uvarint(math.MaxUint64, "sequence")
+	a.Epoch.Start = d.LittleEndian64("start")
+	a.Epoch.Seq = d.ShortestUvarint(math.MaxUint64, "sequence")
 	switch {
-	case d.err != nil:
+	case d.Err() != nil:
 	case a.Epoch.IsZero():
-		d.failf("node %s has no epoch", a.Node)
+		d.Failf("node %s has no epoch", a.Node)
 	case previous.Compare(a) >= 0:
-		d.failf("actor %s follows %s; actors must be sorted", a, previous)
+		d.Failf("actor %s follows %s; actors must be sorted", a, previous)
 	}
 	return a
 }
 
 // node reads a node ID of n bytes, which must differ from the previous one.
 func (d *decoder) node(n byte, previous id.Node) id.Node {
-	raw := d.bytes(uint64(n), "node ID")
-	if d.err != nil {
+	raw := d.Take(uint64(n), "node ID")
+	if d.Err() != nil {
 		return ""
 	}
 	// Clocks share the memory of their node IDs. So the IDs are in the processor's cache when clocks are compared.
 	node, err := id.ParseNode(unique.Make(string(raw)).Value())
 	if err != nil {
-		d.err = err
+		d.Check(err)
 	} else if node == previous {
-		d.failf("node ID %s is repeated", node)
+		d.Failf("node ID %s is repeated", node)
 	}
 	return node
 }
@@ -195,7 +136,7 @@ func (d *decoder) node(n byte, previous id.Node) id.Node {
 // vector. Each of them must have an isolated dot.
 func (d *decoder) dots(table []Dot, absent int) []Dot {
 	n := d.count(minDotBytes, "number of isolated dots")
-	if d.err != nil {
+	if d.Err() != nil {
 		return nil
 	}
 	var out []Dot
@@ -210,18 +151,18 @@ func (d *decoder) dots(table []Dot, absent int) []Dot {
 		if entry.Counter == 0 && last.Actor != entry.Actor {
 			absent--
 		}
-		gap := d.uvarint(MaxCounter, "gap of an isolated dot")
+		gap := d.ShortestUvarint(MaxCounter, "gap of an isolated dot")
 		if low+gap > MaxCounter {
-			d.failf("counter of an isolated dot is %d; at most %d is allowed", low+gap, uint64(MaxCounter))
+			d.Failf("counter of an isolated dot is %d; at most %d is allowed", low+gap, uint64(MaxCounter))
 		}
-		if d.err != nil {
+		if d.Err() != nil {
 			return nil
 		}
 		last = Dot{Actor: entry.Actor, Counter: low + gap}
 		out[i], at = last, index
 	}
 	if absent > 0 {
-		d.failf("%d actors have neither a counter nor an isolated dot", absent)
+		d.Failf("%d actors have neither a counter nor an isolated dot", absent)
 	}
 	return out
 }
@@ -229,15 +170,15 @@ func (d *decoder) dots(table []Dot, absent int) []Dot {
 // entry reads the index of an actor, which must be at least lowest. It returns the table entry and
 // the index.
 func (d *decoder) entry(table []Dot, lowest uint64) (Dot, uint64) {
-	index := d.uvarint(math.MaxUint64, "index of an actor")
+	index := d.ShortestUvarint(math.MaxUint64, "index of an actor")
 	switch {
-	case d.err != nil:
+	case d.Err() != nil:
 		return Dot{}, 0
 	case index >= uint64(len(table)):
-		d.failf("index %d of an actor, but there are %d actors", index, len(table))
+		d.Failf("index %d of an actor, but there are %d actors", index, len(table))
 		return Dot{}, 0
 	case index < lowest:
-		d.failf("index %d of an actor follows index %d; they must be sorted", index, lowest)
+		d.Failf("index %d of an actor follows index %d; they must be sorted", index, lowest)
 		return Dot{}, 0
 	}
 	return table[index], index
@@ -246,22 +187,22 @@ func (d *decoder) entry(table []Dot, lowest uint64) (Dot, uint64) {
 // versions reads the versions of a set with this clock and table.
 func (d *decoder) versions(clock Clock, table []Dot) []Version {
 	n := d.count(minVersionBytes, "number of versions")
-	if d.err != nil || n == 0 {
+	if d.Err() != nil || n == 0 {
 		return nil
 	}
 	out := make([]Version, n)
 	at := uint64(0)
 	for i := range out {
 		entry, index := d.entry(table, at)
-		dot := Dot{Actor: entry.Actor, Counter: d.uvarint(MaxCounter, "counter of a version")}
-		if d.err == nil && !clock.Covers(dot) {
-			d.failf("the clock does not cover the version %s", dot)
+		dot := Dot{Actor: entry.Actor, Counter: d.ShortestUvarint(MaxCounter, "counter of a version")}
+		if d.Err() == nil && !clock.Covers(dot) {
+			d.Failf("the clock does not cover the version %s", dot)
 		}
-		if i > 0 && d.err == nil && out[i-1].Dot.Compare(dot) >= 0 {
-			d.failf("version %s follows %s; versions must be sorted", dot, out[i-1].Dot)
+		if i > 0 && d.Err() == nil && out[i-1].Dot.Compare(dot) >= 0 {
+			d.Failf("version %s follows %s; versions must be sorted", dot, out[i-1].Dot)
 		}
 		d.version(&out[i])
-		if d.err != nil {
+		if d.Err() != nil {
 			return nil
 		}
 		out[i].Dot, at = dot, index
@@ -271,26 +212,26 @@ func (d *decoder) versions(clock Clock, table []Dot) []Version {
 
 // version reads the part of a version after its dot.
 func (d *decoder) version(v *Version) {
-	flags := d.byte("flags")
+	flags := d.Byte("flags")
 	if flags&^flagsKnown != 0 {
-		d.failf("unknown flags %#x", flags)
+		d.Failf("unknown flags %#x", flags)
 	}
 	v.Tombstone = flags&flagTombstone != 0
 	if flags&flagWriteID != 0 {
-		copy(v.WriteID[:], d.bytes(uint64(len(v.WriteID)), "write ID"))
-		if d.err == nil && v.WriteID.IsZero() {
-			d.failf("the write ID is zero")
+		copy(v.WriteID[:], d.Take(uint64(len(v.WriteID)), "write ID"))
+		if d.Err() == nil && v.WriteID.IsZero() {
+			d.Failf("the write ID is zero")
 		}
 	}
-	v.Timestamp = int64(d.uint64("timestamp"))
+	v.Timestamp = int64(d.LittleEndian64("timestamp"))
 	if flags&flagExpires != 0 {
-		if v.Expires = int64(d.uint64("end")); v.Expires == 0 {
-			d.failf("the end of a value is 0")
+		if v.Expires = int64(d.LittleEndian64("end")); v.Expires == 0 {
+			d.Failf("the end of a value is 0")
 		}
 	}
 	if flags&flagLife != 0 {
-		if v.Life = Life(d.uint64("life")); v.Life == 0 {
-			d.failf("the name of a life is 0")
+		if v.Life = Life(d.LittleEndian64("life")); v.Life == 0 {
+			d.Failf("the name of a life is 0")
 		}
 	}
 	v.Dropped = flags&flagDropped != 0
@@ -303,14 +244,14 @@ func (d *decoder) version(v *Version) {
 		v.Kind = Count
 	}
 	if v.Tombstone && (v.Expires != 0 && v.Kind != End || v.Kind == Part || v.Dropped) || !v.fitsLife() {
-		d.failf("flags %#x contradict each other", flags)
+		d.Failf("flags %#x contradict each other", flags)
 	}
-	size := d.uvarint(math.MaxInt64, "length of the data")
+	size := d.ShortestUvarint(math.MaxInt64, "length of the data")
 	if size == 0 {
 		return // Data stays nil, as in the set that was encoded
 	}
 	if !v.IsLive() && v.Kind != Count {
-		d.failf("a tombstone or dropped value has %d bytes of data", size)
+		d.Failf("a tombstone or dropped value has %d bytes of data", size)
 	}
-	v.Data = d.bytes(size, "data")
+	v.Data = d.Take(size, "data")
 }

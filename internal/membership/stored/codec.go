@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
+	"github.com/dynamo-kv/dynamo/internal/decode"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/membership/topology"
@@ -31,7 +32,7 @@ func EncodeIdentity(i Identity) []byte { return encodeNumbers(i.Cluster, i.Incar
 
 func decodeIdentity(b []byte) (Identity, error) {
 	d := newDecoder(b, IdentityRecord)
-	i := Identity{Cluster: d.uvarint(math.MaxUint64), Incarnation: d.uvarint(math.MaxUint64)}
+	i := Identity{Cluster: d.Uvarint(math.MaxUint64), Incarnation: d.Uvarint(math.MaxUint64)}
 	return i, d.end()
 }
 
@@ -57,7 +58,7 @@ func EncodeIndexed(i Indexed) []byte { return encodeNumbers(i.Base, i.Latest) }
 
 func decodeIndexed(b []byte) (Indexed, error) {
 	d := newDecoder(b, IndexedRecord)
-	i := Indexed{Base: d.uvarint(math.MaxUint64), Latest: d.uvarint(math.MaxUint64)}
+	i := Indexed{Base: d.Uvarint(math.MaxUint64), Latest: d.Uvarint(math.MaxUint64)}
 	return i, d.end()
 }
 
@@ -87,29 +88,29 @@ func appendString(b []byte, s string) []byte {
 // decodeMembers returns valid records that are sorted by ID.
 func decodeMembers(b []byte) ([]core.Member, error) {
 	d := newDecoder(b, MembersRecord)
-	count := d.uvarint(id.MaxMembers)
+	count := d.Uvarint(id.MaxMembers)
 	var members []core.Member
 	for range count {
 		m := core.Member{
-			ID:          id.Node(d.bytes(id.MaxNodeBytes)),
-			Addr:        string(d.bytes(roster.MaxAddrBytes)),
-			Zone:        string(d.bytes(roster.MaxNameBytes)),
-			Datacentre:  string(d.bytes(roster.MaxNameBytes)),
-			Weight:      uint32(d.uvarint(math.MaxUint32)),
-			Instance:    d.uvarint(math.MaxUint64),
-			Start:       d.uvarint(math.MaxUint64),
-			Incarnation: d.uvarint(math.MaxUint64),
-			State:       core.State(d.byte()),
+			ID:          id.Node(d.Bytes(id.MaxNodeBytes)),
+			Addr:        string(d.Bytes(roster.MaxAddrBytes)),
+			Zone:        string(d.Bytes(roster.MaxNameBytes)),
+			Datacentre:  string(d.Bytes(roster.MaxNameBytes)),
+			Weight:      uint32(d.Uvarint(math.MaxUint32)),
+			Instance:    d.Uvarint(math.MaxUint64),
+			Start:       d.Uvarint(math.MaxUint64),
+			Incarnation: d.Uvarint(math.MaxUint64),
+			State:       core.State(d.Byte("state")),
 		}
-		if d.err != nil {
+		if d.Err() != nil {
 			break
 		}
 		if err := roster.Check(m); err != nil {
-			d.fail("%w", err)
+			d.Check(err)
 			break
 		}
 		if n := len(members); n > 0 && members[n-1].ID >= m.ID {
-			d.fail("member %s must not follow %s", m.ID, members[n-1].ID)
+			d.Failf("member %s must not follow %s", m.ID, members[n-1].ID)
 			break
 		}
 		members = append(members, m)
@@ -132,15 +133,15 @@ func EncodeLayouts(l core.LayoutState) []byte {
 // decodeLayouts returns a state for which topology.CheckLayouts has returned no error.
 func decodeLayouts(b []byte) (core.LayoutState, error) {
 	d := newDecoder(b, LayoutsRecord)
-	l := core.LayoutState{Phase: core.Phase(d.byte())}
-	for range d.byte() {
-		encoded := d.bytes(len(b))
-		if d.err != nil {
+	l := core.LayoutState{Phase: core.Phase(d.Byte("phase"))}
+	for range d.Byte("number of layouts") {
+		encoded := d.Bytes(uint64(len(b)))
+		if d.Err() != nil {
 			break
 		}
 		layout, err := ring.DecodeLayout(encoded)
 		if err != nil {
-			d.fail("%w", err)
+			d.Check(err)
 			break
 		}
 		l.Live = append(l.Live, layout)
@@ -180,15 +181,15 @@ func EncodeStamps(s Stamps) []byte {
 
 func decodeStamps(b []byte, record string) (Stamps, error) {
 	d := newDecoder(b, record)
-	s := Stamps{Own: d.uvarint(math.MaxUint64), Peers: map[id.Node]uint64{}}
+	s := Stamps{Own: d.Uvarint(math.MaxUint64), Peers: map[id.Node]uint64{}}
 	var last id.Node
-	for i := range d.uvarint(id.MaxMembers) {
-		n, stamp := id.Node(d.bytes(id.MaxNodeBytes)), d.uvarint(math.MaxUint64)
+	for i := range d.Uvarint(id.MaxMembers) {
+		n, stamp := id.Node(d.Bytes(id.MaxNodeBytes)), d.Uvarint(math.MaxUint64)
 		if i > 0 && last >= n {
-			d.fail("member %q must not follow %q", n, last)
+			d.Failf("member %q must not follow %q", n, last)
 		}
-		if d.err != nil {
-			return Stamps{}, d.err
+		if d.Err() != nil {
+			return Stamps{}, d.end()
 		}
 		s.Peers[n], last = stamp, n
 	}
@@ -203,11 +204,10 @@ type Guard struct {
 
 func decodeGuard(b []byte) (g Guard, err error) {
 	d := newDecoder(b, GuardRecord)
-	g.Renewed = d.uvarint(math.MaxUint64)
-	if g.Guard, err = decision.DecodeGuard(d.b); err != nil {
-		d.fail("%w", err)
-	}
-	return g, d.err
+	g.Renewed = d.Uvarint(math.MaxUint64)
+	g.Guard, err = decision.DecodeGuard(d.Take(uint64(d.Len()), "guard"))
+	d.Check(err)
+	return g, d.end()
 }
 
 // Fill is the record about what the disk lacks.
@@ -237,8 +237,8 @@ func EncodeFill(f Fill) []byte {
 
 func decodeFill(b []byte) (Fill, error) {
 	d := newDecoder(b, FillRecord)
-	flags := d.uvarint(fillJoined | fillFilling)
-	f := Fill{Joined: flags&fillJoined != 0, Filling: flags&fillFilling != 0, Compared: d.uvarint(math.MaxUint64)}
+	flags := d.Uvarint(fillJoined | fillFilling)
+	f := Fill{Joined: flags&fillJoined != 0, Filling: flags&fillFilling != 0, Compared: d.Uvarint(math.MaxUint64)}
 	return f, d.end()
 }
 
@@ -247,7 +247,7 @@ func EncodeHeard(stamp uint64) []byte { return encodeNumbers(stamp) }
 
 func decodeHeard(b []byte) (uint64, error) {
 	d := newDecoder(b, HeardRecord)
-	stamp := d.uvarint(math.MaxUint64)
+	stamp := d.Uvarint(math.MaxUint64)
 	return stamp, d.end()
 }
 
@@ -272,11 +272,11 @@ func EncodeSites(own string, others []topology.Site, peers []*roster.Peer) []byt
 // takeSites decodes SitesRecord into s.
 func (s *State) takeSites(b []byte) error {
 	d := newDecoder(b, SitesRecord)
-	s.Site, s.Sites, s.memberSites = string(d.bytes(roster.MaxNameBytes)), nil, map[id.Node]string{}
-	for range d.uvarint(decision.MaxSites) {
-		o := topology.Site{Name: string(d.bytes(roster.MaxNameBytes))}
-		layouts, decided := d.bytes(len(b)), d.bytes(len(b))
-		if d.err != nil {
+	s.Site, s.Sites, s.memberSites = string(d.Bytes(roster.MaxNameBytes)), nil, map[id.Node]string{}
+	for range d.Uvarint(decision.MaxSites) {
+		o := topology.Site{Name: string(d.Bytes(roster.MaxNameBytes))}
+		layouts, decided := d.Bytes(uint64(len(b))), d.Bytes(uint64(len(b)))
+		if d.Err() != nil {
 			break
 		}
 		var err error
@@ -284,14 +284,14 @@ func (s *State) takeSites(b []byte) error {
 			o.Decisions, err = decision.DecodeState(decided)
 		}
 		if err != nil {
-			d.fail("site %q: %w", o.Name, err)
+			d.Failf("site %q: %w", o.Name, err)
 			break
 		}
 		s.Sites = append(s.Sites, o)
 	}
-	for range d.uvarint(id.MaxMembers) {
-		node, name := id.Node(d.bytes(id.MaxNodeBytes)), string(d.bytes(roster.MaxNameBytes))
-		if d.err != nil {
+	for range d.Uvarint(id.MaxMembers) {
+		node, name := id.Node(d.Bytes(id.MaxNodeBytes)), string(d.Bytes(roster.MaxNameBytes))
+		if d.Err() != nil {
 			break
 		}
 		s.memberSites[node] = name
@@ -299,68 +299,25 @@ func (s *State) takeSites(b []byte) error {
 	return d.end()
 }
 
-// decoder reads the parts of a record in sequence. After an error it returns zeros, and
-// end returns the error.
+// decoder reads the parts of a record.
 type decoder struct {
+	decode.Reader
 	record string
-	b      []byte
-	err    error
 }
 
+// newDecoder returns a decoder that has read the format version.
 func newDecoder(b []byte, record string) *decoder {
-	d := &decoder{record: record, b: b}
-	if v := d.byte(); d.err == nil && v != formatVersion {
-		d.fail("format version is %d; this program reads only %d", v, formatVersion)
+	d := &decoder{decode.NewReader(b), record}
+	if v := d.Byte("format version"); v != formatVersion {
+		d.Failf("format version is %d; this program reads only %d", v, formatVersion)
 	}
 	return d
 }
 
-func (d *decoder) fail(format string, args ...any) {
-	if d.err == nil {
-		d.err = fmt.Errorf("%w %q: %w", ErrDamaged, d.record, fmt.Errorf(format, args...))
-	}
-	d.b = nil
-}
-
-func (d *decoder) byte() byte {
-	if len(d.b) == 0 {
-		d.fail("the record is too short")
-		return 0
-	}
-	v := d.b[0]
-	d.b = d.b[1:]
-	return v
-}
-
-func (d *decoder) uvarint(limit uint64) uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 {
-		d.fail("it ends within a number, or the number is too long")
-		return 0
-	}
-	if v > limit {
-		d.fail("a number is %d; at most %d is allowed", v, limit)
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-// bytes returns a part of the record without a copy.
-func (d *decoder) bytes(limit int) []byte {
-	n := d.uvarint(uint64(limit))
-	if uint64(len(d.b)) < n {
-		d.fail("the record is too short")
-		return nil
-	}
-	v := d.b[:n]
-	d.b = d.b[n:]
-	return v
-}
-
+// end returns the first error as an ErrDamaged, or nil. No bytes may be left.
 func (d *decoder) end() error {
-	if d.err == nil && len(d.b) > 0 {
-		d.fail("%d extra bytes at the end", len(d.b))
+	if err := d.End(); err != nil {
+		return fmt.Errorf("%w %q: %w", ErrDamaged, d.record, err)
 	}
-	return d.err
+	return nil
 }

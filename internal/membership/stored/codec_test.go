@@ -71,7 +71,7 @@ func TestDecodersRefuseDamagedRecords(t *testing.T) {
 		record []byte
 		want   string
 	}{
-		{"empty", onIdentity, nil, "too short"},
+		{"empty", onIdentity, nil, "1 bytes needed, 0 left"},
 		{"another version", onIdentity, []byte{9, 0, 0}, "format version is 9"},
 		{"incomplete", onIdentity, []byte{1, 0}, "ends within a number"},
 		{"extra bytes", onIdentity, []byte{1, 0, 0, 0}, "1 extra bytes"},
