@@ -1,5 +1,5 @@
-// Package coretest has a simple store in memory for tests of the state machines, runs their scenarios, and makes up the
-// status of a cluster.
+// Package coretest has what tests of the state machines share: a store and a disk in memory, a cluster in virtual time,
+// scenarios, and the status of a cluster.
 package coretest
 
 import (
