@@ -239,8 +239,8 @@ func TestDuplicateMessagesChangeNothing(t *testing.T) {
 	c.run(2 * interval)
 	c.onSend = nil
 	for _, e := range late {
-		e.Deadline = c.now + time.Second
-		c.inFlight = append(c.inFlight, e)
+		e.Deadline = c.Now + time.Second
+		c.Queue = append(c.Queue, e)
 	}
 	c.run(2 * interval)
 	c.requireEqual(200)
@@ -339,19 +339,19 @@ func TestLayoutChange(t *testing.T) {
 func TestStaleStampEndsTheExchange(t *testing.T) {
 	c := newCluster(t, 16, 2, 1, 1)
 	s := c.nodes[0].shards[0]
-	c.now += interval
-	s.Tick(c.time(), &s.out)
+	c.Now += interval
+	s.Tick(c.Time(), &s.out)
 	if len(s.out.Sends) != 1 || s.exchange == nil {
 		t.Fatalf("%d requests are sent; want 1", len(s.out.Sends))
 	}
 	ask := s.out.Sends[0]
 	s.out.Reset()
 	ahead := core.Stamp{Layout: ring.Name{Number: 9}}
-	s.Deliver(c.time(), &core.Envelope{From: ask.To, Req: ask.Req, Reply: true, Stamp: ahead, Msg: &core.Refused{Why: core.RefusedStale}}, &s.out)
+	s.Deliver(c.Time(), &core.Envelope{From: ask.To, Req: ask.Req, Reply: true, Stamp: ahead, Msg: &core.Refused{Why: core.RefusedStale}}, &s.out)
 	if s.exchange != nil || len(s.out.Reports) != 1 || s.out.Reports[0].Ahead != ahead {
 		t.Errorf("exchange %v, reports %+v; want none, and one with the newer stamp", s.exchange, s.out.Reports)
 	}
-	if at, ok := s.Next(); !ok || at > c.now+retryPause {
+	if at, ok := s.Next(); !ok || at > c.Now+retryPause {
 		t.Errorf("the next exchange is due at %v; want one within %v", at, retryPause)
 	}
 }
@@ -370,7 +370,7 @@ func TestListForFormerOwnerIsDurable(t *testing.T) {
 	}{{"n1", core.Stamp{}, 0}, {"former", core.Stamp{}, 1}, {"n1", newer, 1}} {
 		from, held := tt.from, tt.held
 		s.out.Reset()
-		s.Serve(c.time(), &core.Envelope{From: from, Stamp: tt.stamp, Partition: c.layout.Partition([]byte("key-1")), Msg: &core.BucketAsk{Leaves: []uint32{0}}}, &s.out)
+		s.Serve(c.Time(), &core.Envelope{From: from, Stamp: tt.stamp, Partition: c.layout.Partition([]byte("key-1")), Msg: &core.BucketAsk{Leaves: []uint32{0}}}, &s.out)
 		if len(s.out.SendsHeld) != held || len(s.out.Sends) != 1-held {
 			t.Errorf("%s gets %d answers at once and %d when the batch is durable", from, len(s.out.Sends), len(s.out.SendsHeld))
 		}
@@ -392,7 +392,7 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		"unknown leaf":         &core.BucketAsk{Leaves: []uint32{1024}},
 	} {
 		s.out.Reset()
-		s.Serve(c.time(), &core.Envelope{From: "n1", Partition: p, Msg: m}, &s.out)
+		s.Serve(c.Time(), &core.Envelope{From: "n1", Partition: p, Msg: m}, &s.out)
 		if len(s.out.Sends) != 1 || len(s.out.Writes) != 0 {
 			t.Fatalf("%s: %+v", name, s.out)
 		}
@@ -401,13 +401,13 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		}
 	}
 	s.out.Reset()
-	s.Serve(c.time(), &core.Envelope{From: "n1", Partition: 99, Msg: &core.BucketAsk{Leaves: []uint32{1}}}, &s.out)
+	s.Serve(c.Time(), &core.Envelope{From: "n1", Partition: 99, Msg: &core.BucketAsk{Leaves: []uint32{1}}}, &s.out)
 	if _, ok := s.out.Sends[0].Msg.(*core.Refused); !ok {
 		t.Errorf("unknown partition: answered by %T; want a refusal", s.out.Sends[0].Msg)
 	}
 	s.out.Reset()
 	ask := &core.BucketAsk{Leaves: []uint32{0, 1}, After: core.NewKey("key of another partition")}
-	s.Serve(c.time(), &core.Envelope{From: "n1", Partition: p, Msg: ask}, &s.out)
+	s.Serve(c.Time(), &core.Envelope{From: "n1", Partition: p, Msg: ask}, &s.out)
 	if _, ok := s.out.Sends[0].Msg.(*core.BucketReply); !ok {
 		t.Errorf("list after a key of another partition: answered by %T", s.out.Sends[0].Msg)
 	}
@@ -473,13 +473,13 @@ func TestExchangeKeepsTheRateOfItsSlot(t *testing.T) {
 		c.put(0, fmt.Sprint("key-", i), "x")
 	}
 	c.run(time.Second) // until the trees are built
-	began, keys := c.now, 0
+	began, keys := c.Now, 0
 	var last time.Duration
 	c.onSend = func(e *core.Envelope) {
 		switch e.Msg.(type) {
 		case *core.Apply, *core.Read:
 			keys++
-			last = c.now
+			last = c.Now
 		}
 	}
 	s := c.nodes[0].shards[0]
@@ -524,8 +524,8 @@ func TestEachPairIsComparedWithinTheInterval(t *testing.T) {
 		c.run(interval / 4)
 		for _, h := range c.nodes {
 			for _, s := range h.shards {
-				if r := s.Progress(); r.Since == 0 || time.Hour+c.now-r.Since > interval+time.Second {
-					t.Fatalf("%v at %v: %+v", h.id, c.now, r)
+				if r := s.Progress(); r.Since == 0 || time.Hour+c.Now-r.Since > interval+time.Second {
+					t.Fatalf("%v at %v: %+v", h.id, c.Now, r)
 				}
 			}
 		}

@@ -55,7 +55,7 @@ func TestRetriesAreOneCall(t *testing.T) {
 	var times []time.Duration
 	c.drop = func(e *core.Envelope) bool {
 		if !e.Reply && e.From == "n1" && len(times) < 4 {
-			times = append(times, c.now)
+			times = append(times, c.Now)
 		}
 		return true
 	}
@@ -94,9 +94,9 @@ func TestOldSetsAreNotSentAgain(t *testing.T) {
 			return false
 		}
 		if tries[e.Req]++; tries[e.Req] == 1 {
-			first[e.Req] = c.now
+			first[e.Req] = c.Now
 		}
-		if age := c.now - first[e.Req]; age >= id.MaxMessageAge {
+		if age := c.Now - first[e.Req]; age >= id.MaxMessageAge {
 			t.Errorf("%s sends a set after %v; the maximum age of a message is %v", e.From, age, id.MaxMessageAge)
 		}
 		return true

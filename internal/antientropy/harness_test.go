@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/replica"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -21,15 +22,14 @@ const interval = time.Minute
 // cluster simulates some nodes in virtual time. Messages arrive in the order in which they were sent,
 // each after 100 µs.
 type cluster struct {
-	tb       testing.TB
-	layout   *ring.Layout
-	phase    core.Phase
-	live     []*ring.Layout
-	nodes    []*host
-	now      time.Duration
-	inFlight []core.Envelope
-	// drop reports whether an envelope is lost. If failSends is set, the sender learns that it was not
-	// sent.
+	*coretest.Cluster
+	tb     testing.TB
+	layout *ring.Layout
+	phase  core.Phase
+	live   []*ring.Layout
+	nodes  []*host
+	// drop reports whether an envelope is lost before it joins the queue. If failSends is set, the sender
+	// learns that it was not sent.
 	drop         func(e *core.Envelope) bool
 	failSends    bool
 	onSend       func(e *core.Envelope) // called for each envelope, even if it is lost
@@ -62,7 +62,9 @@ const (
 // number of owners of a partition.
 func newCluster(tb testing.TB, partitions, n int, shards ...int) *cluster {
 	tb.Helper()
-	c := &cluster{tb: tb, phase: core.PhaseDone, now: time.Second, dead: map[id.Node]bool{}, openBreakers: map[id.Node]bool{}}
+	c := &cluster{tb: tb, phase: core.PhaseDone, dead: map[id.Node]bool{}, openBreakers: map[id.Node]bool{}}
+	c.Cluster = coretest.NewCluster(tb, time.Second, c.receive)
+	c.Origin, c.Latency = time.Hour, 100*time.Microsecond
 	var members []ring.Member
 	for i := range shards {
 		members = append(members, ring.Member{ID: nodeName(i), Weight: 1})
@@ -89,7 +91,7 @@ func (c *cluster) start(h *host, shards int) {
 	for i := range shards {
 		r := replica.New(replica.Config{Self: h.id, Start: h.starts, Shard: i, Shards: shards}, h.store)
 		pool := new(admission.SlotPool)
-		pool.Limit(c.now, slots, slotRate)
+		pool.Limit(c.Now, slots, slotRate)
 		h.shards = append(h.shards, &shard{
 			AntiEntropy: New(Config{
 				Self: h.id, Shard: i, Shards: shards, Interval: interval,
@@ -118,7 +120,7 @@ func (c *cluster) setView(h *host) {
 	}
 	for _, s := range h.shards {
 		s.replica.SetView(v)
-		s.SetView(c.time(), v, &s.out)
+		s.SetView(c.Time(), v, &s.out)
 		c.commit(h, s)
 	}
 }
@@ -129,14 +131,12 @@ func (c *cluster) setViews() {
 	}
 }
 
-func (c *cluster) time() core.Now { return core.Now{Mono: c.now, Wall: time.Hour + c.now} }
-
 func (c *cluster) host(n id.Node) *host {
 	i := slices.IndexFunc(c.nodes, func(h *host) bool { return h.id == n })
 	return c.nodes[i]
 }
 
-// batch executes the effects of a step. Writes are durable at once.
+// commit executes the effects of a step. Writes are durable at once.
 func (c *cluster) commit(h *host, s *shard) {
 	if s.out.Failed != nil {
 		c.tb.Fatal(s.out.Failed)
@@ -156,35 +156,33 @@ func (c *cluster) commit(h *host, s *shard) {
 }
 
 func (c *cluster) send(h *host, s *shard, e core.Envelope) {
-	if e.Deadline <= c.now || e.Deadline > c.now+id.MaxMessageAge || e.From != h.id || e.Cluster != 1 {
-		c.tb.Fatalf("at %v: %+v", c.now, e)
+	if e.Deadline <= c.Now || e.Deadline > c.Now+id.MaxMessageAge || e.From != h.id || e.Cluster != 1 {
+		c.tb.Fatalf("at %v: %+v", c.Now, e)
 	}
 	if c.onSend != nil {
 		c.onSend(&e)
 	}
 	switch {
 	case c.drop == nil || !c.drop(&e):
-		c.inFlight = append(c.inFlight, e)
+		c.Queue = append(c.Queue, e)
 	case c.failSends:
 		s.out.Reset()
-		s.SendFailed(c.time(), &e, &s.out)
+		s.SendFailed(c.Time(), &e, &s.out)
 	}
 }
 
-// deliver passes the first envelope in flight to its receiver, as node.Shard does.
-func (c *cluster) deliver() {
-	e := c.inFlight[0]
-	c.inFlight = c.inFlight[1:]
+// receive passes an envelope to its receiver, as node.Shard does.
+func (c *cluster) receive(e *core.Envelope) {
 	h := c.host(e.To)
 	if e.Reply {
 		s := h.shards[e.Req.Shard()]
-		s.Deliver(c.time(), &e, &s.out)
+		s.Deliver(c.Time(), e, &s.out)
 		c.commit(h, s)
 		return
 	}
 	s := h.shards[int(e.Partition)%len(h.shards)]
-	reply := e
-	reply.From, reply.To, reply.Reply, reply.Deadline = e.To, e.From, true, c.now+time.Second
+	reply := *e
+	reply.From, reply.To, reply.Reply, reply.Deadline = e.To, e.From, true, c.Now+time.Second
 	switch m := e.Msg.(type) {
 	case *core.Apply:
 		reply.Msg = &core.Applied{}
@@ -197,7 +195,7 @@ func (c *cluster) deliver() {
 		reply.Msg = &core.ReadReply{Set: set}
 		s.out.Sends = append(s.out.Sends, reply)
 	default:
-		s.Serve(c.time(), &e, &s.out)
+		s.Serve(c.Time(), e, &s.out)
 	}
 	c.commit(h, s)
 }
@@ -205,39 +203,24 @@ func (c *cluster) deliver() {
 // run advances the virtual time by d.
 func (c *cluster) run(d time.Duration) {
 	c.tb.Helper()
-	for end := c.now + d; ; {
-		for steps := 0; len(c.inFlight) > 0; steps++ {
-			if steps > 1_000_000 {
-				c.tb.Fatal("the nodes have sent 1,000,000 messages at the same time")
-			}
-			c.now += 100 * time.Microsecond
-			c.deliver()
-		}
-		next := core.Never
-		for _, h := range c.nodes {
-			for _, s := range h.shards {
-				if at, ok := s.Next(); ok {
-					next = min(next, at)
-				}
-			}
-		}
-		if next > end {
-			c.now = max(c.now, end)
-			return
-		}
-		c.now = max(c.now, next)
-		for _, h := range c.nodes {
-			for _, s := range h.shards {
-				if at, ok := s.Next(); ok && at <= c.now {
-					s.Tick(c.time(), &s.out)
-					if _, changed := s.Report(c.time()); changed && s.lastReport.Pairs < 0 {
-						c.tb.Fatalf("report %+v", s.lastReport)
-					}
-					c.commit(h, s)
-				}
-			}
+	var loops []coretest.Loop
+	for _, h := range c.nodes {
+		for _, s := range h.shards {
+			loops = append(loops, coretest.Loop{
+				Next: func() time.Duration { return coretest.Due(s.Next()) },
+				Tick: func() { c.tick(h, s) },
+			})
 		}
 	}
+	c.Run(d, coretest.All, loops)
+}
+
+func (c *cluster) tick(h *host, s *shard) {
+	s.Tick(c.Time(), &s.out)
+	if _, changed := s.Report(c.Time()); changed && s.lastReport.Pairs < 0 {
+		c.tb.Fatalf("report %+v", s.lastReport)
+	}
+	c.commit(h, s)
 }
 
 // put writes a key at one node.

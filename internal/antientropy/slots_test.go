@@ -11,7 +11,7 @@ import (
 func (c *cluster) setSlots(slots int) {
 	for _, h := range c.nodes {
 		for _, s := range h.shards {
-			s.pool.Limit(c.now, slots, slotRate)
+			s.pool.Limit(c.Now, slots, slotRate)
 		}
 	}
 }

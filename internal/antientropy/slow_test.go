@@ -34,7 +34,7 @@ func newSlowLinks(c *cluster, rate int) *slowLinks {
 			return false
 		}
 		l.bytes += size
-		at := max(c.now, l.free[string(e.To)]) + time.Duration(size)*time.Second/time.Duration(rate)
+		at := max(c.Now, l.free[string(e.To)]) + time.Duration(size)*time.Second/time.Duration(rate)
 		l.free[string(e.To)] = at
 		l.delayed = append(l.delayed, arrival{at, *e})
 		return true
@@ -44,11 +44,11 @@ func newSlowLinks(c *cluster, rate int) *slowLinks {
 
 func (l *slowLinks) run(d time.Duration) {
 	const step = 100 * time.Millisecond
-	for end := l.now + d; l.now < end; l.cluster.run(step) {
+	for end := l.Now + d; l.Now < end; l.cluster.run(step) {
 		waiting := l.delayed[:0]
 		for _, a := range l.delayed {
-			if a.at <= l.now {
-				l.inFlight = append(l.inFlight, a.e)
+			if a.at <= l.Now {
+				l.Queue = append(l.Queue, a.e)
 			} else {
 				waiting = append(waiting, a)
 			}

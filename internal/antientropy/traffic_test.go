@@ -96,21 +96,21 @@ func (f *measurement) differ(k, round int) {
 // time and the CPU time.
 func (f *measurement) round() (sent *traffic, virtual, took time.Duration) {
 	sent = new(traffic)
-	since := time.Hour + f.now
+	since := time.Hour + f.Now
 	for _, h := range f.nodes {
 		for _, s := range h.shards {
 			for _, p := range s.peers {
-				p.due = f.now
+				p.due = f.Now
 			}
 			s.schedule()
 		}
 	}
-	last := f.now
+	last := f.Now
 	f.onSend = func(e *core.Envelope) {
-		sent.add(f.now, e)
-		last = f.now
+		sent.add(f.Now, e)
+		last = f.Now
 	}
-	from, began := f.now, self.CPU()
+	from, began := f.Now, self.CPU()
 	for f.counts().Since < since {
 		f.run(time.Second)
 	}

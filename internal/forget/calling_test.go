@@ -24,7 +24,7 @@ func TestRemovalsWaitForTheBreaker(t *testing.T) {
 			}
 		}
 		v.Layouts.Live = []*ring.Layout{c.layout}
-		first.SetView(c.now, &v, &first.out)
+		first.SetView(c.Time(), &v, &first.out)
 		c.collect(first)
 	}
 	setBreaker(core.CircuitOpen)
@@ -65,7 +65,7 @@ func TestFailedSendsAreRepeated(t *testing.T) {
 // Only a valid answer of the member that was asked counts.
 func TestInvalidAnswersAreIgnored(t *testing.T) {
 	c := newDeleted(t)
-	c.drop = func(e *core.Envelope) bool { return e.Reply && e.From == c.other.id }
+	c.Drop = func(e *core.Envelope) bool { return e.Reply && e.From == c.other.id }
 	var asked core.Envelope
 	for c.run(time.Second); asked.Msg == nil; c.run(time.Second) {
 		for _, e := range c.log {
@@ -76,10 +76,10 @@ func TestInvalidAnswersAreIgnored(t *testing.T) {
 	}
 	first := c.owners[0]
 	for _, m := range []core.Message{&core.Applied{}, &core.Forgotten{}} {
-		first.Deliver(c.now, &core.Envelope{From: c.other.id, Req: asked.Req, Reply: true, Msg: m}, &first.out)
+		first.Deliver(c.Time(), &core.Envelope{From: c.other.id, Req: asked.Req, Reply: true, Msg: m}, &first.out)
 	}
-	first.Deliver(c.now, &core.Envelope{From: "stranger", Req: asked.Req, Reply: true, Msg: &core.Confirmed{}}, &first.out)
-	first.Deliver(c.now, &core.Envelope{From: c.other.id, Req: asked.Req + 1, Reply: true, Msg: &core.Confirmed{}}, &first.out)
+	first.Deliver(c.Time(), &core.Envelope{From: "stranger", Req: asked.Req, Reply: true, Msg: &core.Confirmed{}}, &first.out)
+	first.Deliver(c.Time(), &core.Envelope{From: c.other.id, Req: asked.Req + 1, Reply: true, Msg: &core.Confirmed{}}, &first.out)
 	if p := first.Progress(); p.Waiting != 0 {
 		t.Errorf("progress %+v; want the removal to wait for %s", p, c.other.id)
 	}
@@ -87,14 +87,14 @@ func TestInvalidAnswersAreIgnored(t *testing.T) {
 	// Control gets a newer stamp of a refusal, and a failed send of an earlier step.
 	newer := asked.Stamp
 	newer.Layout.Number++
-	first.Deliver(c.now, &core.Envelope{From: c.other.id, Req: asked.Req, Reply: true, Stamp: newer, Msg: &core.Refused{Why: core.RefusedBehind}}, &first.out)
+	first.Deliver(c.Time(), &core.Envelope{From: c.other.id, Req: asked.Req, Reply: true, Stamp: newer, Msg: &core.Refused{Why: core.RefusedBehind}}, &first.out)
 	if r := first.out.Reports; len(r) != 1 || r[0].Ahead != newer {
 		t.Errorf("reports after a refusal with a newer stamp: %+v", r)
 	}
 	first.out.Reset()
 	late := asked
 	late.Req++
-	first.SendFailed(c.now, &late, &first.out)
+	first.SendFailed(c.Time(), &late, &first.out)
 	if r := first.out.Reports; len(r) != 1 || r[0].Failed != 1 || r[0].Peer != c.other.id {
 		t.Errorf("reports after a failed send of an earlier step: %+v", r)
 	}
@@ -122,16 +122,16 @@ func TestWaitingKeysAreLimited(t *testing.T) {
 func TestMemberChangeCancelsActiveRemoval(t *testing.T) {
 	c := newDeleted(t)
 	first := c.owners[0]
-	c.drop = func(e *core.Envelope) bool { return e.To == c.other.id }
+	c.Drop = func(e *core.Envelope) bool { return e.To == c.other.id }
 	for first.active == nil {
 		c.run(time.Second)
 	}
-	c.restart(c.owners[2], c.owners[2].store)
+	c.restart(c.owners[2], c.owners[2].store.Store)
 	c.view()
 	if p := first.Progress(); first.active != nil || first.waitingBytes != 0 || len(first.removals) != 0 || p.Cancelled != 1 {
 		t.Errorf("after the change there are %d bytes in %d removals; progress %+v", first.waitingBytes, len(first.removals), p)
 	}
-	c.drop = nil
+	c.Drop = nil
 	c.run(removalTime)
 	c.expect("when all members answer again", "---")
 }

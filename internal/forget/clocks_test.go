@@ -39,7 +39,7 @@ const writeInterval = 500 * time.Millisecond
 // write writes the key repeatedly for some time.
 func (w *writer) write(d time.Duration) {
 	w.t.Helper()
-	for end := w.now.Mono + d; w.now.Mono < end; w.run(writeInterval) {
+	for end := w.Now + d; w.Now < end; w.run(writeInterval) {
 		w.n++
 		m := w.owners[w.n%len(w.owners)]
 		before, from := w.inFlight, w.from
@@ -106,7 +106,7 @@ func TestClockIsPrunedDespiteHintsAndLostMessages(t *testing.T) {
 	w, old := newWriter(t)
 	w.write(interval)
 	missed := 0
-	w.drop = func(e *core.Envelope) bool {
+	w.Drop = func(e *core.Envelope) bool {
 		_, removal := e.Msg.(*core.Forget)
 		if removal && e.To == w.owners[1].id {
 			missed++
@@ -197,7 +197,7 @@ func (w *writer) deliverHint() {
 // storeHint stores a hint for the third owner at the fallback.
 func (w *writer) storeHint(set version.Siblings) {
 	w.t.Helper()
-	if _, why := w.other.replica.Hint(w.now, &core.Hint{Key: core.NewKey(w.key), Set: set, Owner: w.owners[2].id}, false, &w.other.out); why != 0 {
+	if _, why := w.other.replica.Hint(w.Time(), &core.Hint{Key: core.NewKey(w.key), Set: set, Owner: w.owners[2].id}, false, &w.other.out); why != 0 {
 		w.t.Fatal(why)
 	}
 	w.collect(w.other)
@@ -239,13 +239,13 @@ func pruneVolatile(t *testing.T) string {
 	w, _ := newWriter(t)
 	m := w.owners[2]
 	before := m.store.Clone()
-	m.unsynced = true
+	m.store.Slow = true
 	w.write(2 * (interval + roundGap))
 	if w.read(w.owners[0]).Clock.Len() > len(w.owners) {
-		m.unsynced = false
+		m.store.Slow = false
 		return ""
 	}
-	m.unsynced = false
+	m.store.Slow = false
 	w.restart(m, before)
 	w.view()
 	w.store(w.read(m), w.owners[0])

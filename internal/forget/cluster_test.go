@@ -1,7 +1,6 @@
 package forget
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -26,27 +25,23 @@ const (
 // member is one node.
 type member struct {
 	*Forget
-	expiry   *Expiry
-	skew     time.Duration // error of the wall clock
-	id       id.Node
-	start    uint64
-	replica  *replica.Replica
-	tokens   *Tokens
-	store    *coretest.Store
-	out      core.Out
-	down     bool
-	unsynced bool            // writes do not become durable
-	held     []core.Envelope // messages that wait until writes are durable
+	expiry  *Expiry
+	skew    time.Duration // error of the wall clock
+	id      id.Node
+	start   uint64
+	replica *replica.Replica
+	tokens  *Tokens
+	store   *coretest.Disk
+	out     core.Out
+	down    bool
 }
 
 // cluster simulates four nodes in virtual time. Three of them own the partition of key.
 type cluster struct {
+	*coretest.Cluster
 	t        *testing.T
-	now      core.Now
 	layout   *ring.Layout
 	members  []*member
-	sent     []core.Envelope             // in flight
-	drop     func(e *core.Envelope) bool // reports whether a message is lost; nil: none
 	failSend func(e *core.Envelope) bool // reports whether a message cannot be sent; nil: none
 	log      []core.Envelope             // all messages so far
 	key      []byte
@@ -57,10 +52,12 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{t: t, now: core.Now{Mono: time.Hour, Wall: 1000 * time.Hour}, key: []byte("key")}
+	c := &cluster{t: t, key: []byte("key")}
+	c.Cluster = coretest.NewCluster(t, time.Hour, c.receive)
+	c.Origin, c.OnDeliver = 999*time.Hour, func(e *core.Envelope) { c.log = append(c.log, *e) }
 	var of []ring.Member
 	for i := range 4 {
-		m := &member{store: coretest.NewStore()}
+		m := &member{store: coretest.NewDisk()}
 		m.id = id.Node(rune('a' + i))
 		c.members = append(c.members, m)
 		of = append(of, ring.Member{ID: m.id, Weight: 1})
@@ -125,7 +122,7 @@ func (c *cluster) viewAt(m *member, phase core.Phase, live ...*ring.Layout) {
 
 // at returns the time as a member sees it.
 func (c *cluster) at(m *member) core.Now {
-	return core.Now{Mono: c.now.Mono, Wall: c.now.Wall + m.skew}
+	return core.Now{Mono: c.Now, Wall: c.Time().Wall + m.skew}
 }
 
 func (c *cluster) member(n id.Node) *member {
@@ -138,55 +135,42 @@ func (c *cluster) collect(m *member) {
 	if m.out.Failed != nil {
 		c.t.Fatal(m.out.Failed)
 	}
-	c.sent = append(c.sent, m.out.Sends...)
 	for i := range m.out.Sends {
-		if d := m.out.Sends[i].Deadline - c.now.Mono; d <= 0 || d > id.MaxMessageAge {
+		if d := m.out.Sends[i].Deadline - c.Now; d <= 0 || d > id.MaxMessageAge {
 			c.t.Errorf("%s sends a message with a deadline in %v; the maximum age is %v", m.id, d, id.MaxMessageAge)
 		}
 	}
 	n := m.replica.EndBatch()
-	m.store.Commit(m.out.Writes)
-	m.held = append(m.held, m.out.SendsHeld...)
+	sends, _ := m.store.Execute(&m.out)
+	c.Queue = append(c.Queue, sends...)
 	m.out.Reset()
-	if !m.unsynced {
+	if !m.store.Slow {
 		m.replica.Durable(n)
-		c.sent = append(c.sent, m.held...)
-		m.held = nil
 		if m.Durable(c.at(m), n, &m.out); len(m.out.Sends)+len(m.out.Writes) > 0 {
 			c.collect(m)
 		}
 	}
 }
 
-// deliver delivers all messages in flight, and those that are sent meanwhile.
-func (c *cluster) deliver() {
-	c.t.Helper()
-	for len(c.sent) > 0 {
-		e := c.sent[0]
-		c.sent = c.sent[1:]
-		c.log = append(c.log, e)
-		c.deliverOne(e)
-	}
-}
-
-func (c *cluster) deliverOne(e core.Envelope) {
+// receive gives a message to its receiver, or reports to its sender that it cannot be sent.
+func (c *cluster) receive(e *core.Envelope) {
 	c.t.Helper()
 	to := c.member(e.To)
-	if c.failSend != nil && c.failSend(&e) {
+	if c.failSend != nil && c.failSend(e) {
 		from := c.member(e.From)
-		from.SendFailed(c.at(from), &e, &from.out)
+		from.SendFailed(c.at(from), e, &from.out)
 		c.collect(from)
 		return
 	}
-	if c.drop != nil && c.drop(&e) || to.down {
+	if to.down {
 		return
 	}
 	if e.Reply {
 		if e.Start == to.start {
-			to.Deliver(c.at(to), &e, &to.out)
+			to.Deliver(c.at(to), e, &to.out)
 		}
 	} else {
-		to.Serve(c.at(to), &e, &to.out)
+		to.Serve(c.at(to), e, &to.out)
 	}
 	c.collect(to)
 }
@@ -194,37 +178,22 @@ func (c *cluster) deliverOne(e core.Envelope) {
 // run advances the virtual time by d.
 func (c *cluster) run(d time.Duration) {
 	c.t.Helper()
-	for end := c.now.Mono + d; ; {
-		c.deliver()
-		m := slices.MinFunc(c.members, func(a, b *member) int { return cmp.Compare(a.due(), b.due()) })
-		if m.due() > end {
-			c.advanceTime(end - c.now.Mono)
-			return
-		}
-		c.advanceTime(max(0, m.due()-c.now.Mono))
-		m.Tick(c.at(m), &m.out)
-		m.expiry.Tick(c.at(m), &m.out)
-		c.collect(m)
+	var loops []coretest.Loop
+	for _, m := range c.members {
+		loops = append(loops, coretest.Loop{Next: m.due, Tick: func() {
+			m.Tick(c.at(m), &m.out)
+			m.expiry.Tick(c.at(m), &m.out)
+			c.collect(m)
+		}})
 	}
+	c.Run(d, coretest.All, loops)
 }
 
 func (m *member) due() time.Duration {
 	if m.down {
 		return core.Never
 	}
-	at := core.Never
-	if due, ok := m.Next(); ok {
-		at = due
-	}
-	if due, ok := m.expiry.Next(); ok {
-		at = min(at, due)
-	}
-	return at
-}
-
-func (c *cluster) advanceTime(d time.Duration) {
-	c.now.Mono += d
-	c.now.Wall += d
+	return min(coretest.Due(m.Next()), coretest.Due(m.expiry.Next()))
 }
 
 // store merges a set into the replicas of some members.
@@ -250,7 +219,7 @@ func (c *cluster) remove(m *member) {
 
 // restart restarts a member with the data in a store.
 func (c *cluster) restart(m *member, store *coretest.Store) {
-	m.store, m.down = store, false
+	m.store.Store, m.down = store, false
 	c.build(m, m.start+100)
 }
 
@@ -331,7 +300,7 @@ func (c *cluster) hint(m *member, key []byte, on bool) {
 	c.t.Helper()
 	v, _ := deleted()
 	if on {
-		if _, why := m.replica.Hint(c.now, &core.Hint{Key: core.NewKey(key), Set: v, Owner: c.owners[0].id}, false, &m.out); why != 0 {
+		if _, why := m.replica.Hint(c.Time(), &core.Hint{Key: core.NewKey(key), Set: v, Owner: c.owners[0].id}, false, &m.out); why != 0 {
 			c.t.Fatal(why)
 		}
 	} else if !m.replica.RemoveHint(core.NewKey(key), c.owners[0].id, v, &m.out) {

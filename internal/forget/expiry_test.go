@@ -25,7 +25,7 @@ func TestEndedScenarios(t *testing.T) { coretest.RunScenarios(t, endedScenarios(
 // ending returns a set with a value that ends after some time.
 func (c *cluster) ending(n int, after time.Duration) version.Siblings {
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor(1), version.Write{
-		ID: version.WriteID{byte(n + 1), byte(n >> 8), byte(n >> 16)}, Data: []byte("v"), Expires: int64(c.now.Wall + after),
+		ID: version.WriteID{byte(n + 1), byte(n >> 8), byte(n >> 16)}, Data: []byte("v"), Expires: int64(c.Time().Wall + after),
 	})
 	return set
 }
@@ -107,7 +107,7 @@ func TestTombstonesWaitForTheTTL(t *testing.T) {
 		for _, m := range c.members {
 			m.config.TTL = 10 * ttl
 		}
-		set, _ := version.Siblings{}.Put(version.Clock{}, actor(1), version.Write{Tombstone: true, Timestamp: int64(c.now.Wall + tc.written)})
+		set, _ := version.Siblings{}.Put(version.Clock{}, actor(1), version.Write{Tombstone: true, Timestamp: int64(c.Time().Wall + tc.written)})
 		c.store(set, c.owners...)
 		c.run(tc.forgotten - time.Second)
 		c.expect(name+": before the TTL", "ooo")

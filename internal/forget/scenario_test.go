@@ -81,7 +81,7 @@ func TestHintsBlockReaping(t *testing.T) {
 		"marker at an owner": func(c *cluster, on bool) {
 			m := c.owners[1]
 			if on {
-				m.replica.Mark(c.now, core.NewKey(c.key), []id.Node{c.owners[2].id}, &m.out)
+				m.replica.Mark(c.Time(), core.NewKey(c.key), []id.Node{c.owners[2].id}, &m.out)
 			} else {
 				set, _ := m.replica.Read(core.NewKey(c.key), &m.out)
 				m.replica.RemoveHint(core.NewKey(c.key), c.owners[2].id, set, &m.out)
@@ -106,11 +106,11 @@ func reapVolatile(t *testing.T) string {
 		c.store(v, c.owners...)
 		m := c.owners[i]
 		old := m.store.Clone()
-		m.unsynced = true
+		m.store.Slow = true
 		c.store(deletion, c.owners...)
 		c.run(2 * removalTime)
 		c.require("while an owner's writes are not durable", "ooo")
-		m.unsynced = false
+		m.store.Slow = false
 		c.restart(m, old)
 		c.view()
 		c.run(2 * removalTime)
@@ -154,10 +154,10 @@ func TestLateConfirmRestoresNoToken(t *testing.T) {
 	c.remove(c.other)
 	for _, e := range before {
 		if m, ok := e.Msg.(*core.Confirm); ok && e.To == c.other.id && !m.Again {
-			c.deliverOne(e)
+			c.receive(&e)
 		}
 	}
-	c.sent = nil
+	c.Queue = nil
 	c.run(ttl - time.Second)
 	c.expect("less than a TTL after the change", "ooo")
 	c.run(removalTime)
@@ -270,7 +270,7 @@ func TestReapWaitsForTheDead(t *testing.T) {
 					c.store(deletion, m)
 				}
 			}
-			since := c.now.Wall
+			since := c.Time().Wall
 			c.run(5 * removalTime)
 			c.expect("while a member is dead", "ooo")
 			first := c.owners[0]
@@ -278,7 +278,7 @@ func TestReapWaitsForTheDead(t *testing.T) {
 			if first != dead && (p.Blocker != dead.id || p.BlockedSince < since || p.BlockedSince > since+3*interval || p.Reaped > 0) {
 				t.Errorf("progress %+v; want %s as the blocker", p, dead.id)
 			}
-			c.restart(dead, dead.store)
+			c.restart(dead, dead.store.Store)
 			c.view()
 			c.store(deletion, c.owners...)
 			c.run(removalTime)
@@ -302,7 +302,7 @@ func TestKeyThatIsWrittenAgainStays(t *testing.T) {
 	c.expect("after a write between the rounds", "ooo")
 
 	c = newDeleted(t)
-	c.drop = func(e *core.Envelope) bool {
+	c.Drop = func(e *core.Envelope) bool {
 		_, removal := e.Msg.(*core.Forget)
 		return removal && e.To == c.owners[2].id
 	}
@@ -310,7 +310,7 @@ func TestKeyThatIsWrittenAgainStays(t *testing.T) {
 	c.expect("when one owner has missed the removal", "--o")
 	concurrent := value(c.read(c.owners[0]), 4)
 	c.store(concurrent, c.owners...)
-	c.drop = nil
+	c.Drop = nil
 	c.run(3 * removalTime)
 	for _, m := range c.owners {
 		if live := c.read(m).Live(); len(live) != 1 {
@@ -322,13 +322,13 @@ func TestKeyThatIsWrittenAgainStays(t *testing.T) {
 // An owner that has missed the removal gets the request again, and still has its token.
 func TestRemovalIsRepeated(t *testing.T) {
 	c := newDeleted(t)
-	c.drop = func(e *core.Envelope) bool {
+	c.Drop = func(e *core.Envelope) bool {
 		_, removal := e.Msg.(*core.Forget)
 		return removal && e.To != c.owners[1].id
 	}
 	c.run(removalTime)
 	c.expect("when only one owner got the request", "--o")
-	c.drop = nil
+	c.Drop = nil
 	c.run(2 * interval)
 	c.expect("after the request was repeated", "---")
 }
@@ -382,7 +382,7 @@ func TestServeRefuses(t *testing.T) {
 		e, m := good, confirm
 		test.change(&e, &m)
 		e.Msg = &m
-		c.owners[1].Serve(c.now, &e, &c.owners[1].out)
+		c.owners[1].Serve(c.Time(), &e, &c.owners[1].out)
 		answer := c.owners[1].out.Sends[0].Msg
 		c.owners[1].out.Reset()
 		if r, ok := answer.(*core.Refused); !ok || r.Why != test.want {
@@ -489,7 +489,7 @@ func TestFailedStore(t *testing.T) {
 			again := *msg
 			again.Round++
 			e.Msg = &again
-			m.Serve(c.now, &e, &m.out)
+			m.Serve(c.Time(), &e, &m.out)
 			break
 		}
 	}
@@ -502,7 +502,7 @@ func TestFailedStore(t *testing.T) {
 func TestRemovalRequiresTheToken(t *testing.T) {
 	c := newDeleted(t)
 	_, deletion := deleted()
-	c.drop = func(e *core.Envelope) bool {
+	c.Drop = func(e *core.Envelope) bool {
 		if _, removal := e.Msg.(*core.Forget); removal && e.To == c.owners[1].id && !c.read(c.owners[1]).IsEmpty() {
 			c.remove(c.owners[1])
 			c.store(deletion, c.owners[1])
@@ -569,10 +569,10 @@ func TestPostponedRemovalIsRetriedInTime(t *testing.T) {
 	c := newDeleted(t)
 	c.run(2 * interval)
 	c.owners[0].config.Interval = 100 * ttl
-	c.drop = func(e *core.Envelope) bool { return e.To == c.other.id }
+	c.Drop = func(e *core.Envelope) bool { return e.To == c.other.id }
 	c.run(ttl)
 	c.expect("while a member cannot be reached", "ooo")
-	c.drop = nil
+	c.Drop = nil
 	c.run(ttl / 2)
 	c.expect("when it can be reached again", "---")
 }

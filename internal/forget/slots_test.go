@@ -11,7 +11,7 @@ func TestRemovalsHoldASlot(t *testing.T) {
 	c := newDeleted(t)
 	slots := func(n int) {
 		for _, m := range c.members {
-			m.pool.Limit(c.now.Mono, n, 0)
+			m.pool.Limit(c.Now, n, 0)
 		}
 	}
 	slots(0)
@@ -20,7 +20,7 @@ func TestRemovalsHoldASlot(t *testing.T) {
 		t.Fatalf("%d messages are sent without a slot", len(c.log))
 	}
 	c.expect("without a slot", "ooo")
-	c.drop = func(e *core.Envelope) bool {
+	c.Drop = func(e *core.Envelope) bool {
 		if from := c.member(e.From); !e.Reply && from.pool.InUse() != 1 {
 			t.Errorf("%s sends a request to %s with %d slots; want 1", e.From, e.To, from.pool.InUse())
 		}

@@ -23,10 +23,9 @@ const peerTimeout = 100 * time.Millisecond
 // cluster has five nodes and one partition. Messages wait until a test delivers them. Each node takes its peers for
 // suspected, so it proposes its clients' requests itself.
 type cluster struct {
+	*coretest.Cluster
 	t       *testing.T
-	now     time.Duration
 	nodes   map[id.Node]*node
-	queue   []core.Envelope
 	guard   *decision.Guard // the newest one
 	starts  uint64
 	key     string
@@ -36,24 +35,22 @@ type cluster struct {
 
 type node struct {
 	*Machine
-	store    *coretest.Store
-	view     core.View
-	skew     time.Duration
-	freed    int  // the sum of Frees, less what was written
-	slow     bool // its batches do not become durable
-	full     bool
-	unsynced []core.Write
-	held     []core.Envelope
+	store *coretest.Disk
+	view  core.View
+	skew  time.Duration
+	freed int // the sum of Frees, less what was written
+	full  bool
 }
 
 func (n *node) Reserve(_ core.GuardedKey, _ int, needed func() bool) bool { return !n.full || needed() }
 
 func newCluster(t *testing.T, owners string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, now: time.Second, nodes: map[id.Node]*node{}, key: "k"}
+	c := &cluster{t: t, nodes: map[id.Node]*node{}, key: "k"}
+	c.Cluster = coretest.NewCluster(t, time.Second, c.receive)
 	layouts := core.LayoutState{Live: c.group(owners).Layouts, Phase: core.PhaseDone}
 	for _, name := range each(names) {
-		n := &node{store: coretest.NewStore()}
+		n := &node{store: coretest.NewDisk()}
 		n.view = core.View{Self: name, Cluster: 1, Layouts: layouts, Agreed: core.FormatNewest, Acceptor: 1, Clock: core.Clock{State: core.ClockRight}}
 		for _, peer := range each(strings.ReplaceAll(names, string(name), "")) {
 			n.view.Peers = append(n.view.Peers, core.Peer{ID: peer, Status: core.Suspected})
@@ -92,15 +89,15 @@ func (c *cluster) group(owners string) *decision.Group {
 // restart starts a node on what is durable.
 func (c *cluster) restart(name id.Node) {
 	n := c.nodes[name]
+	n.store.Crash()
 	c.starts++
 	config := Config{Self: name, Start: c.starts, Shards: 1, Seed: c.starts, PeerTimeout: peerTimeout, CompareInterval: c.compare}
 	n.Machine = New(config, n.store, n, new(admission.SlotPool))
-	n.slow, n.unsynced, n.held = false, nil, nil
 	stored, err := core.LoadVoteClock(n.store)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.setView(name, func(v *core.View) { v.Votes = stored.After(-c.now) }) // Mono goes on over restarts
+	c.setView(name, func(v *core.View) { v.Votes = stored.After(-c.Now) }) // Mono goes on over restarts
 }
 
 func (c *cluster) setView(name id.Node, change func(*core.View)) {
@@ -155,19 +152,18 @@ func (c *cluster) move(owners, nodes string) {
 	if c.run(nodes, time.Second); !c.finish() {
 		c.t.Fatalf("%s have not copied the partition", owners)
 	}
-	c.queue = nil
+	c.Queue = nil
 }
 
 // step gives a node an input, and carries out the effects.
 func (c *cluster) step(name id.Node, input func(core.Now, *core.Out)) {
 	n, out := c.nodes[name], new(core.Out)
-	now := core.Now{Mono: c.now, Wall: c.now + n.skew}
+	now := core.Now{Mono: c.Now, Wall: c.Now + n.skew}
 	input(now, out)
 	for {
 		if out.Failed != nil || len(out.Writes) > 0 && !out.Sync {
 			c.t.Fatalf("%v has failed with %v, or writes without a sync", name, out.Failed)
 		}
-		n.unsynced, n.held, c.queue = append(n.unsynced, out.Writes...), append(n.held, out.SendsHeld...), append(c.queue, out.Sends...)
 		for _, w := range out.Writes {
 			n.freed += w.Frees - len(w.Value)
 		}
@@ -175,32 +171,26 @@ func (c *cluster) step(name id.Node, input func(core.Now, *core.Out)) {
 			*r.Request.To.(*reply) = reply(r.Result)
 		}
 		batch := n.records.batch
-		if n.EndBatch(); n.slow || len(n.unsynced)+len(n.held) == 0 {
+		n.EndBatch()
+		sends, synced := n.store.Execute(out)
+		if c.Queue = append(c.Queue, sends...); !synced {
 			return
 		}
-		n.store.Commit(n.unsynced)
-		c.queue, n.unsynced, n.held, out = append(c.queue, n.held...), nil, nil, new(core.Out)
+		out = new(core.Out)
 		n.Durable(now, batch, out)
 	}
 }
 
-// deliver delivers the messages that pass, also those that follow from them. The others go on waiting.
-func (c *cluster) deliver(passes func(*core.Envelope) bool) {
-	for {
-		i := slices.IndexFunc(c.queue, func(e core.Envelope) bool { return passes(&e) })
-		if i < 0 {
-			return
-		}
-		e := c.queue[i]
-		if c.queue = slices.Delete(c.queue, i, i+1); e.From != e.To {
-			c.sent++
-		}
-		switch to := c.nodes[e.To]; {
-		case !e.Reply:
-			c.step(e.To, func(now core.Now, out *core.Out) { to.Serve(now, &e, out) })
-		case e.Start == to.config.Start:
-			c.step(e.To, func(now core.Now, out *core.Out) { to.Deliver(now, &e, out) })
-		}
+// receive gives a message to its receiver, unless it answers an earlier start.
+func (c *cluster) receive(e *core.Envelope) {
+	if e.From != e.To {
+		c.sent++
+	}
+	switch to := c.nodes[e.To]; {
+	case !e.Reply:
+		c.step(e.To, func(now core.Now, out *core.Out) { to.Serve(now, e, out) })
+	case e.Start == to.config.Start:
+		c.step(e.To, func(now core.Now, out *core.Out) { to.Deliver(now, e, out) })
 	}
 }
 
@@ -221,16 +211,12 @@ func without[M core.Message](nodes string) func(*core.Envelope) bool {
 
 // run lets some nodes work with each other for a while.
 func (c *cluster) run(nodes string, d time.Duration) {
-	for end := c.now + d; ; {
-		c.deliver(among(nodes))
-		first := slices.MinFunc(each(nodes), func(a, b id.Node) int { return int(c.nodes[a].Next() - c.nodes[b].Next()) })
-		if c.nodes[first].Next() > end {
-			c.now = end
-			return
-		}
-		c.now = max(c.now, c.nodes[first].Next())
-		c.step(first, c.nodes[first].Tick)
+	var loops []coretest.Loop
+	for _, name := range each(nodes) {
+		n := c.nodes[name]
+		loops = append(loops, coretest.Loop{Next: n.Next, Tick: func() { c.step(name, n.Tick) }})
 	}
+	c.Run(d, among(nodes), loops)
 }
 
 // reply gets the result of a request. Its code is 0 until then.
@@ -241,7 +227,7 @@ func (r *reply) won() bool                   { return r.Code == core.CodeOK }
 
 func (c *cluster) submit(at id.Node, q *core.Request) *reply {
 	r := new(reply)
-	q.To, q.Key, q.Arrived, q.Deadline, q.Guarded.Database = r, core.NewKey(c.key), c.now, c.now+3*time.Second, 1
+	q.To, q.Key, q.Arrived, q.Deadline, q.Guarded.Database = r, core.NewKey(c.key), c.Now, c.Now+3*time.Second, 1
 	c.step(at, func(now core.Now, out *core.Out) { c.nodes[at].Submit(now, q, out) })
 	return r
 }
@@ -266,14 +252,14 @@ func (c *cluster) set(nodes string, v core.GuardedValue) uint64 {
 	if c.run(nodes, time.Second); !r.won() {
 		c.t.Fatalf("a write through %s has ended with %v", nodes, r.Code)
 	}
-	c.queue = slices.DeleteFunc(c.queue, func(e core.Envelope) bool { return e.From == id.Node(nodes[:1]) })
+	c.Queue = slices.DeleteFunc(c.Queue, func(e core.Envelope) bool { return e.From == id.Node(nodes[:1]) })
 	return r.Guarded.Version
 }
 
 // read reads through the first of some nodes. It returns the data, or else the code.
 func (c *cluster) read(nodes string) string {
 	r := c.submit(id.Node(nodes[:1]), &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
-	if c.deliver(among(nodes)); r.Code == 0 {
+	if c.Deliver(among(nodes)); r.Code == 0 {
 		c.run(nodes, time.Second)
 	}
 	if r.won() {

@@ -16,7 +16,7 @@ func TestWaitingWritesShareARound(t *testing.T) {
 	for i := range 100 {
 		all = append(all, c.write("a", core.GuardedWrite{Value: value(fmt.Sprint(i))}))
 	}
-	c.deliver(among("abc"))
+	c.Deliver(among("abc"))
 	latest := uint64(0)
 	for i, r := range all {
 		if !r.won() || r.Guarded.Version <= latest {
@@ -32,7 +32,7 @@ func TestWaitingWritesShareARound(t *testing.T) {
 func TestTheWriteWithMoreLossesGoesFirst(t *testing.T) {
 	c := newCluster(t, "abc")
 	fresh, old := c.create("a", "x"), c.write("a", core.GuardedWrite{If: core.IfMissing, Value: value("y"), Losses: 1})
-	if c.deliver(among("abc")); !old.won() || fresh.Code != core.CodeConditionFailed || fresh.Guarded.Version != old.Guarded.Version {
+	if c.Deliver(among("abc")); !old.won() || fresh.Code != core.CodeConditionFailed || fresh.Guarded.Version != old.Guarded.Version {
 		t.Errorf("the results are %+v and %+v", fresh, old)
 	}
 }
@@ -51,8 +51,8 @@ func TestRoundTrips(t *testing.T) {
 func TestMinorityRefusesAtOnce(t *testing.T) {
 	c := newCluster(t, "abc")
 	c.judge("a", "bc", core.Dead)
-	if r := c.create("a", "x"); r.Code != core.CodeNoMajority || r.Outcome != core.NotWritten || len(c.queue) > 0 {
-		t.Errorf("the result is %v and %v, after %d messages", r.Code, r.Outcome, len(c.queue))
+	if r := c.create("a", "x"); r.Code != core.CodeNoMajority || r.Outcome != core.NotWritten || len(c.Queue) > 0 {
+		t.Errorf("the result is %v and %v, after %d messages", r.Code, r.Outcome, len(c.Queue))
 	}
 }
 
@@ -63,7 +63,7 @@ func TestSilentOwnerCostsOnePause(t *testing.T) {
 		t.Fatalf("the write has no result after %v", minPatience)
 	}
 	y := c.create("d", "y")
-	if c.deliver(among("d" + second + third)); y.Code != core.CodeConditionFailed {
+	if c.Deliver(among("d" + second + third)); y.Code != core.CodeConditionFailed {
 		t.Errorf("the next write has the code %v before any time has passed", y.Code)
 	}
 }
@@ -72,9 +72,9 @@ func TestOutcomeOfATimeout(t *testing.T) {
 	c := newCluster(t, "abc")
 	early := c.create("a", "x")
 	c.run("a", 4*time.Second)
-	c.queue = nil
+	c.Queue = nil
 	late := c.create("b", "y")
-	c.deliver(without[*core.Accept]("abc"))
+	c.Deliver(without[*core.Accept]("abc"))
 	if c.run("b", 4*time.Second); early.Outcome != core.NotWritten || late.Outcome != core.Unknown {
 		t.Errorf("the outcomes are %v before the second question and %v after it", early.Outcome, late.Outcome)
 	}
@@ -83,7 +83,7 @@ func TestOutcomeOfATimeout(t *testing.T) {
 func TestEndedKeyIsErasedAndVersionsGoOn(t *testing.T) {
 	c := newCluster(t, "abc")
 	x := value("x")
-	x.Expires = int64(c.now + 5*time.Second)
+	x.Expires = int64(c.Now + 5*time.Second)
 	before := c.set("abc", x)
 	c.run("abc", 6*time.Minute)
 	for _, name := range each("abc") {
@@ -102,7 +102,7 @@ func TestRestoredVersionNeedsANewerGuard(t *testing.T) {
 	above := uint64(core.FirstBallot(7)) + 5
 	r := c.write("a", core.GuardedWrite{Value: value("x"), Above: above})
 	c.run("abc", 100*time.Millisecond)
-	needs := c.nodes["a"].Report(core.Now{Mono: c.now}).Needs
+	needs := c.nodes["a"].Report(core.Now{Mono: c.Now}).Needs
 	c.adopt(names, decision.NewGuard(needs, false, c.guard.Live...))
 	if c.run("abc", time.Second); needs != 8 || !r.won() || r.Guarded.Version <= above {
 		t.Errorf("guard %d was needed, and the result is %v with %+v", needs, r.Code, r.Guarded)
@@ -146,17 +146,17 @@ func TestIsolatedOwnerRefusesSoon(t *testing.T) {
 	if next := c.create("a", "y"); next.Code != core.CodeNoMajority {
 		t.Errorf("the next write has the code %v before any time has passed", next.Code)
 	}
-	c.queue = nil
+	c.Queue = nil
 	c.run("abc", peerTimeout)
 	c.set("abc", value("z"))
 }
 
 func TestSlowDisksAreNoCut(t *testing.T) {
 	c := newCluster(t, "abc")
-	c.nodes["b"].slow, c.nodes["c"].slow = true, true
+	c.nodes["b"].store.Slow, c.nodes["c"].store.Slow = true, true
 	x := c.create("a", "x")
 	c.run("abc", time.Second)
-	c.nodes["b"].slow = false
+	c.nodes["b"].store.Slow = false
 	if c.run("abc", 2*time.Second); !x.won() {
 		t.Errorf("the write has ended with %v", x.Code)
 	}
@@ -172,9 +172,9 @@ func TestSlowChangeGetsItsTurn(t *testing.T) {
 				fast = c.write("a", core.GuardedWrite{Value: value("fast")})
 			}
 		}
-		c.deliver(among("abc"))
+		c.Deliver(among("abc"))
 		slow := c.write("a", core.GuardedWrite{If: core.IfVersion, Version: seen, Value: value("slow"), Losses: losses})
-		if c.deliver(among("abc")); slow.won() {
+		if c.Deliver(among("abc")); slow.won() {
 			if !fast.won() {
 				t.Errorf("the write that was held has the code %v", fast.Code)
 			}
@@ -192,10 +192,10 @@ func TestOwnerCatchesUp(t *testing.T) {
 		c.key = fmt.Sprint("k", i)
 		c.write("a", core.GuardedWrite{Value: value("x")})
 	}
-	c.deliver(among("ab"))
-	c.queue, c.compare, c.nodes["c"].full = nil, time.Minute, true
+	c.Deliver(among("ab"))
+	c.Queue, c.compare, c.nodes["c"].full = nil, time.Minute, true
 	c.restart("c")
-	lag := func() core.Lag { return c.nodes["c"].Report(core.Now{Mono: c.now}).Lag }
+	lag := func() core.Lag { return c.nodes["c"].Report(core.Now{Mono: c.Now}).Lag }
 	if !lag().Comparing {
 		t.Error("c does not say that it compares its keys")
 	}
@@ -230,11 +230,11 @@ func TestWriteKeepsTheAge(t *testing.T) {
 	x := c.setLasting(10 * time.Second)
 	c.run("abc", 4*time.Second)
 	c.write("a", core.GuardedWrite{If: core.IfVersion, Version: x.Version, Value: core.GuardedValue{Type: x.Type, Data: []byte("y"), Expires: x.Expires}})
-	c.deliver(among("abc"))
+	c.Deliver(among("abc"))
 	c.move("cde", names)
 	c.nodes["d"].skew = time.Hour
 	r := c.submit("d", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}})
-	if c.deliver(among("de")); !r.won() || string(r.Guarded.Data) != "y" || r.Guarded.Left != 4*time.Second {
+	if c.Deliver(among("de")); !r.won() || string(r.Guarded.Data) != "y" || r.Guarded.Left != 4*time.Second {
 		t.Errorf("after 6 of 10 seconds a read returns %v and %+v", r.Code, r.Guarded)
 	}
 }
@@ -304,7 +304,7 @@ func TestListAndCopyGoPageByPage(t *testing.T) {
 	found, pages := 0, 0
 	for page := new(core.GuardedPage); !page.Done; pages++ {
 		r := c.submit("d", &core.Request{Op: core.OpGuardedList, Guarded: &core.Guarded{After: page.Through}, List: &core.ListOptions{}})
-		if c.deliver(among("de")); !r.won() {
+		if c.Deliver(among("de")); !r.won() {
 			t.Fatal(r.Code)
 		}
 		page = r.GuardedPage

@@ -55,8 +55,8 @@ func (c *cluster) mustRead(nodes, want string) string {
 
 // oneWinner completes two creates, first with a and b and then with b and c, and returns a failure unless one has won.
 func (c *cluster) oneWinner(x, y *reply) string {
-	c.deliver(among("ab"))
-	c.deliver(among("bc"))
+	c.Deliver(among("ab"))
+	c.Deliver(among("bc"))
 	if c.run("abc", 2*time.Second); x.won() == y.won() {
 		return fmt.Sprintf("two creates end with %v and %v", x.Code, y.Code)
 	}
@@ -75,11 +75,11 @@ func (c *cluster) raise(name id.Node) {
 func volatilePromise(t *testing.T) string {
 	c := newCluster(t, "abc")
 	x := c.create("a", "x")
-	c.deliver(without[*core.Accept]("ab"))
-	c.nodes["b"].slow = true
+	c.Deliver(without[*core.Accept]("ab"))
+	c.nodes["b"].store.Slow = true
 	c.raise("c")
 	y := c.create("c", "y")
-	c.deliver(without[*core.Accept]("bc"))
+	c.Deliver(without[*core.Accept]("bc"))
 	c.restart("b")
 	return c.oneWinner(x, y)
 }
@@ -87,9 +87,9 @@ func volatilePromise(t *testing.T) string {
 func volatileValue(t *testing.T) string {
 	c := newCluster(t, "abc")
 	x := c.create("a", "x")
-	c.deliver(without[*core.Accept]("ab"))
-	c.nodes["b"].slow = true
-	c.deliver(among("ab"))
+	c.Deliver(without[*core.Accept]("ab"))
+	c.nodes["b"].store.Slow = true
+	c.Deliver(among("ab"))
 	if c.restart("b"); !x.won() {
 		return ""
 	}
@@ -99,9 +99,9 @@ func volatileValue(t *testing.T) string {
 func sameBallot(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.create("d", "x")
-	c.deliver(without[*core.Accept]("abcd"))
-	c.deliver(among("ad"))
-	c.queue, c.now = nil, c.now+time.Second
+	c.Deliver(without[*core.Accept]("abcd"))
+	c.Deliver(among("ad"))
+	c.Queue, c.Now = nil, c.Now+time.Second
 	c.restart("d")
 	c.set("dbc", value("y"))
 	return c.mustRead("ab", "y")
@@ -133,9 +133,9 @@ func lowBallot(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.raise("a")
 	c.create("a", "x")
-	c.deliver(without[*core.Accept]("ab"))
-	c.deliver(among("a"))
-	c.queue = nil
+	c.Deliver(without[*core.Accept]("ab"))
+	c.Deliver(among("a"))
+	c.Queue = nil
 	c.restart("a")
 	c.move("acd", "bcd")
 	c.set("cd", value("y"))
@@ -157,8 +157,8 @@ func copyRefused(t *testing.T) string {
 	c.set("ac", value("x"))
 	c.change(names, "bcd")
 	c.create("e", "y")
-	c.deliver(among("de"))
-	c.queue = nil
+	c.Deliver(among("de"))
+	c.Queue = nil
 	c.run("abcd", time.Second)
 	c.finish()
 	return c.mustRead("db", "x")
@@ -184,16 +184,16 @@ func oldRecords(t *testing.T) string {
 func erasePromise(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.create("d", "z")
-	c.deliver(without[*core.Accept]("abcd"))
-	c.queue = nil
+	c.Deliver(without[*core.Accept]("abcd"))
+	c.Queue = nil
 	c.submit("e", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}}) // it decides on the empty state
-	c.deliver(without[*core.Erase]("abce"))
+	c.Deliver(without[*core.Erase]("abce"))
 	x := c.create("a", "x")
-	c.deliver(without[*core.Accept]("ab"))
+	c.Deliver(without[*core.Accept]("ab"))
 	c.raise("c")
 	y := c.create("c", "y")
-	c.deliver(without[*core.Accept]("bc"))
-	if c.deliver(among("be")); c.nodes["b"].counters.Erased != 1 {
+	c.Deliver(without[*core.Accept]("bc"))
+	if c.Deliver(among("be")); c.nodes["b"].counters.Erased != 1 {
 		t.Fatal("b has not erased the record")
 	}
 	return c.oneWinner(x, y)
@@ -204,7 +204,7 @@ func eraseEarly(t *testing.T) string {
 	c.set("abc", value("x"))
 	c.set("ab", core.GuardedValue{})
 	c.run("ab", 10*time.Minute)
-	c.queue = nil
+	c.Queue = nil
 	return c.mustRead("ac", missing)
 }
 
@@ -233,16 +233,16 @@ func (c *cluster) forward() (x *reply, first, second, third string) {
 			c.nodes["d"].contact(owner.Node).ping(now, core.NewGuardedKey(1, core.NewKey(c.key)), out)
 		})
 	}
-	c.deliver(among("abcd"))
+	c.Deliver(among("abcd"))
 	return c.create("d", "x"), string(owners[0].Node), string(owners[1].Node), string(owners[2].Node)
 }
 
 func repeatedCreate(t *testing.T) string {
 	c := newCluster(t, "abc")
 	x, first, second, third := c.forward()
-	c.deliver(without[*core.Accept]("abcd"))
-	c.deliver(among(first))
-	c.queue = nil
+	c.Deliver(without[*core.Accept]("abcd"))
+	c.Deliver(among(first))
+	c.Queue = nil
 	c.restart(each(first)[0])
 	if got := c.read(second + first); got != "x" {
 		t.Fatalf("the first try has left %s", got)
@@ -262,7 +262,7 @@ func lateAfterLoss(t *testing.T) string {
 		t.Fatalf("the create has ended with %v", x.Code)
 	}
 	c.write(each(second)[0], core.GuardedWrite{}) // before the limit of the first try
-	c.deliver(among(second + third))
+	c.Deliver(among(second + third))
 	c.run("abcd", time.Second)
 	return c.mustRead("abc", missing)
 }
@@ -270,9 +270,9 @@ func lateAfterLoss(t *testing.T) string {
 func readUndecided(t *testing.T) string {
 	c := newCluster(t, "abc")
 	c.create("d", "x")
-	c.deliver(without[*core.Accept]("abcd"))
-	c.deliver(among("ad"))
-	c.queue = nil
+	c.Deliver(without[*core.Accept]("abcd"))
+	c.Deliver(among("ad"))
+	c.Queue = nil
 	first := c.read("ab")
 	return c.mustRead("bc", first)
 }
@@ -280,7 +280,7 @@ func readUndecided(t *testing.T) string {
 // setEnding writes x with an end in three seconds.
 func (c *cluster) setEnding() {
 	x := value("x")
-	x.Expires = int64(c.now + 3*time.Second)
+	x.Expires = int64(c.Now + 3*time.Second)
 	c.set("abc", x)
 }
 
@@ -306,7 +306,7 @@ func wrongClock(t *testing.T) string {
 // setLasting writes x with a TTL, which takes a second, and returns it.
 func (c *cluster) setLasting(ttl time.Duration) core.GuardedValue {
 	x := value("x")
-	x.Expires, x.TTL = int64(c.now+ttl), ttl
+	x.Expires, x.TTL = int64(c.Now+ttl), ttl
 	x.Version = c.set("abc", x)
 	return x
 }
@@ -346,11 +346,11 @@ func lateWrite(t *testing.T) string {
 	for x.Code == 0 {
 		c.run("d", time.Millisecond)
 	}
-	c.queue = slices.DeleteFunc(c.queue, func(e core.Envelope) bool { _, is := e.Msg.(*core.Propose); return !is })
+	c.Queue = slices.DeleteFunc(c.Queue, func(e core.Envelope) bool { _, is := e.Msg.(*core.Propose); return !is })
 	c.run("abc", time.Second)
 	c.write("a", core.GuardedWrite{})
-	c.deliver(among("abc"))
-	c.deliver(among("abcd"))
+	c.Deliver(among("abc"))
+	c.Deliver(among("abcd"))
 	return c.mustRead("abc", missing)
 }
 
@@ -364,6 +364,6 @@ func answerEarly(t *testing.T) string {
 	if got := c.read("abc"); got != missing {
 		t.Fatalf("the owners read %s before the create has arrived", got)
 	}
-	c.deliver(among("abcd"))
+	c.Deliver(among("abcd"))
 	return c.mustRead("abc", missing)
 }

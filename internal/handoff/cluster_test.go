@@ -10,25 +10,31 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// cluster passes messages between several nodes, and counts the bytes of the sets in them.
+// cluster passes messages between several nodes, and counts the bytes of the sets in them. Each node
+// has its own clock, so the time of the embedded Cluster is not used.
 type cluster struct {
+	*coretest.Cluster
 	t     *testing.T
 	names []id.Node
 	nodes map[id.Node]*bench
 	trees map[id.Node]*antientropy.AntiEntropy
-	bytes map[id.Node]int      // of keys, sets and hashes, by receiver
-	down  []id.Node            // they get no messages
-	edit  func(v *core.View)   // changes each view, if set
-	each  func(m core.Message) // called before each message is delivered, if set
+	bytes map[id.Node]int    // of keys, sets and hashes, by receiver
+	down  []id.Node          // they get no messages
+	edit  func(v *core.View) // changes each view, if set
 }
 
 func newCluster(t *testing.T, names ...id.Node) *cluster {
 	c := &cluster{
 		t: t, names: names, nodes: make(map[id.Node]*bench),
 		trees: make(map[id.Node]*antientropy.AntiEntropy), bytes: make(map[id.Node]int),
+	}
+	c.Cluster = coretest.NewCluster(t, 0, c.receive)
+	c.Drop = func(e *core.Envelope) bool {
+		return c.nodes[e.To] == nil || slices.Contains(c.down, e.To) || slices.Contains(c.down, e.From)
 	}
 	for _, n := range names {
 		b := newBench(t, n)
@@ -100,26 +106,16 @@ func (c *cluster) runFor(d time.Duration) {
 // deliver delivers the messages that were sent so far, and reports whether there were any.
 func (c *cluster) deliver() (any bool) {
 	for _, n := range c.names {
-		sent := c.nodes[n].sent
-		c.nodes[n].sent = nil
-		for i := range sent {
-			any = true
-			e := &sent[i]
-			if c.each != nil {
-				c.each(e.Msg)
-			}
-			if to := c.nodes[e.To]; to != nil && !slices.Contains(c.down, e.To) && !slices.Contains(c.down, n) {
-				c.bytes[e.To] += bytesOf(e.Msg)
-				c.receive(to, e)
-				to.collect()
-			}
-		}
+		c.Queue, c.nodes[n].sent = c.nodes[n].sent, nil
+		any = c.Deliver(coretest.All) > 0 || any
 	}
 	return any
 }
 
 // receive does what the shard of a node does with a message.
-func (c *cluster) receive(to *bench, e *core.Envelope) {
+func (c *cluster) receive(e *core.Envelope) {
+	to := c.nodes[e.To]
+	c.bytes[e.To] += bytesOf(e.Msg)
 	answer := func(m core.Message) {
 		to.out.SendsHeld = append(to.out.SendsHeld, to.Handoff.view.Answer(e, core.Never, m))
 	}
@@ -138,6 +134,7 @@ func (c *cluster) receive(to *bench, e *core.Envelope) {
 	default:
 		to.Deliver(to.now, e, &to.out)
 	}
+	to.collect()
 }
 
 // bytesOf returns about how many bytes a message has.

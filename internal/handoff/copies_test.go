@@ -232,14 +232,14 @@ func TestFallbacksComeToRest(t *testing.T) {
 		l.write()
 		l.run()
 		l.onlyUp(fallbacks...)
-		l.each = func(m core.Message) {
-			if m, ok := m.(*core.Hint); ok {
+		l.OnDeliver = func(e *core.Envelope) {
+			if m, ok := e.Msg.(*core.Hint); ok {
 				t.Fatalf("with W = %d, a hint for %s is still passed on", w, m.Owner)
 			}
 		}
 		l.onlyUp(fallbacks[:2]...)
 		l.onlyUp(fallbacks...)
-		l.each = nil
+		l.OnDeliver = nil
 		l.expectDelivered()
 	}
 }

@@ -32,8 +32,8 @@ func TestLayoutChangeMovesEachKeyOnce(t *testing.T) {
 		c.apply(key(i), kilobyte(i), "a", "b", "c")
 	}
 	writes := 0
-	c.each = func(m core.Message) {
-		switch m.(type) {
+	c.OnDeliver = func(e *core.Envelope) {
+		switch e.Msg.(type) {
 		case *core.PullReply, *core.BucketReply:
 			for range 3 {
 				i := writes * 7 % keys

@@ -21,7 +21,7 @@ type bench struct {
 	*Handoff
 	t       *testing.T
 	replica *replica.Replica
-	store   *coretest.Store
+	store   *coretest.Disk
 	now     core.Now
 	out     core.Out
 	sent    []core.Envelope
@@ -29,7 +29,7 @@ type bench struct {
 }
 
 func newBench(t *testing.T, self id.Node) *bench {
-	b := &bench{t: t, store: coretest.NewStore(), now: core.Now{Mono: time.Second}}
+	b := &bench{t: t, store: coretest.NewDisk(), now: core.Now{Mono: time.Second}}
 	b.replica = replica.New(replica.Config{Self: self, Start: 1, Shard: 0, Shards: 1, MaxHintBytes: 4 << 20}, b.store)
 	b.Handoff = New(Config{Self: self, Shard: 0, Shards: 1, R: 2, W: 2, Seed: 1}, b.replica, new(admission.SlotPool))
 	return b
@@ -65,11 +65,10 @@ func (b *bench) view(phase core.Phase, live ...*ring.Layout) {
 // collect applies all effects. Writes are durable at once.
 func (b *bench) collect() {
 	for len(b.out.Writes)+len(b.out.Sends)+len(b.out.SendsHeld)+len(b.out.Shards) > 0 {
-		b.sent = append(b.sent, b.out.Sends...)
-		b.sent = append(b.sent, b.out.SendsHeld...)
 		b.reports = append(b.reports, b.out.Shards...)
 		n := b.replica.EndBatch()
-		b.store.Commit(b.out.Writes)
+		sends, _ := b.store.Execute(&b.out)
+		b.sent = append(b.sent, sends...)
 		b.out.Reset()
 		b.replica.Durable(n)
 		b.Durable(b.now, n, &b.out)

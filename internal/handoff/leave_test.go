@@ -64,8 +64,8 @@ func TestLeavingNodePassesItsHintsOn(t *testing.T) {
 	for i, key := range keys {
 		l.hint(key, dead, 10+i%10*10<<10)
 	}
-	l.each = func(m core.Message) {
-		if m, ok := m.(*core.Hint); ok && m.Owner != dead {
+	l.OnDeliver = func(e *core.Envelope) {
+		if m, ok := e.Msg.(*core.Hint); ok && m.Owner != dead {
 			t.Errorf("a hint for %s is passed on for %s", dead, m.Owner)
 		}
 	}
@@ -193,8 +193,8 @@ func TestMarkersNeedNoMessages(t *testing.T) {
 	}
 	large := keysIn(l.layout, 3, 21)[20]
 	l.apply(large, largeSet(1<<20), "f")
-	l.each = func(m core.Message) {
-		if _, ok := m.(*core.Hint); ok {
+	l.OnDeliver = func(e *core.Envelope) {
+		if _, ok := e.Msg.(*core.Hint); ok {
 			t.Error("a marker is passed on")
 		}
 	}

@@ -187,8 +187,8 @@ func refillRestart(t *testing.T) string {
 		c.apply(key, setOf("a", value), "b", "c")
 	}
 	a, fromStart, chunks := c.nodes["a"], 0, 0
-	c.each = func(m core.Message) {
-		if pull, ok := m.(*core.Pull); ok && !pull.Hints {
+	c.OnDeliver = func(e *core.Envelope) {
+		if pull, ok := e.Msg.(*core.Pull); ok && !pull.Hints {
 			if chunks++; pull.After.IsZero() {
 				fromStart++
 			}
