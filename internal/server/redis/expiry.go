@@ -9,10 +9,10 @@ import (
 
 func expiryCommands() []command {
 	return []command{
-		{"expire", -3, writes, 1, 1, 1, expire(syntax.Seconds), "sets when a value ends"},
-		{"pexpire", -3, writes, 1, 1, 1, expire(syntax.Milliseconds), "sets when a value ends"},
-		{"expireat", -3, writes, 1, 1, 1, expire(syntax.UnixSeconds), "sets when a value ends"},
-		{"pexpireat", -3, writes, 1, 1, 1, expire(syntax.UnixMilliseconds), "sets when a value ends"},
+		{"expire", -3, writes, 1, 1, 1, expire(syntax.Seconds), "sets when a value expires"},
+		{"pexpire", -3, writes, 1, 1, 1, expire(syntax.Milliseconds), "sets when a value expires"},
+		{"expireat", -3, writes, 1, 1, 1, expire(syntax.UnixSeconds), "sets when a value expires"},
+		{"pexpireat", -3, writes, 1, 1, 1, expire(syntax.UnixMilliseconds), "sets when a value expires"},
 		{"persist", 2, writes, 1, 1, 1, persist, "keeps a value for ever"},
 	}
 }

@@ -16,7 +16,7 @@ func stringCommands() []command {
 		{"psetex", 4, writes, 1, 1, 1, setWithTTL(syntax.Milliseconds), "SET with PX"},
 		{"getset", 3, reads | writes, 1, 1, 1, getset, "SET with GET"},
 		{"getdel", 2, reads | writes, 1, 1, 1, getdel, "reads and deletes a key"},
-		{"getex", -2, reads | writes, 1, 1, 1, getex, "reads a value and changes when it ends"},
+		{"getex", -2, reads | writes, 1, 1, 1, getex, "reads a value and changes when it expires"},
 		{"mset", -3, writes, 1, -1, 2, mset, "writes several keys, each on its own"},
 	}
 }
