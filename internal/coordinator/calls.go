@@ -58,8 +58,10 @@ type peer struct {
 
 	// sent is the Mono of the latest question.
 	sent time.Duration
-	// answerBy is the Mono at which an Asked peer has not answered in time.
+	// answerBy is the Mono until which an Asked peer must answer.
 	answerBy time.Duration
+	// overdue is set if that time is over and the peer stays Asked, because it may still answer with a result.
+	overdue bool
 	// retryAt is the Mono at which a Waiting or Stale peer is asked again.
 	retryAt time.Duration
 	// slack is the time that the peer gets beside its timeout, after a question has reached it too late.
@@ -89,14 +91,13 @@ func newFallback(n, owner id.Node) peer { return peer{Voter: quorum.Voter{Node: 
 
 // due returns the Mono at which the call times out or is repeated, or core.Never.
 func (p *peer) due() time.Duration {
-	switch p.State {
-	case quorum.Asked:
+	switch {
+	case p.State == quorum.Asked && !p.overdue:
 		return p.answerBy
-	case quorum.Waiting, quorum.Stale:
+	case p.State == quorum.Waiting, p.State == quorum.Stale:
 		return p.retryAt
-	default:
-		return core.Never
 	}
+	return core.Never
 }
 
 // add gives another node a part in the request. The pointer is valid until the next add.
@@ -181,7 +182,7 @@ func (cs *calls) begin(now core.Now, p *peer, bytes int, deadline time.Duration)
 	p.lastResort = caller.Open(p.Node)
 	p.lastTry = p.lastResort && p.Missed && !p.call.Pending()
 	caller.Try(&p.call, p.Node)
-	p.State, p.sent, p.answerBy = quorum.Asked, now.Mono, cs.answerBy(now, p, bytes, deadline)
+	p.State, p.overdue, p.sent, p.answerBy = quorum.Asked, false, now.Mono, cs.answerBy(now, p, bytes, deadline)
 }
 
 // answerBy returns until when a peer that is asked now must answer. A large set takes longer, and so does a write that
@@ -261,7 +262,7 @@ func (cs *calls) timedOut(now core.Now, p *peer, deadline time.Duration, out *co
 	case known.Status == core.Dead:
 		p.lastTry = true
 	case cs.policy.executes:
-		p.answerBy = core.Never // it may still answer, and another peer is asked
+		p.overdue = true // another peer is asked
 		cs.c.caller.Failed(&p.call, why, out)
 		return
 	case cs.policy.reportsSlow:

@@ -23,7 +23,8 @@
 //	                                                 ▼     the client has seen more
 //	                                             repairing
 //
-// Each task may also finish the request. Four more tasks run alone, in requests of their own.
+// A search and a blocking repair may restart the request too, and each task may finish it.
+// Four more tasks run alone, in requests of their own.
 //
 //	file         task         what it does
 //	read.go      reading      asks R owners for their siblings

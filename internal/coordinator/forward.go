@@ -250,7 +250,7 @@ func (f *forwarding) answered(now core.Now, p *peer, m core.Message, out *core.O
 // mayBegin reports whether a node may still begin the write. Until then no other one is asked, and the client gets no
 // answer, because it would go on to newer writes.
 func (f *forwarding) mayBegin() bool {
-	return f.r.calls.first(func(p *peer) bool { return p.State == quorum.Asked && p.answerBy != core.Never }) != nil
+	return f.r.calls.first(func(p *peer) bool { return p.State == quorum.Asked && !p.overdue }) != nil
 }
 
 // counts reports whether the write adds to a counter. If a node may have done that, no other one is asked, because

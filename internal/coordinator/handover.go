@@ -16,7 +16,7 @@ type handover uint8
 const (
 	notHandedOver handover = iota // No other owner was asked because of the clock.
 	handedOver                    // Other owners are asked, and none has answered yet.
-	takenBack                     // No other owner has executed the write, so this node does.
+	takenBack                     // No other owner has executed the write in time, so this node does.
 )
 
 // mayHandOver reports whether this node may hand the write to another owner: a client's write, and once.

@@ -82,8 +82,9 @@ func (w *writing) isFollowedIn(set version.Siblings) bool {
 	})
 }
 
-// endComparison mints a second version if the first one has missed anything, and reports whether its votes are void by
-// that. A first version that somebody has replaced must not come back, and neither may a second one be late.
+// endComparison mints a second version if the first one has missed anything, or ends the write if it cannot. In both cases
+// the votes so far are void, and o says what follows. A first version that somebody has replaced must not come
+// back, and neither may a second one be late.
 func (w *writing) endComparison(now core.Now, out *core.Out) (o outcome, void bool) {
 	r := w.r
 	invariant.Check(!r.replied, "an overwrite is answered after its last version")

@@ -80,7 +80,7 @@ func (t *repairing) stop() {
 	c.spares.repairing.keep(t)
 }
 
-// begin takes over the calls of the read.
+// begin takes over the calls of the read or search. A blocking read also keeps their policy, so it repeats no call after a search.
 func (t *repairing) begin(now core.Now, out *core.Out) outcome {
 	invariant.Check(t.r.Op == core.OpGet, "only a get repairs")
 	t.r.countVotesAs(quorum.Repair)

@@ -27,7 +27,7 @@ type request struct {
 	*core.Request
 	// given is the context as the client has sent it.
 	given version.Clock
-	// from is the message of the node that has passed the write on. It is nil if a client has sent the request here.
+	// from is the Forward of another node. It is nil if a client has sent the request here.
 	from *core.Envelope
 	// began is the Mono at which this node has begun the request.
 	began     time.Duration
@@ -38,10 +38,10 @@ type request struct {
 	standsIn bool
 	// minted is set once this node has stored the version of the write.
 	minted bool
-	// replied is set once nobody waits for a result any more. The request may still be running.
+	// replied is set if the request owes nobody a core.Result: it has sent one, or is background work. It may still be running.
 	replied bool
 
-	// task is nil if the slot is free. It sets the rule and the policy of the calls when it begins.
+	// task is nil if the slot is free. A task that counts votes sets the rule, and one that repeats calls sets their policy.
 	task      task
 	rule      quorum.Rule
 	own       ownPart

@@ -15,6 +15,8 @@ import (
 type spreading struct {
 	defaults
 	r *request
+	// from is the Relay of the other site.
+	from *core.Envelope
 	// put stands in for the request of a client.
 	put core.Request
 	set version.Siblings
@@ -43,9 +45,8 @@ func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
 		c.refuse(now, e, why, out)
 		return
 	}
-	r.from = e
 	put := core.Request{Op: core.OpPut, Key: m.Key, Deadline: min(e.Deadline, now.Mono+id.MaxMessageAge)}
-	r.runInBackground(now, &spreading{r: r, put: put, set: m.Set, batch: batch}, partition, out)
+	r.runInBackground(now, &spreading{r: r, from: e, put: put, set: m.Set, batch: batch}, partition, out)
 }
 
 func (s *spreading) begin(now core.Now, out *core.Out) outcome {
@@ -130,7 +131,7 @@ func (s *spreading) end(now core.Now, out *core.Out) outcome {
 // answer answers the other site when all that this node has written is durable.
 func (s *spreading) answer(now core.Now, out *core.Out) outcome {
 	invariant.Require(s.r.own.State == quorum.Done, "another site is told of a copy only when it is durable")
-	answer := s.r.c.reply(now, s.r.from, &core.Relayed{})
+	answer := s.r.c.reply(now, s.from, &core.Relayed{})
 	answer.CanWait = true // no client waits for it
 	out.SendsHeld = append(out.SendsHeld, answer)
 	return then(finish)

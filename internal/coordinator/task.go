@@ -11,7 +11,7 @@ import (
 // task is what a request does at present. Each task is a type with a file of its own. A task never starts another one and
 // never frees its request: it returns an outcome, and request.run acts on that.
 type task interface {
-	// begin sets how peers are called and how votes are counted, and asks the first nodes.
+	// begin does the first work of the task. Most tasks ask their first nodes here.
 	begin(now core.Now, out *core.Out) outcome
 	// settle decides the task if it can, and asks further nodes if that is needed.
 	settle(now core.Now, out *core.Out) outcome

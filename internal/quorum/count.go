@@ -22,7 +22,7 @@ type Tally struct {
 	Need, Total int
 	// Yes counts the votes that were given, and No those that cannot be given any more.
 	Yes, No int
-	// Fallbacks counts the yes votes that no filled owner has given.
+	// Fallbacks counts the yes votes of fallbacks, and the answers to a sloppy read that count as such.
 	Fallbacks int
 	// Unfilled counts those among Fallbacks that come from owners which are not filled.
 	Unfilled int

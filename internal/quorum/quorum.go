@@ -17,7 +17,7 @@ const (
 	Stale                // It has a newer layout, and is asked again with the next view or after a pause.
 	Done                 // It has answered.
 	Failed               // The call has failed, and is not repeated.
-	Skipped              // It is an owner that looks dead, and is asked only if no other node is left.
+	Skipped              // It is an owner that looks dead or full, and is asked only if no other node is left.
 )
 
 // Voter is the part of one node in a request. During a layout change a node may have two parts, as an owner and as a
