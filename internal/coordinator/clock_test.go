@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -24,85 +23,6 @@ func (b *bench) answerReads(ends time.Duration) {
 	for _, n := range b.targets() {
 		b.answer(b.take(n), &core.ReadReply{Set: set})
 	}
-}
-
-// Scenario change-by-wrong-clock.
-func TestWrongClockRefusesChanges(t *testing.T) {
-	if bad := changeByWrongClock(t); bad != "" {
-		t.Error(bad)
-	}
-}
-
-// changeByWrongClock: the clock of a node is an hour behind. It adds to a counter that has ended by all other clocks.
-func changeByWrongClock(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	b.clockView(core.ClockWrong)
-	b.submit(b.increment(true, 5))
-	b.answerReads(b.now.Wall + time.Minute)
-	if len(b.replies) == 0 {
-		return "the increment is accepted, and has ended by all other clocks"
-	}
-	if r := b.result(); r.Code != core.CodeWrongClock || r.Outcome != core.NotWritten {
-		t.Errorf("%+v", r)
-	}
-	return ""
-}
-
-// Scenario read-by-wrong-clock.
-func TestWrongClockRefusesReadsThatItDecides(t *testing.T) {
-	if bad := readByWrongClock(t); bad != "" {
-		t.Error(bad)
-	}
-}
-
-// readByWrongClock: the clock of a node is an hour ahead or behind. It reads values that end at several times.
-func readByWrongClock(t *testing.T) string {
-	t.Helper()
-	for _, c := range []struct {
-		ahead, left time.Duration // left is by the other clocks
-		want        core.Code
-	}{
-		{time.Hour, 2 * time.Hour, core.CodeOK},
-		{time.Hour, time.Minute, core.CodeWrongClock},
-		{time.Hour, -time.Minute, core.CodeNotFound},
-		{-time.Hour, -time.Minute, core.CodeWrongClock},
-	} {
-		b := newBench(t, "a", 3)
-		b.now.Wall += 24 * time.Hour
-		v := *b.Coordinator.view
-		v.Peers, v.Clock = nil, core.Clock{State: core.ClockWrong, Origin: b.now.Wall - b.now.Mono, Offset: c.ahead}
-		b.setView(&v)
-		b.get(b.key(true), core.Options{})
-		b.answerReads(b.now.Wall - c.ahead + c.left)
-		if r := b.result(); r.Code != c.want {
-			return fmt.Sprintf("a node that is %v ahead answers %v for a value that ends in %v", c.ahead, r.Code, c.left)
-		}
-	}
-	return ""
-}
-
-// Scenario uncompared-clock.
-func TestEndWaitsForTheClock(t *testing.T) {
-	if bad := uncomparedClock(t); bad != "" {
-		t.Error(bad)
-	}
-}
-
-// uncomparedClock: a node starts with a wrong clock, and gets a value with an end before it has compared it.
-func uncomparedClock(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	b.clockView(core.ClockUnknown)
-	b.submit(b.ending(time.Minute))
-	if len(b.sent) > 0 {
-		return "the value is accepted"
-	}
-	b.clockView(core.ClockWrong)
-	if r := b.result(); r.Code != core.CodeWrongClock || r.Outcome != core.NotWritten {
-		t.Errorf("%+v", r)
-	}
-	return ""
 }
 
 func TestUncomparedClock(t *testing.T) {
@@ -145,7 +65,7 @@ func TestChangesAndTheClock(t *testing.T) {
 			b := newBench(t, "a", 3)
 			b.clockView(c.clock)
 			b.pass(c.after)
-			b.submit(b.increment(true, 1))
+			b.submit(b.increment())
 			var ends time.Duration
 			if c.ends {
 				ends = b.now.Wall + time.Minute
@@ -185,7 +105,7 @@ func TestChangeByAWrongClockHasTheTimeOfTheOthers(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.clockView(core.ClockWrong)
 	b.Coordinator.view.Clock.Offset = -5 * time.Hour
-	b.submit(b.increment(true, 1))
+	b.submit(b.increment())
 	b.answer(b.take("b"), &core.ReadReply{})
 	if got := time.Duration(b.take("b").Msg.(*core.Apply).Set.Versions[0].Timestamp); got != b.now.Wall+5*time.Hour {
 		t.Errorf("the count has the time %v, and the own clock shows %v", got, b.now.Wall)

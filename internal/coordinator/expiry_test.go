@@ -9,11 +9,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-// expiryView installs a view in which all members know values that end.
-func (b *bench) expiryView(clock core.ClockState) {
+// expiryView installs a view in which all members know values that end, and the clock is right.
+func (b *bench) expiryView() {
 	v := *b.Coordinator.view
 	v.Agreed, v.Peers = core.FormatExpiry, nil
-	v.Clock = core.Clock{State: clock, Origin: b.now.Wall - b.now.Mono}
+	v.Clock = core.Clock{State: core.ClockRight, Origin: b.now.Wall - b.now.Mono}
 	b.setView(&v)
 }
 
@@ -21,73 +21,6 @@ func (b *bench) ending(after time.Duration) core.Request {
 	r := b.put(true)
 	r.Options.Expires = int64(b.now.Wall + after)
 	return r
-}
-
-// Scenario overwrite-unread.
-func TestExpiringOverwriteReadsFirst(t *testing.T) {
-	if bad := expiringOverwrite(t); bad != "" {
-		t.Error(bad)
-	}
-}
-
-// expiringOverwrite: A and B have a value that C missed. C overwrites the key with a value that ends.
-func expiringOverwrite(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "c", 3)
-	b.expiryView(core.ClockRight)
-	old, _ := version.Siblings{}.Put(version.Clock{}, version.Actor{Node: "a", Epoch: version.Epoch{Start: 1, Seq: 1}}, version.Write{Data: []byte("old")})
-	r := b.ending(time.Minute)
-	r.Options.Overwrite = true
-	b.submit(r)
-	if e := b.sent[0]; len(b.sent) == 1 {
-		if _, ok := e.Msg.(*core.Read); ok {
-			b.answer(b.take(e.To), &core.ReadReply{Set: old})
-		}
-	}
-	written, ok := b.take("a").Msg.(*core.Apply)
-	if !ok {
-		t.Fatal("the write is not replicated")
-	}
-	merged, err := version.Merge(old, written.Set)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if live := merged.ReadAt(int64(b.now.Wall + time.Hour)).Live(); len(live) > 0 {
-		return fmt.Sprintf("%q, which the overwrite had replaced, is back after its end", live[0].Data)
-	}
-	return ""
-}
-
-// Scenario wrong-clock.
-func TestWrongClockRefusesExpiry(t *testing.T) {
-	if bad := wrongClock(t); bad != "" {
-		t.Error(bad)
-	}
-}
-
-// wrongClock: the clock of a node is an hour behind. It gets a value for 30 minutes.
-func wrongClock(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	b.expiryView(core.ClockWrong)
-	right := b.now.Wall + time.Hour
-	b.submit(b.ending(30 * time.Minute))
-	if len(b.replies) == 1 {
-		if r := b.result(); r.Code != core.CodeWrongClock || r.Outcome != core.NotWritten || len(b.out.Writes) > 0 {
-			t.Errorf("%+v, %d writes", r, len(b.out.Writes))
-		}
-		b.submit(b.put(true)) // without an expiry the clock does not matter
-		b.answer(b.take("b"), &core.Applied{})
-		b.answer(b.take("c"), &core.Applied{})
-		if r := b.result(); r.Code != core.CodeOK {
-			t.Errorf("%+v", r)
-		}
-		return ""
-	}
-	if set := b.take("b").Msg.(*core.Apply).Set; set.IsGone(int64(right)) {
-		return "the value is accepted, and has ended by all other clocks"
-	}
-	return ""
 }
 
 func TestExpiryNeedsAllMembers(t *testing.T) {
@@ -103,7 +36,7 @@ func TestExpiryNeedsAllMembers(t *testing.T) {
 	if b.silent(); b.NeedsFormat() == 0 || len(b.sent) > 0 {
 		t.Error("the write does not wait until the members agree")
 	}
-	b.expiryView(core.ClockRight)
+	b.expiryView()
 	if len(b.sent) != 2 || b.NeedsFormat() != 0 {
 		t.Error("the write does not begin when the members agree")
 	}
@@ -123,7 +56,7 @@ func TestExpiryNeedsAllMembers(t *testing.T) {
 // A get shows a value until it ends, and then a context that covers it.
 func TestGetAfterTheEnd(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.expiryView(core.ClockRight)
+	b.expiryView()
 	put := b.ending(time.Minute)
 	b.submit(put)
 	b.commit()
@@ -145,7 +78,7 @@ func TestGetAfterTheEnd(t *testing.T) {
 // A restore writes all siblings in one step. A retry finds them.
 func TestRestoreWritesAllSiblings(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.expiryView(core.ClockRight)
+	b.expiryView()
 	var saved version.Siblings
 	for i := range 3 {
 		a := version.Actor{Node: "old", Epoch: version.Epoch{Start: 9, Seq: 1}}

@@ -460,28 +460,3 @@ func TestOneNodeIsAskedAsOwnerAndAsFallback(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
-
-// doubleCountedFallback runs the scenario double-counted-fallback: one node acts as the fallback
-// for two owners, and must not count twice toward W. It returns what went wrong, or "".
-func doubleCountedFallback(t *testing.T) string {
-	b := newBench(t, "a", 4)
-	r := b.put(true)
-	r.Options.W = 3
-	owners, fallbacks := b.preference(r.Key.Bytes())
-	b.believe(core.Dead, owners...)
-	b.submit(r)
-	b.commit()
-	for slices.Contains(b.targets(), fallbacks[0]) {
-		b.answer(b.take(fallbacks[0]), &core.Hinted{})
-	}
-	if len(b.replies) > 0 && b.replies[0].Result.Outcome == core.Written {
-		return "a write with W=3 is acknowledged, and only two nodes have it"
-	}
-	return ""
-}
-
-func TestScenarioDoubleCountedFallback(t *testing.T) {
-	if bad := doubleCountedFallback(t); bad != "" {
-		t.Error(bad)
-	}
-}

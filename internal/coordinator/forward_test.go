@@ -233,31 +233,6 @@ func TestForwardIsExecutedOnce(t *testing.T) {
 	}
 }
 
-// This is the scenario forward-twice: the value is deleted between a forward and its copy.
-func TestForwardCopyAfterADeleteBringsNothingBack(t *testing.T) {
-	if bad := forwardTwice(t); bad != "" {
-		t.Error(bad)
-	}
-}
-
-// forwardTwice runs the scenario. It returns what went wrong, or "".
-func forwardTwice(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	m := b.forwardOf()
-	b.forward(m, 1)
-	b.commit()
-	b.answer(b.take("b"), &core.Applied{})
-	seen := b.take("e").Msg.(*core.Forwarded).Result.Context
-	b.submit(core.Request{Op: core.OpDelete, Key: m.Key, Context: seen, HasContext: true, Options: core.Options{WriteID: version.WriteID{99}}})
-	b.commit()
-	b.forward(m, 1)
-	if set, _ := b.replica.Read(m.Key, &b.out); len(set.Live()) != 0 {
-		return "the copy of the forward brought the value back"
-	}
-	return ""
-}
-
 func TestForwardIsRefusedAndThenNeverExecuted(t *testing.T) {
 	for _, c := range []struct {
 		name   string

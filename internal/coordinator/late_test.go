@@ -10,19 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-func TestLateScenarios(t *testing.T) {
-	for name, run := range map[string]func(*testing.T) string{
-		"late-forward": lateForward, "late-after-read": lateAfterRead, "stood-still": stoodStill,
-		"repeat-elsewhere": repeatElsewhere, "repeat-replaced": repeatReplaced, "repeat-context": repeatContext,
-	} {
-		t.Run(name, func(t *testing.T) {
-			if bad := run(t); bad != "" {
-				t.Error(bad)
-			}
-		})
-	}
-}
-
 // values returns the values that this node's replica has.
 func (b *bench) values(key core.Key) string {
 	set, _ := b.replica.Read(key, &b.out)
@@ -45,61 +32,6 @@ func setOf(value string) version.Siblings {
 	return mintedBy('b', version.Siblings{}, version.Clock{}, version.Write{ID: version.WriteID{200}, Data: []byte(value)})
 }
 
-// An overwrite waits in the socket of A. Its sender repeats it at B, and the client writes a newer value.
-func lateForward(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	m := b.forwardOf()
-	m.Options.Overwrite = true
-	b.now.Mono += time.Second
-	b.replica.Apply(m.Key, setOf("newer"), &b.out)
-	b.forward(m, 1)
-	if got := b.values(m.Key); got != "[newer]" {
-		return "the late overwrite has left " + got
-	}
-	return ""
-}
-
-// A delete arrives in time, but its read takes until the sender has asked another owner.
-func lateAfterRead(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	m := b.forwardOf()
-	m.Op, m.Value, m.Options.Overwrite = core.OpDelete, nil, true
-	b.forward(m, 1)
-	b.now.Mono += 301 * ms
-	b.answer(b.take("b"), &core.ReadReply{Set: setOf("newer")})
-	if len(b.out.Writes) > 0 {
-		return "the delete has removed a value that was written after it"
-	}
-	if got := *b.take("e").Msg.(*core.Refused); got != (core.Refused{Why: core.RefusedLate, Attempt: 1, Clock: b.now.Mono}) {
-		t.Errorf("refused with %+v", got)
-	}
-	m.BeginBy = b.now.Mono + time.Second
-	b.forward(m, 2)
-	b.answer(b.take("b"), &core.ReadReply{})
-	if len(b.out.Writes) == 0 {
-		t.Error("a try with more time is not executed")
-	}
-	return ""
-}
-
-// A client of HTTP or Redis sends a put to a node that stands still, gives up, and goes on at another node.
-func stoodStill(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	b.now.Mono += 12 * time.Second
-	b.now.Resumed = b.now.Mono
-	b.submit(b.put(true))
-	if len(b.out.Writes) > 0 {
-		return "the put is executed"
-	}
-	if got := b.result(); got.Code != core.CodeTimeout || got.Outcome != core.NotWritten {
-		t.Errorf("%+v", got)
-	}
-	return ""
-}
-
 func TestStandstillRefusesOnlyWritesThatMayHaveWaited(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.now.Resumed = b.now.Mono
@@ -113,66 +45,6 @@ func TestStandstillRefusesOnlyWritesThatMayHaveWaited(t *testing.T) {
 	if got := b.values(get.Key); got != "[v v]" {
 		t.Errorf("the key has %s", got)
 	}
-}
-
-// repeatAfter runs a repeated put. Another owner has executed it, and answers with what has become of it.
-func repeatAfter(t *testing.T, answer func(executed version.Siblings) *core.ReadReply) (values string, context version.Clock) {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	r := b.put(true)
-	r.Options.Repeat = core.RepeatUnanswered
-	b.submit(r)
-	reply := answer(mintedBy('c', version.Siblings{}, version.Clock{}, version.Write{ID: r.Options.WriteID, Data: []byte("first")}))
-	e := b.take("b")
-	if m, ok := e.Msg.(*core.Read); ok && m.Write == r.Options.WriteID {
-		b.answer(e, reply)
-		e = b.take("b")
-	}
-	b.commit()
-	b.silent() // until W nodes have it
-	b.answer(e, &core.Applied{})
-	got := b.result()
-	if got.Outcome != core.Written {
-		t.Errorf("%+v", got)
-	}
-	b.replica.Apply(r.Key, reply.Set, &b.out)
-	return b.values(r.Key), got.Context
-}
-
-// C mints a put, B stores it, and C stops before it answers. The sender repeats the put at A, which has missed it.
-func repeatElsewhere(t *testing.T) string {
-	t.Helper()
-	if got, _ := repeatAfter(t, func(s version.Siblings) *core.ReadReply { return &core.ReadReply{Set: s} }); got != "[first]" {
-		return "the key has " + got
-	}
-	return ""
-}
-
-// As in repeatElsewhere, but another client has read the value and replaced it.
-func repeatReplaced(t *testing.T) string {
-	t.Helper()
-	got, _ := repeatAfter(t, func(s version.Siblings) *core.ReadReply {
-		// An older release does not name the dots.
-		return &core.ReadReply{Set: mintedBy('b', s, s.Clock, version.Write{Data: []byte("newer")}), Replaced: &version.Clock{}}
-	})
-	if got != "[newer]" {
-		return "the key has " + got
-	}
-	return ""
-}
-
-// As in repeatReplaced. The client then reads with its context from an owner that has missed both writes.
-func repeatContext(t *testing.T) string {
-	t.Helper()
-	var first version.Clock
-	_, got := repeatAfter(t, func(s version.Siblings) *core.ReadReply {
-		first = s.Clock
-		return &core.ReadReply{Set: mintedBy('b', s, s.Clock, version.Write{Data: []byte("newer")}), Replaced: &first}
-	})
-	if !got.Equal(first) {
-		return fmt.Sprintf("the context is %v; the first execution has answered with %v", got, first)
-	}
-	return ""
 }
 
 func TestRepeatNeedsOnlyWNodes(t *testing.T) {

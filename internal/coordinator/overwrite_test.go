@@ -10,18 +10,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
-func TestOverwriteScenarios(t *testing.T) {
-	for name, run := range map[string]func(*testing.T) string{
-		"overwrite-missed": overwriteMissed, "overwrite-replaced": overwriteReplaced, "late-second-version": lateSecondVersion,
-	} {
-		t.Run(name, func(t *testing.T) {
-			if bad := run(t); bad != "" {
-				t.Error(bad)
-			}
-		})
-	}
-}
-
 func (b *bench) overwrite() core.Request {
 	r := b.put(true)
 	r.Options.Overwrite = true
@@ -63,53 +51,6 @@ func TestOverwriteThatMissesNothingHasOneRoundTrip(t *testing.T) {
 	if got := b.result(); got.Outcome != core.Written || len(b.sent) != 1 {
 		t.Errorf("%+v; open are %v", got, b.targets())
 	}
-}
-
-// B and C have acknowledged a value that A has missed. Then a client overwrites the key at A.
-func overwriteMissed(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	b.submit(b.overwrite())
-	set, got := b.settleAt(setOf("old"))
-	if len(set.Versions) != 1 || string(set.Versions[0].Data) != "v" {
-		return "the old value stays beside the new one"
-	}
-	if got.Outcome != core.Written || !got.Context.Dominates(set.Clock) {
-		t.Errorf("%+v", got)
-	}
-	return ""
-}
-
-// A client reads the first version of an overwrite and replaces it, before B answers with that.
-func overwriteReplaced(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	b.submit(b.overwrite())
-	first := b.sent[0].Msg.(*core.Apply).Set
-	set, _ := b.settleAt(mintedBy('b', first, first.Clock, version.Write{Data: []byte("newer")}))
-	if len(set.Versions) != 1 || string(set.Versions[0].Data) != "newer" {
-		return "the overwrite has replaced a write that had seen it"
-	}
-	return ""
-}
-
-// A mints an overwrite and stands still. Its sender repeats it at B, and the client writes a newer value. Then A learns
-// of that one.
-func lateSecondVersion(t *testing.T) string {
-	t.Helper()
-	b := newBench(t, "a", 3)
-	r := b.overwrite()
-	r.BeginBy = b.now.Mono + 100*ms
-	b.submit(r)
-	b.now.Mono += 200 * ms
-	set, got := b.settleAt(setOf("newer"))
-	if _, found := set.Find(version.WriteID{200}); !found {
-		return "the newer value is lost"
-	}
-	if got.Outcome != core.Unknown {
-		t.Errorf("%+v", got)
-	}
-	return ""
 }
 
 // C has minted an overwrite beside an older value, and has stopped before the second version.

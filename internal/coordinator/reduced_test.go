@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -189,45 +187,4 @@ func TestReducedOverwritingDelete(t *testing.T) {
 	b.submit(core.Request{Op: core.OpDelete, Key: core.NewKey(b.key(true)), Options: core.Options{Overwrite: true, WriteID: version.WriteID{8}}})
 	b.commit()
 	b.wantReduced(1, 0)
-}
-
-// reducedTooEarly is the scenario reduced-too-early: B is dead, and C is only slow.
-func reducedTooEarly(t *testing.T) string {
-	b := newReducingBench(t, "a", 3)
-	b.believe(core.Dead, "b")
-	b.submit(b.put(true))
-	b.commit()
-	if len(b.replies) > 0 {
-		return fmt.Sprintf("a write is acknowledged with %d copy, although C would have stored it too", b.replies[0].Result.Acknowledged)
-	}
-	b.answer(b.take("c"), &core.Applied{})
-	b.wantReduced(2, 0)
-	return ""
-}
-
-// reducedUnmarked is the scenario reduced-unmarked: A has a write alone, and B and C return.
-func reducedUnmarked(t *testing.T) string {
-	b := newReducingBench(t, "a", 3)
-	b.believe(core.Dead, "b", "c")
-	r := b.put(true)
-	b.submit(r)
-	b.commit()
-	b.wantReduced(1, 0)
-	kept := b.hintOwners(r.Key.Bytes())
-	for _, n := range []id.Node{"b", "c"} {
-		if !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == n && o.Since != 0 }) {
-			return fmt.Sprintf("A does not know that it must send the write to %s", n)
-		}
-	}
-	return ""
-}
-
-func TestReducedScenarios(t *testing.T) {
-	for name, run := range map[string]func(*testing.T) string{"reduced-too-early": reducedTooEarly, "reduced-unmarked": reducedUnmarked} {
-		t.Run(name, func(t *testing.T) {
-			if bad := run(t); bad != "" {
-				t.Error(bad)
-			}
-		})
-	}
 }

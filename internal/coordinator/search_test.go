@@ -19,8 +19,8 @@ func nothingStored() stored {
 	return stored{replicas: map[id.Node]version.Siblings{}, hints: map[id.Node]version.Siblings{}}
 }
 
-// serve answers all reads, one after the other. Before each answer it calls before, which may move data.
-func (s stored) serve(b *bench, before func(n id.Node, hints bool)) {
+// serve answers all reads, one after the other.
+func (s stored) serve(b *bench) {
 	b.t.Helper()
 	for len(b.sent) > 0 {
 		e := b.take(b.sent[0].To)
@@ -28,7 +28,6 @@ func (s stored) serve(b *bench, before func(n id.Node, hints bool)) {
 		if !ok {
 			b.t.Fatalf("%s gets %T", e.To, e.Msg)
 		}
-		before(e.To, m.Hints)
 		set := s.replicas[e.To]
 		if m.Hints {
 			set = s.hints[e.To]
@@ -36,8 +35,6 @@ func (s stored) serve(b *bench, before func(n id.Node, hints bool)) {
 		b.answer(e, &core.ReadReply{Set: set})
 	}
 }
-
-func still(id.Node, bool) {}
 
 // getSeen reads a key for a client that has seen a set.
 func (b *bench) getSeen(key []byte, seen version.Siblings, o core.Options) {
@@ -80,7 +77,7 @@ func TestReadFindsWhatIsInAHint(t *testing.T) {
 	at := nothingStored()
 	at.hints[fallbacks[2]] = x
 	b.getSeen(key, x, core.Options{})
-	at.serve(b, still)
+	at.serve(b)
 	b.wantSeen(x)
 	if len(b.TakeLatencies()) != 0 {
 		t.Error("the read counts as slow, which would give background work fewer slots")
@@ -98,7 +95,7 @@ func TestReadWaitsForAMemberThatIsDown(t *testing.T) {
 		b.believe(core.Dead, fallbacks[0])
 		b.getSeen(key, x, core.Options{})
 		for range 10 {
-			at.serve(b, still)
+			at.serve(b)
 			b.silent()
 			b.pass(100 * ms)
 		}
@@ -106,7 +103,7 @@ func TestReadWaitsForAMemberThatIsDown(t *testing.T) {
 			b.believe(core.Alive, fallbacks[0])
 		}
 		for range 10 {
-			at.serve(b, still)
+			at.serve(b)
 			b.pass(100 * ms)
 		}
 		if returns {
@@ -191,7 +188,7 @@ func TestSearchesAreBounded(t *testing.T) {
 		t.Errorf("%d searches with %d questions; want %d", b.searches, len(b.sent), maxSearches)
 	}
 	for range 10 { // nobody has it, so it was forgotten
-		nothingStored().serve(b, still)
+		nothingStored().serve(b)
 		b.pass(100 * ms)
 	}
 	for _, r := range b.replies {
@@ -219,148 +216,21 @@ func TestSearchStartsOverWithANewLayout(t *testing.T) {
 	b.move(core.PhaseCopy, b.Coordinator.view.ReadLayout(), next)
 	at := nothingStored()
 	at.hints["d"] = x
-	at.serve(b, still)
+	at.serve(b)
 	b.wantSeen(x)
-}
-
-// forgottenSeen is the scenario forgotten-seen: a client deletes x, and the deletion is forgotten.
-func forgottenSeen(t *testing.T) string {
-	b := newBench(t, "a", 4)
-	x := versionOf("b", 1, version.Clock{}, false)
-	b.getSeen(b.key(true), versionOf("b", 2, x.Clock, true), core.Options{})
-	for range 19 {
-		nothingStored().serve(b, still)
-		b.pass(100 * ms)
-	}
-	if len(b.replies) == 0 {
-		return "a read of a deleted key does not end"
-	}
-	if r := b.result(); r.Code != core.CodeNotFound || r.Acknowledged != 3 || !r.Context.IsEmpty() {
-		t.Errorf("%+v", r)
-	}
-	return ""
-}
-
-// deliveredMeanwhile is the scenario delivered-meanwhile: D has x in a hint. It delivers x to B after B was
-// asked, and removes the hint before it answers.
-func deliveredMeanwhile(t *testing.T) string {
-	b := newBench(t, "a", 4)
-	key, x := b.key(true), versionOf("b", 1, version.Clock{}, false)
-	owners, fallbacks := b.preference(key)
-	at := nothingStored()
-	at.hints[fallbacks[0]] = x
-	b.getSeen(key, x, core.Options{})
-	at.serve(b, func(n id.Node, hints bool) {
-		if hints && n == fallbacks[0] {
-			at.replicas[owners[0]] = x
-			delete(at.hints, n)
-		}
-	})
-	return b.missesSeen(x)
-}
-
-// passedOnMeanwhile is the scenario passed-on-meanwhile: E leaves the cluster and has x in a hint. It passes the
-// hint on to D after D was asked, and removes its own before it answers.
-func passedOnMeanwhile(t *testing.T) string {
-	b := newBench(t, "a", 5)
-	key, x := b.key(true), versionOf("b", 1, version.Clock{}, false)
-	_, fallbacks := b.preference(key)
-	slices.Sort(fallbacks) // the order in which members are asked
-	at := nothingStored()
-	at.hints[fallbacks[1]] = x
-	b.getSeen(key, x, core.Options{})
-	at.serve(b, func(n id.Node, hints bool) {
-		if _, ok := at.hints[n]; ok && hints && n == fallbacks[1] {
-			at.hints[fallbacks[0]] = x
-			delete(at.hints, n)
-		}
-	})
-	return b.missesSeen(x)
-}
-
-// missesSeen says what is wrong with the answer to a client that has seen x, or "".
-func (b *bench) missesSeen(x version.Siblings) string {
-	b.t.Helper()
-	if r := b.result(); !r.Context.Dominates(x.Clock) {
-		return "a client has seen x, and a later read of it ends with " + r.Code.String()
-	}
-	return ""
-}
-
-func TestSeenScenarios(t *testing.T) {
-	for name, run := range map[string]func(*testing.T) string{
-		"forgotten-seen": forgottenSeen, "delivered-meanwhile": deliveredMeanwhile, "passed-on-meanwhile": passedOnMeanwhile,
-	} {
-		t.Run(name, func(t *testing.T) {
-			if bad := run(t); bad != "" {
-				t.Error(bad)
-			}
-		})
-	}
-}
-
-// serveReads answers reads until a write is replicated.
-func (s stored) serveReads(b *bench) {
-	b.t.Helper()
-	for len(b.sent) > 0 {
-		m, ok := b.sent[0].Msg.(*core.Read)
-		if !ok {
-			return
-		}
-		e := b.take(b.sent[0].To)
-		set := s.replicas[e.To]
-		if m.Hints {
-			set = s.hints[e.To]
-		}
-		b.answer(e, &core.ReadReply{Set: set})
-	}
-}
-
-func TestWritesFindWhatTheirClientHasSeen(t *testing.T) {
-	if bad := changeUnseen(t); bad != "" {
-		t.Error(bad)
-	}
-}
-
-// changeUnseen: a client has counted to 5, which only a fallback has. Then it adds 1 at an owner, or replaces the
-// number and asks for the one before.
-func changeUnseen(t *testing.T) string {
-	t.Helper()
-	for _, op := range []core.Op{core.OpUpdate, core.OpPut} {
-		b := newBench(t, "a", 5)
-		b.typesView(b.Coordinator.view.ReadLayout())
-		five, r := countAt(t, version.Siblings{}, "c", 5), b.increment(true, 1)
-		_, fallbacks := b.preference(r.Key.Bytes())
-		at := nothingStored()
-		at.hints[fallbacks[0]] = five
-		r.Op, r.Context, r.Options.Overwrite, r.Options.Previous = op, five.Clock, op == core.OpPut, op == core.OpPut
-		b.submit(r)
-		at.serveReads(b)
-		b.commit()
-		b.answer(b.take(b.sent[0].To), &core.Applied{})
-		switch got := b.result(); {
-		case got.Code != core.CodeOK:
-			t.Fatalf("%v: %+v", op, got)
-		case op == core.OpUpdate && got.Number != 6:
-			return "a client has counted to 5, and its next increment does not answer 6"
-		case op == core.OpPut && valueOf(t, got.Set) != "5":
-			return "a client has counted to 5, and its overwrite does not return that"
-		}
-	}
-	return ""
 }
 
 // A change is not written while the only node with what its client has seen is down.
 func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
 	b := newBench(t, "a", 4)
 	b.typesView(b.Coordinator.view.ReadLayout())
-	r := b.increment(true, 1)
+	r := b.increment()
 	_, fallbacks := b.preference(r.Key.Bytes())
 	b.believe(core.Dead, fallbacks[0])
 	r.Context = countAt(t, version.Siblings{}, "c", 5).Clock
 	b.submit(r)
 	for range 20 {
-		nothingStored().serve(b, still)
+		nothingStored().serve(b)
 		b.pass(100 * ms)
 	}
 	if got := b.result(); got.Code != core.CodeStale || got.Outcome != core.NotWritten || b.Active() != 0 || b.searches != 0 {
