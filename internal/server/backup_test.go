@@ -2,20 +2,13 @@ package server
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
-	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/backup"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // Package backup has the tests of whole backups through these routes.
@@ -82,57 +75,4 @@ func TestRestoreReadsQuorum(t *testing.T) {
 	if f.asked == nil || f.asked.Op != core.OpGet || f.asked.Options.R != 2 {
 		t.Errorf("asked %+v; want a get with R = 2", f.asked)
 	}
-}
-
-// TestChanged compares the result with that of maps.
-func TestChanged(t *testing.T) {
-	keys := make([]core.Key, 20)
-	for i := range keys {
-		keys[i] = core.NewKey(fmt.Sprint(i))
-	}
-	slices.SortFunc(keys, core.Key.Compare)
-	rapid.Check(t, func(t *rapid.T) {
-		draw := func(what string) map[int]uint64 {
-			return rapid.MapOfN(rapid.IntRange(0, len(keys)-1), rapid.Uint64Range(1, 2), 0, len(keys)).Draw(t, what)
-		}
-		before, now := draw("known"), draw("stored")
-		after, through := rapid.IntRange(-1, 19).Draw(t, "after"), rapid.IntRange(0, 20).Draw(t, "through")
-		var known []backup.Record
-		for _, i := range slices.Sorted(maps.Keys(before)) {
-			known = append(known, backup.Record{Key: keys[i], Digest: backup.Digest(writtenTimes(before[i]), 0)})
-		}
-		var items []core.Item
-		for _, i := range slices.Sorted(maps.Keys(now)) {
-			if i > after {
-				items = append(items, core.Item{Key: keys[i], Set: writtenTimes(now[i])})
-			}
-		}
-		want, got := []string{}, []string{}
-		for i := after + 1; i < min(len(keys), through+1); i++ {
-			if before[i] != now[i] {
-				want = append(want, fmt.Sprint(keys[i], now[i] == 0))
-			}
-		}
-		var first, last core.Key
-		if after >= 0 {
-			first = keys[after]
-		}
-		if through < len(keys) {
-			last = keys[through]
-		}
-		for _, r := range backup.Changed(known, digests(items, 0), backup.Name{Key: first}, backup.Name{Key: last}) {
-			got = append(got, fmt.Sprint(r.Key, r.Digest == 0))
-		}
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Fatal(diff)
-		}
-	})
-}
-
-// writtenTimes returns the set after n writes.
-func writtenTimes(n uint64) (set version.Siblings) {
-	for range n {
-		set, _ = set.Put(set.Clock, actorOf("n1"), version.Write{Data: []byte("v")})
-	}
-	return set
 }

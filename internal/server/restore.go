@@ -1,55 +1,21 @@
 package server
 
 import (
-	"bytes"
-	"cmp"
-	"context"
-	"crypto/sha256"
-	"encoding/binary"
-	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
-	"sync"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/backup"
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/rules"
-	"github.com/dynamo-kv/dynamo/internal/types"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/server/restore"
 )
 
-const (
-	// maxRestores limits the keys of a request that are written at once. There are fewer while clients'
-	// requests are slow.
-	maxRestores = 16
-
-	// overloadPause is the time until a key is tried again while the cluster is overloaded.
-	overloadPause = 100 * time.Millisecond
-
-	// restoreTimeout is the time for the keys of one request. The client sends the others again.
-	restoreTimeout = 60 * time.Second
-)
-
-// restoration is a request to restore keys.
-type restoration struct {
-	replace bool // also replace the values of keys that differ from the backup
-	dryRun  bool // only count
+// restoreQuery is the query of a request to restore keys.
+type restoreQuery struct {
+	replace, dryRun bool // see restore.Writer
 	// above is a version that all later ones of guarded keys must exceed; 0: none.
 	above uint64
 }
-
-// fate says what became of a key of a backup.
-type fate uint8
-
-const (
-	written fate = iota
-	present      // the key has values, and was not replaced
-	ended        // the values in the backup have ended
-	unknown      // an error, but the key may have been written
-)
 
 // restore writes the records of the block in the body.
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
@@ -58,30 +24,23 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.restores.Release(1)
-	q, block, err := s.parseRestoration(w, r)
+	q, block, err := s.parseRestore(w, r)
 	if err != nil {
 		s.fail(w, r, refusal(core.OpPut, err))
 		return
 	}
+	writer := restore.Writer{Backend: s.Backend, Limits: s.Limits, Replace: q.replace, DryRun: q.dryRun}
 	if q.above != 0 && !q.dryRun {
-		if result := s.raiseVersions(r.Context(), q.above); result.Code != core.CodeConditionFailed {
+		if result := writer.RaiseVersions(r.Context(), q.above); result.Code != core.CodeConditionFailed {
 			s.fail(w, r, failed(core.OpGuardedWrite, result))
 			return
 		}
 	}
-	s.writeJSON(w, http.StatusOK, s.restoreAll(r.Context(), q, block.Records))
+	s.writeJSON(w, http.StatusOK, writer.Write(r.Context(), block.Records))
 }
 
-// raiseVersions makes all later versions of guarded keys exceed one, and then returns CodeConditionFailed. A write with
-// Above waits for a guard whose versions are higher. This one changes no key, because none can have the version 1.
-func (s *Server) raiseVersions(ctx context.Context, above uint64) core.Result {
-	write := core.GuardedWrite{If: core.IfVersion, Version: 1, Above: above}
-	q := &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey("restore"), Guarded: &core.Guarded{Database: core.MaxDatabase, Write: write}}
-	return s.Backend.Do(ctx, q, rules.ChangeTimeout)
-}
-
-// parseRestoration parses the query, and then reads the body.
-func (s *Server) parseRestoration(w http.ResponseWriter, r *http.Request) (q restoration, block *backup.Block, err error) {
+// parseRestore parses the query, and then reads the body.
+func (s *Server) parseRestore(w http.ResponseWriter, r *http.Request) (q restoreQuery, block *backup.Block, err error) {
 	err = eachParam(r.URL.RawQuery, []string{"replace", "dry_run", "above"}, "", func(name, value string) (err error) {
 		switch name {
 		case "replace":
@@ -99,216 +58,4 @@ func (s *Server) parseRestoration(w http.ResponseWriter, r *http.Request) (q res
 		block, err = s.readBody(w, r)
 	}
 	return q, block, err
-}
-
-// restoreAll writes records, many at once.
-func (s *Server) restoreAll(ctx context.Context, q restoration, records []backup.Record) *backup.Restored {
-	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
-	defer cancel()
-	var mu sync.Mutex // guards out
-	out := &backup.Restored{Failed: []backup.FailedKey{}}
-	next := make(chan target)
-	var all sync.WaitGroup
-	for range min(atOnce(s.Backend.Status().Background), len(records)) {
-		all.Go(func() {
-			for r := range next {
-				f, err := s.restoreKey(ctx, q, r)
-				for err != nil && err.Code == core.CodeOverloaded && pause(ctx, overloadPause) {
-					f, err = s.restoreKey(ctx, q, target{Record: r.Record})
-				}
-				mu.Lock()
-				switch {
-				case err != nil:
-					failed := backup.NewFailedKey(r.Name(), err.Code.String(), err.Message)
-					if f == unknown {
-						failed.Outcome = core.Unknown.String()
-					}
-					out.Failed = append(out.Failed, failed)
-				case f == written:
-					out.Written++
-				case f == present:
-					out.Present++
-				case f == ended:
-					out.Ended++
-				}
-				mu.Unlock()
-			}
-		})
-	}
-	s.lookUp(ctx, records, next)
-	close(next)
-	all.Wait()
-	return out
-}
-
-// atOnce returns the number of keys that are written at once. It shrinks with the background slots.
-func atOnce(b core.Background) int {
-	if !b.Limited || b.MaxSlots == 0 {
-		return maxRestores
-	}
-	return max(1, maxRestores*b.Slots/b.MaxSlots)
-}
-
-// pause waits, and reports whether ctx still runs.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// restoreKey writes the values of a record if its key has none, or others that may be replaced. It replaces
-// only what was read.
-func (s *Server) restoreKey(ctx context.Context, q restoration, r target) (fate, *rules.Refused) {
-	now := time.Now().UnixNano()
-	values := slices.DeleteFunc(slices.Clone(r.Values), func(v backup.Value) bool { return v.Expires != 0 && v.Expires <= now })
-	if len(values) == 0 {
-		return ended, nil
-	}
-	if err := s.checkValues(values); err != nil {
-		return 0, err
-	}
-	if r.Database != 0 {
-		return s.restoreGuarded(ctx, q, r.Record)
-	}
-	stored := r.stored
-	if stored == nil || q.replace && differs(r.Record, stored, now) { // its data is needed
-		// A request with an own R never has a reduced quorum, which could miss the values that the key has.
-		get := &core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{R: s.Backend.Status().Quorums.R, Typed: true}}
-		found := s.Backend.Do(ctx, get, s.Limits.DefaultTimeout(get))
-		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
-			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGet, found)}
-		}
-		stored = &found.Set
-	}
-	switch has := backup.RecordOf(r.Key, *stored, now); {
-	case has.Digest != 0 && (!q.replace || has.Digest == r.Digest || sameValues(has.Values, values)):
-		return present, nil
-	case q.dryRun:
-		return written, nil
-	}
-	siblings, err := siblingsOf(r.Record, values, stored.Clock)
-	if err != nil {
-		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: err.Error()}
-	}
-	restore, err := core.NewRestore(siblings)
-	if err != nil {
-		return 0, &rules.Refused{Code: core.CodeRefused, Message: rules.Explain(core.OpRestore, core.NotExecuted(core.CodeRefused))}
-	}
-	put := &core.Request{
-		Op: core.OpRestore, Key: r.Key, Restore: restore, Context: stored.Clock, HasContext: true,
-		Options: core.Options{Typed: siblings.CountParts() > 0},
-	}
-	result := s.Backend.Do(ctx, put, s.Limits.DefaultTimeout(put))
-	return fateOf(core.OpRestore, result)
-}
-
-// restoreGuarded is restoreKey for a guarded key. Its new version is higher than that in the backup, so that fencing
-// tokens keep growing. If a client writes the key meanwhile, its value stays.
-func (s *Server) restoreGuarded(ctx context.Context, q restoration, r *backup.Record) (fate, *rules.Refused) {
-	value, stored := r.Values[0].Guarded(), new(core.GuardedValue)
-	switch {
-	case len(value.Data) > core.MaxGuardedBytes:
-		return 0, &rules.Refused{Code: core.CodeTooLarge, Message: rules.GuardedTooLarge().Error()}
-	case r.Digest > core.MaxRestoredVersion:
-		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(core.MaxRestoredVersion))}
-	}
-	if !q.dryRun || s.Backend.Status().Guard != nil { // a dry run must not make the cluster decide on a guard
-		get := &core.Request{Op: core.OpGuardedGet, Key: r.Key, Guarded: &core.Guarded{Database: r.Database}}
-		found := s.Backend.Do(ctx, get, s.Limits.DefaultTimeout(get))
-		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
-			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGuardedGet, found)}
-		}
-		stored = found.Guarded
-	}
-	same := stored.Type == value.Type && stored.Expires == value.Expires && bytes.Equal(stored.Data, value.Data) && stored.Version >= r.Digest
-	switch {
-	case stored.Exists() && (!q.replace || same):
-		return present, nil
-	case q.dryRun:
-		return written, nil
-	}
-	write := rules.IfVersion(stored.Version)
-	write.Value, write.Above = value, r.Digest
-	put := &core.Request{Op: core.OpGuardedWrite, Key: r.Key, Guarded: &core.Guarded{Database: r.Database, Write: write}}
-	return fateOf(core.OpGuardedWrite, s.Backend.Do(ctx, put, s.Limits.DefaultTimeout(put)))
-}
-
-// fateOf returns what the result of a write means for its key.
-func fateOf(op core.Op, result core.Result) (fate, *rules.Refused) {
-	f := written
-	switch {
-	case result.Code == core.CodeOK:
-		return written, nil
-	case result.Code == core.CodeConditionFailed:
-		return present, nil
-	case result.Outcome == core.Unknown:
-		f = unknown
-	}
-	return f, &rules.Refused{Code: result.Code, Message: rules.Explain(op, result)}
-}
-
-// differs reports whether a key has versions, and others than those of the record.
-func differs(r *backup.Record, stored *version.Siblings, now int64) bool {
-	has := backup.Digest(*stored, now)
-	return has != 0 && has != r.Digest
-}
-
-// checkValues returns an error for values that clients could not write either.
-func (s *Server) checkValues(values []backup.Value) *rules.Refused {
-	if len(values) > id.MaxSiblings {
-		return &rules.Refused{Code: core.CodeTooManySiblings, Message: fmt.Sprintf("the key has %d siblings in the backup; at most %d are allowed", len(values), id.MaxSiblings)}
-	}
-	for i := range values {
-		if values[i].Type == types.None && len(values[i].Data) > s.Limits.MaxValueBytes {
-			return &rules.Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", len(values[i].Data), s.Limits.MaxValueBytes)}
-		}
-	}
-	return nil
-}
-
-// sameValues reports whether two lists have the same values, in any order.
-func sameValues(a, b []backup.Value) bool {
-	compare := func(a, b backup.Value) int {
-		return cmp.Or(bytes.Compare(a.Data, b.Data), cmp.Compare(a.Expires, b.Expires), cmp.Compare(a.Type, b.Type))
-	}
-	a, b = slices.SortedFunc(slices.Values(a), compare), slices.SortedFunc(slices.Values(b), compare)
-	return slices.EqualFunc(a, b, func(a, b backup.Value) bool { return compare(a, b) == 0 })
-}
-
-// siblingsOf returns values as siblings for core.NewRestore. Their write IDs are hashes of the versions in
-// the backup and of the context, so that a repeated write is recognised, but not one that replaces a part
-// of these values later.
-func siblingsOf(r *backup.Record, values []backup.Value, context version.Clock) (set version.Siblings, err error) {
-	seed := binary.LittleEndian.AppendUint64([]byte("restore"), r.Digest)
-	seed = context.AppendBinary(append(seed, r.Key.Bytes()...))
-	anyone := version.Actor{Node: "backup", Epoch: version.Epoch{Start: 1, Seq: 1}} // the node mints new dots
-	var writes []version.Write
-	for i := range values {
-		v := &values[i]
-		if v.Type == types.None {
-			writes = append(writes, version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Data: v.Data})
-			continue
-		}
-		fields, err := v.Fields()
-		if err != nil {
-			return set, err
-		}
-		u := types.Update{Type: v.Type, Changes: make([]types.Change, len(fields))}
-		for i, f := range fields {
-			u.Changes[i] = types.Change{Action: types.Put, Field: f.Name, Value: f.Value}
-		}
-		parts, _ := u.Apply(version.Siblings{}, types.Stamp{Actor: anyone}) // fails for no new key
-		for _, p := range parts.Set.Versions {
-			writes = append(writes, version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Kind: p.Kind, Data: p.Data})
-		}
-	}
-	for i := range writes {
-		sum := sha256.Sum256(binary.LittleEndian.AppendUint32(slices.Clip(seed), uint32(i)))
-		writes[i].ID = version.WriteID(sum[:len(version.WriteID{})])
-	}
-	set, _ = set.PutAll(version.Clock{}, anyone, writes)
-	return set, nil
 }

@@ -1,4 +1,4 @@
-package server
+package dump
 
 import (
 	"context"
@@ -23,33 +23,31 @@ func digests(items []core.Item, at int64) []backup.Record {
 }
 
 // knownOrdinary returns the number of ordinary keys among the known ones, which they begin with.
-func (q *backupQuery) knownOrdinary() int {
-	return sort.Search(len(q.known.Records), func(i int) bool { return q.known.Records[i].Database != 0 })
+func (r *Reader) knownOrdinary() int {
+	return sort.Search(len(r.query.Known.Records), func(i int) bool { return r.query.Known.Records[i].Database != 0 })
 }
 
 // clip returns how far an answer may reach whose page ends at through: no further than the known keys.
-func (q *backupQuery) clip(through backup.Name) backup.Name {
-	if !q.known.Last() && (through.IsZero() || through.Compare(q.known.Through) > 0) {
-		return q.known.Through
+func (r *Reader) clip(through backup.Name) backup.Name {
+	if !r.query.Known.Last() && (through.IsZero() || through.Compare(r.query.Known.Through) > 0) {
+		return r.query.Known.Through
 	}
 	return through
 }
 
 // readChanged reads the values of the keys in a page that have changed since the earlier backup. It ends
 // early when there are many.
-func (s *Server) readChanged(
-	ctx context.Context, q *backupQuery, items []core.Item, through backup.Name, at int64,
-) ([]backup.Record, backup.Name, core.Result) {
-	if !q.known.Through.IsGuarded() {
-		through = q.clip(through)
+func (r *Reader) readChanged(ctx context.Context, items []core.Item, through backup.Name, at int64) ([]backup.Record, backup.Name, core.Result) {
+	if !r.query.Known.Through.IsGuarded() {
+		through = r.clip(through)
 	}
-	records := backup.Changed(q.known.Records[:q.knownOrdinary()], digests(items, at), q.after, through)
+	records := backup.Changed(r.query.Known.Records[:r.knownOrdinary()], digests(items, at), r.query.After, through)
 	for done, size := 0, 0; done < len(records); {
 		if size >= maxBlockBytes {
 			return records[:done], records[done-1].Name(), core.Result{Code: core.CodeOK}
 		}
-		next := records[done:min(done+q.gets, len(records))]
-		if failed := s.readValues(ctx, q, next); failed.Code != core.CodeOK {
+		next := records[done:min(done+r.gets, len(records))]
+		if failed := r.readValues(ctx, next); failed.Code != core.CodeOK {
 			return nil, through, failed
 		}
 		read := 0
@@ -57,9 +55,9 @@ func (s *Server) readChanged(
 			read += next[i].Size()
 		}
 		if read < maxBlockBytes/4 {
-			q.gets = min(2*q.gets, maxGets)
+			r.gets = min(2*r.gets, maxGets)
 		} else {
-			q.gets = max(1, q.gets/2)
+			r.gets = max(1, r.gets/2)
 		}
 		done, size = done+len(next), size+read
 	}
@@ -67,7 +65,7 @@ func (s *Server) readChanged(
 }
 
 // readValues reads the records that have values.
-func (s *Server) readValues(ctx context.Context, query *backupQuery, records []backup.Record) core.Result {
+func (r *Reader) readValues(ctx context.Context, records []backup.Record) core.Result {
 	results := make([]core.Result, len(records))
 	var all sync.WaitGroup
 	for i := range records {
@@ -77,16 +75,16 @@ func (s *Server) readValues(ctx context.Context, query *backupQuery, records []b
 		}
 		all.Go(func() {
 			q := &core.Request{Op: core.OpGet, Key: records[i].Key, Options: core.Options{Typed: true}}
-			results[i] = s.Backend.Do(ctx, q, s.Limits.DefaultTimeout(q))
+			results[i] = r.backend.Do(ctx, q, r.limits.DefaultTimeout(q))
 			records[i] = backup.RecordOf(q.Key, results[i].Set, time.Now().UnixNano())
 		})
 	}
 	all.Wait()
-	for _, r := range results {
-		if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
-			return r
+	for _, result := range results {
+		if result.Code != core.CodeOK && result.Code != core.CodeNotFound {
+			return result
 		}
-		query.partial = query.partial || r.Fallbacks > 0
+		r.partial = r.partial || result.Fallbacks > 0
 	}
 	return core.Result{Code: core.CodeOK}
 }

@@ -1,4 +1,4 @@
-package server
+package restore
 
 import (
 	"context"
@@ -31,19 +31,19 @@ type target struct {
 // lookUp sends the records to next, with what their keys have in the cluster. It lists neighbouring keys,
 // which takes a fraction of the time of single gets. If most keys there are not in the backup, gets are
 // faster.
-func (s *Server) lookUp(ctx context.Context, records []backup.Record, next chan<- target) {
+func (w *Writer) lookUp(ctx context.Context, records []backup.Record, next chan<- target) {
 	slices.SortFunc(records, func(a, b backup.Record) int { return a.Name().Compare(b.Name()) })
 	for ; len(records) > 0 && records[len(records)-1].Database != 0; records = records[:len(records)-1] {
 		next <- target{Record: &records[len(records)-1]} // guarded keys are always read
 	}
-	layout := s.Backend.Status().Layouts.Reading()
+	layout := w.Backend.Status().Layouts.Reading()
 	for i, dense := 0, layout != nil; i < len(records); {
 		if !dense || i == 0 || layout.At(records[i].Key.Position()) != layout.At(records[i-1].Key.Position()) {
 			next <- target{Record: &records[i]}
 			i++
 			continue
 		}
-		page := s.listBehind(ctx, layout, records[i-1].Key, len(records)-i)
+		page := w.listBehind(ctx, layout, records[i-1].Key, len(records)-i)
 		near := covered(page, layout, records[i:])
 		dense = len(near) > 0 && len(page.Items) <= listedPerGet*len(near)
 		items := page.Items
@@ -63,10 +63,10 @@ func (s *Server) lookUp(ctx context.Context, records []backup.Record, next chan<
 
 // listBehind lists the keys behind a key in its partition, to look up n records. The page is empty if that
 // fails.
-func (s *Server) listBehind(ctx context.Context, layout *ring.Layout, after core.Key, n int) *core.Page {
+func (w *Writer) listBehind(ctx context.Context, layout *ring.Layout, after core.Key, n int) *core.Page {
 	span := core.Range{After: after}
 	span.First, span.Last = layout.Range(layout.At(after.Position()))
-	result := s.Backend.Do(ctx, &core.Request{
+	result := w.Backend.Do(ctx, &core.Request{
 		Op: core.OpList, Range: &span,
 		List: &core.ListOptions{Limit: core.Limit{Keys: min(maxLookup, listedPerGet*n)}},
 	}, rules.KeysTimeout)

@@ -1,0 +1,141 @@
+package dump
+
+import (
+	"context"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/backup"
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/rules"
+)
+
+// maxBlockBytes is the size at which a block takes no more pages.
+const maxBlockBytes = 1 << 20
+
+// Query asks for a part of a partition.
+type Query struct {
+	Partition ring.Partition
+	// Span has the positions of the partition on the ring.
+	Span core.Range
+	// After is the key behind which reading begins. The zero name means the start of the partition.
+	After backup.Name
+	// Guarded says whether guarded keys are read after the ordinary ones.
+	Guarded bool
+	// Known has the keys of an earlier backup. Those that have not changed since are left out. If it is nil, all
+	// keys are read.
+	Known *backup.Block
+}
+
+// Reader reads the blocks of one query. It is not safe for concurrent use.
+type Reader struct {
+	backend rules.Backend
+	limits  rules.Limits
+	query   Query        // its After advances with each page
+	block   backup.Block // the latest one
+	gets    int          // the number of keys that readChanged reads at once
+	partial bool         // see Partial
+}
+
+// NewReader returns a reader that has read nothing yet.
+func NewReader(backend rules.Backend, limits rules.Limits, q Query) *Reader {
+	return &Reader{backend: backend, limits: limits, query: q, block: backup.Block{Partition: q.Partition}, gets: 1}
+}
+
+// Next reads the next block, which is valid until the next call. It fails only if it has read nothing.
+func (r *Reader) Next(ctx context.Context) (*backup.Block, core.Result) {
+	r.block.Records = nil
+	for pages, size := 0, 0; ; pages++ {
+		records, through, result := r.readPage(ctx)
+		if result.Code != core.CodeOK {
+			if pages > 0 {
+				result.Code = core.CodeOK
+			}
+			return &r.block, result
+		}
+		for i := range records {
+			size += records[i].Size() + records[i].Key.Len()
+		}
+		r.block.Records = append(r.block.Records, records...)
+		r.block.Through, r.query.After = through, through
+		if r.Done() || size >= maxBlockBytes || ctx.Err() != nil {
+			return &r.block, result
+		}
+	}
+}
+
+// Done reports whether the latest block was the last one of the partition or of the known keys.
+func (r *Reader) Done() bool {
+	known := r.query.Known
+	return r.block.Last() || known != nil && !known.Last() && r.block.Through.Compare(known.Through) >= 0
+}
+
+// Partial reports whether a fallback, or an owner that is not filled, has answered in place of a filled owner.
+// The blocks may then lack keys.
+func (r *Reader) Partial() bool { return r.partial }
+
+// readPage reads the next records, and returns the last key that they cover; the zero name: the partition
+// has no more. The first guarded keys follow the last ordinary ones in the same page.
+func (r *Reader) readPage(ctx context.Context) (records []backup.Record, through backup.Name, result core.Result) {
+	result.Code = core.CodeOK
+	if !r.query.After.IsGuarded() {
+		records, through, result = r.readOrdinary(ctx)
+	}
+	if result.Code != core.CodeOK || !through.IsZero() || !r.query.Guarded {
+		return records, through, result
+	}
+	guarded, through, result := r.readGuarded(ctx)
+	return append(records, guarded...), through, result
+}
+
+// readGuarded is readPage for guarded keys.
+func (r *Reader) readGuarded(ctx context.Context) (records []backup.Record, through backup.Name, result core.Result) {
+	list := &core.Request{Op: core.OpGuardedList, Range: new(r.query.Span), List: new(core.ListOptions{Data: true}.Bounded()), Guarded: new(core.Guarded)}
+	if r.query.After.IsGuarded() {
+		list.Guarded.After = core.NewGuardedKey(r.query.After.Database, r.query.After.Key)
+	}
+	if result = r.backend.Do(ctx, list, rules.KeysTimeout); result.Code != core.CodeOK {
+		return nil, through, result
+	}
+	page := result.GuardedPage
+	if !page.Done {
+		through = backup.GuardedName(page.Through)
+	}
+	for i := range page.Items {
+		records = append(records, backup.GuardedRecord(&page.Items[i]))
+	}
+	if r.query.Known != nil {
+		through = r.clip(through)
+		records = backup.Changed(r.query.Known.Records[r.knownOrdinary():], records, r.query.After, through)
+	}
+	return records, through, result
+}
+
+// readOrdinary is readPage for ordinary keys.
+func (r *Reader) readOrdinary(ctx context.Context) ([]backup.Record, backup.Name, core.Result) {
+	span := r.query.Span // a late machine may still read it
+	span.After = r.query.After.Key
+	result := r.backend.Do(ctx, &core.Request{
+		Op: core.OpList, Range: &span,
+		List: &core.ListOptions{Data: r.query.Known == nil, Limit: core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}},
+	}, rules.KeysTimeout)
+	if result.Code != core.CodeOK {
+		return nil, backup.Name{}, result
+	}
+	r.partial = r.partial || result.Fallbacks > 0
+	page, at := result.Page, time.Now().UnixNano()
+	var through backup.Name
+	if !page.Done {
+		through.Key = page.Through
+	}
+	if r.query.Known != nil {
+		return r.readChanged(ctx, page.Items, through, at)
+	}
+	records := make([]backup.Record, 0, len(page.Items))
+	for i := range page.Items {
+		if record := backup.RecordOf(page.Items[i].Key, page.Items[i].Set, at); len(record.Values) > 0 {
+			records = append(records, record)
+		}
+	}
+	return records, through, result
+}

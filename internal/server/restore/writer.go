@@ -1,0 +1,272 @@
+package restore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/backup"
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/version"
+)
+
+const (
+	// maxWriters limits the keys of a request that are written at once. There are fewer while clients'
+	// requests are slow.
+	maxWriters = 16
+
+	// overloadPause is the time until a key is tried again while the cluster is overloaded.
+	overloadPause = 100 * time.Millisecond
+
+	// timeout is the time for the keys of one request. The client sends the others again.
+	timeout = 60 * time.Second
+)
+
+// Writer writes the records of a backup to the cluster.
+type Writer struct {
+	Backend rules.Backend
+	Limits  rules.Limits
+	// Replace says that keys whose values differ from the backup are overwritten. Otherwise only missing keys are written.
+	Replace bool
+	// DryRun says that the keys are only counted.
+	DryRun bool
+}
+
+// fate says what became of a key of a backup.
+type fate uint8
+
+const (
+	written fate = iota
+	present      // the key has values, and was not replaced
+	expired      // the values in the backup have expired
+	unknown      // an error, but the key may have been written
+)
+
+// RaiseVersions makes all later versions of guarded keys exceed one, and then returns CodeConditionFailed. A write with
+// Above waits for a guard whose versions are higher. This one changes no key, because none can have the version 1.
+func (w *Writer) RaiseVersions(ctx context.Context, above uint64) core.Result {
+	write := core.GuardedWrite{If: core.IfVersion, Version: 1, Above: above}
+	q := &core.Request{Op: core.OpGuardedWrite, Key: core.NewKey("restore"), Guarded: &core.Guarded{Database: core.MaxDatabase, Write: write}}
+	return w.Backend.Do(ctx, q, rules.ChangeTimeout)
+}
+
+// Write writes records, many at once, and returns what became of them. It changes their order.
+func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Restored {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var mu sync.Mutex // guards out
+	out := &backup.Restored{Failed: []backup.FailedKey{}}
+	next := make(chan target)
+	var all sync.WaitGroup
+	for range min(atOnce(w.Backend.Status().Background), len(records)) {
+		all.Go(func() {
+			for r := range next {
+				f, err := w.restoreKey(ctx, r)
+				for err != nil && err.Code == core.CodeOverloaded && pause(ctx, overloadPause) {
+					f, err = w.restoreKey(ctx, target{Record: r.Record})
+				}
+				mu.Lock()
+				switch {
+				case err != nil:
+					failed := backup.NewFailedKey(r.Name(), err.Code.String(), err.Message)
+					if f == unknown {
+						failed.Outcome = core.Unknown.String()
+					}
+					out.Failed = append(out.Failed, failed)
+				case f == written:
+					out.Written++
+				case f == present:
+					out.Present++
+				case f == expired:
+					out.Ended++
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	w.lookUp(ctx, records, next)
+	close(next)
+	all.Wait()
+	return out
+}
+
+// atOnce returns the number of keys that are written at once. It shrinks with the background slots.
+func atOnce(b core.Background) int {
+	if !b.Limited || b.MaxSlots == 0 {
+		return maxWriters
+	}
+	return max(1, maxWriters*b.Slots/b.MaxSlots)
+}
+
+// pause waits, and reports whether ctx still runs.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// restoreKey writes the values of a record if its key has none, or others that may be replaced. It replaces
+// only what was read.
+func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused) {
+	now := time.Now().UnixNano()
+	values := slices.DeleteFunc(slices.Clone(r.Values), func(v backup.Value) bool { return v.Expires != 0 && v.Expires <= now })
+	if len(values) == 0 {
+		return expired, nil
+	}
+	if err := w.checkValues(values); err != nil {
+		return 0, err
+	}
+	if r.Database != 0 {
+		return w.restoreGuarded(ctx, r.Record)
+	}
+	stored := r.stored
+	if stored == nil || w.Replace && differs(r.Record, stored, now) { // its data is needed
+		// A request with an own R never has a reduced quorum, which could miss the values that the key has.
+		get := &core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{R: w.Backend.Status().Quorums.R, Typed: true}}
+		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
+		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
+			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGet, found)}
+		}
+		stored = &found.Set
+	}
+	switch has := backup.RecordOf(r.Key, *stored, now); {
+	case has.Digest != 0 && (!w.Replace || has.Digest == r.Digest || sameValues(has.Values, values)):
+		return present, nil
+	case w.DryRun:
+		return written, nil
+	}
+	siblings, err := siblingsOf(r.Record, values, stored.Clock)
+	if err != nil {
+		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: err.Error()}
+	}
+	restore, err := core.NewRestore(siblings)
+	if err != nil {
+		return 0, &rules.Refused{Code: core.CodeRefused, Message: rules.Explain(core.OpRestore, core.NotExecuted(core.CodeRefused))}
+	}
+	put := &core.Request{
+		Op: core.OpRestore, Key: r.Key, Restore: restore, Context: stored.Clock, HasContext: true,
+		Options: core.Options{Typed: siblings.CountParts() > 0},
+	}
+	result := w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put))
+	return fateOf(core.OpRestore, result)
+}
+
+// restoreGuarded is restoreKey for a guarded key. Its new version is higher than that in the backup, so that fencing
+// tokens keep growing. If a client writes the key meanwhile, its value stays.
+func (w *Writer) restoreGuarded(ctx context.Context, r *backup.Record) (fate, *rules.Refused) {
+	value, stored := r.Values[0].Guarded(), new(core.GuardedValue)
+	switch {
+	case len(value.Data) > core.MaxGuardedBytes:
+		return 0, &rules.Refused{Code: core.CodeTooLarge, Message: rules.GuardedTooLarge().Error()}
+	case r.Digest > core.MaxRestoredVersion:
+		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: fmt.Sprintf("the version in the backup is %d; the limit is %d", r.Digest, uint64(core.MaxRestoredVersion))}
+	}
+	if !w.DryRun || w.Backend.Status().Guard != nil { // a dry run must not make the cluster decide on a guard
+		get := &core.Request{Op: core.OpGuardedGet, Key: r.Key, Guarded: &core.Guarded{Database: r.Database}}
+		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
+		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
+			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGuardedGet, found)}
+		}
+		stored = found.Guarded
+	}
+	same := stored.Type == value.Type && stored.Expires == value.Expires && bytes.Equal(stored.Data, value.Data) && stored.Version >= r.Digest
+	switch {
+	case stored.Exists() && (!w.Replace || same):
+		return present, nil
+	case w.DryRun:
+		return written, nil
+	}
+	write := rules.IfVersion(stored.Version)
+	write.Value, write.Above = value, r.Digest
+	put := &core.Request{Op: core.OpGuardedWrite, Key: r.Key, Guarded: &core.Guarded{Database: r.Database, Write: write}}
+	return fateOf(core.OpGuardedWrite, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put)))
+}
+
+// fateOf returns what the result of a write means for its key.
+func fateOf(op core.Op, result core.Result) (fate, *rules.Refused) {
+	f := written
+	switch {
+	case result.Code == core.CodeOK:
+		return written, nil
+	case result.Code == core.CodeConditionFailed:
+		return present, nil
+	case result.Outcome == core.Unknown:
+		f = unknown
+	}
+	return f, &rules.Refused{Code: result.Code, Message: rules.Explain(op, result)}
+}
+
+// differs reports whether a key has versions, and others than those of the record.
+func differs(r *backup.Record, stored *version.Siblings, now int64) bool {
+	has := backup.Digest(*stored, now)
+	return has != 0 && has != r.Digest
+}
+
+// checkValues returns an error for values that clients could not write either.
+func (w *Writer) checkValues(values []backup.Value) *rules.Refused {
+	if len(values) > id.MaxSiblings {
+		return &rules.Refused{Code: core.CodeTooManySiblings, Message: fmt.Sprintf("the key has %d siblings in the backup; at most %d are allowed", len(values), id.MaxSiblings)}
+	}
+	for i := range values {
+		if values[i].Type == types.None && len(values[i].Data) > w.Limits.MaxValueBytes {
+			return &rules.Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("a value has %d bytes; the limit of this node (max-value-bytes) is %d", len(values[i].Data), w.Limits.MaxValueBytes)}
+		}
+	}
+	return nil
+}
+
+// sameValues reports whether two lists have the same values, in any order.
+func sameValues(a, b []backup.Value) bool {
+	compare := func(a, b backup.Value) int {
+		return cmp.Or(bytes.Compare(a.Data, b.Data), cmp.Compare(a.Expires, b.Expires), cmp.Compare(a.Type, b.Type))
+	}
+	a, b = slices.SortedFunc(slices.Values(a), compare), slices.SortedFunc(slices.Values(b), compare)
+	return slices.EqualFunc(a, b, func(a, b backup.Value) bool { return compare(a, b) == 0 })
+}
+
+// siblingsOf returns values as siblings for core.NewRestore. Their write IDs are hashes of the versions in
+// the backup and of the context, so that a repeated write is recognised, but not one that replaces a part
+// of these values later.
+func siblingsOf(r *backup.Record, values []backup.Value, context version.Clock) (set version.Siblings, err error) {
+	seed := binary.LittleEndian.AppendUint64([]byte("restore"), r.Digest)
+	seed = context.AppendBinary(append(seed, r.Key.Bytes()...))
+	anyone := version.Actor{Node: "backup", Epoch: version.Epoch{Start: 1, Seq: 1}} // the node mints new dots
+	var writes []version.Write
+	for i := range values {
+		v := &values[i]
+		if v.Type == types.None {
+			writes = append(writes, version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Data: v.Data})
+			continue
+		}
+		fields, err := v.Fields()
+		if err != nil {
+			return set, err
+		}
+		u := types.Update{Type: v.Type, Changes: make([]types.Change, len(fields))}
+		for i, f := range fields {
+			u.Changes[i] = types.Change{Action: types.Put, Field: f.Name, Value: f.Value}
+		}
+		parts, _ := u.Apply(version.Siblings{}, types.Stamp{Actor: anyone}) // fails for no new key
+		for _, p := range parts.Set.Versions {
+			writes = append(writes, version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Kind: p.Kind, Data: p.Data})
+		}
+	}
+	for i := range writes {
+		sum := sha256.Sum256(binary.LittleEndian.AppendUint32(slices.Clip(seed), uint32(i)))
+		writes[i].ID = version.WriteID(sum[:len(version.WriteID{})])
+	}
+	set, _ = set.PutAll(version.Clock{}, anyone, writes)
+	return set, nil
+}
