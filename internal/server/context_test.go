@@ -56,7 +56,7 @@ func TestExplainOfManySiblings(t *testing.T) {
 	for _, d := range set.Clock.Vector()[:102] {
 		set.Versions = append(set.Versions, version.Version{Dot: d})
 	}
-	if got := setOf(set, 0); len(got.Siblings) != 100 || got.Omitted != 2 {
+	if got := explained(t, set); len(got.Siblings) != 100 || got.Omitted != 2 {
 		t.Errorf("%d siblings are shown and %d omitted, of %d", len(got.Siblings), got.Omitted, len(set.Versions))
 	}
 }

@@ -114,26 +114,3 @@ func TestEndIsShown(t *testing.T) {
 		t.Errorf("an ended value: %d %v", w.Code, w.Header())
 	}
 }
-
-// Nodes drop ended values at different times. A dropped copy is no empty value, and no difference.
-func TestExplainOfEndedValues(t *testing.T) {
-	set := ending(100, 200, 0)
-	full, dropped := setOf(set, 150), setOf(set.Drop(150), 150)
-	if full.Digest != dropped.Digest || setOf(ending(100, 201, 0), 150).Digest == full.Digest {
-		t.Errorf("the digests are %s and %s", full.Digest, dropped.Digest)
-	}
-	for i, want := range []struct {
-		ended, dropped bool
-		size           int
-		end            int64
-	}{{true, true, 0, 100}, {false, false, 1, 200}, {false, false, 1, 0}} {
-		got := dropped.Siblings[i]
-		if got.Ended != want.ended || got.Dropped != want.dropped || got.Bytes != want.size || got.Expires.IsZero() != (want.end == 0) ||
-			want.end != 0 && got.Expires.UnixNano() != want.end {
-			t.Errorf("sibling %d is %+v; want %+v", i, got, want)
-		}
-	}
-	if first := full.Siblings[0]; !first.Ended || first.Dropped || first.Bytes != 1 {
-		t.Errorf("an ended value with its data is %+v", first)
-	}
-}

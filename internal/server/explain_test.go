@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/server/explain"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -103,6 +102,16 @@ func explainIt(t *testing.T, s *Server, target string) (int, explainJSON) {
 	return w.Code, got
 }
 
+// explained returns what a node that stores a set says about it.
+func explained(t *testing.T, set version.Siblings) explain.Set {
+	t.Helper()
+	own, code := explain.Own(t.Context(), &holder{copy: set}, new(core.ClusterStatus), core.NewKey("k"), time.Second, newBudget().reserve)
+	if code != core.CodeOK {
+		t.Fatal(code)
+	}
+	return own.Copy
+}
+
 func TestExplainAsksEveryNode(t *testing.T) {
 	here, there := siblings("v1", tombstone), siblings("v1")
 	kept := &core.HintItem{
@@ -119,7 +128,7 @@ func TestExplainAsksEveryNode(t *testing.T) {
 	if p := l.Partition([]byte(key)); got.Partition != int(p) || len(got.Layouts) != 1 || len(got.Layouts[0].Owners) != 3 {
 		t.Errorf("partition %d of %+v; want %d", got.Partition, got.Layouts, p)
 	}
-	held := map[string]nodeJSON{}
+	held := map[string]explain.Node{}
 	for i, h := range got.Nodes {
 		held[h.ID] = h
 		if want := l.AppendPreference(nil, l.Partition([]byte(key)), -1)[i]; h.ID != string(want) {
@@ -127,10 +136,10 @@ func TestExplainAsksEveryNode(t *testing.T) {
 		}
 	}
 	if c := held["n1"].Held.Copy; len(c.Siblings) != 2 || !c.Siblings[1].Tombstone || c.Siblings[0].Bytes != 2 ||
-		c.Siblings[1].Dot != dotOf(here.Versions[1].Dot) || c.Clock[here.Versions[0].Dot.Actor.String()] != 2 {
+		c.Siblings[1].Dot != (explain.Dot{Actor: actorOf("n1").String(), Counter: 2}) || c.Clock[here.Versions[0].Dot.Actor.String()] != 2 {
 		t.Errorf("the replica of n1: %+v", c)
 	}
-	if h := held["n2"]; h.Role != "owner" || h.Held.Layout != l.Name().String() || len(h.Held.Copy.Siblings) != 1 || h.Held.Copy.Digest != setOf(there, 0).Digest {
+	if h := held["n2"]; h.Role != "owner" || h.Held.Layout != l.Name().String() || len(h.Held.Copy.Siblings) != 1 || h.Held.Copy.Digest != explained(t, there).Digest {
 		t.Errorf("the replica of n2: %+v", h)
 	}
 	if h := held["n3"]; h.Held != nil || !strings.Contains(h.Error, "refused") || h.Status != "dead" {
@@ -139,26 +148,6 @@ func TestExplainAsksEveryNode(t *testing.T) {
 	if h := held["n4"]; h.Role != "fallback" || len(h.Held.Copy.Siblings) != 0 || h.Held.Hint == nil || len(h.Held.Hint.Kept.Siblings) != 1 ||
 		h.Held.Hint.Owners[0].Data || h.Held.Hint.Owners[0].Since.Unix() != 1 || !h.Held.Hint.Owners[1].Data || h.Held.Hint.Owners[1].ID != "n3" {
 		t.Errorf("the hint of n4: %+v", h)
-	}
-}
-
-func TestExplainSaysWhenOwnersAreEqual(t *testing.T) {
-	set := siblings("v")
-	nodes := []nodeJSON{
-		{Role: "owner", Held: &copyJSON{Copy: setOf(set, 0)}},
-		{Role: "owner", Held: &copyJSON{Copy: setOf(set, 0)}},
-		{Role: "fallback", Held: &copyJSON{Copy: setOf(siblings("w"), 0)}},
-	}
-	if !equalOwners(nodes) {
-		t.Error("equal sets are not equal")
-	}
-	nodes[1].Held = &copyJSON{Copy: setOf(siblings("x"), 0)}
-	if equalOwners(nodes) {
-		t.Error("sets with the same dot and different bytes are equal")
-	}
-	nodes[1] = nodeJSON{Role: "owner", Error: "down"}
-	if equalOwners(nodes) {
-		t.Error("an owner that has not answered is equal")
 	}
 }
 
@@ -186,7 +175,7 @@ func TestExplainOfOneNode(t *testing.T) {
 	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: twoLayouts(t)[:1], Phase: core.PhaseDone}}
 	w := httptest.NewRecorder()
 	explainServer(b).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/explain/k?own=true&timeout=1s", http.NoBody))
-	var got copyJSON
+	var got explain.Replica
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || len(got.Copy.Siblings) != 1 || got.Hint != nil || got.Phase != "stable" {
 		t.Errorf("%v: %s", err, w.Body)
 	}
@@ -232,65 +221,6 @@ func TestExplainRefuses(t *testing.T) {
 		method, path, _ := strings.Cut(target, " ")
 		if w := call(t, &fake{}, method, path, ""); w.Code != want {
 			t.Errorf("%s: status %d, want %d: %s", target, w.Code, want, w.Body)
-		}
-	}
-}
-
-// changedBy returns a set after updates by a node.
-func changedBy(t *testing.T, node id.Node, set version.Siblings, updates ...types.Update) version.Siblings {
-	t.Helper()
-	for i := range updates {
-		r, code := updates[i].Apply(set, types.Stamp{Actor: actorOf(node), Wall: int64(i + 1)})
-		if code != core.CodeOK {
-			t.Fatal(code)
-		}
-		set = r.Set
-	}
-	return set
-}
-
-func TestExplainOfTypes(t *testing.T) {
-	add := types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: 5}}}
-	put := func(typ types.Type, n int) types.Update {
-		u := types.Update{Type: typ}
-		for i := range n {
-			u.Changes = append(u.Changes, types.Change{Action: types.Put, Field: []byte(strconv.Itoa(i))})
-		}
-		return u
-	}
-	for want, set := range map[string]version.Siblings{
-		`{"type":"counter","value":10,"bytes":`: changedBy(t, "n2", changedBy(t, "n1", version.Siblings{}, add), add),
-		`{"type":"set","members":150,"bytes":`:  changedBy(t, "n1", version.Siblings{}, put(types.Set, 150)),
-		`{"type":"map","fields":2,"bytes":`:     changedBy(t, "n1", version.Siblings{}, put(types.Map, 2)),
-		`{"siblings":[{"dot":{"actor":"n1~00`:   siblings("v"),
-		`{"siblings":[],"clock":{}}`:            {},
-	} {
-		out := setOf(set, 10)
-		got := string(encode(out))
-		if !strings.HasPrefix(strings.TrimPrefix(got, `{"content":`), want) && !strings.HasPrefix(got, want) {
-			t.Errorf("got %.200s; want %s", got, want)
-		}
-		if len(out.Siblings)+out.Omitted != len(set.Versions) || len(out.Siblings) > maxParts {
-			t.Errorf("%s: %d siblings are listed, and %d omitted", want, len(out.Siblings), out.Omitted)
-		}
-	}
-}
-
-// An owner that lacks a change of the others shows how many.
-func TestExplainCountsMissingChanges(t *testing.T) {
-	add := types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: 5}}}
-	old := changedBy(t, "n1", version.Siblings{}, add)
-	merged := changedBy(t, "n2", old, add)
-	nodes := []nodeJSON{
-		{Role: "owner", Held: &copyJSON{Copy: setOf(merged, 0)}},
-		{Role: "owner", Held: &copyJSON{Copy: setOf(old, 0)}},
-		{Role: "owner"},
-		{Role: "fallback", Held: &copyJSON{Hint: &hintJSON{Kept: setOf(merged, 0)}}},
-	}
-	countMissing(nodes)
-	for i, want := range []int{0, 1, 0, 0} {
-		if nodes[i].Missing != want {
-			t.Errorf("node %d misses %d changes; want %d", i, nodes[i].Missing, want)
 		}
 	}
 }

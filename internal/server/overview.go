@@ -5,27 +5,20 @@ import (
 	"net/http"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/rules"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
+	"github.com/dynamo-kv/dynamo/internal/server/overview"
 )
 
 const (
 	overviewPath = "/v1/overview"
 
-	// maxOverviews limits the overviews that run at the same time, and maxOverviewAsks the requests to other nodes
-	// that each of them has under way. Further ones wait.
-	maxOverviews    = 4
-	maxOverviewAsks = 16
+	// maxOverviews limits the overviews that run at the same time. Further ones wait.
+	maxOverviews = 4
 
 	// overviewTime is the default time for the answers of other nodes. The console asks every five seconds.
 	overviewTime = 2 * time.Second
-
-	// maxReport limits the answer of a node, in bytes. It is enough for an hour of history and for notes about all members.
-	maxReport = 1 << 20
 )
 
 // Console has what the console shows besides the status.
@@ -33,30 +26,6 @@ type Console struct {
 	History *history.History
 	// Keys returns an estimate of the keys that this node stores.
 	Keys func() uint64
-}
-
-// overviewJSON is the body of /v1/overview.
-type overviewJSON struct {
-	Nodes []overviewNodeJSON `json:"nodes"` // sorted by ID
-}
-
-// overviewNodeJSON is the answer of a member, or the reason why there is none.
-type overviewNodeJSON struct {
-	ID     string      `json:"id"`
-	Error  string      `json:"error,omitempty"`
-	Report *reportJSON `json:"report,omitempty"`
-}
-
-// reportJSON is what only a node itself knows. It has no list of members, so that an overview grows only in proportion to
-// the cluster.
-type reportJSON struct {
-	Keys        uint64                `json:"keys"` // an estimate
-	Notes       []nodestatus.Note     `json:"notes"`
-	Transition  nodestatus.Transition `json:"transition"`
-	Hints       nodestatus.Hints      `json:"hints"`
-	Room        nodestatus.Room       `json:"room,omitzero"`
-	ClockOffset float64               `json:"clock_offset_seconds,omitzero"`
-	History     history.Series        `json:"history"`
 }
 
 // overview answers GET /v1/overview with the reports of all members. With ?own=true it has only that of this node.
@@ -68,7 +37,7 @@ func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 	}
 	st := s.Backend.Status()
 	if own {
-		s.writeJSON(w, http.StatusOK, overviewJSON{[]overviewNodeJSON{{ID: string(st.Self), Report: s.ownReport(&st, q.last)}}})
+		s.writeJSON(w, http.StatusOK, overview.Overview{Nodes: []overview.Node{{ID: string(st.Self), Report: s.ownReport(&st, q.last)}}})
 		return
 	}
 	if !s.startOverview(r.Context(), q.timeout) {
@@ -116,49 +85,19 @@ func parseOverview(rawQuery string) (q nodeQuery, own bool, err error) {
 	return q, own, err
 }
 
-// askReports returns the reports of all members. It does not ask dead ones, which would delay each overview.
-func (s *Server) askReports(ctx context.Context, st *core.ClusterStatus, q nodeQuery) overviewJSON {
+// askReports returns the reports of all members.
+func (s *Server) askReports(ctx context.Context, st *core.ClusterStatus, q nodeQuery) overview.Overview {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
-	out := overviewJSON{Nodes: make([]overviewNodeJSON, len(st.Members))}
-	var asked errgroup.Group
-	asked.SetLimit(maxOverviewAsks)
-	for i := range st.Members {
-		m, node := &st.Members[i], &out.Nodes[i]
-		node.ID = string(m.ID)
-		asked.Go(func() error {
-			switch {
-			case m.ID == st.Self:
-				node.Report = s.ownReport(st, q.last)
-			case m.Status == core.Dead || m.Status == core.NoStatus:
-				node.Error = "it is not alive, so it was not asked"
-			default:
-				*node = s.askReport(ctx, m, q)
-			}
-			return nil
-		})
-	}
-	_ = asked.Wait() // the errors are in the answer
-	return out
+	own := func() *overview.Report { return s.ownReport(st, q.last) }
+	return overview.Collect(st, own, func(addr string) (said overview.Overview, err error) {
+		err = s.ask(ctx, addr, overviewPath, q, overview.MaxReportBytes, &said)
+		return said, err
+	})
 }
 
-// askReport asks another member for its report.
-func (s *Server) askReport(ctx context.Context, m *core.MemberStatus, q nodeQuery) overviewNodeJSON {
-	var said overviewJSON
-	if err := s.ask(ctx, m.Addr, overviewPath, q, maxReport, &said); err != nil {
-		return overviewNodeJSON{ID: string(m.ID), Error: err.Error()}
-	}
-	if len(said.Nodes) != 1 || said.Nodes[0].ID != string(m.ID) {
-		return overviewNodeJSON{ID: string(m.ID), Error: "another node has answered at its address"}
-	}
-	return said.Nodes[0]
-}
-
-// ownReport returns the report of this node, with the history of the last time.
-func (s *Server) ownReport(cluster *core.ClusterStatus, last time.Duration) *reportJSON {
+// ownReport returns the report of this node, with so much of its latest history.
+func (s *Server) ownReport(cluster *core.ClusterStatus, last time.Duration) *overview.Report {
 	st, now := s.statusOf(cluster), time.Now()
-	return &reportJSON{
-		Keys: s.Console.Keys(), Notes: st.Notes(now), Transition: st.Transition, Hints: st.Hints, Room: st.Room,
-		ClockOffset: st.ClockOffset, History: s.Console.History.Since(now.Add(-last)),
-	}
+	return overview.Own(&st, s.Console.Keys(), s.Console.History.Since(now.Add(-last)), now)
 }

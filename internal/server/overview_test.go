@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/id"
 	"github.com/dynamo-kv/dynamo/internal/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
+	"github.com/dynamo-kv/dynamo/internal/server/overview"
 )
 
 // withConsole returns a server like s that has a console, and stores so many keys.
@@ -43,7 +44,7 @@ func TestOverview(t *testing.T) {
 
 	w := send(t, s, http.MethodGet, "/v1/overview?last=1m&timeout=30s")
 	wantStatus(t, w, http.StatusOK)
-	var got overviewJSON
+	var got overview.Overview
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || len(got.Nodes) != 5 {
 		t.Fatalf("%v: %s", err, w.Body)
 	}

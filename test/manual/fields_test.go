@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"go/ast"
 	"go/types"
+	"path"
 	"reflect"
 	"regexp"
 	"slices"
@@ -15,10 +16,13 @@ import (
 
 // docs/fields.md has the JSON fields of the answers for operators, with their comments.
 func TestDocumentedFields(t *testing.T) {
-	all := structsOf(slices.Concat(declarations(t, "internal/nodestatus/*.go"), declarations(t, "internal/server/*.go")))
+	all := map[string]structSource{}
+	for _, folder := range []string{"internal/nodestatus", "internal/server", "internal/server/explain"} {
+		addStructs(all, path.Base(folder), declarations(t, folder+"/*.go"))
+	}
 	for part, name := range map[string]string{
-		"health": "healthJSON", "status": "Status", "change": "Change", "layout": "Progress", "explain": "explainJSON",
-		"explain-guarded": "explainGuardedJSON",
+		"health": "server.healthJSON", "status": "nodestatus.Status", "change": "nodestatus.Change", "layout": "nodestatus.Progress",
+		"explain": "server.explainJSON", "explain-guarded": "server.explainGuardedJSON",
 	} {
 		if all[name].fields == nil {
 			t.Fatalf("there is no struct %s", name)
@@ -35,9 +39,8 @@ type structSource struct {
 	fields  []*ast.Field
 }
 
-// structsOf returns the struct types among declarations, by their names.
-func structsOf(declarations []ast.Decl) map[string]structSource {
-	structs := map[string]structSource{}
+// addStructs adds the struct types among the declarations of a package, by their qualified names.
+func addStructs(structs map[string]structSource, pkg string, declarations []ast.Decl) {
 	for _, declaration := range declarations {
 		d, ok := declaration.(*ast.GenDecl)
 		if !ok || len(d.Specs) != 1 {
@@ -45,11 +48,10 @@ func structsOf(declarations []ast.Decl) map[string]structSource {
 		}
 		if spec, ok := d.Specs[0].(*ast.TypeSpec); ok {
 			if s, ok := spec.Type.(*ast.StructType); ok {
-				structs[spec.Name.Name] = structSource{oneLine(d.Doc), s.Fields.List}
+				structs[pkg+"."+spec.Name.Name] = structSource{oneLine(d.Doc), s.Fields.List}
 			}
 		}
 	}
-	return structs
 }
 
 // fieldsTable builds the table of one answer.
@@ -62,9 +64,12 @@ type fieldsTable struct {
 // addFields adds a row for each field of a struct, and for the fields below these. Their paths begin with prefix.
 func (f fieldsTable) addFields(prefix, structName string) {
 	for _, field := range f.structs[structName].fields {
-		goType := strings.TrimPrefix(strings.TrimPrefix(types.ExprString(field.Type), "*"), "nodestatus.")
+		element, isList := strings.CutPrefix(strings.TrimPrefix(types.ExprString(field.Type), "*"), "[]")
+		if pkg, _, _ := strings.Cut(structName, "."); f.structs[pkg+"."+element].fields != nil {
+			element = pkg + "." + element
+		}
 		if field.Names == nil { // embedded
-			f.addFields(prefix, goType)
+			f.addFields(prefix, element)
 			continue
 		}
 		name, optional := jsonName(field)
@@ -72,7 +77,6 @@ func (f fieldsTable) addFields(prefix, structName string) {
 			continue
 		}
 		path := prefix + name
-		element, isList := strings.CutPrefix(goType, "[]")
 		if element == "byte" { // a string in base64
 			element = "string"
 		} else if isList {
@@ -99,7 +103,8 @@ func (f fieldsTable) addFields(prefix, structName string) {
 // meaning returns the comment of a field, or else that of its type, with JSON names in place of Go names.
 func (f fieldsTable) meaning(structName string, field *ast.Field, fieldType string) string {
 	text := cmp.Or(oneLine(field.Doc), oneLine(field.Comment), f.structs[fieldType].comment)
-	subject := regexp.MustCompile(`^(` + field.Names[0].Name + `|` + regexp.QuoteMeta(fieldType) + `) (is |has |means that )?`)
+	typeName := fieldType[strings.LastIndex(fieldType, ".")+1:]
+	subject := regexp.MustCompile(`^(` + field.Names[0].Name + `|` + regexp.QuoteMeta(typeName) + `) (is |has |means that )?`)
 	text = generated.Text(strings.TrimSuffix(subject.ReplaceAllString(text, ""), "."))
 	for _, other := range slices.Concat(f.structs[structName].fields, f.structs[fieldType].fields) {
 		if name, _ := jsonName(other); name != "" && other != field {

@@ -1,0 +1,29 @@
+package explain
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/rules"
+)
+
+// Guarded says which nodes decide on a guarded key, and what it holds. It reads the key with get, like a client,
+// and also answers if that fails. The status must have a layout.
+func Guarded(ctx context.Context, backend rules.Backend, st *core.ClusterStatus, get *core.Request, timeout time.Duration) nodestatus.GuardedKey {
+	out := nodestatus.GuardedKeyOf(st, core.NewGuardedKey(get.Guarded.Database, get.Key))
+	found := core.Result{Code: core.CodeNotFound}
+	if st.Guard != nil { // a read would make the cluster decide on a guard
+		found = backend.Do(ctx, get, timeout)
+	}
+	if v := found.Guarded; found.Code == core.CodeOK {
+		out.Held = &nodestatus.GuardedValue{
+			Type: v.Type.String(), Version: strconv.FormatUint(v.Version, 10), Expires: optionalTime(v.Expires), Bytes: len(v.Data),
+		}
+	} else if found.Code != core.CodeNotFound {
+		out.Error = rules.Explain(core.OpGuardedGet, found)
+	}
+	return out
+}

@@ -1,0 +1,91 @@
+package overview
+
+import (
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/server/history"
+)
+
+const (
+	// maxAsks limits the requests to other nodes that one overview has under way. Further ones wait.
+	maxAsks = 16
+
+	// MaxReportBytes limits the JSON of one node's answer. It is enough for an hour of history and for notes about all members.
+	MaxReportBytes = 1 << 20
+)
+
+// Overview is the body of /v1/overview.
+type Overview struct {
+	Nodes []Node `json:"nodes"` // sorted by ID
+}
+
+// Node is the answer of a member, or the reason why there is none.
+type Node struct {
+	ID     string  `json:"id"`
+	Error  string  `json:"error,omitempty"`
+	Report *Report `json:"report,omitempty"`
+}
+
+// Report is what only a node itself knows. It has no list of members, so that an overview grows only in proportion to
+// the cluster.
+type Report struct {
+	Keys        uint64                `json:"keys"` // an estimate
+	Notes       []nodestatus.Note     `json:"notes"`
+	Transition  nodestatus.Transition `json:"transition"`
+	Hints       nodestatus.Hints      `json:"hints"`
+	Room        nodestatus.Room       `json:"room,omitzero"`
+	ClockOffset float64               `json:"clock_offset_seconds,omitzero"`
+	History     history.Series        `json:"history"`
+}
+
+// Own returns the report of this node. keys is an estimate of the keys that it stores.
+func Own(st *nodestatus.Status, keys uint64, series history.Series, now time.Time) *Report {
+	return &Report{
+		Keys: keys, Notes: st.Notes(now), Transition: st.Transition, Hints: st.Hints, Room: st.Room,
+		ClockOffset: st.ClockOffset, History: series,
+	}
+}
+
+// Ask returns the answer of the node at an address, which speaks only for itself. It is called concurrently.
+type Ask func(addr string) (Overview, error)
+
+// Collect returns the reports of all members. own returns that of this node. Dead members are not asked, because
+// they would delay each overview.
+func Collect(st *core.ClusterStatus, own func() *Report, ask Ask) Overview {
+	out := Overview{Nodes: make([]Node, len(st.Members))}
+	var asked errgroup.Group
+	asked.SetLimit(maxAsks)
+	for i := range st.Members {
+		m, node := &st.Members[i], &out.Nodes[i]
+		node.ID = string(m.ID)
+		asked.Go(func() error {
+			switch {
+			case m.ID == st.Self:
+				node.Report = own()
+			case m.Status == core.Dead || m.Status == core.NoStatus:
+				node.Error = "it is not alive, so it was not asked"
+			default:
+				*node = askMember(m, ask)
+			}
+			return nil
+		})
+	}
+	_ = asked.Wait() // the errors are in the answer
+	return out
+}
+
+// askMember asks another member for its report.
+func askMember(m *core.MemberStatus, ask Ask) Node {
+	said, err := ask(m.Addr)
+	if err != nil {
+		return Node{ID: string(m.ID), Error: err.Error()}
+	}
+	if len(said.Nodes) != 1 || said.Nodes[0].ID != string(m.ID) {
+		return Node{ID: string(m.ID), Error: "another node has answered at its address"}
+	}
+	return said.Nodes[0]
+}
