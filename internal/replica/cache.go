@@ -1,6 +1,9 @@
 package replica
 
-import "github.com/dynamo-kv/dynamo/internal/core"
+import (
+	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
+)
 
 // cache keeps records in memory, so that a key in use is neither read from the engine
 // nor decoded each time. It has all pending records, whose batch is not complete, and
@@ -120,6 +123,7 @@ func (c *cache) setPending(key []byte, w cacheEntry) (index int) {
 // entry if the record was removed or is too large for the cache.
 func (c *cache) markDurable(i int) {
 	e := &c.entries[i]
+	invariant.Check(e.batch != 0, "a write becomes durable only once")
 	cost := costOf(e.key, e.value)
 	if e.deleted || cost > c.limit/maxEntryShare {
 		c.packed.remove(e.key)
@@ -139,6 +143,7 @@ func (c *cache) addDurable(key, value []byte, r record) *cacheEntry {
 	}
 	i := c.indexFor(key)
 	e := &c.entries[i]
+	invariant.Check(e.batch == 0 && e.value == nil, "a record from the disk never replaces a cached one")
 	e.value, e.record = value, r
 	c.size += cost
 	c.evict(i)
@@ -175,6 +180,7 @@ func (c *cache) release(i int) {
 	delete(c.index, c.entries[i].key)
 	c.entries[i] = cacheEntry{}
 	c.free = append(c.free, i)
+	invariant.Check(len(c.index)+len(c.free) == len(c.entries), "each entry of the cache has a key or is free")
 }
 
 // allocate returns the index of a free entry.
@@ -192,6 +198,7 @@ func (c *cache) allocate() int {
 // at index except, which fits by itself. Each step clears a mark or removes a record,
 // so it ends within two rounds.
 func (c *cache) evict(except int) {
+	invariant.Check(c.size >= costOf(c.entries[except].key, c.entries[except].value), "the size of the cache includes its newest record")
 	for c.size > c.limit {
 		switch e := &c.entries[c.hand]; {
 		case e.key == "" || e.batch != 0 || c.hand == except:

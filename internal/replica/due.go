@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -143,6 +144,9 @@ func (r *Replica) DropEnded(until int64, limit core.Limit, out *core.Out) (bytes
 	if len(x.ends) == 0 {
 		return 0
 	}
+	if invariant.Checking() {
+		invariant.Check(x.next == slices.Min(x.ends), "the next end of a shard is the earliest one of its partitions")
+	}
 	for range maxEndScans {
 		i := slices.IndexFunc(x.ends, func(at int64) bool { return at <= until })
 		if i < 0 || limit.Keys <= 0 || bytes >= limit.Bytes || out.Failed != nil {
@@ -211,6 +215,7 @@ func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int
 		r.putHint(core.KeyAt(storeKey), rec, after, out)
 	} else {
 		after.set = withoutData(rec.set, until)
+		invariant.Check(len(after.set.Versions) == len(rec.set.Versions), "a version stays when its data is dropped")
 		r.put(storeKey, rec, after, out)
 	}
 	return rec.set.Size()

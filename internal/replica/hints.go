@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -150,9 +151,8 @@ func (r *Replica) getHint(key core.Key, out *core.Out) (rec record, batch uint64
 // owners, it removes the record. If there is no space for a larger record, it returns
 // the reason and changes nothing.
 func (r *Replica) putHint(key core.Key, before, after record, out *core.Out) (why core.Refusal) {
-	if r.hints.shift == 0 {
-		panic("replica: OpenHints must be called before hints are used")
-	}
+	invariant.Require(r.hints.shift != 0, "the tallies are read before a hint is stored")
+	invariant.Require(after.set.Clock.Dominates(before.set.Clock), "no change lowers the clock of a hint")
 	after = withoutUnneededSet(after)
 	hintKey := key.Hint()
 	var value []byte
@@ -173,6 +173,7 @@ func (r *Replica) putHint(key core.Key, before, after record, out *core.Out) (wh
 	if newSize > oldSize && !r.space.reserve(key, before.set, after.set) {
 		return core.RefusedStorageFull
 	}
+	invariant.Check(areValidOwners(after.owners), "the owners of a hint are sorted, and each has data or a marker")
 	r.updateDue(hintKey, before.set, after.set, out)
 	if value == nil {
 		r.store.remove(hintKey, out)
@@ -180,6 +181,7 @@ func (r *Replica) putHint(key core.Key, before, after record, out *core.Out) (wh
 		r.store.putEncoded(hintKey, after, value, out)
 	}
 	h.updateTally(p, before.owners, after.owners, int(newSize)-int(oldSize), out)
+	invariant.Check(newSize <= oldSize || h.report.Bytes <= h.report.Limit, "a hint grows only within the limit")
 	return 0
 }
 
@@ -428,6 +430,7 @@ func (r *Replica) deliverySet(key core.Key, rec record, out *core.Out) (set vers
 func (r *Replica) RemoveHint(key core.Key, n id.Node, set version.Siblings, out *core.Out) bool {
 	before, ok := r.storedHint(key, n, set, out)
 	if ok && before.owners != nil {
+		invariant.Require(set.Clock.Dominates(before.set.Clock), "a hint is removed only if the acknowledged set covers its clock")
 		r.reduceHint(key, before, n, func(o *core.HintOwner) { *o = core.HintOwner{Node: o.Node} }, out)
 		r.hints.report.Delivered++
 	}
@@ -489,16 +492,15 @@ func (r *Replica) ExpireMarkers(now core.Now, age time.Duration, key core.Key, o
 }
 
 // reduceHint removes data or a marker of owner n from a hint. The smaller hint always
-// has space.
+// has space. It stays as it is if a damaged tally names too many other owners.
 func (r *Replica) reduceHint(key core.Key, before record, n id.Node, change func(o *core.HintOwner), out *core.Out) {
 	after := before
 	after.owners = withOwner(before.owners, n, change)
 	if bug.On(bug.TwoHintRecords) {
 		after.set = version.Siblings{}
 	}
-	if r.putHint(key, before, after, out) != 0 {
-		panic("replica: a hint without one of its owners needs more space")
-	}
+	why := r.putHint(key, before, after, out)
+	invariant.Check(why == 0 || r.hints.tooManyOwners(r.hints.partitionOf(key), after.owners), "a smaller hint needs no more space")
 }
 
 // writeHint mints a version in the hint of a key, because no owner can be reached.
@@ -522,6 +524,7 @@ func (r *Replica) writeHint(w core.LocalWrite, out *core.Out) core.LocalResult {
 		return core.LocalResult{Code: hintRefusalCode(why)}
 	}
 	r.hints.countStored()
+	invariant.Check(hasDataFor(after.owners, w.For), "a fallback keeps a write for each owner that it votes for")
 	result.Set, result.Batch = after.set, r.pendingBatch()
 	return result
 }

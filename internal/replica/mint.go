@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/types"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
@@ -21,6 +22,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 	if epoch.Start != r.config.Start && (epoch.IsZero() || !bug.On(bug.ContinueEpoch)) || r.detectLostData(rec, context) {
 		epoch = r.freshEpoch(rec.set.Clock, context)
 	}
+	invariant.Require(epoch.Start == r.config.Start, "a node mints only in an epoch of its present start")
 	rec.set = withFewEnded(rec.set, &w)
 	actor := version.Actor{Node: r.config.Self, Epoch: epoch}
 	known := rec.set
@@ -43,6 +45,7 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 		w.Write, w.More = writes[0], append(writes[1:], w.More...)
 	}
 	set, dot := r.mint(rec.set, context, actor, w.Write)
+	invariant.Require(dot.Counter > max(rec.set.Clock.Max(actor), context.Max(actor)), "a new dot is above the stored clock and the context")
 	var others version.Clock // the dots of w.More
 	if len(w.More) > 0 {
 		var first uint64
@@ -60,7 +63,23 @@ func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalR
 	default:
 		seen = context.Join(others).With(dot)
 	}
+	if invariant.Checking() {
+		checkMinted(&w, set, dot, seen)
+	}
 	return rec, core.LocalResult{Code: core.CodeOK, Set: set, Context: seen, Previous: known}
+}
+
+// checkMinted asserts the rules for contexts. set is the result of w, dot its first version, and seen the context that
+// the client gets.
+func checkMinted(w *core.LocalWrite, set version.Siblings, dot version.Dot, seen version.Clock) {
+	invariant.Check(set.Clock.Dominates(w.Context), "a write adds its context to the stored clock")
+	invariant.Check(seen.Covers(dot) && seen.Dominates(w.Context), "the returned context covers the new version and the context of the request")
+	invariant.Check(set.Clock.Dominates(seen), "the stored clock covers the returned context")
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		isNew := v.Dot.Actor == dot.Actor && v.Dot.Counter >= dot.Counter
+		invariant.Check(isNew || v.Kind == version.End || !seen.Covers(v.Dot), "the returned context covers no sibling that the write has left")
+	}
 }
 
 // applyUpdate is applyWrite for a change of a counter, set or map.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -179,6 +180,7 @@ func (w *scanMerger) next() (e keyedRecord, ok bool, batch uint64, err error) {
 		}
 		c := &w.overlay.cache
 		p := &c.entries[c.index[key]]
+		invariant.Check(p.key == key && p.batch != 0, "a write stays in the cache until it is durable")
 		return keyedRecord{key: []byte(key), record: p.record}, !p.deleted, p.batch, nil
 	}
 	s := w.stored[0]

@@ -116,3 +116,21 @@ func withOwner(owners []core.HintOwner, n id.Node, change func(o *core.HintOwner
 	}
 	return out
 }
+
+// areValidOwners reports whether owners may be stored in a hint.
+func areValidOwners(owners []core.HintOwner) bool {
+	for i, o := range owners {
+		if !o.Data && o.Since == 0 || i > 0 && owners[i-1].Node >= o.Node {
+			return false
+		}
+	}
+	return len(owners) <= maxOwners
+}
+
+// hasDataFor reports whether the siblings of a hint are for each of the nodes.
+func hasDataFor(owners []core.HintOwner, nodes []id.Node) bool {
+	return !slices.ContainsFunc(nodes, func(n id.Node) bool {
+		i, found := findOwner(owners, n)
+		return !found || !owners[i].Data
+	})
+}

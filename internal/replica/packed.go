@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 )
 
 // packedCache keeps encoded records side by side in large segments. A small record needs a quarter of the memory that it
@@ -119,4 +121,5 @@ func (c *packedCache) dropOldest() {
 	}
 	c.segments[0] = nil
 	c.segments, c.first, c.reserved = c.segments[1:], c.first+1, c.reserved-cap(segment)
+	invariant.Check((c.reserved == 0) == (len(c.segments) == 0), "the packed cache counts the memory of its segments")
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -45,6 +46,7 @@ func (r *Replica) repeatWrite(w *core.LocalWrite, before, after record, minted e
 		if !r.space.reserve(w.Key, before.set, after.set) {
 			return core.LocalResult{Code: core.CodeStorageFull}
 		}
+		invariant.Require(after.set.Clock.Dominates(before.set.Clock), "a repeated write never lowers the clock of a replica")
 		r.put(w.Key.Data(), before, after, out)
 		batch = r.pendingBatch()
 	}
@@ -63,6 +65,7 @@ func findWrites(set version.Siblings, w *core.LocalWrite) version.Clock {
 
 // repeated returns the result of a repeated write.
 func repeated(w *core.LocalWrite, set version.Siblings, minted earlierVersions, batch uint64) core.LocalResult {
+	invariant.Check(!minted.left.IsEmpty() || minted.replaced != nil, "a write counts as repeated only if an earlier version of it is known")
 	r := core.LocalResult{Code: core.CodeOK, Set: set, Context: repeatedContext(w, set, minted), Batch: batch, Repeated: true}
 	if w.Update != nil {
 		r.Number = w.Update.Repeated(set, w.Write.ID, w.Wall)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
@@ -122,5 +123,6 @@ func (r *Replica) FindReplaced(key core.Key, write version.WriteID, c version.Cl
 			}
 		}
 	}
+	invariant.Check(dots == nil || c.Dominates(*dots), "the clock of a key covers the replaced versions that are reported")
 	return dots
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/merkle"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -84,7 +85,10 @@ func (r *Replica) EndBatch() uint64 {
 }
 
 // Durable must be called when batch n is durable, and with it all before it.
-func (r *Replica) Durable(n uint64) { r.store.durable(n) }
+func (r *Replica) Durable(n uint64) {
+	invariant.Check(n < r.store.batch, "a batch ends before it becomes durable")
+	r.store.durable(n)
+}
 
 // Read returns the siblings of a key, and the batch that makes them durable. The set is
 // empty if the key is missing. If the store fails, it sets out.Failed.
@@ -136,6 +140,10 @@ func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had 
 	}
 	if !r.space.reserve(key, rec.set, merged) {
 		return had, 0, core.RefusedStorageFull
+	}
+	invariant.Require(merged.Clock.Dominates(had.Clock), "a merge never lowers the clock of a replica")
+	if invariant.Checking() {
+		invariant.Check(merged.Covers(set), "a replica covers each set that it acknowledges")
 	}
 	before := rec
 	if lost {
@@ -203,6 +211,7 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 		result.Set, result.Batch = before.set, batch
 		return result
 	}
+	invariant.Require(rec.set.Clock.Dominates(before.set.Clock), "a write never lowers the clock of a replica")
 	value, rec := rec.encode() // before the checks, which need its length
 	if code := checkLimits(before.set, rec.set, &w); code != core.CodeOK {
 		return core.LocalResult{Code: code}
@@ -241,6 +250,7 @@ func (r *Replica) detectLostData(rec record, outside version.Clock) bool {
 // freshEpoch returns a new epoch that neither clock has. Only a forged clock can have a
 // new epoch, and its counter may be too high to mint another version.
 func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
+	invariant.Check(r.config.Shard < r.config.Shards, "the shards of a node use different epochs")
 	for {
 		r.epochs++
 		e := version.Epoch{Start: r.config.Start, Seq: r.epochs*uint64(r.config.Shards) + uint64(r.config.Shard)}
@@ -269,6 +279,7 @@ func (r *Replica) Prune(key core.Key, set version.Siblings, out *core.Out) int {
 // putPruned stores a record with a shorter clock. If the record's own clock entry was
 // removed, its actor is removed too, because its counter would start again.
 func (r *Replica) putPruned(dataKey []byte, rec record, pruned version.Siblings, out *core.Out) {
+	invariant.Require(len(pruned.Versions) == len(rec.set.Versions) && coversVersions(pruned), "a pruned clock still covers all versions of the key")
 	before := rec
 	rec.set = pruned
 	if own := (version.Actor{Node: r.config.Self, Epoch: rec.epoch}); rec.set.Clock.Max(own) == 0 && !bug.On(bug.PruneKeepsActor) {
@@ -306,6 +317,7 @@ func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool
 	}
 	r.updateTree(dataKey, rec, record{}, out)
 	r.updateDue(dataKey, rec.set, version.Siblings{}, out)
+	invariant.Check(!r.trees.mayBeSaved(dataKey), "a removal also removes the saved tree of its partition")
 	r.store.remove(dataKey, out)
 	return true
 }
@@ -319,6 +331,7 @@ func (r *Replica) Chunk(first, last ring.Position, after core.Key, limit core.Li
 		from = append(slices.Clip(after.Data()), 0)
 	}
 	found, done, batch := r.scanSome(from, to, limit, out)
+	invariant.Check(done || len(found) > 0 || out.Failed != nil, "each chunk but the last has a key")
 	for _, e := range found {
 		items = append(items, core.Item{Key: core.KeyAt(e.key), Set: e.record.set})
 	}
@@ -371,4 +384,24 @@ func (r *Replica) failAt(at ring.Position, err error, out *core.Out) {
 	} else {
 		out.Failed = errors.Join(out.Failed, err)
 	}
+}
+
+// coversVersions reports whether the clock of a set covers all of its versions.
+func coversVersions(set version.Siblings) bool {
+	for i := range set.Versions {
+		if !set.Clock.Covers(set.Versions[i].Dot) {
+			return false
+		}
+	}
+	return true
+}
+
+// isSortedByDot reports whether versions are sorted by dot, without duplicates.
+func isSortedByDot(versions []version.Version) bool {
+	for i := 1; i < len(versions); i++ {
+		if versions[i-1].Dot.Compare(versions[i].Dot) >= 0 {
+			return false
+		}
+	}
+	return true
 }

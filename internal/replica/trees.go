@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/merkle"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -143,7 +145,12 @@ func (r *Replica) put(dataKey []byte, before, after record, out *core.Out) {
 
 // putEncoded does the same with an encoded record.
 func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte, out *core.Out) {
+	if invariant.Checking() {
+		invariant.Check(isSortedByDot(after.set.Versions), "the versions of a replica are sorted, and no dot names two")
+		invariant.Check(coversVersions(after.set), "the clock of a replica covers its versions")
+	}
 	after.hash = r.updateTree(dataKey, before, after, out)
+	invariant.Check(!r.trees.mayBeSaved(dataKey), "a write removes the saved tree of its partition")
 	r.updateDue(dataKey, before.set, after.set, out)
 	r.replaced.add(dataKey, before.set.Versions, after.set.Versions)
 	r.store.putEncoded(dataKey, after, value, out)
@@ -172,6 +179,7 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 	if pt.saved != savedNone && !bug.On(bug.TreeOutlivesWrite) {
 		pt.removeSaved(p, out)
 	}
+	invariant.Check((pt.unfinished == nil) == (pt.cursor == nil), "a tree has a cursor exactly while it is being built")
 	covered := pt.unfinished != nil && bytes.Compare(dataKey, pt.cursor) < 0
 	if pt.tree == nil && !covered {
 		return newHash // the scan that builds the tree will include the key
@@ -189,6 +197,12 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 		pt.unfinished.Change(leaf, oldHash, newHash)
 	}
 	return newHash
+}
+
+// mayBeSaved reports whether the store may have a saved tree for the partition of a data key.
+func (t *trees) mayBeSaved(dataKey []byte) bool {
+	pt := t.find(t.partitionAt(core.DataPosition(dataKey)))
+	return pt != nil && pt.saved != savedNone
 }
 
 // removeSaved removes the saved tree.
@@ -325,6 +339,7 @@ func (r *Replica) Bucket(p ring.Partition, leaf int, after core.Key, limit *core
 		limit.Keys--
 		limit.Bytes -= len(found[i].key) + found[i].record.set.Size()
 		h := t.hash(key.Bytes(), found[i].record.set)
+		invariant.Check(found[i].record.hash.IsZero() || found[i].record.hash == h, "the cached hash of a record is that of its set")
 		if h.IsZero() {
 			continue
 		}
@@ -367,6 +382,9 @@ func (r *Replica) rebuildTree(p ring.Partition) {
 		t.buildQueue = append(t.buildQueue, p)
 	}
 	pt.unfinished = new(merkle.Tree)
+	if invariant.Checking() {
+		invariant.Check(slices.Contains(t.buildQueue, p), "an unfinished tree is in the queue")
+	}
 }
 
 // maxSaveBytes limits what one call of SaveTrees writes.
@@ -388,6 +406,7 @@ func (r *Replica) SaveTrees(out *core.Out) (more bool) {
 		complete := pt.tree != nil && pt.unfinished == nil && !pt.tree.Root().IsZero()
 		switch {
 		case complete && pt.saved != savedValid:
+			invariant.Check(pt.owned, "only the trees of owned partitions are saved")
 			b := pt.tree.AppendBinary([]byte{treeFormat, t.partitionBits})
 			out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Value: b})
 			pt.saved = savedValid
