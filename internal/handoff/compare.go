@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/merkle"
 )
 
@@ -52,6 +53,7 @@ func (h *Handoff) listRequest(after core.Key, items []core.Item) (ask *core.Buck
 // askForLists asks the owners which keys of the window they have.
 func (h *Handoff) askForLists(now core.Now, owners []id.Node, out *core.Out) {
 	q := &h.pushes
+	invariant.Check(len(q.window) > 0 && len(q.list.Leaves) <= core.MaxBucketLeaves, "a list covers some keys, and no more leaves than an owner accepts")
 	for _, p := range q.window {
 		p.hash = h.local.Hash(p.key, p.set)
 		for i := range p.peers {

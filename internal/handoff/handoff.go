@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/backoff"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -267,8 +268,10 @@ func (h *Handoff) sendReport(now core.Now, out *core.Out) {
 	}
 	h.changed, h.reportedAt, h.reportedAlarms = false, now.Mono, h.local.Alarms()
 	h.reportedHints = h.local.Hints()
+	left := h.countGains()
+	invariant.Check(left <= h.plannedPulls, "a layout change waits only for pulls that were planned")
 	out.Shards = append(out.Shards, core.ShardReport{
 		Shard: h.config.Shard, Stamp: h.view.Stamp(), Synced: h.synced,
-		Pulls: h.plannedPulls, PullsLeft: h.countGains(), Fill: h.fillReport(), Moved: h.moved, UnownedPartitions: len(h.pushes.partitions), Alarms: h.reportedAlarms, Hints: h.reportedHints,
+		Pulls: h.plannedPulls, PullsLeft: left, Fill: h.fillReport(), Moved: h.moved, UnownedPartitions: len(h.pushes.partitions), Alarms: h.reportedAlarms, Hints: h.reportedHints,
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -163,6 +164,7 @@ func (h *Handoff) hintAnsweredLate(now core.Now, e *core.Envelope, out *core.Out
 
 // acknowledge notes that a target has stored its set, and ends its pause.
 func (h *Handoff) acknowledge(now core.Now, t *target, out *core.Out) {
+	invariant.Check(!t.acked, "an acknowledgement counts once")
 	t.acked = true
 	h.caller.Answered(now.Mono, &t.call, 0, out)
 	delete(h.hints.pauses, t.node)
@@ -188,6 +190,7 @@ func (h *Handoff) pauseOwner(now core.Now, n id.Node) {
 
 // postponeHint leaves a hint to the next sweep.
 func (h *Handoff) postponeHint(now core.Now, slot uint32) {
+	invariant.Check(h.hints.window[slot] != nil, "only a hint of the window is postponed")
 	h.hints.window[slot] = nil
 	h.hints.retryAt = min(h.hints.retryAt, now.Mono+retryPause)
 }
@@ -336,6 +339,8 @@ func isStoredBy(m core.Message, passedOn bool) bool {
 // completeHint ends the delivery of a hint that all peers have acknowledged as durable. If this
 // node is a new owner, its own replica is written in the same batch.
 func (h *Handoff) completeHint(now core.Now, hint *delivery, out *core.Out) {
+	invariant.Require(allAcked(hint.peers), "a hint is removed only when all its receivers have acknowledged it")
+	invariant.Require(len(hint.peers) > 0 || hint.toSelf || hint.set.IsEmpty(), "a hint with data is removed only when a node has taken it")
 	if hint.toSelf && !hint.set.IsEmpty() {
 		switch _, why := h.local.Apply(hint.key, hint.set, out); why {
 		case 0:
@@ -358,6 +363,8 @@ func (h *Handoff) completeHint(now core.Now, hint *delivery, out *core.Out) {
 
 // sendHint sends a hint to one of its receivers.
 func (h *Handoff) sendHint(now core.Now, slot uint32, hint *delivery, t *target, out *core.Out) {
+	invariant.Check(!hint.set.IsEmpty() && hint.set.Size() <= id.LargeBytes, "a window has no empty and no large hint")
+	invariant.Check(!hint.passedOn || t.node != hint.owner, "a hint is not passed on to its own owner")
 	h.caller.Try(&t.call, t.node)
 	t.due = now.Mono + h.answerTimeout(t.node)
 	h.pool.Charge(now.Mono, &h.hintSlot, admission.MessageCost+hint.set.Size())

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -264,6 +265,11 @@ func (h *Handoff) passOnAgain(now core.Now, k *largeKey) {
 
 // sendLarge sends the current set of a large key to one peer.
 func (h *Handoff) sendLarge(now core.Now, k *largeKey, t *target, out *core.Out) {
+	if invariant.Checking() {
+		busy := h.busyPeers()
+		invariant.Check(!slices.Contains(busy, t.node), "a node gets one large set at a time")
+		invariant.Check(len(busy) < maxLargeSends, "at most maxLargeSends large sets are sent at once")
+	}
 	set, ok := h.readLarge(now, k, out)
 	if !ok {
 		return
@@ -374,7 +380,7 @@ func (h *Handoff) completeLarge(now core.Now, k *largeKey, out *core.Out) {
 		_, toSelf := h.receivers(k.partition, k.owner)
 		h.completeHint(now, &delivery{partition: k.partition, key: k.key, owner: k.owner, set: set, peers: k.peers, toSelf: toSelf && !k.passedOn, passedOn: k.passedOn}, out)
 		h.hints.due = min(h.hints.due, h.hints.retryAt)
-	} else if !h.local.Remove(k.key, set, out) {
+	} else if !h.removePushed(k.partition, k.key, set, k.peers, out) {
 		h.rescan(now, k)
 	}
 }

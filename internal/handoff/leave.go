@@ -64,6 +64,11 @@ func (h *Handoff) isStored(p ring.Partition, peers []target) bool {
 	if !h.isLeaving() || slices.ContainsFunc(peers, func(t target) bool { return !t.acked && h.isReachable(t.node) }) {
 		return false
 	}
+	return h.hasWriteQuorums(p, peers)
+}
+
+// hasWriteQuorums reports whether W owners of a partition in each live layout have acknowledged a set.
+func (h *Handoff) hasWriteQuorums(p ring.Partition, peers []target) bool {
 	return !slices.ContainsFunc(h.view.Layouts.Live, func(l *ring.Layout) bool {
 		stored := 0
 		for _, n := range l.Owners(p) {

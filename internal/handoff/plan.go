@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -34,6 +35,9 @@ func (h *Handoff) planPulls(now core.Now, out *core.Out) {
 			h.caller.Dropped(&p.call, out)
 			h.releaseSlot(now, p)
 		}
+	}
+	for _, p := range h.pulls[len(h.startedPulls()):] {
+		invariant.Check(p.slot == nil && p.state != requested, "only the first pulls have a slot or a requested chunk")
 	}
 }
 
@@ -92,6 +96,7 @@ func (h *Handoff) reviewPulls(now core.Now, before *core.View, out *core.Out) {
 
 // block lets a pull wait for the next view, because none of the nodes that it needs can be reached.
 func (h *Handoff) block(now core.Now, p *pull) {
+	invariant.Check(p.state == waiting && !p.call.Pending(), "a blocked pull waits for no chunk")
 	h.releaseSlot(now, p)
 	h.pulls = slices.DeleteFunc(h.pulls, func(o *pull) bool { return o == p })
 	h.blocked, h.changed = append(h.blocked, p), true

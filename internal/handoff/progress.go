@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -106,6 +107,8 @@ func (h *Handoff) saveCursors(p *pull, out *core.Out) {
 
 // saveFilled ends a pull whose chunks are all durable. If a crash loses this record, the cursors say the same.
 func (h *Handoff) saveFilled(p *pull, out *core.Out) {
+	invariant.Require(p.stage == replicas, "a partition is filled only after the hints of the members are copied")
+	invariant.Require(h.hasEnoughFilled(p) || h.hasReadAllOwners(p), "a partition is filled only from N-W+1 filled owners, or from all owners")
 	h.local.SetFilled(p.partition, true)
 	h.saveProgress(p, progress{Filled: true}, out)
 }
@@ -113,9 +116,7 @@ func (h *Handoff) saveFilled(p *pull, out *core.Out) {
 func (h *Handoff) saveProgress(p *pull, stored progress, out *core.Out) {
 	stored.Format, stored.Cluster, stored.From, stored.Gain = progressFormat, h.view.Cluster, p.from.Name(), p.gain
 	value, err := json.Marshal(stored)
-	if err != nil {
-		panic(fmt.Sprintf("handoff: the progress of a partition has no JSON: %v", err))
-	}
+	invariant.Require(err == nil, "the progress of a partition can be encoded")
 	h.progress[p.partition] = stored
 	// While the cluster can go back to an older release, only a disk that needs the record gets it.
 	if h.view.Joined || h.view.Agreed >= core.FormatFill {

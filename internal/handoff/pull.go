@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -109,6 +110,7 @@ func (h *Handoff) pullTimedOut(now core.Now, p *pull) {
 // requestChunk requests the next chunk if there is disk space and a background slot. The slot
 // is held until the chunk is durable here.
 func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
+	invariant.Check(p.state == waiting && !p.call.Pending(), "a pull requests one chunk at a time")
 	if !h.local.HasSpace() {
 		h.releaseSlot(now, p)
 		p.state, p.due = waiting, now.Mono+spacePause
@@ -132,6 +134,8 @@ func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 		return
 	}
 	from := &p.sources[0]
+	invariant.Check(!from.done && from.node != h.config.Self, "a pull asks only peers that it has not read to their end")
+	invariant.Check(from.kind != hintsOfMember || p.stage != replicas, "hints are copied before the replicas that count")
 	m := &core.Pull{Layout: h.view.Stamp().Layout, After: from.after, Hints: from.kind == hintsOfMember}
 	batch := uint64(0)
 	if !m.Hints {
@@ -181,19 +185,20 @@ func (h *Handoff) addKnown(p ring.Partition, equal int, m *core.Pull, out *core.
 			break
 		}
 	}
+	invariant.Check(len(m.Known) <= core.MaxKnownKeys, "a request names no more hashes than a source accepts")
 	return batch
 }
 
 // freeSlot returns a slot that no pull uses. There are as many as pulls at once. It may still
 // have the unpaid cost of an earlier pull.
 func (h *Handoff) freeSlot() *admission.Slot {
-	for i := range h.pullSlots {
-		slot := &h.pullSlots[i]
-		if !slices.ContainsFunc(h.pulls, func(p *pull) bool { return p.slot == slot }) {
-			return slot
-		}
+	i := 0
+	usesSlot := func(p *pull) bool { return p.slot == &h.pullSlots[i] }
+	for i < maxPulls-1 && slices.ContainsFunc(h.pulls, usesSlot) {
+		i++
 	}
-	panic("handoff: more than maxPulls pulls use a slot")
+	invariant.Check(!slices.ContainsFunc(h.pulls, usesSlot), "no two pulls share a slot")
+	return &h.pullSlots[i]
 }
 
 // slotRetryAt returns when a waiting pull can get its slot.
@@ -301,6 +306,8 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 		h.pool.Charge(now.Mono, &h.pullSlots[0], cost) // a late chunk; the next pull with this slot pauses for it
 	}
 	s := &p.sources[from]
+	invariant.Check(!s.done, "a source that was read to its end adds no chunk")
+	cursor := s.after
 	s.done, s.unfilled = m.Done, s.unfilled || m.Unfilled
 	if end := lastCovered(m); s.after.Compare(end) < 0 {
 		s.after = end
@@ -311,6 +318,7 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 		s.equal = 0
 	}
 	h.noteShare(p, s)
+	invariant.Require(s.after.Compare(cursor) >= 0, "the cursor of a source never moves back")
 	h.saveCursors(p, out)
 	p.sources[0], p.sources[from] = p.sources[from], p.sources[0]
 	p.state, p.batch = syncing, max(p.batch, batch)
@@ -332,6 +340,7 @@ func (h *Handoff) Durable(now core.Now, n uint64, out *core.Out) {
 // chunkDurable continues a pull whose chunk is durable: with the next chunk, with the next
 // source, or not at all, if it is complete.
 func (h *Handoff) chunkDurable(now core.Now, p *pull, out *core.Out) {
+	invariant.Check(p.state == syncing, "only a pull that has stored a chunk waits for the disk")
 	p.state, p.due, p.batch = waiting, now.Mono, 0
 	switch {
 	case h.advance(p):

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 	"github.com/dynamo-kv/dynamo/internal/version"
@@ -224,6 +225,8 @@ func (h *Handoff) sendPush(now core.Now, slot uint32, p *push, t *target, out *c
 
 // callOwner sends a request about the window, and reports whether the breaker has allowed it.
 func (h *Handoff) callOwner(now core.Now, slot uint32, t *target, cost int, m core.Message, out *core.Out) bool {
+	invariant.Check(!t.acked, "an owner that has acknowledged a request does not get it again")
+	invariant.Check(t.node != h.config.Self, "a node pushes no key to itself")
 	if h.caller.Open(t.node) {
 		t.due = now.Mono + retryPause
 		return false
@@ -286,6 +289,7 @@ func (h *Handoff) fillPushWindow(now core.Now, out *core.Out) {
 		q.after = item.Key
 		q.window = append(q.window, &push{key: item.Key, set: item.Set, peers: targetsOf(owners)})
 	}
+	invariant.Check(len(q.window) <= pushWindow, "each key of a window has its own request slot")
 	if q.list != nil {
 		h.askForLists(now, owners, out)
 		return
@@ -300,6 +304,7 @@ func (h *Handoff) fillPushWindow(now core.Now, out *core.Out) {
 // the partition is read again after the others.
 func (h *Handoff) endPushPartition(now core.Now) {
 	q := &h.pushes
+	invariant.Check(q.done && len(q.window) == 0, "the push of a partition ends when all its keys were read and sent")
 	partition, reread := q.partitions[0], q.reread
 	*q = pushes{partitions: q.partitions[1:], generation: q.generation, due: now.Mono}
 	if reread {
@@ -347,7 +352,7 @@ func (h *Handoff) completePushes(now core.Now, out *core.Out) bool {
 		case !h.isStored(q.partitions[0], p.peers):
 			left++
 		default:
-			if !h.local.Remove(p.key, p.set, out) {
+			if !h.removePushed(q.partitions[0], p.key, p.set, p.peers, out) {
 				q.reread = true
 			}
 			q.window[slot] = nil
@@ -360,6 +365,13 @@ func (h *Handoff) completePushes(now core.Now, out *core.Out) bool {
 	q.generation++
 	q.due = now.Mono
 	return true
+}
+
+// removePushed removes an unowned key whose set the peers have stored. It returns false if the key has changed since.
+func (h *Handoff) removePushed(p ring.Partition, key core.Key, set version.Siblings, peers []target, out *core.Out) bool {
+	invariant.Require(!h.Owns(p), "a node removes only keys that it owns in no live layout")
+	invariant.Require(h.hasWriteQuorums(p, peers), "a key is removed only when W owners in each live layout have stored it")
+	return h.local.Remove(key, set, out)
 }
 
 // pushFailed processes the report that a push or the request for a list was never sent.

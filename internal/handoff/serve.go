@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -26,6 +27,7 @@ func (h *Handoff) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	if out.Failed != nil {
 		return
 	}
+	invariant.Check(m.Hints || len(chunk.Items) <= chunkKeys, "a chunk has at most chunkKeys replicas")
 	reply.Msg = chunk
 	out.SendAfter(batch, &reply)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 )
 
 // stage is a part of a pull. The package's documentation says why they have this order.
@@ -43,6 +44,7 @@ const (
 
 // beginStage gives a pull the sources of a stage.
 func (h *Handoff) beginStage(p *pull, s stage) {
+	invariant.Check(!p.call.Pending(), "a stage begins only while no chunk is requested")
 	p.stage, p.sources = s, nil
 	for _, n := range p.from.Owners(p.partition) {
 		h.addSource(p, n, replicaOfOwner)
@@ -158,6 +160,17 @@ func (h *Handoff) hasEnoughFilled(p *pull) bool {
 		filled++
 	}
 	return filled >= p.from.Overlap(h.config.W) || filled > 0 && bug.On(bug.PullFromOne)
+}
+
+// hasReadAllOwners reports whether a pull has read each other owner to its end, except those that were removed.
+func (h *Handoff) hasReadAllOwners(p *pull) bool {
+	for _, n := range p.from.Owners(p.partition) {
+		read := slices.ContainsFunc(p.sources, func(s source) bool { return s.node == n && s.done })
+		if !read && n != h.config.Self && !h.isRemoved(n) {
+			return false
+		}
+	}
+	return true
 }
 
 // countFilled returns how many filled sources of a kind a pull has read to their end.

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -124,6 +125,7 @@ func (h *Handoff) tickHints(now core.Now, out *core.Out) {
 
 // beginSweep begins a sweep at the first partition.
 func (h *Handoff) beginSweep(now core.Now) {
+	invariant.Check(len(h.hints.window) == 0, "a sweep begins when the last window of the previous one is complete")
 	d := &h.hints
 	d.sweeping, d.partition, d.next = true, 0, core.Key{}
 	d.revision, d.retryAt = h.local.HintRevision(), core.Never
@@ -168,6 +170,7 @@ func (h *Handoff) continueSweep(now core.Now, out *core.Out) {
 // be durable here first, as in a write, whose coordinator also sends while its own batch becomes durable.
 func (h *Handoff) fillHintWindow(now core.Now, out *core.Out) {
 	d := &h.hints
+	invariant.Check(d.sweeping && len(d.window) == 0, "a sweep sends one window at a time")
 	d.due = now.Mono
 	left := core.Limit{Keys: hintWindow, Bytes: chunkBytes}
 	for range windowPartitions {
@@ -178,6 +181,7 @@ func (h *Handoff) fillHintWindow(now core.Now, out *core.Out) {
 			}
 			break
 		}
+		invariant.Check(partition >= d.partition, "a sweep never returns to an earlier partition")
 		if partition != d.partition {
 			d.partition, d.next = partition, core.Key{}
 		}
