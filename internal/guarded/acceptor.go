@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -79,6 +80,7 @@ func (m *Machine) loadFor(now core.Now, e *core.Envelope, name ring.Name, key co
 	}
 	if why == 0 {
 		if v, votes = m.load(key, out); votes {
+			invariant.Check(name == m.view.Guard.Name, "an owner votes only in rounds of its own guard")
 			return v, true
 		}
 		why = core.RefusedNotOwner
@@ -104,12 +106,14 @@ func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *
 			m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 			return
 		}
+		invariant.Require(q.Last > v.highest(), "an owner promises only higher ballots than before")
 		v.promised = q.Last
 		m.saveClock(now, out)
 		if batch := m.records.replace(q.Key, v.state, v.encode(), out); !bug.On(bug.GuardedVolatilePromise) {
 			v.batch = batch
 		}
 	}
+	invariant.Check(q.Last == 0 || v.batch == m.records.batch, "a promise is durable before its answer")
 	answer := &core.Prepared{
 		Disk: m.view.Acceptor, Granted: true, Promised: v.promised, Accepted: v.accepted, State: v.state,
 		Age: m.ageOf(now, &v.record), Lived: m.lived(now, &v.record),
@@ -136,10 +140,13 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 	case !m.space.Reserve(q.Key, len(q.State), fits):
 		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
 	default:
+		promised := v.highest()
 		batch := m.store(now, &v.record, &core.AcceptedState{Key: q.Key, Ballot: q.Ballot, State: q.State, Lived: q.Lived}, out)
+		invariant.Require(v.accepted >= promised, "an owner accepts no ballot below its promise")
 		if bug.On(bug.GuardedVolatileValue) {
 			batch = 0
 		}
+		invariant.Check(batch == m.records.batch && out.Sync, "an accepted state is durable before its answer")
 		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.record)}, batch, out)
 	}
 }
@@ -147,7 +154,8 @@ func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *co
 // store replaces the state in a record, and returns the batch that makes this durable. A value that the record has already
 // keeps its age.
 func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *core.Out) uint64 {
-	began, age, old := headOf(s.State).began, s.Lived, r.state
+	invariant.Check(m.view.Guard.Owns(m.disk(), m.view.Guard.At(s.Key.Position())), "only a disk that the guard names stores a state")
+	began, age, old, promised := headOf(s.State).began, s.Lived, r.state, r.promised
 	if began == headOf(r.state).began {
 		age = m.lived(now, r)
 	}
@@ -158,6 +166,7 @@ func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *cor
 		since: r.since, promised: max(r.promised, s.Ballot), accepted: s.Ballot, start: m.config.Start, stored: now.Steady(),
 		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State,
 	}
+	invariant.Require(r.promised >= max(promised, r.accepted), "the promise in a record never falls, and is at least its accepted ballot")
 	m.saveClock(now, out)
 	return m.records.replace(s.Key, old, r.encode(), out)
 }
@@ -172,6 +181,7 @@ func (m *Machine) erase(now core.Now, e *core.Envelope, q *core.Erase, out *core
 		v.tenure.floor = v.promised
 		m.records.putTenure(e.Partition, v.tenure, out)
 	}
+	invariant.Require(m.records.tenures[e.Partition].floor >= v.promised, "the promise of an erased record stays for its partition")
 	m.records.put(q.Key.Data(), nil, out)
 	m.counters.Erased++
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/admission"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -125,6 +126,13 @@ func (c *catchUp) hasLacked(p ring.Partition) bool {
 
 // endPass plans the next pass.
 func (c *catchUp) endPass(now core.Now) {
+	if invariant.Checking() {
+		sum := 0
+		for _, n := range c.lacks {
+			sum += n
+		}
+		invariant.Check(c.lag.Keys == uint64(sum), "the lag of a shard is the sum of the keys that its partitions lack")
+	}
 	c.lag.Comparing = false
 	switch {
 	case c.stage == counting && c.lag.Keys > 0:
@@ -209,6 +217,7 @@ func (c *catchUp) setLacks(n int) {
 
 // repaired is called at the end of a round.
 func (c *catchUp) repaired(now core.Now, v *core.GuardedValue) {
+	invariant.Check(c.running > 0, "each repair ends once")
 	c.m.pool.Charge(now.Mono, &c.slot, admission.MessageCost+len(v.Data))
 	if c.running--; c.running == 0 {
 		c.m.pool.Release(now.Mono, &c.slot)

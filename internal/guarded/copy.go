@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -110,6 +111,10 @@ func (m *Machine) hasSources(p ring.Partition) bool {
 
 // store stores the states of the page that are newer than this node's, whatever it has promised.
 func (c *copier) store(now core.Now, out *core.Out) {
+	invariant.Check(c.guard.Name == c.m.view.Guard.Name && c.partition == c.left[0].partition, "a page belongs to the present guard and partition")
+	invariant.Require(c.through.IsZero() || c.through.Compare(c.left[0].after) > 0, "the cursor of a copy never moves back")
+	old := c.guard.Live[0]
+	invariant.Require(c.guard.Forced || c.count(old, hasVoted) >= old.Sources(c.partition), "a page is copied from N-M+1 old owners, unless an operator has accepted a loss")
 	m, bytes := c.m, admission.MessageCost
 	for _, s := range c.merged() {
 		v, votes := m.load(s.Key, out)

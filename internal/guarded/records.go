@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -196,6 +197,7 @@ func (s *records) replace(key core.GuardedKey, old, value []byte, out *core.Out)
 
 // durable is called when batch n is durable, and with it all before it.
 func (s *records) durable(n uint64) {
+	invariant.Check(n < s.batch, "a batch ends before it becomes durable")
 	s.synced = n
 	s.evict(recentBytes)
 }
@@ -217,6 +219,7 @@ func (s *records) evict(keep int) {
 		}
 		s.order[0], s.order, s.bytes = recentKey{}, s.order[1:], s.bytes-oldest.bytes
 	}
+	invariant.Check(len(s.recent) <= len(s.order) && (s.bytes == 0) == (len(s.order) == 0), "each recent write is counted until it is evicted")
 }
 
 // record returns the record of a key, whatever its tenure is.
@@ -246,6 +249,8 @@ func (s *records) tenure(p ring.Partition, out *core.Out) (t tenure, ok bool) {
 }
 
 func (s *records) putTenure(p ring.Partition, t tenure, out *core.Out) {
+	old := s.tenures[p]
+	invariant.Require(t.since != old.since || t.floor >= old.floor, "the promise for a partition never falls within a tenure")
 	s.tenures[p] = t
 	s.put(core.TenureKey(p), t.encode(), out)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
 	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -103,6 +104,7 @@ func (m *Machine) finish(q *core.Request, result core.Result, out *core.Out) {
 
 // askNext passes the request to the next node. When all have refused it, it pauses or fails.
 func (r *request) askNext(now core.Now, out *core.Out) {
+	invariant.Check(!r.failed, "a request that has failed asks no further node")
 	m := r.m
 	r.needsClock = nil
 	if code := r.obstacle(now); code != core.CodeOK {
@@ -115,6 +117,7 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 		r.pause(now, out)
 		return
 	}
+	invariant.Check(!slices.Contains(r.asked, to), "a request asks each node once between two pauses")
 	r.asked = append(r.asked, to)
 	if to == m.config.Self {
 		m.wakeAt(&r.ticket, r.Deadline)
@@ -136,11 +139,13 @@ func (r *request) message() *core.Propose {
 	if r.Op.IsWrite() {
 		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial, r.m.open[string(r.key.Data())][0]
 	}
+	invariant.Check(message.Open <= message.Serial, "a write that is sent does not count as ended")
 	return message
 }
 
 // forward sends the request to a peer. That may begin a write for a peer timeout longer than this node waits for it.
 func (r *request) forward(now core.Now, c *contact, out *core.Out) {
+	invariant.Check(!r.Op.IsWrite() || c.knowsClock(now), "a write is forwarded only with a limit on the receiver's clock")
 	m, message, due := r.m, r.message(), now.Mono+r.patience(c.node)
 	if r.needsClock = nil; r.Op.IsWrite() {
 		until := min(due+m.config.PeerTimeout, r.Deadline)
@@ -310,6 +315,7 @@ func (r *request) wake(now core.Now, out *core.Out) {
 
 // end answers the client. value is nil if there is no result.
 func (r *request) end(code core.Code, value *core.GuardedValue, out *core.Out) {
+	invariant.Check(r.id != 0 && r.m.clients > 0, "a client gets one answer")
 	m, result := r.m, core.Result{Code: code, Guarded: value, Outcome: core.NotWritten}
 	m.end(&r.ticket)
 	if m.clients--; r.Op.IsWrite() {

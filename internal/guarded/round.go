@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
 
@@ -133,6 +134,7 @@ func (m *Machine) dropTTL(p *proposal) {
 
 // answer ends a proposal.
 func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.Out) {
+	invariant.Check(m.proposals > 0, "each proposal is answered once")
 	m.proposals--
 	switch {
 	case p.done != nil:
@@ -148,6 +150,7 @@ func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.O
 // begin begins a round for all that waits, or ends if nothing does. Reads alone first try a single question.
 func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 	m := r.m
+	invariant.Check(m.rounds[string(r.key.Data())] == r, "a shard runs one round at a time for a key")
 	r.waiting, r.running, r.found = append(r.running, r.waiting...), nil, nil
 	if r.dropLate(now, out); len(r.waiting) == 0 {
 		m.end(&r.ticket)
@@ -173,6 +176,7 @@ func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
 			r.fail(now, core.CodeNotReady, out)
 			return
 		}
+		invariant.Check(r.first > own.highest() && r.first.Guard() == question.Guard.Number, "a ballot is above this node's promise, and begins with the number of the guard")
 		r.step, r.highest, question.First, question.Last = preparing, r.last, r.first, r.last
 		question.Cleans = slices.ContainsFunc(r.waiting, func(p *proposal) bool {
 			return p.done != nil || (r.exists || own.promised != 0) && (p.Write == nil || !p.Write.Value.Exists())
@@ -264,6 +268,7 @@ func (r *rounds) settle(now core.Now, out *core.Out) {
 
 // advance ends a question that has a majority.
 func (r *rounds) advance(now core.Now, out *core.Out) {
+	invariant.Require(r.majority(hasVoted), "a round goes on only with a majority in each live group")
 	switch r.step {
 	case reading:
 		r.endRead(now, out)
@@ -279,6 +284,7 @@ func (r *rounds) advance(now core.Now, out *core.Out) {
 
 // endRead answers the reads if a majority has the same state and no round is under way. Otherwise a whole round follows.
 func (r *rounds) endRead(now core.Now, out *core.Out) {
+	invariant.Check(!slices.ContainsFunc(r.running, func(p *proposal) bool { return p.Write != nil }), "a single question answers only reads")
 	agrees := func(v *voter) bool { return hasVoted(v) && v.ballot == r.found.Accepted && v.quiet }
 	switch {
 	case !r.majority(agrees) && !bug.On(bug.GuardedReadUndecided):
@@ -310,6 +316,7 @@ func (r *rounds) decode(now core.Now, out *core.Out) bool {
 
 // execute applies the waiting proposals to the state that was found, and asks the owners to accept the result.
 func (r *rounds) execute(now core.Now, out *core.Out) {
+	invariant.Check(len(r.running) == 0, "a round executes its proposals after the promises")
 	r.dropLate(now, out)
 	if r.guard.Name != r.m.view.Guard.NameOrZero() || len(r.waiting) == 0 {
 		r.begin(now, false, out)
@@ -327,7 +334,7 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 		}
 	}
 	slices.SortStableFunc(r.waiting, func(a, b *proposal) int { return cmp.Compare(b.losses(), a.losses()) })
-	n := 0
+	n, found := 0, r.next.value.Version
 	for version := uint64(r.first); n < len(r.waiting) && version <= uint64(r.last); n++ {
 		p := r.waiting[n]
 		if p.code = core.CodeOK; p.Write == nil {
@@ -343,10 +350,19 @@ func (r *rounds) execute(now core.Now, out *core.Out) {
 			p.request.proposed = true
 		}
 	}
+	r.checkNext(found)
 	r.step, r.running, r.waiting = accepting, r.waiting[:n:n], r.waiting[n:]
 	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.next.encode()}
 	question.Lived, _ = r.ages()
 	r.ask(now, question, len(question.State), out)
+}
+
+// checkNext asserts what holds for the state that a round proposes. found is the version before its writes.
+func (r *rounds) checkNext(found uint64) {
+	v := &r.next.value
+	reserved := uint64(r.first) <= v.Version && v.Version <= uint64(r.last)
+	invariant.Check(v.Version == found || !v.Exists() || reserved, "a new version is one of the round's ballots")
+	invariant.Check((r.next.began == 0) == (v.TTL == 0), "a value has an age exactly if it has a TTL")
 }
 
 func (p *proposal) losses() uint32 {

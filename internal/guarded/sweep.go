@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/bug"
 	"github.com/dynamo-kv/dynamo/internal/core"
 	"github.com/dynamo-kv/dynamo/internal/decision"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 	"github.com/dynamo-kv/dynamo/internal/peercall"
 	"github.com/dynamo-kv/dynamo/internal/ring"
 )
@@ -130,6 +131,7 @@ func (s *sweeper) handle(now core.Now, key core.GuardedKey, out *core.Out) {
 	switch {
 	case !ok || r.promised == 0:
 	case s.isVoid(&r, out):
+		invariant.Require(!m.view.Guard.IsChanging(), "no record is removed while new owners copy")
 		m.records.replace(key, r.state, nil, out)
 	case s.isDue(now, &r) && (allAlive || valueIn(r.state).Exists()):
 		s.running++
@@ -172,6 +174,7 @@ func (e *erasure) settle(now core.Now, out *core.Out) {
 		return
 	}
 	for _, v := range e.voters {
+		invariant.Require(v.answer == granted, "a record is erased only when all owners have accepted the empty state")
 		e.m.send(e.id, v.node, e.partition, now.Mono+peercall.AnswerTime, e.erase, out)
 	}
 	e.m.end(&e.ticket)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/invariant"
 )
 
 // task is something that waits for answers and for a time.
@@ -28,6 +29,7 @@ func (m *Machine) start(t *ticket, of task) {
 	m.end(t)
 	m.questions++
 	t.id = core.NewReqID(m.config.Shard, core.MachineGuarded, uint32(m.questions%core.MaxSlots), uint32(m.questions/core.MaxSlots))
+	invariant.Check(m.tasks[t.id] == nil, "no two tasks share a ticket")
 	m.tasks[t.id] = of
 }
 
@@ -38,6 +40,7 @@ func (m *Machine) end(t *ticket) {
 
 // wakeAt sets when a task is woken, in place of any earlier choice.
 func (m *Machine) wakeAt(t *ticket, at time.Duration) {
+	invariant.Check(t.id != 0, "only a task with a ticket is woken")
 	if at != t.due {
 		t.due = at
 		heap.Push(&m.timers, *t)
