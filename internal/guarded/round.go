@@ -228,6 +228,9 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	case *core.Refused:
 		r.noteRefusal(e.From, a, out)
 	case *core.Prepared:
+		if r.step == accepting {
+			return // it answers another question
+		}
 		if r.take(v, a.Granted, a.Disk, a.Promised); !a.Granted {
 			break
 		}
@@ -236,6 +239,9 @@ func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 			r.found, r.next, r.exists = a, headOf(a.State), r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
 		}
 	case *core.Accepted:
+		if r.step == reading || r.step == preparing {
+			return // it has no state, so it is no promise
+		}
 		r.take(v, a.Granted, a.Disk, a.Promised)
 		v.began, v.lived = r.next.began, a.Lived
 	}
