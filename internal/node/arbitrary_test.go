@@ -285,6 +285,9 @@ func (c *chaos) set() (set version.Siblings) {
 		w := version.Write{ID: c.writeID(), Tombstone: c.chance(20), Expires: c.expiry(), Data: c.value()}
 		set, _ = set.Put(version.DotClock(c.dot()), c.dot().Actor, w)
 	}
+	if c.chance(10) {
+		set.Clock = set.Clock.With(version.Dot{Actor: c.dot().Actor, Counter: version.MaxCounter})
+	}
 	return set
 }
 
