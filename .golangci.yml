@@ -76,7 +76,7 @@ linters:
     rules:
       - path: _test\.go
         linters: [funlen, gochecknoglobals]
-      - path: ^(bench|client|cmd|examples|internal/(backup|bench|certs|enginebench|nodehttp|procs|rpc|rules|runtime|self|server|service|storage|testkit/(eventually|memconn|storagetest|testclient|tlstest|transporttest)|tracing|transport|users|watchdog)|release|store/lock|test|web|[a-z_]+\.go)
+      - path-except: ^internal/(model|calc|machine)/|^internal/testkit/(audit|coretest|lab|membertest|sim)/
         linters: [forbidigo]
         text: time is an argument here
       - path: ^internal/.*_test\.go

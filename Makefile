@@ -63,9 +63,9 @@ fmt: ## format the code
 # The suites below take longer or need more than Go and git. `test/all` runs them all, and .ci/run those that
 # a change can have broken; test/suites says which.
 
-# Packages in which the race detector can find nothing: the ones that archtest forbids to use
-# goroutines and locks, and the simulator, which runs in one goroutine.
-PURE := admission|antientropy|audit|backoff|breaker|coordinator|core|forget|guarded|handoff|histogram|id|kv|lab|latency|membership.*|merkle|node|peercall|phi|remoteclock|replica|ring|sim|space|types|version
+# The groups of packages without goroutines and locks; archtest checks this list. The race detector can find
+# nothing in them, nor in the simulator, which runs in one goroutine.
+PURE := model|calc|machine
 
 # Long computations in few goroutines. The race detector would make them ten times slower, and other
 # tests of their packages cover the same goroutines.
@@ -74,7 +74,7 @@ COMPUTED := Everywhere$$|^TestEveryByte$$|^TestCheck|^TestReadOnlyDisk$$|^TestRe
 .PHONY: race
 race: ## test packages with goroutines in random order, with the race detector; needs a C compiler
 	@CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -vet=off -shuffle=on -timeout 20m -skip '$(COMPUTED)' \
-		$$($(GO) list ./... | grep -vE '/internal/(testkit/)?($(PURE)|archtest)$$|/test/') ./test/library
+		$$($(GO) list ./... | grep -vE '/internal/($(PURE))/|/testkit/(archtest|audit|lab|sim)$$|/test/') ./test/library
 
 .PHONY: transports
 transports: ## test nodes that use HTTP between each other
@@ -82,7 +82,7 @@ transports: ## test nodes that use HTTP between each other
 
 .PHONY: tier3
 tier3: ## test processes in network namespaces, as root, and syncs of folders with strace: make tier3 MINUTES=10
-	@$(GO) test -tags tier3 -vet=off -count=1 ./internal/safefile -run '^TestTier3'
+	@$(GO) test -tags tier3 -vet=off -count=1 ./internal/osutil/safefile -run '^TestTier3'
 	@$(GO) test -tags tier3 -vet=off -count=1 -timeout 24h ./test/cluster -run '^TestTier3' -tier3.minutes=$(MINUTES)
 
 .PHONY: upgrade
@@ -146,7 +146,7 @@ sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with gua
 .PHONY: sim-bugs
 sim-bugs: ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
-	@$(GO) test -tags simbugs ./internal/testkit/sim ./test/library ./internal/replica ./internal/coordinator ./internal/handoff ./internal/forget ./internal/guarded ./internal/membership/... ./internal/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+	@$(GO) test -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/forget ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
 
 .PHONY: test-engines
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss

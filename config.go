@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/settings"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
 )
 
-// The first paragraph of each field's comment is generated from the table in internal/settings.
+// The first paragraph of each field's comment is generated from the table in internal/host/settings.
 
 // Config has the settings of a node. Start with [DefaultConfig] and change the fields that you
 // need: a zero field means zero, not the default. All nodes of a cluster should have the same N,

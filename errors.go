@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -51,13 +51,13 @@ var ErrBreakerOpen = store.ErrBreakerOpen
 // The kinds of errors of other calls to a node.
 var (
 	// ErrAlreadyStarted means that Start was called before.
-	ErrAlreadyStarted = kv.ErrAlreadyStarted
+	ErrAlreadyStarted = contract.ErrAlreadyStarted
 	// ErrJoinRefused means that the node cannot become a member of that cluster.
-	ErrJoinRefused = kv.ErrJoinRefused
+	ErrJoinRefused = contract.ErrJoinRefused
 	// ErrChangeRefused means that a change of the cluster is not possible. The error says why.
-	ErrChangeRefused = kv.ErrChangeRefused
+	ErrChangeRefused = contract.ErrChangeRefused
 	// ErrInvalidConfig means that the configuration has faults. The error lists all of them.
-	ErrInvalidConfig = kv.ErrInvalidConfig
+	ErrInvalidConfig = contract.ErrInvalidConfig
 )
 
 // refused returns the error of a request that was not executed.

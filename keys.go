@@ -6,10 +6,10 @@ import (
 	"iter"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/rules"
-	"github.com/dynamo-kv/dynamo/internal/service"
+	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // Keys lists the keys of the cluster that begin with prefix, in no order. It lists each key once if the
@@ -41,7 +41,7 @@ func (n *Node) keys(ctx context.Context, list rules.Lister, prefix string, optio
 // pages returns the keys of all pages of a query, whose timeout may be 0. r has the cursor, the name and the error
 // of its options.
 func (n *Node) pages(ctx context.Context, list rules.Lister, q rules.KeysQuery, r *request) iter.Seq2[string, error] {
-	return kv.Keys(r.cursor, func(cursor string) ([][]byte, string, error) {
+	return contract.Keys(r.cursor, func(cursor string) ([][]byte, string, error) {
 		if r.err != nil {
 			return nil, "", named(refused(q.Op(), r.err), r.name)
 		}
@@ -68,13 +68,13 @@ func (n *Node) page(ctx context.Context, list rules.Lister, q rules.KeysQuery) (
 }
 
 // backend is the node as a backend of package rules.
-type backend struct{ *service.Service }
+type backend struct{ *wholenode.Service }
 
 // Do implements rules.Backend.
 func (b backend) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
 	r, err := b.Service.Do(ctx, q, timeout)
 	if err != nil {
-		r.Code = kv.CodeOf(err)
+		r.Code = contract.CodeOf(err)
 	}
 	return r
 }

@@ -10,13 +10,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/credentials"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/service"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // Node is a member of a cluster inside this process. Its methods may be called by several
@@ -24,7 +24,7 @@ import (
 type Node struct {
 	id      id.Node
 	cfg     *Config
-	service *service.Service
+	service *wholenode.Service
 	options *sync.Pool // of *wrap.Options
 	testHandle
 }
@@ -51,7 +51,7 @@ func NewNode(id, listenAddr string, cfg *Config) (*Node, error) {
 	}
 	cfg = cfg.clone()
 	options := cfg.serviceOptions(self, listenAddr)
-	s, err := service.New(options)
+	s, err := wholenode.New(options)
 	if err != nil {
 		return nil, invalidConfig([]error{err})
 	}

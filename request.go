@@ -4,21 +4,21 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/opaque"
-	"github.com/dynamo-kv/dynamo/internal/rules"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // request is a request with its options.
 type request struct {
 	core.Request
-	timeout  time.Duration // 0: the default for the size of the value
-	lifetime kv.Lifetime   // of the value of a put
-	met      *QuorumMet    // set at the end, if not nil
-	cursor   *string       // of Keys; may be nil
-	name     string        // of WithRequestID
+	timeout  time.Duration     // 0: the default for the size of the value
+	lifetime contract.Lifetime // of the value of a put
+	met      *QuorumMet        // set at the end, if not nil
+	cursor   *string           // of Keys; may be nil
+	name     string            // of WithRequestID
 	limits   rules.Limits
 	err      error // the first error of an argument or option
 }

@@ -5,26 +5,26 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"github.com/dynamo-kv/dynamo/internal/admission"
-	"github.com/dynamo-kv/dynamo/internal/backoff"
-	"github.com/dynamo-kv/dynamo/internal/breaker"
-	"github.com/dynamo-kv/dynamo/internal/certs"
-	"github.com/dynamo-kv/dynamo/internal/coordinator"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/latency"
-	"github.com/dynamo-kv/dynamo/internal/rules"
-	"github.com/dynamo-kv/dynamo/internal/service"
-	"github.com/dynamo-kv/dynamo/internal/settings"
-	"github.com/dynamo-kv/dynamo/internal/space"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	"github.com/dynamo-kv/dynamo/internal/calc/latency"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
+	"github.com/dynamo-kv/dynamo/internal/host/tracing"
+	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
+	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/space"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
-	"github.com/dynamo-kv/dynamo/internal/tracing"
 )
 
 // serviceOptions returns the options of the service that runs a node with this configuration.
-func (c *Config) serviceOptions(self id.Node, listenAddr string) service.Options {
-	o := service.Options{
+func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Options {
+	o := wholenode.Options{
 		Addr: listenAddr, MonitorAddr: c.MonitorAddr, RedisAddr: c.RedisAddr, Advertise: c.AdvertiseAddr, Seeds: c.Seeds, Users: c.Users,
 		Storage: c.storageOptions(self),
 		Tracing: tracing.Options{Endpoint: c.Tracing.Endpoint, SampleRatio: c.Tracing.SampleRatio},

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/settings"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
 )
 
 // options returns the options of a node's service for a configuration.

@@ -5,9 +5,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/types"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // Counter returns the counter with a key. It sends no request. The options apply to each request of the counter, so use

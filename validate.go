@@ -14,9 +14,9 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/dynamo-kv/dynamo/internal/histogram"
-	"github.com/dynamo-kv/dynamo/internal/membership"
-	"github.com/dynamo-kv/dynamo/internal/settings"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership"
+	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // maxInFlight is the largest number of requests that a batch runs at a time. It keeps the

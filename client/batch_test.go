@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // fakeOperation runs requests that are numbers.

@@ -11,8 +11,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/dynamo-kv/dynamo/internal/credentials"
-	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 )
 
 // Config configures a client. Start with [DefaultConfig] and change what you need. A zero
@@ -49,8 +49,8 @@ type Config struct {
 
 // The limits of a timeout are those of the nodes.
 const (
-	minTimeout = kv.MinTimeout
-	maxTimeout = kv.MaxTimeout
+	minTimeout = contract.MinTimeout
+	maxTimeout = contract.MaxTimeout
 )
 
 // maxDatacentreBytes is the limit of the nodes for the name of a datacentre.

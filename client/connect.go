@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/frame"
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
 // connection sends messages of requests to a node and receives messages of replies.

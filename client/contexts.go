@@ -4,7 +4,7 @@ import (
 	"container/list"
 	"sync"
 
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 const (

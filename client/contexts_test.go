@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/version"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // covering returns a context for a key that covers one write.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/backoff"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // maxDoublings limits how often the time of an attempt doubles. From 1 ms it then reaches the longest timeout.
@@ -289,7 +289,7 @@ const unknownOperation = "the request has no "
 // unsupported returns the failure that a node of this release would report in place of f.
 func unsupported(o op, f *dynamov1.Failure) *dynamov1.Failure {
 	out := &dynamov1.Failure{
-		Reason: dynamov1.Reason_REASON_UNSUPPORTED, Message: kv.CodeUnsupported.Info().Message, RequestId: f.RequestId,
+		Reason: dynamov1.Reason_REASON_UNSUPPORTED, Message: contract.CodeUnsupported.Info().Message, RequestId: f.RequestId,
 	}
 	if o.writes() {
 		out.Outcome = dynamov1.WriteOutcome_WRITE_OUTCOME_NOT_WRITTEN

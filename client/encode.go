@@ -5,7 +5,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 )
 
 // encoder encodes messages of requests. It reuses its memory. The zero value is ready to
@@ -53,7 +53,7 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 		s.put.W, s.put.Quorum, s.put.WriteId = r.W, r.quorum(), r.WriteID[:]
 		s.put.Ttl, s.put.Expires = uint64(r.Lifetime.TTL), expiresOf(r.Lifetime)
 		s.request.Op = &s.putOf
-		if r.Lifetime != (kv.Lifetime{}) {
+		if r.Lifetime != (contract.Lifetime{}) {
 			s.request.Op = &s.endingOf
 		}
 	case opDelete:
@@ -93,7 +93,7 @@ func (e *encoder) encode(alloc func(size int) []byte) {
 }
 
 // expiresOf returns the fixed expiry time of a lifetime in Unix nanoseconds, or 0 if it has none.
-func expiresOf(l kv.Lifetime) int64 {
+func expiresOf(l contract.Lifetime) int64 {
 	if l.Expires.IsZero() {
 		return 0
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 )
 
 // errMalformed is the kind of error for a reply that the client does not understand.
@@ -57,7 +57,7 @@ func (c *Client) ended(ctx context.Context, r *request) *Error {
 	case errors.Is(ctx.Err(), context.Canceled):
 		e.Kind = context.Canceled
 	case r.stale:
-		e.Kind, e.Detail = ErrStale, kv.CodeStale.Info().Message
+		e.Kind, e.Detail = ErrStale, contract.CodeStale.Info().Message
 	case r.unanswered == 0 && errors.Is(r.last, errFull):
 		e.Kind, e.Detail = ErrOverloaded, r.last.Error()
 	case r.unanswered > 0:
@@ -109,6 +109,6 @@ func failed(r *request, f *dynamov1.Failure) *Error {
 // kindOf returns the kind of error for the reason of a failure. A reason and its code have
 // the same name.
 func kindOf(r dynamov1.Reason) error {
-	code := kv.CodeNamed(strings.ToLower(strings.TrimPrefix(r.String(), "REASON_")))
+	code := contract.CodeNamed(strings.ToLower(strings.TrimPrefix(r.String(), "REASON_")))
 	return cmp.Or(code.Info().Err, errMalformed)
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net"
 
-	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 )
 
 // TLSFiles names the PEM files of a client.

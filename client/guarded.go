@@ -6,8 +6,8 @@ import (
 	"iter"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/opaque"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // Guarded returns the guarded key with a name: a linearizable key that supports compare-and-set. It sends no

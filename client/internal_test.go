@@ -13,11 +13,11 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/backoff"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/latency"
-	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/calc/latency"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // FuzzReplies checks that any reply gives a result or an error.

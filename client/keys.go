@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 )
 
 // Keys lists the keys of the cluster that begin with prefix, in no order. It lists each key once if the
@@ -26,7 +26,7 @@ func (c *Client) Keys(ctx context.Context, prefix string, options ...Option) ite
 }
 
 func (c *Client) keys(ctx context.Context, o op, prefix string, options []Option) iter.Seq2[string, error] {
-	return kv.Keys(new(request).apply(options).Cursor, func(cursor string) ([][]byte, string, error) {
+	return contract.Keys(new(request).apply(options).Cursor, func(cursor string) ([][]byte, string, error) {
 		return c.page(ctx, o, prefix, cursor, options)
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // lists answers requests for pages of the keys k0 to k5, two at a time. The cursor is the next number.

@@ -3,7 +3,7 @@ package client
 import (
 	"errors"
 
-	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -48,7 +48,7 @@ var ErrBreakerOpen = store.ErrBreakerOpen
 // The kinds of errors of the client itself.
 var (
 	// ErrInvalidConfig means that the configuration has faults. The error lists all of them.
-	ErrInvalidConfig = kv.ErrInvalidConfig
+	ErrInvalidConfig = contract.ErrInvalidConfig
 	// ErrClosed means that the client was closed.
 	ErrClosed = errors.New("client closed")
 )

@@ -4,9 +4,9 @@ import (
 	"math"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/backoff"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 const (

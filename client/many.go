@@ -6,8 +6,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/version"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // Got is the result of GetMany for one key.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/latency"
+	"github.com/dynamo-kv/dynamo/internal/calc/latency"
 )
 
 // publishEvery is the number of answers after which a node's percentile is computed again.

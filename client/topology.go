@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/latency"
-	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/calc/latency"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // topology says which nodes own which keys in one datacentre. Apart from silent, it is immutable once it is

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/types"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 // Counter returns the counter with a key. It sends no request. The options apply to each request

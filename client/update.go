@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
 const (
@@ -112,7 +112,7 @@ func notWritten(err error) error {
 
 // forReads returns the options of an update's reads.
 func forReads(options []Option) []Option {
-	return append(slices.Clip(options), func(o *wrap.Options) { o.Settle, o.Lifetime = nil, kv.Lifetime{} })
+	return append(slices.Clip(options), func(o *wrap.Options) { o.Settle, o.Lifetime = nil, contract.Lifetime{} })
 }
 
 // forWrites returns the options of an update's writes.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 

@@ -16,11 +16,11 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/credentials"
-	"github.com/dynamo-kv/dynamo/internal/self"
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
-	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
 const usersSecret = "the secret"

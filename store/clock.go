@@ -3,8 +3,8 @@ package store
 import (
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/opaque"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // Ordering is the result of comparing two clocks.

@@ -3,8 +3,8 @@ package store
 import (
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/opaque"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // Context covers the values of a key that a client has seen. Reads and writes return it. A

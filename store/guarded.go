@@ -6,8 +6,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/opaque"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // GuardedStore is a [Store] with guarded keys. A *dynamo.Node and a *client.Client implement it.
@@ -158,7 +158,7 @@ func changeOf(old GuardedValue, change func(GuardedValue) ([]byte, error), o *op
 		q = requestOf(opaque.GuardedPut, o)
 		q.Value = value
 		if o.KeepExpiry && old.Exists() {
-			q.Lifetime = kv.Lifetime{Expires: old.Expires}
+			q.Lifetime = contract.Lifetime{Expires: old.Expires}
 		}
 	}
 	q.If, q.Present = ifVersion(old.Version), true
@@ -198,7 +198,7 @@ func (g *Guarded) request(op opaque.GuardedOp, options []Option) (opaque.Guarded
 		o.Reject(errors.New("KeepExpiry is only allowed as an option of a call of Change"))
 	case op == opaque.GuardedGet && o.If.Kind != opaque.Always:
 		o.Reject(errors.New("conditions are only allowed for writes"))
-	case op != opaque.GuardedPut && o.Lifetime != kv.Lifetime{}:
+	case op != opaque.GuardedPut && o.Lifetime != contract.Lifetime{}:
 		o.Reject(errors.New("WithTTL and WithExpires are only allowed for puts"))
 	}
 	if err := checkKeyOptions(o); err != nil {
@@ -217,11 +217,11 @@ func (g *Guarded) options(op opaque.GuardedOp, ofCall []Option) *options {
 		o.Reject(errors.New("a condition belongs to a single write; pass it to Put or Delete"))
 	}
 	ofKey := o.Lifetime
-	o.Lifetime = kv.Lifetime{}
+	o.Lifetime = contract.Lifetime{}
 	for _, option := range ofCall {
 		option(o)
 	}
-	if op == opaque.GuardedPut && o.Lifetime == (kv.Lifetime{}) {
+	if op == opaque.GuardedPut && o.Lifetime == (contract.Lifetime{}) {
 		o.Lifetime = ofKey
 	}
 	return o

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/opaque"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // IfMissing makes the write of a guarded key succeed only if the key does not exist.

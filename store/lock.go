@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/opaque"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // The TTL of a lock.

@@ -12,8 +12,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/backoff"
-	"github.com/dynamo-kv/dynamo/internal/opaque"
+	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // claim sends the requests of one call of Lock. No other claim has its value. So the key shows whether a write with an

@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/opaque"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
 	"github.com/dynamo-kv/dynamo/store"
 )
 

@@ -5,9 +5,9 @@ import (
 	"math"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/opaque"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // Option sets an option of one request, to a node or through a client. The request fails with [ErrInvalidRequest] if
@@ -52,7 +52,7 @@ func checkReplicas(name string, n int) error {
 // value that never expires.
 func WithTTL(d time.Duration) Option {
 	return func(o *options) {
-		o.Reject(kv.CheckTTL(d))
+		o.Reject(contract.CheckTTL(d))
 		o.Lifetime.TTL = d
 	}
 }
@@ -72,7 +72,7 @@ func WithExpires(t time.Time) Option {
 // of a client. An earlier deadline of the context still applies.
 func WithTimeout(d time.Duration) Option {
 	return func(o *options) {
-		o.Reject(kv.CheckTimeout(d))
+		o.Reject(contract.CheckTimeout(d))
 		o.Timeout = d
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"iter"
 
-	"github.com/dynamo-kv/dynamo/internal/opaque"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // Store reads and writes the keys of a cluster. A *dynamo.Node and a *client.Client implement it, so a program can begin

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/opaque"
-	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // Counter is a number to which many clients can add at the same time, through any nodes. [Store.Counter] returns one.

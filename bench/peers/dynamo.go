@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
 // dynamo is a cluster of three nodes of this project with default settings, used through the Go

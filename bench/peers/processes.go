@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
 // stopTimeout is the time after which a server is killed, if SIGTERM has not stopped it.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
 // relays carry the connections between the servers of a store, so that one server can be cut off from the others. Clients

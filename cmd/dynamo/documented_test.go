@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/settings"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
 	"github.com/dynamo-kv/dynamo/internal/testkit/generated"
 )
 

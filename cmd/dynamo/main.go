@@ -19,7 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/serve"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/sizing"
-	"github.com/dynamo-kv/dynamo/internal/self"
+	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 )
 
 func main() {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/metrics"
+	"github.com/dynamo-kv/dynamo/internal/host/metrics"
 )
 
 // newVersion returns the command dynamo version.

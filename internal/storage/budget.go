@@ -1,6 +1,6 @@
 package storage
 
-import "github.com/dynamo-kv/dynamo/internal/core"
+import "github.com/dynamo-kv/dynamo/internal/model/core"
 
 // Budget compares the pairs that a scan has returned with its limit. All engines use
 // it, so that a limit means the same for each of them.

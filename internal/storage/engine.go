@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/histogram"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 )
 
 // Errors of engines and of Open. Use errors.Is to compare them.

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/dynamo-kv/dynamo/internal/shell"
+	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
 
 // Open opens the engine that the options name. drivers are the known engines. If Open

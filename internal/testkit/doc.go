@@ -1,5 +1,5 @@
 // Package testkit is the folder of the code that only tests use. No package outside of it imports
-// one of these, except in its tests; internal/archtest checks this.
+// one of these, except in its tests; archtest checks this.
 //
 //   - sim runs the machines of whole clusters in virtual time, with faults.
 //   - audit checks what the clients of a cluster have seen.
@@ -9,6 +9,7 @@
 //   - coretest has a store in memory for tests of the machines, and runs their scenarios.
 //   - testclient sends HTTP requests to nodes of any release.
 //   - membertest has the lowest parts of membership, for tests of the other parts.
+//   - archtest checks which package may import which.
 //   - generated keeps the tables of the manual equal to the code.
 //   - eventually waits for a state, and seeded fixes the seed of random properties.
 //

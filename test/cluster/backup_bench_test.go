@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/enginebench"
+	"github.com/dynamo-kv/dynamo/internal/ops/enginebench"
 )
 
 // BenchmarkBackup measures `dynamo backup`, and `dynamo restore` into an empty cluster. Both clusters have three

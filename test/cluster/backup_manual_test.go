@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	compiled "github.com/dynamo-kv/dynamo/test/program"
+	compiled "github.com/dynamo-kv/dynamo/test/internal/program"
 )
 
 // run runs a command line of the manual against the node, and returns its standard output.

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/frame"
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
 )
 
 // floodTimeout is the timeout of requests in a flood.

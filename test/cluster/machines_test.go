@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // Tests of tier 3 and of upgrades run real processes and cause faults. Clients use a few keys all the

@@ -21,12 +21,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
-	"github.com/dynamo-kv/dynamo/internal/version"
-	compiled "github.com/dynamo-kv/dynamo/test/program"
+	compiled "github.com/dynamo-kv/dynamo/test/internal/program"
 )
 
 // programs is the folder for the programs that the tests build.

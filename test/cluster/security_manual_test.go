@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 

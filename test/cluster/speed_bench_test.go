@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/server"
-	"github.com/dynamo-kv/dynamo/internal/transport/mux"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
+	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
 )
 
 // BenchmarkSpeed measures a table in contributing/speed.md: N=3, R=W=2, three nodes as processes
@@ -118,11 +118,11 @@ func bareHTTP(value []byte) (addr string, err error) {
 		ReadHeaderTimeout: time.Minute, ReadTimeout: time.Minute, WriteTimeout: time.Minute, IdleTimeout: time.Minute,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			h := w.Header()
-			h.Set(server.HeaderRequestID, "d1f0a6b5c4e39287")
-			h.Set(server.HeaderContext, "ATLG13_Eo3MJAQECbjGSfsIilq3_sgUBAIS_slw")
-			h.Set(server.HeaderAcknowledged, "2")
-			h.Set(server.HeaderRequired, "2")
-			h.Set(server.HeaderQuorum, "replicas=2; fallbacks=0; required=2")
+			h.Set(httpapi.HeaderRequestID, "d1f0a6b5c4e39287")
+			h.Set(httpapi.HeaderContext, "ATLG13_Eo3MJAQECbjGSfsIilq3_sgUBAIS_slw")
+			h.Set(httpapi.HeaderAcknowledged, "2")
+			h.Set(httpapi.HeaderRequired, "2")
+			h.Set(httpapi.HeaderQuorum, "replicas=2; fallbacks=0; required=2")
 			if r.Method == http.MethodPut {
 				_, _ = io.ReadFull(r.Body, make([]byte, r.ContentLength))
 				w.WriteHeader(http.StatusNoContent)
@@ -131,7 +131,7 @@ func bareHTTP(value []byte) (addr string, err error) {
 			h.Set("Content-Type", "application/octet-stream")
 			h.Set("X-Content-Type-Options", "nosniff")
 			h.Set("Content-Length", strconv.Itoa(len(value)))
-			h.Set(server.HeaderTimestamp, "2026-11-26T16:44:15.260123456Z")
+			h.Set(httpapi.HeaderTimestamp, "2026-11-26T16:44:15.260123456Z")
 			_, _ = w.Write(value)
 		}),
 	}

@@ -15,7 +15,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	remote "github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 )
 
 // steady is a steady load. Each caller writes its own keys and reads them again, so each read has

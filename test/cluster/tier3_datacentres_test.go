@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )

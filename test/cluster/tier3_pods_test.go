@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	remote "github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	remote "github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // largeSibling is the size of a large sibling in bytes. A set of three of them is too large for one

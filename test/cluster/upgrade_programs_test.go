@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/test/compat/released"
-	compiled "github.com/dynamo-kv/dynamo/test/program"
+	compiled "github.com/dynamo-kv/dynamo/test/internal/program"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // program is a program of dynamo.
@@ -79,7 +79,10 @@ var leastTTL = regexp.MustCompile(`(?m)^const MinTombstoneTTL = .*$`)
 // forgetful builds a program that can forget deleted keys after forgetTime. Others need seven
 // minutes, in case a message or a disk is that old. Nothing else is different.
 func forgetful(source, release string) (program, error) {
-	file := filepath.Join(source, "internal", "id", "limits.go")
+	file := filepath.Join(source, "internal", "model", "id", "limits.go")
+	if !released.HasGroups(source) {
+		file = filepath.Join(source, "internal", "id", "limits.go")
+	}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return program{}, err

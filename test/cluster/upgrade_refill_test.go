@@ -13,7 +13,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 

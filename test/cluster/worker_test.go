@@ -23,12 +23,12 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/self"
-	"github.com/dynamo-kv/dynamo/internal/transport"
-	"github.com/dynamo-kv/dynamo/internal/transport/grpcstream"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/transport"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/grpcstream"
+	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 )
 
 // nodeEnv makes the test program run a node for a benchmark. Its value is a workerSpec as JSON.

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // TestBackups restores the backups of each release into a new cluster. The first release had none.

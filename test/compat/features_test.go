@@ -6,9 +6,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/test/compat/released"
-	"github.com/dynamo-kv/dynamo/test/compat/schema"
-	compiled "github.com/dynamo-kv/dynamo/test/program"
+	compiled "github.com/dynamo-kv/dynamo/test/internal/program"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
+	"github.com/dynamo-kv/dynamo/test/internal/schema"
 )
 
 // present builds the current program once and returns its path.

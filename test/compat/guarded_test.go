@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/doctor"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // guardedOf returns the guarded keys of an unpacked archive. Releases that know guarded keys must have recorded some.

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/rpc"
-	"github.com/dynamo-kv/dynamo/internal/types"
-	"github.com/dynamo-kv/dynamo/internal/version"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/server/debugapi"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // contentOf returns what a node's own replica means at a time, if clients expect this type. stored is false if
@@ -51,13 +51,13 @@ func timeText(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC33
 
 // setOf decodes a replica.
 func setOf(replica json.RawMessage) (set version.Siblings, err error) {
-	var reply rpc.GetReply
+	var reply debugapi.GetReply
 	if err := json.Unmarshal(replica, &reply); err != nil {
 		return set, err
 	}
 	var vector, dots []version.Dot
 	for actor, counter := range reply.Clock.Vector {
-		vector, err = appendDot(vector, rpc.Dot{Actor: actor, Counter: counter}, err)
+		vector, err = appendDot(vector, debugapi.Dot{Actor: actor, Counter: counter}, err)
 	}
 	for _, d := range reply.Clock.Dots {
 		dots, err = appendDot(dots, d, err)
@@ -93,7 +93,7 @@ func setOf(replica json.RawMessage) (set version.Siblings, err error) {
 }
 
 // appendDot appends a dot, unless there was an error before.
-func appendDot(list []version.Dot, d rpc.Dot, before error) ([]version.Dot, error) {
+func appendDot(list []version.Dot, d debugapi.Dot, before error) ([]version.Dot, error) {
 	if before != nil {
 		return nil, before
 	}

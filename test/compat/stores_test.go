@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/doctor"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
-	"github.com/dynamo-kv/dynamo/internal/version"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // releases returns the short commits of all releases whose data is recorded.

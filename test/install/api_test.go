@@ -16,7 +16,7 @@ func TestAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	commit, err := os.ReadFile(filepath.Join("..", "compat", "released", "latest.txt"))
+	commit, err := os.ReadFile(filepath.Join("..", "internal", "released", "latest.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}

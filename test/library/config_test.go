@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/settings"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 )
 
 func TestDefaultConfigIsValid(t *testing.T) {

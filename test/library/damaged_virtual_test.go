@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 )
 
 // flipOn changes a byte of a value that the lss engine has stored on the disk of machine i. It

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/backup"
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
 // The backup finds the lock released. The old cluster then changes its owners, and issues another token.

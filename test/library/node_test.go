@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

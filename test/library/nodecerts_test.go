@@ -24,18 +24,18 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/certs"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/rpc"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/net/transport"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/tcpframes"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
+	"github.com/dynamo-kv/dynamo/internal/server/debugapi"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
-	"github.com/dynamo-kv/dynamo/internal/transport"
-	"github.com/dynamo-kv/dynamo/internal/transport/framed"
-	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
-	"github.com/dynamo-kv/dynamo/internal/transport/wire"
 )
 
 // withCertificate returns a configuration with the certificate of a node.
@@ -91,7 +91,7 @@ func (i *intruder) frames(from string) error {
 		i.t.Fatal(err)
 	}
 	conn := frame.NewConn(c, 1<<20)
-	if _, err := io.WriteString(c, framed.Preface); err != nil {
+	if _, err := io.WriteString(c, tcpframes.Preface); err != nil {
 		return err
 	}
 	if _, err := conn.Next(); err != nil { // the hello
@@ -175,8 +175,8 @@ func TestClientsAreNoNodes(t *testing.T) {
 
 	hint := `{"original_node":"n2",` + forged[1:]
 	for path, body := range map[string]string{
-		rpc.GetPath: `{"key":"k"}`, rpc.PutPath: forged, rpc.HintPath: hint, rpc.GossipPath: `{"from_node":"alice","members":[]}`,
-		rpc.SyncPath: `{}`, httpjson.HelloPath: "", httpjson.EnvelopesPath: `{"from":"n2"}`,
+		debugapi.GetPath: `{"key":"k"}`, debugapi.PutPath: forged, debugapi.HintPath: hint, debugapi.GossipPath: `{"from_node":"alice","members":[]}`,
+		debugapi.SyncPath: `{}`, httpjson.HelloPath: "", httpjson.EnvelopesPath: `{"from":"n2"}`,
 	} {
 		if code, fault := alice.post(path, body); code != http.StatusForbidden || !strings.Contains(fault, "only nodes may use this path") {
 			t.Errorf("%s answers a client with %d %s", path, code, fault)
@@ -216,11 +216,11 @@ func TestNodesHaveOneName(t *testing.T) {
 		}
 	}
 	for from, want := range map[string]int{"n9": http.StatusOK, "n2": http.StatusForbidden} {
-		if code, fault := other.post(rpc.GossipPath, fmt.Sprintf(`{"from_node":%q,"members":[]}`, from)); code != want {
+		if code, fault := other.post(debugapi.GossipPath, fmt.Sprintf(`{"from_node":%q,"members":[]}`, from)); code != want {
 			t.Errorf("n9 gossips as %s: %d %s", from, code, fault)
 		}
 	}
-	if code, fault := other.post(rpc.PutPath, forged); code != http.StatusOK {
+	if code, fault := other.post(debugapi.PutPath, forged); code != http.StatusOK {
 		t.Errorf("a node stores a version: %d %s", code, fault)
 	}
 	if _, err := dynamo.NewNode("n1", "127.0.0.1:0", withCertificate(memoryConfig(1), a.Node("n9"))); !errors.Is(err, dynamo.ErrInvalidConfig) || !strings.Contains(err.Error(), "n9") {

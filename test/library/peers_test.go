@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/tcpframes"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
-	"github.com/dynamo-kv/dynamo/internal/transport/framed"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // Each node sends with its own transport and accepts all of them, so clusters can be mixed.
@@ -57,7 +57,7 @@ func TestTransports(t *testing.T) {
 
 // The setting decides the protocol, which the first bytes of a connection show.
 func TestTransportIsUsed(t *testing.T) {
-	for by, want := range map[string]string{dynamo.TransportTCP: framed.Preface, dynamo.TransportGRPC: "PRI * HTTP/2.0", dynamo.TransportHTTP: "GET /rpc/hello "} {
+	for by, want := range map[string]string{dynamo.TransportTCP: tcpframes.Preface, dynamo.TransportGRPC: "PRI * HTTP/2.0", dynamo.TransportHTTP: "GET /rpc/hello "} {
 		t.Run(by, func(t *testing.T) {
 			seed := transporttest.Listen(t, "")
 			defer func() { _ = seed.Close() }()

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/rpc"
+	"github.com/dynamo-kv/dynamo/internal/server/debugapi"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 
@@ -58,19 +58,19 @@ func callRPC[Reply any](r *rpcClient, n *dynamo.Node, path string, q any) (reply
 	return reply, err
 }
 
-func (r *rpcClient) get(n *dynamo.Node, key string) rpc.GetReply {
+func (r *rpcClient) get(n *dynamo.Node, key string) debugapi.GetReply {
 	r.t.Helper()
-	got, err := callRPC[rpc.GetReply](r, n, rpc.GetPath, &rpc.GetRequest{Key: rpc.KeyOf([]byte(key))})
+	got, err := callRPC[debugapi.GetReply](r, n, debugapi.GetPath, &debugapi.GetRequest{Key: debugapi.KeyOf([]byte(key))})
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	return got
 }
 
-func (r *rpcClient) put(n *dynamo.Node, key string, v rpc.Version) error {
+func (r *rpcClient) put(n *dynamo.Node, key string, v debugapi.Version) error {
 	r.t.Helper()
-	got, err := callRPC[rpc.PutReply](r, n, rpc.PutPath, &rpc.PutRequest{
-		Key: rpc.KeyOf([]byte(key)), Versions: rpc.Versions{Value: &v},
+	got, err := callRPC[debugapi.PutReply](r, n, debugapi.PutPath, &debugapi.PutRequest{
+		Key: debugapi.KeyOf([]byte(key)), Versions: debugapi.Versions{Value: &v},
 	})
 	if got.Success != (err == nil) || (got.Error == "") != (err == nil) {
 		r.t.Errorf("the put of %q is answered with %+v, %v", key, got, err)
@@ -78,20 +78,20 @@ func (r *rpcClient) put(n *dynamo.Node, key string, v rpc.Version) error {
 	return err
 }
 
-func (r *rpcClient) hint(n *dynamo.Node, original, key string, v rpc.Version) {
+func (r *rpcClient) hint(n *dynamo.Node, original, key string, v debugapi.Version) {
 	r.t.Helper()
-	got, err := callRPC[rpc.PutReply](r, n, rpc.HintPath, &rpc.HintRequest{
-		OriginalNode: original, Key: rpc.KeyOf([]byte(key)), Versions: rpc.Versions{Value: &v},
+	got, err := callRPC[debugapi.PutReply](r, n, debugapi.HintPath, &debugapi.HintRequest{
+		OriginalNode: original, Key: debugapi.KeyOf([]byte(key)), Versions: debugapi.Versions{Value: &v},
 	})
 	if err != nil || !got.Success {
 		r.t.Fatalf("the hint of %q for %s is answered with %+v, %v", key, original, got, err)
 	}
 }
 
-func (r *rpcClient) sync(n *dynamo.Node, start, end, root string) rpc.SyncReply {
+func (r *rpcClient) sync(n *dynamo.Node, start, end, root string) debugapi.SyncReply {
 	r.t.Helper()
-	got, err := callRPC[rpc.SyncReply](r, n, rpc.SyncPath, &rpc.SyncRequest{
-		KeyRange: rpc.KeyRange{Start: start, End: end}, TreeRoot: root,
+	got, err := callRPC[debugapi.SyncReply](r, n, debugapi.SyncPath, &debugapi.SyncRequest{
+		KeyRange: debugapi.KeyRange{Start: start, End: end}, TreeRoot: root,
 	})
 	if err != nil {
 		r.t.Fatal(err)
@@ -100,8 +100,8 @@ func (r *rpcClient) sync(n *dynamo.Node, start, end, root string) rpc.SyncReply 
 }
 
 // byHand returns a version as a person would write it, without a dot.
-func byHand(data string, seen map[string]uint64) rpc.Version {
-	return rpc.Version{Data: []byte(data), VectorClock: seen, Timestamp: rpc.Time{Time: time.Date(2026, 11, 26, 10, 0, 0, 1, time.UTC)}}
+func byHand(data string, seen map[string]uint64) debugapi.Version {
+	return debugapi.Version{Data: []byte(data), VectorClock: seen, Timestamp: debugapi.Time{Time: time.Date(2026, 11, 26, 10, 0, 0, 1, time.UTC)}}
 }
 
 func TestRPCPut(t *testing.T) {
@@ -170,10 +170,10 @@ func TestRPCPutOfOneSibling(t *testing.T) {
 			t.Errorf("after %d puts of siblings there are %d", i+1, len(got.Values))
 		}
 	}
-	q := &rpc.PutRequest{
-		Key: rpc.KeyOf([]byte("whole")), Versions: rpc.Versions{Versions: whole.Values, Clock: &whole.Clock},
+	q := &debugapi.PutRequest{
+		Key: debugapi.KeyOf([]byte("whole")), Versions: debugapi.Versions{Versions: whole.Values, Clock: &whole.Clock},
 	}
-	if _, err := callRPC[rpc.PutReply](r, empty, rpc.PutPath, q); err != nil {
+	if _, err := callRPC[debugapi.PutReply](r, empty, debugapi.PutPath, q); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(whole, r.get(empty, "whole")); diff != "" {
@@ -275,15 +275,15 @@ func narrow(r *rpcClient, a, b *dynamo.Node, first, last uint64) []string {
 
 func TestRPCGossip(t *testing.T) {
 	nodes, r := startCluster(t, 2, memoryConfig(2)), newRPC(t)
-	ask := func(q *rpc.GossipRequest) rpc.GossipReply {
+	ask := func(q *debugapi.GossipRequest) debugapi.GossipReply {
 		t.Helper()
-		got, err := callRPC[rpc.GossipReply](r, nodes[0], rpc.GossipPath, q)
+		got, err := callRPC[debugapi.GossipReply](r, nodes[0], debugapi.GossipPath, q)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return got
 	}
-	got := ask(&rpc.GossipRequest{FromNode: "a-stranger"})
+	got := ask(&debugapi.GossipRequest{FromNode: "a-stranger"})
 	if len(got.Members) != 2 || got.Members[1].Address != nodes[1].Addr() || len(got.Members[0].Tokens) != 16 || got.Merged {
 		t.Fatalf("the reply to an unknown node is %+v", got)
 	}
@@ -291,11 +291,11 @@ func TestRPCGossip(t *testing.T) {
 	record := *third.Record
 	third.NodeID, third.Address, third.Record = "n3", "127.0.0.1:1", &record
 	record.State, record.Incarnation = "left", 1 // so that it gets no partitions
-	if merged := ask(&rpc.GossipRequest{FromNode: "n3", Cluster: got.Cluster, Members: []rpc.Member{third}}); !merged.Merged {
+	if merged := ask(&debugapi.GossipRequest{FromNode: "n3", Cluster: got.Cluster, Members: []debugapi.Member{third}}); !merged.Merged {
 		t.Errorf("a new record is ignored: %+v", merged)
 	}
 	eventually.Reaches(t, "the other node to know that n3 has left", nodes[1].Status, func(s dynamo.Status) bool { return len(s.Members) == 3 && memberOf(s, "n3").State == "left" })
-	_, err := callRPC[rpc.GossipReply](r, nodes[0], rpc.GossipPath, &rpc.GossipRequest{FromNode: "n3", Cluster: "0000000000000007"})
+	_, err := callRPC[debugapi.GossipReply](r, nodes[0], debugapi.GossipPath, &debugapi.GossipRequest{FromNode: "n3", Cluster: "0000000000000007"})
 	if !errors.Is(err, statusError(http.StatusConflict)) {
 		t.Errorf("gossip of another cluster: %v", err)
 	}

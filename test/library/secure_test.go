@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/httpjson"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
-	"github.com/dynamo-kv/dynamo/internal/transport/httpjson"
 )
 
 // httpsClient returns a client with a TLS configuration that keeps no connections.

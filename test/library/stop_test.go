@@ -18,9 +18,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/service"
-	"github.com/dynamo-kv/dynamo/internal/settings"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
 )
 
 // When a node stops, running requests of the embedding program can still end, like those of clients.
@@ -42,7 +42,7 @@ func TestVirtualStopWaits(t *testing.T) {
 		if err := <-written; err != nil {
 			t.Errorf("the put ends with %v", err)
 		}
-		if took := time.Since(began); took >= service.StopGrace {
+		if took := time.Since(began); took >= wholenode.StopGrace {
 			t.Errorf("the stop takes %v, although there are no more requests", took)
 		}
 	})
@@ -135,7 +135,7 @@ func TestVirtualStopIsAnnounced(t *testing.T) {
 		stopped := time.Now()
 		l.stop(h.node, h.slow)
 		h.node = nil
-		if took := time.Since(stopped); took < settings.DefaultStopDelay || took > settings.DefaultStopDelay+service.LeaveTime {
+		if took := time.Since(stopped); took < settings.DefaultStopDelay || took > settings.DefaultStopDelay+wholenode.LeaveTime {
 			t.Errorf("the stop takes %v, although all clients have left", took)
 		}
 		clients.Wait()
@@ -154,7 +154,7 @@ func TestVirtualStopClosesThePortFirst(t *testing.T) {
 			_ = first.conn.Close()
 			var client sync.WaitGroup
 			client.Go(func() {
-				l.pass(settings.DefaultStopDelay + service.LeaveTime/2)
+				l.pass(settings.DefaultStopDelay + wholenode.LeaveTime/2)
 				if conn, err := l.net.Dialer("client")(t.Context(), "n1:7171"); err == nil {
 					t.Errorf("%s: the port is open after the delay", transport)
 					_ = conn.Close()

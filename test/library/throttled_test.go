@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 )
 
 // The storage engine learns that requests are slow, and that they are fast again.

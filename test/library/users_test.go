@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
-	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
 // A metric counts requests with a wrong secret.

@@ -13,15 +13,15 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynamo-kv/dynamo"
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
-	"github.com/dynamo-kv/dynamo/internal/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
-	"github.com/dynamo-kv/dynamo/internal/version"
-	"github.com/dynamo-kv/dynamo/internal/wrap"
 )
 
 // These are the tests of tier 2 (contributing/testing.md). Whole nodes, as users embed them, run in virtual

@@ -11,24 +11,24 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/testkit/generated"
 )
 
-// docs/errors.md has each code of package kv, with its statuses and its comment.
+// docs/errors.md has each code of package contract, with its statuses and its comment.
 func TestDocumentedErrors(t *testing.T) {
 	table := generated.NewTable("code", "HTTP", "gRPC", "Go", "cause, and what to do")
 	sources := codeSources(t)
-	for code := kv.Code(1); code.String() != kv.Code(0).String(); code++ {
+	for code := contract.Code(1); code.String() != contract.Code(0).String(); code++ {
 		info, source := code.Info(), sources[code.String()]
 		status, goError := strconv.Itoa(info.HTTPStatus), generated.Code(source.goError)
 		grpc := strings.ToUpper(regexp.MustCompile(`\B[A-Z]`).ReplaceAllString(codes.Code(info.GRPCStatus).String(), "_$0"))
 		switch code {
-		case kv.CodeOK:
+		case contract.CodeOK:
 			continue
-		case kv.CodeNotFound: // gRPC answers with no values
+		case contract.CodeNotFound: // gRPC answers with no values
 			grpc = ""
-		case kv.CodeRefused: // its Info is that of Join; gRPC cannot change the cluster
+		case contract.CodeRefused: // its Info is that of Join; gRPC cannot change the cluster
 			status, grpc, goError = strconv.Itoa(http.StatusConflict), "", "`ErrChangeRefused`, "+goError
 		default:
 		}
@@ -44,7 +44,7 @@ func TestDocumentedErrors(t *testing.T) {
 	generated.Part(t, root+"/docs/errors.md", "errors", table.String(), *update)
 }
 
-// codeSource is what only the source of package kv says about a code.
+// codeSource is what only the source of package contract says about a code.
 type codeSource struct{ comment, goError string }
 
 // codeSources reads the constants of the codes and the table of their CodeInfo. The keys of the result are the
@@ -52,7 +52,7 @@ type codeSource struct{ comment, goError string }
 func codeSources(t *testing.T) map[string]codeSource {
 	t.Helper()
 	comments, sources := map[string]string{}, map[string]codeSource{}
-	for _, declaration := range declarations(t, "internal/kv/codes.go") {
+	for _, declaration := range declarations(t, "internal/model/contract/codes.go") {
 		ast.Inspect(declaration, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.ValueSpec:

@@ -17,12 +17,12 @@ import (
 // docs/fields.md has the JSON fields of the answers for operators, with their comments.
 func TestDocumentedFields(t *testing.T) {
 	all := map[string]structSource{}
-	for _, folder := range []string{"internal/nodestatus", "internal/server", "internal/server/explain"} {
+	for _, folder := range []string{"internal/model/nodestatus", "internal/server/httpapi", "internal/server/explain"} {
 		addStructs(all, path.Base(folder), declarations(t, folder+"/*.go"))
 	}
 	for part, name := range map[string]string{
-		"health": "server.healthJSON", "status": "nodestatus.Status", "change": "nodestatus.Change", "layout": "nodestatus.Progress",
-		"explain": "server.explainJSON", "explain-guarded": "server.explainGuardedJSON",
+		"health": "httpapi.healthJSON", "status": "nodestatus.Status", "change": "nodestatus.Change", "layout": "nodestatus.Progress",
+		"explain": "httpapi.explainJSON", "explain-guarded": "httpapi.explainGuardedJSON",
 	} {
 		if all[name].fields == nil {
 			t.Fatalf("there is no struct %s", name)

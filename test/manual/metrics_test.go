@@ -64,7 +64,7 @@ func limitsTable(t *testing.T, limits []string) string {
 	t.Helper()
 	table := generated.NewTable("limit", "when it is reached, and what follows")
 	var described []string
-	for _, declaration := range declarations(t, "internal/metrics/limits.go") {
+	for _, declaration := range declarations(t, "internal/host/metrics/limits.go") {
 		if f, ok := declaration.(*ast.FuncDecl); ok && f.Name.Name == "limitFamilies" {
 			for _, item := range strings.Split(f.Doc.Text(), "\n  - ")[1:] {
 				name, text, _ := strings.Cut(item, ": ")

@@ -10,8 +10,8 @@ import (
 
 // TestSeededBugsHaveRules checks that the safety rules in the READMEs of the packages name each seeded bug, and no others.
 func TestSeededBugsHaveRules(t *testing.T) {
-	declared := matchesIn(t, "internal/bug/bug.go", `Bug = "(.+)"`)
-	named := matchesIn(t, "internal/*/README.md", "bug `([a-z-]+)`")
+	declared := matchesIn(t, "internal/model/bug/bug.go", `Bug = "(.+)"`)
+	named := matchesIn(t, "internal/*/*/README.md", "bug `([a-z-]+)`")
 	for _, name := range declared {
 		if !slices.Contains(named, name) {
 			t.Errorf("no safety rule is shown by the bug %s", name)

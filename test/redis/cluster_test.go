@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
 // program is the one that `make build` has built.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/test/program"
+	"github.com/dynamo-kv/dynamo/test/internal/program"
 )
 
 func main() {

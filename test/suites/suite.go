@@ -20,43 +20,33 @@ func shared() []string {
 	return []string{"go.mod", "go.sum", "Makefile", ".ci/", "test/all", "test/suites/", "tools/", ".golangci.yml"}
 }
 
-// machines lists the packages that decide without IO. The simulator and all nodes run them.
-func machines() []string {
-	var folders []string
-	for _, name := range []string{
-		"admission", "antientropy", "backoff", "breaker", "bug", "coordinator", "core", "decision", "forget", "guarded", "handoff",
-		"histogram", "id", "kv", "latency", "membership", "merkle", "node", "nodestatus", "peercall", "phi", "remoteclock", "replica", "ring",
-		"space", "types", "version",
-	} {
-		folders = append(folders, "internal/"+name+"/")
-	}
-	return folders
-}
+// machines lists the groups of packages that decide without IO. The simulator and all nodes run them.
+func machines() []string { return []string{"internal/model/", "internal/calc/", "internal/machine/"} }
 
 // suites lists all suites in the order in which they run.
 func suites() []suite {
 	return []suite{
 		{"race", []string{"*.go"}},
 		{"sim-bugs", append(machines(), "internal/testkit/sim/", "internal/testkit/audit/", "test/library/")},
-		{"transports", []string{"internal/transport/", "internal/testkit/memconn/", "test/library/"}},
+		{"transports", []string{"internal/net/transport/", "internal/testkit/memconn/", "test/library/"}},
 		{"tier3", append(machines(),
-			"internal/transport/", "internal/rpc/", "internal/runtime/", "internal/storage/", "internal/server/", "internal/testkit/audit/",
-			"internal/safefile/", "internal/procs/", "internal/testkit/testclient/", "test/cluster/",
+			"internal/net/transport/", "internal/host/runtime/", "internal/storage/", "internal/server/", "internal/testkit/audit/",
+			"internal/osutil/safefile/", "internal/ops/procs/", "internal/testkit/testclient/", "test/cluster/",
 		)},
 		{"upgrade", []string{
-			"api/", "internal/core/", "internal/decision/", "internal/frame/", "internal/membership/", "internal/replica/", "internal/ring/",
-			"internal/rpc/", "internal/storage/", "internal/transport/", "internal/types/", "internal/version/", "test/cluster/", "test/compat/",
-			"internal/procs/", "internal/testkit/testclient/", "test/program/",
+			"api/", "internal/model/core/", "internal/model/decision/", "internal/net/frame/", "internal/machine/membership/", "internal/machine/replica/", "internal/model/ring/",
+			"internal/server/debugapi/", "internal/storage/", "internal/net/transport/", "internal/model/types/", "internal/model/version/", "test/cluster/", "test/compat/",
+			"internal/ops/procs/", "internal/testkit/testclient/", "test/internal/",
 		}},
 		{"install-test", []string{"*.go"}},
-		{"redis-check", []string{"internal/server/", "internal/types/", "store/", "internal/procs/", "test/redis/"}},
-		{"deploy-check", []string{"cmd/dynamo/", "deploy/", "internal/metrics/", "internal/settings/", "test/deploy/"}},
-		{"peers-check", []string{"bench/", "internal/procs/"}},
-		{"web-check", []string{"web/", "internal/server/", "internal/nodestatus/", "internal/metrics/", "internal/service/"}},
+		{"redis-check", []string{"internal/server/", "internal/model/types/", "store/", "internal/ops/procs/", "test/redis/"}},
+		{"deploy-check", []string{"cmd/dynamo/", "deploy/", "internal/host/metrics/", "internal/host/settings/", "test/deploy/"}},
+		{"peers-check", []string{"bench/", "internal/ops/procs/"}},
+		{"web-check", []string{"web/", "internal/server/", "internal/model/nodestatus/", "internal/host/metrics/", "internal/host/wholenode/"}},
 		{"lab-check", append(machines(), "web/", "internal/testkit/lab/", "internal/testkit/sim/", "internal/testkit/audit/")},
-		{"examples-check", []string{"examples/", "internal/server/", "internal/types/", "store/", "internal/procs/", "cmd/dynamo/internal/serve/"}},
+		{"examples-check", []string{"examples/", "internal/server/", "internal/model/types/", "store/", "internal/ops/procs/", "cmd/dynamo/internal/serve/"}},
 		{"balancers-check", []string{"deploy/", "test/deploy/balancers/", "internal/server/"}},
-		{"release-check", []string{"release/", "deploy/systemd/", "deploy/docker/", "cmd/dynamo/", "internal/settings/"}},
+		{"release-check", []string{"release/", "deploy/systemd/", "deploy/docker/", "cmd/dynamo/", "internal/host/settings/"}},
 	}
 }
 

@@ -23,14 +23,14 @@ func affected(file string) string {
 
 func TestAffected(t *testing.T) {
 	for file, want := range map[string]string{
-		"README.md":                         "",
-		"docs/design.md":                    "",
-		"bench/peers/main.go":               "race install-test peers-check",
-		"deploy/systemd/dynamo.service":     "deploy-check balancers-check release-check",
-		"internal/server/redis/command.go":  "race tier3 install-test redis-check web-check examples-check balancers-check",
-		"internal/membership/machine.go":    "race sim-bugs tier3 upgrade install-test lab-check",
-		"internal/safefile/safefile.go":     "race tier3 install-test",
-		"test/compat/testdata/commands.txt": "upgrade",
+		"README.md":                              "",
+		"docs/design.md":                         "",
+		"bench/peers/main.go":                    "race install-test peers-check",
+		"deploy/systemd/dynamo.service":          "deploy-check balancers-check release-check",
+		"internal/server/redis/command.go":       "race tier3 install-test redis-check web-check examples-check balancers-check",
+		"internal/machine/membership/machine.go": "race sim-bugs tier3 upgrade install-test lab-check",
+		"internal/osutil/safefile/safefile.go":   "race tier3 install-test",
+		"test/compat/testdata/commands.txt":      "upgrade",
 	} {
 		if got := affected(file); got != want {
 			t.Errorf("%s runs %q, want %q", file, got, want)
@@ -41,10 +41,10 @@ func TestAffected(t *testing.T) {
 	}
 }
 
-// TestMachinesAreListed checks that a change of any package below internal/node runs the seeded bugs.
+// TestMachinesAreListed checks that a change of any package below internal/machine/node runs the seeded bugs.
 func TestMachinesAreListed(t *testing.T) {
 	const module = "github.com/dynamo-kv/dynamo/"
-	for folders := []string{"internal/node"}; len(folders) > 0; folders = folders[1:] {
+	for folders := []string{"internal/machine/node"}; len(folders) > 0; folders = folders[1:] {
 		if !strings.Contains(affected(folders[0]+"/doc.go"), "sim-bugs") {
 			t.Fatalf("machines does not list %s", folders[0])
 		}

@@ -18,9 +18,9 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
-	"github.com/dynamo-kv/dynamo/internal/users"
 	"github.com/dynamo-kv/dynamo/web/browser"
 )
 

@@ -4,7 +4,7 @@
 //
 //   - Sibling sets, clocks and layouts are bytes in the encodings of packages version and
 //     ring, which the whole system uses. Each encoding starts with a format version.
-//   - The receiver checks every field; internal/transport/wire has the limits.
+//   - The receiver checks every field; internal/net/transport/wire has the limits.
 //   - Numbers of fields and enum values are never reused.
 //   - A receiver drops an envelope with an unknown message, so that newer nodes can send
 //     messages to older ones.

@@ -9,7 +9,7 @@ import (
 	"os/signal"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
 // timeout limits the start of the cluster and the command together. They need about two seconds.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/backup"
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
 // maxGets limits the keys that a later backup reads at once. There are fewer while they are large.

@@ -9,10 +9,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/backup"
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // TestChanged compares the result with that of maps.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/backup"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // maxBlockBytes is the size at which a block takes no more pages.

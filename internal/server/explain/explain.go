@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // maxFallbacks limits the fallbacks that are asked for their hints. Writes go to the

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // Guarded says which nodes decide on a guarded key, and what it holds. It reads the key with get, like a client,

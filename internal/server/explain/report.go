@@ -3,7 +3,7 @@ package explain
 import (
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // Report says which nodes own a key and what each of them stores.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
-	"github.com/dynamo-kv/dynamo/internal/users"
 )
 
 const secret = "the-secret"

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/credentials"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/users"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // redisVersion is the version of Redis whose commands and replies this package follows. Clients derive from it which

@@ -6,10 +6,10 @@ import (
 	"net"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/users"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // execute begins a command. An error ends the connection.

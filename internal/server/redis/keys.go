@@ -3,7 +3,7 @@ package redis
 import (
 	"sync/atomic"
 
-	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 func keyCommands() []command {

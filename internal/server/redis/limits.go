@@ -3,8 +3,8 @@ package redis
 import (
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 const (

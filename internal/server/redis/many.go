@@ -1,8 +1,8 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // A handler of a command with several keys starts a request for one key after the other, and waits while too many of them

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // protocolError is a fault after which the next command cannot be found. The connection ends.

@@ -1,10 +1,10 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
 // fewNames is for how many names it is faster not to read all fields.

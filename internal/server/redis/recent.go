@@ -4,8 +4,8 @@ import (
 	"container/list"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/ring"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // recentWrites has the contexts of the keys that a connection has written last. Its later requests for these keys carry

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // rename copies a key and then deletes it. Each request begins when the one before it has succeeded, so W nodes have the whole

@@ -9,14 +9,14 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/poll"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
-	"github.com/dynamo-kv/dynamo/internal/users"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // Options has the options of a Server.

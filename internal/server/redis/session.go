@@ -11,12 +11,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/frame"
-	"github.com/dynamo-kv/dynamo/internal/rules"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/osutil/watchdog"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/poll"
-	"github.com/dynamo-kv/dynamo/internal/users"
-	"github.com/dynamo-kv/dynamo/internal/watchdog"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // lingerFor limits the time for which a connection stays open after its last reply, so that the client can read it.

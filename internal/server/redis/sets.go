@@ -1,6 +1,6 @@
 package redis
 
-import "github.com/dynamo-kv/dynamo/internal/types"
+import "github.com/dynamo-kv/dynamo/internal/model/types"
 
 func setCommands() []command {
 	return []command{

@@ -1,8 +1,8 @@
 package redis
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // read reads the key of the call, which may have any type, and then calls then unless it is nil.

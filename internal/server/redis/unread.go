@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/rules"
-	"github.com/dynamo-kv/dynamo/internal/watchdog"
+	"github.com/dynamo-kv/dynamo/internal/osutil/watchdog"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // Many clients send a whole pipeline before they read its first reply. So the session goes on reading commands while replies

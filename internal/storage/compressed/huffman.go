@@ -9,7 +9,7 @@ import (
 
 	"github.com/klauspost/compress/huff0"
 
-	"github.com/dynamo-kv/dynamo/internal/replica"
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 )
 
 // An S2 block of a short record has mostly text that occurs once. A Huffman code makes it a fifth

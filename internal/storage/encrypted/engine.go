@@ -3,7 +3,7 @@ package encrypted
 import (
 	"cmp"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 

@@ -1,7 +1,7 @@
 package engines
 
 import (
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/badger"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"

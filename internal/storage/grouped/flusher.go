@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // group is a list of batches for one transaction.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"github.com/dynamo-kv/dynamo/internal/textfile"
+	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
 
 // decodeText returns the text of a file in UTF-8, or in UTF-16 with a byte order mark.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynamo-kv/dynamo/internal/histogram"
+	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 )
 
 // FailStop is a file system that stops at the first failure. After a write, a sync or a

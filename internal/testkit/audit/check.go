@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // Replica is one node's sibling set of a key, without hints.

@@ -1,6 +1,6 @@
 package audit
 
-import "github.com/dynamo-kv/dynamo/internal/version"
+import "github.com/dynamo-kv/dynamo/internal/model/version"
 
 // VersionGraph has the versions of one key, and for each the versions that it replaces. A
 // version is named by its index, in the order in which the versions were added, and also by its

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // Change is what a client's write does to a key of any type. The changes of a key have indexes, in the order in which

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // ended is the end of a key that has passed when the cases below are judged.

@@ -3,7 +3,7 @@ package coretest
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // Disk is the store of a node, with the batches that are not yet durable and the messages that wait for them.

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // Store implements core.Store with a map. It is not safe for concurrent use.

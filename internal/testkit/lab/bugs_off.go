@@ -2,7 +2,7 @@
 
 package lab
 
-import "github.com/dynamo-kv/dynamo/internal/bug"
+import "github.com/dynamo-kv/dynamo/internal/model/bug"
 
 // hasBugs says whether this build can turn rules off.
 const hasBugs = false

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/internal/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 )
 
 // Rule is a safety rule that the laboratory can turn off.
@@ -40,7 +40,7 @@ func findRule(name string) (bug.Bug, error) {
 
 // Rules returns the rules with their sentences, which it reads from the READMEs of the packages in the repository.
 func Rules(repository fs.FS) (all []Rule, err error) {
-	paths, err := fs.Glob(repository, "internal/*/README.md")
+	paths, err := fs.Glob(repository, "internal/*/*/README.md")
 	if err != nil {
 		return nil, err
 	}

@@ -112,7 +112,7 @@ func TestRulesHaveTheirSentences(t *testing.T) {
 			t.Errorf("%+v has no plain sentences", r)
 		}
 	}
-	if _, err := Rules(fstest.MapFS{"internal/replica/README.md": {Data: []byte("| a rule | a failure | `another-scenario` |")}}); err == nil {
+	if _, err := Rules(fstest.MapFS{"internal/machine/replica/README.md": {Data: []byte("| a rule | a failure | `another-scenario` |")}}); err == nil {
 		t.Error("a page without the rules is accepted")
 	}
 	if got := plainText(" A [reduced quorum](#reduced) mints `a1`. "); got != "A reduced quorum mints a1." {

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/bug"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // View is what the page shows at one moment. web/lab/protocol.ts has the same types.

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/decision"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/membership/health"
-	"github.com/dynamo-kv/dynamo/internal/membership/roster"
-	"github.com/dynamo-kv/dynamo/internal/membership/topology"
-	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/health"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // Node has the parts of one node. Its gossip interval is a second.

@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/admission"
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // drawAdmission chooses the limits of background work. Some latency targets are near the usual

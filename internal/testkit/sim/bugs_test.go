@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
@@ -97,7 +97,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.GuardedEndUnstored, bug.GuardedWrongClock, bug.GuardedYoungDisk, bug.GuardedVoteEarly, bug.GuardedWallTTL,
 		bug.GuardedForgetPromise, bug.GuardedOneAge, bug.GuardedAgeAnew, bug.GuardedLateWrite, bug.GuardedAnswerEarly,
 	}
-	source, err := os.ReadFile("../../bug/bug.go")
+	source, err := os.ReadFile("../../model/bug/bug.go")
 	if err != nil {
 		t.Fatal(err)
 	}

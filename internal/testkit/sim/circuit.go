@@ -4,9 +4,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/backoff"
-	"github.com/dynamo-kv/dynamo/internal/breaker"
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // drawCalls chooses the options for calls. In most runs there are breakers and retries.

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
-	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
 // Some runs have mixed keys. On these, clients use all commands of all interfaces, in the way in which the gRPC service and

@@ -36,7 +36,7 @@
 //
 //   - A fault: add its kind to fault.go, when it happens to plan.go, and its effect to inject.go.
 //   - A checker: add a function like those in check.go, and a seeded bug that it finds.
-//   - A seeded bug: add its name to internal/bug, a branch on bug.On to the machine, and its limit
+//   - A seeded bug: add its name to internal/model/bug, a branch on bug.On to the machine, and its limit
 //     of seeds to bugs_test.go.
 //   - A seed that has failed: add it to regressions in sim_test.go when the bug is fixed.
 package sim

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 

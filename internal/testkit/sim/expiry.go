@@ -4,9 +4,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
-	"github.com/dynamo-kv/dynamo/internal/version"
 )
 
 // endsBefore is the time before the end of the faults after which no value ends. So all owners have

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/breaker"
-	"github.com/dynamo-kv/dynamo/internal/bug"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	changes "github.com/dynamo-kv/dynamo/internal/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	changes "github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 

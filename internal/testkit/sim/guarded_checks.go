@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/decision"
-	"github.com/dynamo-kv/dynamo/internal/guarded"
-	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // Guarded keys keep their promises under all faults, with two exceptions. Each ends the histories of the keys in use, and

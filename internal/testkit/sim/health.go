@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // checkHealth checks in a new view that no running node is dead, unless there were faults.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // TestClocksOfKeysInUseArePruned lets a node crash repeatedly. Each start adds an entry to the

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // scheduleFault starts a fault, or lets it wait for its trigger.

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // lockers is the number of clients that compete for the lock.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // A datacentre can be lost whole. An operator removes it, and its nodes return later, with empty or old disks. Then the

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/admission"
-	"github.com/dynamo-kv/dynamo/internal/breaker"
-	"github.com/dynamo-kv/dynamo/internal/coordinator"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/calc/breaker"
+	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
 // The size of a run. The tests require at least 2,000 operations and 20 faults in each

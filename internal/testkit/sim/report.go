@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // maxViolations limits the violations that a report has of each checker. One bug causes many,

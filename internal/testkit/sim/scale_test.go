@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/membership"
-	"github.com/dynamo-kv/dynamo/internal/transport/wire"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 )
 
 // scaleFlag lists the sizes of the clusters. A thousand nodes take minutes.

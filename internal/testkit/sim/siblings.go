@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/version"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// A get must not show the first version of an overwrite beside what the second one replaces. internal/coordinator/README.md has
+// A get must not show the first version of an overwrite beside what the second one replaces. internal/machine/coordinator/README.md has
 // the limits.
 
 // manyWrites is the number of versions that must be minted during a get before it may stop waiting for them.

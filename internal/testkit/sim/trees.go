@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/merkle"
-	"github.com/dynamo-kv/dynamo/internal/replica"
-	"github.com/dynamo-kv/dynamo/internal/ring"
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // TreeStats counts events of anti-entropy.

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded" // engines are tested with the same operations in each run
 )
 

@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynamo-kv/dynamo/internal/transport"
+	"github.com/dynamo-kv/dynamo/internal/net/transport"
 )
 
 // Protocol is what the tests need of a carrier and its server.

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // recordBackup records a backup, later ones that are based on it, and one with all data that was written to standard

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // recordData records the data that a release writes: data directories of each engine, backups and

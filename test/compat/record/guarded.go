@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // guardedKind is a kind of guarded keys that every recording has. The name is the beginning of the keys.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // kind is a kind of keys that every recording has. The name is the beginning of the keys.

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/test/compat/released"
-	compiled "github.com/dynamo-kv/dynamo/test/program"
+	compiled "github.com/dynamo-kv/dynamo/test/internal/program"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 func main() {
@@ -28,7 +28,7 @@ func main() {
 // The output, relative to the root of the module.
 const (
 	testdata = "test/compat/testdata"
-	latest   = "test/compat/released/latest.txt"
+	latest   = "test/internal/released/latest.txt"
 )
 
 // record records a release. It writes nothing unless the release has all that the recorded one has.
@@ -106,8 +106,10 @@ func observe(ctx context.Context, program, scratch string) (steady released.Feat
 
 // schemaOf returns what the source of a release declares. See package schema.
 func schemaOf(ctx context.Context, source string) (lists released.Features, err error) {
-	const folder = "test/compat/schema"
-	if err := errors.Join(os.RemoveAll(filepath.Join(source, folder)), os.CopyFS(filepath.Join(source, folder), os.DirFS(folder))); err != nil {
+	folder := "test/internal/schema"
+	if !released.HasGroups(source) {
+		folder = "test/compat/schema" // the release's own, because ours imports packages that it has elsewhere
+	} else if err := errors.Join(os.RemoveAll(filepath.Join(source, folder)), os.CopyFS(filepath.Join(source, folder), os.DirFS(folder))); err != nil {
 		return nil, err
 	}
 	text, err := compiled.Go(ctx, source, "run", "./"+folder+"/print")

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // unusedAddr is the address of the recorded nodes. Nodes that tests start with the recorded data

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/dynamo-kv/dynamo/test/compat/released"
+	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // recordUsers records a file of users, their secrets, and what each of them may do. The secrets protect

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
 )
 

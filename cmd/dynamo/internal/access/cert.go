@@ -18,9 +18,9 @@ import (
 	yamlv3 "go.yaml.in/yaml/v3"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/certs"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/shell"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
 
 const (

@@ -16,11 +16,11 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
-	"github.com/dynamo-kv/dynamo/internal/certs"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/safefile"
-	"github.com/dynamo-kv/dynamo/internal/shell"
-	"github.com/dynamo-kv/dynamo/internal/textfile"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
+	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
+	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/users"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
 )
 
 // userFile has the flag of the commands for users.

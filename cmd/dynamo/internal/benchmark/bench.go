@@ -15,9 +15,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
-	"github.com/dynamo-kv/dynamo/internal/bench"
-	"github.com/dynamo-kv/dynamo/internal/bench/keys"
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench/keys"
 )
 
 // The limits of a benchmark.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/bench"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 )
 
 // The kinds of the client's errors are the error codes of the HTTP API, so that results of

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dynamo-kv/dynamo/client"
-	"github.com/dynamo-kv/dynamo/internal/bench"
-	"github.com/dynamo-kv/dynamo/internal/bench/httpkv"
-	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench/httpkv"
 )
 
 // The values of --protocol.
@@ -110,7 +110,7 @@ func failure(err error) error {
 	if errors.Is(err, client.ErrKeyNotFound) {
 		return bench.ErrNotFound
 	}
-	if code := kv.CodeOf(err); code != 0 {
+	if code := contract.CodeOf(err); code != 0 {
 		return &bench.Failure{Kind: code.String(), Err: err}
 	}
 	return err

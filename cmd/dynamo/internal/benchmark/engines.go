@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/enginebench"
+	"github.com/dynamo-kv/dynamo/internal/ops/enginebench"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 )
 

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/bench"
-	"github.com/dynamo-kv/dynamo/internal/bench/plot"
-	"github.com/dynamo-kv/dynamo/internal/bench/usage"
-	"github.com/dynamo-kv/dynamo/internal/self"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench/plot"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench/usage"
+	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 )
 
 // watch runs a phase and adds its result to the report, with the resources that the nodes

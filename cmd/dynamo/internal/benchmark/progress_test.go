@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/clitest"
-	"github.com/dynamo-kv/dynamo/internal/bench"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
 )
 
 // simulateLoad simulates the writing of three keys and a run of three seconds.

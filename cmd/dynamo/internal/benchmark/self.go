@@ -13,8 +13,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/serve"
-	"github.com/dynamo-kv/dynamo/internal/bench"
-	"github.com/dynamo-kv/dynamo/internal/procs"
+	"github.com/dynamo-kv/dynamo/internal/ops/bench"
+	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
 // selfCluster is the cluster that dynamo bench --self starts.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dynamo-kv/dynamo/internal/safefile"
+	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
 )
 
 // newOutputFile returns standard output if it is an empty regular file, as the shell makes it for >. Otherwise it

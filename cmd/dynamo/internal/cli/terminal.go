@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dynamo-kv/dynamo/internal/self"
+	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 )
 
 // IsTerminal reports whether a stream is a terminal.

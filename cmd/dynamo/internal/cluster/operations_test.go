@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
 // fakeNode answers the questions of the commands that change the cluster.

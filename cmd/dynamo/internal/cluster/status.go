@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
 // status prints the answer of /v1/status.

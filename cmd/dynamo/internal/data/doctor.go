@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/doctor"
+	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 

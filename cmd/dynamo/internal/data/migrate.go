@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/migrate"
-	"github.com/dynamo-kv/dynamo/internal/safefile"
-	"github.com/dynamo-kv/dynamo/internal/shell"
+	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
+	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
+	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/migrate"
+	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/clitest"
-	"github.com/dynamo-kv/dynamo/internal/backup"
-	"github.com/dynamo-kv/dynamo/internal/doctor"
-	"github.com/dynamo-kv/dynamo/internal/migrate"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
+	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
 )
 
 // simulateMigration simulates a migration of 4 GiB with 4000 keys. Each tenth of a GiB takes a

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
-	"github.com/dynamo-kv/dynamo/internal/backup"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
 // maxDeletes limits the deletes of --prefix that run at once. They share syncs, and leave room for other clients.

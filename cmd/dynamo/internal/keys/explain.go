@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
 // explained is the part of /v1/explain/{key} that the command prints.

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
-	"github.com/dynamo-kv/dynamo/internal/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
 // registerGuarded adds the flags for guarded keys, and the check that they are not mixed with those for ordinary ones.

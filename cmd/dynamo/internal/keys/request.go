@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
 // Commands returns the commands of this package.

@@ -11,9 +11,9 @@ import (
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
-	"github.com/dynamo-kv/dynamo/internal/core"
-	"github.com/dynamo-kv/dynamo/internal/id"
-	"github.com/dynamo-kv/dynamo/internal/kv"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -71,7 +71,7 @@ lost, 126 if the command cannot be run, and 127 if it is not found.`,
 func (l *locker) run(cmd *cobra.Command, name string, command []string) error {
 	if err := cmp.Or(
 		cli.Require(name != "" && len(name) <= id.MaxKeyBytes, "the name has %d bytes; it must have 1 to %d", len(name), id.MaxKeyBytes),
-		cli.Between("ttl", l.ttl, store.MinLockTTL, kv.MaxTTL),
+		cli.Between("ttl", l.ttl, store.MinLockTTL, contract.MaxTTL),
 		cli.Require(l.wait >= 0, "wait is %v; it must not be negative", l.wait),
 		cli.Between("db", l.database, 1, core.MaxDatabase),
 	); err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/certs"
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 )
 
 // TestSecurity checks the errors for the files of a client.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
 // standIn starts a server that behaves like a node of some kind, and returns its address. Its answers have the kind.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
 // exitCode sends a put to a server with a fixed response, and returns the exit code.

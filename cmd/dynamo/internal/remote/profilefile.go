@@ -13,7 +13,7 @@ import (
 
 	yamlv3 "go.yaml.in/yaml/v3"
 
-	"github.com/dynamo-kv/dynamo/internal/safefile"
+	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
 )
 
 const (

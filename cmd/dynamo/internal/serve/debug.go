@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/credentials"
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 )
 
 // debugHeaderTimeout limits the time for the header of a debug request.

@@ -22,7 +22,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/shell"
+	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/credentials"
+	"github.com/dynamo-kv/dynamo/internal/auth/credentials"
 )
 
 const (

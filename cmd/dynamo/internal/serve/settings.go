@@ -16,8 +16,8 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/internal/settings"
-	"github.com/dynamo-kv/dynamo/internal/textfile"
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
+	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
 
 // nodeSettings has all settings of dynamo serve.

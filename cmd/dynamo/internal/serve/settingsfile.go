@@ -15,7 +15,7 @@ import (
 
 	yamlv3 "go.yaml.in/yaml/v3"
 
-	"github.com/dynamo-kv/dynamo/internal/textfile"
+	"github.com/dynamo-kv/dynamo/internal/osutil/textfile"
 )
 
 // maxSettingsBytes limits the size of a settings file. All settings with their comments

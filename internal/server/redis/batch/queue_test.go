@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script"
-	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
 // noon is what the wall clock of a driver shows at first. Its Unix time is 1,000,000 s.

@@ -3,7 +3,7 @@ package onekey
 import (
 	"bytes"
 
-	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // maxMatchSteps limits the time for matching a pattern, during which other commands for the key wait.

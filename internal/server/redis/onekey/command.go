@@ -3,7 +3,7 @@ package onekey
 import (
 	"math/rand/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
 const (

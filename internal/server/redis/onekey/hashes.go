@@ -3,8 +3,8 @@ package onekey
 import (
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
 func hashCommands() []Spec {

@@ -3,9 +3,9 @@ package onekey
 import (
 	"fmt"
 
-	"github.com/dynamo-kv/dynamo/internal/core"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
 // key is the key of a command that runs. Handlers change it only through its methods, and never change its data in place.

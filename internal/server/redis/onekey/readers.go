@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
 // Reader is a command that only reads. Ordinary and guarded keys share it: the caller parses the arguments with Parse,

@@ -3,8 +3,8 @@ package onekey
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
-	"github.com/dynamo-kv/dynamo/internal/types"
 )
 
 func stringCommands() []Spec {

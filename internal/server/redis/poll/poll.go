@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/watchdog"
+	"github.com/dynamo-kv/dynamo/internal/osutil/watchdog"
 )
 
 // maxReady limits the sockets that one call of epoll returns. A round makes no further call after so many reads.

@@ -3,8 +3,8 @@ package syntax
 import (
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/kv"
-	"github.com/dynamo-kv/dynamo/internal/types"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // Unit says what a number means that sets the end of a value.
@@ -82,7 +82,7 @@ func ParseAnyEnd(arg []byte, u Unit, command string, now int64) (End, string) {
 	if !ok {
 		return End{}, ErrInteger
 	}
-	from, latest := now, now+int64(kv.MaxTTL)
+	from, latest := now, now+int64(contract.MaxTTL)
 	if u.absolute {
 		from = 0
 	}

@@ -1,0 +1,59 @@
+package runtime_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/storage/memory"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+)
+
+// TestDrain checks that Drain waits for the running requests and refuses new ones.
+func TestDrain(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		slow := &slowEngine{}
+		wrap := func(e runtime.Engine) runtime.Engine {
+			slow.Engine = e.(*memory.Engine)
+			return slow
+		}
+		c := tunedCluster(t, 1, wrap, func(o *node.Options) { o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1 })
+		n := c.nodes[0]
+		put := &core.Request{Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Options: core.Options{Overwrite: true}}
+		slow.hold()
+		result := make(resultChannel, 1)
+		n.Enqueue(put, time.Minute, result)
+		go n.Process()
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		n.Drain(ctx)
+		if took := time.Since(began); took != time.Second {
+			t.Errorf("Drain returns after %v while a request is running; want 1s", took)
+		}
+		if r := c.get(0, "other"); r.Code != core.CodeStopped || r.Outcome != core.NotWritten {
+			t.Errorf("a request after Drain ends with %v, %v", r.Code, r.Outcome)
+		}
+		drained := make(chan struct{})
+		go func() {
+			defer close(drained)
+			n.Drain(t.Context())
+		}()
+		synctest.Wait()
+		select {
+		case <-drained:
+			t.Error("Drain does not wait for the running request")
+		default:
+		}
+		slow.release()
+		<-drained
+		if r := <-result; r.Outcome != core.Written {
+			t.Errorf("the running request ends with %v", r.Code)
+		}
+	})
+}

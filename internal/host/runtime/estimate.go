@@ -1,0 +1,141 @@
+package runtime
+
+import (
+	"math"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// The samples for an estimate of the number of keys. Together they read up to 2,000 keys, which gives an
+// error of a few percent and takes a millisecond or two. Large values make it less exact.
+const (
+	keySamples  = 8
+	sampleKeys  = 256
+	sampleBytes = 256 << 10
+
+	// After an estimate the next one waits this many times as long as it took. So the estimates use
+	// at most 1 % of a core, however often the metrics are read.
+	estimatePause = 100
+)
+
+// keyCount is the latest estimate of the number of keys that this node stores.
+type keyCount struct {
+	latest   [core.MaxDatabase + 1]atomic.Uint64 // by database; 0 has the ordinary keys
+	counting atomic.Bool                         // the next estimate is under way
+	due      time.Time                           // when the next estimate may begin; used by the one that has set counting
+}
+
+// byDatabase has a number of keys for each database.
+type byDatabase [core.MaxDatabase + 1]uint64
+
+// keyRange is core.DataRange or core.GuardedRange.
+type keyRange func(first, last ring.Position) (from, to []byte)
+
+// StoredKeys estimates how many keys this node stores in each database. The first one has the ordinary keys.
+func (r *Runtime) StoredKeys() []uint64 {
+	r.Counters() // renews the estimate
+	keys := make([]uint64, len(r.keys.latest))
+	for database := range keys {
+		keys[database] = r.keys.latest[database].Load()
+	}
+	return keys
+}
+
+// countKeys starts the next estimate if it is due. It reads the engine beside the loops, and sends to done
+// at the end. began is false if there is nothing to wait for.
+func (r *Runtime) countKeys(done chan<- struct{}) (began bool) {
+	if r.keys.counting.Swap(true) {
+		return false
+	}
+	start := time.Now()
+	began = !start.Before(r.keys.due) && r.reads.begin(func() {
+		ordinary, err := r.estimateKeys(core.DataRange)
+		others, othersErr := r.estimateKeys(core.GuardedRange)
+		if err == nil && othersErr == nil { // otherwise the engine has failed, which stops the node
+			for database := range r.keys.latest {
+				r.keys.latest[database].Store(ordinary[database] + others[database])
+			}
+		}
+		end := time.Now()
+		r.keys.due = end.Add(estimatePause * end.Sub(start))
+		r.keys.counting.Store(false)
+	}, func() { done <- struct{}{} })
+	if !began {
+		r.keys.counting.Store(false)
+	}
+	return began
+}
+
+// estimateKeys estimates how many keys this node stores. Hashes spread the keys evenly over the node's
+// partitions, so a few stretches of the ring show how dense they are. The first stretch has all keys if
+// there are few, and then their number is exact.
+func (r *Runtime) estimateKeys(in keyRange) (keys byDatabase, err error) {
+	l := r.view.Load().ReadLayout()
+	if l == nil {
+		return byDatabase{}, nil
+	}
+	partitions := 0.0
+	for i := range keySamples {
+		first := ring.Position(0)
+		if i > 0 {
+			first = ring.Position(rand.Uint64())
+		}
+		end, whole, err := r.sampleKeys(in, first, &keys)
+		if err != nil || i == 0 && whole {
+			return keys, err
+		}
+		partitions += r.owned(l, first, end)
+	}
+	if partitions == 0 {
+		return byDatabase{}, nil // all keys are unowned
+	}
+	for database, n := range keys {
+		keys[database] = uint64(math.Round(float64(n) / partitions * float64(l.Load(r.self))))
+	}
+	return keys, nil
+}
+
+// sampleKeys adds the keys from a position on to a count. It ends before the position end, or includes the
+// whole rest of the ring.
+func (r *Runtime) sampleKeys(in keyRange, first ring.Position, count *byDatabase) (end ring.Position, whole bool, err error) {
+	from, to := in(first, ^ring.Position(0))
+	now := time.Now().UnixNano()
+	next, err := r.engine.Scan(from, to, core.Limit{Keys: sampleKeys, Bytes: sampleBytes}, func(key, value []byte) bool {
+		if database, exists := databaseOf(key, value, now); exists {
+			count[database]++
+		}
+		return true
+	})
+	if err != nil || next == nil {
+		return ^ring.Position(0), true, err
+	}
+	return core.DataPosition(next), false, nil
+}
+
+// databaseOf returns the database of a record, and whether its key has a value.
+func databaseOf(key, record []byte, now int64) (database uint8, exists bool) {
+	if !core.IsGuardedKey(key) {
+		set, err := replica.StoredSet(record)
+		return 0, err == nil && len(set.Live()) > 0
+	}
+	_, _, v, err := guarded.Inspect(record)
+	database = core.GuardedKeyAt(key).Database()
+	return database, err == nil && database <= core.MaxDatabase && v.Exists() && (v.Expires == 0 || v.Expires > now)
+}
+
+// owned returns how many partitions this node owns between two positions, with fractions at both ends.
+func (r *Runtime) owned(l *ring.Layout, first, end ring.Position) (n float64) {
+	for p := l.At(first); p <= l.At(end); p++ {
+		if l.Owns(r.self, p) {
+			from, to := l.Range(p)
+			n += float64(min(to, end)-max(from, first)) / float64(to-from)
+		}
+	}
+	return n
+}

@@ -1,0 +1,100 @@
+package runtime
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// IsRemote reports whether the node at addr is in another datacentre with its own copies.
+func (r *Runtime) IsRemote(addr string) bool {
+	v := r.view.Load()
+	return slices.ContainsFunc(v.Peers, func(p core.Peer) bool { return p.Addr == addr && p.Site != v.Site })
+}
+
+// Deliver takes an envelope from the transport. The caller must call Process afterwards. Deliver drops messages with
+// the ID of an Ask, which never leave this node.
+func (r *Runtime) Deliver(e *core.Envelope) {
+	if isOutside(e) {
+		return
+	}
+	l := r.loop(e)
+	switch {
+	case l == r.control: // it runs on its own goroutine, because it may write to the log
+		r.deliver(e, l.deliver)
+	case !e.Reply && l.store.slow() && l.store.prefetch(core.KeyOf(e.Msg), func() { r.deliver(e, l.deliver) }):
+	default:
+		r.deliver(e, l.queue.addMessage)
+	}
+}
+
+// deliver passes an envelope to add, which adds it to the queue of its loop. It refuses a
+// request that the queue does not accept.
+func (r *Runtime) deliver(e *core.Envelope, add func(*core.Envelope) bool) {
+	if !add(e) && !e.Reply {
+		r.refused.peers.Add(1)
+		r.refuse(e)
+	}
+}
+
+// refuse answers a request that did not fit into a queue. It drops a forward without an answer,
+// because a refusal promises that no copy will be executed, and only the coordinator can promise
+// that. It also drops gossip, which is repeated anyway.
+func (r *Runtime) refuse(e *core.Envelope) {
+	switch e.Msg.(type) {
+	case *core.Apply, *core.Hint, *core.Read, *core.List, *core.Pull, *core.TreeCompare, *core.BucketAsk,
+		*core.Propose, *core.Prepare, *core.Accept, *core.Scan:
+	default:
+		return
+	}
+	v := r.view.Load()
+	answer := v.Answer(e, r.clock.mono()+id.MaxMessageAge, &core.Refused{Why: core.RefusedOverloaded})
+	if to, _ := r.send(&answer); to != "" {
+		r.transport.Flush(to)
+	}
+}
+
+// SendFailed returns a request to its loop after the transport has failed to send it.
+func (r *Runtime) SendFailed(e *core.Envelope) {
+	switch e.Msg.(type) {
+	case *core.Gossip, *core.GossipReply, *core.Vote, *core.Voted:
+		r.control.sendFailed(*e)
+	default:
+		if i := e.Req.Shard(); i < len(r.shards) {
+			r.shards[i].sendFailed(*e)
+		}
+	}
+}
+
+func (r *Runtime) loop(e *core.Envelope) *loop {
+	if i := node.Route(e, len(r.shards)); i >= 0 {
+		return r.shards[i]
+	}
+	return r.control
+}
+
+// send passes e to the transport or to this node's own loops. ok reports whether e was accepted.
+// to is the address that the caller must flush, if any.
+func (r *Runtime) send(e *core.Envelope) (to string, ok bool) {
+	if e.Reply && isOutside(e) {
+		r.asks.answer(e)
+		return "", true
+	}
+	if e.To == r.self {
+		own := *e
+		r.deliver(&own, r.loop(&own).deliver)
+		return "", true
+	}
+	e.Instance = r.instance
+	addr := e.Addr
+	if addr == "" {
+		peer, _ := r.view.Load().Peer(e.To)
+		addr = peer.Addr
+	}
+	if addr == "" || !r.transport.Queue(addr, e) {
+		return "", false
+	}
+	return addr, true
+}

@@ -1,0 +1,156 @@
+package runtime
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+const (
+	// slowRead is the average duration above which reads count as slow. Reads from memory take a
+	// few microseconds.
+	slowRead = 100 * time.Microsecond
+
+	// maxPrefetches is the maximum number of concurrent reads. It is more than a disk can do at
+	// once.
+	maxPrefetches = 64
+)
+
+// prefetcher keeps a slow disk from blocking the loops. A machine reads its store within a step,
+// so a read from the disk would delay all requests of the shard. While reads are slow, the
+// prefetcher reads the record of each request on a separate goroutine, before the loop gets the
+// request.
+type prefetcher struct {
+	engine  Engine
+	average atomic.Int64  // average duration of a read in nanoseconds
+	slots   chan struct{} // has an element for each running read
+
+	mu      sync.RWMutex // read-locked to start a read, locked to close
+	closed  bool
+	running sync.WaitGroup
+}
+
+func newPrefetcher(e Engine) *prefetcher {
+	return &prefetcher{engine: e, slots: make(chan struct{}, maxPrefetches)}
+}
+
+// slow reports whether reads are slow at present.
+func (p *prefetcher) slow() bool { return p.average.Load() > int64(slowRead) }
+
+// read reads a record from the engine and measures the time.
+func (p *prefetcher) read(key []byte) ([]byte, error) {
+	const memory = 32 // roughly the number of reads that the average covers
+	began := time.Now()
+	value, err := p.engine.Get(key)
+	before := p.average.Load()
+	p.average.Store(before + (int64(time.Since(began))-before)/memory) // a concurrent update may be lost, which does not matter
+	return value, err
+}
+
+// begin calls read and then calls then, on a new goroutine. It returns false and does nothing if
+// too many reads are running, or after close.
+func (p *prefetcher) begin(read, then func()) bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.closed {
+		return false
+	}
+	select {
+	case p.slots <- struct{}{}:
+	default:
+		return false
+	}
+	p.running.Go(func() {
+		read()
+		<-p.slots
+		then()
+	})
+	return true
+}
+
+// close refuses new reads and waits for the running ones.
+func (p *prefetcher) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.running.Wait()
+}
+
+const (
+	// recordSlots is the number of prefetched records that a shard can have. It is well above
+	// maxPrefetches, so few records replace each other.
+	recordSlots = 512
+
+	// maxRecordBytes is the size above which a prefetched record is not kept. The engine reads it
+	// again, from its cache or that of the operating system. Records that no request needs, because
+	// the machine has them in memory, stay until another one replaces them: 4 MiB at most.
+	maxRecordBytes = 8 << 10
+)
+
+// shardStore is the store of a shard's machine. It returns prefetched records, and measures all
+// other reads, so that the prefetcher notices when they become slow.
+type shardStore struct {
+	*prefetcher
+	durable atomic.Uint64 // the engine has this batch of the shard and all earlier ones
+	records [recordSlots]atomic.Pointer[record]
+	// written has the latest batch that wrote a key of each slot. While reads are fast it is not
+	// kept, and unknown is the latest such batch. Only the shard's loop uses both.
+	written [recordSlots]uint64
+	unknown uint64
+}
+
+// record is the prefetched record of a key.
+type record struct {
+	key     string
+	value   []byte
+	err     error  // nil or core.ErrNotFound
+	durable uint64 // shardStore.durable before the read
+}
+
+func slotOf(key []byte) uint64 { return xxhash.Sum64(key) % recordSlots }
+
+// prefetch reads a key's record and then calls then, on another goroutine. It returns false and
+// does nothing if the key is empty or too many reads are running. Callers first check that reads are slow,
+// because then needs an allocation.
+func (s *shardStore) prefetch(key core.Key, then func()) bool {
+	return !key.IsZero() && s.begin(func() {
+		r := record{key: string(key.Data()), durable: s.durable.Load()}
+		r.value, r.err = s.read(key.Data())
+		if len(r.value) <= maxRecordBytes && (r.err == nil || errors.Is(r.err, core.ErrNotFound)) {
+			s.records[slotOf(key.Data())].Store(&r)
+		}
+	}, then)
+}
+
+// Get implements core.Store.
+func (s *shardStore) Get(key []byte) ([]byte, error) {
+	if s.slow() {
+		slot := slotOf(key)
+		r := s.records[slot].Swap(nil)
+		if r != nil && r.key == string(key) && max(s.written[slot], s.unknown) <= r.durable {
+			return r.value, r.err
+		}
+	}
+	return s.read(key)
+}
+
+// committing records the keys of a batch, whose prefetched records are outdated.
+func (s *shardStore) committing(batch uint64, writes []core.Write) {
+	if !s.slow() {
+		s.unknown = batch
+		return
+	}
+	for i := range writes {
+		s.written[slotOf(writes[i].Key)] = batch
+	}
+}
+
+// Scan implements core.Store.
+func (s *shardStore) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+	return s.engine.Scan(from, to, limit, f)
+}

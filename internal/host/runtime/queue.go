@@ -1,0 +1,190 @@
+package runtime
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// The limits of one loop's queue.
+const (
+	// maxClients is the maximum number of client requests that wait for a loop. At a few
+	// microseconds each, they take some tens of milliseconds. An overloaded shard accepts fewer.
+	maxClients = 4096
+
+	// minClients is the part of each drain that is reserved for client requests. Messages of
+	// peers go first, and must not keep all clients waiting.
+	minClients = node.MaxDrain / 8
+
+	// maxPeers is the maximum number of requests of peers that wait for a loop. It is higher
+	// than maxClients, because dropping such a request wastes the work that the peer has already
+	// done.
+	maxPeers = 16384
+)
+
+// queue has the inputs of a loop. Any goroutine may add inputs. The goroutine that steps the
+// loop takes them.
+type queue struct {
+	wake  chan struct{} // capacity 1; has an element if there may be inputs
+	fresh atomic.Bool   // inputs were added since the latest take; written with mu locked
+	full  atomic.Bool   // client requests are refused because too many wait; written with mu locked
+
+	mu       sync.Mutex // guards the fields below
+	inputs   []input    // all except client requests
+	clients  []*core.Request
+	limit    int    // client requests that may wait, at most maxClients
+	waiting  inputs // added and not stepped yet
+	synced   uint64 // the latest durable batch
+	taken    uint64 // the latest durable batch that the loop has taken
+	failure  error  // the error of a commit
+	draining bool   // client requests are refused because the node is shutting down
+	closed   bool   // nothing is accepted, because the loop has ended
+}
+
+// inputs counts inputs: all of them, client requests, and requests of peers.
+type inputs struct{ all, clients, peers int }
+
+// input is what a loop steps its machine with, except for client requests: a message, or else a call.
+type input struct {
+	message *core.Envelope
+	call    func(core.Now, *core.Out)
+}
+
+func newQueue() *queue { return &queue{wake: make(chan struct{}, 1), limit: maxClients} }
+
+// addRequest adds a client's request. It returns false if too many wait, or if the node stops.
+func (q *queue) addRequest(r *core.Request) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed || q.draining || q.waiting.clients >= q.limit {
+		return false
+	}
+	q.clients = append(q.clients, r)
+	if q.waiting.clients++; q.waiting.clients >= q.limit {
+		q.full.Store(true)
+	}
+	q.added()
+	return true
+}
+
+// addMessage adds a peer's message. It returns false if that is a request and too many wait, or if the loop has ended.
+func (q *queue) addMessage(e *core.Envelope) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed || !e.Reply && q.waiting.peers >= maxPeers {
+		return false
+	}
+	if !e.Reply {
+		q.waiting.peers++
+	}
+	q.inputs = append(q.inputs, input{message: e})
+	q.added()
+	return true
+}
+
+// addCall adds a function that the loop calls between two steps. It returns false if the loop has ended.
+func (q *queue) addCall(f func(core.Now, *core.Out)) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed {
+		return false
+	}
+	q.inputs = append(q.inputs, input{call: f})
+	q.added()
+	return true
+}
+
+// added counts a new input. The caller holds q.mu.
+func (q *queue) added() {
+	q.waiting.all++
+	q.fresh.Store(true)
+}
+
+// refuseClients makes the queue refuse client requests from now on.
+func (q *queue) refuseClients() {
+	q.mu.Lock()
+	q.draining = true
+	q.mu.Unlock()
+}
+
+// hasWork reports whether the loop has something to do.
+func (q *queue) hasWork() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.waiting.all > 0 || q.synced > q.taken || q.failure != nil
+}
+
+// durable records that batch n and all earlier ones are durable, or that a commit has failed.
+func (q *queue) durable(n uint64, err error) {
+	q.mu.Lock()
+	if err != nil {
+		q.failure = err
+	} else {
+		q.synced = max(q.synced, n)
+	}
+	q.mu.Unlock()
+}
+
+// signal wakes the loop's goroutine.
+func (q *queue) signal() {
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+}
+
+// lists has inputs that the loop has taken, or memory for new ones.
+type lists struct {
+	inputs  []input
+	clients []*core.Request
+}
+
+// take moves the queue's inputs to left, and gives the queue spare memory for new ones. It skips
+// a list of which the loop still has inputs left. It returns the latest durable batch and the
+// error of a failed commit.
+func (q *queue) take(left, spare *lists) (synced uint64, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(left.inputs) == 0 {
+		left.inputs, q.inputs = q.inputs, spare.inputs[:0]
+		spare.inputs = left.inputs
+	}
+	if len(left.clients) == 0 {
+		left.clients, q.clients = q.clients, spare.clients[:0]
+		spare.clients = left.clients
+	}
+	q.taken = q.synced
+	q.fresh.Store(false)
+	return q.synced, q.failure
+}
+
+// stepped removes n inputs from the counts. capacity is the number of client requests that may
+// wait from now on.
+func (q *queue) stepped(n inputs, capacity int) {
+	q.mu.Lock()
+	q.waiting.all -= n.all
+	q.waiting.clients -= n.clients
+	q.waiting.peers -= n.peers
+	q.limit = min(capacity, maxClients)
+	if full := q.waiting.clients >= q.limit; full != q.full.Load() {
+		q.full.Store(full)
+	}
+	q.mu.Unlock()
+}
+
+// length returns the numbers of waiting inputs.
+func (q *queue) length() inputs {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.waiting
+}
+
+// close makes the queue refuse everything. It returns the client requests that are still in the queue.
+func (q *queue) close() []*core.Request {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.closed = true
+	return q.clients
+}

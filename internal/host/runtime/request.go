@@ -1,0 +1,189 @@
+package runtime
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// Enqueue queues a client's request. The caller must call Process afterwards, and must not modify q any more. The
+// receiver gets the reply then or later, or before Enqueue returns if the request is refused.
+func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.ResultReceiver) {
+	q.To, q.Arrived = to, r.clock.mono()
+	q.Deadline = q.Arrived + timeout
+	if timeout <= 0 {
+		r.refuseRequest(q, core.CodeTimeout)
+		return
+	}
+	shard, code := r.shardOf(q.Position())
+	switch {
+	case code != core.CodeOK:
+		r.refuseRequest(q, code)
+	case shard.store.slow() && shard.store.prefetch(q.Key, func() {
+		if !shard.submit(q) {
+			r.refuseRequest(q, r.whyRefused())
+		}
+	}):
+	case !shard.queue.addRequest(q):
+		r.refuseRequest(q, r.whyRefused())
+	}
+}
+
+func (r *Runtime) refuseRequest(q *core.Request, code core.Code) {
+	if code == core.CodeTimeout {
+		r.refused.expired.Add(1)
+	} else {
+		r.refused.count(q.Op, code)
+	}
+	if f := q.To.Take(&core.Reply{Request: q, Result: core.NotExecuted(code)}); f != nil {
+		f.Flush()
+	}
+}
+
+// Refuses returns the error code with which a request for this key would be refused now, and
+// counts the refusal. It returns CodeOK if the request would be accepted.
+func (r *Runtime) Refuses(op core.Op, key core.Key) core.Code {
+	_, code := r.shardOf(key.Position())
+	if code != core.CodeOK {
+		r.refused.count(op, code)
+	}
+	return code
+}
+
+// shardOf returns the shard of a position and CodeOK, or the reason why it accepts no client
+// requests. node.Shard.Capacity decides how many a shard accepts.
+func (r *Runtime) shardOf(at ring.Position) (*loop, core.Code) {
+	l := r.view.Load().ReadLayout()
+	switch {
+	case r.draining.Load():
+		return nil, core.CodeStopped
+	case l == nil || !r.status.Load().Serving:
+		return nil, core.CodeNotReady
+	}
+	shard := r.shards[int(l.At(at))%len(r.shards)]
+	if shard.queue.full.Load() {
+		return nil, core.CodeOverloaded
+	}
+	return shard, core.CodeOK
+}
+
+// whyRefused returns the reason why a queue has refused a request.
+func (r *Runtime) whyRefused() core.Code {
+	select {
+	case <-r.stop:
+		return core.CodeStopped
+	default:
+	}
+	if r.draining.Load() {
+		return core.CodeStopped
+	}
+	return core.CodeOverloaded
+}
+
+// Do runs a client's request and returns the result. It returns by the timeout, or when ctx
+// ends.
+func (r *Runtime) Do(ctx context.Context, q *core.Request, timeout time.Duration) core.Result {
+	return r.do(ctx, q, timeout).Result
+}
+
+func (r *Runtime) do(ctx context.Context, q *core.Request, timeout time.Duration) core.Reply {
+	if at, ok := ctx.Deadline(); ok { // a later answer is useless, and peers see this deadline too
+		timeout = min(timeout, time.Until(at))
+	}
+	w := r.waiters.get()
+	q.Client = w
+	r.Enqueue(q, timeout, w)
+	r.Process()
+	return r.await(ctx, w, q.Op)
+}
+
+// await waits for the reply to a request, or for the end of ctx.
+func (r *Runtime) await(ctx context.Context, w *waiter, op core.Op) core.Reply {
+	select {
+	case reply := <-w.reply:
+		r.waiters.put(w)
+		return reply
+	case <-ctx.Done():
+		outcome := core.Unknown
+		if w.abandon() {
+			r.refused.expired.Add(1)
+			outcome = core.NotWritten
+		}
+		if op == core.OpGet {
+			outcome = core.NotWritten
+		}
+		return core.Reply{Result: core.Result{Code: core.CodeTimeout, Outcome: outcome}}
+	}
+}
+
+// Join makes this node join the cluster of the seeds. It returns when the node has the cluster's
+// ID, members and layout.
+func (r *Runtime) Join(ctx context.Context, seeds []string, timeout time.Duration) core.Reply {
+	return r.askControl(ctx, &core.Request{Op: core.OpJoin, Seeds: seeds}, timeout)
+}
+
+// Change changes the cluster. It returns when the change is decided, not when it is complete.
+func (r *Runtime) Change(ctx context.Context, c *core.Change, timeout time.Duration) core.Reply {
+	return r.askControl(ctx, &core.Request{Op: core.OpChange, Change: c}, timeout)
+}
+
+// askControl runs a request that Control answers.
+func (r *Runtime) askControl(ctx context.Context, q *core.Request, timeout time.Duration) core.Reply {
+	w, now := r.waiters.get(), r.clock.mono()
+	q.To, q.Arrived, q.Deadline = w, now, now+timeout
+	if !r.control.submit(q) {
+		return core.Reply{Result: core.Result{Code: r.whyRefused()}}
+	}
+	select {
+	case reply := <-w.reply:
+		return reply
+	case <-r.stop:
+		return core.Reply{Result: core.Result{Code: core.CodeStopped}}
+	case <-ctx.Done():
+		return core.Reply{Result: core.Result{Code: core.CodeTimeout}, Detail: "the caller has given up"}
+	}
+}
+
+// waiter is a caller that waits for a reply. It is a core.ResultReceiver and a core.Client.
+type waiter struct {
+	reply chan core.Reply // capacity 1
+	state atomic.Uint32
+}
+
+// The states of a waiter. Either the request starts, or the caller abandons it before that. An
+// abandoned request is never executed.
+const (
+	waiting uint32 = iota
+	started
+	abandoned
+)
+
+// Take passes the reply to the caller.
+func (w *waiter) Take(r *core.Reply) core.Flusher {
+	w.reply <- *r
+	return nil
+}
+
+// Begins reports whether the request may start, because the caller still waits for it.
+func (w *waiter) Begins() bool { return w.state.CompareAndSwap(waiting, started) }
+
+// abandon stops the request if it has not started, and reports whether it did.
+func (w *waiter) abandon() bool { return w.state.CompareAndSwap(waiting, abandoned) }
+
+// spareWaiters has waiters for reuse. A waiter whose caller has given up is not reused, because
+// its reply may still arrive.
+type spareWaiters struct{ pool sync.Pool }
+
+func (s *spareWaiters) get() *waiter {
+	if w, ok := s.pool.Get().(*waiter); ok {
+		w.state.Store(waiting)
+		return w
+	}
+	return &waiter{reply: make(chan core.Reply, 1)}
+}
+
+func (s *spareWaiters) put(w *waiter) { s.pool.Put(w) }

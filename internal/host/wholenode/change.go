@@ -1,0 +1,69 @@
+package wholenode
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+)
+
+// Change changes the cluster, and waits until the change is decided. The plan says what moves
+// because of it. A dry run changes nothing, and has the same reply and plan.
+func (s *Service) Change(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan, error) {
+	p, err := s.running()
+	if err != nil {
+		return core.Reply{}, nodestatus.Plan{}, err
+	}
+	reply, plan := s.change(ctx, p, c, dryRun, timeout)
+	return reply, plan, nil
+}
+
+func (s *Service) change(ctx context.Context, p *Parts, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
+	st := p.Runtime.Status()
+	if !dryRun {
+		reply := p.Runtime.Change(ctx, c, timeout)
+		if reply.Result.Code != core.CodeOK {
+			return reply, nodestatus.Plan{}
+		}
+		s.logger.Info("an operator has changed the cluster", "change", c.Kind.String(), "nodes", c.Nodes,
+			"replacement", string(c.Replacement), "replicas", c.Replicas, "force", c.Force)
+		plan, _ := p.preview(&st, c)
+		return reply, plan
+	}
+	if st.Layouts.Newest() == nil {
+		return core.Reply{Result: core.Result{Code: core.CodeNotReady}}, nodestatus.Plan{}
+	}
+	plan, reply := p.preview(&st, c)
+	return reply, plan
+}
+
+// preview returns what a change would move, and the reply that it would get.
+func (p *Parts) preview(st *core.ClusterStatus, c *core.Change) (nodestatus.Plan, core.Reply) {
+	next, notes, refusal := operator.Preview(st, time.Duration(time.Now().UnixNano()), c)
+	if refusal != "" {
+		return nodestatus.Plan{}, core.Reply{Result: core.Result{Code: core.CodeRefused}, Detail: refusal}
+	}
+	reply := core.Reply{Result: core.Result{Code: core.CodeOK}, Notes: notes}
+	if next == nil {
+		return nodestatus.Plan{}, reply
+	}
+	rates := nodestatus.Rates{Partition: p.partitionBytes(st), Second: st.Background.BytesPerSecond}
+	if next == st.Layouts.Live[0] {
+		rates.Partition = 0 // the change is cancelled, and the owners before it still have everything
+	}
+	return nodestatus.PlanOf(st.Layouts.Newest(), next, rates), reply
+}
+
+// partitionBytes returns the average size of this node's partitions. It is negative if the node
+// has none.
+func (p *Parts) partitionBytes(st *core.ClusterStatus) int64 {
+	load := st.Layouts.Reading().Load(st.Self)
+	if load == 0 {
+		return -1
+	}
+	stats := p.Engine.Stats()
+	return cmp.Or(stats.DiskBytes, stats.MemoryBytes) / int64(load)
+}

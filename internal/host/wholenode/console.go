@@ -1,0 +1,40 @@
+package wholenode
+
+import (
+	"context"
+	"net"
+	"os"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/server/history"
+	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
+)
+
+// startConsole returns the figures for the console, and records their history until ctx ends.
+func (p *Parts) startConsole(ctx context.Context) *httpapi.Console {
+	c := &httpapi.Console{History: new(history.History), Keys: func() uint64 { return p.Runtime.Counters().Keys }}
+	p.routines.Go(func() {
+		c.History.Record(ctx, func() *history.Totals {
+			counters, status := p.Runtime.ShardCounters(), p.Runtime.Status()
+			if counters == nil {
+				return nil
+			}
+			return history.TotalsOf(counters, &status)
+		})
+	})
+	return c
+}
+
+// hosts returns the names by which browsers may reach the node: those of the setting, of its addresses and of its machine.
+func (s *Service) hosts() []string {
+	hosts := slices.Clone(s.options.Hosts)
+	for _, addr := range []string{s.options.Addr, s.options.Advertise} {
+		if host, _, err := net.SplitHostPort(addr); err == nil && host != "" {
+			hosts = append(hosts, host)
+		}
+	}
+	if name, err := os.Hostname(); err == nil {
+		hosts = append(hosts, name)
+	}
+	return hosts
+}

@@ -1,0 +1,354 @@
+package wholenode
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/host/metrics"
+	"github.com/dynamo-kv/dynamo/internal/host/runtime"
+	"github.com/dynamo-kv/dynamo/internal/host/tracing"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/mux"
+	"github.com/dynamo-kv/dynamo/internal/server/grpcapi"
+	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
+	"github.com/dynamo-kv/dynamo/internal/server/redis"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+)
+
+const (
+	// syncInterval is the longest time for which a write is not synced, if writes do not wait
+	// for the disk.
+	syncInterval = time.Second
+	// LeaveTime limits the time for clients to leave after Options.StopDelay. Each answer in
+	// this time tells them that their connection ends.
+	LeaveTime = 800 * time.Millisecond
+	// StopGrace limits the time for running requests after that.
+	StopGrace = time.Second
+	// stopLimit is the time after which open connections are cut. The runtime has answered all
+	// requests long before.
+	stopLimit = 3 * time.Second
+)
+
+// Parts are the parts of a running node. They are complete when startParts returns them, and end
+// with stop.
+type Parts struct {
+	Engine  storage.Engine
+	Runtime *runtime.Runtime
+	Peers   *Peers   // the runtime closes them
+	Mux     *mux.Mux // divides the connections of the listener by protocol
+
+	addr     string             // host:port at which others reach the node
+	bound    string             // host:port on which the node listens
+	forRedis string             // the same of the additional address for clients of Redis; empty: none
+	start    uint64             // names this start
+	delay    time.Duration      // for which stop still answers clients
+	tracer   *tracing.Tracer    // nil if tracing is off
+	http     *httpapi.Server    // for clients
+	console  *httpapi.Console   // nil if it is off
+	grpc     *grpcapi.Service   // for clients, with gRPC and frames
+	redis    *redis.Server      // for clients of Redis
+	client   *nodehttp.Client   // asks other nodes
+	leaving  chan struct{}      // closed when clients must use other nodes
+	replaced chan struct{}      // closed when other parts have replaced these
+	failed   chan error         // the first failure outside of the runtime
+	cancel   context.CancelFunc // ends syncing, the history, the log of a refill and the checks of the certificate and the seeds
+	routines sync.WaitGroup     // servers, and what cancel ends
+}
+
+// startParts starts a node that listens on addr. If it fails, nothing keeps running.
+func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, error) {
+	listener, err := s.listen(addr)
+	if err != nil {
+		return nil, err
+	}
+	p := &Parts{
+		addr: reachableAddr(s.options.Advertise, s.options.Addr, listener.Addr()), bound: listener.Addr().String(),
+		start: random(), delay: s.options.StopDelay,
+		leaving: make(chan struct{}), replaced: make(chan struct{}), failed: make(chan error, 1),
+	}
+	var redisListener net.Listener
+	if forRedis != "" {
+		if redisListener, err = s.listen(forRedis); err != nil {
+			return nil, errors.Join(fmt.Errorf("the address for clients of Redis: %w", err), listener.Close())
+		}
+		p.forRedis = redisListener.Addr().String()
+	}
+	if err := s.open(p, seeds); err != nil {
+		err = errors.Join(err, listener.Close())
+		if redisListener != nil {
+			err = errors.Join(err, redisListener.Close())
+		}
+		return nil, err
+	}
+	s.checkCertificate(p.addr)
+	ctx, cancel := context.WithCancel(context.Background())
+	p.cancel = cancel
+	if s.options.Console {
+		p.console = p.startConsole(ctx)
+	}
+	s.serve(p, listener)
+	if redisListener != nil {
+		only := p.Mux.Add(s.withTLS(redisListener))
+		p.run("Redis on an address of its own", func() error { return p.redis.Serve(only) })
+		s.logger.Info("clients of Redis are served", "addr", p.forRedis)
+	}
+	volatile := s.options.Storage.Engine == "memory" && s.options.Runtime.Node.Expect > 1
+	p.routines.Go(func() { p.logRefill(ctx, s.logger, volatile) })
+	if s.certs != nil {
+		p.routines.Go(func() { s.watchValidity(ctx) })
+	}
+	if len(seeds) > 0 {
+		p.routines.Go(func() { s.watchSeeds(ctx, p, seeds) })
+	}
+	if s.options.Runtime.Durability == core.NoSync {
+		p.routines.Go(func() { p.sync(ctx) })
+	}
+	return p, nil
+}
+
+// open opens the storage and starts the runtime.
+func (s *Service) open(p *Parts, seeds []string) (err error) {
+	if s.options.Tracing.Endpoint != "" {
+		if p.tracer, err = tracing.New(s.options.Tracing); err != nil {
+			return err
+		}
+	}
+	o := s.options.Runtime
+	o.EngineWork, o.Damage = runtime.NewEngineWork(), runtime.NewDamage(o.Node.Shards)
+	engine, identity, err := engines.Open(s.storageOptions(p, &o))
+	if err != nil {
+		p.closeTracer()
+		return err
+	}
+	p.Engine = engine
+	o.Engine, o.Space = engine, s.spaceMeter(engine)
+	if p.tracer != nil {
+		o.Tracer = p.tracer
+	}
+	o.Connect = func(h runtime.Handler, mono func() time.Duration) (runtime.Transport, error) {
+		peers, err := s.newPeers(h, mono)
+		p.Peers = peers
+		return peers, err
+	}
+	o.Node.Self, o.Node.Instance, o.Node.Addr = s.id, identity.Instance, p.addr
+	o.Node.Start, o.Node.Seed, o.Node.Seeds = p.start, random(), seeds
+	if p.Runtime, err = runtime.New(o); err != nil {
+		p.closeTracer()
+		return errors.Join(err, engine.Close())
+	}
+	return nil
+}
+
+// storageOptions returns the options of the storage with its hooks: the runtime admits the
+// engine's background work and repairs damaged records, and a failure stops the node.
+func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
+	o := s.options.Storage
+	o.OnFailure, o.OnDamage, o.Background, o.Throttled = p.Fail, r.Damage.Found, r.EngineWork, s.Throttled
+	return o
+}
+
+// Throttled reports whether requests are so slow that background work is reduced.
+func (s *Service) Throttled() bool {
+	p := s.parts.Load()
+	if p == nil {
+		return false // there are no requests yet
+	}
+	status := p.Runtime.Status()
+	return status.Background.Throttled()
+}
+
+// spaceMeter returns a function that measures the space of the storage, or nil if that is off or
+// not possible.
+func (s *Service) spaceMeter(engine storage.Engine) runtime.Meter {
+	measure := func() (core.SpaceReport, error) { return engines.Room(s.options.Storage, engine) }
+	if !s.options.MeasureSpace {
+		return nil
+	}
+	if _, err := measure(); errors.Is(err, storage.ErrRoomUnknown) {
+		return nil
+	}
+	return measure
+}
+
+// serve starts the servers for peers and clients.
+func (s *Service) serve(p *Parts, listener net.Listener) {
+	o := &s.options
+	p.client = nodehttp.New(nodehttp.Options{Dial: s.dialPeer, IdlePerNode: 2, MaxIdle: 16}) // it has few requests, all on behalf of users
+	p.Mux = mux.New(s.withTLS(listener), s.connectionLimits(), s.logger)
+	var tracer rules.Tracer
+	if p.tracer != nil {
+		tracer = p.tracer
+	}
+	p.http = httpapi.New(httpapi.Options{
+		Backend: p.Runtime, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
+		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
+			return s.change(ctx, p, c, dryRun, timeout)
+		},
+		TLS: s.TLS, SeedFault: s.SeedFault,
+		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
+		},
+		Origins: o.Origins, Hosts: s.hosts(), Console: p.console, IdleTimeout: o.IdleTimeout, ConnState: p.Mux.ConnState,
+	})
+	p.grpc = grpcapi.New(grpcapi.Options{
+		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
+		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono,
+	})
+	p.redis = redis.New(redis.Options{
+		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
+		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
+		StoredKeys: p.Runtime.StoredKeys,
+	})
+	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })
+	p.run("frames of clients", func() error { return p.grpc.ServeFrames(p.Mux.ClientFrames()) })
+	p.run("frames of peers", func() error { return p.Peers.TCP.Serve(p.Mux.Frames()) })
+	p.run("Redis", func() error { return p.redis.Serve(p.Mux.Redis()) })
+	p.run("HTTP", func() error { return p.http.Serve(p.Mux.HTTP1()) })
+}
+
+// run runs a server until stop. If it ends before, the node fails.
+func (p *Parts) run(protocol string, serve func() error) {
+	p.routines.Go(func() {
+		if err := serve(); err != nil {
+			p.Fail(fmt.Errorf("serve %s: %w", protocol, err))
+		}
+	})
+}
+
+// Fail stops the node because of an error. It does not block.
+func (p *Parts) Fail(err error) {
+	select {
+	case p.failed <- err:
+	default:
+	}
+}
+
+// sync syncs the storage at intervals until ctx ends. The engine reports failures to Fail.
+func (p *Parts) sync(ctx context.Context) {
+	ticker := time.NewTicker(syncInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			p.Engine.Commit(nil, core.Sync, func(error) {})
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// stop stops everything: first the servers for clients, whose requests need the runtime, then the
+// runtime with its connections to peers, and then the storage.
+func (p *Parts) stop() error {
+	p.announceStop()
+	var httpErr error // valid when stopped is closed
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
+		defer cancel()
+		httpErr = p.http.Stop(ctx)
+	}()
+	grace, cancel := context.WithTimeout(context.Background(), StopGrace)
+	defer cancel()
+	select {
+	case <-stopped:
+	case <-grace.Done():
+	}
+	p.Runtime.Drain(grace) // waits for requests that do not come over HTTP
+	p.Runtime.AnnounceStop()
+	err := p.Runtime.Stop() // answers all requests that are left
+	p.grpc.Close()
+	p.redis.Close()
+	<-stopped
+	if errors.Is(httpErr, context.DeadlineExceeded) {
+		httpErr = nil // connections were cut at stopLimit
+	}
+	p.cancel()
+	err = errors.Join(err, httpErr, p.Mux.Close())
+	p.routines.Wait()
+	p.client.Close()
+	p.closeTracer()
+	return errors.Join(err, p.Engine.Close())
+}
+
+// announceStop tells load balancers and clients that the node stops. It waits for
+// Options.StopDelay, unless no client has ever connected. Then it closes the ports, and waits until
+// the clients that it has accepted have left, for up to LeaveTime. Peers keep their connections.
+func (p *Parts) announceStop() {
+	p.http.Announce()
+	hadClients := p.Mux.HadClients()
+	if hadClients {
+		select {
+		case <-time.After(p.delay):
+		case <-p.Runtime.Done(): // it has failed, so no request can be answered
+		}
+	}
+	p.Mux.StopAccepting()
+	if hadClients {
+		close(p.leaving)
+		p.Peers.GRPC.Leave()
+		p.grpc.Leave()
+		p.redis.Leave()
+	}
+	select {
+	case <-p.Mux.NoClients():
+	case <-time.After(LeaveTime):
+	case <-p.Runtime.Done():
+	}
+}
+
+func (p *Parts) closeTracer() {
+	if p.tracer != nil {
+		p.tracer.Close()
+	}
+}
+
+// listen listens on addr.
+func (s *Service) listen(addr string) (net.Listener, error) {
+	if s.options.Listen != nil {
+		return s.options.Listen(addr)
+	}
+	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return nil, fmt.Errorf("%s is in use; stop the program that listens there, or use another port, such as 0 for a free one: %w", addr, err)
+	}
+	return l, err
+}
+
+// reachableAddr returns the address at which others reach the node: advertise, or else addr. Port
+// 0 becomes the port of the listener.
+func reachableAddr(advertise, addr string, listener net.Addr) string {
+	host, port, err := net.SplitHostPort(cmp.Or(advertise, addr))
+	if err != nil {
+		return listener.String() // not possible, since both addresses were checked
+	}
+	if tcp, ok := listener.(*net.TCPAddr); ok && port == "0" {
+		port = fmt.Sprint(tcp.Port)
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// random returns a random number that is not 0, because 0 stands for none.
+func random() uint64 {
+	var b [8]byte
+	for {
+		_, _ = rand.Read(b[:]) // it never returns an error
+		if v := binary.LittleEndian.Uint64(b[:]); v != 0 {
+			return v
+		}
+	}
+}

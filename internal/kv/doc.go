@@ -1,3 +1,0 @@
-// Package kv has the table of result codes, which says how each API reports them, and the parts of requests that all
-// APIs share: timeouts, the lifetimes of values, and lists of keys in pages.
-package kv

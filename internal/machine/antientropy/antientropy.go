@@ -1,0 +1,291 @@
+package antientropy
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/histogram"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// Limits of one shard's anti-entropy.
+const (
+	// buildKeys and buildBytes limit one step of building trees. Client requests of the same
+	// shard wait until the step ends.
+	buildKeys  = 256
+	buildBytes = 64 << 10
+
+	// retryPause is the time until the next exchange with the same peer, if the last one ended
+	// early or a hash tree was missing.
+	retryPause = 2 * time.Second
+
+	// yieldAfter is the time after which an exchange ends if another one is due.
+	yieldAfter = 5 * time.Second
+
+	// minIntervalShare is the smallest part of the interval between two rounds with a peer. The
+	// part is random, so that the nodes of a cluster do not all start at once.
+	minIntervalShare = 0.8
+
+	// reportInterval is the minimum time between two reports to Control.
+	reportInterval = time.Second
+
+	// treeSlot is the slot in the IDs of requests about hash trees. The slots of keys follow.
+	treeSlot     = 0
+	firstKeySlot = 1
+)
+
+// Local is this node's replicas. Package replica implements it.
+type Local interface {
+	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
+	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
+	// HasSpace reports whether this node stores new data.
+	HasSpace() bool
+	// Conflict counts two versions with the same dot and different data.
+	Conflict()
+	// Tree returns the hash tree of a partition, or nil if it is not ready.
+	Tree(p ring.Partition) *merkle.Tree
+	// IsFilled reports whether this disk has copied a partition.
+	IsFilled(p ring.Partition) bool
+	// Bucket lists the keys of a leaf that follow after, and subtracts what it reads from the
+	// limit.
+	Bucket(p ring.Partition, leaf int, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool)
+	// BuildTrees does the next step of building trees. It returns how many trees are not ready.
+	BuildTrees(limit core.Limit, out *core.Out) (left int)
+	Trees() core.TreeReport
+}
+
+// Config configures an AntiEntropy. All fields are required, unless they say otherwise.
+type Config struct {
+	Self          id.Node
+	Start         uint64 // the random number of this start of the process
+	Shard, Shards int
+	// Interval is the maximum time between two rounds with a peer that is alive. If it is 0,
+	// this node starts no exchanges, and only answers those of its peers.
+	Interval time.Duration
+	Retry    backoff.Policy
+	Seed     uint64
+	Buckets  []time.Duration // bounds of the histogram of durations; empty: no histogram
+}
+
+// AntiEntropy compares and repairs the partitions of one shard.
+type AntiEntropy struct {
+	config     Config
+	local      Local
+	pool       *admission.SlotPool
+	rng        *rand.Rand
+	caller     *peercall.Caller
+	view       *core.View
+	peers      []*peer        // other owners of this shard's partitions, sorted by ID
+	dirty      []*dirty       // oldest first
+	next       nextExchange   // the exchange that starts next
+	due        time.Duration  // Mono, when next starts; core.Never if there is none
+	exchange   *exchange      // the current exchange, or nil
+	generation uint32         // of the latest request; answers to older ones are ignored
+	slot       admission.Slot // of the exchange
+	paused     bool           // the exchange waits only for its slot
+	buildSlot  admission.Slot // of building trees
+	disks      uint64         // the View.Disks for which the partitions are being compared, or were
+
+	counters core.AntiEntropyCounters
+	totals   core.TreeReport // only Exchanges, Differing and Repaired
+
+	changed    bool            // the progress has changed since lastReport
+	lastReport core.TreeReport // the latest report to Control
+	reportedAt time.Duration   // Mono, of lastReport
+}
+
+// New returns an AntiEntropy without a view, which has nothing to compare. It takes its
+// background slots from pool.
+func New(c Config, local Local, pool *admission.SlotPool) *AntiEntropy {
+	rng := core.Stream(c.Seed, "antientropy/"+strconv.Itoa(c.Shard))
+	return &AntiEntropy{
+		config: c,
+		local:  local,
+		pool:   pool,
+		rng:    rng,
+		caller: peercall.New(c.Retry, rng),
+		view:   &core.View{Self: c.Self},
+		due:    core.Never,
+
+		counters: core.AntiEntropyCounters{Durations: histogram.New(c.Buckets)},
+	}
+}
+
+// Count adds the counters since the start. Progress returns the other ones.
+func (a *AntiEntropy) Count(to *core.Counters) {
+	to.Add(&core.Counters{AntiEntropy: a.counters})
+	a.caller.Count(to)
+}
+
+// SetView installs a new view. The current exchange ends if the stamp has changed or its peer
+// is no longer available.
+func (a *AntiEntropy) SetView(now core.Now, v *core.View, out *core.Out) {
+	same := v.Stamp() == a.view.Stamp() && v.HasSameSites(a.view)
+	a.view = v
+	a.caller.SetView(v)
+	if !same {
+		a.end(now, retryPause)
+		a.planPeers(now)
+		a.changed = true
+	}
+	if x := a.exchange; x != nil && !a.available(x.peer.node) {
+		a.counters.Failed++
+		a.end(now, 0)
+	}
+	a.compareAfterLoss()
+	a.schedule()
+	a.Tick(now, out)
+}
+
+// compareAfterLoss marks all partitions as dirty when the members have other disks. A lost disk may have had hints,
+// and then nothing else says which owners lack these writes.
+func (a *AntiEntropy) compareAfterLoss() {
+	v, l := a.view, a.view.ReadLayout()
+	if v.Disks == a.disks || v.Layouts.Phase != core.PhaseDone || a.config.Interval == 0 {
+		return
+	}
+	first := a.disks == 0
+	a.disks = v.Disks
+	if !l.HasFallbacks() || first && v.Compared == v.Disks {
+		return
+	}
+	for p := a.config.Shard; p < l.Partitions(); p += a.config.Shards {
+		a.MarkDirty(ring.Partition(p))
+	}
+	for _, d := range a.dirty {
+		d.afterLoss = true
+	}
+}
+
+// Compared returns the View.Disks since which this shard has compared all its partitions with the other owners in its
+// site, or 0.
+func (a *AntiEntropy) Compared() uint64 {
+	for _, d := range a.dirty {
+		if d.afterLoss && slices.ContainsFunc(d.owners, func(n id.Node) bool { return !a.view.IsForeign(n) }) {
+			return 0
+		}
+	}
+	return a.disks
+}
+
+// MarkDirty notes that the replicas of a partition may differ, so that it is compared before
+// others, with all of its owners.
+func (a *AntiEntropy) MarkDirty(p ring.Partition) {
+	l := a.view.ReadLayout()
+	if l == nil || int(p)%a.config.Shards != a.config.Shard || !l.Owns(a.config.Self, p) {
+		return
+	}
+	for _, d := range a.dirty {
+		if d.partition == p {
+			d.owners = a.otherOwners(p) // owners that were compared before this change count no more
+			if a.exchange != nil && !slices.Contains(a.exchange.dirtyAgain, p) {
+				a.exchange.dirtyAgain = append(a.exchange.dirtyAgain, p)
+			}
+			a.schedule()
+			return
+		}
+	}
+	a.dirty = append(a.dirty, &dirty{partition: p, owners: a.otherOwners(p)})
+	a.schedule()
+}
+
+// Tick does the work that is due, with at most one step of building trees.
+func (a *AntiEntropy) Tick(now core.Now, out *core.Out) {
+	a.build(now, out)
+	if a.exchange != nil {
+		a.expireRequests(now, out)
+	}
+	a.advance(now, out)
+}
+
+// build does the next step of building trees. BuildTrees does not report how much it has read,
+// so the slot is charged for the maximum.
+func (a *AntiEntropy) build(now core.Now, out *core.Out) {
+	if a.local.Trees().Building == 0 { // all are built, or this node no longer owns the others
+		a.pool.Release(now.Mono, &a.buildSlot)
+		return
+	}
+	if !a.pool.MayStep(now.Mono, &a.buildSlot) {
+		return
+	}
+	left := a.local.BuildTrees(core.Limit{Keys: buildKeys, Bytes: buildBytes}, out)
+	a.pool.Charge(now.Mono, &a.buildSlot, buildBytes)
+	if left == 0 {
+		a.pool.Release(now.Mono, &a.buildSlot)
+	}
+	a.changed = true
+}
+
+// Next returns when Tick is due, and false if it is not needed.
+func (a *AntiEntropy) Next() (time.Duration, bool) {
+	at := core.Never
+	if a.local.Trees().Building > 0 {
+		at = a.pool.RetryAt(&a.buildSlot)
+	}
+	if a.exchange != nil {
+		at = min(at, a.exchangeDue())
+	} else {
+		at = min(at, max(a.due, a.pool.RetryAt(&a.slot)))
+	}
+	if a.changed && !a.view.Stamp().IsZero() {
+		at = min(at, a.reportedAt+reportInterval)
+	}
+	return at, at != core.Never
+}
+
+// Deliver handles a peer's answer.
+func (a *AntiEntropy) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	if r := a.awaited(e.Req, e.From); r != nil {
+		a.answered(now, r, e, out)
+		a.advance(now, out)
+	}
+}
+
+// SendFailed handles a request that was not sent. The exchange ends, because the peer cannot be
+// reached.
+func (a *AntiEntropy) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	if r := a.awaited(e.Req, e.To); r != nil && !e.Reply {
+		a.failed(now, r, peercall.NotSent, out)
+	}
+}
+
+// Report returns the progress of this shard. changed is true if Control should get it now.
+func (a *AntiEntropy) Report(now core.Now) (r core.TreeReport, changed bool) {
+	if !a.changed || now.Mono < a.reportedAt+reportInterval && a.reportedAt != 0 {
+		return a.lastReport, false
+	}
+	a.lastReport, a.reportedAt, a.changed = a.Progress(), now.Mono, false
+	return a.lastReport, true
+}
+
+// Progress returns the state of the hash trees and the number of partitions compared so far.
+func (a *AntiEntropy) Progress() core.TreeReport {
+	r := a.local.Trees()
+	r.Exchanges, r.Differing, r.Repaired = a.totals.Exchanges, a.totals.Differing, a.totals.Repaired
+	for _, p := range a.peers {
+		if len(p.partitions) == 0 {
+			continue
+		}
+		if r.Pairs == 0 || p.comparedSince < r.Since {
+			r.Since = p.comparedSince
+		}
+		r.Pairs += len(p.partitions)
+		r.Compared += p.compared()
+	}
+	return r
+}
+
+// available reports whether a peer is alive and its breaker is closed.
+func (a *AntiEntropy) available(n id.Node) bool {
+	p, ok := a.view.Peer(n)
+	return ok && p.Status == core.Alive && !a.caller.Open(n)
+}

@@ -1,0 +1,369 @@
+package antientropy
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// exchange is the comparison and repair of partitions with one peer.
+type exchange struct {
+	peer     *peer
+	dirty    bool          // it is about dirty partitions
+	began    time.Duration // Mono
+	compares bool          // at least one partition has a hash tree, so that the peer is asked
+	peerFull bool          // the peer has refused a set because its disk is full
+
+	// partitions lists all partitions of the exchange in ascending order. The following lists
+	// are parts of it.
+	partitions []ring.Partition
+	todo       []ring.Partition // roots not compared yet
+	comparing  []ring.Partition // roots sent to the peer
+	differing  []ring.Partition // roots differ; the first is the one of walk
+	skipped    []ring.Partition // one of the nodes has no hash tree now
+	dirtyAgain []ring.Partition // marked as dirty since the exchange began
+
+	treeRequest request // compares hash trees or lists keys
+	walk        *walk   // nil: no partition is being searched
+	queue       []difference
+	large       []difference // keys with large sets, which are sent one at a time
+	keys        [windowKeys]keyExchange
+	maxFetches  int // limit of sets that are read from the peer at a time
+}
+
+const (
+	// windowKeys limits the keys that are exchanged at a time. It is high enough to use a
+	// network with a round trip of some milliseconds.
+	windowKeys = 32
+
+	// maxLargeKeys limits the length of exchange.large.
+	maxLargeKeys = 256
+
+	// initialFetches is the first value of exchange.maxFetches, while the size of the sets is not
+	// known. minFetches applies after a large set: one more large set, and small ones beside it.
+	initialFetches = 4
+	minFetches     = 2
+)
+
+// request is a request to the peer, with its retries.
+type request struct {
+	pending  bool // it has no result yet
+	call     peercall.Call
+	began    time.Duration // Mono, of the first try
+	retrying bool          // the latest try has failed, and the next one starts at due
+	due      time.Duration // Mono, when the latest try times out or the next one starts
+	timeout  time.Duration // of the latest try
+	tries    int           // that have timed out
+	size     int           // bytes of the set that it sends
+	envelope core.Envelope
+}
+
+// awaited returns the pending request to a node with this ID, or nil.
+func (a *AntiEntropy) awaited(req core.ReqID, n id.Node) *request {
+	if a.exchange == nil || n != a.exchange.peer.node {
+		return nil
+	}
+	for r := range a.exchange.pending {
+		if r.envelope.Req == req {
+			return r
+		}
+	}
+	return nil
+}
+
+// pending yields the pending requests, in the order of their slots.
+func (x *exchange) pending(yield func(*request) bool) {
+	if x.treeRequest.pending && !yield(&x.treeRequest) {
+		return
+	}
+	for i := range x.keys {
+		if r := &x.keys[i].request; r.pending && !yield(r) {
+			return
+		}
+	}
+}
+
+// unresolved returns the partitions that must be compared again, in ascending order.
+func (x *exchange) unresolved() []ring.Partition {
+	left := slices.Concat(x.todo, x.comparing, x.differing, x.skipped)
+	if x.dirty {
+		left = append(left, x.dirtyAgain...)
+	}
+	slices.Sort(left)
+	return slices.Compact(left)
+}
+
+// keyPending reports whether a request about a key is pending.
+func (x *exchange) keyPending() bool {
+	for i := range x.keys {
+		if x.keys[i].pending {
+			return true
+		}
+	}
+	return false
+}
+
+// keysDone reports whether all keys that were found so far are exchanged.
+func (x *exchange) keysDone() bool { return !x.keyPending() && len(x.queue)+len(x.large) == 0 }
+
+// send sends a new request. slot is the one in its ID.
+func (a *AntiEntropy) send(now core.Now, slot uint32, r *request, p ring.Partition, m core.Message, out *core.Out) {
+	a.generation++
+	size := 0
+	if m, ok := m.(*core.Apply); ok {
+		size = m.Set.Size()
+	}
+	*r = request{pending: true, size: size, began: now.Mono, envelope: core.Envelope{
+		From: a.config.Self, To: a.exchange.peer.node, Cluster: a.view.Cluster, Start: a.config.Start,
+		Req:       core.NewReqID(a.config.Shard, core.MachineAntiEntropy, slot, a.generation),
+		Partition: p, Stamp: a.view.Stamp(), Msg: m,
+	}}
+	a.try(now, r, out)
+}
+
+// try sends a request for the first time or again.
+func (a *AntiEntropy) try(now core.Now, r *request, out *core.Out) {
+	a.caller.Try(&r.call, r.envelope.To)
+	r.timeout = a.answerTimeout(r)
+	r.envelope.Deadline = now.Mono + r.timeout
+	r.retrying, r.due = false, r.envelope.Deadline
+	out.Sends = append(out.Sends, r.envelope)
+}
+
+// answerTimeout returns how long the peer may take to answer. It grows with the size of the sets
+// that are being sent to the peer. Only the peer knows the size of its answer. So the timeout
+// also doubles with each retry of a key, and after each exchange that ended with a timeout.
+func (a *AntiEntropy) answerTimeout(r *request) time.Duration {
+	x := a.exchange
+	bytes := 0
+	for other := range x.pending {
+		bytes += other.size
+	}
+	doublings := x.peer.timeouts
+	if r != &x.treeRequest {
+		doublings += r.tries
+	}
+	return min(peercall.Wait(bytes, 0)<<min(doublings, 10), id.MaxMessageAge/2)
+}
+
+// exchangeDue returns when the current exchange needs a Tick.
+func (a *AntiEntropy) exchangeDue() time.Duration {
+	at := core.Never
+	for r := range a.exchange.pending {
+		at = min(at, r.due)
+	}
+	if a.paused {
+		at = min(at, a.pool.PausedUntil(&a.slot))
+	}
+	return at
+}
+
+// inFlight reports whether a request of the exchange is pending.
+func (x *exchange) inFlight() bool { return x.treeRequest.pending || x.keyPending() }
+
+// mayContinue reports whether the exchange may send its next request. If other work waits for the
+// slot, the exchange pauses until its pending requests have ended.
+func (a *AntiEntropy) mayContinue(now core.Now) bool {
+	if a.exchange.inFlight() {
+		a.paused = !a.pool.MayContinue(now.Mono, &a.slot)
+	} else {
+		a.paused = !a.pool.MayStep(now.Mono, &a.slot)
+	}
+	return !a.paused
+}
+
+// expireRequests retries the requests that are due. The exchange ends if the peer does not answer
+// any retry. A set is not sent again when it is older than a message may be, because its tombstones
+// may have been removed since (docs/design.md, "Message age").
+func (a *AntiEntropy) expireRequests(now core.Now, out *core.Out) {
+	for r := range a.exchange.pending {
+		switch {
+		case r.due > now.Mono:
+		case r.retrying:
+			a.try(now, r, out) // its breaker is closed, or the exchange would have ended
+		default:
+			r.tries++
+			from := now.Mono
+			if r != &a.exchange.treeRequest {
+				from += r.timeout // the answer may be a large set that still arrives
+			}
+			at, again := a.caller.Retry(from, &r.call, peercall.NoReply, r.began+id.MaxMessageAge, out)
+			if !again {
+				a.counters.Failed++
+				a.exchange.peer.timeouts++
+				a.end(now, retryPause)
+				return
+			}
+			r.retrying, r.due = true, at
+		}
+	}
+}
+
+// failed ends the exchange because the peer cannot be reached or gave an invalid answer.
+func (a *AntiEntropy) failed(now core.Now, r *request, why peercall.Reason, out *core.Out) {
+	a.counters.Failed++
+	a.caller.Failed(&r.call, why, out)
+	a.end(now, retryPause)
+}
+
+// advance continues the exchange, or starts the next one, until it must wait for an answer, for
+// its background slot, or for the time when the next exchange is due.
+func (a *AntiEntropy) advance(now core.Now, out *core.Out) {
+	for out.Failed == nil {
+		if a.exchange == nil && !a.start(now) {
+			return
+		}
+		if !a.step(now, out) {
+			return
+		}
+	}
+}
+
+// step does the next step of the exchange, and returns false if it must wait.
+func (a *AntiEntropy) step(now core.Now, out *core.Out) bool {
+	x := a.exchange
+	if a.due <= now.Mono && now.Mono-x.began >= yieldAfter {
+		if x.inFlight() {
+			a.paused = false
+			return false
+		}
+		x.peer.timeouts = 0
+		a.end(now, retryPause)
+		return true
+	}
+	a.startKeys(now, out)
+	switch {
+	case x.treeRequest.pending || !a.mayContinue(now):
+		return false
+	case x.walk != nil:
+		return a.stepWalk(now, out)
+	case len(x.todo) > 0:
+		a.compareRoots(now, out)
+		return false
+	case len(x.differing) > 0:
+		x.walk = &walk{partition: x.differing[0], level: merkle.Root, nodes: []uint32{0}}
+		return true
+	}
+	x.peer.timeouts = 0
+	a.end(now, retryPause)
+	return true
+}
+
+// compareRoots sends the root hashes of the next partitions, as many as fit into a message.
+func (a *AntiEntropy) compareRoots(now core.Now, out *core.Out) {
+	x := a.exchange
+	n := min(len(x.todo), core.MaxTreeNodes)
+	x.comparing, x.todo = x.todo[:n:n], x.todo[n:]
+	m := &core.TreeCompare{Level: uint8(merkle.Root)}
+	for _, p := range x.comparing {
+		m.Nodes = append(m.Nodes, uint32(p))
+		m.Hashes = append(m.Hashes, core.TreeHash(a.local.Tree(p).Root()))
+	}
+	a.send(now, treeSlot, &x.treeRequest, x.comparing[0], m, out)
+}
+
+// answered handles the answer to a pending request.
+func (a *AntiEntropy) answered(now core.Now, r *request, e *core.Envelope, out *core.Out) {
+	x := a.exchange
+	n := int(e.Req.Slot()) - firstKeySlot
+	switch m := e.Msg.(type) {
+	case *core.Refused:
+		a.caller.Refused(&r.call)
+		a.refused(now, n, m, e, out)
+	case *core.TreeDiffer:
+		if asked, ok := r.envelope.Msg.(*core.TreeCompare); ok {
+			a.completed(now, r, out)
+			a.nodesDiffer(asked, m)
+		}
+	case *core.BucketReply:
+		if asked, ok := r.envelope.Msg.(*core.BucketAsk); ok {
+			if !a.receiveKeys(asked, m) {
+				a.failed(now, r, peercall.NoReply, out)
+				return
+			}
+			a.completed(now, r, out)
+		}
+	case *core.ReadReply:
+		if n >= 0 && !x.keys[n].pushing {
+			a.completed(now, r, out)
+			a.fetched(now, n, m, out)
+		}
+	case *core.Applied:
+		if n >= 0 && x.keys[n].pushing {
+			a.completed(now, r, out)
+			x.keys[n].repaired = true
+			a.endKey(n)
+		}
+	}
+}
+
+// completed notes that a request was answered. The latency is not reported, because the peer may
+// have read many keys for the answer.
+func (a *AntiEntropy) completed(now core.Now, r *request, out *core.Out) {
+	r.pending = false
+	a.caller.Answered(now.Mono, &r.call, 0, out)
+}
+
+// refused ends the exchange, unless the peer has refused only one sibling set. If the peer's disk
+// is full, it gets no more sets with values.
+func (a *AntiEntropy) refused(now core.Now, n int, m *core.Refused, e *core.Envelope, out *core.Out) {
+	if a.view.Stamp().Older(e.Stamp) {
+		out.Reports = append(out.Reports, core.PeerReport{Peer: e.From, Ahead: e.Stamp})
+	}
+	switch {
+	case n >= 0 && m.Why == core.RefusedInvalid:
+		a.local.Conflict()
+		a.endKey(n)
+	case n >= 0 && m.Why == core.RefusedStorageFull:
+		a.exchange.peerFull = true
+		a.endKey(n)
+	default:
+		a.end(now, retryPause)
+	}
+}
+
+// nodesDiffer handles the answer to a comparison of nodes. It ignores nodes that were not asked
+// about.
+func (a *AntiEntropy) nodesDiffer(asked *core.TreeCompare, m *core.TreeDiffer) {
+	x := a.exchange
+	if merkle.Level(asked.Level) == merkle.Root && x.walk == nil {
+		a.rootsDiffer(m)
+		return
+	}
+	w := x.walk
+	w.nodes = intersect(m.Differ, asked.Nodes)
+	if len(m.Unknown) > 0 { // the peer has lost its tree and builds a new one
+		x.skipped = append(x.skipped, w.partition)
+		w.nodes = nil
+	}
+}
+
+// rootsDiffer handles the answer to a comparison of roots. Partitions of the peer's other shards
+// are asked about again. The first partition is never one of these, because the request was
+// routed by it.
+func (a *AntiEntropy) rootsDiffer(m *core.TreeDiffer) {
+	x := a.exchange
+	if differing := intersect(m.Differ, x.comparing); len(differing) > 0 {
+		x.differing = append(x.differing, differing...)
+		a.totals.Differing += uint64(len(differing))
+		a.changed = true
+	}
+	x.skipped = append(x.skipped, intersect(m.Unknown, x.comparing)...)
+	x.todo, x.comparing = append(intersect(m.Elsewhere, x.comparing[1:]), x.todo...), nil
+}
+
+// intersect returns the nodes that are also in asked, without duplicates. Both lists are in
+// ascending order, unless the peer sends an invalid one.
+func intersect[N ~uint32](nodes []uint32, asked []N) (in []N) {
+	for _, n := range nodes {
+		if _, ok := slices.BinarySearch(asked, N(n)); ok && (len(in) == 0 || in[len(in)-1] < N(n)) {
+			in = append(in, N(n))
+		}
+	}
+	return in
+}

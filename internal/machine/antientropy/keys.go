@@ -1,0 +1,140 @@
+package antientropy
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// difference is a key whose sibling sets differ.
+type difference struct {
+	key     core.Key
+	push    bool // send this node's set; otherwise read the peer's set first
+	missing bool // this node does not have the key
+}
+
+// keyExchange is the exchange of one key's sibling sets.
+type keyExchange struct {
+	request
+	key      core.Key
+	pushing  bool // the request sends this node's set; otherwise it reads the peer's
+	repaired bool // the set has changed at one of the nodes
+}
+
+// startKeys starts to exchange the next keys, as far as the window and the background slot
+// allow.
+func (a *AntiEntropy) startKeys(now core.Now, out *core.Out) {
+	x := a.exchange
+	for i := range x.keys {
+		for !x.keys[i].pending {
+			from := a.nextKeys()
+			if from == nil || out.Failed != nil || !a.mayContinue(now) {
+				return
+			}
+			d := (*from)[0]
+			*from = (*from)[1:]
+			a.pool.Charge(now.Mono, &a.slot, admission.MessageCost)
+			x.keys[i] = keyExchange{key: d.key}
+			switch {
+			case d.push:
+				a.push(now, i, out)
+			case d.missing && !a.local.HasSpace(): // this node could not store it
+			default:
+				a.sendKey(now, i, &core.Read{Key: d.key}, out)
+			}
+		}
+	}
+}
+
+// nextKeys returns the list from which the next key is taken, or nil if no key can start now. A
+// large set is sent only if no other one is being sent.
+func (a *AntiEntropy) nextKeys() *[]difference {
+	x := a.exchange
+	fetches := 0
+	for i := range x.keys {
+		if x.keys[i].pending && !x.keys[i].pushing {
+			fetches++
+		}
+	}
+	switch {
+	case len(x.large) > 0 && !x.sendsLarge():
+		return &x.large
+	case len(x.queue) > 0 && (x.queue[0].push || fetches < x.maxFetches):
+		return &x.queue
+	}
+	return nil
+}
+
+// sendsLarge reports whether a large set is being sent to the peer.
+func (x *exchange) sendsLarge() bool {
+	for i := range x.keys {
+		if x.keys[i].pending && x.keys[i].size > id.LargeBytes {
+			return true
+		}
+	}
+	return false
+}
+
+func (a *AntiEntropy) sendKey(now core.Now, n int, m core.Message, out *core.Out) {
+	x := a.exchange
+	a.send(now, uint32(firstKeySlot+n), &x.keys[n].request, x.walk.partition, m, out)
+}
+
+// push sends this node's set, unless the key was removed meanwhile. The set need not be durable
+// here, because the peer merges it. A peer with a full disk gets only tombstones, because they
+// may free space.
+func (a *AntiEntropy) push(now core.Now, n int, out *core.Out) {
+	it := &a.exchange.keys[n]
+	set, _ := a.local.Read(it.key, out)
+	if set.IsEmpty() || a.exchange.peerFull && len(set.Live()) > 0 {
+		a.endKey(n)
+		return
+	}
+	if set.Size() > id.LargeBytes && a.exchange.sendsLarge() {
+		a.exchange.large = append(a.exchange.large, difference{key: it.key, push: true})
+		a.endKey(n)
+		return
+	}
+	a.pool.Charge(now.Mono, &a.slot, set.Size())
+	it.pushing = true
+	a.sendKey(now, n, &core.Apply{Key: it.key, Set: set}, out)
+}
+
+// fetched merges the peer's set into this node's replica, and sends the result if the peer
+// lacks a part of it.
+func (a *AntiEntropy) fetched(now core.Now, n int, m *core.ReadReply, out *core.Out) {
+	it := &a.exchange.keys[n]
+	a.pool.Charge(now.Mono, &a.slot, m.Set.Size())
+	a.exchange.maxFetches = min(a.exchange.maxFetches+1, windowKeys)
+	if m.Set.Size() > id.LargeBytes {
+		a.exchange.maxFetches = minFetches
+	}
+	set, _ := a.local.Read(it.key, out)
+	if !set.Covers(m.Set) && !bug.On(bug.RepairOneWay) {
+		switch _, why := a.local.Apply(it.key, m.Set, out); why {
+		case 0:
+			it.repaired = true
+			set, _ = a.local.Read(it.key, out)
+		case core.RefusedStorageFull: // the peer may still lack something
+		default:
+			a.endKey(n) // one dot with different data, which Apply has counted
+			return
+		}
+	}
+	if m.Set.Covers(set) {
+		a.endKey(n)
+		return
+	}
+	a.push(now, n, out)
+}
+
+// endKey ends the exchange of one key.
+func (a *AntiEntropy) endKey(n int) {
+	it := &a.exchange.keys[n]
+	if it.repaired {
+		a.totals.Repaired++
+		a.changed = true
+	}
+	*it = keyExchange{}
+}

@@ -1,0 +1,96 @@
+package coordinator
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// compareWithin is for how long a node does not act on ends after its start, or after its clock was set, unless it has
+// compared its clock. After that it has reached nobody, and must stay writable.
+const compareWithin = 10 * time.Second
+
+// maxUncompared limits the requests that wait until the clock is compared.
+const maxUncompared = 1024
+
+// ownClock is what a coordinator knows about the wall clock beside the view.
+type ownClock struct {
+	// unknownSince is the Mono since which the clock has not been compared, or core.Never if its state is known.
+	unknownSince time.Duration
+	// uncompared has the writes that set a TTL, and wait for the comparison.
+	uncompared queue
+	// origin is Wall minus Mono at the time when their expiry was computed. It changes if the clock is set.
+	origin time.Duration
+}
+
+// clockCode returns why this node must not act on ends, or CodeOK.
+func (c *Coordinator) clockCode(now core.Now) core.Code {
+	state := c.view.Clock.At(now)
+	if state != core.ClockUnknown {
+		c.clock.unknownSince = core.Never
+	} else {
+		c.clock.unknownSince = min(c.clock.unknownSince, now.Mono)
+	}
+	switch {
+	case state == core.ClockWrong && !bug.On(bug.TrustWrongClock):
+		return core.CodeWrongClock
+	case state == core.ClockUnknown && now.Mono-c.clock.unknownSince < compareWithin && !bug.On(bug.TrustUncomparedClock):
+		return core.CodeNotReady
+	}
+	return core.CodeOK
+}
+
+// commonWall returns the wall time of most members. Changes get this time, because a count that seems older than an end
+// ends with it.
+func (c *Coordinator) commonWall(now core.Now) time.Duration {
+	if c.view.Clock.At(now) == core.ClockWrong {
+		return now.Wall - c.view.Clock.Offset
+	}
+	return now.Wall
+}
+
+// readClockCode returns why this node must not answer a read with what it has found, or CodeOK. A wrong clock matters if the
+// others disagree about whether something has ended. The client would replace a value that it was not shown, or write
+// one again that has ended.
+func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byClock bool) core.Code {
+	code := c.clockCode(now)
+	if code == core.CodeOK || byClock && found.DependsOnTime() {
+		return code
+	}
+	others := c.commonWall(now)
+	if code == core.CodeWrongClock && found.CountNotEnded(int64(now.Wall)) != found.CountNotEnded(int64(others)) && !bug.On(bug.ReadByWrongClock) {
+		return code
+	}
+	return core.CodeOK
+}
+
+// awaitClock lets a request wait until the clock is compared, which takes one exchange of gossip.
+func (c *Coordinator) awaitClock(now core.Now, q *core.Request, out *core.Out) {
+	if len(c.clock.uncompared.waiting) >= maxUncompared {
+		c.refuseRequest(q, core.CodeNotReady, out)
+		return
+	}
+	if len(c.clock.uncompared.waiting) == 0 {
+		c.clock.origin = now.Wall - now.Mono
+	}
+	c.clock.uncompared.add(q)
+}
+
+// submitCompared submits the requests that wait for the clock again, if it was compared. It refuses them if the clock was
+// set meanwhile, because the comparison says nothing about the time from which their ends were computed.
+func (c *Coordinator) submitCompared(now core.Now, out *core.Out) {
+	if c.clockCode(now) == core.CodeNotReady {
+		return
+	}
+	waiting := c.clock.uncompared.waiting
+	c.clock.uncompared = queue{}
+	for _, q := range waiting {
+		if (now.Wall - now.Mono - c.clock.origin).Abs() > core.NormalClockError {
+			c.refuseRequest(q, core.CodeNotReady, out)
+		} else {
+			c.Submit(now, q, out)
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// clockView installs a view in which all members know the lives of keys.
+func (b *bench) clockView(clock core.ClockState) {
+	v := *b.Coordinator.view
+	v.Agreed, v.Peers = core.FormatLives, nil
+	v.Clock = core.Clock{State: clock, Origin: b.now.Wall - b.now.Mono}
+	b.setView(&v)
+}
+
+// answerReads answers all reads with the number 100, which ends at a time. 0 means never.
+func (b *bench) answerReads(ends time.Duration) {
+	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("100"), Expires: int64(ends)})
+	for _, n := range b.targets() {
+		b.answer(b.take(n), &core.ReadReply{Set: set})
+	}
+}
+
+func TestUncomparedClock(t *testing.T) {
+	for name, c := range map[string]struct {
+		then func(b *bench)
+		want core.Code // CodeOK: the write begins
+	}{
+		"is right":         {func(b *bench) { b.clockView(core.ClockRight) }, core.CodeOK},
+		"stays unknown":    {func(b *bench) { b.pass(compareWithin) }, core.CodeNotReady},
+		"is set meanwhile": {func(b *bench) { b.now.Wall += time.Hour; b.clockView(core.ClockRight) }, core.CodeNotReady},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, "a", 3)
+			b.clockView(core.ClockUnknown)
+			b.submit(b.ending(time.Minute))
+			if c.then(b); c.want == core.CodeOK {
+				b.take("b")
+			} else if r := b.result(); r.Code != c.want || r.Outcome != core.NotWritten {
+				t.Errorf("%+v", r)
+			}
+		})
+	}
+}
+
+// Only keys with an end need the clock. A node that cannot compare it accepts all writes after some time.
+func TestChangesAndTheClock(t *testing.T) {
+	for name, c := range map[string]struct {
+		clock core.ClockState
+		after time.Duration
+		ends  bool
+		want  core.Code // CodeOK: the write is sent to the others
+	}{
+		"wrong, without an end":   {core.ClockWrong, 0, false, core.CodeOK},
+		"wrong for long":          {core.ClockWrong, compareWithin, true, core.CodeWrongClock},
+		"unknown, without an end": {core.ClockUnknown, 0, false, core.CodeOK},
+		"unknown":                 {core.ClockUnknown, 0, true, core.CodeNotReady},
+		"unknown for long":        {core.ClockUnknown, compareWithin, true, core.CodeOK},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, "a", 3)
+			b.clockView(c.clock)
+			b.pass(c.after)
+			b.submit(b.increment())
+			var ends time.Duration
+			if c.ends {
+				ends = b.now.Wall + time.Minute
+			}
+			if b.answerReads(ends); c.want == core.CodeOK {
+				b.take("b")
+			} else if r := b.result(); r.Code != c.want {
+				t.Errorf("%+v", r)
+			}
+		})
+	}
+}
+
+// Commands of Redis read a key, or the clock, and decide by that what they write.
+func TestWrongClockDecidesNothing(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.clockView(core.ClockWrong)
+	r := b.put(true)
+	r.Op, r.Value, r.Options.ByClock = core.OpDelete, nil, true
+	b.submit(r)
+	if r := b.result(); r.Code != core.CodeWrongClock {
+		t.Errorf("a delete because a time has passed: %+v", r)
+	}
+	for ends, want := range map[time.Duration]core.Code{0: core.CodeOK, b.now.Wall - time.Minute: core.CodeWrongClock} {
+		b := newBench(t, "a", 3)
+		b.clockView(core.ClockWrong)
+		b.get(b.key(true), core.Options{ByClock: true})
+		b.answerReads(ends)
+		if r := b.result(); r.Code != want {
+			t.Errorf("a get of a key that ends at %v: %+v", ends, r)
+		}
+	}
+}
+
+// A count with the time of a clock that is behind would end with a value that has ended long ago.
+func TestChangeByAWrongClockHasTheTimeOfTheOthers(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.clockView(core.ClockWrong)
+	b.Coordinator.view.Clock.Offset = -5 * time.Hour
+	b.submit(b.increment())
+	b.answer(b.take("b"), &core.ReadReply{})
+	if got := time.Duration(b.take("b").Msg.(*core.Apply).Set.Versions[0].Timestamp); got != b.now.Wall+5*time.Hour {
+		t.Errorf("the count has the time %v, and the own clock shows %v", got, b.now.Wall)
+	}
+}

@@ -1,0 +1,217 @@
+package coordinator
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+const (
+	// maxExecutions bounds the forwarded writes that a shard remembers: what a busy shard executes
+	// within 10 s. Above it forwards are not answered.
+	maxExecutions = 1 << 17
+
+	// rememberFor is how long after its limit a forward is remembered. So long, the sender of a late copy learns
+	// whether the write was executed.
+	rememberFor = 5 * time.Second
+)
+
+// executions remembers the writes that other nodes have forwarded here, so that each is executed once,
+// whatever copies and tries of it come, and a try that was refused never is. A write that has failed is
+// not executed again either: its version may have been minted and replaced since, and would come back.
+type executions struct {
+	// byKey is never iterated, because its order is random.
+	byKey map[executionKey]*execution
+	// order has the expiries in the order in which the forwards have arrived.
+	order []expiry
+}
+
+// executionKey names a forwarded write at its receiver.
+type executionKey struct {
+	sender id.Node
+	write  version.WriteID
+}
+
+// execution is what a node knows of one forwarded write.
+type execution struct {
+	// until is the Mono after which the write is forgotten.
+	until time.Duration
+	// refused is the latest attempt that was refused, or 0.
+	refused uint32
+	// begun is set if an attempt has begun and was not refused. ended is set once it has its result.
+	begun, ended bool
+	result       core.Result
+}
+
+// expiry says when an execution may be forgotten. If the execution's until is later than at, it has another expiry.
+type expiry struct {
+	at  time.Duration
+	key executionKey
+}
+
+// expire forgets the writes whose time is over.
+func (e *executions) expire(now core.Now) {
+	n := 0
+	for n < len(e.order) && e.order[n].at < now.Mono {
+		if x := e.order[n]; e.byKey[x.key].until == x.at {
+			delete(e.byKey, x.key)
+		}
+		n++
+	}
+	if n == len(e.order) {
+		e.order = e.order[:0]
+	} else {
+		e.order = e.order[n:]
+	}
+}
+
+// keepUntil returns the Mono until which a forward must be remembered. ok is false if that time is over, or too far
+// away to be right.
+func keepUntil(now core.Now, m *core.Forward) (until time.Duration, ok bool) {
+	if m.BeginBy == 0 {
+		return now.Mono + m.Limit - now.Wall, m.Limit > 0 && m.Limit >= now.Wall && m.Limit <= now.Wall+2*forwardLimit
+	}
+	return m.BeginBy + rememberFor, m.BeginBy >= now.Mono-rememberFor && m.BeginBy <= now.Mono+id.MaxMessageAge
+}
+
+// remember returns what is known of a write, and keeps it until a time. It returns nil if there are
+// too many.
+func (e *executions) remember(k executionKey, until time.Duration) *execution {
+	x := e.byKey[k]
+	if x != nil && until <= x.until {
+		return x
+	}
+	if len(e.order) >= maxExecutions {
+		return nil
+	}
+	if x == nil {
+		x = &execution{}
+		e.byKey[k] = x
+	}
+	x.until = until
+	e.order = append(e.order, expiry{at: until, key: k})
+	return x
+}
+
+func (e *executions) finish(k executionKey, r core.Result) {
+	if x := e.byKey[k]; x != nil {
+		x.ended, x.result = true, r
+	}
+}
+
+// refuse notes that a try was not executed, and must never be. A later try may be.
+func (e *executions) refuse(k executionKey, attempt uint32) {
+	if x := e.byKey[k]; x != nil {
+		x.begun, x.refused = false, attempt
+	}
+}
+
+// Forward executes a write that another node has forwarded. The caller has checked its cluster and
+// deadline; stale says that its stamp is older than the view's.
+func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *core.Out) {
+	m := e.Msg.(*core.Forward)
+	c.executed.expire(now)
+	if m.Start != c.shard.Start {
+		c.refuse(now, e, core.RefusedStart, out)
+		return
+	}
+	until, ok := keepUntil(now, m)
+	if !ok {
+		c.refuse(now, e, core.RefusedExpired, out)
+		return
+	}
+	key := executionKey{e.From, m.Options.WriteID}
+	x := c.executed.remember(key, until)
+	if x == nil {
+		c.counters.Limits[core.LimitForwards]++
+		return // a refusal must be remembered
+	}
+	switch {
+	case x.ended && !bug.On(bug.ForwardTwice):
+		out.Sends = append(out.Sends, c.reply(now, e, &core.Forwarded{Result: x.result, Clock: now.Mono}))
+	case x.begun && !bug.On(bug.ForwardTwice), m.Attempt <= x.refused:
+		// It is under way, or this is a copy of a try that was refused.
+	default:
+		x.begun = true
+		if why := c.execute(now, e, m, stale, out); why != 0 {
+			c.executed.refuse(key, m.Attempt)
+			c.refuse(now, e, why, out)
+		}
+	}
+}
+
+// execute begins a forwarded write, or says why not.
+func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, stale bool, out *core.Out) core.Refusal {
+	l := c.view.ReadLayout()
+	switch {
+	case stale:
+		return core.RefusedStale
+	case l == nil:
+		return core.RefusedNotOwner
+	}
+	standsIn := !l.Owns(c.shard.Self, l.At(m.Key.Position()))
+	switch {
+	case standsIn && (!m.Fallback || c.quorumKind(m.Options.Quorum) != core.QuorumSloppy):
+		return core.RefusedNotOwner
+	case standsIn && !c.local.HasSpace():
+		return core.RefusedStorageFull
+	case standsIn && !c.mayHint(m.Key, m.Size()):
+		return core.RefusedHintsFull
+	}
+	r := c.prepare(now, &core.Request{
+		Op: m.Op, Key: m.Key, Value: m.Value, Update: m.Update, Restore: m.Restore, Context: m.Context, Options: m.Options,
+		Arrived: now.Mono, Deadline: now.Mono + m.Timeout, BeginBy: m.BeginBy, Trace: e.Trace,
+	})
+	if r == nil {
+		return core.RefusedOverloaded
+	}
+	c.counters.Executed++
+	r.from, r.standsIn = e, standsIn
+	r.run(now, then(route), out)
+	return 0
+}
+
+// answerForward answers the node that has forwarded the write.
+func (r *request) answerForward(now core.Now, result core.Result, out *core.Out) {
+	c, key, m := r.c, executionKey{r.from.From, r.Options.WriteID}, r.from.Msg.(*core.Forward)
+	if why := r.refusalOf(now, result); why != 0 {
+		invariant.Require(!r.minted, "a write that was stored is not refused, because its sender would execute it again")
+		if why == core.RefusedLate && m.BeginBy == 0 { // its sender does not know that reason
+			why = core.RefusedExpired
+		}
+		c.executed.refuse(key, m.Attempt)
+		c.refuse(now, r.from, why, out)
+		return
+	}
+	c.executed.finish(key, result)
+	if r.own.State == quorum.Failed && result.Code == core.CodeStorageFull && result.Outcome == core.NotWritten {
+		c.refuse(now, r.from, core.RefusedStorageFull, out) // this node is full, whatever W is
+		return
+	}
+	out.Sends = append(out.Sends, c.reply(now, r.from, &core.Forwarded{Result: result, Clock: now.Mono}))
+}
+
+// refusalOf says why the sender of a forwarded write should try again, here or elsewhere. It returns 0 if the result stands.
+func (r *request) refusalOf(now core.Now, result core.Result) core.Refusal {
+	switch {
+	case result.Outcome != core.NotWritten:
+	case result.Code == core.CodeTimeout && r.IsLate(now):
+		return core.RefusedLate
+	case result.Code == core.CodeQuorum && !r.ownsRead() && !r.standsIn: // reads have moved to other owners
+		return core.RefusedNotOwner
+	}
+	return 0
+}
+
+func (c *Coordinator) refuse(now core.Now, e *core.Envelope, why core.Refusal, out *core.Out) {
+	refusal := &core.Refused{Why: why}
+	if m, ok := e.Msg.(*core.Forward); ok {
+		refusal.Attempt, refusal.Clock = m.Attempt, now.Mono
+	}
+	out.Sends = append(out.Sends, c.reply(now, e, refusal))
+}

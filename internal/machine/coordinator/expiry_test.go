@@ -1,0 +1,110 @@
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// expiryView installs a view in which all members know values that end, and the clock is right.
+func (b *bench) expiryView() {
+	v := *b.Coordinator.view
+	v.Agreed, v.Peers = core.FormatExpiry, nil
+	v.Clock = core.Clock{State: core.ClockRight, Origin: b.now.Wall - b.now.Mono}
+	b.setView(&v)
+}
+
+func (b *bench) ending(after time.Duration) core.Request {
+	r := b.put(true)
+	r.Options.Expires = int64(b.now.Wall + after)
+	return r
+}
+
+func TestExpiryNeedsAllMembers(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.submit(b.ending(time.Minute))
+	if r := b.result(); r.Code != core.CodeUnsupported || r.Outcome != core.NotWritten || b.NeedsFormat() != 0 {
+		t.Errorf("with an older member: %+v", r)
+	}
+	v := *b.Coordinator.view
+	v.Possible, v.Peers = core.FormatExpiry, nil
+	b.setView(&v)
+	b.submit(b.ending(time.Minute))
+	if b.silent(); b.NeedsFormat() == 0 || len(b.sent) > 0 {
+		t.Error("the write does not wait until the members agree")
+	}
+	b.expiryView()
+	if len(b.sent) != 2 || b.NeedsFormat() != 0 {
+		t.Error("the write does not begin when the members agree")
+	}
+	b.pass(5 * time.Second)
+	b.replies = nil
+	for format, want := range map[core.Format]core.Code{core.FormatReleased: core.CodeUnsupported, core.FormatExpiry: core.CodeTimeout} {
+		v.Format = format
+		b.setView(&v)
+		b.submit(b.ending(time.Minute))
+		b.pass(5 * time.Second)
+		if r := b.result(); r.Code != want || r.Outcome != core.NotWritten || b.NeedsFormat() != 0 {
+			t.Errorf("without an agreement in time, and with the format %d: %+v", format, r)
+		}
+	}
+}
+
+// A get shows a value until it ends, and then a context that covers it.
+func TestGetAfterTheEnd(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.expiryView()
+	put := b.ending(time.Minute)
+	b.submit(put)
+	b.commit()
+	b.answer(b.take("b"), &core.Applied{})
+	b.result()
+	get := func() core.Result {
+		b.submit(core.Request{Op: core.OpGet, Key: put.Key, Options: core.Options{R: 1}})
+		return b.result()
+	}
+	if r := get(); r.Code != core.CodeOK || r.Set.Live()[0].Expires != put.Options.Expires {
+		t.Errorf("before the end: %+v", r)
+	}
+	b.now.Wall += time.Minute
+	if r := get(); r.Code != core.CodeNotFound || len(r.Set.Live()) > 0 || r.Context.IsEmpty() {
+		t.Errorf("after the end: %+v", r)
+	}
+}
+
+// A restore writes all siblings in one step. A retry finds them.
+func TestRestoreWritesAllSiblings(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.expiryView()
+	var saved version.Siblings
+	for i := range 3 {
+		a := version.Actor{Node: "old", Epoch: version.Epoch{Start: 9, Seq: 1}}
+		saved, _ = saved.Put(version.Clock{}, a, version.Write{ID: version.WriteID{byte(i + 1)}, Data: fmt.Append(nil, i), Timestamp: int64(i), Expires: int64(i) * int64(time.Hour)})
+	}
+	r := b.put(true)
+	restore, err := core.NewRestore(saved)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Op, r.Value, r.Restore = core.OpRestore, nil, restore
+	again := r
+	b.submit(r)
+	b.commit()
+	set := b.take("b").Msg.(*core.Apply).Set
+	if len(set.Versions) != 3 {
+		t.Fatalf("%d siblings are written", len(set.Versions))
+	}
+	for i, v := range set.Versions {
+		want := saved.Versions[i]
+		if v.Dot.Actor.Node != "a" || v.WriteID != want.WriteID || v.Timestamp != want.Timestamp || v.Expires != want.Expires || string(v.Data) != string(want.Data) {
+			t.Errorf("sibling %d is %+v; want a new version of %+v", i, v, want)
+		}
+	}
+	b.submit(again)
+	if second := b.take("b"); !second.Msg.(*core.Apply).Set.Equal(set) {
+		t.Errorf("a retry writes %v after %v", second.Msg.(*core.Apply).Set, set)
+	}
+}

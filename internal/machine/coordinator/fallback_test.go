@@ -1,0 +1,462 @@
+package coordinator
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// believe sets the status of peers in the coordinator's view.
+func (b *bench) believe(status core.Status, nodes ...id.Node) {
+	v := *b.Coordinator.view
+	v.Peers = slices.Clone(v.Peers)
+	for i := range v.Peers {
+		if slices.Contains(nodes, v.Peers[i].ID) {
+			v.Peers[i].Status = status
+		}
+	}
+	b.SetView(b.now, &v, &b.out)
+	b.collect()
+}
+
+// preference returns the owners of a key, and its fallbacks, each without this node.
+func (b *bench) preference(key []byte) (owners, fallbacks []id.Node) {
+	l := b.Coordinator.view.ReadLayout()
+	p := l.Partition(key)
+	for _, n := range l.AppendPreference(nil, p, -1) {
+		switch {
+		case n == b.shard.Self:
+		case l.Owns(n, p):
+			owners = append(owners, n)
+		default:
+			fallbacks = append(fallbacks, n)
+		}
+	}
+	return owners, fallbacks
+}
+
+// hintOwners returns the owners for which this node has a hint or a marker of a key.
+func (b *bench) hintOwners(key []byte) []core.HintOwner {
+	b.t.Helper()
+	l := b.Coordinator.view.ReadLayout()
+	first, last := l.Range(l.Partition(key))
+	items, _ := b.replica.HintChunk(first, last, core.Key{}, core.Limit{Keys: 100, Bytes: 1 << 20}, &b.out)
+	for _, item := range items {
+		if item.Key.String() == string(key) {
+			return item.Owners
+		}
+	}
+	return nil
+}
+
+func TestDeadOwnerIsReplacedAtOnce(t *testing.T) {
+	b := newBench(t, "a", 6)
+	r := b.put(true)
+	owners, fallbacks := b.preference(r.Key.Bytes())
+	b.believe(core.Dead, owners[0])
+	b.submit(r)
+	hint := b.take(fallbacks[0])
+	if m, ok := hint.Msg.(*core.Hint); !ok || m.Owner != owners[0] || len(m.Set.Versions) != 1 {
+		t.Fatalf("the fallback gets %+v", hint.Msg)
+	}
+	if slices.Contains(b.targets(), owners[0]) {
+		t.Error("the dead owner is asked as well")
+	}
+	b.answer(hint, &core.Hinted{})
+	b.silent()
+	b.commit()
+	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 2 || got.Fallbacks != 1 {
+		t.Errorf("%+v", got)
+	}
+	b.answer(b.take(owners[1]), &core.Applied{})
+	if b.Active() != 0 || b.hintOwners(r.Key.Bytes()) != nil {
+		t.Errorf("%d slots open; markers for %v, although a fallback has the hint", b.Active(), b.hintOwners(r.Key.Bytes()))
+	}
+}
+
+func TestSuspectedOwnerAndAFallbackAreAsked(t *testing.T) {
+	b := newBench(t, "a", 6)
+	r := b.put(true)
+	owners, fallbacks := b.preference(r.Key.Bytes())
+	b.believe(core.Suspected, owners[0])
+	b.submit(r)
+	b.take(owners[0])
+	b.answer(b.take(fallbacks[0]), &core.Hinted{})
+	b.commit()
+	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 1 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestFailingOwnersAreReplacedOneByOne(t *testing.T) {
+	b := newBench(t, "a", 6)
+	r := b.put(true)
+	owners, fallbacks := b.preference(r.Key.Bytes())
+	b.submit(r)
+	b.commit()
+	b.refuse(b.take(owners[0]))
+	first := b.take(fallbacks[0])
+	b.answer(first, &core.Refused{Why: core.RefusedHintsFull})
+	second := b.take(fallbacks[1])
+	b.refuse(second)
+	b.answer(b.take(fallbacks[2]), &core.Hinted{})
+	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 1 || got.Acknowledged != 2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+// A fallback votes for one owner. If this owner acknowledges too, the two still are one vote,
+// and the fallback does not vote for another owner.
+func TestFallbackVotesForItsOwnerOnly(t *testing.T) {
+	b := newBench(t, "a", 6)
+	r := b.put(true)
+	r.Options.W = 3
+	owners, fallbacks := b.preference(r.Key.Bytes())
+	b.submit(r)
+	b.commit()
+	late, other := b.take(owners[0]), b.take(owners[1])
+	b.refuse(late)
+	b.answer(b.take(fallbacks[0]), &core.Hinted{})
+	b.answer(late, &core.Applied{}) // the message had been sent after all
+	b.refuse(other)
+	b.silent()
+	b.answer(b.take(fallbacks[1]), &core.Hinted{})
+	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 3 || got.Fallbacks != 1 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestSilentOwnerIsReplacedAfterItsTimeout(t *testing.T) {
+	b := newBench(t, "a", 6)
+	r := b.put(true)
+	owners, fallbacks := b.preference(r.Key.Bytes())
+	b.submit(r)
+	b.commit()
+	b.pass(300 * ms)
+	if m := b.take(fallbacks[0]).Msg.(*core.Hint); m.Owner != owners[0] {
+		t.Errorf("the first fallback acts for %s", m.Owner)
+	}
+	if m := b.take(fallbacks[1]).Msg.(*core.Hint); m.Owner != owners[1] {
+		t.Errorf("the second fallback acts for %s", m.Owner)
+	}
+}
+
+func TestSlowOwnerIsNotReplacedBeforeItsTimeout(t *testing.T) {
+	b := newBench(t, "a", 6)
+	r := b.put(true)
+	r.Options.W = 3
+	owners, fallbacks := b.preference(r.Key.Bytes())
+	b.submit(r)
+	b.commit()
+	b.pass(299 * ms)
+	for _, n := range fallbacks {
+		if slices.Contains(b.targets(), n) {
+			t.Fatalf("asked %v before any owner has failed", b.targets())
+		}
+	}
+	b.answer(b.take(owners[0]), &core.Applied{})
+	b.silent()
+}
+
+func TestStrictWriteCountsOwnersOnlyAndStoresMarkers(t *testing.T) {
+	b := newBench(t, "a", 6)
+	r := b.put(true)
+	r.Options.Quorum, r.Options.W = core.QuorumStrict, 3
+	owners, fallbacks := b.preference(r.Key.Bytes())
+	b.believe(core.Dead, owners[0])
+	b.submit(r)
+	b.commit()
+	b.answer(b.take(owners[1]), &core.Applied{})
+	b.pass(2 * time.Second)
+	if got := b.result(); got.Code != core.CodeQuorum || got.Acknowledged != 2 || got.Fallbacks != 0 {
+		t.Errorf("%+v", got)
+	}
+	for _, n := range fallbacks {
+		if slices.Contains(b.targets(), n) {
+			t.Errorf("%s is asked", n)
+		}
+	}
+	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != 1 || kept[0].Node != owners[0] || kept[0].Data || kept[0].Since == 0 {
+		t.Errorf("markers: %+v", kept)
+	}
+}
+
+func TestConfiguredStrictIsTheDefault(t *testing.T) {
+	b := newBench(t, "a", 6)
+	b.config.Strict = true
+	for quorum, want := range map[core.Quorum]int{core.QuorumDefault: 0, core.QuorumSloppy: 1} {
+		r := b.put(true)
+		r.Options.Quorum = quorum
+		owners, fallbacks := b.preference(r.Key.Bytes())
+		b.submit(r)
+		b.refuse(b.take(owners[0]))
+		asked := 0
+		for _, n := range b.targets() {
+			if slices.Contains(fallbacks, n) {
+				asked++
+			}
+		}
+		if asked != want {
+			t.Errorf("quorum %v asks %d fallbacks", quorum, asked)
+		}
+		b.sent = nil
+	}
+}
+
+func TestOwnerThatMissedAWriteAfterWIsMarked(t *testing.T) {
+	b := newBench(t, "a", 6)
+	r := b.put(true)
+	owners, _ := b.preference(r.Key.Bytes())
+	b.submit(r)
+	b.commit()
+	b.answer(b.take(owners[0]), &core.Applied{})
+	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 0 {
+		t.Errorf("%+v", got)
+	}
+	b.take(owners[1])
+	b.pass(2 * time.Second)
+	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != 1 || kept[0].Node != owners[1] || kept[0].Since == 0 {
+		t.Errorf("markers: %+v", kept)
+	}
+	// A later write sends the whole sibling set, so the marker is removed.
+	again := r
+	again.Options.WriteID = version.WriteID{99}
+	b.sent = nil
+	b.submit(again)
+	b.commit()
+	b.answer(b.take(owners[0]), &core.Applied{})
+	b.answer(b.take(owners[1]), &core.Applied{})
+	if kept := b.hintOwners(r.Key.Bytes()); kept != nil {
+		t.Errorf("markers after the later write: %+v", kept)
+	}
+}
+
+func TestReadsAskFallbacksForOwnersThatAreNotAlive(t *testing.T) {
+	b := newBench(t, "a", 6)
+	key := b.key(true)
+	owners, fallbacks := b.preference(key)
+	b.believe(core.Dead, owners...)
+	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	e := b.take(fallbacks[0])
+	if m := e.Msg.(*core.Read); !m.Hints {
+		t.Errorf("the read does not ask the fallback for its hints: %+v", m)
+	}
+	a := version.Actor{Node: "e", Epoch: version.Epoch{Start: 3, Seq: 1}}
+	set, _ := version.Siblings{}.Put(version.Clock{}, a, version.Write{Data: []byte("hinted")})
+	b.answer(e, &core.ReadReply{Set: set})
+	if got := b.result(); got.Code != core.CodeOK || got.Fallbacks != 1 || got.Acknowledged != 2 || len(got.Set.Versions) != 1 {
+		t.Errorf("%+v", got)
+	}
+	if len(b.sent) != 0 {
+		t.Errorf("asked %v as well", b.targets())
+	}
+
+	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key), Options: core.Options{Quorum: core.QuorumStrict}})
+	if to := b.targets(); len(to) != 1 || !slices.Contains(owners, to[0]) {
+		t.Errorf("a strict read asks %v", to)
+	}
+}
+
+func TestReadsHedgeToOwnersOnly(t *testing.T) {
+	b := newBench(t, "a", 6)
+	key := b.key(true)
+	owners, fallbacks := b.preference(key)
+	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	b.pass(200 * ms)
+	if len(b.sent) != len(owners) {
+		t.Errorf("asked %v of the owners %v", b.targets(), owners)
+	}
+	b.pass(300 * ms) // now they count as failed
+	if !slices.Contains(b.targets(), fallbacks[0]) {
+		t.Errorf("asked %v when no owner answers", b.targets())
+	}
+}
+
+func TestFallbackMintsWhenNoOwnerCanBeReached(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	owners, fallbacks := b.preference(r.Key.Bytes())
+	b.submit(r)
+	for range owners {
+		b.refuse(b.take(b.sent[0].To))
+	}
+	for _, owner := range owners { // the owners are not known to be dead, so they get the new version
+		if _, ok := b.take(owner).Msg.(*core.Apply); !ok {
+			t.Fatalf("%s does not get the sibling set", owner)
+		}
+	}
+	kept := b.hintOwners(r.Key.Bytes())
+	if len(kept) != len(owners) || !kept[0].Data {
+		t.Errorf("hints for %+v", kept)
+	}
+	b.silent()
+	b.commit()
+	b.pass(300 * ms)
+	b.answer(b.take(fallbacks[0]), &core.Hinted{})
+	if got := b.result(); got.Outcome != core.Written || got.Acknowledged != 2 || got.Fallbacks != 2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestFallbackRemovesHintsThatOwnersHaveStored(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	owners, _ := b.preference(r.Key.Bytes())
+	b.believe(core.Dead, owners[0])
+	b.submit(r)
+	b.refuse(b.take(b.sent[0].To))
+	b.refuse(b.take(b.sent[0].To))
+	b.commit()
+	b.answer(b.take(owners[1]), &core.Applied{})
+	b.answer(b.take(owners[2]), &core.Applied{})
+	b.pass(3 * time.Second)
+	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != 1 || kept[0].Node != owners[0] {
+		t.Errorf("hints for %+v", kept)
+	}
+}
+
+// An owner may have executed a forward before this node acted as a fallback.
+func TestUnansweredForwardLeavesTheOutcomeUnknown(t *testing.T) {
+	b := newBench(t, "f", 6)
+	b.replica.OpenHints(8, &b.out)
+	r := b.put(false)
+	owners, fallbacks := b.preference(r.Key.Bytes())
+	b.believe(core.Dead, owners[1:]...)
+	b.believe(core.Dead, fallbacks...)
+	b.submit(r)
+	b.take(owners[0])
+	b.pass(300 * ms)
+	b.commit()
+	b.pass(2 * time.Second)
+	if got := b.result(); got.Outcome != core.Unknown {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestOverwriteIsForwardedToTheFirstFallback(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	r.Options.Overwrite = true
+	l := b.Coordinator.view.ReadLayout()
+	p := l.Partition(r.Key.Bytes())
+	list := l.AppendPreference(nil, p, -1)
+	owners, fallbacks := list[:3], list[3:]
+	b.believe(core.Dead, owners...)
+	b.submit(r)
+	if fallbacks[0] == "f" {
+		if len(b.hintOwners(r.Key.Bytes())) == 0 {
+			t.Error("this node is the first fallback and has not minted the version")
+		}
+		return
+	}
+	e := b.take(fallbacks[0])
+	if m := e.Msg.(*core.Forward); !m.Fallback {
+		t.Errorf("%+v", m)
+	}
+	b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 2, Fallbacks: 2, Required: 2}})
+	if got := b.result(); got.Outcome != core.Written || got.Fallbacks != 2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+// A node without space for a hint forwards the write to the other fallbacks, in the order of the
+// preference list. It also asks suspected ones.
+func TestWriteGoesToTheFallbackThatHasSpace(t *testing.T) {
+	b := newBench(t, "f", 6)
+	l := b.Coordinator.view.ReadLayout()
+	r := b.put(false)
+	r.Value = make([]byte, benchHints)
+	var list []id.Node
+	for i := 0; len(list) == 0 || list[3] != "f"; i++ {
+		r.Key = core.NewKey([]byte{'k', byte(i)})
+		list = l.AppendPreference(nil, l.Partition(r.Key.Bytes()), -1)
+	}
+	b.believe(core.Dead, list[:3]...)
+	b.believe(core.Suspected, list[5])
+	b.submit(r)
+	for _, n := range list[4:] {
+		e := b.take(n)
+		if m, ok := e.Msg.(*core.Forward); !ok || !m.Fallback {
+			t.Fatalf("%s gets %+v", n, e.Msg)
+		}
+		b.answer(e, &core.Refused{Why: core.RefusedHintsFull})
+	}
+	b.silent() // the owners are asked last, because they may be alive
+	for _, n := range list[:3] {
+		b.refuse(b.take(n))
+	}
+	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.NotWritten {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestForwardToAFallback(t *testing.T) {
+	b := newBench(t, "f", 6)
+	m := b.forwardOf()
+	m.Key = core.NewKey(b.key(false))
+	m.Options.Quorum = core.QuorumSloppy
+	refused := func() core.Refusal {
+		t.Helper()
+		if r, ok := b.take("e").Msg.(*core.Refused); ok {
+			return r.Why
+		}
+		return 0
+	}
+	b.forward(m, 1)
+	if why := refused(); why != core.RefusedNotOwner {
+		t.Errorf("a forward to this node as an owner: %v", why)
+	}
+	m.Fallback = true
+	m.Options.Quorum = core.QuorumStrict
+	b.forward(m, 2)
+	if why := refused(); why != core.RefusedNotOwner {
+		t.Errorf("a strict forward to a fallback: %v", why)
+	}
+	m.Options.Quorum = core.QuorumSloppy
+	m.Value = make([]byte, benchHints)
+	b.forward(m, 3)
+	if why := refused(); why != core.RefusedHintsFull {
+		t.Errorf("a forward without space for its hint: %v", why)
+	}
+	m.Value = []byte("v")
+	b.forward(m, 4)
+	if kept := b.hintOwners(m.Key.Bytes()); len(kept) != 3 || !kept[0].Data {
+		t.Errorf("hints for %+v", kept)
+	}
+}
+
+// During a layout change a new owner can also be the fallback for an old owner.
+func TestOneNodeIsAskedAsOwnerAndAsFallback(t *testing.T) {
+	b := newBench(t, "a", 3)
+	old := b.Coordinator.view.ReadLayout()
+	four := layout(t, 4)
+	next, err := old.Plan(2, four.Members(), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.view(old, next)
+	var key []byte
+	for i := 0; key == nil; i++ {
+		k := []byte{'k', byte(i)}
+		if p := old.Partition(k); next.Owns("d", p) && next.Owns("a", p) {
+			key = k
+		}
+	}
+	b.believe(core.Dead, "b", "c")
+	b.submit(core.Request{Op: core.OpPut, Key: core.NewKey(key), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{1}}})
+	b.commit()
+	apply, hint := b.take("d"), b.take("d")
+	if _, ok := apply.Msg.(*core.Apply); !ok {
+		t.Fatalf("sent %T first", apply.Msg)
+	}
+	b.answer(apply, &core.Applied{})
+	b.silent() // W=2 is met in the new layout alone
+	b.answer(hint, &core.Hinted{})
+	if got := b.result(); got.Outcome != core.Written {
+		t.Errorf("%+v", got)
+	}
+}

@@ -1,0 +1,73 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// maxFallbacks bounds the fallbacks of one request: in its time no more can be asked one after
+// another.
+const maxFallbacks = 32
+
+// fallbacks has the nodes that may still be asked to vote for owners.
+type fallbacks struct {
+	// nodes has the next one first.
+	nodes []id.Node
+	// known is set once the nodes were looked up, which happens when the first one is needed.
+	known bool
+}
+
+// Fallbacks returns the nodes that may still be asked to vote for an owner: members on a
+// preference list that are no owners in one layout at least. Those that are alive come first. Dead
+// ones are left out, so that a request that cannot succeed ends at once.
+func (r *request) Fallbacks() []id.Node {
+	f := &r.fallbacks
+	if f.known {
+		return f.nodes
+	}
+	f.known = true
+	live := r.layouts()
+	for _, status := range [...]core.Status{core.Alive, core.Suspected} {
+		for _, l := range live {
+			l.Preference(r.partition, func(n id.Node) bool {
+				if r.c.status(n) == status && r.mayStandIn(live, n) {
+					f.nodes = append(f.nodes, n)
+				}
+				return len(f.nodes) < maxFallbacks
+			})
+		}
+	}
+	return f.nodes
+}
+
+// mayStandIn reports whether a node can vote for an owner in a layout, and was not asked to.
+func (r *request) mayStandIn(live []*ring.Layout, n id.Node) bool {
+	if r.minted && n == r.c.shard.Self {
+		return false // it has the write
+	}
+	foreign := slices.ContainsFunc(live, func(l *ring.Layout) bool { return !l.Owns(n, r.partition) })
+	return foreign && r.calls.fallback(n) == nil && !slices.Contains(r.fallbacks.nodes, n) && !r.lacksSpace(n)
+}
+
+// takeFallback returns the next fallback in l.
+func (r *request) takeFallback(l *ring.Layout) (id.Node, bool) {
+	invariant.Check(r.rule.Sloppy, "only a sloppy quorum asks fallbacks")
+	for i, n := range r.Fallbacks() {
+		if !l.Owns(n, r.partition) {
+			invariant.Check(r.calls.fallback(n) == nil, "a fallback votes for one owner")
+			r.fallbacks.nodes = slices.Delete(r.fallbacks.nodes, i, i+1)
+			return n, true
+		}
+	}
+	return "", false
+}
+
+// skips reports whether an owner is not asked while there are other nodes to ask. A strict
+// request also asks owners that look dead, unless their breaker is open.
+func (r *request) skips(owner id.Node) bool {
+	return r.rule.Sloppy && r.c.status(owner) == core.Dead || r.c.caller.Open(owner)
+}

@@ -1,0 +1,171 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// findings has what nodes have answered about the key of a request. Reads and searches add to it. A get returns it, a repair
+// sends it to owners, and a write builds on it. Answers by an earlier layout stay merged, but have no votes.
+type findings struct {
+	// merged is the merge of all answers so far.
+	merged version.Siblings
+	// own is this node's answer. It is merged once it is durable.
+	own version.Siblings
+	// ownComparing is set if this node could still mint the second version of an overwrite when it answered.
+	ownComparing bool
+	// replaced has the dots of those versions of a repeated write that nodes have replaced. It is nil if there are none.
+	replaced *version.Clock
+	// layouts are the layouts by which the latest read has begun.
+	layouts []*ring.Layout
+	// searches counts how often all members were to be asked for what the client has seen.
+	searches int
+}
+
+// listOwners makes the owners the peers of the request, and reads this node's own replica if it is one.
+func (r *request) listOwners(now core.Now, out *core.Out) {
+	r.own.State = quorum.Idle
+	r.calls.release(out)
+	r.calls.addOwners(r.partition, r.layouts()...)
+	r.c.rank(r.calls.peers)
+	if r.ownsRead() {
+		r.readOwn(now, false, out)
+	}
+}
+
+// readOwn gets the answer of this node: its replica, or its hint.
+func (r *request) readOwn(now core.Now, hint bool, out *core.Out) {
+	set, batch := r.c.readLocal(r.Key, hint, out)
+	r.found.own, r.found.ownComparing = set, r.c.IsComparing(r.Key)
+	r.awaitOwn(batch)
+	r.trace.awaitOwn(now, "read", r.own.State, out)
+	if r.own.State == quorum.Done {
+		r.mergeOwn()
+	}
+}
+
+// mergeOwn merges this node's own answer. That must be durable: a version that a crash may remove must
+// not be shown, even if others make up the quorum (scenario lost-observed-read).
+func (r *request) mergeOwn() {
+	invariant.Check(r.own.State == quorum.Done, "a read shows only what is durable")
+	r.c.merge(&r.found.merged, r.found.own)
+}
+
+// mergeAnswer takes a peer's answer to a read.
+func (r *request) mergeAnswer(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
+	reply, ok := m.(*core.ReadReply)
+	if !ok {
+		return then(wait)
+	}
+	p.answer, p.comparing, p.Unfilled = reply.Set, reply.Comparing, reply.Unfilled
+	if r.c.merge(&r.found.merged, reply.Set) {
+		r.found.replaced = core.JoinReplaced(r.found.replaced, reply.Replaced)
+		r.calls.succeeded(now, p, out)
+	} else {
+		p.State = quorum.Failed
+	}
+	return then(settle)
+}
+
+// merge adds an answer to a set. It reports whether the answer is consistent with the others.
+func (c *Coordinator) merge(to *version.Siblings, answer version.Siblings) bool {
+	merged, err := version.Merge(*to, answer)
+	if err != nil {
+		c.local.Conflict()
+		return false
+	}
+	*to = merged
+	return true
+}
+
+// readLocal reads this node's replica of a key, or its hint.
+func (c *Coordinator) readLocal(key core.Key, hint bool, out *core.Out) (set version.Siblings, batch uint64) {
+	if hint {
+		return c.local.ReadHint(key, out)
+	}
+	return c.local.Read(key, out)
+}
+
+// lacksSeen reports whether a client has seen more than the answers have. This matters for gets, and
+// for writes that depend on what they find (scenario change-unseen).
+func (r *request) lacksSeen() bool {
+	needsContent := r.Op == core.OpGet || (r.Op == core.OpUpdate || r.Options.Previous) && !bug.On(bug.ChangeUnseen)
+	return needsContent && !r.found.merged.Clock.Dominates(r.Context) && !bug.On(bug.IgnoreSeen)
+}
+
+// hasNewOwners reports whether the layouts have changed since the read began.
+func (r *request) hasNewOwners() bool {
+	return !slices.EqualFunc(r.found.layouts, r.layouts(), func(a, b *ring.Layout) bool { return a.Name() == b.Name() })
+}
+
+// readAgain returns what follows a read that cannot go on by its layouts.
+func (r *request) readAgain() outcome {
+	if r.Op != core.OpGet && r.from != nil && !r.ownsRead() && !r.standsIn {
+		// Nothing has been written, and a forwarded write is not forwarded again.
+		return finishWith(r.withoutVotes(core.CodeQuorum))
+	}
+	return then(restart)
+}
+
+// conclude returns what follows a read that has met its quorum with these votes. Most gets are answered here.
+func (r *request) conclude(now core.Now, t quorum.Tally, out *core.Out) outcome {
+	invariant.Check(r.hasEnough(t), "a read ends with enough votes")
+	r.c.countQuorum(core.QuorumRead, quorum.Won, t)
+	if r.c.view.Clock.At(now) == core.ClockRight { // owners that have dropped this data need no repair
+		r.found.merged = r.found.merged.Drop(int64(now.Wall - core.MaxClockError))
+	}
+	if r.Op != core.OpGet {
+		return r.writeAfterRead(quorum.Won)
+	}
+	if r.Options.Repair != core.RepairBlocking || bug.On(bug.AnswerBeforeRepair) {
+		r.answer(now, r.resultOfGet(now, t), out)
+	}
+	return then(repair)
+}
+
+// hasEnough reports whether a request may succeed with these votes.
+func (r *request) hasEnough(t quorum.Tally) bool {
+	return t.Missing() == 0 || r.rule.Least > 0 && t.Yes >= r.rule.Least
+}
+
+// writeAfterRead lets a write go on, after its read has ended with or without a quorum.
+func (r *request) writeAfterRead(ended quorum.Verdict) outcome {
+	if r.Options.Overwrite {
+		r.Context = r.Context.Join(r.found.merged.Clock)
+	}
+	r.renew()
+	return outcome{next: write, read: ended}
+}
+
+// resultOfGet returns what a get has found. Values that have expired read as deleted.
+func (r *request) resultOfGet(now core.Now, t quorum.Tally) core.Result {
+	merged := r.found.merged
+	if code := r.c.readClockCode(now, merged, r.Options.ByClock); code != core.CodeOK {
+		return core.NotExecuted(code)
+	}
+	result := t.Result(core.CodeOK, 0)
+	result.Set, result.Context = merged, merged.Clock
+	if r.Options.Typed {
+		return result
+	}
+	var typ types.Type
+	if result.Set, typ = types.AsValues(merged, int64(now.Wall)); typ != types.Value {
+		result.Code = core.CodeWrongType
+		return result
+	}
+	switch len(result.Set.Live()) {
+	case 0:
+		result.Code = core.CodeNotFound
+	case 1:
+	default:
+		r.c.counters.Divergent++
+	}
+	return result
+}

@@ -1,0 +1,483 @@
+package coordinator
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// forward delivers a forwarded write of node e.
+func (b *bench) forward(m core.Forward, attempt uint32) {
+	b.forwardStale(m, attempt, false)
+}
+
+func (b *bench) forwardStale(m core.Forward, attempt uint32, stale bool) {
+	m.Attempt = attempt
+	l := b.Coordinator.view.ReadLayout()
+	b.Forward(b.now, &core.Envelope{
+		From: "e", To: b.shard.Self, Req: 42, Partition: l.Partition(m.Key.Bytes()),
+		Stamp: b.Coordinator.view.Stamp(), Deadline: b.now.Mono + 300*ms, Msg: &m,
+	}, stale, &b.out)
+	b.collect()
+}
+
+func (b *bench) forwardOf() core.Forward {
+	return core.Forward{
+		Start: 1, BeginBy: b.now.Mono + 300*ms, Limit: b.now.Wall + forwardLimit, Timeout: time.Second,
+		Op: core.OpPut, Key: core.NewKey(b.key(true)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{7}},
+	}
+}
+
+func TestNonOwnerForwardsToAnOwner(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	b.submit(r)
+	if len(b.sent) != 1 {
+		t.Fatalf("sent to %v, want one owner", b.targets())
+	}
+	e := b.take(b.sent[0].To)
+	m := e.Msg.(*core.Forward)
+	if m.Options.WriteID != r.Options.WriteID || m.Start != 1 || e.Deadline != b.now.Mono+300*ms {
+		t.Errorf("forwarded %+v, deadline %v", m, e.Deadline)
+	}
+	b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written, Acknowledged: 2, Required: 2}})
+	if got := b.result(); got.Outcome != core.Written {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestForwardMovesOnAtOnceWhenItWasNotSent(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	r.Options.Quorum = core.QuorumStrict // otherwise this node would act as a fallback
+	b.submit(r)
+	asked := map[id.Node]bool{}
+	for range 3 {
+		e := b.take(b.sent[0].To)
+		if asked[e.To] {
+			t.Fatalf("asked %s twice", e.To)
+		}
+		asked[e.To] = true
+		b.refuse(e)
+	}
+	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.NotWritten || got.Required != 2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestForwardUnansweredIsUnknown(t *testing.T) {
+	b := newBench(t, "f", 6)
+	b.submit(b.put(false))
+	first := b.take(b.sent[0].To)
+	b.pass(300 * ms)
+	second := b.take(b.sent[0].To)
+	want := first.Msg.(*core.Forward).Options
+	want.Repeat = core.RepeatUnanswered
+	if second.To == first.To || second.Msg.(*core.Forward).Options != want {
+		t.Errorf("the second forward goes to %s with %+v", second.To, second.Msg)
+	}
+	b.answer(second, &core.Forwarded{Result: core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten, Required: 2}})
+	if got := b.result(); got.Outcome != core.Unknown {
+		t.Errorf("%+v; want unknown, because the first owner may have executed the write", got)
+	}
+	r := b.put(false)
+	r.Options.W = 4
+	b.submit(r) // in the same slot
+	if got := b.result(); got.Outcome != core.NotWritten {
+		t.Errorf("%+v; want not written, because the next write was not sent", got)
+	}
+}
+
+// A node refuses a forward for an earlier start, or one past its limit, because it may have
+// forgotten that it has executed a copy. So the outcome is unknown.
+func TestForwardRefusedAsTooOldIsUnknown(t *testing.T) {
+	for _, c := range []struct {
+		why  core.Refusal
+		want core.Outcome
+	}{
+		{core.RefusedStart, core.Unknown},
+		{core.RefusedExpired, core.Unknown},
+		{core.RefusedInvalid, core.NotWritten},
+	} {
+		b := newBench(t, "f", 6)
+		r := b.put(false)
+		r.Options.Quorum = core.QuorumStrict
+		b.submit(r)
+		for range 3 {
+			b.answer(b.take(b.sent[0].To), &core.Refused{Why: c.why})
+		}
+		if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != c.want {
+			t.Errorf("refused as %v: %+v; want %v", c.why, got, c.want)
+		}
+	}
+}
+
+// The code overloaded promises that nothing was written. If that is not certain, the client gets
+// another code, even if the last owner was overloaded.
+func TestOverloadedIsNotWritten(t *testing.T) {
+	overloaded := []core.Message{
+		&core.Refused{Why: core.RefusedOverloaded},
+		&core.Forwarded{Result: core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten}},
+	}
+	for _, last := range overloaded {
+		for _, first := range []core.Refusal{core.RefusedInvalid, core.RefusedStart} {
+			b := newBench(t, "f", 6)
+			r := b.put(false)
+			r.Options.Quorum = core.QuorumStrict
+			b.submit(r)
+			b.answer(b.take(b.sent[0].To), &core.Refused{Why: first})
+			b.answer(b.take(b.sent[0].To), &core.Refused{Why: core.RefusedOverloaded})
+			b.answer(b.take(b.sent[0].To), last)
+			want := core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten}
+			if first == core.RefusedStart {
+				want = core.Result{Code: core.CodeQuorum, Outcome: core.Unknown}
+			}
+			if got := b.result(); got.Code != want.Code || got.Outcome != want.Outcome || want.Outcome == core.Unknown && got.Required != 2 {
+				t.Errorf("%v, then %+v: %+v; want %v, %v", first, last, got, want.Code, want.Outcome)
+			}
+			if n := b.counters().Requests[core.OpPut][want.Code]; n != 1 {
+				t.Errorf("%d requests are counted as %v", n, want.Code)
+			}
+		}
+	}
+}
+
+// An owner has executed a forward and restarted before a copy arrives. Its next start refuses
+// the copy, and must not get the write again.
+func TestForwardRefusedByALaterStartGoesToAnotherOwner(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	r.Options.Quorum = core.QuorumStrict
+	b.submit(r)
+	first := b.take(b.sent[0].To)
+	b.answer(first, &core.Refused{Why: core.RefusedStart})
+	second := b.take(b.sent[0].To)
+	if second.To == first.To || second.Msg.(*core.Forward).Options.WriteID != r.Options.WriteID {
+		t.Errorf("the next forward is %+v to %s", second.Msg, second.To)
+	}
+	b.pass(250 * ms)
+	if len(b.sent) != 0 {
+		t.Errorf("sent to %v while an owner may still answer", b.targets())
+	}
+	b.answer(second, &core.Refused{Why: core.RefusedStart})
+	b.answer(b.take(b.sent[0].To), &core.Refused{Why: core.RefusedStart})
+	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.Unknown {
+		t.Errorf("refused by the next start of every owner: %+v", got)
+	}
+}
+
+func TestLateAnswerToAForwardCounts(t *testing.T) {
+	b := newBench(t, "f", 6)
+	b.submit(b.put(false))
+	first := b.take(b.sent[0].To)
+	b.pass(400 * ms)
+	b.answer(first, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}})
+	b.silent() // the second owner may still begin the write
+	b.pass(200 * ms)
+	if got := b.result(); got.Outcome != core.Written {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestOverwriteIsForwardedToTheFirstOwner(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	r.Options.Overwrite = true
+	l := b.Coordinator.view.ReadLayout()
+	owners := l.Owners(l.Partition(r.Key.Bytes()))
+	v := *b.Coordinator.view
+	v.Peers = nil
+	for _, m := range l.Members() {
+		if m.ID != "f" {
+			v.Peers = append(v.Peers, core.Peer{ID: m.ID, Start: 1, Status: core.Alive})
+		}
+	}
+	for i := range v.Peers { // the last owner is known to be fast
+		if v.Peers[i].ID == owners[2] {
+			v.Peers[i].P99 = ms
+		}
+	}
+	b.SetView(b.now, &v, &b.out)
+	b.submit(r)
+	b.take(owners[0])
+	r = b.put(false)
+	b.submit(r)
+	b.take(owners[2])
+}
+
+func TestForwardIsExecutedOnce(t *testing.T) {
+	b := newBench(t, "a", 3)
+	m := b.forwardOf()
+	b.forward(m, 1)
+	b.forward(m, 1) // a duplicate while the write is running
+	b.forward(m, 2)
+	b.commit()
+	apply := b.take("b")
+	if n := len(apply.Msg.(*core.Apply).Set.Versions); n != 1 {
+		t.Fatalf("minted %d times", n)
+	}
+	b.answer(apply, &core.Applied{})
+	if r := b.take("e").Msg.(*core.Forwarded).Result; r.Outcome != core.Written {
+		t.Errorf("%+v", r)
+	}
+	b.forward(m, 2) // a later copy gets the same answer
+	if r := b.take("e").Msg.(*core.Forwarded).Result; r.Outcome != core.Written {
+		t.Errorf("%+v", r)
+	}
+	if set, _ := b.replica.Read(m.Key, &b.out); len(set.Versions) != 1 {
+		t.Errorf("%d versions stored", len(set.Versions))
+	}
+}
+
+func TestForwardIsRefusedAndThenNeverExecuted(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(b *bench, m *core.Forward)
+		stale  bool
+		want   core.Refusal
+	}{
+		{"to an earlier start", func(_ *bench, m *core.Forward) { m.Start = 2 }, false, core.RefusedStart},
+		{"late", func(b *bench, m *core.Forward) { m.BeginBy = b.now.Mono - 1 }, false, core.RefusedLate},
+		{"too late to be remembered", func(b *bench, _ *core.Forward) { b.now.Mono += time.Second + rememberFor }, false, core.RefusedExpired},
+		{"far in the future", func(b *bench, m *core.Forward) { m.BeginBy = b.now.Mono + time.Hour }, false, core.RefusedExpired},
+		{"without a limit", func(_ *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, 0 }, false, core.RefusedExpired},
+		{"older release, past its limit", func(b *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, b.now.Wall-1 }, false, core.RefusedExpired},
+		{"older release, far in the future", func(b *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, b.now.Wall+time.Hour }, false, core.RefusedExpired},
+		{"stale", func(*bench, *core.Forward) {}, true, core.RefusedStale},
+		{"not owned", func(b *bench, m *core.Forward) { m.Key = core.NewKey(b.key(false)) }, false, core.RefusedNotOwner},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			b := newBench(t, "a", 6)
+			m := b.forwardOf()
+			c.change(b, &m)
+			b.forwardStale(m, 3, c.stale)
+			if got := b.take("e").Msg.(*core.Refused).Why; got != c.want {
+				t.Fatalf("refused as %v, want %v", got, c.want)
+			}
+			b.forward(m, 3)
+			b.forward(m, 1)
+			if len(b.out.Writes) != 0 {
+				t.Error("a copy of a refused attempt was executed")
+			}
+		})
+	}
+}
+
+func TestNextAttemptOfARefusedForwardIsExecuted(t *testing.T) {
+	b := newBench(t, "a", 3)
+	m := b.forwardOf()
+	b.forwardStale(m, 1, true)
+	b.forward(m, 2)
+	if len(b.out.Writes) != 1 {
+		t.Error("the next attempt was not executed")
+	}
+}
+
+// A forward is remembered until the limit of its latest attempt.
+func TestForwardIsRememberedUntilItsLatestLimit(t *testing.T) {
+	b := newBench(t, "a", 3)
+	m := b.forwardOf()
+	b.forwardStale(m, 1, true)
+	b.take("e")
+	b.now.Mono = m.BeginBy + rememberFor - ms
+	m.BeginBy = b.now.Mono + 300*ms
+	b.forward(m, 2)
+	b.commit()
+	b.answer(b.take("b"), &core.Applied{})
+	b.take("e")
+	b.now.Mono += 2 * ms // the first attempt alone would be forgotten
+	b.forward(m, 2)
+	if _, ok := b.take("e").Msg.(*core.Forwarded); !ok || len(b.out.Writes) > 0 {
+		t.Error("a copy of the second attempt was executed")
+	}
+	b.now.Mono += time.Second + rememberFor
+	m.BeginBy = b.now.Mono + 300*ms
+	m.Options.WriteID = version.WriteID{8}
+	b.forward(m, 3)
+	if len(b.executed.byKey) != 1 || len(b.executed.order) != 1 {
+		t.Errorf("%d forwards remembered", len(b.executed.byKey))
+	}
+}
+
+// A failed write may have been minted, so a later attempt is not executed. The minted version
+// may have been replaced already, and would come back.
+func TestFailedForwardIsNotExecutedAgain(t *testing.T) {
+	b := newBench(t, "a", 3)
+	m := b.forwardOf()
+	m.Options.Quorum = core.QuorumStrict
+	b.forward(m, 1)
+	b.commit()
+	b.pass(m.Timeout)
+	b.sent = slices.DeleteFunc(b.sent, func(e core.Envelope) bool { return e.To != "e" })
+	for attempt := range uint32(3) {
+		if r := b.take("e").Msg.(*core.Forwarded).Result; r.Outcome != core.Unknown || len(b.sent) > 0 {
+			t.Fatalf("answered %+v, and sent to %v", r, b.targets())
+		}
+		b.forward(m, attempt)
+	}
+	if n := b.counters().Executed; n != 1 {
+		t.Errorf("the write is executed %d times", n)
+	}
+}
+
+func TestForwardsAreForgottenAfterTheirLimit(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.forward(b.forwardOf(), 1)
+	if len(b.executed.byKey) != 1 {
+		t.Fatal("the forward is not remembered")
+	}
+	b.now.Mono += time.Second + rememberFor
+	m := b.forwardOf()
+	m.Options.WriteID = version.WriteID{8}
+	b.forward(m, 1)
+	if len(b.executed.byKey) != 1 || len(b.executed.order) != 1 {
+		t.Errorf("%d forwards remembered", len(b.executed.byKey))
+	}
+}
+
+// refusedByAll forwards a strict write. The first owner refuses it as stale, and the others
+// refuse it with this reason, until the first one is asked again. It returns this owner, and a
+// function that delivers a copy of its refusal.
+func (b *bench) refusedByAll(r core.Request, why core.Refusal) (owner id.Node, copied func()) {
+	r.Options.Quorum = core.QuorumStrict
+	owners, _ := b.preference(r.Key.Bytes())
+	b.submit(r)
+	first := b.take(owners[0])
+	refuse := func() { b.answer(first, &core.Refused{Why: core.RefusedStale}) }
+	refuse()
+	for _, n := range owners[1:] {
+		b.answer(b.take(n), &core.Refused{Why: why})
+	}
+	b.pass(staleRetry)
+	return owners[0], refuse
+}
+
+// A refusal can be delivered twice. The copy must not count as the refusal of the next attempt,
+// which may have been executed.
+func TestCopyOfARefusalLeavesTheOutcomeUnknown(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	r.Deadline = b.now.Mono + 2*staleRetry
+	owner, copied := b.refusedByAll(r, core.RefusedStorageFull)
+	b.take(owner) // the owner executes this attempt, and its answer is lost
+	copied()
+	b.pass(staleRetry)
+	if got := b.result(); got.Outcome != core.Unknown {
+		t.Errorf("%+v", got)
+	}
+}
+
+// An attempt that was not sent changes nothing: the outcome depends on the attempt before it.
+func TestUnsentForwardWasNotExecuted(t *testing.T) {
+	for _, c := range []struct {
+		copied bool // a copy of the refusal arrives, and the second attempt may have been executed
+		want   core.Outcome
+	}{{false, core.NotWritten}, {true, core.Unknown}} {
+		b := newBench(t, "f", 6)
+		owner, copied := b.refusedByAll(b.put(false), core.RefusedInvalid)
+		if c.copied {
+			b.take(owner)
+			copied()
+			b.pass(staleRetry)
+		}
+		b.refuse(b.take(owner))
+		if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != c.want {
+			t.Errorf("copied refusal: %t: %+v; want %v", c.copied, got, c.want)
+		}
+	}
+}
+
+// An owner with a newer layout is not asked again while another owner may still answer.
+// Otherwise both could mint the write.
+func TestStaleForwardWaitsForTheOwnerThatIsAsked(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	owners, _ := b.preference(r.Key.Bytes())
+	b.submit(r)
+	b.answer(b.take(owners[0]), &core.Refused{Why: core.RefusedStale})
+	b.take(owners[1])
+	b.pass(2 * staleRetry)
+	old := b.Coordinator.view.ReadLayout()
+	next, err := old.Plan(2, old.Members(), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.view(old, next)
+	if len(b.sent) != 0 {
+		t.Fatalf("%v is asked while %s may still answer", b.targets(), owners[1])
+	}
+	b.pass(300 * ms)
+	if again := b.take(owners[0]); again.Stamp.Layout.Number != 2 {
+		t.Errorf("asked again under %v", again.Stamp)
+	}
+}
+
+// A client can repeat a refused write. The owners must not take its forwards for copies of the
+// refused ones.
+func TestForwardOfARepeatedWriteIsNoCopy(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	r.Options.Quorum = core.QuorumStrict
+	var refused uint32
+	for range 2 {
+		b.submit(r)
+		for range 3 {
+			e := b.take(b.sent[0].To)
+			m := e.Msg.(*core.Forward)
+			if m.Attempt <= refused {
+				t.Errorf("the attempt has the number %d; want more than %d, which was refused", m.Attempt, refused)
+			}
+			refused = m.Attempt
+			b.answer(e, &core.Refused{Why: core.RefusedOverloaded})
+		}
+		if got := b.result(); got.Code != core.CodeOverloaded || got.Outcome != core.NotWritten {
+			t.Errorf("%+v", got)
+		}
+	}
+}
+
+// A forward from an older release whose clock is far ahead is refused, and not remembered until its limit.
+// Otherwise no later forward could be forgotten before it.
+func TestForwardsOfAClockThatIsAheadAreForgotten(t *testing.T) {
+	b := newBench(t, "a", 3)
+	m := b.forwardOf()
+	m.BeginBy, m.Limit = 0, b.now.Wall+24*time.Hour
+	b.forward(m, 1)
+	if got := b.take("e").Msg.(*core.Refused).Why; got != core.RefusedExpired {
+		t.Fatalf("refused as %v", got)
+	}
+	for i := range byte(3) {
+		m := b.forwardOf()
+		m.Options.WriteID = version.WriteID{100 + i}
+		b.forward(m, 1)
+		b.now.Mono += forwardLimit
+	}
+	if len(b.executed.byKey) != 1 || len(b.executed.order) != 1 {
+		t.Errorf("%d forwards remembered; want only the latest", len(b.executed.byKey))
+	}
+}
+
+// Wall clocks do not limit forwards. Those of older releases have no other limit.
+func TestForwardsAndWallClocks(t *testing.T) {
+	for _, c := range []struct {
+		older    bool
+		ahead    time.Duration // the receiver's wall clock
+		executed uint64
+	}{{false, time.Hour, 1}, {false, -time.Hour, 1}, {true, 0, 1}, {true, time.Hour, 0}} {
+		b := newBench(t, "a", 3)
+		m := b.forwardOf()
+		if c.older {
+			m.BeginBy = 0
+		}
+		b.now.Wall += c.ahead
+		b.forward(m, 1)
+		b.forward(m, 1)
+		if got := b.counters().Executed; got != c.executed {
+			t.Errorf("%+v: executed %d times", c, got)
+		}
+	}
+}

@@ -1,0 +1,177 @@
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// values returns the values that this node's replica has.
+func (b *bench) values(key core.Key) string {
+	set, _ := b.replica.Read(key, &b.out)
+	var all []string
+	for _, v := range set.Live() {
+		all = append(all, string(v.Data))
+	}
+	return fmt.Sprint(all)
+}
+
+// mintedBy returns a set after the node other has put a value with a context.
+func mintedBy(other byte, set version.Siblings, context version.Clock, w version.Write) version.Siblings {
+	actor := version.Actor{Node: "other", Epoch: version.Epoch{Start: uint64(other), Seq: 1}}
+	set, _ = set.Put(context, actor, w)
+	return set
+}
+
+// setOf returns the set of a key that another node has written once.
+func setOf(value string) version.Siblings {
+	return mintedBy('b', version.Siblings{}, version.Clock{}, version.Write{ID: version.WriteID{200}, Data: []byte(value)})
+}
+
+func TestStandstillRefusesOnlyWritesThatMayHaveWaited(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.now.Resumed = b.now.Mono
+	get, limited := b.put(true), b.put(true)
+	get.Op, limited.BeginBy = core.OpGet, b.now.Mono+ms
+	b.submit(get)
+	b.submit(limited)
+	b.now.Mono += core.BacklogTime
+	b.submit(b.put(true))
+	b.silent()
+	if got := b.values(get.Key); got != "[v v]" {
+		t.Errorf("the key has %s", got)
+	}
+}
+
+func TestRepeatNeedsOnlyWNodes(t *testing.T) {
+	b := newBench(t, "a", 3)
+	r := b.put(true)
+	r.Options.Repeat, r.Options.W, r.Options.Quorum, r.BeginBy = core.RepeatNamed, 1, core.QuorumStrict, b.now.Mono+200*ms
+	b.submit(r)
+	b.pass(100 * ms)
+	b.commit()
+	if got := b.result(); got.Outcome != core.Written {
+		t.Errorf("%+v", got)
+	}
+}
+
+// forwardsWithClocks returns a node that owns nothing of the test's key, and must ask for the clocks of the owners.
+func forwardsWithClocks(t *testing.T) *bench {
+	t.Helper()
+	b := newBench(t, "f", 6)
+	b.asksClocks = true
+	return b
+}
+
+// tellClock answers a forward that asks for the clock after a round trip, and returns the forward that follows.
+func (b *bench) tellClock(trip time.Duration) (core.Envelope, *core.Forward) {
+	b.t.Helper()
+	e := b.take(b.sent[0].To)
+	m := e.Msg.(*core.Forward)
+	if m.BeginBy != 0 || m.Limit != 0 || len(m.Value) > 0 {
+		b.t.Fatalf("the first forward could be executed: %+v", m)
+	}
+	b.pass(trip / 2)
+	refusal := &core.Refused{Why: core.RefusedExpired, Attempt: m.Attempt, Clock: b.peerClock()}
+	b.pass(trip / 2)
+	b.answer(e, refusal)
+	b.answer(e, refusal) // a copy changes nothing
+	e = b.take(e.To)
+	return e, e.Msg.(*core.Forward)
+}
+
+func TestNextOwnerIsAskedWhenTheFirstMayNoLongerBegin(t *testing.T) {
+	for _, trip := range []time.Duration{0, 2 * ms, 324 * ms} {
+		b := forwardsWithClocks(t)
+		b.setTrips(trip)
+		b.submit(b.put(false))
+		_, m := b.tellClock(trip)
+		if left := m.BeginBy - b.peerClock() - trip/2; left < 299*ms {
+			t.Errorf("round trip %v: the owner has %v when the forward arrives", trip, left)
+		}
+		for len(b.sent) == 0 {
+			b.pass(ms)
+		}
+		if b.peerClock() < m.BeginBy {
+			t.Errorf("round trip %v: the next owner is asked %v too early", trip, m.BeginBy-b.peerClock())
+		}
+	}
+}
+
+func TestClockIsAskedAgainWhenItIsOldOrOfAnotherStart(t *testing.T) {
+	b := forwardsWithClocks(t)
+	done := func(e core.Envelope) {
+		b.answer(e, &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}, Clock: b.peerClock()})
+		b.result()
+	}
+	b.submit(b.put(false))
+	e, _ := b.tellClock(0)
+	done(e)
+	for range 2 { // each answer has the clock
+		b.pass(remoteclock.MaxAge)
+		b.submit(b.put(false))
+		if e = b.take(e.To); e.Msg.(*core.Forward).BeginBy == 0 {
+			t.Fatal("the clock is asked although it is known")
+		}
+		done(e)
+	}
+	b.pass(remoteclock.MaxAge + ms)
+	b.submit(b.put(false))
+	e, _ = b.tellClock(0)
+	done(e)
+	for i := range b.Coordinator.view.Peers {
+		b.Coordinator.view.Peers[i].Start++
+	}
+	b.submit(b.put(false))
+	b.tellClock(0)
+}
+
+func TestOlderReleaseGetsTheLimitOnTheWallClock(t *testing.T) {
+	b := forwardsWithClocks(t)
+	b.submit(b.put(false))
+	e := b.take(b.sent[0].To)
+	b.answer(e, &core.Refused{Why: core.RefusedExpired})
+	if m := b.take(e.To).Msg.(*core.Forward); m.BeginBy != 0 || m.Limit != b.now.Wall+forwardLimit || string(m.Value) != "v" {
+		t.Errorf("%+v", m)
+	}
+}
+
+// An owner that has refused an increment as late has not executed it, so it gets it again, with more time.
+func TestLateForwardIsSentAgain(t *testing.T) {
+	b := newBench(t, "f", 6)
+	b.Coordinator.view.Agreed = core.FormatNewest
+	r := b.put(false)
+	r.Op, r.Value, r.Update = core.OpUpdate, nil, increment(1)
+	b.submit(r)
+	e := b.take(b.sent[0].To)
+	b.pass(400 * ms)
+	jumped := b.peerClock() + time.Minute // its wall clock was set ahead
+	refusal := &core.Refused{Why: core.RefusedLate, Attempt: e.Msg.(*core.Forward).Attempt, Clock: jumped}
+	b.answer(e, refusal)
+	if m := b.take(e.To).Msg.(*core.Forward); m.BeginBy < jumped+time.Second || m.Options.Repeat != core.NoRepeat {
+		t.Errorf("%+v", m)
+	}
+	b.answer(e, refusal) // a copy says nothing about the second try
+	b.pass(2 * time.Second)
+	if got := b.result(); got.Outcome != core.Unknown || len(b.sent) > 0 {
+		t.Errorf("%+v; sent to %v", got, b.targets())
+	}
+}
+
+func TestForwardGetsOnlyWhatIsLeftOfItsTime(t *testing.T) {
+	b := newBench(t, "f", 6)
+	r := b.put(false)
+	r.BeginBy = b.now.Mono + 100*ms
+	b.submit(r)
+	if m := b.take(b.sent[0].To).Msg.(*core.Forward); m.BeginBy > b.peerClock()+100*ms {
+		t.Errorf("the owner has %v", m.BeginBy-b.peerClock())
+	}
+	b.pass(300 * ms)
+	if got := b.result(); got.Code != core.CodeTimeout || got.Outcome != core.Unknown || len(b.sent) > 0 {
+		t.Errorf("%+v; sent to %v", got, b.targets())
+	}
+}

@@ -1,0 +1,185 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// queue has the requests of clients that may not begin yet, in the order of their arrival. Nothing of
+// them is done, and only their clients know of them.
+type queue struct {
+	waiting []*core.Request
+	// lateAt is the earliest Mono at which one of the requests may be late.
+	lateAt time.Duration
+}
+
+func (q *queue) add(r *core.Request) {
+	q.lateAt = min(q.due(), admission.LateAt(r.Arrived, r.Deadline))
+	q.waiting = append(q.waiting, r)
+}
+
+// due returns when a request may be late.
+func (q *queue) due() time.Duration {
+	if len(q.waiting) == 0 {
+		return core.Never
+	}
+	return q.lateAt
+}
+
+// Submit takes a client's request: it begins, waits or is refused.
+func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
+	switch c.limiter.Admit(now.Mono, c.running(), len(c.queue.waiting)) {
+	case admission.Begin:
+		c.admit(now, q, out)
+	case admission.Wait:
+		c.queue.add(q)
+	case admission.Refuse:
+		c.counters.Limits[core.LimitUnderWay]++
+		c.refuseRequest(q, core.CodeOverloaded, out)
+	}
+}
+
+// admit gives a client's request a slot and starts it, unless it is late by now or must wait for the cluster.
+func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
+	may := c.mayBegin(now, q)
+	switch {
+	case c.view.ReadLayout() == nil:
+		c.refuseRequest(q, core.CodeNotReady, out)
+	case admission.Late(now.Mono, q.Arrived, q.Deadline):
+		c.counters.ExpiredRequests++
+		c.refuseRequest(q, core.CodeOverloaded, out)
+	case may == core.CodeUnsupported:
+		c.refuseUnsupported(q, out)
+	case may == core.CodeNotReady:
+		c.awaitClock(now, q, out)
+	case may != core.CodeOK:
+		c.refuseRequest(q, may, out)
+	case q.Client != nil && !q.Client.Begins():
+		// The client has given up. The reply lets its receiver forget the request.
+		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(core.CodeTimeout)})
+	default:
+		if r := c.prepare(now, q); r != nil {
+			r.run(now, then(route), out)
+		} else {
+			c.refuseRequest(q, core.CodeOverloaded, out)
+		}
+	}
+}
+
+// mayBegin returns why a write that needs a newer format or a right clock cannot begin, or CodeOK.
+func (c *Coordinator) mayBegin(now core.Now, q *core.Request) core.Code {
+	switch f := q.Format(); {
+	case f != core.FormatReleased && c.view.Agreed < f:
+		return core.CodeUnsupported
+	case q.NeedsClock():
+		return c.clockCode(now)
+	}
+	return core.CodeOK
+}
+
+// maxUnagreed limits the requests that wait until the members agree on a format, which happens once for each format
+// in the life of a cluster.
+const maxUnagreed = 1024
+
+// refuseUnsupported refuses a request that needs a format on which the members have not agreed. If all members may read
+// it, the request waits until they have agreed that each of them must.
+func (c *Coordinator) refuseUnsupported(q *core.Request, out *core.Out) {
+	switch {
+	case c.view.Possible < q.Format():
+		c.refuseRequest(q, core.CodeUnsupported, out)
+	case len(c.unagreed.waiting) >= maxUnagreed:
+		c.refuseRequest(q, core.CodeOverloaded, out)
+	default:
+		c.unagreed.add(q)
+	}
+}
+
+// NeedsFormat returns the newest format that a request waits for, or 0.
+func (c *Coordinator) NeedsFormat() (f core.Format) {
+	for _, q := range c.unagreed.waiting {
+		f = max(f, q.Format())
+	}
+	return f
+}
+
+// submitAgreed submits the requests that have waited for the agreement, if the view has it.
+func (c *Coordinator) submitAgreed(now core.Now, out *core.Out) {
+	if f := c.NeedsFormat(); f == 0 || c.view.Agreed < f {
+		return
+	}
+	for _, q := range c.unagreed.waiting {
+		c.Submit(now, q, out)
+	}
+	c.unagreed = queue{}
+}
+
+// admitQueued admits the requests that wait, as far as the limit allows it.
+func (c *Coordinator) admitQueued(now core.Now, out *core.Out) {
+	n := 0
+	for n < len(c.queue.waiting) && c.limiter.MayBegin(now.Mono, c.running()) {
+		c.admit(now, c.queue.waiting[n], out)
+		n++
+	}
+	c.queue.waiting = slices.Delete(c.queue.waiting, 0, n)
+}
+
+// refuseLate refuses the requests that have waited for too long.
+func (c *Coordinator) refuseLate(now core.Now, out *core.Out) {
+	c.counters.ExpiredRequests += c.queue.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeOverloaded, out) })
+	c.clock.uncompared.refuseLate(now, func(q *core.Request) { c.refuseRequest(q, core.CodeNotReady, out) })
+	c.unagreed.refuseLate(now, func(q *core.Request) {
+		code := core.CodeTimeout
+		if c.view.Format < q.Format() {
+			code = core.CodeUnsupported
+		}
+		c.refuseRequest(q, code, out)
+	})
+}
+
+// refuseLate removes the requests that have waited for too long, and returns their number.
+func (q *queue) refuseLate(now core.Now, refuse func(*core.Request)) (n uint64) {
+	if q.due() > now.Mono {
+		return 0
+	}
+	waiting := q.waiting
+	q.waiting = waiting[:0]
+	for _, r := range waiting {
+		if admission.Late(now.Mono, r.Arrived, r.Deadline) {
+			n++
+			refuse(r)
+		} else {
+			q.add(r)
+		}
+	}
+	clear(waiting[len(q.waiting):])
+	return n
+}
+
+// refuseRequest answers a client's request that is not begun.
+func (c *Coordinator) refuseRequest(q *core.Request, code core.Code, out *core.Out) {
+	c.counters.Requests[q.Op][code]++
+	out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.NotExecuted(code)})
+}
+
+// Abandon answers all clients that wait, since the node stops.
+func (c *Coordinator) Abandon(out *core.Out) {
+	for _, q := range slices.Concat(c.queue.waiting, c.unagreed.waiting, c.clock.uncompared.waiting, c.lists.waiting) {
+		c.refuseRequest(q, core.CodeStopped, out)
+	}
+	for _, r := range c.slots {
+		if r.isRunning() && !r.replied && r.from == nil {
+			out.Replies = append(out.Replies, core.Reply{
+				Request: r.Request, Result: core.Result{Code: core.CodeStopped, Outcome: core.Unknown},
+			})
+		}
+	}
+}
+
+// running returns how many requests have begun and are not answered.
+func (c *Coordinator) running() int { return c.Active() - c.background }
+
+// Capacity returns how many requests may come in before others end.
+func (c *Coordinator) Capacity() int { return c.limiter.Capacity(c.running(), len(c.queue.waiting)) }

@@ -1,0 +1,166 @@
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// newQueueBench returns a bench that runs up to n requests at a time, and lets n more wait.
+func newQueueBench(t *testing.T, n int) *bench {
+	b := newBench(t, "a", 3)
+	b.limiter = admission.NewRequestLimiter(30*ms, n)
+	return b
+}
+
+// submitPut submits put number n with this timeout. All nodes own its key.
+func (b *bench) submitPut(n int, timeout time.Duration) {
+	b.submit(core.Request{
+		Req: core.ReqID(n), Op: core.OpPut, Key: core.NewKey(fmt.Appendf(nil, "key-%d", n)), Value: []byte("v"),
+		Deadline: b.now.Mono + timeout,
+	})
+}
+
+// started returns the keys of the puts that were sent to node b and not answered, oldest first.
+func (b *bench) started() (keys string) {
+	for _, e := range b.sent {
+		if m, ok := e.Msg.(*core.Apply); ok && e.To == "b" {
+			keys += " " + m.Key.String()
+		}
+	}
+	return keys
+}
+
+// finish answers put number n.
+func (b *bench) finish(n int) {
+	b.t.Helper()
+	b.commit()
+	for i, e := range b.sent {
+		if m, ok := e.Msg.(*core.Apply); ok && e.To == "c" && m.Key.String() == fmt.Sprintf("key-%d", n) {
+			b.sent = append(b.sent[:i:i], b.sent[i+1:]...)
+			b.answer(e, &core.Applied{})
+			return
+		}
+	}
+	b.t.Fatalf("put %d has not started", n)
+}
+
+func (b *bench) wantReplies(want map[core.ReqID]core.Code) {
+	b.t.Helper()
+	got := map[core.ReqID]core.Code{}
+	for _, r := range b.replies {
+		got[r.Request.Req] = r.Result.Code
+		if r.Result.Code != core.CodeOK && r.Result.Outcome != core.NotWritten {
+			b.t.Errorf("put %d: %+v", r.Request.Req, r.Result)
+		}
+	}
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		b.t.Errorf("replies %v; want %v", got, want)
+	}
+	b.replies = nil
+}
+
+// TestRequestsAboveTheLimitWait checks that requests above the limit start in order when others
+// end. Nothing is written for them before that. If too many wait, further ones are refused.
+func TestRequestsAboveTheLimitWait(t *testing.T) {
+	b := newQueueBench(t, 2)
+	for n := 1; n <= 5; n++ {
+		b.submitPut(n, 2*time.Second)
+	}
+	b.wantReplies(map[core.ReqID]core.Code{5: core.CodeOverloaded})
+	if got := b.started(); got != " key-1 key-2" || len(b.queue.waiting) != 2 || b.Capacity() != 0 {
+		t.Fatalf("%s have started, %d wait, the capacity is %d", got, len(b.queue.waiting), b.Capacity())
+	}
+	b.finish(2)
+	b.wantReplies(map[core.ReqID]core.Code{2: core.CodeOK})
+	if got := b.started(); got != " key-1 key-2 key-3" || len(b.queue.waiting) != 1 || b.Capacity() != 1 {
+		t.Fatalf("%s have started, %d wait, the capacity is %d", got, len(b.queue.waiting), b.Capacity())
+	}
+	b.submitPut(6, 2*time.Second) // behind the one that waits
+	b.finish(1)
+	b.finish(3)
+	b.wantReplies(map[core.ReqID]core.Code{1: core.CodeOK, 3: core.CodeOK})
+	b.finish(4)
+	b.finish(6)
+	b.wantReplies(map[core.ReqID]core.Code{4: core.CodeOK, 6: core.CodeOK})
+	if len(b.queue.waiting) != 0 || b.Capacity() != 4 {
+		t.Errorf("%d wait, the capacity is %d", len(b.queue.waiting), b.Capacity())
+	}
+}
+
+// TestLongWaitsAreRefused checks that a request is refused when it has waited for half of its
+// time. So the answer reaches the client before its timeout.
+func TestLongWaitsAreRefused(t *testing.T) {
+	b := newQueueBench(t, 2)
+	b.submitPut(1, 4*time.Second)
+	b.submitPut(2, 4*time.Second)
+	b.submitPut(3, 3*time.Second)
+	b.submitPut(4, 200*ms)
+	b.pass(100 * ms)
+	b.wantReplies(map[core.ReqID]core.Code{})
+	b.pass(1 * ms)
+	b.wantReplies(map[core.ReqID]core.Code{4: core.CodeOverloaded})
+	if due, ok := b.Next(); !ok || due > b.now.Mono+1500*ms {
+		t.Errorf("the next timer is at %v", due)
+	}
+	b.pass(1400 * ms)
+	b.wantReplies(map[core.ReqID]core.Code{3: core.CodeOverloaded})
+	var c core.Counters
+	if b.Count(&c); c.ExpiredRequests != 2 || len(b.queue.waiting) != 0 {
+		t.Errorf("%d late requests are counted, %d wait", c.ExpiredRequests, len(b.queue.waiting))
+	}
+	for _, e := range b.sent {
+		if m, ok := e.Msg.(*core.Apply); ok && (m.Key.String() == "key-3" || m.Key.String() == "key-4") {
+			t.Errorf("%s was sent to %s", m.Key, e.To)
+		}
+	}
+}
+
+// client is a client that may give up while its request waits.
+type client struct{ gone bool }
+
+func (c *client) Begins() bool { return !c.gone }
+
+// TestAbandonedRequestIsNotStarted checks that a request is not executed if its client has given
+// up while it waited. The next request starts instead.
+func TestAbandonedRequestIsNotStarted(t *testing.T) {
+	b := newQueueBench(t, 2)
+	b.submitPut(1, 2*time.Second)
+	b.submitPut(2, 2*time.Second)
+	goes := new(client)
+	b.submit(core.Request{
+		Req: 3, Op: core.OpPut, Key: core.NewKey("key-3"), Value: []byte("v"), Deadline: b.now.Mono + 2*time.Second, Client: goes,
+	})
+	b.submitPut(4, 2*time.Second)
+	goes.gone = true
+	b.finish(1)
+	b.wantReplies(map[core.ReqID]core.Code{1: core.CodeOK, 3: core.CodeTimeout})
+	if got := b.started(); got != " key-1 key-2 key-4" {
+		t.Errorf("%s have started", got)
+	}
+}
+
+// TestForwardsDoNotWait checks that a forward starts at once, because another node has already
+// admitted the request.
+func TestForwardsDoNotWait(t *testing.T) {
+	b := newQueueBench(t, 1)
+	for n := 1; n <= 2; n++ {
+		b.submitPut(n, 2*time.Second)
+	}
+	b.sent = nil
+	b.Forward(b.now, &core.Envelope{
+		From: "b", To: "a", Cluster: 1, Req: 9, Deadline: b.now.Mono + time.Second, Stamp: b.Coordinator.view.Stamp(),
+		Msg: &core.Forward{
+			Start: 1, Limit: b.now.Wall + time.Second, Timeout: time.Second, Attempt: 1, Op: core.OpPut,
+			Key: core.NewKey("key-3"), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{3}},
+		},
+	}, false, &b.out)
+	b.collect()
+	if got := b.started(); got != " key-3" {
+		t.Errorf("%s have started; want the forward", got)
+	}
+}

@@ -1,0 +1,73 @@
+package coordinator
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/backoff"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// pendingCopy is a local replica whose set waits for batch 1.
+type pendingCopy struct {
+	Local
+	set version.Siblings
+}
+
+func (p pendingCopy) Read(core.Key, *core.Out) (version.Siblings, uint64) { return p.set, 1 }
+
+func (pendingCopy) IsFilled(ring.Partition) bool { return true }
+
+// This is the scenario lost-observed-read: the coordinator's own copy has a version that is not
+// durable. The other owners complete the quorum before it is durable.
+func TestReadDoesNotShowItsOwnCopyBeforeItIsDurable(t *testing.T) {
+	l, err := ring.Form(1, 3, []ring.Member{{ID: "a", Weight: 1}, {ID: "b", Weight: 1}, {ID: "c", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := version.Actor{Node: "a", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	set, dot := version.Siblings{}.Put(version.Clock{}, a, version.Write{ID: version.WriteID{1}, Data: []byte("v")})
+	for _, durable := range []bool{false, true} {
+		c := New(Config{R: 2, W: 2, PeerTimeout: 300 * time.Millisecond, Retry: backoff.Default(), ReadHedge: true}, Shard{Self: "a", Start: 1, Count: 1}, pendingCopy{set: set})
+		out := &core.Out{}
+		c.SetView(core.Now{}, &core.View{
+			Self: "a", Cluster: 1, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone},
+			Peers: []core.Peer{{ID: "b", Status: core.Alive}, {ID: "c", Status: core.Alive}},
+		}, out)
+		c.Submit(core.Now{}, &core.Request{Req: 7, Op: core.OpGet, Key: core.NewKey("k"), Deadline: time.Second}, out)
+		if durable {
+			c.Durable(core.Now{}, 1, out)
+		}
+		now := core.Now{Mono: 100 * time.Millisecond} // after the hedge, so all owners have been asked
+		c.Tick(now, out)
+		for _, e := range out.Sends {
+			c.Deliver(now, &core.Envelope{From: e.To, To: "a", Req: e.Req, Reply: true, Msg: &core.ReadReply{}}, out)
+		}
+		if len(out.Replies) != 1 {
+			t.Fatalf("%d replies after every other owner has answered", len(out.Replies))
+		}
+		if r := out.Replies[0].Result; r.Context.Covers(dot) != durable {
+			t.Errorf("a read's context covers a version: %v; the version is durable: %v", r.Context.Covers(dot), durable)
+		}
+	}
+}
+
+// A node that completes a quorum as the last fallback answers at once, without waiting for a timer.
+func TestReadEndsWithOwnHints(t *testing.T) {
+	b := newBench(t, "a", 4)
+	key := b.key(false)
+	b.get(key, core.Options{})
+	asked := b.targets()
+	first, second := b.take(asked[0]), b.take(asked[1])
+	b.answer(first, &core.ReadReply{})
+	owners, _ := b.preference(key)
+	b.believe(core.Dead, slices.DeleteFunc(owners, func(n id.Node) bool { return n == first.To })...)
+	b.refuse(second)
+	if r := b.result(); r.Code != core.CodeNotFound || r.Fallbacks != 1 {
+		t.Errorf("%+v", r)
+	}
+}

@@ -1,0 +1,231 @@
+package coordinator
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// request is a running request, or a free slot for one. It has one task at a time: a delete may read before it writes, and
+// a get repairs after its answer. What only one task needs is in that task, and what outlasts a task is here.
+type request struct {
+	c *Coordinator
+	// id names the request in its questions. A new ID makes the answers to earlier questions void.
+	id    core.ReqID
+	timer timer
+	// trace is nil if the request is not traced.
+	trace *trace
+
+	// Request is what the client has asked. An overwrite adds the clock that it has read to the context.
+	*core.Request
+	// given is the context as the client has sent it.
+	given version.Clock
+	// from is the Forward of another node. It is nil if a client has sent the request here.
+	from *core.Envelope
+	// began is the Mono at which this node has begun the request.
+	began     time.Duration
+	partition ring.Partition
+	// each is set if the request needs a quorum in each datacentre.
+	each bool
+	// standsIn is set if this node is no owner and can reach none, so that it writes into its hints.
+	standsIn bool
+	// minted is set once this node has stored the version of the write.
+	minted bool
+	// replied is set if the request owes nobody a core.Result: it has sent one, or is background work. It may still be running.
+	replied bool
+
+	// task is nil if the slot is free. A task that counts votes sets the rule, and one that repeats calls sets their policy.
+	task      task
+	rule      quorum.Rule
+	own       ownPart
+	calls     calls
+	fallbacks fallbacks
+
+	// These fields have what the tasks so far have learnt. A restart keeps them.
+	found    findings
+	forwards forwards
+	refusals refusals
+}
+
+// ownPart is this node's part in a request. It is Asked once the replica was read or written, and Done once that is durable.
+type ownPart struct {
+	quorum.Voter
+	// batch is the batch that must be durable before this node's own vote counts.
+	batch uint64
+}
+
+// refusals says why nodes have refused a request. If it fails, the client is told one of these reasons.
+type refusals struct {
+	// full is set if a node, perhaps this one, had no disk space for the write.
+	full bool
+	// overloaded is set if a node had too many requests.
+	overloaded bool
+	// longClock is set if the write would have made the clock of the key too long at a node.
+	longClock bool
+}
+
+// reset frees the slot. It keeps the memory of its lists.
+func (r *request) reset(c *Coordinator, id core.ReqID) {
+	*r = request{c: c, id: id, calls: calls{c: c, peers: r.calls.peers[:0]}, forwards: forwards{executors: r.forwards.executors[:0]}}
+	r.own.Node = c.shard.Self
+}
+
+func (r *request) isRunning() bool { return r.task != nil }
+
+// prepare returns a request that is ready to begin, or nil if maxRequests are running.
+func (c *Coordinator) prepare(now core.Now, q *core.Request) *request {
+	r := c.newRequest()
+	if r == nil {
+		return nil
+	}
+	r.Request, r.given, r.began = q, q.Context, now.Mono
+	r.trace = newTrace(now, q.Trace)
+	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
+	if r.Options.Repair == core.RepairBlocking {
+		r.Options.Quorum = core.QuorumStrict // with the answers of fallbacks two reads need not meet
+	}
+	kind := c.quorumKind(r.Options.Quorum)
+	r.rule.Sloppy, r.each = kind == core.QuorumSloppy, kind == core.QuorumEach
+	r.Options.Overwrite = r.Options.Overwrite || r.Op == core.OpUpdate
+	if r.Options.WriteID.IsZero() {
+		r.Options.WriteID = c.drawWriteID()
+	}
+	return r
+}
+
+// runInBackground runs a task for which no client waits, in a new request.
+func (r *request) runInBackground(now core.Now, t task, partition ring.Partition, out *core.Out) {
+	r.partition, r.began = partition, now.Mono
+	r.noteReplied()
+	r.run(now, r.start(now, t, out), out)
+}
+
+// quorumKind returns the kind of quorum of a request that asks for q: sloppy, strict, or each in a divided cluster.
+func (c *Coordinator) quorumKind(q core.Quorum) core.Quorum {
+	switch {
+	case q == core.QuorumSloppy || q == core.QuorumStrict:
+		return q
+	case (q == core.QuorumEach || q == core.QuorumDefault && c.config.Each) && len(c.view.Sites) > 0:
+		return core.QuorumEach
+	case c.config.Strict || c.config.Each || q == core.QuorumEach:
+		return core.QuorumStrict
+	}
+	return core.QuorumSloppy
+}
+
+func (c *Coordinator) drawWriteID() version.WriteID {
+	var w version.WriteID
+	binary.BigEndian.PutUint64(w[:8], c.rng.Uint64())
+	binary.BigEndian.PutUint64(w[8:], c.rng.Uint64())
+	return w
+}
+
+// locate finds the partition of the key by the present view, and drops what was chosen by an earlier one. It reports
+// whether this node is an owner.
+func (r *request) locate(now core.Now, out *core.Out) (owned bool) {
+	invariant.Require(!r.minted, "a write that was stored does not begin again")
+	invariant.Check(!r.replied, "a request that was answered does not begin again")
+	r.trace.giveUp(now, r.calls.peers, out)
+	r.c.expireFull(now)
+	r.partition = r.c.view.ReadLayout().At(r.Key.Position())
+	r.trace.locate(r.partition)
+	owned = r.ownsRead()
+	r.standsIn = r.standsIn && !owned
+	r.fallbacks = fallbacks{}
+	if r.forwards.handover == handedOver {
+		r.forwards.handover = takenBack
+	}
+	return owned
+}
+
+// mustRead reports whether a write fails unless it has read a quorum. Other owners may have acknowledged what this one
+// misses. The answer depends on that, or it would be visible again after the delete or the end of the value.
+func (r *request) mustRead() bool {
+	o := &r.Options
+	return r.Op == core.OpUpdate || o.Overwrite && (r.Op == core.OpDelete || o.Previous || o.Expires != 0 && !bug.On(bug.OverwriteUnread))
+}
+
+// repeat says whether a node may have executed the write.
+func (r *request) repeat() core.Repeat {
+	if r.Options.Repeat == core.NoRepeat && len(r.forwards.executors) > 0 {
+		return core.RepeatUnanswered
+	}
+	return r.Options.Repeat
+}
+
+// renew gives the request another ID, so that no answer to an earlier question is taken for one
+// to a later question to the same node.
+func (r *request) renew() {
+	r.id = r.c.reqID(r.id.Slot(), r.id.Generation()+1)
+	r.c.timers.disarm(r)
+}
+
+// ownsRead reports whether this node owns the key in the layout that reads go by.
+func (r *request) ownsRead() bool {
+	return r.c.view.ReadLayout().Owns(r.c.shard.Self, r.partition)
+}
+
+// answer sends the result to the client or to the forwarding node. The request may continue
+// after that.
+func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
+	c := r.c
+	invariant.Check(!r.minted || result.Outcome != core.NotWritten, "a write that was stored is not reported as not written")
+	if len(r.forwards.executors) > 0 && result.Outcome == core.NotWritten {
+		result.Outcome = core.Unknown
+	}
+	if result.Outcome == core.Unknown && (result.Code == core.CodeOverloaded || result.Code == core.CodeClockTooLong) {
+		// These codes say that nothing was written.
+		result.Code, result.Required = core.CodeQuorum, r.rule.Need(c.view.ReadLayout())
+	}
+	r.noteReplied()
+	searched := r.found.searches > 0 // it took long because of what its client has seen, not because of the load
+	if !searched {
+		c.addLatency(now.Mono - r.Arrived)
+	}
+	c.limiter.Finished(now.Mono-r.began, len(r.calls.peers) > 0 && !searched)
+	r.trace.end(now, r.Op, result, out)
+	if r.from == nil {
+		c.countAnswer(r.Op, result.Code)
+		out.Replies = append(out.Replies, core.Reply{Request: r.Request, Result: result})
+		return
+	}
+	r.answerForward(now, result, out)
+}
+
+// noteReplied counts the request as background work from here on.
+func (r *request) noteReplied() {
+	invariant.Check(!r.replied, "a request is answered once")
+	r.replied = true
+	r.c.background++
+}
+
+// withoutVotes returns the result of a write that has ended before any node has voted.
+func (r *request) withoutVotes(code core.Code) core.Result {
+	return quorum.Tally{Need: r.rule.Need(r.c.view.ReadLayout())}.Result(code, core.NotWritten)
+}
+
+// finish ends the request and frees its slot. It sends the result, unless that was done before.
+func (r *request) finish(now core.Now, result core.Result, out *core.Out) {
+	c := r.c
+	if !r.replied {
+		r.answer(now, result, out)
+	}
+	r.trace.giveUp(now, r.calls.peers, out)
+	r.calls.release(out)
+	if r.task != nil {
+		r.task.stop()
+	}
+	c.timers.disarm(r)
+	c.background--
+	r.reset(c, r.id)
+	c.free = append(c.free, r.id.Slot())
+	invariant.Check(0 <= c.background && c.background <= c.Active(), "each request in the background has a slot")
+	invariant.Check(c.Active() > 0 || c.isIdle(), "without requests, no timer, search, probe, repair or comparison is left")
+}

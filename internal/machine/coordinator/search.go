@@ -1,0 +1,183 @@
+package coordinator
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+)
+
+const (
+	// maxSearches bounds the searches under way in a shard, because each asks every member up to four times.
+	// Above it a read waits for its next try.
+	maxSearches = 16
+
+	// The first pause of a read that has not found what its client has seen is searchPause. Each later one is
+	// twice as long, up to maxSearchPause. So a node that returns is soon noticed, and one that is down for
+	// long costs little.
+	searchPause    = 100 * time.Millisecond
+	maxSearchPause = time.Second
+
+	// searchSteps is the number of questions to every member before what a read lacks counts as forgotten:
+	// for hints, for replicas, and for both once more. Data moves from hints and from nodes that no longer own it
+	// to owners, and from the hints of a node that leaves to those of another one. Each question alone
+	// could miss it on its way.
+	searchSteps = 4
+)
+
+// searching looks for what a client has seen and the answers to its read lack. It asks every member, since
+// any of them may have it in a hint, or in a replica that it no longer owns. What no member has was forgotten: a
+// tombstone, or a clock entry. If a member does not answer, the read begins again after a pause.
+type searching struct {
+	defaults
+	r *request
+	// votes are the votes of the read before the search.
+	votes quorum.Tally
+	// question is the number of the present question, from 0. Even ones ask for hints, and odd ones for replicas.
+	question int
+	// complete is set as long as every member has answered every question.
+	complete bool
+	// counted is set while the search counts in Coordinator.searches.
+	counted bool
+	// readAgainAt is the Mono at which the pause ends. It is core.Never while members are asked.
+	readAgainAt time.Duration
+}
+
+func newSearching(r *request, votes quorum.Tally) *searching {
+	return &searching{r: r, votes: votes, readAgainAt: core.Never}
+}
+
+func (s *searching) stop() {
+	invariant.Check(!s.counted, "a search ends its questions before it stops")
+}
+
+func (s *searching) begin(now core.Now, out *core.Out) outcome {
+	r := s.r
+	r.calls.policy = policy{}
+	r.found.searches++
+	if r.c.searches >= maxSearches {
+		return s.pause(now, out)
+	}
+	r.c.searches++
+	s.counted, s.complete = true, true
+	return s.askMembers(now, out)
+}
+
+// askMembers asks the present question. Each has request IDs of its own, so that a copy of an answer does not
+// count for a later question.
+func (s *searching) askMembers(now core.Now, out *core.Out) outcome {
+	r := s.r
+	r.trace.giveUp(now, r.calls.peers, out)
+	r.renew()
+	r.calls.release(out)
+	r.readOwn(now, s.asksForHints(), out)
+	for i := range r.c.view.Peers {
+		n := r.c.view.Peers[i].ID
+		if r.c.status(n) == core.Dead {
+			s.complete = false
+			continue
+		}
+		r.ask(now, r.calls.add(newOwner(n)), out)
+	}
+	return then(settle)
+}
+
+func (s *searching) asksForHints() bool { return s.question%2 == 0 }
+
+func (s *searching) message(core.Now, *peer) (core.Message, int) {
+	return &core.Read{Key: s.r.Key, Hints: s.asksForHints()}, s.r.found.merged.Size()
+}
+
+func (s *searching) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
+	return s.r.mergeAnswer(now, p, m, out)
+}
+
+func (s *searching) durable() { s.r.mergeOwn() }
+
+// settle ends the search when all is found, or goes on when the present question is over.
+func (s *searching) settle(now core.Now, out *core.Out) outcome {
+	switch {
+	case s.readAgainAt != core.Never:
+	case !s.r.lacksSeen():
+		return s.conclude(now, out)
+	case !s.r.awaitsAnswer():
+		return s.afterQuestion(now, out)
+	}
+	return then(wait)
+}
+
+// afterQuestion asks the next question. After the last one, what is still missing was forgotten if every member has answered.
+func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
+	r := s.r
+	s.complete = s.complete && r.own.State == quorum.Done && r.calls.first(func(p *peer) bool { return p.State != quorum.Done }) == nil
+	last := lastQuestion()
+	switch {
+	case s.complete && s.question >= last && !bug.On(bug.SeekForgotten):
+		return s.conclude(now, out)
+	case s.complete && s.question < last, s.question == 0:
+		s.question++
+		return s.askMembers(now, out)
+	}
+	return s.pause(now, out)
+}
+
+// lastQuestion returns the question after which what is still missing was forgotten.
+func lastQuestion() int {
+	switch {
+	case bug.On(bug.HintsLast):
+		return 0
+	case bug.On(bug.SearchOnce):
+		return 1
+	}
+	return searchSteps - 1
+}
+
+// conclude ends the read with what was found.
+func (s *searching) conclude(now core.Now, out *core.Out) outcome {
+	s.endQuestions(now, out)
+	s.r.renew()
+	s.r.listOwners(now, out)
+	return s.r.conclude(now, s.votes, out)
+}
+
+// pause has the read begin again some time later.
+func (s *searching) pause(now core.Now, out *core.Out) outcome {
+	s.endQuestions(now, out)
+	s.readAgainAt = now.Mono + min(searchPause<<min(s.r.found.searches-1, 8), maxSearchPause)
+	return then(wait)
+}
+
+func (s *searching) due() time.Duration { return s.readAgainAt }
+
+// tick begins the read again if it is time to.
+func (s *searching) tick(now core.Now, _ *core.Out) outcome {
+	if s.readAgainAt <= now.Mono {
+		return s.r.readAgain()
+	}
+	return then(settle)
+}
+
+// endQuestions ends the calls to the members. It frees their list, which may be much longer than requests usually need.
+func (s *searching) endQuestions(now core.Now, out *core.Out) {
+	r := s.r
+	r.trace.giveUp(now, r.calls.peers, out)
+	r.calls.release(out)
+	r.calls.peers = nil
+	if s.counted {
+		s.counted = false
+		r.c.searches--
+	}
+}
+
+func (s *searching) expire(now core.Now, out *core.Out) outcome {
+	s.endQuestions(now, out)
+	return finishWith(s.votes.Result(core.CodeStale, core.NotWritten))
+}
+
+// relayout begins the read again, since there may be other members.
+func (s *searching) relayout(now core.Now, out *core.Out) outcome {
+	s.endQuestions(now, out)
+	return s.r.readAgain()
+}

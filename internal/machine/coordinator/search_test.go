@@ -1,0 +1,239 @@
+package coordinator
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// stored is what the other members have of a key.
+type stored struct {
+	replicas, hints map[id.Node]version.Siblings
+}
+
+func nothingStored() stored {
+	return stored{replicas: map[id.Node]version.Siblings{}, hints: map[id.Node]version.Siblings{}}
+}
+
+// serve answers all reads, one after the other.
+func (s stored) serve(b *bench) {
+	b.t.Helper()
+	for len(b.sent) > 0 {
+		e := b.take(b.sent[0].To)
+		m, ok := e.Msg.(*core.Read)
+		if !ok {
+			b.t.Fatalf("%s gets %T", e.To, e.Msg)
+		}
+		set := s.replicas[e.To]
+		if m.Hints {
+			set = s.hints[e.To]
+		}
+		b.answer(e, &core.ReadReply{Set: set})
+	}
+}
+
+// getSeen reads a key for a client that has seen a set.
+func (b *bench) getSeen(key []byte, seen version.Siblings, o core.Options) {
+	b.t.Helper()
+	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key), Context: seen.Clock, HasContext: true, Options: o})
+}
+
+// wantSeen checks that the only reply has what the client has seen.
+func (b *bench) wantSeen(seen version.Siblings) {
+	b.t.Helper()
+	if r := b.result(); r.Code != core.CodeOK || !r.Context.Dominates(seen.Clock) || len(r.Set.Versions) != 1 || r.Required != 2 {
+		b.t.Errorf("%+v; want %v", r, seen.Clock)
+	}
+	if b.searches != 0 {
+		b.t.Errorf("%d searches under way after the answer", b.searches)
+	}
+}
+
+func TestReadOfWhatItsClientHasSeen(t *testing.T) {
+	b := newBench(t, "a", 3)
+	key, x := b.key(true), versionOf("b", 1, version.Clock{}, false)
+	b.getSeen(key, x, core.Options{})
+	b.answer(b.read(), &core.ReadReply{Set: x})
+	b.wantSeen(x)
+
+	b.getSeen(key, x, core.Options{})
+	b.answer(b.read(), &core.ReadReply{})
+	b.silent()
+	b.answer(b.read(), &core.ReadReply{Set: x}) // the owner that the read had left out
+	b.wantSeen(x)
+	if len(b.sent) != 0 {
+		t.Errorf("asked %v as well", b.targets())
+	}
+}
+
+func TestReadFindsWhatIsInAHint(t *testing.T) {
+	b := newBench(t, "a", 6)
+	key, x := b.key(true), versionOf("b", 1, version.Clock{}, false)
+	_, fallbacks := b.preference(key)
+	at := nothingStored()
+	at.hints[fallbacks[2]] = x
+	b.getSeen(key, x, core.Options{})
+	at.serve(b)
+	b.wantSeen(x)
+	if len(b.TakeLatencies()) != 0 {
+		t.Error("the read counts as slow, which would give background work fewer slots")
+	}
+}
+
+// A client has seen what only a node has that is down. The read waits for this node until its deadline.
+func TestReadWaitsForAMemberThatIsDown(t *testing.T) {
+	for _, returns := range []bool{true, false} {
+		b := newBench(t, "a", 4)
+		key, x := b.key(true), versionOf("b", 1, version.Clock{}, false)
+		owners, fallbacks := b.preference(key)
+		at := nothingStored()
+		at.hints[fallbacks[0]] = x
+		b.believe(core.Dead, fallbacks[0])
+		b.getSeen(key, x, core.Options{})
+		for range 10 {
+			at.serve(b)
+			b.silent()
+			b.pass(100 * ms)
+		}
+		if returns {
+			b.believe(core.Alive, fallbacks[0])
+		}
+		for range 10 {
+			at.serve(b)
+			b.pass(100 * ms)
+		}
+		if returns {
+			b.wantSeen(x)
+			continue
+		}
+		if r := b.result(); r.Code != core.CodeStale || r.Outcome != core.NotWritten || r.Required != 2 {
+			t.Errorf("%+v; want %v, since %v may have what %v lack", r, core.CodeStale, fallbacks, owners)
+		}
+		if b.Active() != 0 || b.searches != 0 {
+			t.Errorf("%d requests and %d searches are under way after the deadline", b.Active(), b.searches)
+		}
+	}
+}
+
+func TestSilentMembersMayHaveWhatIsMissing(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.getSeen(b.key(true), versionOf("b", 1, version.Clock{}, false), core.Options{})
+	b.answer(b.read(), &core.ReadReply{})
+	b.pass(2 * time.Second)
+	if r := b.result(); r.Code != core.CodeStale {
+		t.Errorf("%+v", r)
+	}
+}
+
+// A copy of an answer must not count as the answer to a later question.
+func TestCopiedAnswersDoNotEndASearch(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.getSeen(b.key(true), versionOf("b", 1, version.Clock{}, false), core.Options{})
+	for b.searches == 0 {
+		b.answer(b.read(), &core.ReadReply{})
+	}
+	for _, e := range slices.Clone(b.sent) {
+		b.take(e.To)
+		for range 2 * searchSteps {
+			b.answer(e, &core.ReadReply{})
+		}
+	}
+	b.silent()
+}
+
+func TestBlockingReadRepairsWhatItsClientHasSeen(t *testing.T) {
+	b := newBench(t, "a", 4)
+	key, x := b.key(true), versionOf("b", 1, version.Clock{}, false)
+	_, fallbacks := b.preference(key)
+	at := nothingStored()
+	at.hints[fallbacks[0]] = x
+	b.getSeen(key, x, core.Options{Repair: core.RepairBlocking})
+	for b.searches == 0 {
+		b.answer(b.read(), &core.ReadReply{})
+	}
+	for b.searches > 0 {
+		e := b.read()
+		b.answer(e, &core.ReadReply{Set: at.hints[e.To]})
+	}
+	b.silent()
+	for i := range b.sent {
+		if _, ok := b.sent[i].Msg.(*core.Apply); ok {
+			b.answer(b.take(b.sent[i].To), &core.Applied{})
+			break
+		}
+	}
+	b.silent()
+	b.commit()
+	b.wantSeen(x)
+}
+
+func TestSearchesAreBounded(t *testing.T) {
+	b := newBench(t, "a", 3)
+	key, x := b.key(true), versionOf("b", 1, version.Clock{}, false)
+	const reads = 2*maxSearches + 1
+	forReplica := func(e core.Envelope) bool { return !e.Msg.(*core.Read).Hints }
+	for range reads {
+		b.getSeen(key, x, core.Options{})
+		for i := slices.IndexFunc(b.sent, forReplica); i >= 0; i = slices.IndexFunc(b.sent, forReplica) {
+			e := b.sent[i]
+			b.sent = slices.Delete(b.sent, i, i+1)
+			b.answer(e, &core.ReadReply{})
+		}
+	}
+	if b.searches != maxSearches || len(b.sent) != 2*maxSearches {
+		t.Errorf("%d searches with %d questions; want %d", b.searches, len(b.sent), maxSearches)
+	}
+	for range 10 { // nobody has it, so it was forgotten
+		nothingStored().serve(b)
+		b.pass(100 * ms)
+	}
+	for _, r := range b.replies {
+		if r.Result.Code != core.CodeNotFound {
+			t.Errorf("%+v", r.Result)
+		}
+	}
+	if len(b.replies) != reads {
+		t.Errorf("%d of %d reads are answered", len(b.replies), reads)
+	}
+}
+
+func TestSearchStartsOverWithANewLayout(t *testing.T) {
+	b := newBench(t, "a", 3)
+	x := versionOf("b", 1, version.Clock{}, false)
+	b.getSeen(b.key(true), x, core.Options{})
+	for b.searches == 0 {
+		b.answer(b.read(), &core.ReadReply{})
+	}
+	b.sent = nil
+	next, err := b.Coordinator.view.ReadLayout().Plan(2, layout(t, 4).Members(), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.move(core.PhaseCopy, b.Coordinator.view.ReadLayout(), next)
+	at := nothingStored()
+	at.hints["d"] = x
+	at.serve(b)
+	b.wantSeen(x)
+}
+
+// A change is not written while the only node with what its client has seen is down.
+func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
+	b := newBench(t, "a", 4)
+	b.typesView(b.Coordinator.view.ReadLayout())
+	r := b.increment()
+	_, fallbacks := b.preference(r.Key.Bytes())
+	b.believe(core.Dead, fallbacks[0])
+	r.Context = countAt(t, version.Siblings{}, "c", 5).Clock
+	b.submit(r)
+	for range 20 {
+		nothingStored().serve(b)
+		b.pass(100 * ms)
+	}
+	if got := b.result(); got.Code != core.CodeStale || got.Outcome != core.NotWritten || b.Active() != 0 || b.searches != 0 {
+		t.Errorf("%+v, with %d requests and %d searches under way; want %v", got, b.Active(), b.searches, core.CodeStale)
+	}
+}

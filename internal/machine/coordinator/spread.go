@@ -1,0 +1,138 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// spreading passes a write of another site on to the owners of this one.
+type spreading struct {
+	defaults
+	r *request
+	// from is the Relay of the other site.
+	from *core.Envelope
+	// put stands in for the request of a client.
+	put core.Request
+	set version.Siblings
+	// batch is the batch after which the set is durable at this node.
+	batch uint64
+}
+
+// Spread merges a set that another site has sent, and passes it on. The answer follows when each owner in this site
+// has the set durably, or this node a marker for it (scenario relay-lost).
+func (c *Coordinator) Spread(now core.Now, e *core.Envelope, out *core.Out) {
+	m := e.Msg.(*core.Relay)
+	l := c.view.Layouts.Newest()
+	partition := l.At(m.Key.Position())
+	if !l.Owns(c.shard.Self, partition) {
+		c.refuse(now, e, core.RefusedNotOwner, out)
+		return
+	}
+	r := c.newRequest()
+	if r == nil {
+		c.refuse(now, e, core.RefusedOverloaded, out)
+		return
+	}
+	batch, why := c.local.Apply(m.Key, m.Set, out)
+	if why != 0 {
+		c.free = append(c.free, r.id.Slot())
+		c.refuse(now, e, why, out)
+		return
+	}
+	put := core.Request{Op: core.OpPut, Key: m.Key, Deadline: min(e.Deadline, now.Mono+id.MaxMessageAge)}
+	r.runInBackground(now, &spreading{r: r, from: e, put: put, set: m.Set, batch: batch}, partition, out)
+}
+
+func (s *spreading) begin(now core.Now, out *core.Out) outcome {
+	s.r.Request = &s.put
+	s.r.awaitOwn(s.batch)
+	s.askOwners(now, out)
+	return then(settle)
+}
+
+func (s *spreading) relayout(now core.Now, out *core.Out) outcome {
+	s.askOwners(now, out)
+	return then(wait)
+}
+
+// askOwners sends the set to the owners in this site that have no part in the request yet.
+func (s *spreading) askOwners(now core.Now, out *core.Out) {
+	r, c := s.r, s.r.c
+	live := c.view.Layouts.Live
+	if slices.ContainsFunc(c.view.Sites, func(o core.Site) bool { return c.view.Fills(&o) }) {
+		live = live[1:] // the owners in the older layout belong to the site that this one copies from
+	}
+	for _, l := range live {
+		for _, owner := range l.Owners(r.partition) {
+			if owner == c.shard.Self || r.calls.owner(owner) != nil {
+				continue
+			}
+			p := r.calls.add(newOwner(owner))
+			if c.status(owner) == core.Dead || r.lacksSpace(owner) {
+				p.State = quorum.Failed
+			} else {
+				r.ask(now, p, out)
+			}
+		}
+	}
+}
+
+func (s *spreading) message(core.Now, *peer) (core.Message, int) {
+	return &core.Apply{Key: s.put.Key, Set: s.set}, s.set.Size()
+}
+
+func (s *spreading) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
+	if _, ok := m.(*core.Applied); !ok {
+		return then(wait)
+	}
+	s.r.calls.succeeded(now, p, out)
+	return then(settle)
+}
+
+func (s *spreading) settle(now core.Now, out *core.Out) outcome {
+	switch {
+	case s.r.own.State != quorum.Done:
+	case bug.On(bug.RelayAtOnce):
+		return s.answer(now, out)
+	case !s.r.calls.isOpen():
+		return s.end(now, out)
+	}
+	return then(wait)
+}
+
+func (s *spreading) expire(now core.Now, out *core.Out) outcome {
+	if s.r.own.State != quorum.Done {
+		return then(finish) // the sender tries another owner
+	}
+	return s.end(now, out)
+}
+
+// end stores markers for the owners that have missed the write. The answer waits until they are durable.
+func (s *spreading) end(now core.Now, out *core.Out) outcome {
+	r := s.r
+	var missed []id.Node
+	for i := range r.calls.peers {
+		if p := &r.calls.peers[i]; p.State != quorum.Done {
+			missed = append(missed, p.Node)
+		}
+	}
+	if len(missed) > 0 {
+		r.c.local.Mark(now, r.Key, missed, out)
+	}
+	return s.answer(now, out)
+}
+
+// answer answers the other site when all that this node has written is durable.
+func (s *spreading) answer(now core.Now, out *core.Out) outcome {
+	invariant.Require(s.r.own.State == quorum.Done, "another site is told of a copy only when it is durable")
+	answer := s.r.c.reply(now, s.from, &core.Relayed{})
+	answer.CanWait = true // no client waits for it
+	out.SendsHeld = append(out.SendsHeld, answer)
+	return then(finish)
+}

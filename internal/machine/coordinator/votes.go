@@ -1,0 +1,83 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// Package quorum counts the votes. This file describes a request to it.
+
+// countVotesAs sets the rule by which the votes of the present task are counted.
+func (r *request) countVotesAs(kind quorum.Kind) {
+	config, o := &r.c.config, &r.Options
+	r.rule = quorum.Rule{Kind: kind, Sloppy: r.rule.Sloppy, R: config.R, W: config.W, Chosen: o.R, Least: config.MinR}
+	if kind == quorum.Write {
+		r.rule.Chosen, r.rule.Least = o.W, config.MinW
+	}
+	// Lists need their whole quorum, and so do requests whose clients have chosen one.
+	if r.Op == core.OpList || o.R != 0 || o.W != 0 || o.Quorum == core.QuorumStrict || o.Quorum == core.QuorumEach {
+		r.rule.Least = 0
+	}
+}
+
+// quorum returns where the votes stand. All requests share its memory, so it is valid until the next call.
+func (r *request) quorum() *quorum.Quorum {
+	q := &r.c.quorum
+	q.Rule, q.Partition, q.Self, q.Peers, q.Cluster = r.rule, r.partition, r.own.Voter, q.Peers[:0], r
+	for i := range r.calls.peers {
+		q.Peers = append(q.Peers, r.calls.peers[i].Voter)
+	}
+	return q
+}
+
+// layouts returns the layouts in which the request needs a quorum. A new version needs one in each live layout, and
+// everything else in the layout that reads use.
+func (r *request) layouts() []*ring.Layout {
+	all := r.c.view.Layouts.Live
+	if !r.minted {
+		i := slices.Index(all, r.c.view.ReadLayout())
+		all = all[i : i+1]
+	}
+	if !r.each {
+		return all
+	}
+	all = slices.Clone(all)
+	for i := range r.c.view.Sites {
+		// A read needs all live layouts, too. Another site may have ended its change since, and have newer writes. While it
+		// copied its first data, the owners in its older layout were those of this site.
+		if s := &r.c.view.Sites[i]; !r.c.view.Fills(s) {
+			all = append(all, s.Layouts.Live...)
+		}
+	}
+	return all
+}
+
+// stateOf returns how far the part of an owner is, this node included.
+func (r *request) stateOf(owner id.Node) quorum.State {
+	if owner == r.own.Node {
+		return r.own.State
+	}
+	if p := r.calls.owner(owner); p != nil {
+		return p.State
+	}
+	return quorum.Idle
+}
+
+// awaitsAnswer reports whether a node that was asked may still answer, this one included.
+func (r *request) awaitsAnswer() bool {
+	return r.own.State == quorum.Asked || r.calls.inState(quorum.Asked) != nil
+}
+
+// Status implements quorum.Cluster.
+func (r *request) Status(n id.Node) core.Status { return r.c.status(n) }
+
+// AnswersReads implements quorum.Cluster. In this site and in each other one, the owners of one layout answer reads. The
+// new owners in any other layout are still copying, or have been replaced.
+func (r *request) AnswersReads(l *ring.Layout) bool {
+	v := r.c.view
+	return l == v.ReadLayout() || slices.ContainsFunc(v.Sites, func(s core.Site) bool { return l == s.Layouts.Reading() })
+}

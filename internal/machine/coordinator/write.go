@@ -1,0 +1,352 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// writing mints a version in this node's own replica and sends the whole set to the other owners of
+// each live layout, until W of each have it durably.
+type writing struct {
+	defaults
+	r *request
+	// read says how the read before the write has ended. It is Undecided if there was none.
+	read quorum.Verdict
+
+	// set is the sibling set that every owner is to have.
+	set version.Siblings
+	// stamp is the stamp of the view in which the version was minted.
+	stamp core.Stamp
+	// repeated is set if the version is that of an earlier execution of the write.
+	repeated bool
+	compared comparison
+
+	// context is the context that the client gets.
+	context version.Clock
+	// number is the result of an update.
+	number int64
+	// previous is what an overwrite has replaced. It is kept only if the client has asked for it.
+	previous version.Siblings
+}
+
+func newWriting(r *request, read quorum.Verdict) *writing {
+	return r.c.spares.writing.take(writing{r: r, read: read})
+}
+
+func (w *writing) stop() {
+	w.closeComparison()
+	w.r.c.spares.writing.keep(w)
+}
+
+// begin mints the version and replicates it. If this node cannot mint it, another task follows.
+func (w *writing) begin(now core.Now, out *core.Out) outcome {
+	r := w.r
+	invariant.Require(!r.minted, "a request mints its first version once")
+	invariant.Check(r.standsIn || r.ownsRead(), "a node mints as an owner, or into its hints")
+	invariant.Check(w.read == quorum.Won || !r.mustRead(), "a write that depends on what it finds has read a quorum")
+	r.countVotesAs(quorum.Write)
+	switch {
+	case r.IsLate(now):
+		return finishWith(core.NotExecuted(core.CodeTimeout))
+	case !r.mayFit():
+		return finishWith(core.NotExecuted(core.CodeStorageFull))
+	case r.standsIn && r.c.view.Leaving: // since it has begun to read for a delete
+		return finishWith(r.withoutVotes(core.CodeQuorum))
+	}
+	local := w.localWrite(now)
+	res := r.c.local.Write(local, out)
+	switch {
+	case res.Code == core.CodeOK:
+		w.repeated = res.Repeated
+		w.openComparison(res)
+		return w.replicate(now, res, out)
+	case res.Code == core.CodeWrongType && local.RefuseParts:
+		return then(readIfPossible)
+	case res.Code == core.CodeClockTooLong && local.RefuseLongClock:
+		return r.handOver(res.Set.Clock, w.read)
+	case res.Code == core.CodeStorageFull && r.from == nil && !r.standsIn:
+		r.refusals.full, r.own.State = true, quorum.Idle
+		r.Context = r.given // the next owner reads for itself what else it replaces
+		return then(forward)
+	case res.Code == core.CodeStorageFull:
+		r.own.State = quorum.Failed
+	}
+	return finishWith(core.NotExecuted(res.Code))
+}
+
+// localWrite returns what this node's replica is to mint.
+func (w *writing) localWrite(now core.Now) core.LocalWrite {
+	r, c := w.r, w.r.c
+	local := core.LocalWrite{
+		For: w.hintsFor(), RefuseLongClock: r.mayHandOver(), Earlier: core.EarlierUnknown, Replaced: r.found.replaced,
+		// Changes may come all the time, and a second version would replace those that have seen the first one.
+		RefuseParts: w.mayMiss() && w.read == quorum.Undecided,
+		Key:         r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
+		Wall: int64(now.Wall), ReplaceEnded: c.view.Clock.At(now) == core.ClockRight, Known: r.found.merged,
+		ClockCode: c.clockCode(now), Lives: c.view.Agreed >= core.FormatLives,
+		Write: version.Write{
+			ID: r.Options.WriteID, Tombstone: r.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: r.Options.Expires, Data: r.Value,
+		},
+	}
+	if r.repeat() != core.NoRepeat {
+		local.Earlier = core.EarlierPossible
+	}
+	switch {
+	case r.Restore != nil:
+		local.Write, local.More = r.Restore.Writes[0], r.Restore.Writes[1:]
+	case r.Update != nil:
+		local.Update, local.Wall = r.Update, int64(c.commonWall(now))
+	}
+	return local
+}
+
+// hintsFor returns the owners for which this node writes into its hints, if it does.
+func (w *writing) hintsFor() []id.Node {
+	if !w.r.standsIn {
+		return nil
+	}
+	return w.r.c.view.HintOwners(w.r.partition)
+}
+
+// replicate sends what this node has written to the other owners.
+func (w *writing) replicate(now core.Now, res core.LocalResult, out *core.Out) outcome {
+	r := w.r
+	invariant.Require(!r.IsLate(now), "no version is minted after the time that its sender has named")
+	r.trace.giveUp(now, r.calls.peers, out) // of a read before it
+	r.minted, r.calls.policy, r.fallbacks = true, policy{retries: true, skipsBroken: true}, fallbacks{}
+	w.set, w.context, w.number, w.stamp = res.Set, res.Context, res.Number, r.c.view.Stamp()
+	if r.Options.Previous {
+		w.previous = res.Previous
+	}
+	if !w.compared.open {
+		r.Value, r.Update, r.Restore = nil, nil, nil // they are in the set
+	}
+	r.calls.release(out)
+	r.awaitOwn(res.Batch)
+	r.trace.awaitOwn(now, "write", r.own.State, out)
+	w.askOwners(now, out)
+	r.c.relay(now, r, w.set, out)
+	return then(settle)
+}
+
+// relayout also sends the set to the new owners. The votes so far stay valid.
+func (w *writing) relayout(now core.Now, out *core.Out) outcome {
+	w.askOwners(now, out)
+	return then(wait)
+}
+
+// askOwners sends the set to each owner of each live layout that has no part in the request yet.
+func (w *writing) askOwners(now core.Now, out *core.Out) {
+	r := w.r
+	for _, l := range r.layouts() {
+		for _, owner := range l.Owners(r.partition) {
+			if owner == r.c.shard.Self || r.calls.owner(owner) != nil {
+				continue
+			}
+			p := r.calls.add(newOwner(owner))
+			switch {
+			case r.skips(owner):
+				p.State = quorum.Skipped
+			case r.lacksSpace(owner):
+				p.State, r.refusals.full = quorum.Failed, true
+			default:
+				r.ask(now, p, out)
+			}
+		}
+	}
+}
+
+func (w *writing) message(_ core.Now, p *peer) (core.Message, int) {
+	if p.For != "" {
+		return &core.Hint{Key: w.r.Key, Set: w.set, Owner: p.For}, w.set.Size()
+	}
+	return &core.Apply{Key: w.r.Key, Set: w.set, Compare: w.compared.open}, w.set.Size()
+}
+
+func (w *writing) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
+	switch m := m.(type) {
+	case *core.Applied:
+		p.Unfilled = m.Unfilled
+	case *core.Hinted:
+	case *core.ReadReply: // the owner has stored the write, and had something beside it
+		p.Unfilled = m.Unfilled
+		if !w.compare(m.Set) {
+			p.State = quorum.Failed
+			return then(settle)
+		}
+	default:
+		return then(wait)
+	}
+	w.r.calls.succeeded(now, p, out)
+	return then(settle)
+}
+
+// votes counts the votes in each live layout.
+func (w *writing) votes() (quorum.Verdict, quorum.Tally) {
+	if w.compared.open {
+		return w.r.quorum().DecideOverwrite(w.r.layouts())
+	}
+	return w.r.quorum().Decide(w.r.layouts())
+}
+
+// settle answers once there are W votes in each live layout, or cannot be any more.
+func (w *writing) settle(now core.Now, out *core.Out) outcome {
+	r := w.r
+	if r.replied {
+		return w.awaitRest(now, out)
+	}
+	verdict, votes := w.votes()
+	if verdict == quorum.Lost && w.askSkipped(now, out) {
+		verdict = quorum.Undecided
+	}
+	if w.compared.open && r.quorum().IsCompared(r.layouts(), verdict) {
+		if o, void := w.endComparison(now, out); void {
+			return o
+		}
+	}
+	switch {
+	case verdict == quorum.Undecided:
+		w.askFallbacks(now, out)
+		return then(wait)
+	case verdict == quorum.Won && w.compared.open:
+		return then(wait)
+	}
+	invariant.Require(verdict == quorum.Lost || r.hasEnough(votes), "a write is acknowledged only with enough votes")
+	r.c.countQuorum(core.QuorumWrite, verdict, votes)
+	r.answer(now, w.result(verdict, votes), out)
+	if verdict == quorum.Lost || votes.Missing() > 0 { // the markers must not wait for nodes that cannot be reached
+		return w.end(now, out)
+	}
+	return w.awaitRest(now, out)
+}
+
+// awaitRest ends a write that was acknowledged when all other owners have answered, or when too many requests wait for that.
+func (w *writing) awaitRest(now core.Now, out *core.Out) outcome {
+	c := w.r.c
+	if w.r.calls.isOpen() {
+		if c.background <= maxBackground {
+			return then(wait)
+		}
+		c.counters.Limits[core.LimitStragglers]++
+	}
+	return w.end(now, out)
+}
+
+// result returns how the write ends with these votes, unless it is undecided.
+func (w *writing) result(v quorum.Verdict, votes quorum.Tally) core.Result {
+	result := votes.Result(core.CodeOK, core.Written)
+	result.Context, result.Number, result.Set = w.context, w.number, w.previous
+	if v == quorum.Lost {
+		// This node has the version, so others may still get it.
+		result.Code, result.Outcome = core.CodeQuorum, core.Unknown
+		if w.r.refusals.full {
+			result.Code = core.CodeStorageFull
+		}
+	}
+	return result
+}
+
+func (w *writing) expire(now core.Now, out *core.Out) outcome {
+	if r := w.r; !r.replied {
+		result := w.result(w.votes())
+		result.Code, result.Outcome = core.CodeTimeout, core.Unknown
+		r.c.countQuorum(core.QuorumWrite, quorum.Undecided, quorum.Tally{})
+		r.answer(now, result, out)
+	}
+	return w.end(now, out)
+}
+
+// askFallbacks asks the next fallbacks to vote for the owners that cannot be reached. Where none is
+// left for one that has failed, or whose fallback has, the owners that were skipped are asked.
+func (w *writing) askFallbacks(now core.Now, out *core.Out) {
+	r := w.r
+	if !r.rule.Sloppy {
+		return
+	}
+	for _, l := range r.c.view.Layouts.Live {
+		for _, owner := range r.quorum().WithoutVote(l) {
+			n, ok := r.takeFallback(l)
+			if ok {
+				r.ask(now, r.calls.add(newFallback(n, owner)), out)
+			} else if !w.isOnlySkipped(owner) {
+				w.askSkipped(now, out)
+				break
+			}
+		}
+	}
+}
+
+// isOnlySkipped reports whether an owner was skipped and no fallback was asked instead.
+func (w *writing) isOnlySkipped(owner id.Node) bool {
+	return w.r.stateOf(owner) == quorum.Skipped && w.r.calls.first(func(p *peer) bool { return p.For == owner }) == nil
+}
+
+// askSkipped asks the owners that were skipped, because there is no other node to ask. It reports whether there are any.
+func (w *writing) askSkipped(now core.Now, out *core.Out) (found bool) {
+	r := w.r
+	for i := range r.calls.peers {
+		if p := &r.calls.peers[i]; p.State == quorum.Skipped {
+			r.ask(now, p, out)
+			found = true
+		}
+	}
+	return found
+}
+
+// end ends a write that was answered. Each owner that may have missed it, and for which no fallback has it, gets a
+// marker, so that it is sent the write later. What an owner missed of the key before comes with it.
+func (w *writing) end(now core.Now, out *core.Out) outcome {
+	r, c := w.r, w.r.c
+	invariant.Check(r.minted && r.replied, "a write leaves markers after it was stored and answered")
+	switch missed := w.settleHints(out); {
+	case len(missed) == 0, bug.On(bug.NoMarkers):
+	case c.view.Leaving && !c.view.Layouts.Owns(c.shard.Self, r.partition):
+		// This node gives its copy to all owners. It must not store anything else, because it may be stopped.
+	case !r.standsIn:
+		c.local.Mark(now, r.Key, missed, out)
+	case w.stamp != c.view.Stamp(): // there may be owners that the hint is not for yet
+		for _, owner := range missed {
+			c.local.Hint(now, &core.Hint{Key: r.Key, Set: w.set, Owner: owner}, false, out)
+		}
+	}
+	return then(finish)
+}
+
+// settleHints removes this node's hints of the key for the owners that have the set. It returns the owners for which
+// no other node has it.
+func (w *writing) settleHints(out *core.Out) (missed []id.Node) {
+	r, c := w.r, w.r.c
+	live := r.layouts()
+	for i, l := range live {
+		for _, owner := range l.Owners(r.partition) {
+			switch {
+			case owner == c.shard.Self, i > 0 && live[0].Owns(owner, r.partition):
+			case r.stateOf(owner) == quorum.Done:
+				if c.local.HintsFor(r.Key, owner) {
+					c.local.RemoveHint(r.Key, owner, w.set, out)
+				}
+			case r.calls.first(func(p *peer) bool { return p.For == owner && p.State == quorum.Done }) == nil:
+				missed = w.addMissed(missed, owner)
+			}
+		}
+	}
+	return missed
+}
+
+// addMissed adds an owner that gets a marker. Another site gets one for all its owners.
+func (w *writing) addMissed(missed []id.Node, owner id.Node) []id.Node {
+	view := w.r.c.view
+	if site := view.FindSiteOwner(owner); site != nil && !view.Layouts.Owns(owner, w.r.partition) {
+		owner = site.Owner
+	}
+	if slices.Contains(missed, owner) {
+		return missed
+	}
+	return append(missed, owner)
+}

@@ -1,0 +1,118 @@
+package forget
+
+import (
+	"math"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// Records is the due index of this shard, and the records in it. Package replica implements it.
+type Records interface {
+	// NextEnd returns the time at which the next value ends, in Unix nanoseconds, or math.MaxInt64 if
+	// none does.
+	NextEnd() int64
+	// DropEnded drops the data of values that have ended until a time, up to the limit. It returns the
+	// bytes that it has read.
+	DropEnded(until int64, limit core.Limit, out *core.Out) (bytes int)
+	// BuildsDue reports whether the index may lack records, for example of earlier releases. BuildDue
+	// adds them, up to the limit, and returns the bytes that it has read.
+	BuildsDue() bool
+	BuildDue(limit core.Limit, out *core.Out) (bytes int)
+}
+
+const (
+	// endedKeys and endedBytes limit one step. Client requests of the same shard wait until it ends.
+	endedKeys  = 32
+	endedBytes = 64 << 10
+
+	// endedPause is the time between two steps. It becomes shorter the longer ago the next value has ended, and
+	// after endedLate there is none. So when many values end together, requests hardly notice it, and a node
+	// still keeps up with whatever ends.
+	endedPause = 40 * time.Millisecond
+	endedLate  = 15 * time.Minute
+
+	// clockPause is the time after which a node looks again whether it can trust its clock.
+	clockPause = 10 * time.Second
+
+	// longestWait limits the time until a node looks at its wall clock again, which may be set meanwhile.
+	longestWait = time.Minute
+)
+
+// Expiry drops the data of values that have ended, and completes the due index. It works without messages:
+// each node does it for its own records. The versions stay, because they hide what they have replaced,
+// until Forget removes them. A node whose clock may be wrong drops nothing.
+type Expiry struct {
+	records Records
+	pool    *admission.SlotPool
+	slot    admission.Slot
+	clock   core.Clock
+	origin  time.Duration // the wall time at which Mono was 0
+	pause   time.Duration // Mono, before which nothing is done
+	latest  time.Duration // Mono, of the latest step
+}
+
+// NewExpiry returns an Expiry without a view, which does nothing.
+func NewExpiry(r Records, pool *admission.SlotPool) *Expiry {
+	return &Expiry{records: r, pool: pool, pause: core.Never}
+}
+
+// SetView installs a new view.
+func (x *Expiry) SetView(now core.Now, v *core.View) {
+	x.clock, x.origin, x.pause = v.Clock, now.Wall-now.Mono, 0
+}
+
+// Tick does the next step, if one is due.
+func (x *Expiry) Tick(now core.Now, out *core.Out) {
+	if now.Mono < x.due() || !x.pool.MayStep(now.Mono, &x.slot) {
+		return
+	}
+	x.origin, x.latest = now.Wall-now.Mono, now.Mono
+	limit := core.Limit{Keys: endedKeys, Bytes: endedBytes}
+	until := int64(now.Wall - keptFor())
+	switch {
+	case x.records.BuildsDue():
+		x.pool.Charge(now.Mono, &x.slot, admission.MessageCost+x.records.BuildDue(limit, out))
+	case x.clock.At(now) != core.ClockRight:
+		x.pause = now.Mono + clockPause
+	case x.records.NextEnd() <= until:
+		late := min(time.Duration(until-x.records.NextEnd()), endedLate)
+		x.pool.Charge(now.Mono, &x.slot, admission.MessageCost+x.records.DropEnded(until, limit, out))
+		x.pause = now.Mono + time.Duration(float64(endedPause)*(1-float64(late)/float64(endedLate)))
+	}
+	if now.Mono < x.due() {
+		x.pool.Release(now.Mono, &x.slot)
+	}
+}
+
+// keptFor returns how long the data is kept after the end of its value. This node's clock may be ahead by as
+// much (scenario dropped-too-early).
+func keptFor() time.Duration {
+	if bug.On(bug.DropAtEnd) {
+		return 0
+	}
+	return core.MaxClockError
+}
+
+// due returns when the next step is due.
+func (x *Expiry) due() time.Duration {
+	if x.records.BuildsDue() || x.pause == core.Never {
+		return x.pause
+	}
+	end := x.records.NextEnd()
+	if end == math.MaxInt64 {
+		return core.Never
+	}
+	return max(x.pause, min(time.Duration(end)+keptFor()-x.origin, x.latest+longestWait))
+}
+
+// Next returns when Tick is due, and false if it is not needed.
+func (x *Expiry) Next() (time.Duration, bool) {
+	at := x.due()
+	if at == core.Never {
+		return 0, false
+	}
+	return max(at, x.pool.RetryAt(&x.slot)), true
+}

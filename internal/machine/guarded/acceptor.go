@@ -1,0 +1,258 @@
+package guarded
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// maxScans limits the scans that wait for the disk.
+const maxScans = 1024
+
+// waitingScan is a Scan that waits until the batch with this node's latest vote is durable.
+type waitingScan struct {
+	request *core.Envelope
+	batch   uint64
+}
+
+// compareGuard returns why this node refuses a request by another guard than its own, or 0.
+func (m *Machine) compareGuard(e *core.Envelope, name ring.Name, out *core.Out) core.Refusal {
+	switch order := name.Compare(m.view.Guard.NameOrZero()); {
+	case order > 0 || name.IsZero():
+		out.Reports = append(out.Reports, core.PeerReport{Peer: e.From, GuardAhead: true})
+		return core.RefusedBehind
+	case order < 0 && !bug.On(bug.GuardedOldRounds):
+		return core.RefusedStale
+	}
+	return 0
+}
+
+// tenure returns what this node stores for a partition, and whether it votes on it.
+func (m *Machine) tenure(p ring.Partition, out *core.Out) (t tenure, votes bool) {
+	g, self := m.view.Guard, m.disk()
+	if self.Instance == 0 || !g.Owns(self, p) {
+		return t, false
+	}
+	t, ok := m.records.tenure(p, out)
+	if ok && !g.Live[0].Owns(self, p) && t.since != g.Name.Number && !bug.On(bug.GuardedOldRecords) {
+		t = tenure{since: g.Name.Number}
+		m.records.putTenure(p, t, out)
+	}
+	return t, ok
+}
+
+// vote is an owner's knowledge of a key.
+type vote struct {
+	record
+	tenure tenure
+	batch  uint64 // makes the record durable
+}
+
+// load returns what this node knows of a key, unless it has no vote on it.
+func (m *Machine) load(key core.GuardedKey, out *core.Out) (v vote, votes bool) {
+	if v.tenure, votes = m.tenure(m.view.Guard.At(key.Position()), out); !votes {
+		return v, false
+	}
+	if v.record, v.batch, votes = m.records.record(key, out); v.since != v.tenure.since {
+		v.record = record{since: v.tenure.since}
+	}
+	return v, votes
+}
+
+// highest returns the highest ballot that an owner has promised for a key.
+func (v *vote) highest() core.Ballot {
+	if v.promised == 0 {
+		return v.tenure.floor
+	}
+	return v.promised
+}
+
+// loadFor is load for a peer's request. It refuses the request if this node does not vote on it.
+func (m *Machine) loadFor(now core.Now, e *core.Envelope, name ring.Name, key core.GuardedKey, out *core.Out) (v vote, votes bool) {
+	why := m.compareGuard(e, name, out)
+	if why == 0 && m.view.Guard.At(key.Position()) != e.Partition { // it may belong to another shard
+		why = core.RefusedInvalid
+	}
+	if why == 0 {
+		if v, votes = m.load(key, out); votes {
+			invariant.Check(name == m.view.Guard.Name, "an owner votes only in rounds of its own guard")
+			return v, true
+		}
+		why = core.RefusedNotOwner
+	}
+	if _, silent := e.Msg.(*core.Erase); !silent {
+		m.reply(now, e, &core.Refused{Why: why}, 0, out)
+	}
+	return v, false
+}
+
+// prepare answers the first question of a round, or a read. A full disk refuses only puts of keys that do not exist.
+func (m *Machine) prepare(now core.Now, e *core.Envelope, q *core.Prepare, out *core.Out) {
+	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
+	if !votes {
+		return
+	}
+	if q.Last != 0 {
+		if q.First <= v.highest() && (q.Last < v.highest() || !bug.On(bug.GuardedSameBallot)) {
+			m.reply(now, e, &core.Prepared{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
+			return
+		}
+		if !m.space.Reserve(q.Key, len(v.state), func() bool { return q.Cleans || valueIn(v.state).Exists() }) {
+			m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
+			return
+		}
+		invariant.Require(q.Last > v.highest(), "an owner promises only higher ballots than before")
+		v.promised = q.Last
+		m.saveClock(now, out)
+		if batch := m.records.replace(q.Key, v.state, v.encode(), out); !bug.On(bug.GuardedVolatilePromise) {
+			v.batch = batch
+		}
+	}
+	invariant.Check(q.Last == 0 || v.batch == m.records.batch, "a promise is durable before its answer")
+	answer := &core.Prepared{
+		Disk: m.view.Acceptor, Granted: true, Promised: v.promised, Accepted: v.accepted, State: v.state,
+		Age: m.ageOf(now, &v.record), Lived: m.lived(now, &v.record),
+	}
+	m.reply(now, e, answer, v.batch, out)
+}
+
+// accept answers the second question of a round. A full disk accepts only deletes, and values no larger than its own.
+func (m *Machine) accept(now core.Now, e *core.Envelope, q *core.Accept, out *core.Out) {
+	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
+	if !votes {
+		return
+	}
+	next, err := decodeState(q.State)
+	fits := func() bool {
+		own := valueIn(v.state)
+		return !next.value.Exists() || own.Exists() && len(next.value.Data) <= len(own.Data)
+	}
+	switch {
+	case err != nil || q.Ballot == 0:
+		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
+	case q.Ballot < v.highest():
+		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Promised: v.highest()}, 0, out)
+	case !m.space.Reserve(q.Key, len(q.State), fits):
+		m.reply(now, e, &core.Refused{Why: core.RefusedStorageFull}, 0, out)
+	default:
+		promised := v.highest()
+		batch := m.store(now, &v.record, &core.AcceptedState{Key: q.Key, Ballot: q.Ballot, State: q.State, Lived: q.Lived}, out)
+		invariant.Require(v.accepted >= promised, "an owner accepts no ballot below its promise")
+		if bug.On(bug.GuardedVolatileValue) {
+			batch = 0
+		}
+		invariant.Check(batch == m.records.batch && out.Sync, "an accepted state is durable before its answer")
+		m.reply(now, e, &core.Accepted{Disk: m.view.Acceptor, Granted: true, Promised: q.Ballot, Lived: m.lived(now, &v.record)}, batch, out)
+	}
+}
+
+// store replaces the state in a record, and returns the batch that makes this durable. A value that the record has already
+// keeps its age.
+func (m *Machine) store(now core.Now, r *record, s *core.AcceptedState, out *core.Out) uint64 {
+	invariant.Check(m.view.Guard.Owns(m.disk(), m.view.Guard.At(s.Key.Position())), "only a disk that the guard names stores a state")
+	began, age, old, promised := headOf(s.State).began, s.Lived, r.state, r.promised
+	if began == headOf(r.state).began {
+		age = m.lived(now, r)
+	}
+	if bug.On(bug.GuardedAgeAnew) {
+		age = 0
+	}
+	*r = record{
+		since: r.since, promised: max(r.promised, s.Ballot), accepted: s.Ballot, start: m.config.Start, stored: now.Steady(),
+		ages: began != 0, born: m.clockAt(now).Run - age, state: s.State,
+	}
+	invariant.Require(r.promised >= max(promised, r.accepted), "the promise in a record never falls, and is at least its accepted ballot")
+	m.saveClock(now, out)
+	return m.records.replace(s.Key, old, r.encode(), out)
+}
+
+// erase removes a record with an empty state that all owners have. Its promise stays, for the whole partition.
+func (m *Machine) erase(now core.Now, e *core.Envelope, q *core.Erase, out *core.Out) {
+	v, votes := m.loadFor(now, e, q.Guard, q.Key, out)
+	if !votes || v.accepted != q.Ballot || q.Ballot == 0 {
+		return
+	}
+	if v.promised > v.tenure.floor && !bug.On(bug.GuardedErasePromise) {
+		v.tenure.floor = v.promised
+		m.records.putTenure(e.Partition, v.tenure, out)
+	}
+	invariant.Require(m.records.tenures[e.Partition].floor >= v.promised, "the promise of an erased record stays for its partition")
+	m.records.put(q.Key.Data(), nil, out)
+	m.counters.Erased++
+}
+
+// ageOf returns for how long this node has had the state of a record, at least.
+func (m *Machine) ageOf(now core.Now, r *record) time.Duration {
+	if r.start == m.config.Start {
+		return now.Steady() - r.stored
+	}
+	return now.Steady()
+}
+
+// valueIn returns the value in a state that this node has stored, and so has checked.
+func valueIn(encoded []byte) *core.GuardedValue {
+	s, _ := decodeState(encoded)
+	return &s.value
+}
+
+// queueScan answers a Scan when the store has all votes that this node has cast so far.
+func (m *Machine) queueScan(now core.Now, e *core.Envelope, q *core.Scan, out *core.Out) {
+	switch why := m.compareGuard(e, q.Guard, out); {
+	case why != 0:
+		m.reply(now, e, &core.Refused{Why: why}, 0, out)
+	case m.records.pending() == 0:
+		m.scan(now, e, out)
+	case len(m.scans) >= maxScans:
+		m.reply(now, e, &core.Refused{Why: core.RefusedOverloaded}, 0, out)
+	default:
+		m.scans = append(m.scans, waitingScan{e, m.records.pending()})
+	}
+}
+
+// answerScans answers the scans that have waited for batch n or an earlier one.
+func (m *Machine) answerScans(now core.Now, n uint64, out *core.Out) {
+	done := 0
+	for ; done < len(m.scans) && m.scans[done].batch <= n; done++ {
+		m.scan(now, m.scans[done].request, out)
+	}
+	m.scans = slices.Delete(m.scans, 0, done)
+}
+
+// scan answers a Scan. After an operator has accepted a loss, a disk without a vote shows what it still has.
+func (m *Machine) scan(now core.Now, e *core.Envelope, out *core.Out) {
+	q, g := e.Msg.(*core.Scan), m.view.Guard
+	why := m.compareGuard(e, q.Guard, out)
+	if why == 0 && (int(e.Partition) >= g.Partitions() || !q.After.IsZero() && g.At(q.After.Position()) != e.Partition) {
+		why = core.RefusedInvalid
+	}
+	if why != 0 {
+		m.reply(now, e, &core.Refused{Why: why}, 0, out)
+		return
+	}
+	t, votes := m.tenure(e.Partition, out)
+	salvages := g.Forced && m.view.Acceptor != 0 && !g.Live[0].Owns(m.disk(), e.Partition) && !m.hasSources(e.Partition)
+	if !votes && !salvages {
+		m.reply(now, e, &core.Refused{Why: core.RefusedNotOwner}, 0, out)
+		return
+	}
+	answer := &core.Scanned{Disk: m.view.Acceptor}
+	first, last := g.Range(e.Partition)
+	answer.Through = m.records.scan(first, last, q.After, q.Bounded().Limit, out, func(key core.GuardedKey, r record) {
+		wanted := (q.Database == 0 || key.Database() == q.Database) && bytes.HasPrefix(key.Bytes(), q.Prefix)
+		if !wanted || r.accepted == 0 || r.since != t.since && !salvages {
+			return
+		}
+		if !q.Data {
+			short := headOf(r.state)
+			r.state = short.encode()
+		}
+		answer.States = append(answer.States, core.AcceptedState{Key: key, Ballot: r.accepted, State: r.state, Lived: m.lived(now, &r)})
+	})
+	answer.Done = answer.Through.IsZero()
+	m.reply(now, e, answer, 0, out)
+}

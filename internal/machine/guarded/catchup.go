@@ -1,0 +1,233 @@
+package guarded
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+const (
+	// repairKeys limits the keys of a page that is repaired, because their values are in memory together.
+	repairKeys = 64
+
+	// lagInterval is the shortest time between two reports that differ only in the number of keys. Each causes gossip.
+	lagInterval = time.Second
+
+	// comparePause is the pause after a page for which too few owners have answered.
+	comparePause = time.Second
+
+	// compareTries gives owners as long for a page as for a question that was repeated so often. No client waits for it.
+	compareTries = 2
+)
+
+// catchUp gives an owner the writes that it has missed. One pass over the partitions counts the keys of which other owners
+// have a newer value. If there are any, a second pass starts a round for each, and a third one counts again.
+type catchUp struct {
+	pager
+	at    position
+	stage stage
+	bytes int // that this pass has read
+
+	running int                    // rounds that have not ended
+	counted int                    // keys in the present partition
+	lacks   map[ring.Partition]int // the keys that were counted, and are not repaired yet
+	resumed time.Duration          // core.Now.Resumed at the latest step
+
+	lag, shown core.Lag
+	shownAt    time.Duration // Mono
+}
+
+type stage uint8
+
+const (
+	counting stage = iota
+	repairing
+	checking
+)
+
+// restart begins to count. away says that this node may have missed writes of which it knows nothing yet.
+func (c *catchUp) restart(now core.Now, away bool) {
+	c.lacks, c.lag = map[ring.Partition]int{}, core.Lag{Comparing: c.lag.Comparing || away}
+	c.planPass(now, counting, 0)
+}
+
+// planPass plans a pass that starts at the first partition after a delay.
+func (c *catchUp) planPass(now core.Now, s stage, delay time.Duration) {
+	c.pause(now, delay)
+	c.at, c.stage, c.bytes, c.counted = position{partition: ring.Partition(c.m.config.Shard)}, s, 0, 0
+}
+
+// isIdle reports whether the next page must wait for something else than time. While owners change, the new ones copy instead.
+func (c *catchUp) isIdle() bool {
+	return c.m.config.CompareInterval == 0 || !c.m.hasStableVote() || c.running > 0
+}
+
+// report returns what this node lacks.
+func (c *catchUp) report(now core.Now) core.Lag {
+	if c.m.config.CompareInterval == 0 || c.m.view.Guard == nil {
+		return core.Lag{}
+	}
+	if (c.lag.Keys == 0) != (c.shown.Keys == 0) || c.lag.Comparing != c.shown.Comparing || now.Mono >= c.shownAt+lagInterval {
+		c.shown, c.shownAt = c.lag, now.Mono
+	}
+	return c.shown
+}
+
+// nextStep returns when tick is due.
+func (c *catchUp) nextStep() time.Duration {
+	if c.isIdle() {
+		return core.Never
+	}
+	return c.dueAt()
+}
+
+// tick asks for the next page, or ends the pass.
+func (c *catchUp) tick(now core.Now, out *core.Out) {
+	m, g := c.m, c.m.view.Guard
+	if now.Resumed != c.resumed {
+		c.resumed = now.Resumed
+		c.restart(now, true)
+	}
+	if c.isIdle() || !c.mayAsk(now) {
+		return
+	}
+	for int(c.at.partition) < g.Partitions() && c.skips(c.at.partition) {
+		c.at.partition += ring.Partition(m.config.Shards)
+	}
+	if int(c.at.partition) >= g.Partitions() {
+		c.endPass(now)
+		return
+	}
+	question := &core.Scan{Guard: g.Name, After: c.at.after}
+	if c.stage == repairing {
+		question.Limit.Keys = repairKeys
+	}
+	c.partition, question.ListOptions = c.at.partition, question.Bounded()
+	c.reset(c.at.after)
+	m.start(&c.ticket, c)
+	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live, question, core.MaxListBytes, compareTries, out))
+	c.settle(now, out)
+}
+
+// skips reports whether the pass has nothing to do in a partition. With one or two owners, each has all decided values.
+func (c *catchUp) skips(p ring.Partition) bool {
+	group := c.m.view.Guard.Live[0]
+	return !group.Owns(c.m.disk(), p) || group.Sources(p) == 1 || c.stage != counting && !c.hasLacked(p)
+}
+
+func (c *catchUp) hasLacked(p ring.Partition) bool {
+	_, ok := c.lacks[p]
+	return ok
+}
+
+// endPass plans the next pass.
+func (c *catchUp) endPass(now core.Now) {
+	if invariant.Checking() {
+		sum := 0
+		for _, n := range c.lacks {
+			sum += n
+		}
+		invariant.Check(c.lag.Keys == uint64(sum), "the lag of a shard is the sum of the keys that its partitions lack")
+	}
+	c.lag.Comparing = false
+	switch {
+	case c.stage == counting && c.lag.Keys > 0:
+		c.planPass(now, repairing, 0)
+	case c.stage == repairing:
+		c.planPass(now, checking, 0)
+	default:
+		c.planPass(now, counting, max(c.m.config.CompareInterval, idlePause(c.bytes)))
+	}
+}
+
+// settle goes on when the owners that have answered have all decided values between them.
+func (c *catchUp) settle(now core.Now, out *core.Out) {
+	switch group := c.guard.Live[0]; {
+	case c.count(group, hasVoted) >= group.Sources(c.partition):
+		c.compare(now, out)
+	case !c.has(awaited):
+		c.wake(now, out)
+	}
+}
+
+// compare handles a page, and moves on to the next one.
+func (c *catchUp) compare(now core.Now, out *core.Out) {
+	m := c.m
+	m.end(&c.ticket)
+	keys, cost := c.missed(out)
+	if c.stage == repairing {
+		c.repair(now, keys, out)
+	} else {
+		c.countKeys(len(keys))
+	}
+	m.pool.Charge(now.Mono, &c.slot, cost)
+	if c.running == 0 {
+		m.pool.Release(now.Mono, &c.slot)
+	}
+	c.bytes, c.at.after, c.states = c.bytes+cost, c.through, nil
+	if c.through.IsZero() {
+		c.at.partition += ring.Partition(m.config.Shards)
+	}
+}
+
+// missed returns the keys of the page of which another owner has a newer value, and the bytes that were read to find them.
+func (c *catchUp) missed(out *core.Out) (keys []core.GuardedKey, cost int) {
+	cost = admission.MessageCost
+	for _, s := range c.merged() {
+		own, votes := c.m.load(s.Key, out)
+		cost += len(s.Key.Data()) + len(own.state)
+		if votes && s.Ballot > own.accepted && headOf(s.State).value.Version != headOf(own.state).value.Version {
+			keys = append(keys, s.Key)
+		}
+	}
+	return keys, cost
+}
+
+// repair starts a round for each key.
+func (c *catchUp) repair(now core.Now, keys []core.GuardedKey, out *core.Out) {
+	for _, key := range keys {
+		c.running++
+		c.m.propose(now, &proposal{Propose: &core.Propose{Key: key}, deadline: now.Mono + peercall.AnswerTime, done: c.repaired}, out)
+	}
+	c.setLacks(max(0, c.lacks[c.partition]-len(keys)))
+}
+
+// countKeys counts the missed keys of a page. After the last page, the sum replaces the partition's earlier number.
+func (c *catchUp) countKeys(n int) {
+	if c.counted += n; !c.through.IsZero() {
+		return
+	}
+	if c.counted == 0 && c.lacks[c.partition] == 0 {
+		delete(c.lacks, c.partition)
+	} else {
+		c.setLacks(c.counted)
+	}
+	c.counted = 0
+}
+
+// setLacks sets the number of keys that the present partition lacks.
+func (c *catchUp) setLacks(n int) {
+	c.lag.Keys += uint64(n - c.lacks[c.partition])
+	c.lacks[c.partition] = n
+}
+
+// repaired is called at the end of a round.
+func (c *catchUp) repaired(now core.Now, v *core.GuardedValue) {
+	invariant.Check(c.running > 0, "each repair ends once")
+	c.m.pool.Charge(now.Mono, &c.slot, admission.MessageCost+len(v.Data))
+	if c.running--; c.running == 0 {
+		c.m.pool.Release(now.Mono, &c.slot)
+	}
+}
+
+// wake gives up the present page for now.
+func (c *catchUp) wake(now core.Now, _ *core.Out) { c.pause(now, comparePause) }
+
+// isCutOff reports whether a node takes most of its peers for dead, which then write without it.
+func isCutOff(v *core.View) bool {
+	return 2*countFunc(v.Peers, func(p core.Peer) bool { return p.Status == core.Dead }) > len(v.Peers)
+}

@@ -1,0 +1,142 @@
+package guarded
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/remoteclock"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// longAgo is a limit that is over on every clock, so the receiver answers at once and executes nothing.
+const longAgo time.Duration = 1
+
+// contact is what a shard knows of a peer from its answers. It pings a peer that has not answered in time, or whose clock
+// it needs. The answer to a ping waits for no disk, so a peer that misses it is cut off or stands still. The shard
+// learns this seconds before the failure detector does.
+type contact struct {
+	ticket // of the ping
+	m      *Machine
+	node   id.Node
+	key    core.GuardedKey // for pings
+
+	silent  bool          // it has missed a ping, and has not answered since
+	avoided time.Duration // Mono until which requests ask other nodes first
+
+	start   uint64 // of the process whose clock was read
+	clock   remoteclock.Reading
+	waiting []*request // for the clock
+}
+
+// contact returns the contact of a peer.
+func (m *Machine) contact(n id.Node) *contact {
+	c := m.contacts[n]
+	if c == nil {
+		c = &contact{m: m, node: n, clock: remoteclock.Reading{At: -2 * remoteclock.MaxAge}}
+		m.contacts[n] = c
+	}
+	return c
+}
+
+// updateContacts forgets the nodes that are no members, and the silence of those that have started again.
+func (m *Machine) updateContacts(before *core.View) {
+	for n, c := range m.contacts {
+		old, _ := before.Peer(n)
+		if peer, member := m.view.Peer(n); !member && c.id == 0 {
+			delete(m.contacts, n)
+		} else if peer.Start != old.Start {
+			c.silent = false
+		}
+	}
+}
+
+// isSilent reports whether a node has missed a ping, and has not answered since.
+func (m *Machine) isSilent(n id.Node) bool { return m.contacts[n] != nil && m.contacts[n].silent }
+
+// knowsClock reports whether the peer's clock was read lately. The reading of an older release is empty.
+func (c *contact) knowsClock(now core.Now) bool { return now.Mono-c.clock.At <= remoteclock.MaxAge }
+
+// ping sends a read whose time is over, unless one is under way. Older releases execute it.
+func (c *contact) ping(now core.Now, key core.GuardedKey, out *core.Out) {
+	m := c.m
+	peer, member := m.view.Peer(c.node)
+	l := m.view.ReadLayout()
+	if c.id != 0 || !member || l == nil {
+		return
+	}
+	c.key = key
+	m.start(&c.ticket, c)
+	m.send(c.id, c.node, l.At(key.Position()), now.Mono+id.MaxMessageAge, &core.Propose{Key: key, BeginBy: longAgo}, out)
+	m.wakeAt(&c.ticket, now.Mono+m.config.PeerTimeout+2*peer.Trip)
+}
+
+// hear handles any answer of the peer.
+func (c *contact) hear(now core.Now, e *core.Envelope) {
+	c.silent = false
+	a, ok := e.Msg.(*core.Proposed)
+	if !ok {
+		return
+	}
+	reading := remoteclock.Reading{At: now.Mono, Remote: a.Clock}
+	if a.Start == c.start && a.Clock != 0 {
+		reading = c.clock.Or(reading)
+	}
+	if c.start, c.clock = a.Start, reading; a.Code != core.CodeTimeout {
+		c.avoided = 0
+	}
+}
+
+// deliver passes on the requests that have waited for the clock.
+func (c *contact) deliver(now core.Now, _ *core.Envelope, out *core.Out) {
+	for _, r := range c.endPing() {
+		if c.knowsClock(now) {
+			r.forward(now, c, out)
+		} else {
+			r.askNext(now, out)
+		}
+	}
+}
+
+// endPing ends the ping, and returns the requests that still wait for it, each once.
+func (c *contact) endPing() (waiting []*request) {
+	c.m.end(&c.ticket)
+	for _, r := range c.waiting {
+		if r.id != 0 && r.needsClock == c {
+			r.needsClock, waiting = nil, append(waiting, r)
+		}
+	}
+	c.waiting = nil
+	return waiting
+}
+
+// sendFailed lets the waiting requests go on. The next ping follows when this one has timed out.
+func (c *contact) sendFailed(now core.Now, _ *core.Envelope, out *core.Out) {
+	due := c.due
+	waiting := c.endPing()
+	c.m.start(&c.ticket, c)
+	c.m.wakeAt(&c.ticket, due)
+	c.avoided = now.Mono + avoidFor
+	for _, r := range waiting {
+		r.askNext(now, out)
+	}
+}
+
+// wake ends the rounds that have no majority without the peer. It pings again until the peer answers or is dead.
+func (c *contact) wake(now core.Now, out *core.Out) {
+	m, waiting := c.m, c.endPing()
+	peer, member := m.view.Peer(c.node)
+	if c.silent = member && peer.Status != core.Dead; c.silent {
+		c.ping(now, c.key, out)
+	}
+	for _, r := range waiting {
+		r.askNext(now, out)
+	}
+	for _, key := range slices.Sorted(maps.Keys(m.rounds)) {
+		if r := m.rounds[key]; r.step != pausing && r.find(c.node) != nil && r.find(c.node).answer == awaited {
+			r.note(c.node, unreachable)
+			r.settle(now, out)
+		}
+	}
+}

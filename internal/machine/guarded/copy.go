@@ -1,0 +1,153 @@
+package guarded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// copier copies the partitions that this node gains by the present guard, one page at a time. A partition whose sources do
+// not answer goes to the end of the line.
+type copier struct {
+	pager
+	left    []position // of the partitions that are not copied yet
+	fails   int        // in a row
+	durable uint64     // the batch that has the latest copy, until it is durable; then 0
+	target  core.GuardedReport
+}
+
+// position is a partition with the last key that was handled in it.
+type position struct {
+	partition ring.Partition
+	after     core.GuardedKey
+}
+
+// restart begins to copy for another guard or disk.
+func (c *copier) restart(now core.Now, out *core.Out) {
+	m, g := c.m, c.m.view.Guard
+	c.pause(now, 0)
+	c.left, c.fails, c.target = nil, 0, core.GuardedReport{}
+	if !g.IsChanging() || m.disk().Instance == 0 {
+		return
+	}
+	for p := ring.Partition(m.config.Shard); int(p) < g.Partitions(); p += ring.Partition(m.config.Shards) {
+		if !g.Copies(m.disk(), p) || bug.On(bug.GuardedStayUncopied) && g.Live[0].Owns(m.disk(), p) {
+			continue
+		}
+		t, votes := m.tenure(p, out)
+		if !votes {
+			c.left = nil
+			return
+		}
+		if t.copied != g.Name.Digest {
+			c.left = append(c.left, position{partition: p})
+		}
+	}
+	c.target, c.durable = core.GuardedReport{Copied: g.Name.Digest, Disk: m.disk().Instance}, m.records.pending()
+}
+
+// report says for which guard and disk all copies are durable.
+func (c *copier) report() core.GuardedReport {
+	if len(c.left) > 0 || c.durable != 0 {
+		return core.GuardedReport{}
+	}
+	return c.target
+}
+
+// nextStep returns when tick is due.
+func (c *copier) nextStep() time.Duration {
+	if c.isIdle() {
+		return core.Never
+	}
+	return c.dueAt()
+}
+
+// isIdle reports whether the copier has nothing to copy, or waits for the disk.
+func (c *copier) isIdle() bool { return len(c.left) == 0 || c.durable != 0 }
+
+// tick asks for the next page.
+func (c *copier) tick(now core.Now, out *core.Out) {
+	m := c.m
+	if c.isIdle() || !c.mayAsk(now) {
+		return
+	}
+	c.partition = c.left[0].partition
+	c.reset(c.left[0].after)
+	g := m.view.Guard
+	question := &core.Scan{Guard: g.Name, After: c.after, ListOptions: core.ListOptions{Data: true}.Bounded()}
+	m.start(&c.ticket, c)
+	m.wakeAt(&c.ticket, now.Mono+m.ask(now, &c.ticket, &c.poll, g.Live[:1], question, core.MaxGuardedStateBytes, c.fails, out))
+	c.settle(now, out)
+}
+
+// settle stores the page when enough old owners have answered. After an operator has accepted a loss, it is enough that all
+// of them have which are still members.
+func (c *copier) settle(now core.Now, out *core.Out) {
+	old := c.guard.Live[0]
+	needed := old.Sources(c.partition)
+	if bug.On(bug.GuardedOneSource) {
+		needed = 1
+	}
+	silent := slices.ContainsFunc(c.voters, func(v voter) bool { return !hasVoted(&v) && c.m.isMember(v.node) })
+	switch {
+	case c.count(old, hasVoted) >= needed, c.guard.Forced && !silent:
+		c.store(now, out)
+	case !c.has(awaited):
+		c.wake(now, out)
+	}
+}
+
+// hasSources reports whether enough old owners of a partition may still have their disks.
+func (m *Machine) hasSources(p ring.Partition) bool {
+	old := m.view.Guard.Live[0]
+	return countFunc(old.Owners(p), func(d decision.Disk) bool { return m.hasDisk(d) }) >= old.Sources(p)
+}
+
+// store stores the states of the page that are newer than this node's, whatever it has promised.
+func (c *copier) store(now core.Now, out *core.Out) {
+	invariant.Check(c.guard.Name == c.m.view.Guard.Name && c.partition == c.left[0].partition, "a page belongs to the present guard and partition")
+	invariant.Require(c.through.IsZero() || c.through.Compare(c.left[0].after) > 0, "the cursor of a copy never moves back")
+	old := c.guard.Live[0]
+	invariant.Require(c.guard.Forced || c.count(old, hasVoted) >= old.Sources(c.partition), "a page is copied from N-M+1 old owners, unless an operator has accepted a loss")
+	m, bytes := c.m, admission.MessageCost
+	for _, s := range c.merged() {
+		v, votes := m.load(s.Key, out)
+		if votes && (s.Ballot <= v.accepted || s.Ballot < v.promised && bug.On(bug.GuardedCopyRefused)) {
+			continue
+		}
+		if !votes || !m.space.Reserve(s.Key, len(s.State), func() bool { return false }) {
+			c.wake(now, out)
+			return
+		}
+		m.store(now, &v.record, &s, out)
+		m.counters.Copied++
+		bytes += len(s.Key.Data()) + len(s.State)
+	}
+	m.end(&c.ticket)
+	m.pool.Charge(now.Mono, &c.slot, bytes)
+	c.left[0].after, c.fails, c.states = c.through, 0, nil
+	if t, votes := m.tenure(c.partition, out); votes && c.through.IsZero() {
+		t.copied = c.guard.Name.Digest
+		m.records.putTenure(c.partition, t, out)
+		c.left = c.left[1:]
+	}
+	if bytes > admission.MessageCost || len(c.left) == 0 { // empty partitions do not wait for the disk one by one
+		c.durable = m.records.pending()
+	}
+	if c.durable != 0 || len(c.left) == 0 {
+		m.pool.Release(now.Mono, &c.slot)
+	}
+}
+
+// wake gives up the present page for now.
+func (c *copier) wake(now core.Now, _ *core.Out) {
+	c.pause(now, min(notReadyPause<<min(c.fails, 8), time.Second))
+	c.left = append(c.left[1:], c.left[0])
+	c.fails++
+}

@@ -1,0 +1,320 @@
+package guarded
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// needFor is for how long a shard asks for a guard after the latest request that needed it.
+const needFor = 10 * time.Second
+
+// Config configures a Machine.
+type Config struct {
+	Self          id.Node
+	Start         uint64 // the random number of this start of the process
+	Shard, Shards int
+	Seed          uint64
+	PeerTimeout   time.Duration // for the first try of a question
+	// CompareInterval is the shortest pause between two searches for missed writes; 0: there are none.
+	CompareInterval time.Duration
+}
+
+// Space limits what a node stores. Package replica implements it.
+type Space interface {
+	// Reserve reports whether a record of about so many bytes may be written. On a full disk it asks needed.
+	Reserve(key core.GuardedKey, bytes int, needed func() bool) bool
+}
+
+// Machine has the guarded keys of one shard.
+type Machine struct {
+	config Config
+	view   *core.View
+	space  Space
+	pool   *admission.SlotPool
+	rng    *rand.Rand
+
+	tasks     map[core.ReqID]task
+	timers    timers
+	questions uint64 // so far
+	contacts  map[id.Node]*contact
+
+	// The requests of this node's clients.
+	clients int
+	serial  uint64              // of the latest write
+	open    map[string][]uint64 // the serials of the writes that have not ended, ascending, by store key
+	answers []ownAnswer         // that they get at the end of this step
+	usual   time.Duration       // their mean duration lately
+	owners  []id.Node           // memory for ownersOf
+
+	// The proposer.
+	rounds    map[string]*rounds             // by store key
+	turns     map[string]*turn               // by store key
+	promises  map[ring.Partition]core.Ballot // the highest ones of the present guard for which owners have refused a round
+	proposals int
+	needs     uint64        // see core.GuardedReport
+	needsTill time.Duration // Mono
+
+	// The owner.
+	records records
+	scans   []waitingScan
+	damaged uint64 // see core.GuardedReport
+	copier  copier
+	sweeper sweeper
+	catchUp catchUp
+	clock   voteClock
+
+	requests [core.Ops][core.Codes]uint64
+	counters core.GuardedCounters
+}
+
+// New returns a Machine for the content of store. It does nothing until it has a view with a guard, or gets a request.
+func New(c Config, store core.Store, space Space, pool *admission.SlotPool) *Machine {
+	m := &Machine{
+		config: c, view: &core.View{Self: c.Self}, space: space, pool: pool, rng: core.Stream(c.Seed, "guarded/"+strconv.Itoa(c.Shard)),
+		tasks: map[core.ReqID]task{}, open: map[string][]uint64{}, contacts: map[id.Node]*contact{},
+		rounds: map[string]*rounds{}, turns: map[string]*turn{}, promises: map[ring.Partition]core.Ballot{},
+		records: newRecords(store), clock: voteClock{heard: map[id.Node]uint64{}},
+	}
+	m.copier.m, m.sweeper.m, m.catchUp.m = m, m, m
+	m.copier.onAnswer, m.catchUp.onAnswer = m.copier.settle, m.catchUp.settle
+	m.catchUp.restart(core.Now{}, true)
+	m.sweeper.restart(sweepPause)
+	return m
+}
+
+// SetView installs a new view.
+func (m *Machine) SetView(now core.Now, v *core.View, out *core.Out) {
+	before := m.view
+	m.view = v
+	if v.Cluster != before.Cluster {
+		m.needs = 0
+	}
+	if v.Votes != before.Votes {
+		m.clock.saveAt = now.Mono
+	}
+	if isCutOff(v) && !isCutOff(before) {
+		m.catchUp.restart(now, true)
+	}
+	m.updateContacts(before)
+	if v.Guard.NameOrZero() == before.Guard.NameOrZero() && v.Acceptor == before.Acceptor {
+		return
+	}
+	if m.damaged != 0 && v.Acceptor != 0 && v.Acceptor != m.damaged { // the lost records are void now
+		for _, key := range m.records.damaged {
+			m.records.put(key, nil, out)
+		}
+		m.records.damaged, m.damaged = nil, 0
+	}
+	clear(m.promises)
+	m.pool.Release(now.Mono, &m.sweeper.slot)
+	m.copier.restart(now, out)
+	m.catchUp.restart(now, false)
+	m.endStep(now, out)
+}
+
+// Serve handles a peer's request.
+func (m *Machine) Serve(now core.Now, e *core.Envelope, out *core.Out) {
+	m.clock.hear(e)
+	switch q := e.Msg.(type) {
+	case *core.Propose:
+		m.proposeFor(now, e, q, out)
+	case *core.Prepare:
+		m.prepare(now, e, q, out)
+	case *core.Accept:
+		m.accept(now, e, q, out)
+	case *core.Erase:
+		m.erase(now, e, q, out)
+	case *core.Scan:
+		m.queueScan(now, e, q, out)
+	}
+	m.endStep(now, out)
+}
+
+// Deliver handles a peer's answer.
+func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	if m.clock.hear(e); e.From != m.config.Self {
+		m.contact(e.From).hear(now, e)
+	}
+	if a, ok := e.Msg.(*core.Prepared); ok && !a.Granted {
+		m.notePromise(e.Partition, a.Promised)
+	}
+	if t := m.tasks[e.Req]; t != nil {
+		t.deliver(now, e, out)
+		m.endStep(now, out)
+	}
+}
+
+// SendFailed handles a message that was not sent.
+func (m *Machine) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	if t := m.tasks[e.Req]; t != nil && !e.Reply {
+		t.sendFailed(now, e, out)
+		m.endStep(now, out)
+	}
+}
+
+// Durable notes that batch n and all earlier ones are durable.
+func (m *Machine) Durable(now core.Now, n uint64, out *core.Out) {
+	if m.clock.noteDurable(n); m.records.pending() == 0 {
+		return
+	}
+	m.records.durable(n)
+	if m.copier.durable <= n {
+		m.copier.durable = 0
+	}
+	m.answerScans(now, n, out)
+}
+
+// Damaged handles records that the disk has lost.
+func (m *Machine) Damaged(now core.Now, d core.Damage, out *core.Out) {
+	m.records.evict(0) // memory must not hide the damage, because scans read the disk
+	for _, key := range d.Keys {
+		if core.IsGuardedKey(key) || core.IsTenureKey(key) {
+			m.records.get(key, out) // it may have been written again
+		}
+	}
+	if d.More && m.view.Guard != nil && m.damaged == 0 {
+		m.damaged = m.view.Acceptor
+	}
+	m.endStep(now, out)
+}
+
+// Tick does the work that is due.
+func (m *Machine) Tick(now core.Now, out *core.Out) {
+	for t := m.nextTask(); t != nil && t.current().due <= now.Mono; t = m.nextTask() {
+		t.current().due = core.Never
+		t.wake(now, out)
+	}
+	m.copier.tick(now, out)
+	m.sweeper.tick(now, out)
+	m.catchUp.tick(now, out)
+	m.tickClock(now, out)
+	m.endStep(now, out)
+}
+
+// Next returns when Tick is due, or core.Never.
+func (m *Machine) Next() time.Duration {
+	at := min(m.copier.nextStep(), m.sweeper.nextStep(), m.catchUp.nextStep(), m.nextClockStep())
+	if t := m.nextTask(); t != nil {
+		at = min(at, t.current().due)
+	}
+	return at
+}
+
+// endStep ends each step. Requests get the answers of rounds here, because they may add to these rounds.
+func (m *Machine) endStep(now core.Now, out *core.Out) {
+	for i := 0; i < len(m.answers); i++ {
+		if a := m.answers[i]; a.request.id != 0 {
+			a.request.answered(now, m.config.Self, &a.Proposed, out)
+		}
+	}
+	clear(m.answers)
+	m.answers = m.answers[:0]
+	if len(m.records.damaged) > 0 && m.damaged == 0 {
+		m.damaged = m.view.Acceptor
+	}
+}
+
+// Serial returns the serial of the latest write of this shard's clients.
+func (m *Machine) Serial() uint64 { return m.serial }
+
+// EndBatch ends a drain.
+func (m *Machine) EndBatch() { m.records.batch++ }
+
+// Report returns what Control must know.
+func (m *Machine) Report(now core.Now) core.GuardedReport {
+	r := m.copier.report()
+	r.Damaged, r.Lag = m.damaged, m.catchUp.report(now)
+	if now.Mono < m.needsTill && m.needs > m.view.Guard.NameOrZero().Number {
+		r.Needs = m.needs
+	}
+	return r
+}
+
+// Count adds the counters since the start.
+func (m *Machine) Count(to *core.Counters) {
+	to.Add(&core.Counters{Requests: m.requests, Guarded: m.counters})
+}
+
+// Abandon answers all waiting clients, because the node stops.
+func (m *Machine) Abandon(out *core.Out) {
+	for _, req := range slices.Sorted(maps.Keys(m.tasks)) {
+		if t, ok := m.tasks[req].(interface{ abandon(*core.Out) }); ok {
+			t.abandon(out)
+		}
+	}
+}
+
+// need asks for a guard with at least this number.
+func (m *Machine) need(now core.Now, number uint64) {
+	m.needs, m.needsTill = max(m.needs, number), now.Mono+needFor
+}
+
+// disk returns the disk with which this node votes. Its instance is 0 if it must not.
+func (m *Machine) disk() decision.Disk {
+	if m.view.Acceptor == m.damaged {
+		return decision.Disk{Node: m.config.Self}
+	}
+	return decision.Disk{Node: m.config.Self, Instance: m.view.Acceptor}
+}
+
+// hasStableVote reports whether this node votes, and the owners are not changing.
+func (m *Machine) hasStableVote() bool {
+	return m.view.Guard != nil && !m.view.Guard.IsChanging() && m.disk().Instance != 0
+}
+
+// reach returns a node, and whether it is worth a message.
+func (m *Machine) reach(n id.Node) (core.Peer, bool) {
+	peer, ok := m.view.Peer(n)
+	return peer, n == m.config.Self || ok && peer.Status != core.Dead && !m.isSilent(n)
+}
+
+func (m *Machine) isMember(n id.Node) bool {
+	_, ok := m.view.Peer(n)
+	return ok || n == m.config.Self
+}
+
+// hasDisk reports whether a disk may still exist.
+func (m *Machine) hasDisk(d decision.Disk) bool {
+	peer, _ := m.view.Peer(d.Node)
+	if d.Node == m.config.Self {
+		peer.Acceptor = m.view.Acceptor
+	}
+	return m.isMember(d.Node) && d.Instance != 0 && (peer.Acceptor == 0 || peer.Acceptor == d.Instance)
+}
+
+// clockCode returns why this node must not act on ends, or CodeOK.
+func (m *Machine) clockCode(now core.Now) core.Code {
+	switch m.view.Clock.At(now) {
+	case core.ClockWrong:
+		return core.CodeWrongClock
+	case core.ClockUnknown:
+		return core.CodeNotReady
+	case core.ClockRight:
+	}
+	return core.CodeOK
+}
+
+func (m *Machine) send(req core.ReqID, to id.Node, p ring.Partition, deadline time.Duration, message core.Message, out *core.Out) {
+	out.Sends = append(out.Sends, core.Envelope{
+		From: m.config.Self, To: to, Cluster: m.view.Cluster, Req: req, Start: m.config.Start, Partition: p, Stamp: m.view.Stamp(),
+		Deadline: deadline, Voted: m.numberFor(to, false), Msg: message,
+	})
+}
+
+// reply answers e when a batch is durable, or at once if that is 0.
+func (m *Machine) reply(now core.Now, e *core.Envelope, message core.Message, batch uint64, out *core.Out) {
+	if out.Failed == nil {
+		answer := m.view.Answer(e, now.Mono+id.MaxMessageAge, message)
+		answer.Voted = m.numberFor(e.From, batch != 0)
+		out.SendAfter(batch, &answer)
+	}
+}

@@ -1,0 +1,134 @@
+package guarded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// poll is one question to the owners of a partition, by one guard.
+type poll struct {
+	guard     *decision.Guard
+	partition ring.Partition
+	asked     time.Duration // Mono
+	voters    []voter
+}
+
+// voter is a node that owns the partition in a live group.
+type voter struct {
+	node   id.Node
+	answer answer
+	disk   uint64      // with which it has answered
+	ballot core.Ballot // that it has accepted
+	quiet  bool        // it has promised no higher one
+	// began is that of the state that it has accepted, and lived the age of the value there.
+	began uint64
+	lived time.Duration
+}
+
+type answer uint8
+
+const (
+	awaited     answer = iota
+	granted            // it has voted
+	outbid             // it has promised a higher ballot
+	refused            // it has no vote at present, or has another guard
+	full               // it has no space
+	unreachable        // it was not asked, or the message was not sent
+)
+
+// ask sends a question to the owners in some groups that are not dead. It returns how long they have for their answers.
+func (m *Machine) ask(now core.Now, t *ticket, p *poll, groups []*decision.Group, question core.Message, bytes, tries int, out *core.Out) time.Duration {
+	p.guard, p.asked, p.voters = m.view.Guard, now.Mono, p.voters[:0]
+	var trip time.Duration
+	for _, g := range groups {
+		for _, owner := range g.Owners(p.partition) {
+			if p.find(owner.Node) != nil {
+				continue
+			}
+			v := voter{node: owner.Node}
+			if peer, ok := m.reach(owner.Node); ok {
+				trip = max(trip, peer.Trip)
+				m.send(t.id, owner.Node, p.partition, now.Mono+id.MaxMessageAge, question, out)
+			} else {
+				v.answer = unreachable
+			}
+			p.voters = append(p.voters, v)
+		}
+	}
+	return min(m.config.PeerTimeout<<min(tries, 4)+2*trip+peercall.Transfer(bytes, tries), id.MaxMessageAge)
+}
+
+func (p *poll) find(n id.Node) *voter {
+	for i := range p.voters {
+		if p.voters[i].node == n {
+			return &p.voters[i]
+		}
+	}
+	return nil
+}
+
+// note notes why a node has not voted. A vote stays, because a copy of the question may get another answer.
+func (p *poll) note(n id.Node, why answer) {
+	if v := p.find(n); v != nil && v.answer != granted {
+		v.answer = why
+	}
+}
+
+// noteRefusal notes a refusal. If the node has a newer guard, Control asks it for that.
+func (p *poll) noteRefusal(from id.Node, r *core.Refused, out *core.Out) {
+	if r.Why == core.RefusedStale {
+		out.Reports = append(out.Reports, core.PeerReport{Peer: from, GuardAhead: true})
+	}
+	if r.Why == core.RefusedStorageFull {
+		p.note(from, full)
+	} else {
+		p.note(from, refused)
+	}
+}
+
+// has reports whether any node has this answer.
+func (p *poll) has(a answer) bool {
+	return slices.ContainsFunc(p.voters, func(v voter) bool { return v.answer == a })
+}
+
+// count returns how many owners in a group count. A vote counts only for the disk that has cast it.
+func (p *poll) count(g *decision.Group, counts func(*voter) bool) (n int) {
+	for _, owner := range g.Owners(p.partition) {
+		v := p.find(owner.Node)
+		if v != nil && counts(v) && (v.answer != granted || v.disk == owner.Instance) {
+			n++
+		}
+	}
+	return n
+}
+
+// majority reports whether more than half of the owners in each live group count.
+func (p *poll) majority(counts func(*voter) bool) bool {
+	live := p.guard.Live
+	if bug.On(bug.GuardedOneGroup) {
+		live = live[:1]
+	}
+	return !slices.ContainsFunc(live, func(g *decision.Group) bool { return p.count(g, counts) < g.Majority(p.partition) })
+}
+
+func hasVoted(v *voter) bool  { return v.answer == granted }
+func mayVote(v *voter) bool   { return v.answer == granted || v.answer == awaited }
+func isReached(v *voter) bool { return v.answer != unreachable }
+
+// obstacle returns why the question must not be repeated at once, or CodeOK.
+func (p *poll) obstacle() core.Code {
+	switch {
+	case !p.majority(isReached):
+		return core.CodeNoMajority
+	case !p.majority(func(v *voter) bool { return isReached(v) && v.answer != full }):
+		return core.CodeStorageFull
+	}
+	return core.CodeOK
+}

@@ -1,0 +1,282 @@
+package guarded
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// record is what an owner stores for a key. The zero record means that it has none.
+type record struct {
+	since    uint64      // as in tenure; a record from another tenure is void
+	promised core.Ballot // at least accepted
+	accepted core.Ballot // of state; 0: there is none
+	// start is the process that has stored the state, and stored its core.Now.Steady then.
+	start  uint64
+	stored time.Duration
+	// born is the core.VoteClock.Run at which the value had the age 0, if ages says that it has a TTL. It may be negative.
+	ages  bool
+	born  time.Duration
+	state []byte
+}
+
+// encode returns the record for the store. Its second byte is 0, where package compressed puts the kind of compression.
+// born follows a 0, with which no state begins.
+func (r *record) encode() []byte {
+	b := make([]byte, 0, 64+len(r.state))
+	b = appendNumbers(b, formatVersion, 0, r.since, uint64(r.promised), uint64(r.accepted), r.start, uint64(r.stored))
+	if r.ages {
+		b = appendNumbers(b, 0, uint64(r.born))
+	}
+	return append(b, r.state...)
+}
+
+func decodeRecord(b []byte) (record, error) {
+	d := newDecoder(b)
+	d.Uvarint(0)
+	r := record{
+		since: d.Uvarint(math.MaxUint64), promised: core.Ballot(d.Uvarint(math.MaxInt64)), accepted: core.Ballot(d.Uvarint(math.MaxInt64)),
+		start: d.Uvarint(math.MaxUint64), stored: time.Duration(d.Uvarint(math.MaxInt64)),
+	}
+	if r.ages = d.Len() > 0 && d.Rest()[0] == 0; r.ages {
+		d.Uvarint(0)
+		r.born = time.Duration(d.Uvarint(math.MaxUint64))
+	}
+	if d.Len() > 0 {
+		r.state = d.Rest()
+	}
+	return r, d.malformed()
+}
+
+// tenure is what an owner stores for a partition.
+type tenure struct {
+	// since is the number of the guard by which this disk last became an owner, or 0 for the first guard. It has missed
+	// rounds before that.
+	since  uint64
+	floor  core.Ballot // the highest promise of the erased records, which holds for all keys without one
+	copied uint64      // digest of the guard for which the partition was copied
+}
+
+func (t *tenure) encode() []byte {
+	return appendNumbers(nil, formatVersion, t.since, uint64(t.floor), t.copied)
+}
+
+func decodeTenure(b []byte) (tenure, error) {
+	d := newDecoder(b)
+	t := tenure{since: d.Uvarint(math.MaxUint64), floor: core.Ballot(d.Uvarint(math.MaxInt64)), copied: d.Uvarint(math.MaxUint64)}
+	if d.End() != nil {
+		return t, errMalformed
+	}
+	return t, nil
+}
+
+// Inspect returns the content of a guarded key's record, for tools.
+func Inspect(value []byte) (promised, accepted core.Ballot, v core.GuardedValue, err error) {
+	r, err := decodeRecord(value)
+	if err != nil {
+		return 0, 0, v, err
+	}
+	s, err := decodeState(r.state)
+	return r.promised, r.accepted, s.value, err
+}
+
+// Wins calls f with each successful write whose outcome is in an encoded state, for the simulator.
+func Wins(encoded []byte, f func(start, serial, version uint64)) {
+	s, _ := decodeState(encoded)
+	for _, from := range s.senders {
+		for _, o := range from.outcomes {
+			if o.version != 0 {
+				f(from.start, o.serial, o.version)
+			}
+		}
+	}
+}
+
+// CheckRecord returns an error if the record of a guarded key cannot be read.
+func CheckRecord(value []byte) error {
+	_, _, _, err := Inspect(value) //nolint:dogsled // only the error matters
+	return err
+}
+
+// CheckTenure returns an error if the record at a core.TenureKey cannot be read.
+func CheckTenure(value []byte) error {
+	_, err := decodeTenure(value)
+	return err
+}
+
+const (
+	// recentBytes limits the durable writes that a shard keeps in memory. A round reads its record for each question, and the
+	// next round of a lock or counter follows soon.
+	recentBytes = 2 << 20
+	// writeOverhead is the memory that a write needs there beside its key and value.
+	writeOverhead = 128
+)
+
+// records shows the store with the recent writes, also those that are not durable yet.
+type records struct {
+	base    core.Store
+	batch   uint64                 // which will contain the next write
+	synced  uint64                 // the latest batch that is known to be durable
+	recent  map[string]recentWrite // by store key
+	order   []recentKey            // in the order of their batches
+	bytes   int                    // of the writes in order
+	tenures map[ring.Partition]tenure
+	damaged [][]byte // store keys of records that the disk has lost
+}
+
+type recentWrite struct {
+	value []byte // nil: the record is removed
+	batch uint64
+}
+
+type recentKey struct {
+	key   string
+	batch uint64
+	bytes int
+}
+
+func newRecords(base core.Store) records {
+	return records{base: base, batch: 1, recent: map[string]recentWrite{}, tenures: map[ring.Partition]tenure{}}
+}
+
+// get returns the value of a store key or nil, and the batch that makes this durable or 0. ok is false if the record is
+// damaged, or the store has failed.
+func (s *records) get(key []byte, out *core.Out) (value []byte, batch uint64, ok bool) {
+	if w, found := s.recent[string(key)]; found {
+		if w.batch > s.synced {
+			batch = w.batch
+		}
+		return w.value, batch, true
+	}
+	switch value, err := s.base.Get(key); {
+	case err == nil, errors.Is(err, core.ErrNotFound):
+		return value, 0, true
+	case errors.Is(err, core.ErrDamaged):
+		s.noteDamaged(key)
+	default:
+		fail(err, out)
+	}
+	return nil, 0, false
+}
+
+func (s *records) noteDamaged(key []byte) {
+	if !slices.ContainsFunc(s.damaged, func(k []byte) bool { return string(k) == string(key) }) {
+		s.damaged = append(s.damaged, key)
+	}
+}
+
+// fail stops the node if there is an error, and reports whether there is.
+func fail(err error, out *core.Out) bool {
+	if err != nil {
+		out.Failed = errors.Join(out.Failed, fmt.Errorf("reading guarded keys: %w", err))
+	}
+	return err != nil
+}
+
+// put writes a value, or removes the key if it is nil. It returns the batch that makes this durable.
+func (s *records) put(key, value []byte, out *core.Out) uint64 {
+	out.Writes, out.Sync = append(out.Writes, core.Write{Key: key, Value: value, Delete: value == nil}), true
+	name, bytes := string(key), len(key)+len(value)+writeOverhead
+	s.recent[name] = recentWrite{value, s.batch}
+	s.order, s.bytes = append(s.order, recentKey{name, s.batch, bytes}), s.bytes+bytes
+	return s.batch
+}
+
+// replace is put for the record of a key. It tells the engine how much space the old state leaves behind.
+func (s *records) replace(key core.GuardedKey, old, value []byte, out *core.Out) uint64 {
+	batch := s.put(key.Data(), value, out)
+	out.Writes[len(out.Writes)-1].Frees = len(old)
+	return batch
+}
+
+// durable is called when batch n is durable, and with it all before it.
+func (s *records) durable(n uint64) {
+	invariant.Check(n < s.batch, "a batch ends before it becomes durable")
+	s.synced = n
+	s.evict(recentBytes)
+}
+
+// pending returns the latest batch with a write, or 0 if that is durable.
+func (s *records) pending() uint64 {
+	if n := len(s.order); n > 0 && s.order[n-1].batch > s.synced {
+		return s.order[n-1].batch
+	}
+	return 0
+}
+
+// evict drops the oldest durable writes from memory, until the others have at most so many bytes.
+func (s *records) evict(keep int) {
+	for s.bytes > keep && s.order[0].batch <= s.synced {
+		oldest := s.order[0]
+		if s.recent[oldest.key].batch == oldest.batch {
+			delete(s.recent, oldest.key)
+		}
+		s.order[0], s.order, s.bytes = recentKey{}, s.order[1:], s.bytes-oldest.bytes
+	}
+	invariant.Check(len(s.recent) <= len(s.order) && (s.bytes == 0) == (len(s.order) == 0), "each recent write is counted until it is evicted")
+}
+
+// record returns the record of a key, whatever its tenure is.
+func (s *records) record(key core.GuardedKey, out *core.Out) (r record, batch uint64, ok bool) {
+	value, batch, ok := s.get(key.Data(), out)
+	if value == nil {
+		return r, batch, ok
+	}
+	r, err := decodeRecord(value)
+	return r, batch, !fail(err, out)
+}
+
+func (s *records) tenure(p ring.Partition, out *core.Out) (t tenure, ok bool) {
+	if t, ok = s.tenures[p]; ok {
+		return t, true
+	}
+	value, _, ok := s.get(core.TenureKey(p), out)
+	if value != nil {
+		var err error
+		t, err = decodeTenure(value)
+		ok = !fail(err, out)
+	}
+	if ok {
+		s.tenures[p] = t
+	}
+	return t, ok
+}
+
+func (s *records) putTenure(p ring.Partition, t tenure, out *core.Out) {
+	old := s.tenures[p]
+	invariant.Require(t.since != old.since || t.floor >= old.floor, "the promise for a partition never falls within a tenure")
+	s.tenures[p] = t
+	s.put(core.TenureKey(p), t.encode(), out)
+}
+
+// scan calls f with the records at the positions first to last that follow a key, up to the limit. It may miss writes that
+// are not durable. through is the last key that it has read, or zero if no more follow.
+func (s *records) scan(first, last ring.Position, after core.GuardedKey, limit core.Limit, out *core.Out, f func(core.GuardedKey, record)) (through core.GuardedKey) {
+	from, to := core.GuardedRange(first, last)
+	if !after.IsZero() {
+		from = append(slices.Clip(after.Data()), 0)
+	}
+	for from != nil && through.IsZero() && out.Failed == nil { // a scan may find only damaged records
+		var err error
+		from, err = s.base.Scan(from, to, limit, func(key, value []byte) bool {
+			r, err := decodeRecord(value)
+			if fail(err, out) {
+				return false
+			}
+			through = core.GuardedKeyAt(key)
+			f(through, r)
+			return true
+		})
+		fail(err, out)
+	}
+	if from == nil {
+		return core.GuardedKey{}
+	}
+	return through
+}

@@ -1,0 +1,357 @@
+package guarded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+const (
+	// maxRequests limits the requests of clients in a shard, and the proposals in its rounds.
+	maxRequests = 16384
+
+	// A request asks the next node if one has not answered within three times the usual time, between these limits. A
+	// repeat does no harm, so this is how long callers pause when the first owner of their key fails.
+	minPatience = 60 * time.Millisecond
+	maxPatience = time.Second
+
+	// avoidFor is for how long requests avoid a node that has not answered, unless it is heard.
+	avoidFor = time.Second
+
+	// notReadyPause is the first pause after no node was ready for a request. It doubles up to lastPause.
+	notReadyPause = 5 * time.Millisecond
+)
+
+// request is a client's read or write. It asks one node after the other to propose it, until one has the result.
+type request struct {
+	ticket
+	*core.Request
+	m         *Machine
+	key       core.GuardedKey
+	partition ring.Partition
+	serial    uint64        // of a write
+	clock     time.Duration // the wall time at which Mono was 0, when its end was computed
+	began     time.Duration // Mono
+
+	asked   []id.Node // since the latest pause; the last one has not answered yet
+	pauses  int
+	refusal core.Code // the most telling one of the nodes that were asked
+	// sent counts the messages to other nodes that may have arrived, and proposed says that this node has asked the owners
+	// to accept the write. In both cases it may be executed.
+	sent     int
+	proposed bool
+
+	needsClock *contact // the node asked last, while the write waits for its clock
+	// unanswered has the limits of the writes that other nodes may still begin. Until then the client gets no error, because
+	// it would go on to newer writes. failed says that the request waits only for this.
+	unanswered []sentWrite
+	failed     bool
+}
+
+// sentWrite is a write that a node may begin until a time of this node's Mono.
+type sentWrite struct {
+	to    id.Node
+	until time.Duration
+}
+
+// ownAnswer is the answer of a round to a request of this node.
+type ownAnswer struct {
+	request *request
+	core.Proposed
+}
+
+// Submit starts a client's request.
+func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
+	switch {
+	case m.view.ReadLayout() == nil:
+		m.finish(q, core.NotExecuted(core.CodeNotReady), out)
+	case max(m.view.Agreed, m.view.Possible) < core.FormatGuarded:
+		m.finish(q, core.NotExecuted(core.CodeUnsupported), out)
+	case m.clients >= maxRequests:
+		m.finish(q, core.NotExecuted(core.CodeOverloaded), out)
+	case q.Op.IsWrite() && q.IsLate(now), q.Client != nil && !q.Client.Begins():
+		m.finish(q, core.NotExecuted(core.CodeTimeout), out)
+	case q.Op == core.OpGuardedList:
+		m.list(now, q, out)
+	default:
+		r := &request{
+			Request: q, m: m, key: core.NewGuardedKey(q.Guarded.Database, q.Key), partition: m.view.ReadLayout().At(q.Key.Position()),
+			clock: now.Wall - now.Mono, began: now.Mono,
+		}
+		r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
+		if m.clients++; q.Op.IsWrite() {
+			m.serial++
+			r.serial, m.open[string(r.key.Data())] = m.serial, append(m.open[string(r.key.Data())], m.serial)
+		}
+		m.start(&r.ticket, r)
+		r.askNext(now, out)
+	}
+	m.endStep(now, out)
+}
+
+// finish answers a client.
+func (m *Machine) finish(q *core.Request, result core.Result, out *core.Out) {
+	m.requests[q.Op][result.Code]++
+	out.Replies = append(out.Replies, core.Reply{Request: q, Result: result})
+}
+
+// askNext passes the request to the next node. When all have refused it, it pauses or fails.
+func (r *request) askNext(now core.Now, out *core.Out) {
+	invariant.Check(!r.failed, "a request that has failed asks no further node")
+	m := r.m
+	r.needsClock = nil
+	if code := r.obstacle(now); code != core.CodeOK {
+		r.refusal = code
+		r.pause(now, out)
+		return
+	}
+	to, ok := r.nextNode(now)
+	if !ok {
+		r.pause(now, out)
+		return
+	}
+	invariant.Check(!slices.Contains(r.asked, to), "a request asks each node once between two pauses")
+	r.asked = append(r.asked, to)
+	if to == m.config.Self {
+		m.wakeAt(&r.ticket, r.Deadline)
+		m.propose(now, &proposal{Propose: r.message(), start: m.config.Start, deadline: r.Deadline, request: r}, out)
+		return
+	}
+	c := m.contact(to)
+	if !r.Op.IsWrite() || c.knowsClock(now) {
+		r.forward(now, c, out)
+		return
+	}
+	r.needsClock, c.waiting = c, append(c.waiting, r)
+	c.ping(now, r.key, out)
+	m.wakeAt(&r.ticket, min(now.Mono+r.patience(to), r.Deadline))
+}
+
+func (r *request) message() *core.Propose {
+	message := &core.Propose{Key: r.key}
+	if r.Op.IsWrite() {
+		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial, r.m.open[string(r.key.Data())][0]
+	}
+	invariant.Check(message.Open <= message.Serial, "a write that is sent does not count as ended")
+	return message
+}
+
+// forward sends the request to a peer. That may begin a write for a peer timeout longer than this node waits for it.
+func (r *request) forward(now core.Now, c *contact, out *core.Out) {
+	invariant.Check(!r.Op.IsWrite() || c.knowsClock(now), "a write is forwarded only with a limit on the receiver's clock")
+	m, message, due := r.m, r.message(), now.Mono+r.patience(c.node)
+	if r.needsClock = nil; r.Op.IsWrite() {
+		until := min(due+m.config.PeerTimeout, r.Deadline)
+		message.Start, message.BeginBy, r.unanswered = c.start, c.clock.Earliest(until), append(r.unanswered, sentWrite{c.node, until})
+	}
+	if r.sent++; r.sent == 1 {
+		m.counters.Forwarded++
+	}
+	m.send(r.id, c.node, r.partition, r.Deadline, message, out)
+	m.wakeAt(&r.ticket, min(due, r.Deadline))
+}
+
+// patience returns for how long the request waits for a peer.
+func (r *request) patience(n id.Node) time.Duration {
+	peer, _ := r.m.view.Peer(n)
+	return min(max(minPatience, 3*r.m.usual), maxPatience) + 4*peer.Trip + peercall.Transfer(r.Size(), 0)
+}
+
+// noteAnswer notes that a node will not begin one of the writes that it was sent.
+func (r *request) noteAnswer(from id.Node) {
+	if i := slices.IndexFunc(r.unanswered, func(w sentWrite) bool { return w.to == from }); i >= 0 {
+		r.unanswered = slices.Delete(r.unanswered, i, i+1)
+	}
+}
+
+// obstacle returns why no node should be asked at present, or CodeOK.
+func (r *request) obstacle(now core.Now) core.Code {
+	switch {
+	case !r.m.reachesMajority(r.partition):
+		return core.CodeNoMajority
+	case r.Guarded.Write.Value.Expires == 0 || r.sent > 0 || r.proposed:
+		return core.CodeOK
+	case (now.Wall - now.Mono - r.clock).Abs() > core.NormalClockError: // the end was computed by another clock
+		return core.CodeWrongClock
+	}
+	return r.m.clockCode(now)
+}
+
+// nextNode returns the first live owner that was not asked yet, and at last this node.
+func (r *request) nextNode(now core.Now) (id.Node, bool) {
+	m := r.m
+	for _, n := range m.ownersOf(r.partition) {
+		peer, reached := m.reach(n)
+		live := n == m.config.Self || reached && peer.Status == core.Alive && m.contact(n).avoided <= now.Mono && m.view.Agreed >= core.FormatGuarded
+		if live && !slices.Contains(r.asked, n) {
+			return n, true
+		}
+	}
+	return m.config.Self, !slices.Contains(r.asked, m.config.Self)
+}
+
+// ownersOf returns the owners of a partition in the older live group. Before the first guard they are those of the
+// layouts, so that the first site hears that one is needed. The result is valid until the next call.
+func (m *Machine) ownersOf(p ring.Partition) []id.Node {
+	m.owners = m.owners[:0]
+	if g := m.view.Guard; g != nil {
+		for _, d := range g.Live[0].Owners(p) {
+			m.owners = append(m.owners, d.Node)
+		}
+	} else if l := m.view.ReadLayout(); l != nil {
+		m.owners = append(m.owners, l.Owners(p)...)
+		for i := range m.view.Sites {
+			m.owners = append(m.owners, m.view.Sites[i].Layouts.Newest().Owners(p)...)
+		}
+	}
+	return m.owners
+}
+
+// reachesMajority reports whether more than half of the owners in each live group may vote, by this node's view.
+func (m *Machine) reachesMajority(p ring.Partition) bool {
+	g := m.view.Guard
+	if g == nil {
+		owners := m.ownersOf(p)
+		return 2*countFunc(owners, func(n id.Node) bool { _, ok := m.reach(n); return ok }) > len(owners)
+	}
+	return !slices.ContainsFunc(g.Live, func(group *decision.Group) bool {
+		return group.Majority(p) > countFunc(group.Owners(p), func(d decision.Disk) bool {
+			_, ok := m.reach(d.Node)
+			return ok && (group != g.Live[0] || m.hasDisk(d))
+		})
+	})
+}
+
+// pause has the request begin again after a pause if nodes were not ready. Otherwise it fails.
+func (r *request) pause(now core.Now, out *core.Out) {
+	if r.refusal != core.CodeNotReady && r.refusal != 0 {
+		r.fail(now, out)
+		return
+	}
+	r.asked = r.asked[:0]
+	r.m.wakeAt(&r.ticket, min(now.Mono+min(notReadyPause<<min(r.pauses, 8), lastPause), r.Deadline))
+	r.pauses++
+}
+
+// fail ends the request with its refusal, when no node may begin it any more.
+func (r *request) fail(now core.Now, out *core.Out) {
+	r.failed, r.asked = true, r.asked[:0]
+	for _, w := range r.unanswered {
+		if w.until > now.Mono && !bug.On(bug.GuardedAnswerEarly) {
+			r.m.wakeAt(&r.ticket, w.until)
+			return
+		}
+	}
+	r.end(r.refusal, nil, out)
+}
+
+func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	switch a := e.Msg.(type) {
+	case *core.Proposed:
+		r.answered(now, e.From, a, out)
+	case *core.Refused:
+		r.answered(now, e.From, &core.Proposed{Code: core.CodeNotReady}, out)
+	}
+}
+
+func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *core.Out) {
+	switch r.noteAnswer(from); {
+	case a.Code == core.CodeOK || a.Code == core.CodeNotFound || a.Code == core.CodeConditionFailed:
+		r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
+		r.end(a.Code, &a.Value, out)
+	case r.failed:
+		r.fail(now, out)
+	case !r.awaits(from) || now.Mono >= r.Deadline:
+	case a.Again:
+		r.asked = r.asked[:len(r.asked)-1]
+		r.askNext(now, out)
+	default:
+		if r.refusal != core.CodeNotReady || a.Code != core.CodeWrongClock { // a clock that is not compared yet may be right
+			r.refusal = a.Code
+		}
+		r.askNext(now, out)
+	}
+}
+
+// awaits reports whether a node is the one that was asked last.
+func (r *request) awaits(n id.Node) bool { return len(r.asked) > 0 && r.asked[len(r.asked)-1] == n }
+
+func (r *request) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	r.sent--
+	r.noteAnswer(e.To)
+	r.m.contact(e.To).avoided = now.Mono + avoidFor
+	if r.awaits(e.To) {
+		r.askNext(now, out)
+	}
+}
+
+func (r *request) wake(now core.Now, out *core.Out) {
+	switch {
+	case r.failed:
+		r.fail(now, out)
+		return
+	case now.Mono >= r.Deadline && len(r.asked) == 0 && r.refusal == core.CodeNotReady:
+		r.end(core.CodeNotReady, nil, out)
+		return
+	case now.Mono >= r.Deadline:
+		r.end(core.CodeTimeout, nil, out)
+		return
+	case len(r.asked) > 0:
+		c := r.m.contact(r.asked[len(r.asked)-1])
+		c.avoided = now.Mono + avoidFor
+		c.ping(now, r.key, out)
+		r.m.counters.Repeated++
+	}
+	r.refusal = 0
+	r.askNext(now, out)
+}
+
+// end answers the client. value is nil if there is no result.
+func (r *request) end(code core.Code, value *core.GuardedValue, out *core.Out) {
+	invariant.Check(r.id != 0 && r.m.clients > 0, "a client gets one answer")
+	m, result := r.m, core.Result{Code: code, Guarded: value, Outcome: core.NotWritten}
+	m.end(&r.ticket)
+	if m.clients--; r.Op.IsWrite() {
+		key := string(r.key.Data())
+		if m.open[key] = slices.DeleteFunc(m.open[key], func(serial uint64) bool { return serial == r.serial }); len(m.open[key]) == 0 {
+			delete(m.open, key)
+		}
+		switch {
+		case code == core.CodeOK:
+			result.Outcome = core.Written
+			if g := m.view.Guard; g != nil {
+				result.Acknowledged = g.Live[0].Majority(r.partition)
+			}
+		case value == nil && (r.sent > 0 || r.proposed):
+			result.Outcome = core.Unknown
+			result.Code = codeOfUnknown(code)
+		}
+	}
+	m.finish(r.Request, result, out)
+}
+
+// codeOfUnknown replaces the codes that tell clients that nothing was written.
+func codeOfUnknown(code core.Code) core.Code {
+	if code == core.CodeNoMajority || code == core.CodeStorageFull || code == core.CodeStopped {
+		return code
+	}
+	return core.CodeTimeout
+}
+
+func (r *request) abandon(out *core.Out) { r.end(core.CodeStopped, nil, out) }
+
+func countFunc[T any](all []T, counts func(T) bool) (n int) {
+	for _, one := range all {
+		if counts(one) {
+			n++
+		}
+	}
+	return n
+}

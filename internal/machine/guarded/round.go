@@ -1,0 +1,449 @@
+package guarded
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+const (
+	// spareVersions is how many versions a round reserves for writes that arrive during its first question.
+	spareVersions = 8
+
+	// The pause before a round is tried again is random, and its limit doubles with each try. So two proposers do not
+	// outbid each other for ever.
+	firstPause = 2 * time.Millisecond
+	lastPause  = 100 * time.Millisecond
+
+	// renewAt is the number of ballots of a guard after which this node asks for the next guard. It is half of all.
+	renewAt = 1 << 42
+)
+
+// proposal is a request that waits for a round.
+type proposal struct {
+	*core.Propose
+	start    uint64        // of the process that has sent it
+	arrived  time.Duration // Mono
+	deadline time.Duration // Mono; it is not executed later
+	// Exactly one of these says who waits for it.
+	from    *core.Envelope
+	request *request
+	done    func(core.Now, *core.GuardedValue) // of background work, which needs a whole round
+
+	code    core.Code // of its execution in the present round
+	version uint64
+}
+
+// rounds runs the rounds for one key, one after the other, while requests wait for it.
+type rounds struct {
+	ticket
+	poll
+	m       *Machine
+	key     core.GuardedKey
+	waiting []*proposal
+	running []*proposal // their answers depend on the present question
+	step    step
+	tries   int // that have failed in a row
+
+	highest     core.Ballot    // the highest promise that this node knows
+	first, last core.Ballot    // of the present round, which proposes with the last one
+	found       *core.Prepared // the answer with the highest accepted ballot
+	exists      bool           // an owner has had a record of the key
+	next        state          // which the round proposes
+}
+
+type step uint8
+
+const (
+	pausing step = iota
+	reading
+	preparing
+	accepting
+)
+
+// proposeFor takes the proposal of a peer. Its limit is on the clock of this process, so a delay in the network counts.
+func (m *Machine) proposeFor(now core.Now, e *core.Envelope, q *core.Propose, out *core.Out) {
+	if l := m.view.ReadLayout(); l == nil || l.At(q.Key.Position()) != e.Partition {
+		m.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
+		return
+	}
+	p := &proposal{Propose: q, start: e.Start, deadline: e.Deadline, from: e}
+	switch {
+	case q.BeginBy == 0:
+	case q.Start != m.config.Start:
+		p.deadline = 0
+	case !bug.On(bug.GuardedLateWrite):
+		p.deadline = min(p.deadline, q.BeginBy)
+	}
+	m.propose(now, p, out)
+}
+
+// propose adds a proposal to the next round for its key.
+func (m *Machine) propose(now core.Now, p *proposal, out *core.Out) {
+	m.proposals++
+	m.dropTTL(p)
+	if code := m.mayPropose(now, p); code != core.CodeOK {
+		m.answer(now, p, core.Proposed{Code: code}, out)
+		return
+	}
+	if p.arrived = now.Mono; m.holds(now, p) {
+		return
+	}
+	r := m.rounds[string(p.Key.Data())]
+	if r != nil {
+		r.waiting = append(append(r.waiting, m.release(p)...), p)
+		return
+	}
+	r = &rounds{m: m, key: p.Key, waiting: append(m.release(p), p), poll: poll{partition: m.view.Guard.At(p.Key.Position())}}
+	m.rounds[string(p.Key.Data())] = r
+	r.begin(now, true, out)
+}
+
+// mayPropose returns why this node does not take a proposal, or CodeOK.
+func (m *Machine) mayPropose(now core.Now, p *proposal) core.Code {
+	needed := uint64(1)
+	if p.Write != nil {
+		needed += core.Ballot(min(p.Write.Above, core.MaxRestoredVersion)).Guard()
+	}
+	switch {
+	case p.deadline <= now.Mono:
+		return core.CodeTimeout
+	case m.view.Guard.NameOrZero().Number < needed:
+		m.need(now, needed)
+		return core.CodeNotReady
+	case m.proposals > maxRequests:
+		return core.CodeOverloaded
+	case p.Write != nil && needsWallClock(&p.Write.Value):
+		return m.clockCode(now)
+	}
+	return core.CodeOK
+}
+
+// dropTTL lets the value of a write expire by wall clocks, as long as members may run a release that knows no ages.
+func (m *Machine) dropTTL(p *proposal) {
+	if p.Write != nil && p.Write.Value.TTL != 0 && (m.view.Agreed < core.FormatAges || bug.On(bug.GuardedWallTTL)) {
+		message, write := *p.Propose, *p.Write
+		write.Value.TTL, message.Write, p.Propose = 0, &write, &message
+	}
+}
+
+// answer ends a proposal.
+func (m *Machine) answer(now core.Now, p *proposal, a core.Proposed, out *core.Out) {
+	invariant.Check(m.proposals > 0, "each proposal is answered once")
+	m.proposals--
+	switch {
+	case p.done != nil:
+		p.done(now, new(a.Value))
+	case p.request != nil:
+		m.answers = append(m.answers, ownAnswer{p.request, a})
+	default:
+		a.Start, a.Clock = m.config.Start, now.Mono
+		m.reply(now, p.from, new(a), 0, out)
+	}
+}
+
+// begin begins a round for all that waits, or ends if nothing does. Reads alone first try a single question.
+func (r *rounds) begin(now core.Now, mayRead bool, out *core.Out) {
+	m := r.m
+	invariant.Check(m.rounds[string(r.key.Data())] == r, "a shard runs one round at a time for a key")
+	r.waiting, r.running, r.found = append(r.running, r.waiting...), nil, nil
+	if r.dropLate(now, out); len(r.waiting) == 0 {
+		m.end(&r.ticket)
+		delete(m.rounds, string(r.key.Data()))
+		return
+	}
+	if m.view.Guard == nil { // this node has another cluster
+		r.fail(now, core.CodeNotReady, out)
+		return
+	}
+	question := &core.Prepare{Guard: m.view.Guard.Name, Key: r.key}
+	own, _ := m.load(r.key, out)
+	if mayRead && !slices.ContainsFunc(r.waiting, func(p *proposal) bool { return p.Write != nil || p.done != nil }) {
+		r.step, r.running, r.waiting = reading, r.waiting, nil
+	} else {
+		lowest := m.firstBallot()
+		r.first = max(r.highest, own.highest(), m.promises[r.partition], lowest) + 1
+		r.last = r.first + core.Ballot(len(r.waiting)+spareVersions)
+		if r.last-lowest > renewAt {
+			m.need(now, question.Guard.Number+1)
+		}
+		if r.last.Guard() != lowest.Guard() {
+			r.fail(now, core.CodeNotReady, out)
+			return
+		}
+		invariant.Check(r.first > own.highest() && r.first.Guard() == question.Guard.Number, "a ballot is above this node's promise, and begins with the number of the guard")
+		r.step, r.highest, question.First, question.Last = preparing, r.last, r.first, r.last
+		question.Cleans = slices.ContainsFunc(r.waiting, func(p *proposal) bool {
+			return p.done != nil || (r.exists || own.promised != 0) && (p.Write == nil || !p.Write.Value.Exists())
+		})
+	}
+	r.ask(now, question, len(own.state), out)
+}
+
+// notePromise remembers why an owner has refused a round, so that the next ones begin above. A round that wins with the
+// others is not repeated, and this owner would otherwise miss all later ones too.
+func (m *Machine) notePromise(p ring.Partition, promised core.Ballot) {
+	if g := m.view.Guard; g != nil && int(p) < g.Partitions() && promised.Guard() == g.Name.Number && !bug.On(bug.GuardedForgetPromise) {
+		m.promises[p] = max(m.promises[p], promised)
+	}
+}
+
+// firstBallot returns the lowest ballot of the present guard.
+func (m *Machine) firstBallot() core.Ballot {
+	if bug.On(bug.GuardedLowBallot) {
+		return core.FirstBallot(1)
+	}
+	return core.FirstBallot(m.view.Guard.Name.Number)
+}
+
+// dropLate ends the waiting proposals whose time is over. Outcomes are not kept for later ones.
+func (r *rounds) dropLate(now core.Now, out *core.Out) {
+	r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool {
+		late := p.deadline <= now.Mono
+		if late {
+			r.m.answer(now, p, core.Proposed{Code: core.CodeTimeout}, out)
+		}
+		return late
+	})
+}
+
+func (r *rounds) ask(now core.Now, question core.Message, bytes int, out *core.Out) {
+	m := r.m
+	m.start(&r.ticket, r)
+	m.wakeAt(&r.ticket, now.Mono+m.ask(now, &r.ticket, &r.poll, m.view.Guard.Live, question, bytes, r.tries, out))
+	r.settle(now, out)
+}
+
+func (r *rounds) deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	v := r.find(e.From)
+	if v == nil || v.answer == granted {
+		return
+	}
+	switch a := e.Msg.(type) {
+	case *core.Refused:
+		r.noteRefusal(e.From, a, out)
+	case *core.Prepared:
+		if r.step == accepting {
+			return // it answers another question
+		}
+		if r.take(v, a.Granted, a.Disk, a.Promised); !a.Granted {
+			break
+		}
+		v.ballot, v.quiet, v.began, v.lived = a.Accepted, a.Promised <= a.Accepted, headOf(a.State).began, a.Lived
+		if r.found == nil || cmp.Or(cmp.Compare(a.Accepted, r.found.Accepted), cmp.Compare(a.Age, r.found.Age)) > 0 {
+			r.found, r.next, r.exists = a, headOf(a.State), r.exists || a.Accepted != 0 || a.Promised != 0 && r.step == reading
+		}
+	case *core.Accepted:
+		if r.step == reading || r.step == preparing {
+			return // it has no state, so it is no promise
+		}
+		r.take(v, a.Granted, a.Disk, a.Promised)
+		v.began, v.lived = r.next.began, a.Lived
+	}
+	r.settle(now, out)
+}
+
+func (r *rounds) take(v *voter, yes bool, disk uint64, promised core.Ballot) {
+	v.answer, v.disk, r.highest = outbid, disk, max(r.highest, promised)
+	if yes {
+		v.answer = granted
+	}
+}
+
+func (r *rounds) sendFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	r.note(e.To, unreachable)
+	r.settle(now, out)
+}
+
+// settle goes on when the present question has a majority, or can get none.
+func (r *rounds) settle(now core.Now, out *core.Out) {
+	switch won := r.majority(hasVoted); {
+	case won && (r.step == accepting || !r.mayExpire(now)):
+		r.advance(now, out)
+	case !r.majority(mayVote):
+		r.retry(now, out)
+	case won || r.has(outbid) || r.has(refused): // the missing votes may be those of a node that has failed
+		r.m.wakeAt(&r.ticket, min(r.due, now.Mono+now.Mono-r.asked+r.m.usual+firstPause<<min(r.tries, 8)))
+	}
+}
+
+// advance ends a question that has a majority.
+func (r *rounds) advance(now core.Now, out *core.Out) {
+	invariant.Require(r.majority(hasVoted), "a round goes on only with a majority in each live group")
+	switch r.step {
+	case reading:
+		r.endRead(now, out)
+	case preparing:
+		r.execute(now, out)
+	case accepting:
+		result := r.result(now)
+		r.m.eraseLater(now, r, out)
+		r.succeed(now, &result, out)
+	case pausing:
+	}
+}
+
+// endRead answers the reads if a majority has the same state and no round is under way. Otherwise a whole round follows.
+func (r *rounds) endRead(now core.Now, out *core.Out) {
+	invariant.Check(!slices.ContainsFunc(r.running, func(p *proposal) bool { return p.Write != nil }), "a single question answers only reads")
+	agrees := func(v *voter) bool { return hasVoted(v) && v.ballot == r.found.Accepted && v.quiet }
+	switch {
+	case !r.majority(agrees) && !bug.On(bug.GuardedReadUndecided):
+		r.begin(now, false, out)
+	case !r.decode(now, out):
+	case !r.agreesOnExpiry(now):
+		r.succeed(now, new(r.result(now)), out)
+	case bug.On(bug.GuardedEndUnstored):
+		r.succeed(now, new(core.GuardedValue), out)
+	default:
+		r.begin(now, false, out)
+	}
+}
+
+// decode takes the state that was found as the next one. It ends all proposals if this node cannot judge it.
+func (r *rounds) decode(now core.Now, out *core.Out) bool {
+	var err error
+	code := core.CodeOK
+	if r.next, err = decodeState(r.found.State); err != nil {
+		code = core.CodeUnsupported
+	} else if needsWallClock(&r.next.value) && !bug.On(bug.GuardedWrongClock) {
+		code = r.m.clockCode(now)
+	}
+	if code != core.CodeOK {
+		r.fail(now, code, out)
+	}
+	return code == core.CodeOK
+}
+
+// execute applies the waiting proposals to the state that was found, and asks the owners to accept the result.
+func (r *rounds) execute(now core.Now, out *core.Out) {
+	invariant.Check(len(r.running) == 0, "a round executes its proposals after the promises")
+	r.dropLate(now, out)
+	if r.guard.Name != r.m.view.Guard.NameOrZero() || len(r.waiting) == 0 {
+		r.begin(now, false, out)
+		return
+	}
+	if !r.decode(now, out) {
+		return
+	}
+	if r.next.age(r.found.Age); r.agreesOnExpiry(now) {
+		r.next.remove()
+	}
+	for _, p := range r.waiting {
+		if p.Write != nil {
+			r.next.advance(p.start, p.Open)
+		}
+	}
+	slices.SortStableFunc(r.waiting, func(a, b *proposal) int { return cmp.Compare(b.losses(), a.losses()) })
+	n, found := 0, r.next.value.Version
+	for version := uint64(r.first); n < len(r.waiting) && version <= uint64(r.last); n++ {
+		p := r.waiting[n]
+		if p.code = core.CodeOK; p.Write == nil {
+			continue
+		}
+		if p.code, p.version = r.next.write(p.start, p.Propose, version); p.version == version {
+			version++
+		}
+		if isExpired(&r.next.value, 0, now.Wall) { // the client has named a time that is past
+			r.next.remove()
+		}
+		if p.request != nil {
+			p.request.proposed = true
+		}
+	}
+	r.checkNext(found)
+	r.step, r.running, r.waiting = accepting, r.waiting[:n:n], r.waiting[n:]
+	question := &core.Accept{Guard: r.guard.Name, Key: r.key, Ballot: r.last, State: r.next.encode()}
+	question.Lived, _ = r.ages()
+	r.ask(now, question, len(question.State), out)
+}
+
+// checkNext asserts what holds for the state that a round proposes. found is the version before its writes.
+func (r *rounds) checkNext(found uint64) {
+	v := &r.next.value
+	reserved := uint64(r.first) <= v.Version && v.Version <= uint64(r.last)
+	invariant.Check(v.Version == found || !v.Exists() || reserved, "a new version is one of the round's ballots")
+	invariant.Check((r.next.began == 0) == (v.TTL == 0), "a value has an age exactly if it has a TTL")
+}
+
+func (p *proposal) losses() uint32 {
+	if p.Write == nil {
+		return 0
+	}
+	return p.Write.Losses
+}
+
+// succeed answers the running proposals, because it is decided that the key has a value.
+func (r *rounds) succeed(now core.Now, value *core.GuardedValue, out *core.Out) {
+	m := r.m
+	m.counters.Rounds++
+	for _, p := range r.running {
+		a := core.Proposed{Code: p.code, Value: *value}
+		switch {
+		case p.Write == nil && value.Exists():
+			a.Code = core.CodeOK
+		case p.Write == nil:
+			a.Code = core.CodeNotFound
+		case p.code != core.CodeConditionFailed:
+			a.Value = core.GuardedValue{Version: p.version}
+		}
+		m.noteOutcome(now, p)
+		m.answer(now, p, a, out)
+	}
+	if !slices.ContainsFunc(r.waiting, m.endsTurn) {
+		r.waiting = slices.DeleteFunc(r.waiting, func(p *proposal) bool { return m.holds(now, p) })
+	}
+	r.running, r.tries = nil, 0
+	r.begin(now, true, out)
+}
+
+// fail ends all proposals.
+func (r *rounds) fail(now core.Now, code core.Code, out *core.Out) {
+	for _, p := range slices.Concat(r.running, r.waiting) {
+		r.m.answer(now, p, core.Proposed{Code: code}, out)
+	}
+	r.running, r.waiting = nil, nil
+	r.begin(now, true, out)
+}
+
+// retry gives up the present question. The proposals are executed again, which finds their outcomes if the owners have
+// accepted them after all.
+func (r *rounds) retry(now core.Now, out *core.Out) {
+	if code := r.obstacle(); code != core.CodeOK {
+		r.fail(now, code, out)
+		return
+	}
+	if r.has(outbid) {
+		r.m.counters.Conflicts++
+	}
+	limit := min((firstPause+now.Mono-r.asked)<<min(r.tries, 8), lastPause)
+	r.tries++
+	if r.tries == 1 && !r.has(refused) { // it has only learnt the present ballot
+		r.begin(now, true, out)
+		return
+	}
+	r.step = pausing
+	r.m.start(&r.ticket, r)
+	r.m.wakeAt(&r.ticket, now.Mono+time.Duration(r.m.rng.Int64N(int64(limit))))
+}
+
+func (r *rounds) wake(now core.Now, out *core.Out) {
+	switch {
+	case r.step == pausing:
+		r.begin(now, true, out)
+	case r.majority(hasVoted): // it has waited for a further age
+		r.advance(now, out)
+	default:
+		for _, v := range r.voters {
+			if v.answer == awaited && v.node != r.m.config.Self {
+				r.m.contact(v.node).ping(now, r.key, out)
+			}
+		}
+		r.retry(now, out)
+	}
+}

@@ -1,0 +1,369 @@
+package guarded
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+// scenarios play the failures in README.md.
+func scenarios() []coretest.Scenario {
+	return []coretest.Scenario{
+		{Name: "guarded-volatile-promise", Bug: bug.GuardedVolatilePromise, Run: volatilePromise},
+		{Name: "guarded-volatile-value", Bug: bug.GuardedVolatileValue, Run: volatileValue},
+		{Name: "guarded-same-ballot", Bug: bug.GuardedSameBallot, Run: sameBallot},
+		{Name: "guarded-one-group", Bug: bug.GuardedOneGroup, Run: oneGroup},
+		{Name: "guarded-old-rounds", Bug: bug.GuardedOldRounds, Run: oldRounds},
+		{Name: "guarded-low-ballot", Bug: bug.GuardedLowBallot, Run: lowBallot},
+		{Name: "guarded-one-source", Bug: bug.GuardedOneSource, Run: oneSource},
+		{Name: "guarded-copy-refused", Bug: bug.GuardedCopyRefused, Run: copyRefused},
+		{Name: "guarded-stay-uncopied", Bug: bug.GuardedStayUncopied, Run: stayUncopied},
+		{Name: "guarded-old-records", Bug: bug.GuardedOldRecords, Run: oldRecords},
+		{Name: "guarded-erase-promise", Bug: bug.GuardedErasePromise, Run: erasePromise},
+		{Name: "guarded-erase-early", Bug: bug.GuardedEraseEarly, Run: eraseEarly},
+		{Name: "guarded-forget-promise", Bug: bug.GuardedForgetPromise, Run: forgetPromise},
+		{Name: "guarded-repeat", Bug: bug.GuardedRepeat, Run: repeatedCreate},
+		{Name: "guarded-loss-unstored", Bug: bug.GuardedLossUnstored, Run: lateAfterLoss},
+		{Name: "guarded-read-undecided", Bug: bug.GuardedReadUndecided, Run: readUndecided},
+		{Name: "guarded-end-unstored", Bug: bug.GuardedEndUnstored, Run: endUnstored},
+		{Name: "guarded-wrong-clock", Bug: bug.GuardedWrongClock, Run: wrongClock},
+		{Name: "guarded-wall-ttl", Bug: bug.GuardedWallTTL, Run: wallTTL},
+		{Name: "guarded-one-age", Bug: bug.GuardedOneAge, Run: oneAge},
+		{Name: "guarded-age-anew", Bug: bug.GuardedAgeAnew, Run: ageAnew},
+		{Name: "guarded-late-write", Bug: bug.GuardedLateWrite, Run: lateWrite},
+		{Name: "guarded-answer-early", Bug: bug.GuardedAnswerEarly, Run: answerEarly},
+	}
+}
+
+func TestScenarios(t *testing.T) { coretest.RunScenarios(t, scenarios()) }
+
+const missing = "not_found"
+
+// mustRead returns a failure unless some nodes read this.
+func (c *cluster) mustRead(nodes, want string) string {
+	if got := c.read(nodes); got != want {
+		return fmt.Sprintf("%s read %s instead of %s", nodes, got, want)
+	}
+	return ""
+}
+
+// oneWinner completes two creates, first with a and b and then with b and c, and returns a failure unless one has won.
+func (c *cluster) oneWinner(x, y *reply) string {
+	c.Deliver(among("ab"))
+	c.Deliver(among("bc"))
+	if c.run("abc", 2*time.Second); x.won() == y.won() {
+		return fmt.Sprintf("two creates end with %v and %v", x.Code, y.Code)
+	}
+	return ""
+}
+
+// raise has a node take a high ballot for its next round, because of a promise to a round that has failed.
+func (c *cluster) raise(name id.Node) {
+	high := c.nodes[name].firstBallot() + 1000
+	c.step(name, func(now core.Now, out *core.Out) {
+		q := &core.Prepare{Guard: c.guard.Name, Key: core.NewGuardedKey(1, core.NewKey(c.key)), First: high, Last: high}
+		c.nodes[name].Serve(now, &core.Envelope{From: "e", Msg: q}, out)
+	})
+}
+
+func volatilePromise(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.create("a", "x")
+	c.Deliver(without[*core.Accept]("ab"))
+	c.nodes["b"].store.Slow = true
+	c.raise("c")
+	y := c.create("c", "y")
+	c.Deliver(without[*core.Accept]("bc"))
+	c.restart("b")
+	return c.oneWinner(x, y)
+}
+
+func volatileValue(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x := c.create("a", "x")
+	c.Deliver(without[*core.Accept]("ab"))
+	c.nodes["b"].store.Slow = true
+	c.Deliver(among("ab"))
+	if c.restart("b"); !x.won() {
+		return ""
+	}
+	return c.mustRead("bc", "x")
+}
+
+func sameBallot(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.create("d", "x")
+	c.Deliver(without[*core.Accept]("abcd"))
+	c.Deliver(among("ad"))
+	c.Queue, c.Now = nil, c.Now+time.Second
+	c.restart("d")
+	c.set("dbc", value("y"))
+	return c.mustRead("ab", "y")
+}
+
+func oneGroup(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.change(names, "ade")
+	c.run(names, time.Second)
+	x := c.create("b", "x")
+	if c.run("bc", time.Second); !c.finish() || !x.won() {
+		return ""
+	}
+	return c.mustRead("de", "x")
+}
+
+func oldRounds(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.change("bcd", "bcd")
+	c.run("bcd", time.Second)
+	x := c.create("a", "x")
+	if c.run("ac", time.Second); !c.finish() || !x.won() {
+		return ""
+	}
+	return c.mustRead("db", "x")
+}
+
+func lowBallot(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.raise("a")
+	c.create("a", "x")
+	c.Deliver(without[*core.Accept]("ab"))
+	c.Deliver(among("a"))
+	c.Queue = nil
+	c.restart("a")
+	c.move("acd", "bcd")
+	c.set("cd", value("y"))
+	return c.mustRead("ac", "y")
+}
+
+func oneSource(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.set("ac", value("x"))
+	c.change(names, "bcd")
+	if c.run("bd", time.Second); !c.finish() {
+		return ""
+	}
+	return c.mustRead("db", "x")
+}
+
+func copyRefused(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.set("ac", value("x"))
+	c.change(names, "bcd")
+	c.create("e", "y")
+	c.Deliver(among("de"))
+	c.Queue = nil
+	c.run("abcd", time.Second)
+	c.finish()
+	return c.mustRead("db", "x")
+}
+
+func stayUncopied(t *testing.T) string {
+	c := newCluster(t, "abcde")
+	c.set("cde", value("x"))
+	c.move("abc", names)
+	return c.mustRead("ab", "x")
+}
+
+func oldRecords(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.set("abc", value("x"))
+	c.move("bcd", "abcd")
+	c.set("bcd", core.GuardedValue{})
+	c.run("bcd", 10*time.Minute)
+	c.move("abc", "abcd")
+	return c.mustRead("ab", missing)
+}
+
+func erasePromise(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.create("d", "z")
+	c.Deliver(without[*core.Accept]("abcd"))
+	c.Queue = nil
+	c.submit("e", &core.Request{Op: core.OpGuardedGet, Guarded: &core.Guarded{}}) // it decides on the empty state
+	c.Deliver(without[*core.Erase]("abce"))
+	x := c.create("a", "x")
+	c.Deliver(without[*core.Accept]("ab"))
+	c.raise("c")
+	y := c.create("c", "y")
+	c.Deliver(without[*core.Accept]("bc"))
+	if c.Deliver(among("be")); c.nodes["b"].counters.Erased != 1 {
+		t.Fatal("b has not erased the record")
+	}
+	return c.oneWinner(x, y)
+}
+
+func eraseEarly(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.set("abc", value("x"))
+	c.set("ab", core.GuardedValue{})
+	c.run("ab", 10*time.Minute)
+	c.Queue = nil
+	return c.mustRead("ac", missing)
+}
+
+// forgetPromise lets each owner in turn be the only one with a high promise.
+func forgetPromise(t *testing.T) string {
+	for _, ahead := range each("abc") {
+		c := newCluster(t, "abc")
+		c.raise(ahead)
+		for _, data := range []string{"x", "y"} {
+			c.set("dabc", value(data))
+		}
+		v, _ := c.nodes[ahead].load(core.NewGuardedKey(1, core.NewKey(c.key)), new(core.Out))
+		if string(valueIn(v.state).Data) != "y" {
+			return string(ahead) + " misses each write, although it answers"
+		}
+	}
+	return ""
+}
+
+// forward begins a create at d, which passes it to the first owner. It returns the owners in the order in which d asks them.
+func (c *cluster) forward() (x *reply, first, second, third string) {
+	c.judge("d", "abc", core.Alive)
+	owners := c.guard.Live[0].Owners(0)
+	for _, owner := range owners {
+		c.step("d", func(now core.Now, out *core.Out) {
+			c.nodes["d"].contact(owner.Node).ping(now, core.NewGuardedKey(1, core.NewKey(c.key)), out)
+		})
+	}
+	c.Deliver(among("abcd"))
+	return c.create("d", "x"), string(owners[0].Node), string(owners[1].Node), string(owners[2].Node)
+}
+
+func repeatedCreate(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x, first, second, third := c.forward()
+	c.Deliver(without[*core.Accept]("abcd"))
+	c.Deliver(among(first))
+	c.Queue = nil
+	c.restart(each(first)[0])
+	if got := c.read(second + first); got != "x" {
+		t.Fatalf("the first try has left %s", got)
+	}
+	c.set(second+third, core.GuardedValue{})
+	if c.run("d"+second+third, time.Second); !x.won() {
+		t.Errorf("the create has ended with %v", x.Code)
+	}
+	return c.mustRead(second+third, missing)
+}
+
+func lateAfterLoss(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.set("abc", value("y"))
+	x, _, second, third := c.forward()
+	if c.run("d"+second+third, minPatience+time.Millisecond); x.Code != core.CodeConditionFailed {
+		t.Fatalf("the create has ended with %v", x.Code)
+	}
+	c.write(each(second)[0], core.GuardedWrite{}) // before the limit of the first try
+	c.Deliver(among(second + third))
+	c.run("abcd", time.Second)
+	return c.mustRead("abc", missing)
+}
+
+func readUndecided(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.create("d", "x")
+	c.Deliver(without[*core.Accept]("abcd"))
+	c.Deliver(among("ad"))
+	c.Queue = nil
+	first := c.read("ab")
+	return c.mustRead("bc", first)
+}
+
+// setEnding writes x with an end in three seconds.
+func (c *cluster) setEnding() {
+	x := value("x")
+	x.Expires = int64(c.Now + 3*time.Second)
+	c.set("abc", x)
+}
+
+func endUnstored(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.setEnding()
+	c.nodes["a"].skew = 5 * time.Second
+	if got := c.read("ab"); got != missing {
+		t.Fatalf("a reads %s after the end", got)
+	}
+	return c.mustRead("bc", missing)
+}
+
+func wrongClock(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.setEnding()
+	c.nodes["a"].skew = time.Hour
+	c.setView("a", func(v *core.View) { v.Clock = core.Clock{State: core.ClockWrong, Origin: time.Hour} })
+	c.read("ab")
+	return c.mustRead("bc", "x")
+}
+
+// setLasting writes x with a TTL, which takes a second, and returns it.
+func (c *cluster) setLasting(ttl time.Duration) core.GuardedValue {
+	x := value("x")
+	x.Expires, x.TTL = int64(c.Now+ttl), ttl
+	x.Version = c.set("abc", x)
+	return x
+}
+
+func wallTTL(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.setLasting(8 * time.Second)
+	c.nodes["a"].skew = 9 * time.Second
+	return c.mustRead("ab", "x")
+}
+
+// oneAge has b and c report 9 s left, because they were down for 8 s.
+func oneAge(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.setLasting(10 * time.Second)
+	c.run("a", 8*time.Second)
+	c.restart("b")
+	c.restart("c")
+	c.run("abc", 2*time.Second)
+	return c.mustRead("ab", "x")
+}
+
+func ageAnew(t *testing.T) string {
+	c := newCluster(t, "abc")
+	c.setLasting(3 * time.Second)
+	for range 3 {
+		c.write("a", core.GuardedWrite{If: core.IfVersion, Version: 1})
+		c.run("abc", time.Second)
+	}
+	return c.mustRead("ab", missing)
+}
+
+// lateWrite lets d give up a create, and delivers it after a later delete.
+func lateWrite(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x, _, _, _ := c.forward()
+	for x.Code == 0 {
+		c.run("d", time.Millisecond)
+	}
+	c.Queue = slices.DeleteFunc(c.Queue, func(e core.Envelope) bool { _, is := e.Msg.(*core.Propose); return !is })
+	c.run("abc", time.Second)
+	c.write("a", core.GuardedWrite{})
+	c.Deliver(among("abc"))
+	c.Deliver(among("abcd"))
+	return c.mustRead("abc", missing)
+}
+
+// answerEarly has d learn that the owners are dead right after it has sent the create.
+func answerEarly(t *testing.T) string {
+	c := newCluster(t, "abc")
+	x, _, _, _ := c.forward()
+	for c.judge("d", "abc", core.Dead); x.Code == 0; {
+		c.run("d", time.Millisecond)
+	}
+	if got := c.read("abc"); got != missing {
+		t.Fatalf("the owners read %s before the create has arrived", got)
+	}
+	c.Deliver(among("abcd"))
+	return c.mustRead("abc", missing)
+}

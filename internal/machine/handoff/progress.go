@@ -1,0 +1,133 @@
+package handoff
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// oldVotesTime is how long after the start of this process a member may still count a vote of the disk that this node
+// had before: the longest time of a request, and that of a message.
+const oldVotesTime = 2 * id.MaxMessageAge
+
+// progressFormat is the version of the stored progress.
+const progressFormat = 1
+
+// progress is the record of a partition at core.PullKey, as JSON. It is written with the chunks that it describes, in the
+// same batch.
+type progress struct {
+	Format  int
+	Cluster uint64
+	// Filled says that the disk has copied the partition, and this node has owned it ever since.
+	Filled bool
+	// From and Gain are those of the latest pull. Cursors say how far it is, and are empty when it is complete.
+	From, Gain ring.Name
+	Cursors    []cursor `json:",omitempty"`
+}
+
+// cursor is the stored part of a source.
+type cursor struct {
+	Node           id.Node
+	After          []byte
+	Done, Unfilled bool
+}
+
+// CheckProgress returns an error if a value is no valid record at core.PullKey.
+func CheckProgress(value []byte) error {
+	_, err := decodeProgress(value)
+	return err
+}
+
+func decodeProgress(value []byte) (p progress, err error) {
+	if err := json.Unmarshal(value, &p); err != nil {
+		return progress{}, fmt.Errorf("the progress of a partition cannot be read: %w", err)
+	}
+	if p.Format != progressFormat {
+		return progress{}, fmt.Errorf("the progress of a partition has the format version %d; this program reads only %d", p.Format, progressFormat)
+	}
+	if slices.ContainsFunc(p.Cursors, func(c cursor) bool { return len(c.After) > id.MaxKeyBytes }) {
+		return progress{}, fmt.Errorf("the progress of a partition has a key of more than %d bytes", id.MaxKeyBytes)
+	}
+	return p, nil
+}
+
+// loadProgress reads what earlier starts have copied in this node's cluster. A partition whose record cannot be read is
+// copied again.
+func (h *Handoff) loadProgress(now core.Now, out *core.Out) {
+	h.progress, h.oldVotesEnd, h.fill = make(map[ring.Partition]progress), now.Mono+oldVotesTime, refills{}
+	for p := ring.Partition(h.config.Shard); int(p) < h.view.ReadLayout().Partitions(); p += ring.Partition(h.config.Shards) {
+		value := h.local.PullRecord(p, out)
+		if value == nil {
+			continue
+		}
+		if stored, err := decodeProgress(value); err == nil && stored.Cluster == h.view.Cluster {
+			h.progress[p] = stored
+		}
+	}
+}
+
+// resume gives a new pull its sources. It goes on from the stored cursors, if they are those of the same pull.
+func (h *Handoff) resume(p *pull) {
+	stored := h.progress[p.partition]
+	if len(stored.Cursors) == 0 || stored.From != p.from.Name() || stored.Gain != p.gain {
+		h.beginStage(p, firstHints)
+		return
+	}
+	h.beginStage(p, replicas)
+	for i := range p.sources {
+		s := &p.sources[i]
+		if j := slices.IndexFunc(stored.Cursors, func(c cursor) bool { return c.Node == s.node }); j >= 0 {
+			c := stored.Cursors[j]
+			s.done, s.unfilled = c.Done, c.Unfilled
+			s.after, _ = core.ParseKey(c.After) // none if it is empty
+			p.share = max(p.share, p.shareOf(s))
+		}
+	}
+	// The source that was being read goes on.
+	slices.SortStableFunc(p.sources, func(a, b source) int { return b.after.Compare(a.after) })
+}
+
+// saveCursors stores how far a pull has read its sources. The stages before the last one begin again after a restart.
+func (h *Handoff) saveCursors(p *pull, out *core.Out) {
+	if p.stage != replicas {
+		return
+	}
+	stored := progress{Filled: h.progress[p.partition].Filled}
+	for i := range p.sources {
+		s := &p.sources[i]
+		stored.Cursors = append(stored.Cursors, cursor{Node: s.node, After: s.after.Bytes(), Done: s.done, Unfilled: s.unfilled})
+	}
+	h.saveProgress(p, stored, out)
+}
+
+// saveFilled ends a pull whose chunks are all durable. If a crash loses this record, the cursors say the same.
+func (h *Handoff) saveFilled(p *pull, out *core.Out) {
+	invariant.Require(p.stage == replicas, "a partition is filled only after the hints of the members are copied")
+	invariant.Require(h.hasEnoughFilled(p) || h.hasReadAllOwners(p), "a partition is filled only from N-W+1 filled owners, or from all owners")
+	h.local.SetFilled(p.partition, true)
+	h.saveProgress(p, progress{Filled: true}, out)
+}
+
+func (h *Handoff) saveProgress(p *pull, stored progress, out *core.Out) {
+	stored.Format, stored.Cluster, stored.From, stored.Gain = progressFormat, h.view.Cluster, p.from.Name(), p.gain
+	value, err := json.Marshal(stored)
+	invariant.Require(err == nil, "the progress of a partition can be encoded")
+	h.progress[p.partition] = stored
+	// While the cluster can go back to an older release, only a disk that needs the record gets it.
+	if h.view.Joined || h.view.Agreed >= core.FormatFill {
+		out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p.partition), Value: value})
+	}
+}
+
+// removeProgress removes the record of a partition, if there is one.
+func (h *Handoff) removeProgress(p ring.Partition, out *core.Out) {
+	if _, ok := h.progress[p]; ok {
+		delete(h.progress, p)
+		out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p), Delete: true})
+	}
+}

@@ -1,0 +1,128 @@
+package handoff
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// slots sets the number of the shard's background slots.
+func (b *bench) slots(n int) { b.pool.Limit(b.now.Mono, n, 0) }
+
+// expect fails unless these numbers of messages are sent and slots are in use.
+func (b *bench) expect(when string, sent, held int) {
+	b.t.Helper()
+	if len(b.sent) != sent || b.pool.InUse() != held {
+		b.t.Fatalf("%s %d messages are sent and %d slots in use; want %d and %d", when, len(b.sent), b.pool.InUse(), sent, held)
+	}
+}
+
+// TestHintsHoldASlot checks that hints are sent only with a slot, which becomes free when they
+// are complete.
+func TestHintsHoldASlot(t *testing.T) {
+	f := newFallback(t)
+	f.setStatus("b", core.Dead)
+	f.storeHint(f.key(0), setOf("a", "1"), "b")
+	f.slots(0)
+	f.setStatus("b", core.Alive)
+	f.advance(time.Minute)
+	f.expect("without a slot", 0, 0)
+	f.slots(1)
+	f.tick(0)
+	f.expect("with one", 1, 1)
+	f.answerAll(applied)
+	f.tick(0)
+	f.expect("afterwards", 0, 0)
+	f.expectNoHints()
+}
+
+// TestPullsHoldASlotEach checks that no more partitions are pulled at once than there are
+// slots.
+func TestPullsHoldASlotEach(t *testing.T) {
+	old, next := layouts(t)
+	b := newBench(t, "d")
+	b.slots(0)
+	b.view(core.PhaseCopy, old, next)
+	b.tick(time.Minute)
+	b.expect("without a slot", 0, 0)
+	b.slots(1)
+	for steps := 0; len(b.pulls) > 0 && steps < 100; steps++ {
+		b.tick(0)
+		b.expect("with one", 1, 1)
+		b.answerAll(func(core.Envelope) core.Message {
+			if len(b.sent) > 0 {
+				t.Errorf("%d more chunks are requested with one slot", len(b.sent))
+			}
+			return &core.PullReply{Done: true}
+		})
+	}
+	b.expect("afterwards", 0, 0)
+	if r := b.last(); r.PullsLeft != 0 || r.Synced != next.Name() {
+		t.Errorf("at the end: %+v", r)
+	}
+}
+
+// TestTimedOutPullsHoldNoSlot checks that fewer partitions are pulled at once while sources do
+// not answer, and that paused pulls leave the only slot to the others.
+func TestTimedOutPullsHoldNoSlot(t *testing.T) {
+	old, next := layouts(t)
+	for seed := range uint64(100) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		b := newBench(t, "d")
+		b.slots(1)
+		b.view(core.PhaseCopy, old, next)
+		for step := 0; step < 1000 && len(b.pulls) > 0; step++ {
+			if step > 200 || rng.IntN(40) == 0 {
+				b.answerAll(emptyChunk)
+			}
+			b.sent = nil
+			b.tick(100 * time.Millisecond)
+			b.pool.EndRound(b.now.Mono)
+		}
+		if len(b.pulls) > 0 || b.pool.InUse() > 0 {
+			t.Errorf("seed %d: %d pulls remain, %d slots are in use", seed, len(b.pulls), b.pool.InUse())
+		}
+	}
+}
+
+// TestPushesHoldASlot checks that unowned keys are pushed only with a slot, and that other
+// work gets the slot before a push is repeated.
+func TestPushesHoldASlot(t *testing.T) {
+	old, _ := layouts(t)
+	b := newBench(t, "d")
+	key := keysIn(old, ring.Partition(3), 1)[0]
+	b.replica.Apply(core.NewKey(key), setOf("d", "unowned"), &b.out)
+	b.collect()
+	b.slots(0)
+	b.view(core.PhaseDone, old)
+	b.tick(time.Minute)
+	b.expect("without a slot", 0, 0)
+	b.slots(1)
+	b.tick(0)
+	b.expect("with one", 3, 1)
+	b.sent = nil // nobody answers
+	other := new(admission.Slot)
+	if b.pool.MayStep(b.now.Mono, other) {
+		t.Fatal("the slot is free while a push waits for answers")
+	}
+	b.tick(chunkTimeout)
+	b.expect("while other work waits", 0, 1)
+	if !b.pool.MayStep(b.now.Mono, other) {
+		t.Fatal("the push kept the slot while other work waits")
+	}
+	b.pool.Release(b.now.Mono, other)
+	b.tick(0)
+	b.expect("afterwards", 3, 1)
+	for b.store.Len() > 0 && len(b.sent) > 0 {
+		b.answerAll(applied)
+		b.tick(0)
+	}
+	b.expect("at the end", 0, 0)
+	if b.store.Len() != 0 {
+		t.Errorf("%d keys remain", b.store.Len())
+	}
+}

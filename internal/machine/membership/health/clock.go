@@ -1,0 +1,62 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// maxClockTrip is the longest round trip after which clocks are compared.
+const maxClockTrip = core.NormalClockError
+
+// compareClock compares the wall clock of a peer with this node's, at the answer to a request.
+func (h *Monitor) compareClock(now core.Now, p *Peer, trip time.Duration, wall int64) {
+	if wall == 0 || trip > maxClockTrip {
+		return
+	}
+	p.clockOrigin, p.clockKnown, h.compared = time.Duration(wall)+trip/2-now.Mono, true, true
+	// Writes of keys that end wait until the clock is right. The first answers may have come from clocks that are wrong too.
+	if h.Clock.At(now) != core.ClockRight || (now.Wall-now.Mono-p.clockOrigin).Abs() > core.MaxClockError {
+		h.JudgeClock(now)
+	}
+}
+
+// JudgeClock compares this node's wall clock with the median of all that it knows. A node that is alone is
+// right. If no peer with a known clock is alive, the last result stays.
+func (h *Monitor) JudgeClock(now core.Now) {
+	origin := now.Wall - now.Mono
+	offsets := make([]time.Duration, 1, 1+len(h.peers)) // of this node from each member, itself included
+	for _, p := range h.peers {
+		if p.clockKnown && p.Status == core.Alive {
+			offsets = append(offsets, origin-p.clockOrigin)
+		}
+	}
+	next := core.Clock{State: core.ClockRight, Origin: origin}
+	switch {
+	case len(h.peers) > 0 && !h.compared:
+		next, offsets = core.Clock{}, offsets[:1]
+	case len(h.peers) > 0 && len(offsets) == 1:
+		return
+	}
+	h.ClockOffset = farthestMedian(offsets)
+	if h.ClockOffset.Abs() > core.MaxClockError {
+		next.State, next.Offset = core.ClockWrong, h.ClockOffset
+	}
+	if last := h.Clock; next.State != last.State ||
+		max((next.Origin-last.Origin).Abs(), (next.Offset-last.Offset).Abs()) > core.NormalClockError {
+		h.Clock = next
+		h.Revision++
+	}
+}
+
+// farthestMedian returns the median, and of two middle values the one that is farther from 0: if half of the
+// clocks differ from the other half, nobody can tell which ones are right.
+func farthestMedian(all []time.Duration) time.Duration {
+	slices.Sort(all)
+	low, high := all[(len(all)-1)/2], all[len(all)/2]
+	if low.Abs() > high.Abs() {
+		return low
+	}
+	return high
+}

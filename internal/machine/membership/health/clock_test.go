@@ -1,0 +1,29 @@
+package health_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/membertest"
+)
+
+// TestEachAnswerCanShowAWrongClock starts a node whose clock is as wrong as that of the peer that answers first. It must
+// not trust its clock until the next round of gossip.
+func TestEachAnswerCanShowAWrongClock(t *testing.T) {
+	n := membertest.Start(t, "a", "b", "c", "d", "e")
+	now := core.Now{Mono: time.Millisecond, Wall: 100 * time.Hour}
+	for _, peer := range []id.Node{"b", "c", "d", "e"} {
+		wall := now.Wall + 5*time.Hour
+		if peer == "b" {
+			wall = now.Wall
+		}
+		n.Hear(now, peer, func(*core.Member) {})
+		p, _ := n.Roster.Peer(peer)
+		n.Health.RoundTrip(now, p.Health, 0, int64(wall))
+	}
+	if state := n.Health.Clock.At(now); state != core.ClockWrong {
+		t.Errorf("three of five clocks differ from this one, and it is %v", state)
+	}
+}

@@ -1,0 +1,81 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// ReadsFormat notes the newest format that a peer reads, as the peer itself has said.
+func (h *Monitor) ReadsFormat(now core.Now, p *Peer, f core.Format) {
+	if f = max(f, core.FormatReleased); p.Format != f && !h.IsTooOld(f) {
+		p.Format, h.FormatsSince = f, now.Mono
+		h.Revision++
+	}
+}
+
+// Refuse notes that a peer reads only a format that is too old for the cluster.
+func (h *Monitor) Refuse(now core.Now, p *Peer, f core.Format) {
+	p.Format = max(f, core.FormatReleased)
+	h.updateStatus(now, p)
+}
+
+// IsTooOld reports whether a program that reads this format, and none after it, is too old for the cluster.
+func (h *Monitor) IsTooOld(f core.Format) bool {
+	return max(f, core.FormatReleased) < h.agreed() && !bug.On(bug.ServeOlder)
+}
+
+// updateOlder notes whether a peer's program is too old for the cluster.
+func (h *Monitor) updateOlder(p *Peer) {
+	older := p.Format != 0 && h.IsTooOld(p.Format)
+	if older == p.Older {
+		return
+	}
+	p.Older = older
+	h.Revision++
+	if older {
+		h.older = append(h.older, p.record.ID)
+		h.resetBreaker(p) // it would send probes
+	}
+}
+
+// IsOlderAt reports whether the member at an address has a program that is too old.
+func (h *Monitor) IsOlderAt(addr string) bool {
+	return slices.ContainsFunc(h.peers, func(p *Peer) bool { return p.Older && p.record.Addr == addr })
+}
+
+// NonVoter returns a member that cannot vote, as it has said itself, or "" if there is none. One that is
+// refused does not count.
+func (h *Monitor) NonVoter() id.Node {
+	for _, p := range h.peers {
+		if p.Format != 0 && p.Format < core.FormatDecisions && !p.Older {
+			return p.record.ID
+		}
+	}
+	return ""
+}
+
+// Format returns the newest message format that all members can read.
+func (h *Monitor) Format() core.Format { return h.formatIf(core.FormatReleased) }
+
+// PossibleFormat returns the newest message format that all members may read. Members that are alive may read all formats
+// until this node has heard from them.
+func (h *Monitor) PossibleFormat() core.Format { return h.formatIf(core.FormatNewest) }
+
+// formatIf returns the newest message format that all members read, if those that are alive and from which this node has
+// not heard since its start read the given one.
+func (h *Monitor) formatIf(unheard core.Format) core.Format {
+	f := core.FormatNewest
+	for _, p := range h.peers {
+		switch dead := p.Status == core.Dead; {
+		case dead && bug.On(bug.AgreeWithoutDead):
+		case p.Format == 0 && !dead:
+			f = min(f, unheard)
+		default:
+			f = min(f, max(p.Format, core.FormatReleased))
+		}
+	}
+	return max(f, h.agreed())
+}

@@ -1,0 +1,70 @@
+package joining
+
+import (
+	"fmt"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// howToJoin tells the operator of a node with keys or peers how it can join its seed's cluster.
+const howToJoin = "to join, save the keys with 'dynamo backup FILE', start this node with an empty data directory, " +
+	"and run 'dynamo restore FILE'; to stay, remove the address from --join (Seeds)"
+
+// firstSeed returns the first configured seed that may be another node, or nil.
+func (jn *Joiner) firstSeed() *seed {
+	for i := range jn.seeds {
+		if s := &jn.seeds[i]; s.configured && s.latest != ownAddress && s.latest != ownNode {
+			return s
+		}
+	}
+	return nil
+}
+
+// isForeign reports whether a configured seed has recently answered from another cluster.
+func (jn *Joiner) isForeign(s *seed) bool {
+	return s.configured && jn.roster.Cluster != 0 && s.cluster != 0 && s.cluster != jn.roster.Cluster && jn.now-s.answeredAt <= jn.health.SilenceTimeout()
+}
+
+// foreignSeed returns the first configured seed that is in another cluster, or nil.
+func (jn *Joiner) foreignSeed() *seed {
+	for i := range jn.seeds {
+		if jn.isForeign(&jn.seeds[i]) {
+			return &jn.seeds[i]
+		}
+	}
+	return nil
+}
+
+// checksSeeds reports whether this node may be in the wrong cluster, so that it asks its configured
+// seeds in each round. Join requests go first.
+func (jn *Joiner) checksSeeds() bool {
+	return len(jn.joins) == 0 && len(jn.cfg.Seeds) > 0 && (jn.isAlone() && jn.hasOtherSeeds() || jn.foreignSeed() != nil)
+}
+
+// checkSeeds asks the configured seeds for their clusters. It asks the first one that is in another
+// cluster to admit this node, or notes why this node stays.
+func (jn *Joiner) checkSeeds(now core.Now, out *core.Out) {
+	foreign := jn.foreignSeed()
+	jn.leaving, jn.NotJoined = false, ""
+	if foreign != nil {
+		where := fmt.Sprintf("seed %s is in cluster %016x", foreign.addr, foreign.cluster)
+		why := jn.reasonToStay(now, out)
+		jn.leaving = why == ""
+		switch {
+		case !jn.leaving:
+			jn.NotJoined = fmt.Sprintf("%s, but %s; %s", where, why, howToJoin)
+		case foreign.latest == refused:
+			jn.NotJoined = fmt.Sprintf("%s, and does not admit this node: %s", where, foreign.reason)
+		}
+	}
+	for i := range jn.seeds {
+		s := &jn.seeds[i]
+		s.asked = jn.leaving && s == foreign
+		switch {
+		case s.asked:
+			jn.sendToSeed(now, i, 0, out)
+		case s.configured && s.latest != ownAddress && !jn.health.IsOlderAt(s.addr):
+			jn.sendToSeed(now, i, jn.roster.Cluster, out)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package layouts
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// AdvancePhase ends the current phase of a layout change when the members' records allow
+// it.
+func (pl *Planner) AdvancePhase() {
+	t, rev := pl.topology, &pl.topology.Revision
+	if !pl.roster.IsDurable() || !pl.phaseInputs.Update(pl.roster.Revision.Records, rev.Layouts, rev.Decisions, rev.Others) {
+		return
+	}
+	switch t.Layouts.Phase {
+	case core.PhaseCopy:
+		switch next := t.Layouts.Live[1]; {
+		case t.Decisions.Moved == next.Name(), t.Decisions.Number == 0 && pl.AllSynced(next):
+			t.SetLayouts(core.LayoutState{Live: t.Layouts.Live, Phase: core.PhaseMoved})
+		case t.Decisions.Cancelled == next.Name():
+			pl.goBack()
+		}
+	case core.PhaseMoved:
+		if pl.readsRetired(t.Layouts.Live[0]) {
+			t.SetLayouts(core.LayoutState{Live: t.Layouts.Live[1:], Phase: core.PhaseDone})
+		}
+	case core.PhaseNone, core.PhaseDone:
+	}
+}
+
+// goBack ends a cancelled layout change. The next layout has the owners from before the
+// change. They have all writes, because a write needs W owners in both live layouts.
+func (pl *Planner) goBack() {
+	old, cancelled := pl.topology.Layouts.Live[0], pl.topology.Layouts.Live[1]
+	back, err := old.Plan(cancelled.Name().Number+1, old.Members(), old.Replicas())
+	if err != nil {
+		pl.counters.Failed++
+		return
+	}
+	pl.topology.SetLayouts(core.LayoutState{Live: []*ring.Layout{back}, Phase: core.PhaseDone})
+}
+
+// AllSynced reports whether each member of the layout has copied all partitions that it
+// gained in this layout, and is filled if the change waits for that.
+func (pl *Planner) AllSynced(l *ring.Layout) bool {
+	mustBeFilled := WaitsForFilled(pl.topology.Layouts.Live[0], l, &pl.topology.Decisions)
+	for _, member := range l.Members() {
+		rec, ok := pl.roster.Record(member.ID)
+		if !ok && pl.roster.IsGone(member.ID, l) {
+			continue
+		}
+		if bug.On(bug.SyncedByNumber) && ok && rec.Synced.Number == l.Name().Number {
+			continue
+		}
+		if !ok || rec.Synced != l.Name() || mustBeFilled && rec.Fill.IsFilling() {
+			return false
+		}
+	}
+	return true
+}
+
+// readsRetired reports whether reads by the old layout can no longer succeed, because
+// fewer than R owners of each partition would answer them. Owners that were removed are not
+// waited for.
+func (pl *Planner) readsRetired(old *ring.Layout) bool {
+	if bug.On(bug.RetireAtOnce) || pl.comesFromOtherSite(old) {
+		return true
+	}
+	n := old.OwnerCount()
+	need := n - old.ReadQuorum(pl.cfg.R) + 1
+	stamp := pl.topology.Layouts.Stamp()
+	gone := slices.ContainsFunc(old.Members(), func(member ring.Member) bool { return pl.roster.IsGone(member.ID, old) })
+	var refusing []id.Node // members that refuse such reads, sorted
+	for _, member := range old.Members() {
+		if rec, ok := pl.roster.Record(member.ID); ok && !rec.Stamp.Older(stamp) {
+			refusing = append(refusing, member.ID)
+		}
+	}
+	for p := range old.Partitions() {
+		confirmed, left := 0, 0
+		for _, owner := range old.Owners(ring.Partition(p)) {
+			if _, ok := slices.BinarySearch(refusing, owner); ok {
+				confirmed++
+			}
+			if !gone || !pl.roster.IsGone(owner, old) {
+				left++
+			}
+		}
+		if confirmed < min(need, left) {
+			return false
+		}
+	}
+	return true
+}
+
+// Blocking returns the suspected and dead members that the layout change waits
+// for.
+func (pl *Planner) Blocking() []id.Node {
+	var blocks func(core.Member) bool
+	var members []ring.Member
+	live, stamp := pl.topology.Published.Live, pl.topology.Published.Stamp()
+	switch pl.topology.Published.Phase {
+	case core.PhaseCopy:
+		members, blocks = live[1].Members(), func(rec core.Member) bool { return rec.Synced != live[1].Name() }
+	case core.PhaseMoved:
+		members, blocks = live[0].Members(), func(rec core.Member) bool { return rec.Stamp.Older(stamp) }
+	case core.PhaseNone, core.PhaseDone:
+		return nil
+	}
+	var blocking []id.Node
+	for _, member := range members {
+		if p, ok := pl.roster.Peer(member.ID); ok && p.Health.Status != core.Alive && blocks(p.Record) {
+			blocking = append(blocking, member.ID)
+		}
+	}
+	return blocking
+}

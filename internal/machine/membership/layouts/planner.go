@@ -1,0 +1,241 @@
+package layouts
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/health"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/revision"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// Config has the settings of a Planner, as in membership.Config.
+type Config struct {
+	Shards, R         int
+	LayoutDelay       time.Duration
+	LayoutAuto, Spare bool
+}
+
+// Planner creates the next layouts of this node's site. Only its methods change the fields,
+// except that the caller stores the reports.
+type Planner struct {
+	Reports []core.ShardReport // the latest one of each shard
+	// HasLeft says that this node has left the cluster: it is leaving, and has delivered all its
+	// data. The disk knows it too, so that the node joins again as an empty one when it is started
+	// again.
+	HasLeft bool
+	PlanAt  time.Duration // when to plan a layout; core.Never: not needed
+	// Proposed is the layout that this node has planned, until the voters have decided on it.
+	// Revision counts its changes.
+	Proposed *ring.Layout
+	Revision uint64
+
+	cfg      Config
+	topology *topology.Topology
+	health   *health.Monitor
+	roster   *roster.Roster
+	counters *core.GossipCounters
+
+	wanted      []ring.Member // members of the next layout, sorted by ID
+	satisfied   bool          // the current layout has the wanted members and copies
+	wantedSince time.Duration // time of the latest change of wanted or of the published layouts
+
+	wantedInputs   revision.Seen // of wanted and satisfied
+	proposalInputs revision.Seen // of Proposed
+	published      revision.Seen // the layouts of wantedSince
+	phaseInputs    revision.Seen // of the latest check whether the phase can end
+}
+
+// New returns a Planner. hasLeft is what the store says.
+func New(cfg Config, hasLeft bool, t *topology.Topology, h *health.Monitor, r *roster.Roster, counters *core.GossipCounters) *Planner {
+	return &Planner{
+		Reports: make([]core.ShardReport, cfg.Shards), HasLeft: hasLeft, PlanAt: core.Never,
+		cfg: cfg, topology: t, health: h, roster: r, counters: counters,
+	}
+}
+
+// ForgetReports forgets the reports of the shards, because this node has another cluster.
+func (pl *Planner) ForgetReports() { clear(pl.Reports) }
+
+// Plan plans the next layout when it is due, and makes it live when the voters allow it. A node
+// whose disk is not confirmed plans none.
+func (pl *Planner) Plan(now core.Now, diskConfirmed bool) {
+	t := pl.topology
+	if pl.published.Update(t.Revision.Published) {
+		pl.wantedSince = now.Mono
+	}
+	if pl.wantedInputs.Update(pl.roster.Revision.Members, t.Revision.Layouts, t.Revision.Decisions) {
+		if wanted := wantedMembers(pl.roster.All(), t.Site, &t.Decisions, t.Layouts.Newest(), pl.cfg.LayoutAuto); !slices.Equal(wanted, pl.wanted) {
+			pl.wanted, pl.wantedSince = wanted, now.Mono
+		}
+		pl.satisfied = len(t.Layouts.Live) == 0 || IsWanted(t.Layouts.Live[0], pl.wanted, &t.Decisions)
+	}
+	if pl.proposalInputs.Update(t.Revision.Layouts, t.Revision.Decisions) && pl.Proposed != nil {
+		pl.begin(pl.Proposed)
+		pl.propose(nil)
+	}
+	if pl.PlanAt = pl.planTime(now, diskConfirmed); now.Mono < pl.PlanAt {
+		return
+	}
+	pl.PlanAt = core.Never
+	switch next, err := pl.next(); {
+	case err != nil:
+		pl.counters.Failed++
+		pl.wantedSince = now.Mono // try again after LayoutDelay
+	case !pl.begin(next):
+		pl.propose(next)
+	}
+}
+
+func (pl *Planner) propose(next *ring.Layout) {
+	pl.Proposed = next
+	pl.Revision++
+}
+
+// begin makes a plan live beside the current layout if the voters allow it, and reports whether it
+// did. A cluster without decisions has nodes of older releases, which cannot vote.
+func (pl *Planner) begin(next *ring.Layout) bool {
+	t := pl.topology
+	allowed := t.Decisions.AllowsPlan(next.Name()) || t.Decisions.Number == 0 || bug.On(bug.PlanAlone)
+	if !allowed || len(t.Layouts.Live) == 0 || next.Parent() != t.Layouts.Live[0].Name() || t.Layouts.Newest().Name().Compare(next.Name()) >= 0 {
+		return false
+	}
+	pl.counters.Plans++
+	t.SetLayouts(core.LayoutState{Live: []*ring.Layout{t.Layouts.Live[0], next}, Phase: core.PhaseCopy})
+	return true
+}
+
+// next returns the layout after the current one. If the voters have allowed a plan that this node
+// has not got, it is that plan, or one with a higher number.
+func (pl *Planner) next() (*ring.Layout, error) {
+	current, d := pl.topology.Layouts.Live[0], &pl.topology.Decisions
+	highest := max(pl.topology.MaxNumber, d.Moved.Number)
+	if d.HasReplaced(current.Name()) {
+		if same, err := Next(current, d.Cancelled.Number, d, pl.wanted); err == nil && d.AllowsPlan(same.Name()) {
+			return same, nil
+		}
+		highest = max(highest, d.Cancelled.Number+1) // goBack takes this number
+	}
+	return Next(current, highest+1, d, pl.wanted)
+}
+
+// planTime returns when this node plans the next layout. It returns core.Never if no new
+// layout is needed or this node must not plan.
+func (pl *Planner) planTime(now core.Now, diskConfirmed bool) time.Duration {
+	t := pl.topology
+	if pl.Proposed != nil || !diskConfirmed || !pl.roster.IsDurable() || t.MaxNumber == math.MaxUint64 || t.Forming() {
+		return core.Never
+	}
+	replaced := t.Layouts.Phase == core.PhaseCopy && t.Decisions.HasReplaced(t.Layouts.Newest().Name())
+	if !replaced && (t.Layouts.Phase != core.PhaseDone || pl.satisfied) {
+		return core.Never
+	}
+	current := t.Layouts.Live[0]
+	if len(pl.wanted) == 0 || t.FillsSite(current, &t.Decisions) || pl.isBehind(current) {
+		return core.Never
+	}
+	rank := slices.IndexFunc(current.Members(), func(r ring.Member) bool { return r.ID == pl.roster.Self.ID })
+	if rank < 0 || !pl.canPlan(now, current) {
+		return core.Never
+	}
+	return pl.wantedSince + pl.cfg.LayoutDelay*time.Duration(1+rank)
+}
+
+// isBehind reports whether reads have moved to a later layout, which a peer may have. If all disks
+// with that layout are lost, the cluster goes on from the current one.
+func (pl *Planner) isBehind(current *ring.Layout) bool {
+	d := &pl.topology.Decisions
+	return d.HasMovedPast(current.Name()) && !bug.On(bug.PlanBehind) && slices.ContainsFunc(pl.roster.Peers, func(p *roster.Peer) bool {
+		return p.Record.Site == pl.topology.Site && (p.Decided < d.Number || !d.HasMovedPast(p.Stamp.Layout))
+	})
+}
+
+// canPlan reports whether this node knows enough to plan a layout. It must know each
+// member of the current layout and hear from more than half of them, and none of these
+// may have a newer layout or newer decisions. Removed members do not count.
+//
+// A node that has just joined may have the layout before it has all members' records, and
+// its plan would remove the unknown members. A node that was disconnected may have an old
+// layout. Its plan would replace the one that the others copy.
+func (pl *Planner) canPlan(now core.Now, current *ring.Layout) bool {
+	heard, members := 0, 0
+	for _, member := range current.Members() {
+		if pl.roster.IsGone(member.ID, current) {
+			continue
+		}
+		members++
+		if member.ID == pl.roster.Self.ID {
+			heard++
+			continue
+		}
+		p, ok := pl.roster.Peer(member.ID)
+		if !ok {
+			return false
+		}
+		if !p.Health.EverHeard || now.Mono-p.Health.LastHeard > pl.health.SilenceTimeout() {
+			continue
+		}
+		if pl.topology.Layouts.Stamp().Older(p.Stamp) || p.Decided > pl.topology.Decisions.Number {
+			return false
+		}
+		heard++
+	}
+	return 2*heard > members
+}
+
+// UpdateSelf updates this node's own record from the shards' reports. votes says whether it votes on guarded keys.
+func (pl *Planner) UpdateSelf(votes bool) {
+	newest := pl.topology.Published.Newest()
+	if newest == nil || !pl.roster.IsPublished() {
+		return
+	}
+	stamp, self := pl.topology.Published.Stamp(), pl.roster.Self
+	all := func(has func(core.ShardReport) bool) bool {
+		return !slices.ContainsFunc(pl.Reports, func(r core.ShardReport) bool { return !has(r) })
+	}
+	if all(func(r core.ShardReport) bool { return r.Stamp == stamp }) {
+		self.Stamp = stamp
+	}
+	if all(func(r core.ShardReport) bool { return r.Synced == newest.Name() }) {
+		self.Synced = newest.Name()
+	}
+	self.Delivered = all(func(r core.ShardReport) bool {
+		return r.Stamp == stamp && r.UnownedPartitions == 0 && r.Hints.Records == 0
+	})
+	pl.HasLeft = pl.finishedLeaving(self.Delivered, votes)
+	self.State = pl.ownState(self.Stamp)
+	pl.roster.SetSelf(self)
+}
+
+// finishedLeaving reports whether this node was told to leave, and has no data any more. This does not end
+// while its shards adopt a further layout, because the node may be stopped at any time.
+func (pl *Planner) finishedLeaving(delivered, votes bool) bool {
+	if pl.topology.Published.HasPartitions(pl.roster.Self.ID) || !pl.topology.Decisions.IsLeaving(pl.roster.Self.Disk()) {
+		return false
+	}
+	if pl.HasLeft {
+		return !slices.ContainsFunc(pl.Reports, func(r core.ShardReport) bool { return r.UnownedPartitions+int(r.Hints.Records) > 0 })
+	}
+	return delivered && pl.topology.Published.Phase == core.PhaseDone && (!votes || pl.mayTakeVoteAway())
+}
+
+// ownState returns this node's state in the cluster. It is active when all shards use a
+// layout in which the node answers reads.
+func (pl *Planner) ownState(adopted core.Stamp) core.State {
+	switch {
+	case pl.HasLeft:
+		return core.Left
+	case pl.topology.Decisions.IsLeaving(pl.roster.Self.Disk()):
+		return core.Leaving
+	case !adopted.IsZero() && pl.topology.Published.Reading().Has(pl.roster.Self.ID):
+		return core.Active
+	case pl.cfg.Spare && !pl.topology.Published.Newest().Has(pl.roster.Self.ID):
+		return core.Leaving // as nodes of older releases call a member that wants no partitions
+	}
+	return core.Joining
+}

@@ -1,0 +1,277 @@
+package membership
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/diskage"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/filling"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/guarding"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/health"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/joining"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/layouts"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/revision"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/upkeep"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/voting"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/histogram"
+)
+
+// Machine is the membership state machine of one node. One event loop owns it.
+type Machine struct {
+	cfg      Config
+	store    core.Store
+	rng      *rand.Rand          // shared by all parts
+	counters core.GossipCounters // likewise
+
+	topology *topology.Topology
+	health   *health.Monitor
+	roster   *roster.Roster
+	disk     *diskage.Disk
+	gossip   *gossip.Gossip
+	planner  *layouts.Planner
+	voting   *voting.Voting
+	guarding *guarding.Guarding
+	filling  *filling.Filling
+	upkeep   *upkeep.Upkeep
+	joiner   *joining.Joiner
+
+	started bool
+	now     time.Duration // time of the latest step
+	written written
+	batches batches
+
+	viewInputs   revision.Seen       // of the latest View
+	statuses     []core.MemberStatus // the members as Status returns them
+	statusInputs revision.Seen       // of statuses
+}
+
+// New returns a Machine with the state that the store has from earlier starts. It returns
+// an error if a record is damaged or the Config is invalid.
+func New(cfg Config, store core.Store) (*Machine, error) {
+	if err := cfg.validate(); err != nil {
+		return nil, err
+	}
+	s, err := stored.Load(store)
+	if err != nil {
+		return nil, err
+	}
+	self := initialRecord(&cfg)
+	self.Incarnation, self.Site, self.Renewed = s.Incarnation, s.Site, s.Guard.Renewed
+	m := &Machine{cfg: cfg, store: store, rng: core.Stream(cfg.Seed, fmt.Sprintf("membership %s %x", cfg.Self, cfg.Start))}
+	count := &m.counters
+	count.Durations = histogram.New(cfg.Buckets)
+	m.topology = topology.New(topology.Site{Name: s.Site, Layouts: s.Layouts, Decisions: s.Decisions}, s.Sites, count)
+	m.health = health.New(cfg.health(), m.topology.Agreed)
+	m.roster = roster.New(s.Cluster, self, s.Members, m.topology, m.health, m.rng, count)
+	m.disk = diskage.New(diskage.Config{GossipInterval: cfg.GossipInterval, ForceServe: cfg.ForceServe}, s, m.roster, m.health, count)
+	m.gossip = gossip.New(cfg.GossipInterval, m.topology, m.health, m.roster, m.disk, m.rng, count)
+	m.planner = layouts.New(layouts.Config{Shards: cfg.Shards, R: cfg.R, LayoutDelay: cfg.LayoutDelay, LayoutAuto: cfg.LayoutAuto, Spare: cfg.Spare},
+		s.Left, m.topology, m.health, m.roster, count)
+	m.voting = voting.New(s.Votes, m.topology, m.roster, m.gossip, m.rng, count)
+	m.guarding = guarding.New(s.Guard, m.topology, m.roster, m.disk)
+	m.filling = filling.New(s.Fill, cfg.AntiEntropy, m.topology, m.roster)
+	m.upkeep = upkeep.New(m.topology, m.health, m.roster, m.disk, m.planner, m.voting, m.guarding)
+	m.joiner = joining.New(joining.Config{GossipInterval: cfg.GossipInterval, Seeds: cfg.Seeds, Expect: cfg.Expect, Spare: cfg.Spare},
+		store, m.topology, m.health, m.roster, m.gossip, m.rng, count)
+	m.written = written{indexed: s.Indexed.Begin(s.Incarnation), left: s.Left}
+	m.written.layouts.Update(m.topology.Revision.Layouts)
+	m.written.decisions.Update(m.topology.Revision.Decisions)
+	return m, nil
+}
+
+// Begin starts the machine. Call it once. The node continues in the cluster that it
+// knows, or forms one, or starts to ask its seeds.
+func (m *Machine) Begin(now core.Now, out *core.Out) {
+	if m.planner.HasLeft {
+		out.Failed = core.ErrRemoved
+		return
+	}
+	m.started = true
+	m.health.Begin(now)
+	m.roster.Begin()
+	m.disk.Begin(now)
+	m.gossip.Schedule(now)
+	if m.joiner.FormsAlone() {
+		m.formCluster([]core.Member{m.roster.Self}, out)
+	}
+	m.finishStep(now, out)
+}
+
+// finishStep ends each step. Each part sees what the parts before it have changed. The writes
+// come before the messages, so that a change of the identity holds these back.
+func (m *Machine) finishStep(now core.Now, out *core.Out) {
+	if !m.started {
+		return
+	}
+	m.now = now.Mono
+	m.health.Advance(now, out)
+	m.guarding.Advance(m.planner.Reports)
+	m.filling.Advance(now, m.planner.Reports)
+	m.planner.UpdateSelf(m.guarding.Newest.Guard.Has(m.cfg.Self))
+	m.changeSite(now)
+	m.planner.AdvancePhase()
+	m.advanceFounding(now, out)
+	m.planner.Plan(now, m.disk.Confirmed)
+	if m.roster.CanSend() {
+		m.upkeep.Advance(now)
+		m.voting.Advance(now, &m.upkeep.Wanted, out)
+	}
+	m.joiner.FinishJoins(now, out)
+	m.disk.Advance(now, m.guarding.Newest.Guard != nil)
+	m.persist(now, out)
+	if m.roster.CanSend() {
+		m.joiner.AskSeeds(now, out)
+		if m.gossip.Advance(now, out) {
+			m.afterRound(now, out)
+		}
+	}
+	if m.roster.CanSend() { // false if afterRound has raised the incarnation
+		m.gossip.SendProbes(now, out)
+	}
+}
+
+// afterRound does the periodic work that follows each regular round of gossip.
+func (m *Machine) afterRound(now core.Now, out *core.Out) {
+	m.joiner.AfterRound(now, out)
+	if m.roster.CheckDuplicate(now) {
+		m.disk.DuplicateEnded(now)
+	}
+	m.health.JudgeClock(now)
+	m.health.RefreshLatencies(now)
+	if m.topology.Agreed() < core.FormatNewest {
+		m.gossip.AskFormats(now, out)
+	}
+	m.upkeep.WatchTrial(now)
+	m.persistIdentity(out)
+}
+
+// Next returns when to call Tick. ok is false if nothing is due at any time.
+func (m *Machine) Next() (mono time.Duration, ok bool) {
+	if !m.started {
+		return 0, false
+	}
+	next := min(m.health.StatusDue, m.disk.Next(), m.joiner.Next())
+	if m.roster.CanSend() {
+		next = min(next, m.health.BreakersDue, m.gossip.Next(), m.planner.PlanAt, m.voting.Next(&m.upkeep.Wanted), m.upkeep.Next())
+	}
+	return next, next != core.Never
+}
+
+// Tick does everything that is due at this time.
+func (m *Machine) Tick(now core.Now, out *core.Out) {
+	m.gossip.DetectStall(now)
+	m.finishStep(now, out)
+}
+
+// Report takes the shards' reports about peers: latencies, results of requests, and
+// stamps that are newer than this node's.
+func (m *Machine) Report(now core.Now, reports []core.PeerReport, out *core.Out) {
+	m.gossip.DetectStall(now)
+	for _, r := range reports {
+		p, found := m.roster.Peer(r.Peer)
+		if !found {
+			continue
+		}
+		m.health.Report(now, p.Health, r)
+		m.disk.NoteVoted(r.Peer, r.Voted)
+		if m.topology.StampOf(p.Record.Site).Older(r.Ahead) || r.GuardAhead {
+			m.gossip.SendExtra(now, p, out)
+		}
+	}
+	m.finishStep(now, out)
+}
+
+// Shard takes a shard's report about the layout that it uses and the partitions that it
+// has copied.
+func (m *Machine) Shard(now core.Now, r core.ShardReport, out *core.Out) {
+	m.gossip.DetectStall(now)
+	if r.Shard >= 0 && r.Shard < len(m.planner.Reports) {
+		m.planner.Reports[r.Shard] = r
+		if r.NeedsFormat > m.topology.Agreed() {
+			m.upkeep.RequestWaits()
+			m.gossip.AskFormats(now, out)
+		}
+		if r.Guarded.Needs != 0 {
+			m.upkeep.RequestWaits()
+		}
+	}
+	m.finishStep(now, out)
+}
+
+// SendFailed tells the machine that a message was certainly not sent. The next round
+// sends a new one.
+func (m *Machine) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	m.gossip.DetectStall(now)
+	if p, ok := m.roster.Peer(e.To); ok {
+		m.gossip.HandleResult(now, p, e, core.PeerReport{Failed: 1})
+	}
+	m.finishStep(now, out)
+}
+
+// Join makes this node a member of its seeds' cluster. The reply comes when the node has
+// stored the cluster, members and layouts durably, or has failed to join.
+func (m *Machine) Join(now core.Now, q *core.Request, out *core.Out) {
+	m.gossip.DetectStall(now)
+	m.joiner.Join(now, q, out)
+	m.finishStep(now, out)
+}
+
+// Change handles an operator's request to change the cluster. The reply comes when the change
+// is decided or refused.
+func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
+	m.gossip.DetectStall(now)
+	c := voting.Change{Request: q}
+	st := m.Status()
+	for _, n := range q.Change.Nodes {
+		if rec, ok := m.roster.Record(n); ok && (q.Change.Kind == core.RemoveNodes || q.Change.Kind == core.ReplaceNode) && m.roster.IsDead(n) && q.Change.Force {
+			c.Lost = append(c.Lost, rec.Disk())
+		}
+	}
+	c.Apply = func(s decision.State) (decision.State, []string, string) {
+		if q.Change.Kind == core.AcceptLoss { // the next owners may not be decided yet
+			if next := m.guarding.Next(0); next != nil {
+				s = m.guarding.Change(next)(s)
+			}
+		}
+		return operator.Apply(&st, now.Wall, q.Change, s)
+	}
+	refuse := func(code core.Code, why string) {
+		out.Replies = append(out.Replies, core.Reply{Request: q, Result: core.Result{Code: code}, Detail: why})
+	}
+	switch {
+	case m.roster.Cluster == 0 || len(m.topology.Published.Live) == 0:
+		refuse(core.CodeNotReady, "this node is in no cluster yet")
+	case m.topology.Forming():
+		refuse(core.CodeNotReady, "this node waits for "+m.joiner.DescribeForming())
+	case m.health.NonVoter() != "":
+		refuse(core.CodeRefused, fmt.Sprintf("%s runs an older release, which does not know this operation; upgrade all nodes first", m.health.NonVoter()))
+	case len(q.Change.Copies) > 0 && m.health.Format() < core.FormatSites:
+		refuse(core.CodeRefused, "some members may run a release that does not know datacentres with their own copies; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
+	default:
+		m.voting.Add(now, c, out)
+	}
+	m.finishStep(now, out)
+}
+
+// AnnounceStop tells the peers that this process stops.
+func (m *Machine) AnnounceStop(now core.Now, out *core.Out) {
+	m.gossip.DetectStall(now)
+	m.gossip.AnnounceStop(now, out)
+	m.disk.WriteVotedSoon()
+	m.finishStep(now, out)
+}
+
+// Count adds this machine's counters to the given ones.
+func (m *Machine) Count(to *core.Counters) {
+	own := core.Counters{Gossip: m.counters}
+	own.Limits[core.LimitMembers] = m.roster.Full
+	to.Add(&own)
+}

@@ -1,0 +1,205 @@
+package operator
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// maxSiteBytes limits the name of a datacentre with its own copies. Nodes cannot read a decision with a name that is
+// much longer.
+const maxSiteBytes = 63
+
+// setCopies changes the number of copies in each datacentre. The first time it divides the cluster into sites.
+func (a *applier) setCopies() {
+	all := slices.Clone(a.change.Copies)
+	slices.SortFunc(all, func(x, y core.Copies) int { return strings.Compare(x.Datacentre, y.Datacentre) })
+	for i, c := range all {
+		switch {
+		case c.Datacentre == "":
+			a.refuse("a datacentre has no name; write for example eu=3,us=3")
+		case len(c.Datacentre) > maxSiteBytes:
+			a.refuse("the name of datacentre %.20s… has %d bytes; at most %d are allowed", c.Datacentre, len(c.Datacentre), maxSiteBytes)
+		case !utf8.ValidString(c.Datacentre):
+			a.refuse("the name of datacentre %q is not valid UTF-8", c.Datacentre)
+		case c.Replicas < 1 || c.Replicas > ring.MaxReplicas:
+			a.refuse("%d copies in %s; 1 to %d are allowed", c.Replicas, c.Datacentre, ring.MaxReplicas)
+		case i > 0 && all[i-1].Datacentre == c.Datacentre:
+			a.refuse("datacentre %s is named twice", c.Datacentre)
+		case i == decision.MaxSites:
+			a.refuse("%d datacentres; at most %d are allowed", len(all), decision.MaxSites)
+		}
+	}
+	if a.refusal != "" || !a.allPlaced(all) {
+		return
+	}
+	if a.state.Home == "" {
+		a.state.Home = a.largestDatacentre(all)
+		a.state.Format = max(a.state.Format, uint32(core.FormatSites))
+	}
+	for _, c := range all {
+		a.setCopiesOf(c)
+	}
+}
+
+// setCopiesOf changes the number of copies in one datacentre.
+func (a *applier) setCopiesOf(c core.Copies) {
+	if c.Datacentre == a.state.Home {
+		a.state.Replicas, a.state.Quorums = c.Replicas, ring.Majority(c.Replicas)
+		a.noteCopies()
+		return
+	}
+	self := a.st.Member(a.st.Self)
+	switch copies, has := a.copiesIn(c.Datacentre); {
+	case self == nil || len(a.st.Sites) > 0 && a.st.Sites[0].Name < self.Site:
+		a.refuse("%s is a node of %s; ask a node of the first datacentre, for example at %s", a.st.Self, a.state.Home, a.firstAddr())
+	case has && copies != c.Replicas:
+		a.refuse("the nodes of %s decide on its copies; ask one of them", c.Datacentre)
+	case has:
+		a.note("%s has its own copies already", c.Datacentre)
+	default:
+		a.state = a.state.WithSite(decision.Site{Datacentre: c.Datacentre, Replicas: c.Replicas, Quorums: ring.Majority(c.Replicas)})
+		if n := a.countIn(c.Datacentre); n < c.Replicas {
+			a.note("%s has %d nodes and needs %d; it gets its copies when it has them", c.Datacentre, n, c.Replicas)
+		}
+	}
+}
+
+// copiesIn returns the number of copies in another datacentre. has is false if it has none of its own yet, or any more.
+func (a *applier) copiesIn(datacentre string) (copies int, has bool) {
+	if s := a.st.SiteIn(datacentre); s != nil {
+		return s.Decisions.Replicas, true
+	}
+	s, _ := a.state.FindSite(datacentre)
+	return s.Replicas, len(s.Founders) > 0 && !a.st.IsRemovedSite(s.Name())
+}
+
+// allPlaced reports whether each member belongs to a datacentre that has copies or gets them.
+func (a *applier) allPlaced(all []core.Copies) bool {
+	self := a.st.Member(a.st.Self)
+	for _, m := range a.st.Members {
+		_, removed := a.state.FindRemoved(m.Disk())
+		if removed || a.state.IsLeaving(m.Disk()) || self != nil && m.Site != self.Site {
+			continue
+		}
+		if m.Datacentre == "" {
+			a.refuse("%s has no datacentre; start it with --datacentre", m.ID)
+			return false
+		}
+		_, known := a.state.FindSite(m.Datacentre)
+		known = known || a.st.SiteIn(m.Datacentre) != nil
+		if !known && m.Datacentre != a.state.Home && !slices.ContainsFunc(all, func(c core.Copies) bool { return c.Datacentre == m.Datacentre }) {
+			a.refuse("%s is in datacentre %s, which would have no copies; name it too, or let the node leave", m.ID, m.Datacentre)
+			return false
+		}
+	}
+	return true
+}
+
+// largestDatacentre returns the datacentre whose nodes own the most partitions. It keeps the present layout, so the
+// least data moves.
+func (a *applier) largestDatacentre(all []core.Copies) (home string) {
+	most := -1
+	for _, c := range all {
+		load := 0
+		for _, m := range a.st.Members {
+			if m.Datacentre == c.Datacentre {
+				load += a.layout.Load(m.ID)
+			}
+		}
+		if load > most {
+			home, most = c.Datacentre, load
+		}
+	}
+	return home
+}
+
+// countIn returns the number of members in a datacentre.
+func (a *applier) countIn(datacentre string) (n int) {
+	for _, m := range a.st.Members {
+		if m.Datacentre == datacentre && !a.state.IsLeaving(m.Disk()) {
+			n++
+		}
+	}
+	return n
+}
+
+// removeDatacentre removes a datacentre that is lost for good: its site, with all disks that ever belonged to it, and those
+// of its nodes that wait in this site.
+func (a *applier) removeDatacentre(name string) {
+	lost := a.st.SiteIn(name)
+	site, planned := a.state.FindSite(name)
+	before := len(a.state.Removed)
+	for i := range a.st.Members {
+		if m := &a.st.Members[i]; (m.Datacentre == name || lost != nil && m.Site == lost.Name) && !a.removeWith(m, name, lost) {
+			return
+		}
+	}
+	switch {
+	case lost == nil && !planned && a.isRemovedDatacentre(name):
+		a.note("%s is removed already", name)
+		return
+	case lost == nil && !planned:
+		a.refuse("there is no datacentre %s with its own copies", name)
+		return
+	case !a.change.Force && (lost != nil || len(a.state.Removed) > before):
+		a.refuse("writes that only %s has would be lost, and its nodes could not return with their data; start them again, or use --force if they are lost for good", name)
+		return
+	case lost != nil && bug.On(bug.RemovalsEnd):
+		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: lost.Name, Datacentre: name})
+	case lost != nil:
+		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: lost.Name, Datacentre: name}).WithRemovalsOf(&lost.Decisions)
+	}
+	if len(site.Founders) > 0 {
+		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: site.Name(), Datacentre: name})
+	}
+	a.state = a.state.WithoutSite(name)
+	a.mayLoseGuarded()
+}
+
+// isRemovedDatacentre reports whether the nodes of this site have removed a datacentre.
+func (a *applier) isRemovedDatacentre(name string) bool {
+	return slices.ContainsFunc(a.state.RemovedSites, func(r decision.RemovedSite) bool { return r.Datacentre == name })
+}
+
+// removeWith removes a member with a datacentre, and reports whether that is possible. Nodes of other datacentres may wait
+// in the lost site for copies of their own. They have no data, and join again by themselves.
+func (a *applier) removeWith(m *core.MemberStatus, datacentre string, lost *core.Site) bool {
+	here := lost == nil || m.Site != lost.Name
+	waits := m.Datacentre != datacentre && m.Delivered && !lost.Layouts.HasPartitions(m.ID)
+	switch {
+	case here && (a.layout.Has(m.ID) || datacentre == a.state.Home):
+		a.refuse("%s has the same copies as this node; remove its nodes one by one", m.ID)
+		return false
+	case (m.Status == core.Alive || m.Status == core.Suspected) && !waits:
+		a.refuse("%s is %v; a datacentre can be removed when none of its nodes answers", m.ID, m.Status)
+		return false
+	case m.Datacentre == datacentre:
+		a.state = a.state.WithRemoved(decision.Removal{Disk: m.Disk()})
+	}
+	return true
+}
+
+// firstAddr returns the address of a node of the first datacentre.
+func (a *applier) firstAddr() string {
+	for _, m := range a.st.Members {
+		if m.Site == a.st.Sites[0].Name {
+			return m.Addr
+		}
+	}
+	return "any of its addresses"
+}
+
+// getsFirstCopies reports whether the datacentre of this node still copies its first layout from another one.
+func (a *applier) getsFirstCopies() bool {
+	self := a.st.Member(a.st.Self)
+	return self != nil && len(a.st.Layouts.Live) == 2 && !slices.ContainsFunc(a.st.Layouts.Live[0].Members(), func(member ring.Member) bool {
+		m := a.st.Member(member.ID)
+		return m == nil || m.Site == self.Site
+	})
+}

@@ -1,0 +1,141 @@
+package operator
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// stopTime is how long a node may take from the permission to stop until its end. If it still
+// runs then, others may stop.
+const stopTime = 2 * time.Minute
+
+// stop lets a node stop for a short time, if the cluster can be without it. The node may return with an empty disk, so
+// it must not have the last copy of anything.
+func (a *applier) stop(n id.Node) {
+	m, ok := a.find(n)
+	if !ok {
+		return
+	}
+	if by := a.state.Stop; by.Node != "" && by.Node != n && a.mayStillStop(by) {
+		a.refuse("%s may stop until %s; wait until it is back", by.Node, time.Unix(0, by.Until).UTC().Format(time.RFC3339))
+		return
+	}
+	permission := decision.Stop{Node: n, Start: m.Start, Until: int64(a.wall + stopTime)}
+	switch {
+	case m.Status != core.Alive && !m.Stopped:
+		a.refuse("%s does not answer", n)
+	case m.Fill.IsFilling():
+		if a.isOnlyUnfilled(n) && a.hasMajoritiesWithout(n) {
+			a.state.Stop = permission
+		}
+	case a.st.Layouts.Phase != core.PhaseDone:
+		a.refuse("partitions are being copied to new owners; wait until the layout is stable")
+	case !m.Delivered:
+		a.refuse("%s stores writes that other nodes have missed, and may be the only one that has them; wait until the others have got them", n)
+	case !a.hasQuorumsWithout(n), !a.hasMajoritiesWithout(n), !a.hasCompared(&m):
+	default:
+		a.state.Stop = permission
+	}
+}
+
+// isOnlyUnfilled reports whether no other owner of a node's partitions is unfilled. Two such owners may be the only ones
+// that have a write (scenario two-unfilled-stop).
+func (a *applier) isOnlyUnfilled(n id.Node) bool {
+	l := a.st.Layouts.Reading()
+	for p := range ring.Partition(l.Partitions()) {
+		for _, o := range l.Owners(p) {
+			if m := a.st.Member(o); o != n && l.Owns(n, p) && m != nil && m.Fill.IsFilling() && !bug.On(bug.StopBesideUnfilled) {
+				a.refuse("%s and %s both have new disks, and may be the only nodes that have some writes; wait until one of them is filled", n, o)
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// hasCompared reports whether a member has compared its partitions with the other owners since a disk was last lost. That
+// disk may have had the only other copy of a write, as a hint (scenario lost-hint-then-stop).
+func (a *applier) hasCompared(m *core.MemberStatus) bool {
+	disks := core.DisksDigest(a.layout, func(n id.Node) uint64 {
+		if member := a.st.Member(n); member != nil {
+			return member.Instance
+		}
+		return 0
+	})
+	if m.Compared == 0 || m.Compared == disks || !a.layout.HasFallbacks() || !a.layout.Has(m.ID) || bug.On(bug.StopUncompared) {
+		return true
+	}
+	a.refuse("%s has not compared its data with the other owners since the nodes or their disks have changed, and may be the only one that has some writes; wait until it has done so", m.ID)
+	return false
+}
+
+// describeFilling says how far a member's new disk is filled.
+func describeFilling(m *core.MemberStatus) string {
+	return fmt.Sprintf("it has a new disk, and must still copy %d of %d partitions", m.Fill.Left, m.Fill.Partitions)
+}
+
+// mayStillStop reports whether a node that may stop has not returned yet. It has returned when it can
+// be reached too: its name may still lead to the address that it had before.
+func (a *applier) mayStillStop(s decision.Stop) bool {
+	m := a.st.Member(s.Node)
+	if m == nil {
+		return false
+	}
+	if m.Start != s.Start { // it has restarted
+		return m.Status != core.Alive || !m.Reached
+	}
+	return int64(a.wall) < s.Until || m.Stopped
+}
+
+// hasQuorumsWithout reports whether each partition keeps its quorums without a node. Owners that are not filled count as
+// missing.
+func (a *applier) hasQuorumsWithout(n id.Node) bool {
+	l := a.layout
+	need := max(l.ReadQuorum(a.st.Quorums.R), l.WriteQuorum(a.st.Quorums.W))
+	for p := range ring.Partition(l.Partitions()) {
+		if !l.Owns(n, p) {
+			continue
+		}
+		var silent, reasons []string
+		left := l.OwnerCount() - 1
+		for _, o := range l.Owners(p) {
+			switch m := a.st.Member(o); {
+			case o == n:
+			case m == nil || m.Status != core.Alive:
+				silent = append(silent, string(o))
+			case bug.On(bug.StopBesideUnfilled):
+			case m.Fill.IsFilling():
+				reasons = append(reasons, fmt.Sprintf("%s is not filled: %s", o, describeFilling(m)))
+			case m.Stamp.Layout.Compare(l.Name()) < 0: // its record does not say yet whether it has these partitions
+				reasons = append(reasons, fmt.Sprintf("%s has not reported that it uses the present layout", o))
+			}
+		}
+		if left -= len(silent) + len(reasons); left < need {
+			a.refuse("partition %d would have %d of the %d owners that requests need%s", p, left, need, because(silent, reasons))
+			return false
+		}
+	}
+	return true
+}
+
+// because returns the end of a sentence that says why owners are missing.
+func because(silent, reasons []string) string {
+	switch len(silent) {
+	case 0:
+	case 1:
+		reasons = append(reasons, silent[0]+" does not answer")
+	default:
+		reasons = append(reasons, "these nodes do not answer: "+strings.Join(silent, ", "))
+	}
+	if len(reasons) == 0 {
+		return ""
+	}
+	return ", because " + strings.Join(reasons, ", and ")
+}

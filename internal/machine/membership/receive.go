@@ -1,0 +1,188 @@
+package membership
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// Deliver handles a Gossip or GossipReply message.
+func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	m.gossip.DetectStall(now)
+	switch {
+	case !m.roster.CanSend():
+		// This node's identity is not durable yet, so it must not answer. The sender
+		// tries again.
+	case now.Mono >= e.Deadline:
+		m.counters.Expired++
+	case e.Reply && e.To != "" && e.To != m.roster.Self.ID:
+		m.counters.Invalid++ // the answer is for the node that had this address before
+	default:
+		m.receive(now, e, out)
+	}
+	m.finishStep(now, out)
+}
+
+func (m *Machine) receive(now core.Now, e *core.Envelope, out *core.Out) {
+	switch msg := e.Msg.(type) {
+	case *core.Gossip:
+		m.handleRequest(now, e, &msg.State, out)
+	case *core.GossipReply:
+		m.handleReply(now, e, &msg.State, out)
+	case *core.Vote:
+		if e.Cluster == m.roster.Cluster && m.roster.Cluster != 0 {
+			m.voting.HandleVote(now, e, &msg.Question, out)
+		}
+	case *core.Voted:
+		if e.Cluster == m.roster.Cluster && m.roster.Cluster != 0 {
+			m.voting.HandleVoted(now, e, &msg.Answer, out)
+		}
+	default:
+		m.counters.Invalid++
+	}
+}
+
+// handleRequest answers a gossip request. The request may be meant for the node that had
+// this address before. It gets a normal answer, so that both nodes learn each other's
+// addresses.
+func (m *Machine) handleRequest(now core.Now, e *core.Envelope, state *core.GossipState, out *core.Out) {
+	sender, ok := senderRecord(e, state)
+	switch {
+	case !ok:
+		m.counters.Invalid++
+	case sender.ID == m.roster.Self.ID && sender.Start == m.roster.Self.Start:
+		m.joiner.HandleOwnRequest(now, e, out)
+		m.joiner.RedialWrongAddress(e, &sender, out)
+	case m.joiner.FounderLeft(now, &sender, state.Cluster):
+		m.leaveForming(now, out)
+	case state.Cluster == 0:
+		m.joiner.AnswerJoiner(now, e, sender, state, out)
+	case state.Cluster != m.roster.Cluster:
+		m.counters.Foreign++
+		m.gossip.Reply(now, e, sender.Addr, m.gossip.OwnRecord(m.joiner.JoinableCluster(sender.ID)), out)
+	case m.topology.IsRemoved(&sender):
+		state := m.gossip.OwnRecord(m.roster.Cluster)
+		state.Site, state.Decisions = m.topology.RemovalOf(&sender)
+		m.gossip.Reply(now, e, sender.Addr, state, out)
+	case m.isFromOlder(e, state):
+		m.roster.RefuseOlder(now, &sender, state.Format)
+	default:
+		m.mergeState(now, e, state, sender, out)
+		if m.roster.CanSend() { // false if the request has raised this node's incarnation
+			m.gossip.Reply(now, e, sender.Addr, m.gossip.ReplyState(now, e, state, sender), out)
+		}
+	}
+}
+
+func (m *Machine) handleReply(now core.Now, e *core.Envelope, state *core.GossipState, out *core.Out) {
+	sender, ok := senderRecord(e, state)
+	if !ok {
+		m.counters.Invalid++
+		return
+	}
+	wasForeign := m.joiner.NoteAnswer(now, e, state.Cluster)
+	m.joiner.RedialWrongAddress(e, &sender, out)
+	switch {
+	case m.joiner.FounderLeft(now, &sender, state.Cluster):
+		m.leaveForming(now, out)
+	case state.Cluster == 0:
+		m.joiner.HandleNoCluster(now, e, &sender, state, out)
+	case m.isFromOlder(e, state):
+		m.roster.RefuseOlder(now, &sender, state.Format)
+	case state.Cluster == m.roster.Cluster:
+		if p := m.mergeState(now, e, state, sender, out); p != nil {
+			m.gossip.HandleAnswer(now, p, e, &state.Digest, out)
+		}
+	case m.joiner.HandleOtherCluster(now, e, &sender, state, wasForeign, out):
+		m.joinCluster(now, state)
+	}
+}
+
+// mergeState merges the records, layouts and decisions of another member's message, and returns
+// this member. It returns nil if the sender is removed, or is not the process that this node knows
+// as this member. Another live process has this ID then, and the rest of the message is ignored.
+func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipState, sender core.Member, out *core.Out) *roster.Peer {
+	t, self := m.topology, &m.roster.Self
+	foreign, own := sender.Site != t.Site, state.Site == t.Site
+	if !foreign && !t.PlausibleStamp(e.Stamp) {
+		m.counters.Invalid++
+		return nil
+	}
+	if own {
+		out.Failed = m.voting.Learn(now, e.From, &state.Decisions)
+	}
+	if out.Failed != nil || t.RefusesSender(self, &sender, &state.Decisions) || own && topology.Removes(&state.Decisions, self) {
+		return nil
+	}
+	if !foreign {
+		t.NoteLayoutNumber(e.Stamp)
+	}
+	m.roster.Merge(now, &sender, state)
+	if own {
+		t.AdoptLayouts(state.Layouts)
+	} else if out.Failed = m.learnSite(now, e.From, state); out.Failed != nil {
+		return nil
+	}
+	p, found := m.roster.Peer(e.From)
+	if !found || p.Record.Start != sender.Start {
+		return nil
+	}
+	m.disk.HandleStamps(now, p, e, state, out)
+	if e.Reply && m.gossip.IsOwn(e) {
+		m.disk.HandleVoted(p, state.Voted)
+	}
+	m.health.ReadsFormat(now, p.Health, state.Format)
+	if trip := now.Mono - time.Duration(e.Start); e.Reply && m.gossip.IsOwn(e) && trip >= 0 {
+		m.health.RoundTrip(now, p.Health, trip, state.Wall)
+	}
+	if foreign {
+		p.Stamp, p.Decided = topology.VersionOf(state.Sites, t.Site)
+		return p
+	}
+	p.Stamp, p.Decided = e.Stamp, state.Decided
+	if t.Layouts.Stamp().Older(e.Stamp) || p.Decided > t.Decisions.Number {
+		m.gossip.SendExtra(now, p, out)
+	}
+	return p
+}
+
+// learnSite takes the layouts and decisions of another site. It returns an error if they have
+// removed this node's disk.
+func (m *Machine) learnSite(now core.Now, from id.Node, state *core.GossipState) error {
+	if expelled, err := m.topology.ObeyRemoval(&m.roster.Self, from, &state.Decisions); expelled || err != nil {
+		return err
+	}
+	newly := m.topology.NewlyRemoved(&state.Decisions)
+	askAgain, decided := m.topology.LearnSite(state)
+	if askAgain {
+		m.gossip.Hasten(now)
+	}
+	if decided {
+		m.roster.Obey(now, &state.Decisions, newly)
+	}
+	return nil
+}
+
+// isFromOlder reports whether a program that is too old has sent a gossip message. Messages of people and
+// scripts often lack the format.
+func (m *Machine) isFromOlder(e *core.Envelope, state *core.GossipState) bool {
+	return state.Cluster == m.roster.Cluster && m.health.IsTooOld(state.Format) && e.Req.Machine() != core.MachineOutside
+}
+
+// senderRecord returns the record of a message's sender. ok is false if the message does
+// not have it, or if it is invalid.
+func senderRecord(e *core.Envelope, state *core.GossipState) (rec core.Member, ok bool) {
+	if len(state.Members) > id.MaxMembers {
+		return core.Member{}, false
+	}
+	i := slices.IndexFunc(state.Members, func(rec core.Member) bool { return rec.ID == e.From })
+	if i < 0 {
+		return core.Member{}, false
+	}
+	rec = state.Members[i]
+	return rec, roster.Check(rec) == nil && rec.Incarnation > 0
+}

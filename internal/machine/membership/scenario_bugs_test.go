@@ -1,0 +1,46 @@
+//go:build simbugs
+
+package membership_test
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+// Each scenario of layout changes must fail when its rule is turned off by a seeded bug.
+func TestTransitionScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, []coretest.Scenario{
+		{Name: "read-gap-retire", Bug: bug.RetireAtOnce, Run: readGapRetire},
+		{Name: "two-layouts-six", Bug: bug.SyncedByNumber, Run: twoLayoutsSix},
+	})
+}
+
+// The same for the changes of operators.
+func TestOperatorScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, operatorScenarios())
+}
+
+// The same for older programs.
+func TestFormatScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, formatScenarios())
+}
+
+// The same for the start of equal new nodes.
+func TestFirstStartNeedsItsRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, []coretest.Scenario{
+		{Name: "lone-founder", Bug: bug.ServeForming, Run: loneFounder},
+		{Name: "two-founders", Bug: bug.LeaveFounder, Run: twoFounders},
+	})
+}
+
+// The same for datacentres with their own copies.
+func TestSiteScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, siteScenarios())
+}
+
+// The same for datacentres that were removed.
+func TestLostSiteScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, lostSiteScenarios())
+}

@@ -1,0 +1,264 @@
+package topology
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// maxLead is how far a received layout number, incarnation or heartbeat may be above the
+// highest known one. These numbers only grow, and at a thousand steps per second they need
+// 34 years to grow by maxLead. A higher number is damaged, and would outrank all valid ones.
+const maxLead = 1 << 40
+
+// Topology has the layouts and decisions of all sites. Only its methods change the fields.
+type Topology struct {
+	Site      string           // name of this node's site
+	Layouts   core.LayoutState // the newest ones of this site; empty: this node is in no cluster
+	Published core.LayoutState // the newest durable ones; only these go to the shards and to peers
+	Decisions decision.State   // of this site
+	Others    []Site           // the other sites, sorted by name
+	MaxNumber uint64           // highest layout number that is known in this site
+	// ExpelledBy is a member that has removed this node by force, with others. It counts as dead.
+	ExpelledBy id.Node
+	Revision   Revisions
+
+	unheard  []string // sites that existed when this node joined, and whose layouts it does not know yet
+	counters *core.GossipCounters
+}
+
+// Revisions count the changes of a Topology.
+type Revisions struct {
+	Layouts      uint64
+	Published    uint64 // the value of Layouts at the latest Publish
+	Decisions    uint64
+	Others       uint64 // any change of another site
+	OtherLayouts uint64 // only new layouts of another site
+}
+
+// New returns the topology that a store has. Without layouts the node is in no cluster.
+func New(own Site, others []Site, counters *core.GossipCounters) *Topology {
+	t := &Topology{Others: others, counters: counters}
+	if len(own.Layouts.Live) > 0 {
+		t.Start(own)
+		t.Publish()
+	}
+	return t
+}
+
+// Start replaces this node's site with its name, layouts and decisions.
+func (t *Topology) Start(own Site) {
+	t.Site, t.Decisions, t.MaxNumber = own.Name, own.Decisions, 0
+	t.Revision.Decisions++
+	t.SetLayouts(own.Layouts)
+}
+
+// Join replaces all sites with those in a seed's answer.
+func (t *Topology) Join(state *core.GossipState) {
+	t.forgetOthers()
+	t.Start(Site{state.Site, state.Layouts, state.Decisions})
+	t.noteSites(state)
+}
+
+// Leave forgets all sites, because this node is in no cluster any more.
+func (t *Topology) Leave() {
+	t.forgetOthers()
+	t.Site, t.Layouts, t.Published, t.Decisions = "", core.LayoutState{}, core.LayoutState{}, decision.State{}
+	t.Revision.Layouts++
+	t.Revision.Decisions++
+}
+
+func (t *Topology) forgetOthers() {
+	if len(t.Others) > 0 {
+		t.Revision.Others++
+	}
+	t.Others, t.unheard = nil, nil
+}
+
+// SetLayouts replaces the layouts. They are published when they are durable.
+func (t *Topology) SetLayouts(l core.LayoutState) {
+	t.Layouts = l
+	t.Revision.Layouts++
+	t.NoteLayoutNumber(l.Stamp())
+}
+
+// AdoptLayouts adopts the layouts of a member's message if they are newer and valid.
+func (t *Topology) AdoptLayouts(l core.LayoutState) {
+	if !t.Layouts.Stamp().Older(l.Stamp()) {
+		return
+	}
+	if CheckLayouts(l) != nil || !t.PlausibleStamp(l.Stamp()) || l.Live[0].Partitions() != t.Layouts.Live[0].Partitions() {
+		t.counters.Invalid++
+		return
+	}
+	t.SetLayouts(l)
+}
+
+// Publish notes that the newest layouts are durable.
+func (t *Topology) Publish() { t.Published, t.Revision.Published = t.Layouts, t.Revision.Layouts }
+
+// IsDurable reports whether there are layouts, and the newest ones are published.
+func (t *Topology) IsDurable() bool {
+	return t.Revision.Published == t.Revision.Layouts && len(t.Layouts.Live) > 0
+}
+
+// CheckLayouts returns an error if the layouts and their phase do not fit together.
+func CheckLayouts(l core.LayoutState) error {
+	switch {
+	case len(l.Live) == 1 && l.Phase == core.PhaseDone:
+		return nil
+	case len(l.Live) == 2 && (l.Phase == core.PhaseCopy || l.Phase == core.PhaseMoved):
+	default:
+		return fmt.Errorf("%d live layouts in phase %v; stable needs 1, copying and moved need 2", len(l.Live), l.Phase)
+	}
+	older, newer := l.Live[0], l.Live[1]
+	if newer.Parent() != older.Name() || newer.Name().Number <= older.Name().Number {
+		return fmt.Errorf("layout %v does not follow %v", newer.Name(), older.Name())
+	}
+	if newer.Partitions() != older.Partitions() {
+		return fmt.Errorf("layout %v has %d partitions, but %v has %d", newer.Name(), newer.Partitions(), older.Name(), older.Partitions())
+	}
+	return nil
+}
+
+// TooFarAhead reports whether a number is more than maxLead above the known one.
+func TooFarAhead(number, known uint64) bool { return number > known && number-known > maxLead }
+
+// PlausibleStamp reports whether the layout number of a stamp may be valid.
+func (t *Topology) PlausibleStamp(s core.Stamp) bool {
+	return !TooFarAhead(s.Layout.Number, t.Layouts.Stamp().Layout.Number)
+}
+
+// NoteLayoutNumber remembers the highest layout number, so that this node plans with a
+// higher one.
+func (t *Topology) NoteLayoutNumber(s core.Stamp) { t.MaxNumber = max(t.MaxNumber, s.Layout.Number) }
+
+// Forming reports whether this node's cluster waits for its first members. Until then only the
+// founder's disk votes, and no layout may answer reads.
+func (t *Topology) Forming() bool {
+	first, d := t.Layouts.Newest(), &t.Decisions
+	return first != nil && first.Name().Number == 1 && len(first.Members()) > 1 && d.Moved == (ring.Name{}) && len(d.Voters) == 1
+}
+
+// Founder returns the disk that has formed this node's cluster, while the cluster is forming.
+func (t *Topology) Founder() decision.Disk { return t.Decisions.Voters[0] }
+
+// Learn takes newer decisions of this node's site.
+func (t *Topology) Learn(s *decision.State) {
+	t.Decisions = *s
+	t.Revision.Decisions++
+	t.dropRemovedSites()
+}
+
+// Agreed returns the oldest format that a member may read.
+func (t *Topology) Agreed() core.Format {
+	f := core.Format(t.Decisions.Format)
+	for i := range t.Others {
+		f = max(f, core.Format(t.Others[i].Decisions.Format))
+	}
+	return f
+}
+
+// CheckFormat returns an error if this program is too old for the decisions.
+func CheckFormat(s *decision.State) error {
+	if core.Format(s.Format) <= core.FormatNewest {
+		return nil
+	}
+	return fmt.Errorf("this release is too old for the cluster: it reads messages up to format %d, and the nodes have agreed on format %d; install the release of the other nodes",
+		core.FormatNewest, s.Format)
+}
+
+// AnyDecisions reports whether something holds for the decisions of this site or of another one.
+func (t *Topology) AnyDecisions(holds func(*decision.State) bool) bool {
+	found := holds(&t.Decisions)
+	for i := 0; i < len(t.Others) && !found; i++ {
+		found = holds(&t.Others[i].Decisions)
+	}
+	return found
+}
+
+// Removes reports whether decisions have removed a member's disk, alone or with its site.
+func Removes(s *decision.State, rec *core.Member) bool {
+	_, removed := s.FindRemoved(rec.Disk())
+	return removed || s.HasRemovedSite(rec.Site) && !bug.On(bug.RemoveKnownDisks)
+}
+
+// IsRemoved reports whether a member's disk was removed from the cluster.
+func (t *Topology) IsRemoved(rec *core.Member) bool {
+	return !bug.On(bug.AcceptRemoved) && t.AnyDecisions(func(s *decision.State) bool { return Removes(s, rec) })
+}
+
+// NewlyRemoved returns the nodes of the disks that s has removed, and the known decisions have not.
+func (t *Topology) NewlyRemoved(s *decision.State) (nodes []id.Node) {
+	for _, r := range s.Removed {
+		if !t.AnyDecisions(func(known *decision.State) bool { _, ok := known.FindRemoved(r.Disk); return ok }) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
+// MayHaveMissedRemoval reports whether the sender of a message lacks decisions of a site that has removed a disk of node n.
+func (t *Topology) MayHaveMissedRemoval(sender *core.Member, state *core.GossipState, n id.Node) bool {
+	missed := func(site string, s *decision.State) bool {
+		decided := state.Decided
+		if site != sender.Site {
+			_, decided = VersionOf(state.Sites, site)
+		}
+		return decided < s.Number && s.HasRemoved(n)
+	}
+	return missed(t.Site, &t.Decisions) || slices.ContainsFunc(t.Others, func(s Site) bool { return missed(s.Name, &s.Decisions) })
+}
+
+// RemovalOf returns the decisions that have removed a member, and their site.
+func (t *Topology) RemovalOf(rec *core.Member) (name string, d decision.State) {
+	for i := range t.Others {
+		if s := &t.Others[i]; Removes(&s.Decisions, rec) {
+			return s.Name, s.Decisions
+		}
+	}
+	return t.Site, t.Decisions
+}
+
+// ObeyRemoval returns an error if decisions have removed this node's disk, alone or with its site. If they did so by
+// force, this node goes on with those that were removed with it.
+func (t *Topology) ObeyRemoval(self *core.Member, from id.Node, s *decision.State) (expelled bool, err error) {
+	r, _ := s.FindRemoved(self.Disk())
+	site, whole := s.FindRemovedSite(t.Site)
+	switch {
+	case !Removes(s, self) || bug.On(bug.KeepRemovedDisk):
+		return false, nil
+	case r.Forced:
+		t.ExpelledBy = from
+		return true, nil
+	case whole:
+		return false, fmt.Errorf("%w: it belongs to a layout that no longer exists, because datacentre %s was removed; its data is an old copy", core.ErrRemoved, site.Datacentre)
+	}
+	return false, core.ErrRemoved
+}
+
+// RemovedInstances returns the disks that the decisions of any site have removed, sorted.
+func (t *Topology) RemovedInstances() (all []uint64) {
+	for _, s := range append([]Site{{Decisions: t.Decisions}}, t.Others...) {
+		for _, r := range s.Decisions.Removed {
+			all = append(all, r.Instance)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// RefusesSender reports whether the disk of a message's sender was removed. If its decisions s
+// remove this node too, two datacentres have removed each other.
+func (t *Topology) RefusesSender(self, sender *core.Member, s *decision.State) bool {
+	removed := t.IsRemoved(sender)
+	if removed && Removes(s, self) {
+		t.ExpelledBy = sender.ID
+	}
+	return removed
+}

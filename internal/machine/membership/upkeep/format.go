@@ -1,0 +1,55 @@
+package upkeep
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+)
+
+// trialPeriod is how long all members run a new program before they agree on its format by themselves. Until then operators
+// can go back to the older release.
+const trialPeriod = 10 * time.Minute
+
+// RequestWaits notes that a request of a shard waits until the members agree on a format or a guard.
+func (u *Upkeep) RequestWaits() { u.formatNeeded++ }
+
+// WatchTrial notices the end of the trial period. Call it once in each round of gossip.
+func (u *Upkeep) WatchTrial(now core.Now) {
+	if u.upgradeComplete(now) {
+		u.formatNeeded++
+	}
+}
+
+// upgradeComplete reports whether this site should decide on the newest format, although no request needs it. Members that
+// are not alive delay this, because operators may be taking them back to the older release (scenario going-back). If
+// another site has decided, this one follows, so that the format stays if that site is removed.
+func (u *Upkeep) upgradeComplete(now core.Now) bool {
+	switch {
+	case core.Format(u.topology.Decisions.Format) == core.FormatNewest:
+		return false
+	case u.topology.Agreed() == core.FormatNewest:
+		return true
+	}
+	allAlive := !slices.ContainsFunc(u.roster.Peers, func(p *roster.Peer) bool { return p.Health.Status != core.Alive })
+	return u.health.Format() == core.FormatNewest && now.Mono-u.health.FormatsSince >= trialPeriod && (allAlive || bug.On(bug.AgreeWhileDown))
+}
+
+// requireFormat returns the change by which all members must read a format.
+func requireFormat(f core.Format) func(decision.State) decision.State {
+	return func(s decision.State) decision.State {
+		s.Format = max(s.Format, uint32(f))
+		return s
+	}
+}
+
+// neededFormat returns the newest format that a request of this node waits for, or 0.
+func (u *Upkeep) neededFormat() (f core.Format) {
+	for i := range u.planner.Reports {
+		f = max(f, u.planner.Reports[i].NeedsFormat)
+	}
+	return f
+}

@@ -1,0 +1,146 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/gossip"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// View returns a new view if something has changed since the last one, otherwise nil. A
+// view contains only durable state. It is never changed later.
+func (m *Machine) View() *core.View {
+	t, r := m.topology, m.roster
+	if !m.started || !m.disk.Serving && !bug.On(bug.ServeBeforeConfirmation) || len(t.Published.Live) == 0 || !r.IsPublished() || t.Forming() || t.LacksSite() {
+		return nil
+	}
+	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, m.health.Revision, r.Revision.Members, r.Revision.Filling, m.disk.Revision, m.guarding.Revision, m.filling.Revision) {
+		return nil
+	}
+	v := &core.View{
+		Self: r.Self.ID, Cluster: r.Cluster, Site: t.Site, Layouts: t.Published, Sites: t.OthersView(),
+		Format: m.health.Format(), Possible: m.health.PossibleFormat(), Agreed: t.Agreed(), Clock: m.health.Clock,
+		Leaving: t.Decisions.IsLeaving(r.Self.Disk()), Indexed: m.written.indexed.Base, Removed: t.RemovedInstances(),
+		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedSites) > 0 }),
+		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
+		Joined: m.filling.Disk.Joined, Disks: m.filling.Disks(), Compared: r.Self.Compared,
+		Peers: make([]core.Peer, 0, len(r.Peers)),
+	}
+	for _, l := range t.Published.Live {
+		for _, member := range l.Members() {
+			if r.IsGone(member.ID, l) && !slices.Contains(v.Gone, member.ID) {
+				v.Gone = append(v.Gone, member.ID)
+			}
+		}
+	}
+	for _, p := range r.Peers {
+		v.Peers = append(v.Peers, m.peerView(p))
+		if p.Health.Older {
+			v.Older = append(v.Older, p.Record.ID)
+		}
+	}
+	return v
+}
+
+// peerView returns what the shards know about a peer. A peer without an address gets no
+// data. This applies to a peer that has not confirmed this node's disk while the disk may
+// be an old copy, to one whose program is too old, and to one whose address this node has now.
+func (m *Machine) peerView(p *roster.Peer) core.Peer {
+	v := p.Health.View()
+	v.Filling, v.Answered = p.Record.Fill.IsFilling(), m.disk.HasAnswered(v.ID)
+	if m.guarding.Published.Guard != nil && !p.Record.Stamp.IsZero() { // a stored record lacks Renewed
+		v.Acceptor = p.Record.Acceptor().Instance
+	}
+	if !m.disk.Trusts(v.ID) {
+		v.Addr, v.Status = "", core.Dead
+	}
+	if p.Record.Addr == m.roster.Self.Addr || p.Health.Older {
+		v.Addr = ""
+	}
+	return v
+}
+
+// Status returns the state for people and health checks. Do not modify the result: it
+// shares unchanged parts with later ones. The heartbeats may be old, because a new
+// heartbeat alone does not update the list of members.
+func (m *Machine) Status() core.ClusterStatus {
+	s := core.ClusterStatus{
+		Self:     m.roster.Self.ID,
+		Cluster:  m.roster.DurableCluster,
+		Layouts:  m.topology.Published,
+		Sites:    m.topology.OthersView(),
+		Replicas: m.cfg.N,
+
+		Decisions: m.topology.Decisions, Guard: m.guarding.Published.Guard, ExpelledBy: m.topology.ExpelledBy, StopKnown: m.gossip.StopKnown(),
+		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset,
+	}
+	s.Members = m.memberStatuses()
+	s.Reachable, s.Isolated = m.health.Reachable(m.now, gossip.Fanout)
+	s.Blocking = m.planner.Blocking()
+	if newest := m.topology.Published.Newest(); newest != nil {
+		s.Replicas = newest.Replicas()
+		s.Quorums = ring.Quorums{R: newest.ReadQuorum(m.cfg.R), W: newest.WriteQuorum(m.cfg.W)}
+		s.UnderReplicated = newest.OwnerCount() < newest.Replicas()
+	}
+	for _, r := range m.planner.Reports {
+		s.Pulls += r.Pulls
+		s.Moved += r.Moved
+		s.PullsLeft += r.PullsLeft
+		s.UnownedPartitions += r.UnownedPartitions
+		s.Alarms = s.Alarms.Plus(r.Alarms)
+		s.Trees = s.Trees.Plus(r.Trees)
+		s.Hints = s.Hints.Plus(r.Hints)
+		s.Repairs = s.Repairs.Plus(r.Repairs)
+		s.Forgetting = s.Forgetting.Plus(r.Forgetting)
+	}
+	s.WaitsFor = m.waitReason()
+	s.Serving = s.WaitsFor == ""
+	s.NotJoined = m.joiner.NotJoined
+	s.FixedMembers = !m.cfg.LayoutAuto
+	return s
+}
+
+// memberStatuses returns all members with their status. The slice is never changed later.
+func (m *Machine) memberStatuses() []core.MemberStatus {
+	r := m.roster
+	if !m.statusInputs.Update(r.Revision.Records, m.health.Revision, m.health.FirstAnswers) && m.statuses != nil {
+		return m.statuses
+	}
+	all, self, at := make([]core.MemberStatus, 0, len(r.Peers)+1), core.MemberStatus{Member: r.Self, Status: core.Alive}, 0
+	for _, p := range r.Peers {
+		all = append(all, p.Health.MemberStatus())
+		self.Reached = self.Reached || p.Health.LastAnswer > 0
+		if p.Record.ID < self.ID {
+			at++
+		}
+	}
+	m.statuses = slices.Insert(all, at, self)
+	return m.statuses
+}
+
+// waitReason describes what this node waits for before it serves, or returns "" if it
+// serves. The text follows the words "waits for".
+func (m *Machine) waitReason() string {
+	switch {
+	case !m.started:
+		return "its start to complete"
+	case m.roster.Duplicate != nil:
+		return fmt.Sprintf("node ID %s, which is already used by the live node at %s; stop one of the two nodes, or give one of them another ID and an empty data directory", m.roster.Self.ID, m.roster.Duplicate.Addr)
+	case m.roster.DurableCluster != 0 && m.topology.Forming():
+		return m.joiner.DescribeForming()
+	case m.roster.DurableCluster != 0 && !m.disk.Serving:
+		return m.disk.DescribeUnconfirmed()
+	case m.roster.DurableCluster != 0 && m.topology.LacksSite():
+		return "the layouts of the other datacentres"
+	case m.roster.DurableCluster != 0 && len(m.topology.Published.Live) > 0:
+		return ""
+	case m.roster.Cluster != 0:
+		return "its cluster and layouts to be stored on disk"
+	}
+	return m.joiner.DescribeSearch()
+}

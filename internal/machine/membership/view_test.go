@@ -1,0 +1,60 @@
+package membership_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// The shards may send only what every member reads, by its own statement. A node of an
+// older version does not send its format, and statements of others do not count.
+func TestViewHasFormatOfOldestMember(t *testing.T) {
+	w, nodes := growCluster(t, 3)
+	n := nodes[0]
+	expect := func(when string, want, agreed core.Format) {
+		t.Helper()
+		w.run(5 * time.Second)
+		if n.view.Format != want || n.view.Possible != want || n.view.Agreed != agreed {
+			t.Errorf("%s the format is %d, %d is possible, and %d is agreed; want %d, %[4]d and %d", when, n.view.Format, n.view.Possible, n.view.Agreed, want, agreed)
+		}
+	}
+	expect("with new members only", core.FormatNewest, core.FormatNewest)
+
+	older := w.usePrograms()
+	older["n3"] = 0
+	upgrade(t, nodes)
+	expect("with a member of an older version", core.FormatReleased, 0)
+
+	nodes[2].crash()
+	expect("while this member is down", core.FormatReleased, 0)
+
+	delete(older, "n3")
+	nodes[2].restart(t)
+	expect("after its upgrade", core.FormatNewest, core.FormatExpiry)
+}
+
+// Only members that answer are reachable. Heartbeats do not count, because they may
+// arrive through other members.
+func TestReachableMembersMustAnswer(t *testing.T) {
+	w, nodes := growCluster(t, 3)
+	expect := func(when string, reachable int, isolated bool) {
+		t.Helper()
+		w.run(20 * time.Second)
+		if s := nodes[0].machine.Status(); s.Reachable != reachable || s.Isolated != isolated {
+			t.Errorf("%s: %d are reachable, isolated %v; want %d, %v", when, s.Reachable, s.Isolated, reachable, isolated)
+		}
+	}
+	expect("without faults", 2, false)
+	w.cut[[2]string{"n1:1", "n2:1"}] = true
+	expect("with one broken connection", 1, false)
+	w.cut[[2]string{"n1:1", "n3:1"}] = true
+	expect("with all connections broken", 0, true)
+	clear(w.cut)
+	expect("after the repair", 2, false)
+
+	_, alone := formCluster(t)
+	if s := alone.machine.Status(); s.Isolated {
+		t.Error("the only node of a cluster is isolated")
+	}
+}

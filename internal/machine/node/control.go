@@ -1,0 +1,132 @@
+package node
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// Control has the state that a node has only once: the members, the layouts, the background slots and
+// the free disk space. It sends them to the shards as views. Inputs that concern only membership go
+// straight to its Machine.
+type Control struct {
+	*membership.Machine
+
+	background background
+	space      gauge
+	view       *core.View // the latest one of membership; nil: none yet
+	revision   uint64     // of view
+}
+
+// maxJoins limits the queue of requests to join a cluster.
+const maxJoins = 64
+
+// NewControl returns a Control with the members and layouts in store. The error names a record that
+// cannot be read.
+func NewControl(o Options, store core.Store) (*Control, error) {
+	m, err := membership.New(membership.Config{
+		Self:           o.Self,
+		Start:          o.Start,
+		Instance:       o.Instance,
+		Addr:           o.Addr,
+		Zone:           o.Zone,
+		Datacentre:     o.Datacentre,
+		Weight:         o.Weight,
+		Seed:           o.Seed,
+		Shards:         o.Shards,
+		Partitions:     o.Partitions,
+		N:              o.N,
+		R:              o.Coordinator.R,
+		W:              o.Coordinator.W,
+		Spare:          o.Spare,
+		Expect:         o.Expect,
+		GossipInterval: o.GossipInterval,
+		Breaker:        o.Breaker,
+		Latency:        o.Latency,
+		SuspectPhi:     o.SuspectPhi,
+		DeadPhi:        o.DeadPhi,
+		LayoutDelay:    o.LayoutDelay,
+		LayoutAuto:     o.LayoutAuto,
+		ForceServe:     o.ForceServe,
+		Buckets:        o.Buckets,
+		AntiEntropy:    o.AntiEntropyInterval > 0,
+		Seeds:          o.Seeds,
+	}, store)
+	if err != nil {
+		return nil, err
+	}
+	return &Control{Machine: m, background: newBackground(&o), space: newGauge(&o)}, nil
+}
+
+// Submit starts a request to join a cluster or to change it.
+func (c *Control) Submit(now core.Now, q *core.Request, out *core.Out) {
+	if q.Op == core.OpChange {
+		c.Change(now, q, out)
+		return
+	}
+	c.Join(now, q, out)
+}
+
+// Load handles a load report of a shard or of the storage engine.
+func (c *Control) Load(now core.Now, r core.LoadReport) { c.background.report(now, r) }
+
+// MeasuredSpace handles a measurement of the free space.
+func (c *Control) MeasuredSpace(_ core.Now, m core.SpaceReport) { c.space.measure(m) }
+
+// Damaged handles records that the disk has lost. It writes those of Control again.
+func (c *Control) Damaged(now core.Now, d core.Damage, out *core.Out) {
+	if d.More || slices.ContainsFunc(d.Keys, core.IsControlKey) {
+		c.Restore(now, out)
+	}
+}
+
+// Tick does the work that is due.
+func (c *Control) Tick(now core.Now, out *core.Out) {
+	c.Machine.Tick(now, out)
+	c.background.tick(now)
+}
+
+// Next returns when Tick is due, and false if it is not needed.
+func (c *Control) Next() (mono time.Duration, ok bool) {
+	at := c.background.limiter.Next()
+	if due, ok := c.Machine.Next(); ok {
+		at = min(at, due)
+	}
+	return at, at != core.Never
+}
+
+// View returns a new view for the shards if something has changed since the last call, otherwise nil. A
+// view contains only durable state.
+func (c *Control) View() *core.View {
+	if v := c.Machine.View(); v != nil {
+		c.view = v
+		c.revision++
+	} else if c.view == nil || !c.background.changed && !c.space.changed {
+		return nil
+	}
+	v := *c.view
+	v.Revision = c.revision
+	v.Budget, c.background.changed = c.background.budget, false
+	v.Space, c.space.changed = c.space.current, false
+	return &v
+}
+
+// Status returns the state for people, health checks and metrics. Do not modify the result: it shares
+// unchanged parts with later ones.
+func (c *Control) Status() core.ClusterStatus {
+	s := c.Machine.Status()
+	s.Background = c.background.status()
+	s.Space = c.space.status()
+	return s
+}
+
+// Capacity returns how many requests may wait for a step.
+func (*Control) Capacity() int { return maxJoins }
+
+// Stop does nothing, because all state of Control is already written.
+func (*Control) Stop(*core.Out) (more bool) { return false }
+
+// Abandon does nothing. The runtime answers clients that wait to join a cluster.
+func (*Control) Abandon(*core.Out) {}

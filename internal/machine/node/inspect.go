@@ -1,0 +1,40 @@
+package node
+
+import "github.com/dynamo-kv/dynamo/internal/model/core"
+
+// inspect answers with this node's sibling set of a key, when it is durable.
+func (s *Shard) inspect(r *core.Request, out *core.Out) {
+	set, batch := s.replica.Read(r.Key, out)
+	result := core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}
+	if set.IsEmpty() {
+		result.Code = core.CodeNotFound
+	}
+	inspected(r, result, batch, out)
+}
+
+// inspectHint answers with this node's hint or marker for a key, when it is durable.
+func (s *Shard) inspectHint(r *core.Request, out *core.Out) {
+	if s.view.ReadLayout() == nil {
+		inspected(r, core.Result{Code: core.CodeNotReady}, 0, out)
+		return
+	}
+	hint, batch := s.replica.InspectHint(r.Key, out)
+	result := core.Result{Code: core.CodeOK, Hint: hint}
+	if hint == nil {
+		result.Code = core.CodeNotFound
+	}
+	inspected(r, result, batch, out)
+}
+
+// inspected sends the answer, or holds it until the batch is durable.
+func inspected(r *core.Request, result core.Result, batch uint64, out *core.Out) {
+	if out.Failed != nil {
+		return
+	}
+	reply := core.Reply{Request: r, Result: result}
+	if batch != 0 {
+		out.RepliesHeld = append(out.RepliesHeld, reply)
+	} else {
+		out.Replies = append(out.Replies, reply)
+	}
+}

@@ -1,0 +1,22 @@
+package node
+
+import "github.com/dynamo-kv/dynamo/internal/model/core"
+
+// list answers with a part of this node's replicas or hints, when it is durable.
+func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out) {
+	l := s.view.ReadLayout()
+	if int(e.Partition) >= l.Partitions() || !m.After.IsZero() && l.At(m.After.Position()) != e.Partition {
+		s.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
+		return
+	}
+	unfilled := !m.Hints && !s.replica.IsFilled(e.Partition)
+	if root, _ := s.replica.Content(e.Partition); !m.Hints && root == m.Root && root != (core.TreeHash{}) {
+		s.reply(now, e, &core.Listed{Same: true, Unfilled: unfilled}, s.replica.NextBatch(), out) // a part of this may not be durable yet
+		return
+	}
+	first, last := l.Range(e.Partition)
+	page, batch := s.replica.List(first, last, m, out)
+	if out.Failed == nil {
+		s.reply(now, e, &core.Listed{Page: page, Unfilled: unfilled}, batch, out)
+	}
+}

@@ -1,0 +1,21 @@
+//go:build simbugs
+
+package node_test
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+// A shard that accepts old messages restores deleted values. One that accepts older stamps stores writes
+// that reads by the new layout miss. One that serves removed disks restores deleted values, too.
+func TestScenariosNeedTheirRules(t *testing.T) {
+	coretest.RunScenariosWithBugs(t, []coretest.Scenario{
+		{Name: "reap-old-message", Bug: bug.OldMessages, Run: reapOldMessage},
+		{Name: "read-gap-stamp", Bug: bug.IgnoreStamp, Run: readGapStamp},
+		{Name: "removed-stranger", Bug: bug.ServeStrangers, Run: removedStranger},
+		{Name: "read-gap-division", Bug: bug.IgnoreStamp, Run: readGapDivision},
+	})
+}

@@ -1,0 +1,422 @@
+package node
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/antientropy"
+	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
+	"github.com/dynamo-kv/dynamo/internal/machine/forget"
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
+	"github.com/dynamo-kv/dynamo/internal/machine/handoff"
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// Shard has all state of its partitions: the replicas, the requests of clients, and the background
+// work. The simulator traces each method call.
+type Shard struct {
+	start       uint64 // the random number of this start of the process
+	view        *core.View
+	replica     *replica.Replica
+	coordinator *coordinator.Coordinator
+	handoff     *handoff.Handoff
+	antientropy *antientropy.AntiEntropy
+	forget      *forget.Forget
+	expiry      *forget.Expiry
+	guarded     *guarded.Machine
+	lastReport  core.ShardReport // the latest report to Control
+	load        load
+	expired     uint64 // messages that arrived after their deadline
+}
+
+// NewShard returns a shard with the data in store. It answers CodeNotReady until it has a view.
+func NewShard(o Options, index int, store core.Store) *Shard {
+	tokens := forget.NewTokens()
+	r := replica.New(replica.Config{
+		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, MaxHintBytes: o.MaxHintBytes / uint64(o.Shards),
+		CacheBytes: o.RecordCacheBytes / o.Shards, PackedBytes: o.PackedCacheBytes / o.Shards,
+		Watch: tokens,
+	}, store)
+	s := &Shard{start: o.Start, view: &core.View{Self: o.Self}, replica: r, load: load{shard: index, reportedAt: -loadInterval}}
+	pool := &s.load.pool
+	s.coordinator = coordinator.New(o.Coordinator, coordinator.Shard{
+		Self: o.Self, Start: o.Start, Seed: o.Seed, Index: index, Count: o.Shards, Slots: pool,
+	}, r)
+	s.handoff = handoff.New(handoff.Config{
+		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, R: o.Coordinator.R, W: o.Coordinator.W, Seed: o.Seed,
+	}, r, pool)
+	s.antientropy = antientropy.New(antientropy.Config{
+		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Interval: o.AntiEntropyInterval,
+		Retry: o.Coordinator.Retry, Seed: o.Seed, Buckets: o.Buckets,
+	}, r, pool)
+	s.forget = forget.New(forget.Config{
+		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards,
+		TTL: o.TombstoneTTL, Interval: o.TombstoneInterval, Seed: o.Seed,
+	}, r, tokens, pool)
+	s.expiry = forget.NewExpiry(r, pool)
+	s.guarded = guarded.New(guarded.Config{
+		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Seed: o.Seed, PeerTimeout: o.Coordinator.PeerTimeout,
+		CompareInterval: o.AntiEntropyInterval,
+	}, store, r, pool)
+	return s
+}
+
+// Submit starts a client's request.
+func (s *Shard) Submit(now core.Now, r *core.Request, out *core.Out) {
+	switch r.Op {
+	case core.OpInspect:
+		s.inspect(r, out)
+	case core.OpInspectHint:
+		s.inspectHint(r, out)
+	case core.OpSum:
+		s.sum(r, out)
+	case core.OpList:
+		s.coordinator.List(r, out)
+	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedList:
+		s.guarded.Submit(now, r, out)
+		s.report(now, out)
+	default:
+		s.coordinator.Submit(now, r, out)
+		if s.coordinator.NeedsFormat() > s.lastReport.NeedsFormat {
+			s.report(now, out) // the request waits until Control knows of it
+		}
+	}
+}
+
+// Deliver handles a message of a peer. It drops messages of other clusters, those that the view refuses,
+// and messages after their deadline. It also drops answers to an earlier start of this
+// process, because their request IDs may be in use again.
+func (s *Shard) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	if e.Cluster != s.view.Cluster || e.Cluster == 0 || s.view.Refuses(e) {
+		return
+	}
+	if e.Deadline <= now.Mono && !bug.On(bug.OldMessages) {
+		s.expired++
+		return
+	}
+	switch {
+	case e.Reply && e.Start != s.start:
+	case e.Reply:
+		s.deliverReply(now, e, out)
+	case e.Req.Machine() == core.MachineGuarded: // it goes by guards, not by stamps
+		s.guarded.Serve(now, e, out)
+	default:
+		s.deliverRequest(now, e, out)
+	}
+	s.report(now, out)
+}
+
+// deliverReply passes an answer to the machine that has sent the request.
+func (s *Shard) deliverReply(now core.Now, e *core.Envelope, out *core.Out) {
+	switch e.Req.Machine() {
+	case core.MachineCoordinator:
+		s.coordinator.Deliver(now, e, out)
+	case core.MachineHandoff:
+		s.handoff.Deliver(now, e, out)
+	case core.MachineAntiEntropy:
+		s.antientropy.Deliver(now, e, out)
+	case core.MachineForget:
+		s.forget.Deliver(now, e, out)
+	case core.MachineGuarded:
+		s.guarded.Deliver(now, e, out)
+	case core.MachineMembership, core.MachineOutside:
+	}
+}
+
+// deliverRequest handles a peer's request. It refuses requests with a stamp that is too old, because reads or writes may
+// already use a newer layout. After the removal of a site it refuses strangers, too.
+func (s *Shard) deliverRequest(now core.Now, e *core.Envelope, out *core.Out) {
+	oldest, foreign := s.view.OldestStamp(e.From)
+	stale := e.Stamp.Older(oldest) && !bug.On(bug.IgnoreStamp) || s.view.IsStranger(e)
+	if oldest.Older(e.Stamp) && !foreign {
+		out.Reports = append(out.Reports, core.PeerReport{Peer: e.From, Ahead: e.Stamp})
+	}
+	l := s.view.ReadLayout()
+	if l == nil {
+		return // the node has joined a cluster, but does not have its layout yet
+	}
+	if key := core.KeyOf(e.Msg); !key.IsZero() && l.At(key.Position()) != e.Partition { // it may belong to another shard
+		s.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
+		return
+	}
+	if _, ok := e.Msg.(*core.Forward); stale && !ok {
+		s.reply(now, e, &core.Refused{Why: core.RefusedStale}, 0, out)
+		return
+	}
+	switch m := e.Msg.(type) {
+	case *core.Forward:
+		s.coordinator.Forward(now, e, stale, out)
+	case *core.Apply:
+		s.apply(now, e, m, out)
+	case *core.Hint:
+		s.hint(now, e, m, out)
+	case *core.Relay:
+		s.coordinator.Spread(now, e, out)
+	case *core.Read:
+		s.read(now, e, m, out)
+	case *core.List:
+		s.list(now, e, m, out)
+	case *core.Pull:
+		s.pull(now, e, m, out)
+	case *core.TreeCompare, *core.BucketAsk:
+		s.antientropy.Serve(now, e, out)
+	case *core.Confirm, *core.Forget:
+		s.forget.Serve(now, e, out)
+	}
+}
+
+// read answers with this node's replica or hint of a key, when it is durable.
+func (s *Shard) read(now core.Now, e *core.Envelope, m *core.Read, out *core.Out) {
+	read := s.replica.Read
+	if m.Hints {
+		read = s.replica.ReadHint
+	}
+	set, batch := read(m.Key, out)
+	if out.Failed == nil {
+		s.reply(now, e, &core.ReadReply{
+			Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock),
+			Unfilled: !m.Hints && !s.replica.IsFilled(e.Partition), Comparing: s.coordinator.IsComparing(m.Key),
+		}, batch, out)
+	}
+}
+
+// pull answers with a chunk. The sender may have a new disk, and a request here may still count the vote of
+// its old one. Such a write could reach the other owners after they were read, so the sender must wait.
+func (s *Shard) pull(now core.Now, e *core.Envelope, m *core.Pull, out *core.Out) {
+	if m.Hints && s.coordinator.MayCountOldVote(now, e) {
+		s.reply(now, e, &core.Refused{Why: core.RefusedBehind}, 0, out)
+		return
+	}
+	s.handoff.Serve(now, e, out)
+}
+
+// hint stores a hint, and acknowledges it when it is durable. A node that leaves stores none, because
+// it may be stopped at any time.
+func (s *Shard) hint(now core.Now, e *core.Envelope, m *core.Hint, out *core.Out) {
+	if s.view.Leaving {
+		s.reply(now, e, &core.Refused{Why: core.RefusedHintsFull}, 0, out)
+		return
+	}
+	owned := s.handoff.Owns(e.Partition)
+	batch, why := s.replica.Hint(now, m, owned, out)
+	switch {
+	case out.Failed != nil:
+	case why != 0:
+		s.reply(now, e, &core.Refused{Why: why}, 0, out)
+	default:
+		s.reply(now, e, &core.Hinted{}, batch, out)
+	}
+}
+
+// apply merges a peer's sibling set, and acknowledges it when it is durable. A node that leaves stores
+// only what it owns. Otherwise a late write could arrive after the operator was told to stop it.
+func (s *Shard) apply(now core.Now, e *core.Envelope, m *core.Apply, out *core.Out) {
+	if s.view.Leaving && !s.handoff.Owns(e.Partition) {
+		s.reply(now, e, &core.Refused{Why: core.RefusedNotOwner}, 0, out)
+		return
+	}
+	had, batch, why := s.replica.Merge(m.Key, m.Set, out)
+	switch {
+	case out.Failed != nil:
+	case why != 0:
+		s.reply(now, e, &core.Refused{Why: why}, 0, out)
+	default:
+		s.handoff.Stored(e.Partition)
+		unfilled := m.Compare && !s.replica.IsFilled(e.Partition)
+		var answer core.Message = core.AppliedBy(unfilled)
+		if m.Compare && !m.Set.Covers(had) {
+			answer = &core.ReadReply{Set: had, Unfilled: unfilled}
+		}
+		s.reply(now, e, answer, batch, out)
+	}
+}
+
+// reply answers e, when batch is durable. 0 means that all data in the answer is durable already.
+func (s *Shard) reply(now core.Now, e *core.Envelope, m core.Message, batch uint64, out *core.Out) {
+	answer := s.view.Answer(e, now.Mono+id.MaxMessageAge, m)
+	traceServed(now, e, m, batch, out)
+	out.SendAfter(batch, &answer)
+}
+
+// SendFailed handles an envelope of this shard that was not sent.
+func (s *Shard) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
+	switch e.Req.Machine() {
+	case core.MachineCoordinator:
+		s.coordinator.SendFailed(now, e, out)
+	case core.MachineHandoff:
+		s.handoff.SendFailed(now, e, out)
+	case core.MachineAntiEntropy:
+		s.antientropy.SendFailed(now, e, out)
+	case core.MachineForget:
+		s.forget.SendFailed(now, e, out)
+	case core.MachineGuarded:
+		s.guarded.SendFailed(now, e, out)
+	case core.MachineMembership, core.MachineOutside:
+	}
+	s.report(now, out)
+}
+
+// Durable notes that batch n and all earlier ones are durable.
+func (s *Shard) Durable(now core.Now, n uint64, out *core.Out) {
+	s.replica.Durable(n)
+	s.coordinator.Durable(now, n, out)
+	s.handoff.Durable(now, n, out)
+	s.forget.Durable(now, n, out)
+	s.guarded.Durable(now, n, out)
+	s.report(now, out)
+}
+
+// Damaged handles records that the disk has lost. It must be called after the first view with a layout.
+func (s *Shard) Damaged(now core.Now, d core.Damage, out *core.Out) {
+	s.replica.Damaged(d, out)
+	s.guarded.Damaged(now, d, out)
+	s.report(now, out)
+}
+
+// SetView installs a new view. Its stamp is not older than that of the previous view, unless the node
+// has left a cluster of which it was the only member, to join another one.
+func (s *Shard) SetView(now core.Now, v *core.View, out *core.Out) {
+	same := v.Revision != 0 && v.Revision == s.view.Revision
+	s.view = v
+	s.load.limit(now, v)
+	s.replica.SetSpace(v.Space)
+	if same {
+		s.report(now, out)
+		return
+	}
+	s.replica.SetView(v)
+	if l := v.ReadLayout(); l != nil {
+		s.replica.OpenHints(l.Partitions(), out)
+	}
+	s.handoff.SetView(now, v, out)
+	s.coordinator.SetView(now, v, out)
+	s.antientropy.SetView(now, v, out)
+	s.forget.SetView(now, v, out)
+	s.expiry.SetView(now, v)
+	s.guarded.SetView(now, v, out)
+	s.report(now, out)
+}
+
+// Tick does the work that is due. Each kind of background work does at most one step.
+func (s *Shard) Tick(now core.Now, out *core.Out) {
+	s.coordinator.Tick(now, out)
+	s.replica.ForgetReplaced(now)
+	s.handoff.Tick(now, out)
+	for p, ok := s.replica.TakeDirty(); ok; p, ok = s.replica.TakeDirty() {
+		s.antientropy.MarkDirty(p)
+	}
+	s.antientropy.Tick(now, out)
+	s.forget.Tick(now, out)
+	s.expiry.Tick(now, out)
+	s.guarded.Tick(now, out)
+	s.load.pool.EndRound(now.Mono)
+	s.report(now, out)
+}
+
+// report sends Control the progress of hash trees, read repairs and the removal of tombstones. It adds
+// them to a report of handoff, if there is one.
+func (s *Shard) report(now core.Now, out *core.Out) {
+	s.reportLoad(now, out)
+	trees, changed := s.antientropy.Report(now)
+	repairs, repaired := s.coordinator.Repairs(now)
+	forgetting, compared := s.forget.Progress(), s.antientropy.Compared()
+	needs, guarded := s.coordinator.NeedsFormat(), s.guarded.Report(now)
+	if guarded.Needs != 0 && s.view.Agreed < core.FormatGuarded {
+		needs = core.FormatGuarded
+	}
+	changed = changed || repaired || forgetting != s.lastReport.Forgetting || needs != s.lastReport.NeedsFormat || guarded != s.lastReport.Guarded ||
+		compared != s.lastReport.Compared
+	if n := len(out.Shards); n > 0 {
+		s.lastReport = out.Shards[n-1]
+	}
+	s.lastReport.Trees, s.lastReport.Repairs, s.lastReport.Forgetting = trees, repairs, forgetting
+	s.lastReport.NeedsFormat, s.lastReport.Guarded, s.lastReport.Compared = needs, guarded, compared
+	switch n := len(out.Shards); {
+	case n > 0:
+		out.Shards[n-1] = s.lastReport
+	case changed && !s.lastReport.Stamp.IsZero():
+		out.Shards = append(out.Shards, s.lastReport)
+	}
+}
+
+// Stop saves the hash trees at a clean shutdown, so that the next start need not build them. more means
+// that Stop must be called again after the next batch. A full disk gets no trees, because nothing is
+// lost without them.
+func (s *Shard) Stop(out *core.Out) (more bool) {
+	return s.replica.HasSpace() && s.replica.SaveTrees(out)
+}
+
+// Root returns the root of a partition's hash tree, and false if the tree is not ready. Tests and the
+// simulator compare roots.
+func (s *Shard) Root(p ring.Partition) (root core.TreeHash, ok bool) {
+	tree := s.replica.Tree(p)
+	if tree == nil {
+		return core.TreeHash{}, false
+	}
+	return core.TreeHash(tree.Root()), true
+}
+
+// GuardedSerial returns the serial of the latest write of a guarded key, by which the simulator finds its outcome.
+func (s *Shard) GuardedSerial() uint64 { return s.guarded.Serial() }
+
+// Trees returns the progress of anti-entropy.
+func (s *Shard) Trees() core.TreeReport { return s.antientropy.Progress() }
+
+// Count adds the counters since the start.
+func (s *Shard) Count(to *core.Counters) {
+	s.coordinator.Count(to)
+	s.antientropy.Count(to)
+	s.guarded.Count(to)
+	to.ExpiredMessages += s.expired
+	to.Dropped += s.replica.DroppedValues()
+	cache := s.replica.Cache()
+	to.Records.Hits += cache.Hits
+	to.Records.Misses += cache.Misses
+	to.Records.Bytes += cache.Bytes
+	to.Limits[core.LimitStorage] += s.replica.SpaceRefusals()
+}
+
+// Capacity returns how many more requests of clients can be submitted before some are refused.
+func (s *Shard) Capacity() int { return s.coordinator.Capacity() }
+
+// Abandon answers all waiting clients, because the node stops.
+func (s *Shard) Abandon(out *core.Out) {
+	s.coordinator.Abandon(out)
+	s.guarded.Abandon(out)
+}
+
+// Repairs returns the counters of read repairs.
+func (s *Shard) Repairs() core.RepairReport { return s.coordinator.RepairCounts() }
+
+// SlotsHeld returns how many background slots are in use.
+func (s *Shard) SlotsHeld() int { return s.load.pool.InUse() }
+
+// Next returns when Tick is due, and false if it is not needed.
+func (s *Shard) Next() (time.Duration, bool) {
+	at := min(s.coordinator.RepairsDue(), s.loadDue(), s.guarded.Next())
+	if due, ok := s.coordinator.Next(); ok {
+		at = min(at, due)
+	}
+	if due, ok := s.handoff.Next(); ok {
+		at = min(at, due)
+	}
+	if due, ok := s.antientropy.Next(); ok {
+		at = min(at, due)
+	}
+	if due, ok := s.forget.Next(); ok {
+		at = min(at, due)
+	}
+	if due, ok := s.expiry.Next(); ok {
+		at = min(at, due)
+	}
+	return at, at != core.Never
+}
+
+// EndBatch ends a drain and returns the number of its batch.
+func (s *Shard) EndBatch() uint64 {
+	s.guarded.EndBatch()
+	return s.replica.EndBatch()
+}

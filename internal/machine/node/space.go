@@ -1,0 +1,68 @@
+package node
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/space"
+)
+
+// ampleSpace is the allowance from which a shard may store without a limit. No shard stores as much
+// between two measurements.
+const ampleSpace = 1 << 30
+
+// gauge tracks the free space of the storage, and divides it among the shards.
+type gauge struct {
+	space        *space.Gauge
+	shards       uint64
+	current      *core.Space // for the shards; nil: not measured yet
+	measurements uint64
+	changed      bool // current has changed since the latest view
+}
+
+func newGauge(o *Options) gauge {
+	thresholds := o.Space
+	if thresholds == (space.Thresholds{}) {
+		thresholds = space.DefaultThresholds()
+	}
+	return gauge{space: space.NewGauge(thresholds), shards: uint64(o.Shards)}
+}
+
+// measure handles a new measurement. The shards get it only if it changes what they may store.
+func (g *gauge) measure(m core.SpaceReport) {
+	g.space.Measure(space.Measurement{Left: m.Left, Total: m.Total, Need: m.Need})
+	next := core.Space{State: stateOf(g.space.State()), Allowance: g.space.Available() / g.shards}
+	if next.Allowance > ampleSpace {
+		next.Allowance = core.UnlimitedSpace
+	}
+	if g.current != nil && next.Allowance == core.UnlimitedSpace && g.current.Allowance == core.UnlimitedSpace && next.State == g.current.State {
+		return
+	}
+	if g.current != nil && next.State == core.SpaceFull && g.current.State == core.SpaceFull {
+		return
+	}
+	g.measurements++
+	next.Measurement = g.measurements
+	g.current, g.changed = &next, true
+}
+
+func stateOf(s space.State) core.SpaceState {
+	switch s {
+	case space.Low:
+		return core.SpaceLow
+	case space.Full:
+		return core.SpaceFull
+	case space.Plenty:
+	}
+	return core.SpacePlenty
+}
+
+// status returns the state for people and metrics.
+func (g *gauge) status() core.SpaceStatus {
+	if g.current == nil {
+		return core.SpaceStatus{}
+	}
+	low, full := g.space.Thresholds()
+	last := g.space.Last()
+	return core.SpaceStatus{
+		Measured: true, State: g.current.State, Left: last.Left, Total: last.Total, Low: low, Full: full,
+	}
+}

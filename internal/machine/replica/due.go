@@ -1,0 +1,350 @@
+package replica
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// never is the time of something that is not in the due index.
+const never = math.MaxInt64
+
+// dueIndex is what this shard knows about the due index (core.DueKind). The entries of a record follow
+// from its sibling set alone. So each change of a record knows which entries to replace, and stores them in
+// the same batch.
+type dueIndex struct {
+	// ends has the earliest entry of the kind DueEnd for each partition, or 0 if it is not known.
+	// Partition p is at index p/Shards.
+	ends []int64
+	next int64 // the minimum of ends
+	// written has the earliest entries that the current batch adds, by index in ends. Scans do not
+	// find them yet.
+	written map[int]int64
+
+	dropped uint64           // entries of the kind DueEnd whose data was dropped
+	since   uint64           // core.View.Indexed; 0: not known
+	toIndex []ring.Partition // whose index may lack records
+	cursor  []byte           // where the scan of toIndex[0] continues; nil: it has not begun
+	rebuild bool             // toIndex is built again, whatever the marks say
+}
+
+// due has the times of a record's entries by their kind, in Unix nanoseconds, or never.
+type due [core.DueClock + 1]int64
+
+// dueOf returns the entries of a record with this set.
+func dueOf(storeKey []byte, set version.Siblings) due {
+	d := due{never, never, never, never, never}
+	set = set.Resolved()
+	if core.IsHintKey(storeKey) {
+		for i := range set.Versions {
+			if v := &set.Versions[i]; v.Expires != 0 && v.IsLive() {
+				d[core.DueEnd] = min(d[core.DueEnd], v.Expires)
+			}
+		}
+		return d
+	}
+	if set.Clock.Len() > id.PruneClockEntries && set.Unused() > 0 {
+		d[core.DueClock] = 0
+	}
+	latest, left, tombstones := int64(0), false, false
+	for i := range set.Versions {
+		switch v := &set.Versions[i]; {
+		case v.Kind == version.End:
+		case v.Tombstone:
+			tombstones, latest = true, max(latest, v.Timestamp)
+		case v.Dropped:
+			latest = max(latest, v.Expires)
+		default:
+			left = true
+			if v.Expires != 0 {
+				d[core.DueEnd] = min(d[core.DueEnd], v.Expires)
+			}
+		}
+	}
+	switch {
+	case len(set.Versions) == 0, left:
+	case tombstones:
+		d[core.DueDeleted] = latest
+	default:
+		d[core.DueEnded] = latest
+	}
+	return d
+}
+
+// open must be called with the number of partitions before the first write.
+func (x *dueIndex) open(partitions int, c Config) {
+	*x = dueIndex{written: make(map[int]int64)}
+	for p := c.Shard; p < partitions; p += c.Shards {
+		x.toIndex = append(x.toIndex, ring.Partition(p))
+	}
+	x.ends = make([]int64, len(x.toIndex))
+}
+
+// updateDue updates the index for a change of a record.
+func (r *Replica) updateDue(storeKey []byte, before, after version.Siblings, out *core.Out) {
+	if len(r.due.ends) == 0 {
+		return // only tests write before OpenHints
+	}
+	old, d := dueOf(storeKey, before), dueOf(storeKey, after)
+	if old == d {
+		return
+	}
+	p := r.hints.partitionAt(core.DataPosition(storeKey))
+	for kind, at := range old {
+		if at != d[kind] && at != never {
+			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueKind(kind), at, storeKey), Delete: true})
+		}
+	}
+	for kind, at := range d {
+		if at != old[kind] && at != never {
+			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueKind(kind), at, storeKey)})
+		}
+	}
+	if d[core.DueEnd] != old[core.DueEnd] && d[core.DueEnd] != never {
+		r.due.addEnd(int(p)/r.config.Shards, d[core.DueEnd])
+	}
+}
+
+// addEnd notes that the current batch adds an entry of the kind DueEnd.
+func (x *dueIndex) addEnd(i int, at int64) {
+	at = max(1, at)
+	if first, ok := x.written[i]; !ok || at < first {
+		x.written[i] = at
+	}
+	x.ends[i], x.next = min(x.ends[i], at), min(x.next, at)
+}
+
+// NextEnd returns the time at which the next value ends, in Unix nanoseconds, or math.MaxInt64 if none does.
+// 0 means that it is not known yet.
+func (r *Replica) NextEnd() int64 {
+	if len(r.due.ends) == 0 {
+		return never
+	}
+	return r.due.next
+}
+
+// DroppedValues returns how often the data of ended values was dropped since the start.
+func (r *Replica) DroppedValues() uint64 { return r.due.dropped }
+
+// maxEndScans limits the partitions that one call of DropEnded looks at.
+const maxEndScans = 16
+
+// DropEnded drops the data of values that have ended until a time, up to the limit. It returns the bytes
+// that it has read. If there are more, NextEnd still returns a time until then.
+func (r *Replica) DropEnded(until int64, limit core.Limit, out *core.Out) (bytes int) {
+	x := &r.due
+	if len(x.ends) == 0 {
+		return 0
+	}
+	if invariant.Checking() {
+		invariant.Check(x.next == slices.Min(x.ends), "the next end of a shard is the earliest one of its partitions")
+	}
+	for range maxEndScans {
+		i := slices.IndexFunc(x.ends, func(at int64) bool { return at <= until })
+		if i < 0 || limit.Keys <= 0 || bytes >= limit.Bytes || out.Failed != nil {
+			break
+		}
+		p := ring.Partition(i*r.config.Shards + r.config.Shard)
+		entries, next := r.scanEnds(p, x.ends[i], until, limit, out)
+		for _, key := range entries {
+			bytes += len(key) + r.dropEnded(key, until, out)
+			limit.Keys--
+		}
+		if first, ok := x.written[i]; ok {
+			next = min(next, first)
+		}
+		x.ends[i] = next
+	}
+	x.next = slices.Min(x.ends)
+	return bytes
+}
+
+// scanEnds returns entries of the kind DueEnd until a time, and the time of the next one. There are none before
+// first. An LSM tree would search among the entries that were removed there.
+func (r *Replica) scanEnds(p ring.Partition, first, until int64, limit core.Limit, out *core.Out) (entries [][]byte, next int64) {
+	if first == 1 {
+		first = 0 // addEnd rounds it up
+	}
+	from, to := core.DueRange(p, core.DueEnd, first, never-1)
+	next = never
+	more, err := r.store.base.Scan(from, to, limit, func(key, _ []byte) bool {
+		if _, _, at, _, _ := core.ParseDueKey(key); at > until {
+			next = at
+			return false
+		}
+		entries = append(entries, key)
+		return true
+	})
+	if err != nil {
+		r.fail(from, err, out)
+	}
+	if more != nil && next == never {
+		_, _, at, _, _ := core.ParseDueKey(more)
+		next = max(1, at)
+	}
+	return entries, next
+}
+
+// dropEnded handles one entry of the kind DueEnd, and returns the size of the record.
+func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int) {
+	_, _, at, storeKey, _ := core.ParseDueKey(entry)
+	rec, found, _, ok := r.load(storeKey, out)
+	if !ok {
+		return 0
+	}
+	if !found || max(0, dueOf(storeKey, rec.set)[core.DueEnd]) != at {
+		// The record was changed in this batch, or the disk has lost it.
+		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
+		return rec.set.Size()
+	}
+	after := rec
+	r.due.dropped++
+	if core.IsHintKey(storeKey) {
+		// The hint stays, because its owner may still have what the value replaced (scenario ended-hint).
+		if after.set = rec.set.Drop(until); bug.On(bug.RemoveEndedHints) {
+			after.owners = nil
+		}
+		r.putHint(core.KeyAt(storeKey), rec, after, out)
+	} else {
+		after.set = withoutData(rec.set, until)
+		invariant.Check(len(after.set.Versions) == len(rec.set.Versions), "a version stays when its data is dropped")
+		r.put(storeKey, rec, after, out)
+	}
+	return rec.set.Size()
+}
+
+// withoutData returns the set without the data of the values that have ended at a time. The versions stay, so that
+// another owner that knows a later end can give the data back.
+func withoutData(set version.Siblings, at int64) version.Siblings {
+	dropped := set.Drop(at)
+	if bug.On(bug.DropWithoutMark) {
+		for i := range dropped.Versions {
+			dropped.Versions[i].Dropped, dropped.Versions[i].Expires = false, 0
+		}
+	}
+	return dropped
+}
+
+// DueItems returns the keys of a partition whose entries of a kind have times from first to last, up to the
+// limit. It starts behind the entry after, or with the first one if after is nil. next is the last entry
+// that it has looked at, or nil at the end.
+func (r *Replica) DueItems(p ring.Partition, kind core.DueKind, first, last int64, after []byte, limit core.Limit, out *core.Out) (items []core.Item, next []byte) {
+	from, to := core.DueRange(p, kind, first, last)
+	if after != nil {
+		from = append(slices.Clip(after), 0)
+	}
+	var entries [][]byte
+	more, err := r.store.base.Scan(from, to, limit, func(key, _ []byte) bool {
+		entries = append(entries, key)
+		return true
+	})
+	if err != nil {
+		r.fail(from, err, out)
+		return nil, nil
+	}
+	size := 0
+	for i, entry := range entries {
+		_, _, at, storeKey, _ := core.ParseDueKey(entry)
+		rec, found, _, ok := r.load(storeKey, out)
+		if !ok {
+			return nil, nil
+		}
+		if !found || max(0, dueOf(storeKey, rec.set)[kind]) != at {
+			out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true}) // as in dropEnded
+			continue
+		}
+		items = append(items, core.Item{Key: core.KeyAt(storeKey), Set: rec.set})
+		if size += rec.set.Size(); size >= limit.Bytes && i < len(entries)-1 {
+			return items, entry
+		}
+	}
+	if more != nil {
+		next = entries[len(entries)-1]
+	}
+	return items, next
+}
+
+// BuildsDue reports whether the index may lack records, which earlier releases have written.
+func (r *Replica) BuildsDue() bool { return len(r.due.toIndex) > 0 && r.due.since != 0 }
+
+// BuildDue adds such records to the index, up to the limit. It returns the bytes that it has read.
+func (r *Replica) BuildDue(limit core.Limit, out *core.Out) (bytes int) {
+	x := &r.due
+	for n := 0; n < maxEndScans && r.BuildsDue() && bytes < limit.Bytes && out.Failed == nil; n++ {
+		p := x.toIndex[0]
+		from, to := core.DataRange(r.hints.span(p))
+		switch {
+		case x.cursor == nil && r.isIndexed(p, out):
+			x.toIndex = x.toIndex[1:]
+			continue
+		case x.cursor == nil:
+			x.cursor = from
+		case core.IsHintKey(x.cursor):
+			_, to = core.HintRange(r.hints.span(p))
+		}
+		found, next, _, ok := r.scan(x.cursor, to, limit, out)
+		if !ok {
+			break
+		}
+		for i := range found {
+			e := &found[i]
+			bytes += len(e.key) + e.record.set.Size()
+			r.updateDue(e.key, version.Siblings{}, e.record.set, out)
+		}
+		switch {
+		case next != nil:
+			x.cursor = next
+		case !core.IsHintKey(x.cursor):
+			x.cursor, _ = core.HintRange(r.hints.span(p))
+		default:
+			mark := binary.BigEndian.AppendUint64(nil, x.since)
+			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueMark, 0, nil), Value: mark})
+			x.toIndex, x.cursor = x.toIndex[1:], nil
+		}
+	}
+	x.rebuild = x.rebuild && r.BuildsDue()
+	return bytes
+}
+
+// isIndexed reports whether the index of a partition is complete.
+func (r *Replica) isIndexed(p ring.Partition, out *core.Out) bool {
+	if r.due.rebuild {
+		return false
+	}
+	mark, err := r.store.base.Get(core.DueKey(p, core.DueMark, 0, nil))
+	if err != nil && !errors.Is(err, core.ErrNotFound) && !errors.Is(err, core.ErrDamaged) {
+		r.fail(nil, err, out)
+	}
+	return len(mark) == 8 && binary.BigEndian.Uint64(mark) == r.due.since
+}
+
+// restoreDue writes an entry again that the disk has lost. If its record has changed since, the entry is
+// removed when its time comes.
+func (r *Replica) restoreDue(entry []byte, out *core.Out) {
+	p, kind, at, _, ok := core.ParseDueKey(entry)
+	if !ok || kind == core.DueMark || !r.hints.inShard(p, r.config) {
+		return
+	}
+	out.Writes = append(out.Writes, core.Write{Key: entry})
+	if kind == core.DueEnd {
+		r.due.addEnd(int(p)/r.config.Shards, at)
+	}
+}
+
+// rebuildDue builds the whole index again.
+func (r *Replica) rebuildDue(out *core.Out) {
+	r.due.toIndex, r.due.cursor, r.due.rebuild = nil, nil, true
+	for p := r.config.Shard; p < r.hints.partitions(); p += r.config.Shards {
+		r.due.toIndex = append(r.due.toIndex, ring.Partition(p))
+		r.due.ends[p/r.config.Shards], r.due.next = 0, 0
+		out.Writes = append(out.Writes, core.Write{Key: core.DueKey(ring.Partition(p), core.DueMark, 0, nil), Delete: true})
+	}
+}

@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// keptEnded is how many siblings that have ended a put or delete leaves in a key, unless its context covers them.
+// It has not asked other owners, which may know a later end (scenario later-end-unheard).
+const keptEnded = 8
+
+// withFewEnded returns the set without the siblings that have ended, if there are more than keptEnded. An update
+// has read a quorum, and decides by that what it replaces.
+func withFewEnded(set version.Siblings, w *core.LocalWrite) version.Siblings {
+	if w.Update != nil || !w.ReplaceEnded || bug.On(bug.KeepEndedSiblings) {
+		return set
+	}
+	if rest := set.WithoutEnded(w.Wall); len(set.Versions)-len(rest.Versions) > keptEnded || bug.On(bug.RemoveEndedAtOnce) {
+		return rest
+	}
+	return set
+}
+
+// nameLives lets a put begin a new life even if it is stored as a count, and so a set or map that is restored.
+func nameLives(w *core.LocalWrite, known version.Siblings, actor version.Actor) {
+	switch {
+	case !w.Lives && !known.HasLives():
+	case w.Write.Kind == version.Value:
+		w.Write.Life = version.OwnLife
+	default:
+		next := version.Dot{Actor: actor, Counter: known.Clock.Max(actor) + 1}
+		w.Write.Life, w.More = version.CollectionLife(next), slices.Clone(w.More)
+		for i := range w.More {
+			w.More[i].Life = w.Write.Life
+		}
+	}
+}
+
+// withEnds returns the set after a put or delete with the ends that the key had (scenario end-stays).
+func withEnds(set, before version.Siblings) version.Siblings {
+	if bug.On(bug.ReplaceEnds) {
+		return set
+	}
+	return set.WithEndsOf(before)
+}

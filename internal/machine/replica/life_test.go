@@ -1,0 +1,408 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+// lifeScenarios are the scenarios of the lives of keys.
+func lifeScenarios() []coretest.Scenario {
+	return []coretest.Scenario{
+		{Name: "end-beside-count", Bug: bug.EndWritesAgain, Run: endBesideCount},
+		{Name: "end-beside-delete", Bug: bug.EndWritesAgain, Run: endBesideDelete},
+		{Name: "end-of-siblings", Bug: bug.EndWritesAgain, Run: endOfSiblings},
+		{Name: "put-after-end", Bug: bug.EndWritesAgain, Run: putAfterEnd},
+		{Name: "new-life", Bug: bug.OneLife, Run: newLife},
+		{Name: "end-stays", Bug: bug.ReplaceEnds, Run: endStays},
+		{Name: "later-end-unheard", Bug: bug.RemoveEndedAtOnce, Run: laterEndUnheard},
+		{Name: "ended-by-lone-clock", Bug: bug.TrustUncomparedClock, Run: endedByLoneClock},
+	}
+}
+
+func TestLifeScenarios(t *testing.T) { coretest.RunScenarios(t, lifeScenarios()) }
+
+// owner is an owner of the key k in a cluster that has agreed on core.FormatLives.
+type owner struct {
+	*harness
+	wall   int64
+	unsure bool // it has not compared its clock
+	old    bool // it has not heard of the agreement
+}
+
+func twoOwners(t *testing.T) (a, b *owner) {
+	t.Helper()
+	a, b = &owner{harness: newHintHarness(t, largeLimit), wall: 1}, &owner{harness: newHarness(t), wall: 1}
+	b.Replica, b.ids = New(Config{Self: "b", Start: 2, Shards: 1}, b.store), 128
+	return a, b
+}
+
+// do executes a write, and returns what the other owners get.
+func (o *owner) do(w core.LocalWrite) version.Siblings {
+	o.t.Helper()
+	o.ids++
+	o.wall++
+	w.Key, w.Wall, w.ReplaceEnded, w.Lives = core.NewKey("k"), o.wall, !o.unsure, !o.old
+	w.Write.ID, w.Write.Timestamp = version.WriteID{o.ids}, o.wall
+	res := o.Write(w, &o.out)
+	if res.Code != core.CodeOK {
+		o.t.Fatal(res.Code)
+	}
+	o.commit()
+	return res.Set
+}
+
+func (o *owner) change(typ types.Type, c types.Change) version.Siblings {
+	return o.do(core.LocalWrite{Update: &types.Update{Type: typ, Changes: []types.Change{c}}})
+}
+
+func (o *owner) incr() { o.change(types.Value, types.Change{Action: types.Add, Number: 1}) }
+
+func (o *owner) sadd(member string) version.Siblings {
+	return o.change(types.Set, types.Change{Action: types.Put, Field: []byte(member)})
+}
+
+func (o *owner) srem(member string) {
+	o.change(types.Set, types.Change{Action: types.Remove, Field: []byte(member)})
+}
+
+// expire sets the end, or removes it if at is 0.
+func (o *owner) expire(at int64) version.Siblings {
+	return o.do(core.LocalWrite{Write: version.Write{Expires: at}, Update: &types.Update{Changes: []types.Change{{Action: types.End}}}})
+}
+
+func (o *owner) set(value string, ends int64) {
+	o.do(core.LocalWrite{Overwrite: true, Write: version.Write{Data: []byte(value), Expires: ends}})
+}
+
+func (o *owner) putWith(context version.Clock, value string) {
+	o.do(core.LocalWrite{Context: context, Write: version.Write{Data: []byte(value)}})
+}
+
+func (o *owner) del() { o.do(core.LocalWrite{Overwrite: true, Write: version.Write{Tombstone: true}}) }
+
+// exchange lets two owners merge their replicas.
+func (o *owner) exchange(other *owner) {
+	o.apply(other.read())
+	other.apply(o.read())
+	o.commit()
+	other.commit()
+}
+
+// differs says how the key differs at a time from want: its values or members, and its end unless it has none.
+func (o *owner) differs(at int64, want string) string {
+	set := o.read()
+	var got []string
+	if values, typ := types.AsValues(set, at); typ == types.Value {
+		for _, v := range values.Live() {
+			got = append(got, string(v.Data))
+		}
+	} else {
+		_, fields := types.Read(set, at)
+		for _, f := range fields {
+			got = append(got, string(f.Name))
+		}
+	}
+	slices.Sort(got)
+	if exists := len(got) > 0; set.Shape().Exists(at) != exists || set.IsGone(at) == exists {
+		return fmt.Sprintf("at %d the key is %q, but lists of keys or forgetting see it otherwise", at, got)
+	}
+	if ends := types.Ends(set, at); ends != 0 {
+		got = append(got, fmt.Sprint("until ", ends))
+	}
+	if text := strings.Join(got, " "); text != want {
+		return fmt.Sprintf("at %d the key is %q, want %q. ", at, text, want)
+	}
+	return ""
+}
+
+// A and B count and set the end, without hearing of each other.
+func endBesideCount(t *testing.T) string {
+	a, b := twoOwners(t)
+	a.incr()
+	a.exchange(b)
+	a.incr()
+	a.expire(200)
+	b.incr()
+	b.expire(100)
+	a.exchange(b)
+	return a.differs(50, "3 until 200") + a.differs(200, "")
+}
+
+// A deletes a session while B extends it.
+func endBesideDelete(t *testing.T) string {
+	a, b := twoOwners(t)
+	a.set("Ada", 100)
+	a.exchange(b)
+	a.del()
+	b.expire(200)
+	a.exchange(b)
+	return a.differs(50, "")
+}
+
+func endOfSiblings(t *testing.T) string {
+	a, b := twoOwners(t)
+	a.putWith(version.Clock{}, "tea")
+	b.putWith(version.Clock{}, "milk")
+	a.exchange(b)
+	a.expire(100)
+	return a.differs(50, "milk tea until 100") + a.differs(100, "")
+}
+
+// A client reads x. Another one sets its end. The first one replaces x by y, which has no end.
+func putAfterEnd(t *testing.T) string {
+	a, _ := twoOwners(t)
+	a.set("x", 0)
+	context := a.read().Clock
+	a.expire(100)
+	a.putWith(context, "y")
+	return a.differs(50, "y") + a.differs(100, "y")
+}
+
+// The last member of a set with an end is removed. The next one begins a set without an end.
+func newLife(t *testing.T) string {
+	a, _ := twoOwners(t)
+	a.sadd("x")
+	a.expire(100)
+	a.srem("x")
+	a.sadd("y")
+	return a.differs(100, "y")
+}
+
+// A sets the end of a set, and deletes the key later. B adds a member without having heard of either.
+func endStays(t *testing.T) string {
+	a, b := twoOwners(t)
+	a.sadd("x")
+	a.exchange(b)
+	a.expire(100)
+	a.del()
+	b.wall = 150
+	b.sadd("late")
+	a.exchange(b)
+	return a.differs(200, "")
+}
+
+// B removes the end of x. A has not heard of it: it drops the data at the end, and gets a put without a context.
+func laterEndUnheard(t *testing.T) string {
+	a, b := twoOwners(t)
+	a.set("x", 100)
+	a.exchange(b)
+	b.expire(0)
+	a.wall = 150
+	a.putWith(version.Clock{}, "y")
+	a.drop(150)
+	a.exchange(b)
+	return a.differs(200, "x y")
+}
+
+// The clock of B is ahead, and B has reached nobody to compare it. It adds to a counter that has ended only by its clock.
+func endedByLoneClock(t *testing.T) string {
+	a, b := twoOwners(t)
+	a.incr()
+	a.expire(100)
+	a.exchange(b)
+	b.wall, b.unsure = 5000, true
+	b.incr()
+	a.exchange(b)
+	return a.differs(50, "2")
+}
+
+func TestLives(t *testing.T) {
+	for name, run := range map[string]func(a, b *owner) string{
+		"a life ends with what is added later by a node that has not heard of the end": func(a, b *owner) string {
+			a.incr()
+			a.exchange(b)
+			a.expire(100)
+			a.wall, b.wall = 150, 150
+			a.incr()
+			b.incr()
+			a.exchange(b)
+			return a.differs(160, "1")
+		},
+		"a counter that two nodes begin at once ends as a whole": func(a, b *owner) string {
+			a.incr()
+			a.expire(100)
+			b.incr()
+			a.exchange(b)
+			return a.differs(50, "2 until 100") + a.differs(100, "")
+		},
+		"a count beside a put with an end ends with it": func(a, b *owner) string {
+			a.set("0", 0)
+			a.exchange(b)
+			a.set("10", 100)
+			b.incr()
+			a.exchange(b)
+			return a.differs(50, "11 until 100") + a.differs(100, "")
+		},
+		"a set that two nodes begin at once has the end of each part": func(a, b *owner) string {
+			a.sadd("x")
+			a.expire(100)
+			b.sadd("y")
+			a.exchange(b)
+			a.sadd("z")
+			return a.differs(50, "x y z") + a.differs(100, "y z")
+		},
+		"an end wins over a concurrent removal of the end": func(a, b *owner) string {
+			a.set("x", 100)
+			a.exchange(b)
+			a.expire(0)
+			bad := a.differs(150, "x")
+			b.expire(200)
+			a.exchange(b)
+			return bad + a.differs(150, "x until 200")
+		},
+		"the removal of an end holds for a concurrent count": func(a, b *owner) string {
+			a.set("5", 100)
+			a.exchange(b)
+			a.expire(0)
+			b.incr()
+			a.exchange(b)
+			return a.differs(150, "6")
+		},
+		"an end can be moved forward": func(a, _ *owner) string {
+			a.sadd("x")
+			a.expire(200)
+			a.sadd("y")
+			a.expire(100)
+			return a.differs(50, "x y until 100") + a.differs(100, "")
+		},
+		"a put over a counter begins a life": func(a, b *owner) string {
+			a.old = true
+			a.incr()
+			a.old = false
+			a.exchange(b)
+			a.set("7", 0)
+			b.expire(100)
+			a.exchange(b)
+			return a.differs(100, "7")
+		},
+		"a restored set begins a life": func(a, b *owner) string {
+			a.old = true
+			member := a.sadd("x").Versions[0]
+			a.old = false
+			a.expire(100)
+			a.do(core.LocalWrite{Context: a.read().Clock, Write: version.Write{Kind: version.Part, Data: member.Data}})
+			return a.differs(100, "x")
+		},
+		"an end in the older form can be changed": func(a, _ *owner) string {
+			a.old = true
+			a.sadd("x")
+			a.expire(100)
+			if a.read().HasLives() {
+				return "older programs cannot read the key"
+			}
+			a.old = false
+			a.sadd("y")
+			bad := a.differs(50, "x y until 100")
+			a.expire(0)
+			return bad + a.differs(150, "x y")
+		},
+		"a node that finds lives knows of the agreement": func(a, b *owner) string {
+			a.sadd("x")
+			a.expire(100)
+			a.exchange(b)
+			b.old = true
+			b.expire(200)
+			return b.differs(150, "x until 200")
+		},
+		"what remains of counters hides no sibling": func(a, _ *owner) string {
+			a.change(types.Map, types.Change{Action: types.Add, Field: []byte("n"), Number: 1})
+			a.del()
+			a.putWith(version.Clock{}, "x")
+			a.putWith(version.Clock{}, "y")
+			return a.differs(50, "x y")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if bad := run(twoOwners(t)); bad != "" {
+				t.Error(bad)
+			}
+		})
+	}
+}
+
+// The data of a life is dropped at the end that holds, and not at the one in its versions.
+func TestDataIsDroppedAtTheEndOfItsLife(t *testing.T) {
+	a, _ := twoOwners(t)
+	a.set("x", 100)
+	a.expire(200)
+	if a.drop(150); len(a.read().Live()) != 1 || a.NextEnd() != 200 {
+		t.Errorf("before the end: %v, the next end is %d", a.read(), a.NextEnd())
+	}
+	a.drop(200)
+	if d := dueOf(core.NewKey("k").Data(), a.read()); len(a.read().Live()) != 0 || d != (due{never, never, 200, never, never}) {
+		t.Errorf("after the end: %v, due %+v", a.read(), d)
+	}
+}
+
+// Of a large set other owners get only what has changed. But they may have dropped its data at an earlier end.
+func TestEndIsSentWithTheWholeKey(t *testing.T) {
+	a, b := twoOwners(t)
+	long := strings.Repeat("m", WholeSetBytes/2)
+	for _, member := range []string{long, long[1:], long[2:]} {
+		a.sadd(member)
+	}
+	b.apply(a.expire(100))
+	a.drop(100)
+	a.apply(b.expire(0))
+	if _, fields := types.Read(a.read(), 150); len(fields) != 3 {
+		t.Errorf("%d of 3 members are there", len(fields))
+	}
+}
+
+// A key that is always in use is never forgotten, and must not grow with each of its lives.
+func TestEndsOfPastLivesAreLimited(t *testing.T) {
+	for name, begin := range map[string]func(*owner){
+		"counter": (*owner).incr,
+		"set":     func(o *owner) { o.sadd("x") },
+		"value":   func(o *owner) { o.set("x", 0) },
+	} {
+		a, _ := twoOwners(t)
+		for range 30 {
+			begin(a)
+			a.expire(a.wall + 5)
+			a.wall += 10
+		}
+		if n := len(a.read().Versions); n > version.MaxPastEnds+2 {
+			t.Errorf("a %s has %d versions", name, n)
+		}
+	}
+}
+
+// Ends stay beside later values. They make the key no counter, set or map, for which an overwrite must read first.
+func TestOverwriteBesideEnds(t *testing.T) {
+	a, _ := twoOwners(t)
+	a.set("x", 0)
+	a.expire(100)
+	w := core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, RefuseParts: true, Write: version.Write{ID: version.WriteID{99}, Data: []byte("y")}}
+	first := a.Write(w, &a.out)
+	if again := a.Write(w, &a.out); first.Code != core.CodeOK || !again.Context.Equal(first.Context) {
+		t.Errorf("%v with the context %v, and %v when it is repeated", first.Code, first.Context, again.Context)
+	}
+}
+
+// A key that has as many members or siblings as it may have can get an end.
+func TestFullKeyGetsAnEnd(t *testing.T) {
+	a, b := twoOwners(t)
+	u := types.Update{Type: types.Set}
+	for i := range types.MaxFields {
+		u.Changes = append(u.Changes, types.Change{Action: types.Put, Field: fmt.Append(nil, i)})
+	}
+	a.do(core.LocalWrite{Update: &u})
+	for range id.MaxSiblings {
+		b.putWith(version.Clock{}, "x")
+	}
+	for _, o := range []*owner{a, b} {
+		if o.expire(500); !o.read().IsGone(500) {
+			t.Error("the key does not end")
+		}
+	}
+}

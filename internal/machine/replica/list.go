@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// List returns the next replicas at the positions first to last, or the next hints, up to the limit of m.
+// The batch makes them durable.
+func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64) {
+	from, to := core.DataRange(first, last)
+	storeKey := core.Key.Data
+	if m.Hints {
+		if _, found := r.hints.find(r.hints.partitionAt(first)); !found {
+			return core.Page{Done: true}, 0
+		}
+		from, to = core.HintRange(first, last)
+		storeKey = core.Key.Hint
+	}
+	if !m.After.IsZero() {
+		from = append(slices.Clip(storeKey(m.After)), 0)
+	}
+	found, done, batch := r.scanSome(from, to, m.Limit, out)
+	if len(found) > 0 {
+		page.Items, page.Through = listed(found, &m.ListOptions), core.KeyAt(found[len(found)-1].key)
+	}
+	page.Done = done
+	return page, batch
+}
+
+// listed returns the records that a list asks for.
+func listed(found []keyedRecord, o *core.ListOptions) []core.Item {
+	items := make([]core.Item, 0, len(found))
+	for i := range found {
+		set := found[i].record.set
+		if set.IsEmpty() || !bytes.HasPrefix(core.ClientKey(found[i].key), o.Prefix) {
+			continue // a marker has no siblings
+		}
+		if !o.Data {
+			set = set.Shape()
+		}
+		items = append(items, core.Item{Key: core.KeyAt(found[i].key), Set: set})
+	}
+	return items
+}
+
+// Content identifies the replicas of a partition. Nodes with equal roots store the same ones, except that the
+// disk may have lost some: then the hash tree is built again as soon as a read finds the loss. So the replicas
+// that were read are complete if both results are still the same later. The root is zero if there is no tree,
+// or if it is being built.
+func (r *Replica) Content(p ring.Partition) (root core.TreeHash, built uint64) {
+	if pt := r.trees.find(p); pt != nil && pt.tree != nil && pt.unfinished == nil {
+		root = core.TreeHash(pt.tree.Root())
+	}
+	return root, r.trees.counts.Built
+}
+
+// NextBatch returns the batch that makes everything durable that was written so far.
+func (r *Replica) NextBatch() uint64 { return r.store.batch }

@@ -1,0 +1,125 @@
+package replica
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+)
+
+// packedCache keeps encoded records side by side in large segments. A small record needs a quarter of the memory that it
+// needs in the cache of decoded ones, and the garbage collector has nothing to scan. When the cache is full, it drops its
+// oldest segment.
+type packedCache struct {
+	limit    int              // of size; if it is 0, nothing is kept
+	index    map[uint64]place // by the hash of the key; of two keys with one hash, the later one stays
+	segments [][]byte         // of slots, the oldest first; only the last one grows
+	first    uint32           // the number of segments[0]
+	reserved int              // the capacity of all segments
+}
+
+// place is where a slot begins.
+type place struct{ segment, offset uint32 }
+
+// slot has its own size, the size of the value and that of the key, then the key, the value, and unused bytes.
+type slot []byte
+
+const (
+	slotHeader = 4 + 4 + 2
+	// slotAlign rounds up the sizes of slots, so that most overwrites fit into the slot of the old record.
+	slotAlign = 16
+	// indexBytes is the memory of an entry of the index.
+	indexBytes = 32
+	// maxSegmentBytes is the size of a segment with small records. It limits the records that a step drops at once.
+	maxSegmentBytes = 128 << 10
+)
+
+func newPackedCache(limit int) packedCache {
+	return packedCache{limit: limit, index: make(map[uint64]place)}
+}
+
+// slotAt returns the slot at the start of b.
+func slotAt(b []byte) slot { return b[:binary.LittleEndian.Uint32(b)] }
+
+func (s slot) key() []byte { return s[slotHeader:][:binary.LittleEndian.Uint16(s[8:])] }
+
+func (s slot) value() []byte { return s[slotHeader+len(s.key()):][:binary.LittleEndian.Uint32(s[4:])] }
+
+func (s slot) fill(key string, value []byte) {
+	binary.LittleEndian.PutUint32(s, uint32(len(s)))
+	binary.LittleEndian.PutUint32(s[4:], uint32(len(value)))
+	binary.LittleEndian.PutUint16(s[8:], uint16(len(key)))
+	copy(s[slotHeader:], key)
+	copy(s[slotHeader+len(key):], value)
+}
+
+// size returns the memory in bytes, including that of slots that are no longer used.
+func (c *packedCache) size() int { return c.reserved + indexBytes*len(c.index) }
+
+// find returns the slot for a hash, or nil.
+func (c *packedCache) find(hash uint64) slot {
+	at, ok := c.index[hash]
+	if !ok {
+		return nil
+	}
+	return slotAt(c.segments[at.segment-c.first][at.offset:])
+}
+
+// get returns a copy of a key's record, or nil.
+func (c *packedCache) get(key []byte) []byte {
+	if s := c.find(xxhash.Sum64(key)); s != nil && bytes.Equal(s.key(), key) {
+		return bytes.Clone(s.value())
+	}
+	return nil
+}
+
+// put replaces the record of a key. If the new record is too large, the key has none afterwards.
+func (c *packedCache) put(key string, value []byte) {
+	hash, size := xxhash.Sum64String(key), slotHeader+len(key)+len(value)
+	if size > c.limit/maxEntryShare {
+		delete(c.index, hash)
+		return
+	}
+	s := c.find(hash)
+	if len(s) < size {
+		s, c.index[hash] = c.addSlot((size + slotAlign - 1) / slotAlign * slotAlign)
+	}
+	s.fill(key, value)
+	for c.size() > c.limit {
+		c.dropOldest()
+	}
+}
+
+func (c *packedCache) remove(key string) { delete(c.index, xxhash.Sum64String(key)) }
+
+// addSlot appends a slot to the last segment, or to a new one that has room for a whole number of such slots.
+func (c *packedCache) addSlot(size int) (slot, place) {
+	last := len(c.segments) - 1
+	if last < 0 || len(c.segments[last])+size > cap(c.segments[last]) {
+		capacity := size * max(1, min(maxSegmentBytes, c.limit/maxEntryShare)/size)
+		c.segments = append(c.segments, make([]byte, 0, capacity))
+		c.reserved += capacity
+		last++
+	}
+	offset := len(c.segments[last])
+	c.segments[last] = c.segments[last][:offset+size]
+	return c.segments[last][offset:], place{c.first + uint32(last), uint32(offset)}
+}
+
+// dropOldest drops the oldest segment with its records.
+func (c *packedCache) dropOldest() {
+	segment := c.segments[0]
+	for offset := 0; offset < len(segment); {
+		s := slotAt(segment[offset:])
+		hash := xxhash.Sum64(s.key())
+		if at, ok := c.index[hash]; ok && at == (place{c.first, uint32(offset)}) {
+			delete(c.index, hash)
+		}
+		offset += len(s)
+	}
+	c.segments[0] = nil
+	c.segments, c.first, c.reserved = c.segments[1:], c.first+1, c.reserved-cap(segment)
+	invariant.Check((c.reserved == 0) == (len(c.segments) == 0), "the packed cache counts the memory of its segments")
+}

@@ -1,0 +1,127 @@
+package replica
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// record is the stored state of a key: the replicated sibling set, and fields that
+// never leave this node. It is a data record or a hint record. The set of a hint record
+// is for its owners. Its epoch belongs to an actor of its own, so a node can mint
+// versions of a key as an owner and as a fallback without using a dot twice.
+type record struct {
+	// epoch is that of the actor that mints versions of this record, or zero.
+	epoch version.Epoch
+	// owners are those that missed a write, sorted by node. Only a hint record has any.
+	owners []core.HintOwner
+	set    version.Siblings
+	// hash is the set's hash in the hash trees, or zero if it is not known. It is only
+	// kept in memory. It saves a write from hashing the set that it replaces.
+	hash merkle.Hash
+}
+
+// A stored record begins with its format, the encoding of the rest, and flags. This package
+// uses only EncodingRaw. A layer of the storage may compress the rest (package compressed).
+// The hash trees cover sets and not records. So they are equal on owners that use different
+// encodings.
+const (
+	RecordFormat = 1
+	EncodingRaw  = 0 // plain
+
+	// The encodings of compressed records.
+	EncodingS2      = 1 // an S2 block
+	EncodingHuffman = 2 // the size of an S2 block as a uvarint, and the block in a Huffman code
+
+	flagEpoch  = 1 << 0
+	flagOwners = 1 << 1
+)
+
+// encode returns the stored form of the record, and the record with its data in that
+// memory, so that it keeps no other memory in use.
+func (r record) encode() (value []byte, shared record) {
+	var few [64]byte // enough for a record without owners
+	shared = r
+	value, shared.set = r.set.Encode(r.appendHead(few[:0]))
+	return value, shared
+}
+
+// size returns the length of the encoded record.
+func (r record) size() int {
+	var few [64]byte
+	return len(r.appendHead(few[:0])) + r.set.Size()
+}
+
+// appendHead appends the part of an encoded record before its set.
+func (r record) appendHead(head []byte) []byte {
+	flags := byte(0)
+	if !r.epoch.IsZero() {
+		flags |= flagEpoch
+	}
+	if len(r.owners) > 0 {
+		flags |= flagOwners
+	}
+	head = append(head, RecordFormat, EncodingRaw, flags)
+	if flags&flagEpoch != 0 {
+		head = binary.BigEndian.AppendUint64(head, r.epoch.Start)
+		head = binary.AppendUvarint(head, r.epoch.Seq)
+	}
+	if flags&flagOwners != 0 {
+		head = appendOwners(head, r.owners)
+	}
+	return head
+}
+
+// decodeRecord decodes a stored record. The result shares the memory of b.
+func decodeRecord(b []byte) (record, error) {
+	if len(b) < 3 {
+		return record{}, fmt.Errorf("stored record has %d bytes; at least 3 are needed", len(b))
+	}
+	if b[0] != RecordFormat {
+		return record{}, fmt.Errorf("stored record has format %d; this program reads format %d; use the newer version that wrote it", b[0], RecordFormat)
+	}
+	if b[1] != EncodingRaw {
+		return record{}, fmt.Errorf("stored record has encoding %d; this program reads encoding %d; use the newer version that wrote it", b[1], EncodingRaw)
+	}
+	var r record
+	var err error
+	flags, rest := b[2], b[3:]
+	if flags&^(flagEpoch|flagOwners) != 0 {
+		return record{}, fmt.Errorf("stored record has unknown flags %#x", flags)
+	}
+	if flags&flagEpoch != 0 {
+		if r.epoch, rest, err = decodeEpoch(rest); err != nil {
+			return record{}, err
+		}
+	}
+	if flags&flagOwners != 0 {
+		if r.owners, rest, err = decodeOwners(rest); err != nil {
+			return record{}, err
+		}
+	}
+	set, rest, err := version.DecodeSiblings(rest)
+	if err != nil {
+		return record{}, fmt.Errorf("stored record: %w", err)
+	}
+	if len(rest) > 0 {
+		return record{}, fmt.Errorf("stored record has %d bytes too many", len(rest))
+	}
+	r.set = set
+	return r, nil
+}
+
+func decodeEpoch(b []byte) (version.Epoch, []byte, error) {
+	if len(b) < 8 {
+		return version.Epoch{}, nil, fmt.Errorf("stored record ends within its epoch")
+	}
+	e := version.Epoch{Start: binary.BigEndian.Uint64(b)}
+	seq, n := binary.Uvarint(b[8:])
+	if n <= 0 {
+		return version.Epoch{}, nil, fmt.Errorf("stored record has a damaged epoch")
+	}
+	e.Seq = seq
+	return e, b[8+n:], nil
+}

@@ -1,0 +1,407 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// Config configures a Replica. CacheBytes, PackedBytes and Watch are optional.
+type Config struct {
+	Self  id.Node
+	Start uint64 // the random number of this start of the process
+	// Shard is the number of this shard, from 0, and Shards is the number of shards.
+	// All shards of a node have the same start, so each uses only the epoch numbers
+	// that are Shard modulo Shards.
+	Shard, Shards int
+	// MaxHintBytes limits the size of the hints of this shard, including their keys.
+	MaxHintBytes uint64
+	// CacheBytes limits the memory for cached records of this shard. 0 disables the
+	// cache.
+	CacheBytes int
+	// PackedBytes limits the memory for the records that this cache has evicted. They are kept encoded.
+	PackedBytes int
+	// Watch is notified of each change. It may be nil.
+	Watch Watcher
+}
+
+// Watcher observes changes of replicas and hints. Package forget implements it.
+type Watcher interface {
+	// Changed is called for each change of a replica or hint, with the key's position
+	// and the new sibling set. The set is empty if the record was removed.
+	Changed(at ring.Position, set version.Siblings)
+	// Dropped returns the clock entries that this node has recently removed from a key
+	// with Drop. Peers and clients may still send them, and the replica ignores them.
+	Dropped(key core.Key) version.Clock
+}
+
+// Replica has the replicas and hints of one shard.
+type Replica struct {
+	config   Config
+	store    overlay
+	hints    hints
+	due      dueIndex
+	epochs   uint64 // number of epochs used since the start
+	alarms   core.Alarms
+	trees    trees
+	space    space
+	replaced replacedWrites
+	lostKeys map[string]bool // data keys whose records the disk has lost; see maxLost
+	unfilled []bool          // by partition; see IsFilled
+}
+
+// New returns a Replica for the content of base.
+func New(c Config, base core.Store) *Replica {
+	r := &Replica{config: c, store: newOverlay(base, c), trees: trees{shard: c.Shard, shards: c.Shards}}
+	r.SetSpace(nil)
+	return r
+}
+
+// Alarms returns the alarms since the start.
+func (r *Replica) Alarms() core.Alarms { return r.alarms }
+
+// Cache returns the counters of the record cache.
+func (r *Replica) Cache() core.CacheCounters { return r.store.cache.counters() }
+
+// Conflict counts a set that a peer has refused because of equal dots with different
+// data.
+func (r *Replica) Conflict() { r.alarms.Conflicts++ }
+
+// EndBatch ends the current batch and returns its number. The batch contains all writes
+// since the previous call.
+func (r *Replica) EndBatch() uint64 {
+	clear(r.due.written)
+	n := r.store.batch
+	r.store.batch++
+	return n
+}
+
+// Durable must be called when batch n is durable, and with it all before it.
+func (r *Replica) Durable(n uint64) {
+	invariant.Check(n < r.store.batch, "a batch ends before it becomes durable")
+	r.store.durable(n)
+}
+
+// Read returns the siblings of a key, and the batch that makes them durable. The set is
+// empty if the key is missing. If the store fails, it sets out.Failed.
+func (r *Replica) Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64) {
+	rec, _, batch, _ := r.load(key.Data(), out)
+	if bug.On(bug.ReadUndurable) {
+		return rec.set, 0
+	}
+	return rec.set, batch
+}
+
+// dropped returns the clock entries that the replica of a key must ignore.
+func (r *Replica) dropped(key core.Key) version.Clock {
+	if r.config.Watch == nil {
+		return version.Clock{}
+	}
+	return r.config.Watch.Dropped(key)
+}
+
+// Apply merges a set from another node into the replica, and returns the batch that
+// makes the result durable. It may be repeated. It refuses the set, and changes
+// nothing, if the set breaks an invariant or the node has no space for it. If the store
+// fails, it sets out.Failed and refuses nothing.
+func (r *Replica) Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal) {
+	_, batch, why = r.Merge(key, set, out)
+	return batch, why
+}
+
+// Merge is Apply, and also returns the set that the replica had.
+func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had version.Siblings, batch uint64, why core.Refusal) {
+	set = set.Without(r.dropped(key))
+	dataKey := key.Data()
+	rec, _, batch, ok := r.load(dataKey, out)
+	if !ok {
+		return had, 0, 0
+	}
+	had = rec.set
+	merged, err := version.Merge(had, set)
+	if err != nil {
+		r.Conflict()
+		return had, 0, core.RefusedInvalid
+	}
+	lost := r.detectLostData(rec, set.Clock)
+	if !lost && rec.set.Covers(set) {
+		if bug.On(bug.NoopAtOnce) {
+			return had, 0, 0
+		}
+		return had, batch, 0
+	}
+	if !r.space.reserve(key, rec.set, merged) {
+		return had, 0, core.RefusedStorageFull
+	}
+	invariant.Require(merged.Clock.Dominates(had.Clock), "a merge never lowers the clock of a replica")
+	if invariant.Checking() {
+		invariant.Check(merged.Covers(set), "a replica covers each set that it acknowledges")
+	}
+	before := rec
+	if lost {
+		rec.epoch = version.Epoch{}
+	}
+	if bug.On(bug.EpochFromMerge) && rec.epoch.IsZero() {
+		rec.epoch = r.epochIn(merged.Clock)
+	}
+	rec.set = merged
+	if bug.On(bug.TreeSkipsApply) {
+		rec.hash = merkle.Hash{}
+		r.store.put(dataKey, rec, out)
+	} else {
+		r.put(dataKey, before, rec, out)
+	}
+	return had, r.pendingBatch(), 0
+}
+
+// epochIn returns an epoch of this start from a clock. Only bug.EpochFromMerge uses it.
+func (r *Replica) epochIn(c version.Clock) (e version.Epoch) {
+	for _, d := range c.Vector() {
+		if d.Actor.Node == r.config.Self && d.Actor.Epoch.Start == r.config.Start {
+			e = d.Actor.Epoch
+		}
+	}
+	return e
+}
+
+// pendingBatch returns the batch that makes the latest writes durable.
+func (r *Replica) pendingBatch() uint64 {
+	if bug.On(bug.SkipFsyncWait) {
+		return 0
+	}
+	return r.store.batch
+}
+
+// Write mints a version. In one step it removes the siblings that the context covers,
+// adds the context to the clock, and adds the new version (docs/design.md, "Writes").
+// If the write was executed before, nothing is minted.
+func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
+	if len(w.For) > 0 {
+		return r.writeHint(w, out)
+	}
+	w.Context = w.Context.Without(r.dropped(w.Key))
+	dataKey := w.Key.Data()
+	rec, _, batch, ok := r.load(dataKey, out)
+	if !ok {
+		return core.LocalResult{Code: core.CodeStopped}
+	}
+	if after, minted, ok := r.findEarlier(rec, &w); ok {
+		return r.repeatWrite(&w, rec, after, minted, batch, out)
+	}
+	if w.RefuseParts && rec.set.CountParts() > rec.set.CountEnds() {
+		return core.LocalResult{Code: core.CodeWrongType}
+	}
+	if w.RefuseLongClock && rec.epoch.Start != r.config.Start && max(rec.set.Clock.Len(), w.Context.Len()) >= id.LongClockEntries {
+		return core.LocalResult{Code: core.CodeClockTooLong, Set: rec.set}
+	}
+	before := rec
+	rec, result := r.applyWrite(rec, w)
+	if result.Code != core.CodeOK {
+		return result
+	}
+	if w.Update != nil && rec.set.Equal(before.set) { // it had no effect, which is durable when the state that it has found is
+		result.Set, result.Batch = before.set, batch
+		return result
+	}
+	invariant.Require(rec.set.Clock.Dominates(before.set.Clock), "a write never lowers the clock of a replica")
+	value, rec := rec.encode() // before the checks, which need its length
+	if code := checkLimits(before.set, rec.set, &w); code != core.CodeOK {
+		return core.LocalResult{Code: code}
+	}
+	if !r.space.reserve(w.Key, before.set, rec.set) {
+		return core.LocalResult{Code: core.CodeStorageFull}
+	}
+	r.putEncoded(dataKey, before, rec, value, out)
+	result.Batch = r.pendingBatch()
+	// Other owners may miss what an update without an effect has found.
+	if w.Update == nil || result.Set.IsEmpty() || rec.set.Size() <= WholeSetBytes {
+		result.Set = rec.set
+	}
+	return result
+}
+
+// WholeSetBytes is the size up to which a set or map is replicated as a whole after a change. This repairs what
+// the others have missed. Of larger ones, only the change is sent.
+const WholeSetBytes = 4 << 10
+
+// detectLostData reports whether a clock from outside has a higher counter of the
+// record's actor than this node has minted. Then the disk has lost data. It counts this
+// as an alarm.
+func (r *Replica) detectLostData(rec record, outside version.Clock) bool {
+	if rec.epoch.IsZero() || rec.epoch.Start != r.config.Start {
+		return false
+	}
+	a := version.Actor{Node: r.config.Self, Epoch: rec.epoch}
+	if outside.Max(a) <= rec.set.Clock.Max(a) {
+		return false
+	}
+	r.alarms.LostData++
+	return true
+}
+
+// freshEpoch returns a new epoch that neither clock has. Only a forged clock can have a
+// new epoch, and its counter may be too high to mint another version.
+func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
+	invariant.Check(r.config.Shard < r.config.Shards, "the shards of a node use different epochs")
+	for {
+		r.epochs++
+		e := version.Epoch{Start: r.config.Start, Seq: r.epochs*uint64(r.config.Shards) + uint64(r.config.Shard)}
+		if a := (version.Actor{Node: r.config.Self, Epoch: e}); stored.Max(a) == 0 && seen.Max(a) == 0 {
+			return e
+		}
+	}
+}
+
+// Prune removes the clock entries of actors that have no version in the set. It does so
+// only if the key's set is durable and equal to the given one. It returns the number of
+// removed actors. The caller must know from the two rounds of docs/design.md,
+// "Removing tombstones", that no node has a version that these entries cover. If the node's own
+// entry is removed, the record loses its actor too (scenario pruned-own-entry).
+func (r *Replica) Prune(key core.Key, set version.Siblings, out *core.Out) int {
+	dataKey := key.Data()
+	rec, found, batch, _ := r.load(dataKey, out)
+	unused := rec.set.Unused()
+	if !found || batch != 0 || unused == 0 || !rec.set.Equal(set) {
+		return 0
+	}
+	r.putPruned(dataKey, rec, rec.set.WithoutUnused(), out)
+	return unused
+}
+
+// putPruned stores a record with a shorter clock. If the record's own clock entry was
+// removed, its actor is removed too, because its counter would start again.
+func (r *Replica) putPruned(dataKey []byte, rec record, pruned version.Siblings, out *core.Out) {
+	invariant.Require(len(pruned.Versions) == len(rec.set.Versions) && coversVersions(pruned), "a pruned clock still covers all versions of the key")
+	before := rec
+	rec.set = pruned
+	if own := (version.Actor{Node: r.config.Self, Epoch: rec.epoch}); rec.set.Clock.Max(own) == 0 && !bug.On(bug.PruneKeepsActor) {
+		rec.epoch = version.Epoch{}
+	}
+	r.put(dataKey, before, rec, out)
+}
+
+// Drop removes the given clock entries, except those that a version in the set needs. It
+// does so even if the key has changed. It returns the number of removed actors. The
+// caller must know that these actors mint no more versions, and from the two rounds of
+// docs/design.md, "Removing tombstones", that no node has a version of them.
+func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
+	dataKey := key.Data()
+	rec, found, _, _ := r.load(dataKey, out)
+	pruned := rec.set.Without(entries)
+	actors := rec.set.Unused() - pruned.Unused()
+	if found && actors > 0 {
+		r.putPruned(dataKey, rec, pruned, out)
+	}
+	return actors
+}
+
+// Remove removes the replica of a key if its set is durable and equal to the given one.
+// It reports whether the key is gone. The caller must know that all current owners have
+// durably stored the set.
+func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool {
+	dataKey := key.Data()
+	rec, found, batch, ok := r.load(dataKey, out)
+	if !found {
+		return ok
+	}
+	if batch != 0 || !rec.set.Equal(set) {
+		return false
+	}
+	r.updateTree(dataKey, rec, record{}, out)
+	r.updateDue(dataKey, rec.set, version.Siblings{}, out)
+	invariant.Check(!r.trees.mayBeSaved(dataKey), "a removal also removes the saved tree of its partition")
+	r.store.remove(dataKey, out)
+	return true
+}
+
+// Chunk returns the replicas at the positions first to last, up to the limit. It starts
+// behind the key after, or at first if after is zero. done is true if there are no
+// more; otherwise there is at least one item. batch makes the items durable.
+func (r *Replica) Chunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
+	from, to := core.DataRange(first, last)
+	if !after.IsZero() {
+		from = append(slices.Clip(after.Data()), 0)
+	}
+	found, done, batch := r.scanSome(from, to, limit, out)
+	invariant.Check(done || len(found) > 0 || out.Failed != nil, "each chunk but the last has a key")
+	for _, e := range found {
+		items = append(items, core.Item{Key: core.KeyAt(e.key), Set: e.record.set})
+	}
+	return items, done, batch
+}
+
+// Holds reports whether there is a replica at the positions first to last. batch makes
+// this answer durable.
+func (r *Replica) Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64) {
+	from, to := core.DataRange(first, last)
+	return r.holds(from, to, out)
+}
+
+// holds reports whether there is a record in [from, to).
+func (r *Replica) holds(from, to []byte, out *core.Out) (held bool, batch uint64) {
+	found, _, batch := r.scanSome(from, to, core.Limit{Keys: 1, Bytes: 1}, out)
+	return len(found) > 0, batch
+}
+
+// scan returns data or hint records, as overlay.scan does. If the store fails, it sets out.Failed.
+func (r *Replica) scan(from, to []byte, limit core.Limit, out *core.Out) (found []keyedRecord, next []byte, batch uint64, ok bool) {
+	found, next, batch, err := r.store.scan(from, to, limit)
+	if err != nil {
+		r.failAt(core.DataPosition(from), err, out)
+	}
+	return found, next, batch, err == nil
+}
+
+// scanSome scans until it finds a record, because one scan may find only keys whose removal is
+// pending. done means that no more records follow.
+func (r *Replica) scanSome(from, to []byte, limit core.Limit, out *core.Out) (found []keyedRecord, done bool, batch uint64) {
+	for from != nil && len(found) == 0 {
+		records, next, pending, ok := r.scan(from, to, limit, out)
+		if !ok {
+			return nil, false, 0
+		}
+		found, from, batch = records, next, max(batch, pending)
+	}
+	return found, from == nil, batch
+}
+
+// fail adds an error of the store to out.Failed, which stops the node.
+func (r *Replica) fail(key []byte, err error, out *core.Out) { r.failAt(ring.Hash(key), err, out) }
+
+// failAt is fail for a position.
+func (r *Replica) failAt(at ring.Position, err error, out *core.Out) {
+	if out.Failed == nil {
+		// The log may be readable for people who must not see keys.
+		out.Failed = fmt.Errorf("reading the record at position %016x: %w", uint64(at), err)
+	} else {
+		out.Failed = errors.Join(out.Failed, err)
+	}
+}
+
+// coversVersions reports whether the clock of a set covers all of its versions.
+func coversVersions(set version.Siblings) bool {
+	for i := range set.Versions {
+		if !set.Clock.Covers(set.Versions[i].Dot) {
+			return false
+		}
+	}
+	return true
+}
+
+// isSortedByDot reports whether versions are sorted by dot, without duplicates.
+func isSortedByDot(versions []version.Version) bool {
+	for i := 1; i < len(versions); i++ {
+		if versions[i-1].Dot.Compare(versions[i].Dot) >= 0 {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,195 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+// scenarios returns the counterexamples of README.md whose rules this package
+// implements.
+func scenarios() []coretest.Scenario {
+	return []coretest.Scenario{
+		{Name: "two-hint-records", Bug: bug.TwoHintRecords, Run: twoHintRecords},
+		{Name: "epoch-from-hint", Bug: bug.EpochFromMerge, Run: epochFromHint},
+		{Name: "expired-hint", Bug: bug.HintsExpire, Run: expiredHint},
+		{Name: "stale-hint-ack", Bug: bug.StaleHintAck, Run: staleHintAck},
+		{Name: "restored-disk-mints", Bug: bug.ContinueEpoch, Run: restoredDiskMints},
+		{Name: "pruned-own-entry", Bug: bug.PruneKeepsActor, Run: prunedOwnEntry},
+		{Name: "noop-acknowledged", Bug: bug.NoopAtOnce, Run: noopAcknowledged},
+		{Name: "context-not-joined", Bug: bug.ContextNotJoined, Run: contextNotJoined},
+		{Name: "overwrite-context", Bug: bug.OverwriteOwnDot, Run: overwriteContext},
+		{Name: "lost-observed-read", Bug: bug.ReadUndurable, Run: lostObservedRead},
+	}
+}
+
+func TestScenarios(t *testing.T) { coretest.RunScenarios(t, scenarios()) }
+
+// F stores a hint for two owners. One acknowledges it, and F mints again. With a record
+// for each owner, F would use a counter twice.
+func twoHintRecords(t *testing.T) string {
+	h := newHintHarness(t, largeLimit)
+	h.fallbackPut("k", "1", "a", "b")
+	first := h.fallbackPut("k", "2", "a", "b")
+	h.RemoveHint(core.NewKey("k"), "a", first.Set, &h.out)
+	again := h.fallbackPut("k", "3", "a", "b")
+	return sameDots(first.Set, again.Set)
+}
+
+// A mints e:1 and e:2, and removes its replica after a layout change. A late hint
+// brings e:1 back, and A mints again.
+func epochFromHint(t *testing.T) string {
+	h := newHarness(t)
+	old := h.put("k", "1", version.Clock{})
+	both := h.put("k", "2", old.Context)
+	h.commit()
+	if !h.Remove(core.NewKey("k"), both.Set, &h.out) {
+		t.Fatal("the replica is not removed")
+	}
+	h.commit()
+	h.Apply(core.NewKey("k"), old.Set, &h.out)
+	again := h.put("k", "3", version.Clock{})
+	return sameDots(both.Set, again.Set)
+}
+
+// F has the only copy of a write with W=1. Much later, old markers expire.
+func expiredHint(t *testing.T) string {
+	h := newHintHarness(t, largeLimit)
+	res := h.fallbackPut("k", "1", "a", "b")
+	h.commit()
+	h.ExpireMarkers(core.Now{Wall: 1 << 62}, 0, core.NewKey("k"), &h.out)
+	if set, _ := h.ReadHint(core.NewKey("k"), &h.out); !set.Equal(res.Set) {
+		return "the only copy of a write has expired"
+	}
+	return ""
+}
+
+// F sends a hint to an owner, and gets a newer set for it. Then the owner acknowledges
+// the older one.
+func staleHintAck(t *testing.T) string {
+	h := newHintHarness(t, largeLimit)
+	older := setOf("b", "1")
+	h.mustHint("k", older, "a")
+	sent := h.onlyHint().Set
+	h.mustHint("k", setOf("c", "2"), "a")
+	h.RemoveHint(core.NewKey("k"), "a", sent, &h.out)
+	if set, _ := h.ReadHint(core.NewKey("k"), &h.out); len(set.Versions) != 2 {
+		return "the acknowledgement of the older set has removed the newer one"
+	}
+	return ""
+}
+
+// A mints a version, and its disk is copied. A mints another version. The copy is
+// restored, and A mints again.
+func restoredDiskMints(t *testing.T) string {
+	h := newHarness(t)
+	h.put("k", "0", version.Clock{})
+	h.commit()
+	old := h.store.Clone()
+	after := h.put("k", "1", version.Clock{})
+	h.commit()
+	h.store = old
+	h.restart(2)
+	again := h.put("k", "2", version.Clock{})
+	return sameDots(after.Set, again.Set)
+}
+
+// A version of another node replaces A's version. A prunes its own clock entry, and
+// mints again.
+func prunedOwnEntry(t *testing.T) string {
+	h := newHarness(t)
+	first := h.put("k", "1", version.Clock{})
+	h.commit()
+	b := version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}
+	newer, _ := first.Set.Put(first.Context, b, version.Write{ID: version.WriteID{50}, Data: []byte("b")})
+	h.Apply(core.NewKey("k"), newer, &h.out)
+	h.commit()
+	if h.Prune(core.NewKey("k"), newer, &h.out) != 1 {
+		t.Fatal("the clock entry is not pruned")
+	}
+	h.commit()
+	again := h.put("k", "2", version.Clock{})
+	return sameDots(first.Set, again.Set)
+}
+
+// A set arrives twice. The first apply is not durable when the second one changes
+// nothing.
+func noopAcknowledged(t *testing.T) string {
+	h := newHarness(t)
+	set := setOf("b", "1")
+	first, _ := h.Apply(core.NewKey("k"), set, &h.out)
+	second, _ := h.Apply(core.NewKey("k"), set, &h.out)
+	if second != first {
+		return "a duplicate is acknowledged before the set is durable"
+	}
+	return ""
+}
+
+// A delete reaches a node that lacks the deleted version, which arrives later.
+func contextNotJoined(t *testing.T) string {
+	h := newHarness(t)
+	deleted := setOf("b", "1")
+	h.Write(core.LocalWrite{Key: core.NewKey("k"), Context: deleted.Clock, Write: version.Write{ID: version.WriteID{2}, Tombstone: true}}, &h.out)
+	h.commit()
+	h.Apply(core.NewKey("k"), deleted, &h.out)
+	if len(h.read().Live()) > 0 {
+		return "a version is visible after its delete"
+	}
+	return ""
+}
+
+// A loses its disk after an overwrite. A delete with the context of the overwrite
+// reaches a node that still has the replaced version.
+func overwriteContext(t *testing.T) string {
+	a, b := newHarness(t), newHarness(t)
+	replaced := setOf("c", "1")
+	for _, h := range []*harness{a, b} {
+		h.Apply(core.NewKey("k"), replaced, &h.out)
+	}
+	over := a.Write(core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Write: version.Write{ID: version.WriteID{3}, Data: []byte("2")}}, &a.out)
+	b.Write(core.LocalWrite{Key: core.NewKey("k"), Context: over.Context, Write: version.Write{ID: version.WriteID{4}, Tombstone: true}}, &b.out)
+	if len(b.read().Live()) > 0 {
+		return "a version that an overwrite has replaced is visible after the delete"
+	}
+	return ""
+}
+
+// A version that is not durable is read, and then lost in a crash.
+func lostObservedRead(t *testing.T) string {
+	h := newHarness(t)
+	h.put("k", "1", version.Clock{})
+	if _, batch := h.Read(core.NewKey("k"), &h.out); batch != 0 {
+		return "" // the answer waits for the batch
+	}
+	h.restart(2)
+	if h.read().IsEmpty() {
+		return "a version that a read has returned is lost"
+	}
+	return ""
+}
+
+// sameDots reports whether two sets have the same dot with different data.
+func sameDots(a, b version.Siblings) string {
+	if _, err := version.Merge(a, b); err != nil {
+		return fmt.Sprintf("a dot is used twice: %v", err)
+	}
+	return ""
+}
+
+// TestContextOfHintAtOwner checks that a context that was read from a hint can be used
+// at an owner.
+func TestContextOfHintAtOwner(t *testing.T) {
+	f := newHintHarness(t, largeLimit)
+	f.fallbackPut("k", "1", "a")
+	shown, _ := f.ReadHint(core.NewKey("k"), &f.out)
+	a := newHarness(t)
+	res := a.put("k", "2", shown.Clock) // before the hint arrives
+	a.Apply(core.NewKey("k"), shown, &a.out)
+	if set := a.read(); len(set.Versions) != 1 || !set.Equal(res.Set) {
+		t.Errorf("the hint returned as a sibling: %v", set.Versions)
+	}
+}

@@ -1,0 +1,420 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// trees has the hash trees of this shard's partitions that the node owns. A tree is
+// updated in the same step as the data, and covers all records that the overlay shows.
+// It may include writes that are not durable. A crash loses these writes and the tree
+// together.
+//
+// # Saved trees
+//
+// A clean shutdown saves the trees, and the next start loads them. A saved tree always
+// matches the stored data records, also after a crash. It is written after all writes
+// to its partition, and the next write removes it in the same batch. Batches are
+// atomic, and after a crash the store has a prefix of them. So a saved tree is valid if
+// it exists, and the first write needs no mark and no fsync of its own.
+type trees struct {
+	partitionsKnown bool  // SetView has set partitionBits
+	partitionBits   uint8 // there are 1<<partitionBits partitions
+	shard, shards   int
+	partitions      []partitionTree  // partition p is at index p/shards
+	buildQueue      []ring.Partition // trees to build, the current one first
+	nextSave        int              // the index at which SaveTrees continues
+	scratch         []byte           // for the input of hashes
+	counts          core.TreeReport
+}
+
+// partitionTree is the hash tree of one partition.
+type partitionTree struct {
+	owned      bool         // this node owns the partition, so it needs a tree
+	saved      savedTree    // the tree in the store
+	tree       *merkle.Tree // the complete tree, or nil
+	unfinished *merkle.Tree // the tree that is being built; covers the data keys before cursor
+	cursor     []byte
+}
+
+// savedTree is the state of a partition's saved tree.
+type savedTree uint8
+
+const (
+	savedUnknown savedTree = iota // not read yet
+	savedNone
+	savedValid
+	// savedInvalid: the tree may exist, but does not match the data, or the disk has
+	// lost it, perhaps only for now. It is removed when the tree has been rebuilt, or
+	// with the next write to the partition. The next saved tree overwrites it.
+	savedInvalid
+)
+
+// treeFormat is the first byte of a saved tree. The number of partition bits and the
+// encoding of package merkle follow.
+const treeFormat = 1
+
+// SetView installs a view. It creates a hash tree for each partition of this shard that the node owns in a
+// live layout, and removes the other trees. BuildTrees builds them.
+func (r *Replica) SetView(v *core.View) {
+	r.due.since = v.Indexed
+	l := v.ReadLayout()
+	if l == nil {
+		return
+	}
+	t := &r.trees
+	if b := uint8(bits.Len(uint(l.Partitions())) - 1); !t.partitionsKnown || b != t.partitionBits {
+		// The number of partitions only changes when a node without keys joins another
+		// cluster.
+		t.partitionsKnown, t.partitionBits, t.buildQueue = true, b, nil
+		t.partitions = make([]partitionTree, (l.Partitions()-t.shard+t.shards-1)/t.shards)
+	}
+	for i := range t.partitions {
+		p := ring.Partition(i*t.shards + t.shard)
+		owned := v.Layouts.Owns(r.config.Self, p)
+		switch pt := &t.partitions[i]; {
+		case owned && !pt.owned:
+			pt.owned = true
+			t.buildQueue = append(t.buildQueue, p)
+		case !owned && pt.owned:
+			*pt = partitionTree{saved: pt.saved}
+		}
+	}
+}
+
+// find returns the tree of a partition, or nil if the partition belongs to another
+// shard.
+func (t *trees) find(p ring.Partition) *partitionTree {
+	if i := int(p) / t.shards; int(p)%t.shards == t.shard && i < len(t.partitions) {
+		return &t.partitions[i]
+	}
+	return nil
+}
+
+// partitionAt returns the partition of a position.
+func (t *trees) partitionAt(position ring.Position) ring.Partition {
+	return ring.Partition(position >> (64 - t.partitionBits)) // a shift by 64 gives 0
+}
+
+// span returns the first and the last position of a partition.
+func (t *trees) span(p ring.Partition) (first, last ring.Position) {
+	first = ring.Position(p) << (64 - t.partitionBits)
+	return first, first + ^ring.Position(0)>>t.partitionBits
+}
+
+// leaf returns the leaf of a data key.
+func (t *trees) leaf(dataKey []byte) int {
+	return merkle.LeafAt(uint64(core.DataPosition(dataKey)), t.partitionBits)
+}
+
+// hash returns the hash of a key and its set, or zero if the set is empty.
+func (t *trees) hash(key []byte, set version.Siblings) merkle.Hash {
+	if set.IsEmpty() {
+		return merkle.Hash{}
+	}
+	t.scratch = HashInput(t.scratch[:0], key, set)
+	return merkle.HashOf(t.scratch)
+}
+
+// Hash returns the hash of a key and its set, as the hash trees have it.
+func (r *Replica) Hash(key core.Key, set version.Siblings) core.TreeHash {
+	return core.TreeHash(r.trees.hash(key.Bytes(), set))
+}
+
+// HashInput appends the bytes that a key's hash covers: the identity of its set, and
+// the key. The identity contains its own length, so each input has only one meaning.
+func HashInput(b, key []byte, set version.Siblings) []byte {
+	return append(set.AppendIdentity(b), key...)
+}
+
+// put replaces the record of a data key and updates the hash tree.
+func (r *Replica) put(dataKey []byte, before, after record, out *core.Out) {
+	value, after := after.encode()
+	r.putEncoded(dataKey, before, after, value, out)
+}
+
+// putEncoded does the same with an encoded record.
+func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte, out *core.Out) {
+	if invariant.Checking() {
+		invariant.Check(isSortedByDot(after.set.Versions), "the versions of a replica are sorted, and no dot names two")
+		invariant.Check(coversVersions(after.set), "the clock of a replica covers its versions")
+	}
+	after.hash = r.updateTree(dataKey, before, after, out)
+	invariant.Check(!r.trees.mayBeSaved(dataKey), "a write removes the saved tree of its partition")
+	r.updateDue(dataKey, before.set, after.set, out)
+	r.replaced.add(dataKey, before.set.Versions, after.set.Versions)
+	r.store.putEncoded(dataKey, after, value, out)
+	r.store.replaces(before.set.Clock)
+	out.Writes[len(out.Writes)-1].Frees = max(0, before.set.Size()-after.set.Size())
+}
+
+// updateTree updates the hash tree for a change of a key, and removes the saved tree in
+// the same batch. It returns the hash of the new state, or zero if no tree needs it.
+func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out) (newHash merkle.Hash) {
+	if len(r.lostKeys) > 0 {
+		delete(r.lostKeys, string(dataKey)) // it may be lost again later
+	}
+	t := &r.trees
+	if !t.partitionsKnown {
+		return newHash // nothing was written before, so there is no saved tree
+	}
+	p := t.partitionAt(core.DataPosition(dataKey))
+	pt := t.find(p)
+	if pt == nil {
+		return newHash
+	}
+	if pt.owned && pt.saved == savedUnknown {
+		r.loadTree(p, pt, out) // it still matches the data before this write
+	}
+	if pt.saved != savedNone && !bug.On(bug.TreeOutlivesWrite) {
+		pt.removeSaved(p, out)
+	}
+	invariant.Check((pt.unfinished == nil) == (pt.cursor == nil), "a tree has a cursor exactly while it is being built")
+	covered := pt.unfinished != nil && bytes.Compare(dataKey, pt.cursor) < 0
+	if pt.tree == nil && !covered {
+		return newHash // the scan that builds the tree will include the key
+	}
+	key, leaf := core.ClientKey(dataKey), t.leaf(dataKey)
+	oldHash := before.hash
+	if oldHash.IsZero() {
+		oldHash = t.hash(key, before.set)
+	}
+	newHash = t.hash(key, after.set)
+	if pt.tree != nil {
+		pt.tree.Change(leaf, oldHash, newHash)
+	}
+	if covered {
+		pt.unfinished.Change(leaf, oldHash, newHash)
+	}
+	return newHash
+}
+
+// mayBeSaved reports whether the store may have a saved tree for the partition of a data key.
+func (t *trees) mayBeSaved(dataKey []byte) bool {
+	pt := t.find(t.partitionAt(core.DataPosition(dataKey)))
+	return pt != nil && pt.saved != savedNone
+}
+
+// removeSaved removes the saved tree.
+func (pt *partitionTree) removeSaved(p ring.Partition, out *core.Out) {
+	out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Delete: true})
+	pt.saved = savedNone
+}
+
+// loadTree loads the saved tree of a partition that was not written to since the start.
+func (r *Replica) loadTree(p ring.Partition, pt *partitionTree, out *core.Out) {
+	b, err := r.store.base.Get(core.TreeKey(p))
+	if err == core.ErrNotFound { //nolint:errorlint // the port's contract: engines return it as it is
+		pt.saved = savedNone
+		return
+	}
+	if errors.Is(err, core.ErrDamaged) {
+		pt.saved = savedInvalid
+		return
+	}
+	if err != nil {
+		r.fail(core.TreeKey(p), err, out)
+		return
+	}
+	pt.saved = savedValid
+	if tree, err := decodeSavedTree(b, r.trees.partitionBits); err == nil {
+		pt.tree = tree
+		r.trees.counts.Loaded++
+	} // otherwise it has another format: the tree is built, and the next write removes this one
+}
+
+func decodeSavedTree(b []byte, bits uint8) (*merkle.Tree, error) {
+	if len(b) < 2 || b[0] != treeFormat || b[1] != bits {
+		return nil, fmt.Errorf("saved hash tree of %d bytes does not have format %d for %d partitions", len(b), treeFormat, uint64(1)<<bits)
+	}
+	return merkle.Decode(b[2:])
+}
+
+// Tree returns the hash tree of a partition, or nil if it is not complete. The tree
+// must not be changed, and is valid until the next step.
+func (r *Replica) Tree(p ring.Partition) *merkle.Tree {
+	if pt := r.trees.find(p); pt != nil {
+		return pt.tree
+	}
+	return nil
+}
+
+// Trees returns the number of trees to build, and the counters since the start.
+func (r *Replica) Trees() core.TreeReport {
+	report := r.trees.counts
+	report.Building = len(r.trees.buildQueue)
+	return report
+}
+
+// maxTreesPerCall limits the trees that one call of BuildTrees begins. Even an empty
+// partition costs a scan.
+const maxTreesPerCall = 16
+
+// BuildTrees continues to build trees, up to the limit, and returns how many are left.
+// The old tree of a partition is used until the new one is complete.
+func (r *Replica) BuildTrees(limit core.Limit, out *core.Out) (left int) {
+	t := &r.trees
+	for n := 0; n < maxTreesPerCall && len(t.buildQueue) > 0 && limit.Keys > 0 && limit.Bytes > 0 && out.Failed == nil; n++ {
+		p := t.buildQueue[0]
+		pt := t.find(p)
+		if pt.owned && pt.saved == savedUnknown {
+			r.loadTree(p, pt, out)
+		}
+		ready := pt.tree != nil && pt.unfinished == nil
+		if !pt.owned || ready || r.buildTree(p, pt, &limit, out) {
+			t.buildQueue = t.buildQueue[1:]
+		}
+	}
+	return len(t.buildQueue)
+}
+
+// buildTree scans the next records of a partition and reports whether its tree is
+// complete. Writes to keys before the cursor update the unfinished tree, and the scan
+// will include the keys after it. So each key is counted once.
+func (r *Replica) buildTree(p ring.Partition, pt *partitionTree, limit *core.Limit, out *core.Out) (done bool) {
+	t := &r.trees
+	from, to := core.DataRange(t.span(p))
+	if pt.unfinished == nil {
+		pt.unfinished, pt.cursor = new(merkle.Tree), from
+	}
+	found, next, _, ok := r.scan(pt.cursor, to, *limit, out)
+	if !ok {
+		return false
+	}
+	for i := range found {
+		e := &found[i]
+		key := core.ClientKey(e.key)
+		pt.unfinished.Change(t.leaf(e.key), merkle.Hash{}, t.hash(key, e.record.set))
+		limit.Keys--
+		limit.Bytes -= len(e.key) + e.record.set.Size()
+	}
+	if next != nil {
+		pt.cursor = next
+		return false
+	}
+	if pt.tree != nil && pt.tree.Root() != pt.unfinished.Root() {
+		t.counts.Wrong++
+	}
+	pt.tree, pt.unfinished, pt.cursor = pt.unfinished, nil, nil
+	if pt.saved == savedInvalid {
+		pt.removeSaved(p, out)
+	}
+	t.counts.Built++
+	return true
+}
+
+// Bucket returns the keys of a leaf with their hashes. It starts behind the key after,
+// or at the first one if after is zero. It reduces limit by what it reads. more is true
+// if the leaf has further keys. If the hashes do not add up to that of the leaf, the
+// tree is wrong. Then it is rebuilt, but used until the new one is complete.
+func (r *Replica) Bucket(p ring.Partition, leaf int, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool) {
+	t := &r.trees
+	first, last := t.span(p)
+	a, b := merkle.LeafRange(uint64(first), uint64(last), leaf)
+	from, to := core.DataRange(ring.Position(a), ring.Position(b))
+	fromStart := bytes.Compare(after.Data(), from) < 0
+	if !fromStart {
+		from = append(bytes.Clone(after.Data()), 0)
+	}
+	if bytes.Compare(from, to) >= 0 {
+		return nil, false
+	}
+	found, next, _, ok := r.scan(from, to, *limit, out)
+	if !ok {
+		return nil, false
+	}
+	var sum merkle.Hash
+	for i := range found {
+		key := core.KeyAt(found[i].key)
+		limit.Keys--
+		limit.Bytes -= len(found[i].key) + found[i].record.set.Size()
+		h := t.hash(key.Bytes(), found[i].record.set)
+		invariant.Check(found[i].record.hash.IsZero() || found[i].record.hash == h, "the cached hash of a record is that of its set")
+		if h.IsZero() {
+			continue
+		}
+		sum = sum.Plus(h)
+		keys = append(keys, core.KeyHash{Key: key, Hash: core.TreeHash(h)})
+	}
+	if fromStart && next == nil {
+		r.checkLeaf(p, leaf, sum)
+	}
+	return keys, next != nil
+}
+
+// checkLeaf rebuilds the partition's tree if the hash of a leaf is not the sum of its
+// keys.
+func (r *Replica) checkLeaf(p ring.Partition, leaf int, sum merkle.Hash) {
+	t := &r.trees
+	pt := t.find(p)
+	if pt == nil || pt.tree == nil || pt.unfinished != nil || pt.tree.Node(merkle.Leaf, leaf) == sum {
+		return
+	}
+	r.rebuildTree(p)
+}
+
+// rebuildTree builds a partition's tree again from the start. Until it is complete, a
+// saved tree is not loaded and the current one is not saved, because both may be wrong.
+func (r *Replica) rebuildTree(p ring.Partition) {
+	t := &r.trees
+	pt := t.find(p)
+	if pt == nil {
+		return
+	}
+	if pt.saved != savedNone {
+		pt.saved = savedInvalid // or unknown, which is treated the same
+	}
+	if pt.tree == nil && pt.unfinished == nil {
+		return // building has not begun yet
+	}
+	pt.cursor, _ = core.DataRange(t.span(p))
+	if pt.unfinished == nil {
+		t.buildQueue = append(t.buildQueue, p)
+	}
+	pt.unfinished = new(merkle.Tree)
+	if invariant.Checking() {
+		invariant.Check(slices.Contains(t.buildQueue, p), "an unfinished tree is in the queue")
+	}
+}
+
+// maxSaveBytes limits what one call of SaveTrees writes.
+const maxSaveBytes = 4 << 20
+
+// SaveTrees saves the complete trees for the next start. more is true if it must be
+// called again after a batch. It is meant for a clean shutdown, but has no effect on
+// later operation. It does not save empty trees, and removes saved trees that are
+// invalid.
+func (r *Replica) SaveTrees(out *core.Out) (more bool) {
+	t := &r.trees
+	size := 0
+	for ; t.nextSave < len(t.partitions); t.nextSave++ {
+		if size >= maxSaveBytes {
+			return true
+		}
+		pt := &t.partitions[t.nextSave]
+		p := ring.Partition(t.nextSave*t.shards + t.shard)
+		complete := pt.tree != nil && pt.unfinished == nil && !pt.tree.Root().IsZero()
+		switch {
+		case complete && pt.saved != savedValid:
+			invariant.Check(pt.owned, "only the trees of owned partitions are saved")
+			b := pt.tree.AppendBinary([]byte{treeFormat, t.partitionBits})
+			out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Value: b})
+			pt.saved = savedValid
+			size += len(b)
+		case !complete && pt.saved == savedInvalid:
+			pt.removeSaved(p, out)
+		}
+	}
+	t.nextSave = 0
+	return false
+}

@@ -1,0 +1,132 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+// typeScenarios are the scenarios of counters and sets.
+func typeScenarios() []coretest.Scenario {
+	return []coretest.Scenario{
+		{Name: "lost-share", Bug: bug.ContinueShare, Run: lostShare},
+		{Name: "half-deleted-set", Bug: bug.DeleteHalf, Run: halfDeletedSet},
+		{Name: "map-set-aside", Bug: bug.CarryHidesShares, Run: mapSetAside},
+		{Name: "trimmed-while-counting", Bug: bug.TrimOthers, Run: trimmedWhileCounting},
+		{Name: "trimmed-before-crash", Bug: bug.TrimVolatile, Run: trimmedBeforeCrash},
+	}
+}
+
+func TestTypeScenarios(t *testing.T) { coretest.RunScenarios(t, typeScenarios()) }
+
+// update changes the key k, and returns the set that the other owners get.
+func (h *harness) update(typ types.Type, changes ...types.Change) version.Siblings {
+	h.t.Helper()
+	h.ids++
+	w := core.LocalWrite{
+		Key: core.NewKey("k"), Overwrite: true, Wall: 1, Write: version.Write{ID: version.WriteID{h.ids}},
+		Update: &types.Update{Type: typ, Changes: changes},
+	}
+	res := h.Write(w, &h.out)
+	if res.Code != core.CodeOK {
+		h.t.Fatal(res.Code)
+	}
+	return res.Set
+}
+
+func (h *harness) apply(sets ...version.Siblings) {
+	h.t.Helper()
+	for _, set := range sets {
+		if _, why := h.Apply(core.NewKey("k"), set, &h.out); why != 0 {
+			h.t.Fatal(why)
+		}
+	}
+}
+
+// A has counted to 10, and its disk is restored with 9. The others have 10. A adds 1.
+func lostShare(t *testing.T) string {
+	a, b := newHarness(t), newHarness(t)
+	one := types.Change{Action: types.Add, Number: 1}
+	var disk *coretest.Store
+	for n := range 10 {
+		if n == 9 {
+			a.commit()
+			disk = a.store.Clone()
+		}
+		b.apply(a.update(types.Value, one))
+	}
+	a.store = disk
+	a.restart(2)
+	b.apply(a.update(types.Value, one))
+	if _, fields := types.Read(b.read(), 1); len(fields) != 1 || string(fields[0].Value) != "11" {
+		return fmt.Sprintf("the counter is %q, want 11", fields)
+	}
+	return ""
+}
+
+// The context of a repeated change covers all its members, so a delete with it leaves none.
+func TestRepeatedUpdateHasAllItsVersions(t *testing.T) {
+	h := newHarness(t)
+	w := core.LocalWrite{
+		Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{1}},
+		Update: &types.Update{Type: types.Set, Changes: []types.Change{{Action: types.Put, Field: []byte("a")}, {Action: types.Put, Field: []byte("b")}}},
+	}
+	first := h.Write(w, &h.out)
+	if again := h.Write(w, &h.out); !again.Context.Equal(first.Context) {
+		t.Errorf("the context is %v, and %v when the change is repeated", first.Context, again.Context)
+	}
+}
+
+// A deletes a large set. B has only a part of its members, and gets the others after the delete.
+func halfDeletedSet(t *testing.T) string {
+	a, b := newHarness(t), newHarness(t)
+	var added []version.Siblings
+	const atOnce = types.MaxFields / 10
+	for n := range 3 {
+		var members []types.Change
+		for i := range atOnce {
+			members = append(members, types.Change{Action: types.Put, Field: fmt.Appendf(nil, "member %d", n*atOnce+i)})
+		}
+		added = append(added, a.update(types.Set, members...))
+	}
+	b.apply(added[1])
+	remove := core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Wall: 1, Write: version.Write{ID: version.WriteID{99}, Tombstone: true}}
+	deleted := a.Write(remove, &a.out)
+	b.apply(deleted.Set, added[0], added[2])
+	for _, h := range []*harness{a, b} {
+		if _, fields := types.Read(h.read(), 1); len(fields) > 0 {
+			return fmt.Sprintf("%d members of a deleted set are left", len(fields))
+		}
+	}
+	return ""
+}
+
+// newNamedHarness returns the replica of another node than a.
+func newNamedHarness(t *testing.T, self id.Node) *harness {
+	h := newHarness(t)
+	h.config.Self = self
+	return h
+}
+
+func addTo(field string, n int64) types.Change {
+	return types.Change{Action: types.Add, Field: []byte(field), Number: n}
+}
+
+// A adds 1 to a field, which B and C have, and then 2, which only C has. C adds 4 and sets its data aside. B gets what C
+// keeps.
+func mapSetAside(t *testing.T) string {
+	a, b, c := newHarness(t), newNamedHarness(t, "b"), newNamedHarness(t, "c")
+	b.apply(a.update(types.Map, addTo("f", 1)))
+	c.apply(a.update(types.Map, addTo("f", 2)))
+	b.apply(types.MintedIn(c.update(types.Map, addTo("f", 4)), "c", 1))
+	if _, fields := types.Read(b.read(), 1); len(fields) != 1 || string(fields[0].Value) != "5" {
+		return fmt.Sprintf("the map is %q, want f=5", fields)
+	}
+	return ""
+}

@@ -1,0 +1,3 @@
+// Package contract has the table of result codes, which says how each API reports them, and the parts of requests that all
+// APIs share: timeouts, the lifetimes of values, and lists of keys in pages.
+package contract

@@ -1,0 +1,54 @@
+package contract
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// MaxTTL is the longest time until a value ends. A longer one is surely a mistake.
+const MaxTTL = 100 * 365 * 24 * time.Hour
+
+// Lifetime says when the value of a put ends. At most one of its fields is set. The zero Lifetime
+// means never.
+type Lifetime struct {
+	TTL     time.Duration // the time from the write to the end
+	Expires time.Time
+}
+
+// CheckTTL returns an error if a value cannot live for d.
+func CheckTTL(d time.Duration) error {
+	if d <= 0 || d > MaxTTL {
+		return fmt.Errorf("the ttl is %v; it must be above 0 and at most 100 years (%v)", d, MaxTTL)
+	}
+	return nil
+}
+
+// Check returns an error if l has both fields.
+func (l Lifetime) Check() error {
+	if l.TTL != 0 && !l.Expires.IsZero() {
+		return errors.New("ttl and expires both say when the value expires; use one of them")
+	}
+	return nil
+}
+
+// End returns when the value of a put at the time now ends, in Unix nanoseconds; 0: never.
+func (l Lifetime) End(now time.Time) (int64, error) {
+	if err := l.Check(); err != nil {
+		return 0, err
+	}
+	if l.TTL != 0 {
+		return now.Add(l.TTL).UnixNano(), CheckTTL(l.TTL)
+	}
+	switch {
+	case l.Expires.IsZero():
+		return 0, nil
+	case !l.Expires.After(now):
+		return 0, fmt.Errorf("the value would expire at %s, which is past; the clock of this node shows %s", inUTC(l.Expires), inUTC(now))
+	case l.Expires.After(now.Add(MaxTTL)):
+		return 0, fmt.Errorf("the value would expire at %s; it must expire within 100 years", inUTC(l.Expires))
+	}
+	return l.Expires.UnixNano(), nil
+}
+
+func inUTC(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -1,0 +1,230 @@
+package core
+
+import "github.com/dynamo-kv/dynamo/internal/model/histogram"
+
+// Counters are the counts of one machine since the start of the process, for metrics. The
+// machine that owns them increments plain fields, so counting needs no lock, lookup or
+// allocation. The shell copies the struct to take a snapshot.
+type Counters struct {
+	// Requests counts answered client requests by Op and Code, except those that a full queue
+	// refused.
+	Requests [Ops][Codes]uint64
+	// Quorums counts the quorums that this node has run as a coordinator. Fallbacks counts the
+	// votes of fallbacks in the quorums that were met.
+	Quorums   [QuorumKinds][QuorumResults]uint64
+	Fallbacks [QuorumKinds]uint64
+	// Reduced counts requests that succeeded with fewer votes than their quorum, because no more nodes
+	// could be reached.
+	Reduced [QuorumKinds]uint64
+	// Divergent counts reads that found siblings.
+	Divergent uint64
+	// Hedges counts the additional owners that were asked because others were slow.
+	Hedges uint64
+	// Forwarded counts writes that were sent to an owner, and Executed those that were received
+	// and run.
+	Forwarded, Executed uint64
+	// Limits counts how often each limit was reached.
+	Limits [Limits]uint64
+	// ExpiredRequests and ExpiredMessages count client requests and peers' messages that were
+	// dropped before they began, because too little time was left.
+	ExpiredRequests, ExpiredMessages uint64
+
+	Gossip      GossipCounters
+	AntiEntropy AntiEntropyCounters
+	Calls       CallCounters
+	Records     CacheCounters
+	Guarded     GuardedCounters
+
+	// Dropped counts copies of values that have ended, whose data this node has dropped.
+	Dropped uint64
+
+	// Keys is an estimate of the keys that this node stores. The shell fills it.
+	Keys uint64
+
+	// The shell fills Durations and Drains. Durations has the time from the arrival of a
+	// request until its answer leaves the event loop, by Op. Drains has the time that the loop
+	// took for each batch of inputs. Both include reads of the disk.
+	Durations [Ops]histogram.Histogram
+	Drains    histogram.Histogram
+}
+
+// GossipCounters are the counts of package membership.
+type GossipCounters struct {
+	Rounds    uint64              // regular rounds
+	Durations histogram.Histogram // time from a gossip request to its answer
+	Foreign   uint64              // messages from other clusters
+	Invalid   uint64              // messages or records that no valid node sends
+	Expired   uint64              // messages that arrived after their deadline
+	Taken     uint64              // records of an instance whose ID a live instance already uses
+	Plans     uint64              // layouts that this node has planned
+	Failed    uint64              // failed attempts to plan a layout
+	Stalls    uint64              // times that this node itself has stalled
+}
+
+// AntiEntropyCounters are the counts of package antientropy that TreeReport does not have.
+type AntiEntropyCounters struct {
+	Durations histogram.Histogram // of exchanges with a peer that have ended
+	Failed    uint64              // exchanges that ended because the peer gave no valid answer
+}
+
+// CacheCounters are the counts of the replicas' record caches.
+type CacheCounters struct {
+	Hits, Misses uint64 // reads of records, without those that belong to a write
+	Bytes        uint64 // current size
+}
+
+// Add adds the counts of o to c.
+func (c *Counters) Add(o *Counters) {
+	for op := range c.Requests {
+		plus(c.Requests[op][:], o.Requests[op][:])
+		c.Durations[op].Add(&o.Durations[op])
+	}
+	for kind := range c.Quorums {
+		plus(c.Quorums[kind][:], o.Quorums[kind][:])
+	}
+	plus(c.Fallbacks[:], o.Fallbacks[:])
+	plus(c.Reduced[:], o.Reduced[:])
+	plus(c.Limits[:], o.Limits[:])
+	c.ExpiredRequests += o.ExpiredRequests
+	c.ExpiredMessages += o.ExpiredMessages
+	c.Divergent += o.Divergent
+	c.Hedges += o.Hedges
+	c.Forwarded += o.Forwarded
+	c.Executed += o.Executed
+	c.Gossip.add(&o.Gossip)
+	c.AntiEntropy.Durations.Add(&o.AntiEntropy.Durations)
+	c.AntiEntropy.Failed += o.AntiEntropy.Failed
+	c.Drains.Add(&o.Drains)
+	c.Keys += o.Keys
+	c.Guarded = c.Guarded.Plus(o.Guarded)
+	c.Dropped += o.Dropped
+	c.Records.Hits += o.Records.Hits
+	c.Records.Misses += o.Records.Misses
+	c.Records.Bytes += o.Records.Bytes
+	c.Calls.Retries += o.Calls.Retries
+	c.Calls.Probes += o.Calls.Probes
+}
+
+func (g *GossipCounters) add(o *GossipCounters) {
+	g.Durations.Add(&o.Durations)
+	g.Rounds += o.Rounds
+	g.Foreign += o.Foreign
+	g.Invalid += o.Invalid
+	g.Expired += o.Expired
+	g.Taken += o.Taken
+	g.Plans += o.Plans
+	g.Failed += o.Failed
+	g.Stalls += o.Stalls
+}
+
+func plus(to, from []uint64) {
+	for i, n := range from {
+		to[i] += n
+	}
+}
+
+// QuorumKind is the purpose of a quorum.
+type QuorumKind uint8
+
+// The kinds of quorum that are counted.
+const (
+	QuorumRead   QuorumKind = iota // R nodes that answer a read
+	QuorumWrite                    // W nodes that have durably stored a write
+	QuorumRepair                   // R owners that durably have what a blocking read returns
+
+	// QuorumKinds is the number of kinds.
+	QuorumKinds = iota
+)
+
+// String returns the name of the kind, as in metrics.
+func (k QuorumKind) String() string {
+	switch k {
+	case QuorumRead:
+		return "read"
+	case QuorumWrite:
+		return "write"
+	case QuorumRepair:
+		return "repair"
+	}
+	return "unknown"
+}
+
+// QuorumResult is how a quorum ended.
+type QuorumResult uint8
+
+// The results.
+const (
+	QuorumMet     QuorumResult = iota
+	QuorumLost                 // too many nodes have failed
+	QuorumExpired              // the deadline has passed
+
+	// QuorumResults is the number of results.
+	QuorumResults = iota
+)
+
+// String returns the name of the result, as in metrics.
+func (r QuorumResult) String() string {
+	switch r {
+	case QuorumMet:
+		return "met"
+	case QuorumLost:
+		return "lost"
+	case QuorumExpired:
+		return "expired"
+	}
+	return "unknown"
+}
+
+// LimitName names a limit, for the count of how often it was reached. The limits for the bytes
+// of hints and for messages that wait for a peer are counted elsewhere.
+type LimitName uint8
+
+// The limits.
+const (
+	LimitClients    LimitName = iota // client requests that wait for an event loop
+	LimitPeers                       // peers' requests that wait for an event loop
+	LimitRequests                    // concurrent requests of a shard
+	LimitStragglers                  // answered writes that still wait for replicas
+	LimitForwards                    // forwarded writes that a shard remembers
+	LimitRepairs                     // bytes of pending read repairs
+	LimitSiblings                    // versions of a key
+	LimitSetBytes                    // bytes of a key's versions
+	LimitClock                       // entries of a key's clock
+	LimitMembers                     // members of the cluster
+	LimitUnderWay                    // concurrent requests of a shard while they are slow
+	LimitStorage                     // disk space: a write or a peer's message was refused
+
+	// Limits is the number of limits.
+	Limits = iota
+)
+
+// String returns the name of the limit, as in metrics.
+func (l LimitName) String() string {
+	switch l {
+	case LimitClients:
+		return "client_queue"
+	case LimitPeers:
+		return "peer_queue"
+	case LimitRequests:
+		return "requests"
+	case LimitStragglers:
+		return "stragglers"
+	case LimitForwards:
+		return "forwards"
+	case LimitRepairs:
+		return "repairs"
+	case LimitSiblings:
+		return "siblings"
+	case LimitSetBytes:
+		return "set_bytes"
+	case LimitClock:
+		return "clock_entries"
+	case LimitMembers:
+		return "members"
+	case LimitUnderWay:
+		return "under_way"
+	case LimitStorage:
+		return "storage"
+	}
+	return "unknown"
+}

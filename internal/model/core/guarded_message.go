@@ -1,0 +1,128 @@
+package core
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// Ballot orders the rounds for a guarded key. It begins with the number of the round's decision.Guard, so the rounds of a
+// newer one win. 0 is lower than all ballots.
+type Ballot uint64
+
+// ballotBits is the number of bits behind the number of the guard.
+const ballotBits = 43
+
+// FirstBallot returns the lowest ballot of a guard.
+func FirstBallot(guard uint64) Ballot { return Ballot(guard << ballotBits) }
+
+// Guard returns the number of the ballot's guard.
+func (b Ballot) Guard() uint64 { return uint64(b >> ballotBits) }
+
+// MaxGuardedStateBytes limits the encoded state of a guarded key: its value, and the outcomes of recent writes.
+const MaxGuardedStateBytes = MaxGuardedBytes + 1<<20
+
+// The messages about guarded keys. Package guarded encodes each State. Guard is the name of the sender's decision.Guard: a
+// receiver with another one refuses the request, as RefusedStale or RefusedBehind. Disk is the Member.Acceptor of the node
+// that answers. Each answer is sent when all that it says is durable.
+type (
+	// Propose asks a node to run a client's request in its next round for the key. It may be repeated, also to other nodes.
+	// Reply: Proposed.
+	Propose struct {
+		Key   GuardedKey
+		Write *GuardedWrite // nil: a read
+		// Serial names a write among those of the sender's process, Envelope.Start. All its writes of this key with a serial
+		// below Open have ended.
+		Serial, Open uint64
+		// BeginBy is the Mono of the receiver's process Start from which the request is not executed; 0: there is no limit.
+		Start   uint64
+		BeginBy time.Duration
+	}
+	// Proposed has the result of a Propose, as in Guarded. With any other code, another node may still succeed.
+	Proposed struct {
+		Code  Code
+		Value GuardedValue
+		// Again says that the write was not executed because another one has the turn. The sender should repeat it here.
+		Again bool
+		// Clock is the Mono of the answering process, and Start its start. Older releases send neither.
+		Start uint64
+		Clock time.Duration
+	}
+
+	// Prepare asks an owner to promise the ballots First to Last to this round alone, and to accept no lower ones. If both
+	// are 0, it only reads. Reply: Prepared.
+	Prepare struct {
+		Guard       ring.Name
+		Key         GuardedKey
+		First, Last Ballot
+		// Cleans says that the round reads, deletes or erases a key that an owner has a record of. Then a full disk promises too.
+		Cleans bool
+	}
+	// Prepared answers a Prepare. Without Granted it has no state, because another round has a promise.
+	Prepared struct {
+		Disk     uint64
+		Granted  bool
+		Promised Ballot // the highest one of the key
+		Accepted Ballot // of State; 0: there is none
+		State    []byte
+		Age      time.Duration // for how long the owner has had State, at least
+		Lived    time.Duration // the age of its value at this owner, if that has a TTL
+	}
+
+	// Accept asks an owner to store a state, unless it has promised a higher ballot. Reply: Accepted.
+	Accept struct {
+		Guard  ring.Name
+		Key    GuardedKey
+		Ballot Ballot
+		State  []byte
+		Lived  time.Duration // the age of its value, for an owner that lacks it
+	}
+	// Accepted answers an Accept.
+	Accepted struct {
+		Disk     uint64
+		Granted  bool
+		Promised Ballot
+		Lived    time.Duration // as in Prepared
+	}
+
+	// Erase tells an owner that all owners have accepted this ballot for a key that does not exist, so it may remove the
+	// record. There is no reply.
+	Erase struct {
+		Guard  ring.Name
+		Key    GuardedKey
+		Ballot Ballot
+	}
+
+	// Scan asks an owner for its accepted states in the envelope's partition, in the order of the store. Reply: Scanned.
+	Scan struct {
+		Guard    ring.Name
+		After    GuardedKey // zero: from the beginning
+		Database uint8      // 0: all
+		ListOptions
+	}
+	// Scanned answers a Scan, with at most MaxListKeys states. Without ListOptions.Data they lack the data of their values.
+	Scanned struct {
+		Disk    uint64
+		States  []AcceptedState
+		Through GuardedKey // the last key that the answer covers; zero with Done
+		Done    bool
+	}
+)
+
+// AcceptedState is the latest state of a guarded key that an owner has accepted.
+type AcceptedState struct {
+	Key    GuardedKey
+	Ballot Ballot
+	State  []byte
+	Lived  time.Duration // as in Prepared
+}
+
+func (*Propose) message()  {}
+func (*Proposed) message() {}
+func (*Prepare) message()  {}
+func (*Prepared) message() {}
+func (*Accept) message()   {}
+func (*Accepted) message() {}
+func (*Erase) message()    {}
+func (*Scan) message()     {}
+func (*Scanned) message()  {}

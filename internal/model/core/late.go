@@ -1,0 +1,33 @@
+package core
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+)
+
+// No write begins late. A sender that gets no answer repeats its write at another node, and its client goes on to
+// write newer values. If the first node began the write then, it would replace these or bring the old value back
+// (docs/design.md, "Late and repeated writes").
+
+// BacklogTime is how long after a standstill a node takes the requests that it reads for ones that were waiting in its
+// sockets.
+const BacklogTime = 250 * time.Millisecond
+
+// IsLate reports whether the sender of a write may have given up on it. Then no version is minted for it, and it is
+// not forwarded.
+func (q *Request) IsLate(now Now) bool {
+	if q.BeginBy != 0 {
+		return now.Mono > q.Limit() && !bug.On(bug.BeginLate)
+	}
+	waited := now.Resumed != 0 && q.Arrived < now.Resumed+BacklogTime && !bug.On(bug.IgnoreStandstill)
+	return waited || now.Mono > q.Limit()
+}
+
+// Limit returns the Mono after which the write must not begin.
+func (q *Request) Limit() time.Duration {
+	if q.BeginBy != 0 {
+		return min(q.BeginBy, q.Deadline)
+	}
+	return q.Deadline
+}

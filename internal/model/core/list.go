@@ -1,0 +1,116 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// The limits of what a node reads for one List. This takes about half a millisecond, for which the other
+// requests of the shard wait.
+const (
+	MaxListKeys  = 512
+	MaxListBytes = 128 << 10
+)
+
+// ListOptions says which sibling sets an OpList reads. Its Range names the partition, by First, and the
+// key After which to continue.
+type ListOptions struct {
+	Prefix []byte // of the keys; empty: all keys
+	Limit  Limit  // 0 means the largest one
+	Data   bool   // whether the sets have their values
+}
+
+// Bounded returns o with limits that a List may have.
+func (o ListOptions) Bounded() ListOptions {
+	o.Limit.Keys = min(max(1, cmp.Or(o.Limit.Keys, MaxListKeys)), MaxListKeys)
+	o.Limit.Bytes = min(max(1, cmp.Or(o.Limit.Bytes, MaxListBytes)), MaxListBytes)
+	return o
+}
+
+// Page is the result of an OpList. The sets are merged from the answers of a quorum, in the order of
+// the store, and may have only tombstones.
+type Page struct {
+	Items   []Item
+	Through Key  // the last key that the page covers; it need not be among the items
+	Done    bool // there are no more keys in the range
+}
+
+// The messages of an OpList.
+type (
+	// List asks a node for its sibling sets in the envelope's partition, in the order of the store.
+	// Reply: Listed.
+	List struct {
+		After Key // continue after this key; none: from the beginning
+		// Hints asks a fallback for its hints instead of its replicas.
+		Hints bool
+		// Root is the root of the sender's hash tree for the partition; zero: there is none.
+		Root TreeHash
+		ListOptions
+	}
+	// Listed has durable sibling sets. Same means that the receiver has the same ones, because the roots of
+	// both hash trees are equal. Then there is no Page.
+	Listed struct {
+		Same     bool
+		Unfilled bool // as in ReadReply
+		Page
+	}
+)
+
+func (*List) message()   {}
+func (*Listed) message() {}
+
+// Continues reports whether a page is about a partition, and goes on after a key.
+func (p *Page) Continues(l *ring.Layout, partition ring.Partition, after Key) bool {
+	last := after
+	for i := range p.Items {
+		key := p.Items[i].Key
+		if last.Compare(key) >= 0 || l.At(key.Position()) != partition {
+			return false
+		}
+		last = key
+	}
+	return p.Done || p.Through.Compare(after) > 0 && p.Through.Compare(last) >= 0 && l.At(p.Through.Position()) == partition
+}
+
+// MergePages merges the pages of two nodes. The result covers only the keys that both cover. If one of them lacks a
+// key there, its node does not store the key.
+func MergePages(a, b *Page) (*Page, error) {
+	out := &Page{Through: a.Through, Done: a.Done && b.Done}
+	if a.Done || !b.Done && b.Through.Compare(a.Through) < 0 {
+		out.Through = b.Through
+	}
+	x, y := a.Items, b.Items
+	if !out.Done {
+		x, y = upTo(x, out.Through), upTo(y, out.Through)
+	}
+	out.Items = make([]Item, 0, max(len(x), len(y)))
+	for len(x) > 0 && len(y) > 0 {
+		switch order := x[0].Key.Compare(y[0].Key); {
+		case order < 0:
+			out.Items, x = append(out.Items, x[0]), x[1:]
+		case order > 0:
+			out.Items, y = append(out.Items, y[0]), y[1:]
+		default:
+			set, err := version.Merge(x[0].Set, y[0].Set)
+			if err != nil {
+				return nil, err
+			}
+			out.Items = append(out.Items, Item{Key: x[0].Key, Set: set})
+			x, y = x[1:], y[1:]
+		}
+	}
+	out.Items = append(append(out.Items, x...), y...)
+	return out, nil
+}
+
+// upTo returns the items whose keys are not after last.
+func upTo(items []Item, last Key) []Item {
+	n, found := slices.BinarySearchFunc(items, last, func(it Item, key Key) int { return it.Key.Compare(key) })
+	if found {
+		n++
+	}
+	return items[:n]
+}

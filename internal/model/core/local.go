@@ -1,0 +1,91 @@
+package core
+
+import (
+	"cmp"
+
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// LocalWrite is the coordinator's write to the replica of its own node, which mints the
+// version.
+type LocalWrite struct {
+	Key Key
+	// Context covers the versions that the client has seen. It is empty for a blind write.
+	Context version.Clock
+	// Overwrite joins the replica's stored clock into the context. Context is then the clock
+	// that a quorum has returned, or empty.
+	Overwrite bool
+	Write     version.Write
+	// More has further siblings that are written in the same step, with new dots too.
+	More []version.Write
+	// Update is set for a change of a counter, set or map. Then Write has only the ID, the time and the end.
+	Update *types.Update
+	// Known is what a quorum has returned, if the coordinator has read the key first. An Update merges it into the
+	// replica. Other writes take from it which amounts of a counter they replace.
+	Known version.Siblings
+	// Wall is the node's wall clock in Unix nanoseconds. Siblings that have ended by then do not
+	// count against limits. ReplaceEnded says that the clock is right, so that the write may replace them.
+	Wall         int64
+	ReplaceEnded bool
+	// ClockCode is the result of an Update of a key that has an end, if Wall may be wrong. Otherwise it is CodeOK or 0.
+	ClockCode Code
+	// Lives says that the members have agreed on FormatLives.
+	Lives bool
+	// For has the owners for which this node stores the version as a hint. It is set if this
+	// node does not own the key and no owner can be reached.
+	For []id.Node
+	// RefuseLongClock refuses a write that would add an entry to a long clock. The result
+	// then has CodeClockTooLong and the stored set.
+	RefuseLongClock bool
+	// RefuseParts refuses the write with CodeWrongType if the key is a counter, set or map.
+	RefuseParts bool
+	// Earlier says what is known of earlier executions of the write.
+	Earlier Earlier
+	// Replaced has the dots of the write's versions that other owners have replaced, as in ReadReply.
+	Replaced *version.Clock
+}
+
+// JoinReplaced joins what two owners know of the replaced versions of a write. It returns nil if both are nil.
+func JoinReplaced(a, b *version.Clock) *version.Clock {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	both := a.Join(*b)
+	return &both
+}
+
+// Earlier says what is known of earlier executions of a write.
+type Earlier uint8
+
+// What can be known. Except with EarlierIncomplete, nothing is minted if a version has the ID of the write.
+const (
+	// EarlierUnknown: only the replica is searched for a version of the write.
+	EarlierUnknown Earlier = iota
+	// EarlierPossible: LocalWrite.Known is searched too. Nothing is minted either if an owner has replaced such a version.
+	EarlierPossible
+	// EarlierIncomplete: the version of an overwrite has missed others, so a second one replaces them all.
+	EarlierIncomplete
+)
+
+// LocalResult is the result of a LocalWrite.
+type LocalResult struct {
+	// Code is CodeOK if the version was written. Otherwise it is CodeTooManySiblings,
+	// CodeSetTooLarge, CodeClockTooLong, CodeStorageFull, CodeStopped, or CodeOverloaded if
+	// the hints are full.
+	Code Code
+	// Set is what the coordinator replicates: the replica's sibling set after the write, or only the changed part
+	// of a large set or map.
+	Set version.Siblings
+	// Number is the result of an Update.
+	Number int64
+	// Previous has what the replica and Known had before the write.
+	Previous version.Siblings
+	// Context covers the versions that the client has seen after the write.
+	Context version.Clock
+	// Batch is the batch that makes the set durable, or 0 if it is durable already.
+	Batch uint64
+	// Repeated is set if nothing was minted, because the write was executed before.
+	Repeated bool
+}

@@ -1,0 +1,424 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// State is the state of a member in the cluster. Members gossip it.
+type State uint8
+
+// The states.
+const (
+	_       State = iota
+	Joining       // it has no partitions yet
+	Active        // it answers reads for its partitions
+	Leaving       // it gives its partitions away, or is a spare node without any
+	Left          // it has given away all its data, and may be stopped
+)
+
+// String returns the name of the state, as in status.
+func (s State) String() string {
+	switch s {
+	case Joining:
+		return "joining"
+	case Active:
+		return "active"
+	case Leaving:
+		return "leaving"
+	case Left:
+		return "left"
+	}
+	return "unknown"
+}
+
+// Status is this node's own opinion about a peer. It is not gossiped, and never changes a
+// layout.
+type Status uint8
+
+// The statuses.
+const (
+	NoStatus Status = iota // the member was removed or is unknown
+	Alive
+	Suspected
+	Dead
+)
+
+// String returns the name of the status, as in status and metrics.
+func (s Status) String() string {
+	switch s {
+	case NoStatus:
+		return "none"
+	case Alive:
+		return "alive"
+	case Suspected:
+		return "suspected"
+	case Dead:
+		return "dead"
+	}
+	return "unknown"
+}
+
+// Member is the record of a member. Only the member itself changes it, and all members gossip
+// it.
+type Member struct {
+	ID          id.Node
+	Addr        string
+	Zone        string
+	Datacentre  string
+	Site        string // the name of the site whose layouts it uses, see decision.Site; empty: the first one, or the cluster is not divided
+	Weight      uint32
+	Instance    uint64 // random number of the data directory: a new one means an empty disk
+	Start       uint64 // random number of the process
+	Incarnation uint64 // grows with each start
+	Heartbeat   uint64 // grows with each gossip round, and with each change of the record
+	Changed     uint64 // value of Heartbeat at the latest change of another field
+	State       State
+	Stamp       Stamp     // the stamp that all shards have durably adopted
+	Synced      ring.Name // the layout whose gained partitions this member has all copied
+	Delivered   bool      // it stores nothing for others: no hints and no unowned keys
+	Stopped     bool      // the process has announced its end
+	// Renewed is a random number with which the member votes on guarded keys in place of Instance, because its disk has lost
+	// votes; 0: it has lost none.
+	Renewed uint64
+	Copied  uint64 // digest of the decision.Guard whose partitions this member has all copied
+	Lag     Lag    // the guarded keys that it has missed
+	Fill    Fill   // what its disk must still copy
+	// Compared is a digest of the members' disks, see DisksDigest. The member has compared its partitions with the other
+	// owners since it knows these disks. 0: it runs an older release, or compares nothing.
+	Compared uint64
+}
+
+// Disk returns the data directory of the member.
+func (m *Member) Disk() decision.Disk { return decision.Disk{Node: m.ID, Instance: m.Instance} }
+
+// Newer reports whether m is a newer record than o: the higher incarnation wins, then the later
+// change. A higher heartbeat alone does not make a record newer.
+func (m Member) Newer(o Member) bool {
+	return cmp.Or(cmp.Compare(m.Incarnation, o.Incarnation), cmp.Compare(m.Changed, o.Changed)) > 0
+}
+
+// LayoutState is the live layouts and the phase of the layout change. The state with the newest
+// stamp wins in the whole cluster.
+type LayoutState struct {
+	Live  []*ring.Layout // the older one first; one or two
+	Phase Phase
+}
+
+// Newest returns the newest layout, or nil if there is no layout.
+func (l LayoutState) Newest() *ring.Layout {
+	if len(l.Live) == 0 {
+		return nil
+	}
+	return l.Live[len(l.Live)-1]
+}
+
+// Owns reports whether a node owns a partition in a live layout.
+func (l LayoutState) Owns(n id.Node, p ring.Partition) bool {
+	for _, live := range l.Live {
+		if live.Owns(n, p) {
+			return true
+		}
+	}
+	return false
+}
+
+// Stamp returns the stamp of the state, or zero if there is no layout.
+func (l LayoutState) Stamp() Stamp {
+	newest := l.Newest()
+	if newest == nil {
+		return Stamp{}
+	}
+	return Stamp{Layout: newest.Name(), Phase: l.Phase}
+}
+
+// Reading returns the layout whose owners answer reads and coordinate writes, or nil if there
+// is no layout.
+func (l LayoutState) Reading() *ring.Layout {
+	if len(l.Live) == 0 {
+		return nil
+	}
+	if l.Phase == PhaseMoved {
+		return l.Newest()
+	}
+	return l.Live[0]
+}
+
+// GossipState is the content of a Gossip or GossipReply.
+type GossipState struct {
+	Cluster uint64
+	// Format is the newest format that the sender reads; 0 means FormatReleased. Nodes learn a
+	// member's format only from the member itself, because nodes of the first release do not
+	// pass it on.
+	Format Format
+	// DiskStamp is the newest disk stamp that is durable at the sender. Remembers is the newest
+	// one of the receiver that the sender knows. 0: none.
+	DiskStamp, Remembers uint64
+	// Voted is the highest Envelope.Voted of the receiver that the sender knows; 0: none.
+	Voted   uint64
+	Members []Member // the sender's record, and some others
+	// Site is the site that Layouts and Decisions are about. Usually it is the sender's.
+	Site string
+	// Sites says what the sender knows of the sites to which it does not belong.
+	Sites []SiteVersion
+	// Layouts is set unless the sender knows that the receiver has them.
+	Layouts LayoutState
+	Digest  Digest
+	// Wants asks for the records of the members whose IDs have these hashes.
+	Wants []uint64
+	// Decided is the number of the newest decision that the sender knows. Decisions is set
+	// unless the sender knows that the receiver has them.
+	Decided   uint64
+	Decisions decision.State
+	// Expect is the number of nodes that form a cluster together; 0: the sender has a cluster,
+	// or was not started so. Members then has other such nodes.
+	Expect int
+	// Refusal says why the receiver cannot join the sender's cluster.
+	Refusal string
+	// Wall is the sender's wall clock when it sent the message, in Unix nanoseconds; 0: not known.
+	Wall int64
+}
+
+// SiteVersion says how much a node knows of a site.
+type SiteVersion struct {
+	Name    string
+	Stamp   Stamp  // of its newest layouts
+	Decided uint64 // number of its newest decision
+}
+
+// Digest summarizes the records that the sender has. The first bits of the hash of a member's
+// ID choose its bucket.
+type Digest struct {
+	Buckets uint32   // number of buckets, a power of two; 0: there is no digest
+	Chunk   []Bucket // the buckets that this message is about
+	// Versions has the version of every record in the buckets that differ. Only a reply has
+	// them.
+	Versions []RecordVersion
+}
+
+// Bucket summarizes the records of one bucket.
+type Bucket struct {
+	Index     uint32
+	Processes uint64 // combined hash of the members' IDs, starts and incarnations
+	// Records is the combined hash of the members' records without their heartbeats. In a reply
+	// it is 0 if it does not differ.
+	Records uint64
+	// Heartbeats has the heartbeat of each member, ordered by the hash of its ID. A reply has 0
+	// for those that the receiver knows, or no heartbeats at all.
+	Heartbeats []uint64
+}
+
+// RecordVersion tells which record of a member a node has.
+type RecordVersion struct {
+	Member      uint64 // hash of the member's ID
+	Incarnation uint64
+	Changed     uint64
+	Heartbeat   uint64
+}
+
+// View is an immutable snapshot of the cluster. Control creates it and sends it to the shards.
+type View struct {
+	Self    id.Node
+	Cluster uint64
+	Site    string      // see Member.Site
+	Layouts LayoutState // of this site
+	Sites   []Site      // the other ones, sorted by name
+	Peers   []Peer      // the other members, sorted by ID
+	// Budget limits the background work; nil: there is no limit.
+	Budget *Budget
+	// Space limits what the shards may store; nil: disk space is not measured.
+	Space *Space
+	// Format is the newest format that all members read, according to what this node has heard
+	// since its start; 0 means FormatReleased.
+	Format Format
+	// Possible is the newest format that all members may read. It differs from Format until this node
+	// has heard from all members that are alive.
+	Possible Format
+	// Agreed is the oldest format that a member may read, as the cluster has decided. It never gets
+	// older, even if a member is replaced or starts again.
+	Agreed Format
+	// Older has the members whose programs cannot read Agreed, sorted. They get no messages, and
+	// theirs are dropped.
+	Older []id.Node
+	// Clock says whether this node's wall clock agrees with the others.
+	Clock Clock
+	// Indexed is the incarnation of the first start since which every program that has used this
+	// node's disk keeps the due index.
+	Indexed uint64
+	// Removed has the instances that no longer belong to the cluster, sorted.
+	Removed []uint64
+	// MembersOnly is set if a whole site was removed. Nobody knows all of its disks, so shards serve only the disks of
+	// members (scenario removed-stranger).
+	MembersOnly bool
+	// Gone has the members of the live layouts that were removed from the cluster.
+	Gone []id.Node
+	// Leaving is set if this node must not store anything new, because it leaves the cluster.
+	Leaving bool
+	// Joined is set if this node's disk has joined a cluster that could have data. Only the partitions that it has copied
+	// are filled then.
+	Joined bool
+	// Disks is the DisksDigest of the members, and Compared that of this node's record.
+	Disks, Compared uint64
+	// Guard says who votes on guarded keys; nil: the cluster has had none. Acceptor is the disk with which this node
+	// votes; 0: it must not, because it may be an old copy.
+	Guard    *decision.Guard
+	Acceptor uint64
+	// Votes is what the VoteClock of this node has shown at the start of the process.
+	Votes VoteClock
+	// Revision changes whenever a field other than Budget and Space changes; 0: not known.
+	Revision uint64
+}
+
+// Peer is another member, as the shards need it.
+type Peer struct {
+	ID       id.Node
+	Addr     string
+	Site     string
+	Instance uint64
+	Acceptor uint64 // see Member.Acceptor; 0: not known
+	Start    uint64
+	Status   Status
+	Filling  bool          // see Fill.IsFilling
+	Answered bool          // it has told this process which GossipState.Voted it knows, and so may get higher ones
+	P95      time.Duration // response times of recent requests; 0: not known
+	P99      time.Duration
+	Trip     time.Duration // round trip of the network; 0: not known, or short
+	// Circuit is the state of the breaker for this peer.
+	Circuit Circuit
+}
+
+// IsRemoved reports whether a data directory no longer belongs to the cluster.
+func (v *View) IsRemoved(instance uint64) bool {
+	if len(v.Removed) == 0 {
+		return false
+	}
+	_, ok := slices.BinarySearch(v.Removed, instance)
+	return ok && !bug.On(bug.AcceptRemoved)
+}
+
+// Refuses reports whether the shards drop a message, because the sender's data directory no longer
+// belongs to the cluster or its program is too old.
+func (v *View) Refuses(e *Envelope) bool {
+	return v.IsRemoved(e.Instance) || len(v.Older) > 0 && slices.Contains(v.Older, e.From)
+}
+
+// IsStranger reports whether a request may come from a removed disk that nobody here knows. A new member is a stranger,
+// too, until its record arrives.
+func (v *View) IsStranger(e *Envelope) bool {
+	if !v.MembersOnly || e.Req.Machine() == MachineOutside || bug.On(bug.ServeStrangers) {
+		return false
+	}
+	p, ok := v.Peer(e.From)
+	return !ok || p.Instance != e.Instance
+}
+
+// Stamp returns the stamp of the view's layouts.
+func (v *View) Stamp() Stamp { return v.Layouts.Stamp() }
+
+// ReadLayout returns the layout whose owners answer reads and coordinate writes, or nil if
+// there is no layout.
+func (v *View) ReadLayout() *ring.Layout { return v.Layouts.Reading() }
+
+// Peer returns the peer with this ID. ok is false if there is none.
+func (v *View) Peer(n id.Node) (p Peer, ok bool) {
+	lo, hi := 0, len(v.Peers)
+	for lo < hi {
+		mid := int(uint(lo+hi) >> 1)
+		if v.Peers[mid].ID < n {
+			lo = mid + 1
+		} else {
+			hi = mid
+		}
+	}
+	if lo < len(v.Peers) && v.Peers[lo].ID == n {
+		return v.Peers[lo], true
+	}
+	return Peer{}, false
+}
+
+// ClusterStatus is an immutable snapshot of what Control knows, for status and health checks.
+type ClusterStatus struct {
+	Self    id.Node
+	Cluster uint64
+	Members []MemberStatus // sorted by ID, this node included
+	Layouts LayoutState
+	// Sites are the other sites of a divided cluster.
+	Sites []Site
+	// Decisions are what operators have decided.
+	Decisions decision.State
+	// Guard is the newest one of all sites, or nil.
+	Guard *decision.Guard
+	// ExpelledBy is a member that has removed this node by force, because it was lost.
+	ExpelledBy id.Node
+	// NotJoined names a configured seed that is in another cluster, and says why this node does not
+	// join that cluster and what the operator can do. It is empty if there is no such seed.
+	NotJoined string
+	// StopKnown reports whether all peers that are alive know that this process stops.
+	StopKnown bool
+	// Replicas is the configured N. UnderReplicated reports whether the newest layout has fewer
+	// owners per partition.
+	Replicas        int
+	UnderReplicated bool
+	// Quorums are the R and W of requests that do not choose their own.
+	Quorums ring.Quorums
+	// Serving reports whether the node answers clients. Otherwise WaitsFor says what is
+	// missing.
+	Serving  bool
+	WaitsFor string
+	// Reachable counts the other members that have answered this node recently. Isolated
+	// reports whether there are other members and none of them is reachable.
+	Reachable int
+	Isolated  bool
+	// Pulls counts the partitions that this node gains in the current layout change, PullsLeft
+	// those that it has not copied yet, and UnownedPartitions the partitions with unowned keys.
+	Pulls, PullsLeft, UnownedPartitions int
+	Moved                               uint64 // see ShardReport
+	Alarms                              Alarms // of all shards
+	// Blocking lists the suspected and dead members that the current layout change waits for.
+	Blocking []id.Node
+	Trees    TreeReport
+	Hints    HintReport   // of all shards
+	Repairs  RepairReport // of all shards
+	// Forgetting is the sum of all shards.
+	Forgetting Forgetting
+	Background Background
+	Space      SpaceStatus
+	// FixedMembers means that only operators add members to the layout.
+	FixedMembers bool
+	// Clock is the state of this node's wall clock. ClockOffset is the clock's difference from the
+	// median of the cluster; it is positive if the clock is ahead, and 0 if the state is not known.
+	Clock       ClockState
+	ClockOffset time.Duration
+}
+
+// Member returns a member, or nil if there is none with this ID.
+func (s *ClusterStatus) Member(n id.Node) *MemberStatus {
+	i, ok := slices.BinarySearchFunc(s.Members, n, func(m MemberStatus, n id.Node) int { return cmp.Compare(m.ID, n) })
+	if !ok {
+		return nil
+	}
+	return &s.Members[i]
+}
+
+// MemberStatus is a member as this node sees it.
+type MemberStatus struct {
+	Member
+	Status Status
+	// Reached reports whether the member has answered this node since both have started. For this
+	// node itself, it reports whether any member has answered. The status alone does not show it:
+	// heartbeats also arrive from a member that nobody can reach yet.
+	Reached bool
+	// Older means that the member's program is too old for the cluster. It counts as dead.
+	Older bool
+	// Circuit is the state of the breaker for the member, and Changes counts its changes.
+	Circuit Circuit
+	Changes CircuitChanges
+	// P95 and P99 are response times of recent requests; 0: not known.
+	P95, P99 time.Duration
+}

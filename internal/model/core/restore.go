@@ -1,0 +1,52 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// Restore is what an OpRestore writes. It is immutable.
+type Restore struct {
+	Writes  []version.Write // at least one
+	Encoded []byte          // the same as a sibling set, for other nodes
+}
+
+// NewRestore returns the Restore that writes all live versions of a set. The new versions have the write IDs of the
+// old ones, which must not be zero, and differ.
+func NewRestore(set version.Siblings) (*Restore, error) {
+	set = version.Siblings{Clock: set.Clock, Versions: set.Live()}
+	return restoreOf(set, set.AppendBinary(nil))
+}
+
+// DecodeRestore returns the Restore that another node has sent.
+func DecodeRestore(encoded []byte) (*Restore, error) {
+	set, rest, err := version.DecodeSiblings(encoded)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(rest) > 0:
+		return nil, fmt.Errorf("there are %d bytes after the siblings", len(rest))
+	}
+	return restoreOf(set, encoded)
+}
+
+func restoreOf(set version.Siblings, encoded []byte) (*Restore, error) {
+	if len(set.Versions) < 1 || len(set.Versions)-set.CountParts() > id.MaxSiblings {
+		return nil, fmt.Errorf("there are %d siblings; 1 to %d are allowed", len(set.Versions), id.MaxSiblings)
+	}
+	writes := make([]version.Write, len(set.Versions))
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		if !v.IsLive() {
+			return nil, errors.New("a sibling has no value")
+		}
+		if v.WriteID.IsZero() {
+			return nil, errors.New("a sibling has no write ID")
+		}
+		writes[i] = version.Write{ID: v.WriteID, Timestamp: v.Timestamp, Expires: v.Expires, Kind: v.Kind, Data: v.Data}
+	}
+	return &Restore{Writes: writes, Encoded: encoded}, nil
+}

@@ -1,0 +1,133 @@
+package core
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// TreeHash is a hash of package merkle in a message.
+type TreeHash [2]uint64
+
+// The messages of anti-entropy between two owners of a partition. All requests may be repeated.
+// The reply is the named type or Refused.
+type (
+	// TreeCompare asks which hashes differ between the sender and the receiver. Level is that
+	// of package merkle. At level 0 the message compares the roots of many partitions, and
+	// Nodes are partitions. Below, Nodes are nodes of the envelope's partition. Reply:
+	// TreeDiffer.
+	TreeCompare struct {
+		Level  uint8
+		Nodes  []uint32 // ascending
+		Hashes []TreeHash
+	}
+	// TreeDiffer divides the nodes of a TreeCompare, each list ascending: nodes with different
+	// hashes, partitions whose tree the receiver does not have now, and partitions of its other
+	// shards, which the sender must ask separately. Equal nodes are in no list.
+	TreeDiffer struct {
+		Differ    []uint32
+		Unknown   []uint32
+		Elsewhere []uint32
+	}
+	// BucketAsk asks for the keys in some leaves of the partition's tree, in the order of the
+	// store. Reply: BucketReply.
+	BucketAsk struct {
+		Leaves []uint32 // ascending
+		After  Key      // continue after this key; none: from the beginning
+	}
+	// BucketReply has keys with the hashes of their sibling sets.
+	BucketReply struct {
+		Keys []KeyHash
+		More bool // the leaves have more keys after the last of these
+	}
+)
+
+func (*TreeCompare) message() {}
+func (*TreeDiffer) message()  {}
+func (*BucketAsk) message()   {}
+func (*BucketReply) message() {}
+
+// KeyHash is a key with the hash of its sibling set.
+type KeyHash struct {
+	Key  Key
+	Hash TreeHash
+}
+
+// The limits of one message of anti-entropy.
+const (
+	// MaxTreeNodes limits the nodes of a comparison: all leaves of a tree, or the roots of as
+	// many partitions. That is 18 KiB.
+	MaxTreeNodes = 1024
+	// MaxBucketLeaves limits the leaves in a BucketAsk. Each needs a scan. Nodes that do not read
+	// FormatDecisions accept only OldBucketLeaves.
+	MaxBucketLeaves = 128
+	OldBucketLeaves = 32
+	// MaxBucketKeys limits the keys in a BucketReply, to half a MiB if the keys have the
+	// maximum length. The scan is short enough that it does not delay other requests of the
+	// event loop.
+	MaxBucketKeys = 256
+)
+
+// TreeKey returns the store key of the saved hash tree of a partition.
+func TreeKey(p ring.Partition) []byte {
+	return binary.BigEndian.AppendUint32([]byte{prefixTree}, uint32(p))
+}
+
+// SavedTrees returns the range [from, to) of all saved hash trees.
+func SavedTrees() (from, to []byte) { return []byte{prefixTree}, []byte{prefixTree + 1} }
+
+// TreePartition returns the partition of a saved hash tree's store key. ok is false for other
+// keys.
+func TreePartition(key []byte) (p ring.Partition, ok bool) {
+	if len(key) != 1+4 || key[0] != prefixTree {
+		return 0, false
+	}
+	return ring.Partition(binary.BigEndian.Uint32(key[1:])), true
+}
+
+// DataPosition returns the ring position of a data key.
+func DataPosition(dataKey []byte) ring.Position {
+	return ring.Position(binary.BigEndian.Uint64(dataKey[1:]))
+}
+
+// TreeReport is the progress of anti-entropy at a shard or a node.
+type TreeReport struct {
+	// Building counts the owned partitions whose hash tree is not ready.
+	Building int
+	// Pairs counts the comparisons that this node is responsible for: one for each partition
+	// and other owner. Compared counts those that were done since the latest layout change or
+	// start.
+	Pairs, Compared int
+	// Since is a Wall time: all pairs were compared after it. 0: some were not compared yet.
+	Since time.Duration
+
+	// The other fields count since the start of the process. Exchanges counts those that this
+	// node has started.
+	Exchanges uint64
+	Differing uint64 // partitions with different hashes
+	Repaired  uint64 // keys that were changed, here or at the peer
+	Built     uint64 // trees that were computed from the data
+	Loaded    uint64 // trees that were loaded after a clean shutdown
+	Wrong     uint64 // trees that did not match their data; only bugs and damaged disks cause them
+}
+
+// Plus returns the sum of r and o.
+func (r TreeReport) Plus(o TreeReport) TreeReport {
+	switch {
+	case r.Pairs == 0:
+		r.Since = o.Since
+	case o.Pairs > 0:
+		r.Since = min(r.Since, o.Since)
+	}
+	r.Building += o.Building
+	r.Pairs += o.Pairs
+	r.Compared += o.Compared
+	r.Exchanges += o.Exchanges
+	r.Differing += o.Differing
+	r.Repaired += o.Repaired
+	r.Built += o.Built
+	r.Loaded += o.Loaded
+	r.Wrong += o.Wrong
+	return r
+}

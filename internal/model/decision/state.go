@@ -1,0 +1,310 @@
+package decision
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// MaxRemoved is the number of removed disks that are remembered. If there are more, the
+// oldest is forgotten. Its disk stamp still shows that such a disk is old.
+const MaxRemoved = 1024
+
+// State is the sum of all decisions. It is immutable, and so are its slices. The zero State
+// means that nothing was decided yet, as in a cluster of an older release.
+type State struct {
+	Number  uint64    // number of decisions so far
+	Voters  []Disk    // who votes on the next decision, sorted by node
+	Leaving []Leaving // nodes that must not own partitions, sorted by node
+	Removed []Removal // disks whose messages are refused, the oldest first
+	// Replicas is N of the next layouts, with their R and W. 0: those of the current layout.
+	Replicas int
+	Quorums  ring.Quorums
+	// Moved is the newest layout whose owners may answer reads. Until it is decided, the
+	// change to a layout can be cancelled. Reads never move to a layout whose name is Cancelled
+	// or lower: an operator has cancelled it, or a later plan has replaced it. Both only grow.
+	Moved, Cancelled ring.Name
+	Stop             Stop
+	// Format is the oldest core.Format that a member may read. Nodes with older programs are
+	// refused. 0: any. It only grows.
+	Format uint32
+	// Home is the datacentre of this site, if the cluster is divided into sites; empty: it is not.
+	Home string
+	// Sites are the sites that this one has divided off or will, sorted by datacentre.
+	Sites []Site
+	// RemovedSites are the sites that were removed whole, the oldest first. All disks of their members are removed with
+	// them, also those that no other site knows.
+	RemovedSites []RemovedSite
+	// Guard says who votes on guarded keys; nil: there were none yet. Only the first site decides on it.
+	Guard *Guard
+}
+
+// RemovedSite is a site that no longer belongs to the cluster.
+type RemovedSite struct{ Name, Datacentre string }
+
+// Site is a datacentre with its own copies of each key. Its members have their own layouts and decisions.
+type Site struct {
+	Datacentre string
+	Replicas   int
+	Quorums    ring.Quorums
+	// Founders are its first members, sorted by node. Layout is the layout of the home site from which theirs
+	// follows. Both are empty until the datacentre has enough nodes.
+	Founders []Disk
+	Layout   ring.Name
+}
+
+// Disk is a data directory of a node. A node with a new directory has a new instance.
+type Disk struct {
+	Node     id.Node
+	Instance uint64
+}
+
+// Leaving is a node that leaves the cluster.
+type Leaving struct {
+	Disk
+	Replacement id.Node // takes over the partitions; empty: all other nodes do
+}
+
+// Removal is a disk that no longer belongs to the cluster.
+type Removal struct {
+	Disk
+	// Forced means that fewer than half of the voters have agreed. The node may still run, with
+	// others, as another cluster.
+	Forced bool
+	// Until is the number of the first layout without the disk, or 0 while there is none. The
+	// node may be a member of later ones, with another disk.
+	Until uint64
+}
+
+// Stop says which node may stop now. Until it has returned, no other node may.
+type Stop struct {
+	Node  id.Node // empty: none
+	Start uint64  // the process that may stop
+	Until int64   // in nanoseconds since the Unix epoch; after that the node must ask again
+}
+
+// Name returns the name of a founded site. Each has another one, also if the same datacentre is added again after
+// its removal. The first site is older than all others, and its name is empty. A site that founds another one has the
+// name that sorts first.
+func (s *Site) Name() string {
+	if bug.On(bug.ReuseSites) {
+		return s.Datacentre
+	}
+	return fmt.Sprintf("%016x%016x", s.Layout.Number, xxhash.Sum64(appendSite(nil, *s)))
+}
+
+func (s *Site) equal(o *Site) bool {
+	return s.Datacentre == o.Datacentre && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Layout == o.Layout &&
+		slices.Equal(s.Founders, o.Founders)
+}
+
+// FindSite returns the site of a datacentre.
+func (s *State) FindSite(datacentre string) (Site, bool) {
+	i, ok := slices.BinarySearchFunc(s.Sites, datacentre, func(s Site, name string) int { return cmp.Compare(s.Datacentre, name) })
+	if !ok {
+		return Site{}, false
+	}
+	return s.Sites[i], true
+}
+
+// WithoutSite returns the state without the site of a datacentre.
+func (s State) WithoutSite(datacentre string) State {
+	s.Sites = slices.DeleteFunc(slices.Clone(s.Sites), func(o Site) bool { return o.Datacentre == datacentre })
+	if len(s.Sites) == 0 {
+		s.Sites = nil
+	}
+	return s
+}
+
+// WithSite returns the state with a site. An earlier entry of its datacentre is replaced.
+func (s State) WithSite(site Site) State {
+	s = s.WithoutSite(site.Datacentre)
+	i, _ := slices.BinarySearchFunc(s.Sites, site.Datacentre, func(s Site, name string) int { return cmp.Compare(s.Datacentre, name) })
+	s.Sites = slices.Insert(s.Sites, i, site)
+	return s
+}
+
+// FindRemovedSite returns a site that was removed whole.
+func (s *State) FindRemovedSite(name string) (RemovedSite, bool) {
+	i := slices.IndexFunc(s.RemovedSites, func(r RemovedSite) bool { return r.Name == name })
+	if i < 0 {
+		return RemovedSite{}, false
+	}
+	return s.RemovedSites[i], true
+}
+
+// HasRemovedSite reports whether a site was removed whole.
+func (s *State) HasRemovedSite(name string) bool {
+	_, removed := s.FindRemovedSite(name)
+	return removed
+}
+
+// WithRemovedSite returns the state in which a site is removed whole.
+func (s State) WithRemovedSite(r RemovedSite) State {
+	if s.HasRemovedSite(r.Name) {
+		return s
+	}
+	first := max(0, len(s.RemovedSites)+1-MaxSites)
+	s.RemovedSites = append(slices.Clone(s.RemovedSites[first:]), r)
+	return s
+}
+
+// WithRemovalsOf returns the state in which all is removed that other decisions have removed.
+func (s State) WithRemovalsOf(o *State) State {
+	for _, r := range o.Removed {
+		s = s.WithRemoved(r)
+	}
+	for _, r := range o.RemovedSites {
+		s = s.WithRemovedSite(r)
+	}
+	return s
+}
+
+// WithPlan returns the state in which nodes may use a planned layout, and all plans with lower names are cancelled.
+// It needs no field of its own, so releases that plan without a decision keep it too.
+func (s State) WithPlan(plan ring.Name) State {
+	s.Cancelled = previous(plan)
+	return s
+}
+
+// AllowsPlan reports whether a layout is the latest plan that was decided.
+func (s *State) AllowsPlan(plan ring.Name) bool { return s.Cancelled == previous(plan) }
+
+// HasReplaced reports whether a later plan was decided.
+func (s *State) HasReplaced(plan ring.Name) bool { return plan.Compare(s.Cancelled) < 0 }
+
+// HasMovedPast reports whether reads have moved to a later layout.
+func (s *State) HasMovedPast(layout ring.Name) bool { return layout.Compare(s.Moved) < 0 }
+
+// IsOpen reports whether reads may still move to a planned layout.
+func (s *State) IsOpen(plan ring.Name) bool {
+	return s.Moved.Compare(plan) < 0 && (s.Cancelled.Compare(plan) < 0 || bug.On(bug.MoveReplacedPlan))
+}
+
+// previous returns the highest name below n.
+func previous(n ring.Name) ring.Name {
+	if n.Digest == 0 {
+		n.Number--
+	}
+	n.Digest--
+	return n
+}
+
+// compareNodes orders disks by their nodes.
+func compareNodes(a, b Disk) int { return cmp.Compare(a.Node, b.Node) }
+
+// FindLeaving returns the entry of a node that leaves.
+func (s *State) FindLeaving(n id.Node) (Leaving, bool) {
+	i, ok := slices.BinarySearchFunc(s.Leaving, n, func(l Leaving, n id.Node) int { return cmp.Compare(l.Node, n) })
+	if !ok {
+		return Leaving{}, false
+	}
+	return s.Leaving[i], true
+}
+
+// IsLeaving reports whether a disk's node leaves.
+func (s *State) IsLeaving(d Disk) bool {
+	l, ok := s.FindLeaving(d.Node)
+	return ok && l.Disk == d
+}
+
+// FindRemoved returns the entry of a removed disk.
+func (s *State) FindRemoved(d Disk) (Removal, bool) {
+	i := slices.IndexFunc(s.Removed, func(r Removal) bool { return r.Disk == d })
+	if i < 0 {
+		return Removal{}, false
+	}
+	return s.Removed[i], true
+}
+
+// IsGone reports whether the member of a layout was removed. It may have returned since.
+func (s *State) IsGone(n id.Node, layout ring.Name) bool {
+	return slices.ContainsFunc(s.Removed, func(r Removal) bool {
+		return r.Node == n && (r.Until == 0 || layout.Number < r.Until)
+	})
+}
+
+// HasRemoved reports whether a disk of this node was removed.
+func (s *State) HasRemoved(n id.Node) bool {
+	return slices.ContainsFunc(s.Removed, func(r Removal) bool { return r.Node == n })
+}
+
+// WithLeaving returns the state in which a node leaves. An earlier entry of the node is
+// replaced.
+func (s State) WithLeaving(l Leaving) State {
+	s = s.WithoutLeaving(l.Node)
+	i, _ := slices.BinarySearchFunc(s.Leaving, l.Node, func(l Leaving, n id.Node) int { return cmp.Compare(l.Node, n) })
+	s.Leaving = slices.Insert(slices.Clone(s.Leaving), i, l)
+	return s
+}
+
+// WithoutLeaving returns the state in which a node no longer leaves.
+func (s State) WithoutLeaving(n id.Node) State {
+	if _, ok := s.FindLeaving(n); ok {
+		s.Leaving = slices.DeleteFunc(slices.Clone(s.Leaving), func(l Leaving) bool { return l.Node == n })
+	}
+	return s
+}
+
+// WithRemoved returns the state in which a disk is removed, and is no voter any more.
+func (s State) WithRemoved(r Removal) State {
+	if _, ok := s.FindRemoved(r.Disk); ok {
+		return s
+	}
+	first := max(0, len(s.Removed)+1-MaxRemoved)
+	s.Removed = append(slices.Clone(s.Removed[first:]), r)
+	s.Voters = slices.DeleteFunc(slices.Clone(s.Voters), func(d Disk) bool { return d == r.Disk })
+	return s
+}
+
+// HasTakenOver reports whether all removed disks without partitions in a layout are known as such.
+func (s *State) HasTakenOver(l *ring.Layout) bool {
+	return !slices.ContainsFunc(s.Removed, func(r Removal) bool { return r.Until == 0 && !l.Has(r.Node) })
+}
+
+// WithTakenOver returns the state in which a layout has taken over the partitions of the removed
+// disks that it does not have.
+func (s State) WithTakenOver(l *ring.Layout) State {
+	if s.HasTakenOver(l) {
+		return s
+	}
+	s.Removed = slices.Clone(s.Removed)
+	for i, r := range s.Removed {
+		if r.Until == 0 && !l.Has(r.Node) {
+			s.Removed[i].Until = l.Name().Number
+		}
+	}
+	return s
+}
+
+// WithVoters returns the state with other voters. It sorts the slice and keeps it.
+func (s State) WithVoters(voters []Disk) State {
+	slices.SortFunc(voters, compareNodes)
+	s.Voters = voters
+	return s
+}
+
+// WithoutVoter returns the state in which a node votes with none of its disks.
+func (s State) WithoutVoter(n id.Node) State {
+	s.Voters = slices.DeleteFunc(slices.Clone(s.Voters), func(d Disk) bool { return d.Node == n })
+	return s
+}
+
+// Ordered reports whether an operator has decided something that nodes of older releases do
+// not know.
+func (s *State) Ordered() bool { return len(s.Leaving)+len(s.Removed)+s.Replicas > 0 }
+
+// Equal reports whether both states are the same.
+func (s *State) Equal(o *State) bool {
+	return s.Number == o.Number && s.Replicas == o.Replicas && s.Quorums == o.Quorums &&
+		s.Moved == o.Moved && s.Cancelled == o.Cancelled && s.Stop == o.Stop && s.Format == o.Format && s.Home == o.Home &&
+		slices.EqualFunc(s.Sites, o.Sites, func(a, b Site) bool { return a.equal(&b) }) &&
+		slices.Equal(s.RemovedSites, o.RemovedSites) && s.Guard.NameOrZero() == o.Guard.NameOrZero() &&
+		slices.Equal(s.Voters, o.Voters) && slices.Equal(s.Leaving, o.Leaving) && slices.Equal(s.Removed, o.Removed)
+}

@@ -1,0 +1,31 @@
+package invariant
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+)
+
+// Checking reports whether Check has any effect. Ask it before a condition that is expensive to compute.
+func Checking() bool { return testing.Testing() }
+
+// Check panics in tests and in the simulator unless the claim holds. The claim is a sentence that says what is true.
+func Check(holds bool, claim string) {
+	if !holds && Checking() {
+		broken(claim)
+	}
+}
+
+// Require is like Check, but also stops the shipped program. Use it where going on would store what is wrong.
+func Require(holds bool, claim string) {
+	if !holds {
+		broken(claim)
+	}
+}
+
+// broken panics, unless a seeded bug is on: these must be found by their effect on clients.
+func broken(claim string) {
+	if !bug.Any() {
+		panic("dynamo: broken invariant: " + claim)
+	}
+}

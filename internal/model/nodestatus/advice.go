@@ -1,0 +1,83 @@
+package nodestatus
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// Advice has the commands for lost nodes that this node would accept at present.
+type Advice struct {
+	Remove []string `json:"remove,omitempty"` // the dead members that it can remove
+	// Force means that they can only be removed together and by force, which may lose acknowledged writes.
+	Force      bool `json:"force,omitzero"`
+	AcceptLoss bool `json:"accept_loss,omitzero"` // guarded keys have lost too many disks, and it can let them go on
+}
+
+// AdviceOf returns the advice of a node. allows reports whether operator.Apply allows a change.
+func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice) {
+	self := st.Member(st.Self)
+	if !st.Serving || self == nil || st.ExpelledBy != "" {
+		return a
+	}
+	var dead []id.Node
+	var names []string
+	for i := range st.Members {
+		if m := &st.Members[i]; m.Status == core.Dead && m.State != core.Left && m.Site == self.Site {
+			dead, names = append(dead, m.ID), append(names, string(m.ID))
+		}
+	}
+	switch {
+	case len(dead) == 0:
+	case canDecide(st, nil) && allows(&core.Change{Kind: core.RemoveNodes, Nodes: dead}):
+		a.Remove = names
+	case canDecide(st, dead) && allows(&core.Change{Kind: core.RemoveNodes, Nodes: dead, Force: true}):
+		a.Remove, a.Force = names, true
+	}
+	a.AcceptLoss = st.Guarded().Lost > 0 && canDecide(st, nil) && allows(&core.Change{Kind: core.AcceptLoss, Force: true})
+	return a
+}
+
+// canDecide reports whether the voters that are alive are enough for a decision that removes some nodes by force.
+func canDecide(st *core.ClusterStatus, forced []id.Node) bool {
+	base := st.Decisions
+	if base.Number == 0 { // the cluster comes from an older release, and the members of its layout vote
+		for i := range st.Members {
+			if m := &st.Members[i]; st.Layouts.HasPartitions(m.ID) {
+				base.Voters = append(slices.Clip(base.Voters), m.Disk())
+			}
+		}
+	}
+	p := decision.NewProposal(base, decision.Ballot{})
+	for _, voter := range base.Voters {
+		switch m := st.Member(voter.Node); {
+		case m == nil:
+		case m.Disk() != voter || slices.Contains(forced, m.ID):
+			p.Lost = append(p.Lost, voter)
+		case m.Status == core.Alive:
+			p.Take(voter, &decision.Answer{Yes: true})
+		}
+	}
+	return p.Agreed()
+}
+
+// ForDead says what to do about a dead member.
+func (a *Advice) ForDead(node string) string {
+	if a.Force || !slices.Contains(a.Remove, node) {
+		return "start it"
+	}
+	return fmt.Sprintf("start it, or use 'dynamo remove %s' if it is lost", node)
+}
+
+// ByForce says how to go on if the dead members can only be removed by force. Otherwise it is empty.
+func (a *Advice) ByForce() string {
+	if !a.Force {
+		return ""
+	}
+	return fmt.Sprintf("only if the dead nodes are lost for good, and not just cut off, use 'dynamo remove %s --force'; acknowledged writes may be lost",
+		strings.Join(a.Remove, " "))
+}

@@ -1,0 +1,154 @@
+package nodestatus
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/space"
+)
+
+// Note is a line about something that needs attention. dynamo status and the console show the same ones.
+type Note struct {
+	Text   string `json:"text"`   // a command in it stands in single quotes
+	Urgent bool   `json:"urgent"` // an operator must act; other notes usually end by themselves
+}
+
+// noteList collects notes.
+type noteList []Note
+
+// when adds a note if its condition holds.
+func (n *noteList) when(holds bool, format string, args ...any) {
+	if holds {
+		*n = append(*n, Note{Text: fmt.Sprintf(format, args...)})
+	}
+}
+
+// urgentWhen adds an urgent note if its condition holds.
+func (n *noteList) urgentWhen(holds bool, format string, args ...any) {
+	if holds {
+		*n = append(*n, Note{Text: fmt.Sprintf(format, args...), Urgent: true})
+	}
+}
+
+// Notes returns what needs attention at the time now.
+func (st *Status) Notes(now time.Time) []Note {
+	n := noteList{}
+	n.addCluster(st)
+	n.addRefills(st.Members)
+	if st.Guarded != nil {
+		n.addGuarded(st.Guarded, &st.Advice)
+	}
+	n.addClock(st.ClockOffset)
+	n.addWork(st)
+	n.addCertificate(&st.TLS, now)
+	n.urgentWhen(st.UsersFault != "", "the file of users cannot be used, so removed users keep their access, and the node would not start again: %s", st.UsersFault)
+	return n
+}
+
+// addCluster adds the notes about members and layouts.
+func (n *noteList) addCluster(st *Status) {
+	t := &st.Transition
+	n.urgentWhen(!st.Serving, "this node is not ready; it waits for %s", st.WaitsFor)
+	n.urgentWhen(st.RemovedBy != "",
+		"%s and others have removed this node with --force, and refuse its messages; to join them, start it with an empty data directory", st.RemovedBy)
+	n.urgentWhen(st.NotJoined != "", "%s", st.NotJoined)
+	n.when(st.UnderReplicated, "under-replicated: fewer than %s", plural(st.Layout.Replicas, "node"))
+	n.when(t.Left > 0, "this node copies partitions of the new layout: %d of %s left", t.Left, plural(t.Pulls, "partition"))
+	n.urgentWhen(len(t.Blocked) > 0, "the layout change waits for these nodes: %s", strings.Join(t.Blocked, ", "))
+	for _, m := range st.Members {
+		n.urgentWhen(m.State != "left" && m.Status == "dead", "%s is dead; %s", m.ID, st.Advice.ForDead(m.ID))
+		n.when(m.State == "left" && m.Status == "alive", "%s has left and may be stopped", m.ID)
+		n.urgentWhen(m.TooOld, "%s runs a release that is too old for this cluster, and is refused; install the release of the other nodes", m.ID)
+	}
+	n.urgentWhen(st.Advice.Force, "%s", st.Advice.ByForce())
+}
+
+// addRefills adds the notes about members with new disks.
+func (n *noteList) addRefills(members []Member) {
+	for _, m := range members {
+		if m.Refill != nil {
+			*n = append(*n, Note{Text: m.ID + " " + m.Refill.Doing(), Urgent: m.Refill.WaitsFor != ""})
+		}
+		n.urgentWhen(m.Incomplete > 0, "data may be lost: %s has copied %s from too few filled owners", m.ID, plural(m.Incomplete, "partition"))
+	}
+}
+
+// addGuarded adds the notes about guarded keys.
+func (n *noteList) addGuarded(g *Guarded, advice *Advice) {
+	n.urgentWhen(g.Unavailable > g.Lost, "guarded keys are unavailable in %d of %s, because this node reaches no majority of their owners",
+		g.Unavailable-g.Lost, plural(g.Partitions, "partition"))
+	n.urgentWhen(g.Lost > 0, "%s", g.DescribeLoss(advice))
+	n.when(len(g.Copying) > 0, "guarded keys move to new owners; these nodes have not finished: %s", strings.Join(g.Copying, ", "))
+	n.when(g.Changing && len(g.Copying)+g.Unavailable == 0, "guarded keys move to new owners; 'dynamo layout' says what they wait for")
+	behind := strings.Join(g.Behind, ", ")
+	n.when(g.Lacking > 0, "guarded keys lack copies, %d in all; these nodes catch up: %s", g.Lacking, behind)
+	n.when(g.Lacking == 0 && behind != "", "these nodes check whether they have missed writes of guarded keys: %s", behind)
+}
+
+// DescribeLoss says in how many partitions guarded keys have lost too many disks, and how to go on.
+func (g *Guarded) DescribeLoss(advice *Advice) string {
+	goOn := "the runbook says how to go on"
+	if advice.AcceptLoss {
+		goOn = "to go on with what is left, stop the holders of locks and use 'dynamo layout accept-loss --force'"
+	}
+	return fmt.Sprintf("guarded keys are unavailable in %d of %s, because too many disks of their owners are lost; %s",
+		g.Lost, plural(g.Partitions, "partition"), goOn)
+}
+
+// addClock adds a note about a wrong clock.
+func (n *noteList) addClock(offsetSeconds float64) {
+	off := time.Duration(offsetSeconds * float64(time.Second))
+	direction, effect := "ahead of", ""
+	if off < 0 {
+		direction = "behind"
+	}
+	if off.Abs() > core.MaxClockError {
+		effect = ", so it refuses values with an expiry"
+	}
+	n.urgentWhen(off != 0, "this node's clock is %v %s those of other nodes%s; check the time services",
+		off.Abs().Round(100*time.Millisecond), direction, effect)
+}
+
+// addWork adds the notes about the node's data and its background work.
+func (n *noteList) addWork(st *Status) {
+	h, b, room, blocker := &st.Hints, &st.Background, &st.Room, &st.Forgetting.BlockedBy
+	n.when(st.UnownedPartitions > 0, "this node has unowned keys in %s", plural(st.UnownedPartitions, "partition"))
+	for _, m := range st.Members {
+		n.when(m.Breaker == "open" || m.Breaker == "half-open",
+			"this node does not call %s after repeated failures: the circuit breaker is %s", m.ID, m.Breaker)
+	}
+	for _, p := range h.Pending {
+		n.when(true, "this node has hints with %s for %s", plural(p.Keys, "key"), p.Target)
+	}
+	n.when(h.Refused > 0, "the space for hints is or was full: %s of %s, %d refused", space.Size(h.Bytes), space.Size(h.MaxBytes), h.Refused)
+	n.when(st.ReadRepair.Dropped > 0, "the memory for read repair was full: %d repairs are left to anti-entropy", st.ReadRepair.Dropped)
+	n.when(b.Throttled, "background work is reduced because requests are slow: p99 %.0f ms, threshold %.0f ms, %d of %s",
+		b.P99, b.Threshold, b.Slots, plural(b.MaxSlots, "slot"))
+	free := fmt.Sprintf("%s of %s are free, and below %s", space.Size(room.Free), space.Size(room.Total), space.Size(room.FullAt))
+	n.urgentWhen(room.State == "full", "this node is full: %s it refuses writes except deletes", free)
+	n.urgentWhen(room.State == "low", "this node has little space left: %s it is full", free)
+	n.when(blocker.ID != "", "tombstones are not removed: since %s node %s has not confirmed them", blocker.Since.Format(time.RFC3339), blocker.ID)
+}
+
+// addCertificate adds the notes about the certificate of the node, and about connections without TLS.
+func (n *noteList) addCertificate(t *TLS, now time.Time) {
+	const soon = 14 * 24 * time.Hour // as in the alert DynamoCertificateEnds
+	n.urgentWhen(!t.Until.IsZero() && t.Until.Sub(now) < soon,
+		"the certificate expires soon or has expired; renew it with 'dynamo cert', or with the authority that has issued it")
+	n.urgentWhen(t.Fault != "", "the certificate files have changed and cannot be used, so the node keeps its certificate: %s", t.Fault)
+	last := "there was none since the start"
+	if !t.LastPlain.IsZero() {
+		last = "the last one was open at " + t.LastPlain.Format(time.RFC3339)
+	}
+	n.when(t.Optional, "this node also accepts connections without TLS; %s", last)
+}
+
+// plural returns "1 node" or "2 nodes".
+func plural[N int | uint64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}

@@ -1,0 +1,345 @@
+// Package nodestatus has the status of a node as JSON. The server sends it at /v1/status,
+// dynamo status prints it, and dynamo.Status is made from it. make docs copies the comments of the
+// fields into docs/fields.md.
+package nodestatus
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// Status is a node's view of its cluster, and the state of its own work.
+type Status struct {
+	Node     string   `json:"node"`
+	Cluster  string   `json:"cluster"`             // 16 hexadecimal digits; empty if the node has no cluster yet
+	Serving  bool     `json:"serving"`             // the node answers clients
+	WaitsFor string   `json:"waits_for,omitempty"` // why it does not serve
+	Members  []Member `json:"members"`             // without removed ones
+	Layout   Layout   `json:"layout"`
+	// Availability says whether clients of this node can read and write, and how many more nodes may fail.
+	Availability *Availability `json:"availability,omitempty"`
+	Advice       Advice        `json:"advice,omitzero"`
+	// RemovedBy is a member that has removed this node by force. They belong to two clusters now.
+	RemovedBy string `json:"removed_by,omitempty"`
+	// NotJoined says why this node does not join the cluster of a seed, and what to do.
+	NotJoined       string `json:"not_joined,omitempty"`
+	UnderReplicated bool   `json:"under_replicated"` // there are fewer than N nodes
+	Reachable       int    `json:"reachable"`        // other members that have answered recently
+	Isolated        bool   `json:"isolated"`         // there are other members, and none is reachable
+	// ClockOffset is this node's wall clock minus the median of the cluster, in seconds. It is absent
+	// if they differ by at most a second.
+	ClockOffset       float64     `json:"clock_offset_seconds,omitzero"`
+	Transition        Transition  `json:"transition"`
+	UnownedPartitions int         `json:"leftovers"` // partitions with unowned keys on this node
+	AntiEntropy       AntiEntropy `json:"anti_entropy"`
+	Hints             Hints       `json:"hints"`
+	ReadRepair        ReadRepair  `json:"read_repair"`
+	Forgetting        Forgetting  `json:"forgetting"`
+	Background        Background  `json:"background"`
+	Guarded           *Guarded    `json:"guarded,omitempty"` // absent until the cluster has had a request for a guarded key
+	Room              Room        `json:"room,omitzero"`     // free space, and the limits below which it is low and full; absent if it is not measured
+	TLS               TLS         `json:"tls,omitzero"`      // absent without TLS
+	// UsersFault says why the node cannot use its file of users, so that it keeps the users that it had.
+	UsersFault string `json:"users_fault,omitempty"`
+}
+
+// Guarded is the state of guarded keys, in the opinion of this node.
+type Guarded struct {
+	Partitions int `json:"partitions"`
+	// Unavailable counts the partitions in which this node reaches no majority of the owners, so that it refuses their
+	// guarded keys.
+	Unavailable int `json:"unavailable"`
+	// Lost counts those of them that have lost too many disks. They stay unavailable until an operator accepts the loss.
+	Lost     int      `json:"lost"`
+	Changing bool     `json:"changing"`          // guarded keys move to new owners or disks
+	Copying  []string `json:"copying,omitempty"` // the nodes that have not copied them yet
+	// Lacking counts the copies of guarded keys that live owners have missed. They catch up in the background.
+	Lacking uint64 `json:"lacking"`
+	// Behind has the owners that lack copies, and those that have not compared their keys with the others since their start.
+	Behind []string `json:"behind,omitempty"`
+	// HighestVersion is the highest version that a guarded key can have at present.
+	HighestVersion uint64 `json:"highest_version,string"`
+}
+
+// TLS is what a node knows of its certificate, and of connections without TLS.
+type TLS struct {
+	Until   time.Time `json:"certificate_until,omitzero"` // when others stop accepting the certificate; absent if that is not known
+	Fault   string    `json:"fault,omitempty"`            // why changed files are not used
+	Invalid string    `json:"invalid,omitempty"`          // why others refuse the certificate at this time
+	// Optional means that the node also accepts connections without TLS. LastPlain is when there was
+	// last one, if there was one since the start.
+	Optional  bool      `json:"optional,omitzero"`
+	LastPlain time.Time `json:"last_plain_connection,omitzero"`
+}
+
+// Member is a member of the cluster.
+type Member struct {
+	ID         string `json:"id"`
+	Address    string `json:"address"`
+	Zone       string `json:"zone"`
+	Datacentre string `json:"datacentre"`
+	Status     string `json:"status"` // alive, suspected or dead in the opinion of this node
+	// State is joining, active, leaving, left (it gave everything away and can be stopped for good) or spare
+	// (it has no partitions until it replaces another member).
+	State      string `json:"state"`
+	Partitions int    `json:"partitions"` // that it owns in the newest layout
+	// Breaker is the state of this node's circuit breaker for the member: closed, open or
+	// half-open. It is absent for this node itself.
+	Breaker string `json:"breaker,omitempty"`
+	// TooOld means that the member's release is too old for the cluster, so the others refuse it.
+	TooOld bool    `json:"too_old,omitzero"`
+	Refill *Refill `json:"refill,omitempty"` // absent unless it copies its partitions to an empty disk
+	// Incomplete counts the partitions that it has copied from too few filled owners since its start. They may lack
+	// acknowledged writes.
+	Incomplete int `json:"incomplete,omitzero"`
+}
+
+// Layout is the newest layout.
+type Layout struct {
+	Version    uint64 `json:"version"`
+	Name       string `json:"name"` // number and digest
+	Partitions int    `json:"partitions"`
+	Replicas   int    `json:"replicas"`   // N
+	R          int    `json:"r,omitzero"` // of requests that do not choose their own; absent without a layout
+	W          int    `json:"w,omitzero"` // like R
+	Phase      string `json:"phase"`      // stable, copying (also while only guarded keys move) or moved
+}
+
+// Transition counts the partitions that this node copies in the current layout change.
+type Transition struct {
+	Pulls int `json:"pulls"` // all of them
+	Left  int `json:"left"`  // those that are not copied yet
+	// Blocked has the suspected and dead members that the layout change waits for.
+	Blocked []string `json:"blocked,omitempty"`
+}
+
+// AntiEntropy is the progress of anti-entropy on this node.
+type AntiEntropy struct {
+	TreesBuilding int       `json:"trees_building"` // partitions whose hash tree is not built yet
+	Pairs         int       `json:"pairs"`          // pairs of a partition and a peer to compare
+	Compared      int       `json:"compared"`       // pairs that were compared since the start or the latest layout change
+	Since         time.Time `json:"since,omitzero"` // all pairs were compared after this time; absent before that
+	Repaired      uint64    `json:"keys_repaired"`  // on this node or a peer, since the start
+}
+
+// Hints describes the hints and markers on this node. The counts after Pending are since
+// the start of the process.
+type Hints struct {
+	Records   uint64    `json:"records"` // number of keys
+	Bytes     uint64    `json:"bytes"`
+	MaxBytes  uint64    `json:"max_bytes"` // limit for Bytes
+	Pending   []Pending `json:"pending"`
+	Stored    uint64    `json:"stored"`
+	Delivered uint64    `json:"delivered"`
+	Refused   uint64    `json:"refused"` // for lack of space
+	Expired   uint64    `json:"expired"` // markers
+}
+
+// Pending is the number of keys that have hints for a node, or for a whole datacentre.
+type Pending struct {
+	Target string `json:"target"` // a node, or a datacentre such as "datacentre us"
+	Keys   uint64 `json:"keys"`
+}
+
+// ReadRepair counts read repairs since the start of the process.
+type ReadRepair struct {
+	Sent    uint64 `json:"sent"`    // to other owners
+	Own     uint64 `json:"own"`     // of this node's own replica
+	Dropped uint64 `json:"dropped"` // left to anti-entropy
+	Waited  uint64 `json:"waited"`  // blocking reads that waited for a repair
+	Failed  uint64 `json:"failed"`
+}
+
+// Forgetting counts removed tombstones and clock entries since the start of the process.
+type Forgetting struct {
+	Reaped    uint64  `json:"reaped"`              // deleted keys that were removed from this node
+	Pruned    uint64  `json:"pruned"`              // clock entries that were removed from this node
+	Waiting   int     `json:"waiting"`             // keys that wait for their second round
+	Cancelled uint64  `json:"cancelled"`           // cancelled rounds of this node
+	BlockedBy Blocker `json:"blocked_by,omitzero"` // the member that blocks all rounds; absent if none does
+}
+
+// Blocker is the member that blocks all rounds.
+type Blocker struct {
+	ID    string    `json:"id"`
+	Since time.Time `json:"since"`
+}
+
+// Background says how much background work runs on the node.
+type Background struct {
+	Throttled      bool    `json:"throttled"` // Slots is below MaxSlots, because requests are slow
+	Slots          int     `json:"slots"`
+	MaxSlots       int     `json:"max_slots"`
+	Held           int     `json:"held"`             // slots in use
+	Wanted         int     `json:"wanted"`           // slots for which there is work
+	BytesPerSecond int64   `json:"bytes_per_second"` // 0 means no limit
+	P99            float64 `json:"p99_ms"`           // of client requests; 0 means too few requests
+	Threshold      float64 `json:"threshold_ms"`     // P99 above which slots are reduced
+}
+
+// Room is the space that the storage has left, and the limits below which it is low and
+// full.
+type Room struct {
+	State  string `json:"state"` // plenty, low or full
+	Free   uint64 `json:"free_bytes"`
+	Total  uint64 `json:"total_bytes"`
+	LowAt  uint64 `json:"low_at_bytes"`
+	FullAt uint64 `json:"full_at_bytes"`
+}
+
+// Of returns the status of a node, without Availability, Advice, TLS and UsersFault, which need more than st. Its times are in the location at.
+func Of(st core.ClusterStatus, at *time.Location) Status {
+	out := Status{
+		Node:              string(st.Self),
+		Serving:           st.Serving,
+		WaitsFor:          st.WaitsFor,
+		Members:           membersOf(&st),
+		Layout:            Layout{Replicas: st.Replicas, R: st.Quorums.R, W: st.Quorums.W, Phase: st.ShownPhase().String()},
+		NotJoined:         st.NotJoined,
+		RemovedBy:         string(st.ExpelledBy),
+		UnderReplicated:   st.UnderReplicated,
+		Reachable:         st.Reachable,
+		Isolated:          st.Isolated,
+		Transition:        Transition{Pulls: st.Pulls, Left: st.PullsLeft, Blocked: blockedOf(&st)},
+		UnownedPartitions: st.UnownedPartitions,
+		AntiEntropy: AntiEntropy{
+			TreesBuilding: st.Trees.Building, Pairs: st.Trees.Pairs, Compared: st.Trees.Compared, Repaired: st.Trees.Repaired,
+		},
+		Hints:      hintsOf(&st),
+		ReadRepair: ReadRepair(st.Repairs),
+		Forgetting: Forgetting{
+			Reaped: st.Forgetting.Reaped, Pruned: st.Forgetting.Pruned, Waiting: st.Forgetting.Waiting, Cancelled: st.Forgetting.Cancelled,
+		},
+		Background: backgroundOf(&st.Background),
+		Guarded:    guardedOf(&st),
+	}
+	if st.Cluster != 0 {
+		out.Cluster = fmt.Sprintf("%016x", st.Cluster)
+	}
+	if newest := st.Layouts.Newest(); newest != nil {
+		out.Layout.Version = newest.Name().Number
+		out.Layout.Name = newest.Name().String()
+		out.Layout.Partitions = newest.Partitions()
+		out.Layout.Replicas = newest.Replicas()
+	}
+	if st.ClockOffset.Abs() > core.NormalClockError {
+		out.ClockOffset = st.ClockOffset.Round(time.Millisecond).Seconds()
+	}
+	if st.Trees.Since > 0 {
+		out.AntiEntropy.Since = time.Unix(0, int64(st.Trees.Since)).In(at)
+	}
+	if f := &st.Forgetting; f.Blocker != "" {
+		out.Forgetting.BlockedBy = Blocker{ID: string(f.Blocker), Since: time.Unix(0, int64(f.BlockedSince)).In(at)}
+	}
+	if s := &st.Space; s.Measured {
+		out.Room = Room{State: s.State.String(), Free: s.Left, Total: s.Total, LowAt: s.Low, FullAt: s.Full}
+	}
+	return out
+}
+
+// guardedOf returns the state of guarded keys, or nil if the cluster has had none.
+func guardedOf(st *core.ClusterStatus) *Guarded {
+	if st.Guard == nil {
+		return nil
+	}
+	g := st.Guarded()
+	return &Guarded{
+		Partitions: g.Partitions, Unavailable: g.Unavailable, Lost: g.Lost, Changing: st.GuardedKeysMove(), Copying: namesOf(g.Copying),
+		Lacking: g.Lacking, Behind: namesOf(g.Behind), HighestVersion: uint64(core.FirstBallot(st.Guard.Name.Number+1)) - 1,
+	}
+}
+
+// blockedOf returns the members that do not answer, and that a layout change or the move of guarded keys waits for.
+func blockedOf(st *core.ClusterStatus) []string {
+	if st.Layouts.Phase != core.PhaseDone || !st.Guard.IsChanging() {
+		return namesOf(st.Blocking)
+	}
+	return namesOf(slices.DeleteFunc(st.Guarded().Copying, func(n id.Node) bool {
+		m := st.Member(n)
+		return m == nil || m.Status == core.Alive
+	}))
+}
+
+func namesOf(nodes []id.Node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, string(n))
+	}
+	return names
+}
+
+func membersOf(st *core.ClusterStatus) []Member {
+	loads := loadsOf(st.Layouts.Newest())
+	for _, s := range st.Sites {
+		maps.Copy(loads, loadsOf(s.Layouts.Newest()))
+	}
+	out := make([]Member, len(st.Members))
+	for i, m := range st.Members {
+		out[i] = Member{
+			ID: string(m.ID), Address: m.Addr, Zone: m.Zone, Datacentre: m.Datacentre,
+			Status: m.Status.String(), State: stateOf(st, &m.Member), Partitions: loads[m.ID], TooOld: m.Older,
+			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete),
+		}
+		if m.ID != st.Self {
+			out[i].Breaker = m.Circuit.State.String()
+		}
+	}
+	return out
+}
+
+// stateOf returns the state of a member for people. Only members that serve are active. One that
+// has left may be stopped, and a spare one has no partitions until it replaces another.
+func stateOf(st *core.ClusterStatus, m *core.Member) string {
+	switch {
+	case m.State == core.Left:
+		return m.State.String()
+	case st.Decisions.IsLeaving(m.Disk()):
+		return core.Leaving.String() // it may not know that yet
+	case m.State != core.Leaving:
+		return m.State.String()
+	case !st.Layouts.HasPartitions(m.ID):
+		return "spare"
+	case st.Layouts.Reading().Has(m.ID):
+		return core.Active.String() // it was leaving, and does not know yet that it stays
+	}
+	return core.Joining.String() // it was spare, and does not know yet that it gets partitions
+}
+
+// loadsOf returns the number of partitions that each member owns in l, which may be nil.
+func loadsOf(l *ring.Layout) map[id.Node]int {
+	loads := make(map[id.Node]int)
+	if l == nil {
+		return loads
+	}
+	for p := range l.Partitions() {
+		for _, n := range l.Owners(ring.Partition(p)) {
+			loads[n]++
+		}
+	}
+	return loads
+}
+
+func hintsOf(st *core.ClusterStatus) Hints {
+	h := &st.Hints
+	out := Hints{
+		Records: h.Records, Bytes: h.Bytes, MaxBytes: h.Limit, Pending: make([]Pending, len(h.Pending)),
+		Stored: h.Stored, Delivered: h.Delivered, Refused: h.Refused, Expired: h.Expired,
+	}
+	for i, p := range h.Pending {
+		out.Pending[i] = Pending{Target: st.HintTarget(p.Target), Keys: p.Keys}
+	}
+	return out
+}
+
+func backgroundOf(b *core.Background) Background {
+	ms := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+	return Background{
+		Throttled: b.Throttled(), Slots: b.Slots, MaxSlots: b.MaxSlots, Held: b.Held, Wanted: b.Wanted,
+		BytesPerSecond: b.BytesPerSecond, P99: ms(b.P99), Threshold: ms(b.Target),
+	}
+}

@@ -1,0 +1,326 @@
+package types
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// content is what the versions of a key mean at a time. It has all fields, or only those that were asked for.
+type content struct {
+	typ    Type
+	at     int64             // the time, in Unix nanoseconds
+	lapsed int64             // see lapsedBefore
+	ends   int64             // when the key ends; 0: never
+	life   version.Life      // that changes continue, and that ends then; 0: nothing exists
+	latest []byte            // the name of the field that was written last
+	fields map[string]*field // a value has one, with an empty name
+	// rest has the versions that say nothing about the present content: deletes, values that have ended, and
+	// parts of another type than the newest one.
+	rest []*version.Version
+}
+
+// lapsedBefore returns the latest end of a counter without a named life that has passed. What other nodes have
+// counted until then, without knowing of it, has ended too. Otherwise the next period would begin with it, and might
+// never end.
+func lapsedBefore(set version.Siblings, at int64) (end int64) {
+	for i := range set.Versions {
+		if v := &set.Versions[i]; v.Kind == version.Count && v.Life == 0 && v.Ended(at) {
+			end = max(end, v.Expires)
+		}
+	}
+	return end
+}
+
+// isGone reports whether a version was deleted or has ended.
+func (c *content) isGone(v *version.Version, h head) bool {
+	lapsed := h.typ == Value && h.counts && v.Life == 0 && v.Expires == 0 && v.Timestamp <= c.lapsed
+	return !v.IsLive() || v.Ended(c.at) || lapsed
+}
+
+// field is a value, a member of a set or a field of a map.
+type field struct {
+	versions []*version.Version // all that say something about it, also deletes that have seen shares
+	newest   *version.Version   // that has a text; nil: there is none
+	text     []byte
+	tally    tally
+}
+
+// read returns the content of a set at a time. If nothing exists, the type is as. wants says which fields are
+// needed; nil: all of them.
+func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool) content {
+	set = set.Resolved()
+	c := content{at: at, lapsed: lapsedBefore(set, at), fields: make(map[string]*field)}
+	var newest, put *version.Version // put is the newest one with a text
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		h := headOf(v)
+		if h.typ == None || c.isGone(v, h) {
+			continue
+		}
+		if newest == nil || isNewer(v, newest) {
+			newest, c.typ = v, h.typ
+		}
+		if h.hasText && (put == nil || isNewer(v, put)) {
+			put = v
+		}
+	}
+	switch {
+	case newest == nil:
+		c.typ = as
+	case c.typ == Value && put != nil:
+		c.ends, c.life = put.Expires, put.LifeOf()
+	default:
+		c.latest = nameOf(newest)
+		c.findLife(set)
+	}
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		h := headOf(v)
+		gone := c.isGone(v, h)
+		switch {
+		case v.Kind == version.End: // only another end of its life replaces it
+		case gone && v.Kind == version.Count && h.typ != c.typ && h.typ != None:
+			// It stays, because it says what was deleted. Otherwise a late increment could bring the old type back.
+		case h.typ == None, gone && v.Kind != version.Count, c.typ != None && h.typ != c.typ:
+			c.rest = append(c.rest, v)
+		case wants == nil || wants(nameOf(v)):
+			if p := partOf(v); p.typ == None {
+				c.rest = append(c.rest, v)
+			} else {
+				c.field(p.field).add(v, &p, gone)
+			}
+		}
+	}
+	return c
+}
+
+// findLife finds the life that lasts longest. There are several if nodes have begun the key at the same time.
+func (c *content) findLife(set version.Siblings) {
+	ends := make(map[version.Life]int64) // the latest of each life; the versions of an unnamed one can differ
+	var life version.Life                // of the previous version, and its end; most have the same
+	var end int64
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		if h := headOf(v); h.typ == c.typ && !c.isGone(v, h) && (v.LifeOf() != life || v.Expires != end) {
+			life, end = v.LifeOf(), v.Expires
+			ends[life] = max(ends[life], end)
+		}
+	}
+	for life, end := range ends {
+		if later := end != c.ends && (end == 0 || c.ends != 0 && end > c.ends); c.life == 0 || later || end == c.ends && life < c.life {
+			c.life, c.ends = life, end
+		}
+	}
+}
+
+// partOf returns the content of a version. A whole value is a part without a field. The type is None if the
+// version says nothing, because it is a delete or malformed.
+func partOf(v *version.Version) part {
+	if v.Kind == version.Value {
+		if !v.IsLive() {
+			return part{}
+		}
+		return part{typ: Value, hasText: true, text: v.Data}
+	}
+	p, err := decodePart(v)
+	if err != nil {
+		return part{}
+	}
+	return p
+}
+
+// Newest returns the value that is shown of several siblings, or nil if there is none. The next write replaces all.
+func Newest(values version.Siblings) (newest *version.Version) {
+	for i := range values.Versions {
+		if v := &values.Versions[i]; v.IsLive() && (newest == nil || isNewer(v, newest)) {
+			newest = v
+		}
+	}
+	return newest
+}
+
+// isNewer says which of two versions is shown if both are a value of the same field. All nodes choose the same.
+func isNewer(v, than *version.Version) bool {
+	if v.Timestamp != than.Timestamp {
+		return v.Timestamp > than.Timestamp
+	}
+	return v.Dot.Compare(than.Dot) > 0
+}
+
+func (c *content) field(name []byte) *field {
+	f := c.fields[string(name)]
+	if f == nil {
+		f = new(field)
+		c.fields[string(name)] = f
+	}
+	return f
+}
+
+// add adds a version of the field. gone means that it was deleted or has ended, so its share is one that was seen.
+func (f *field) add(v *version.Version, p *part, gone bool) {
+	f.versions = append(f.versions, v)
+	f.tally.seen = append(f.tally.seen, p.seen...)
+	if gone {
+		if p.counts {
+			f.tally.seen = append(f.tally.seen, amounts([]share{p.share})...)
+		}
+		return
+	}
+	if p.hasText && (f.newest == nil || isNewer(v, f.newest)) {
+		f.newest, f.text = v, p.text
+	}
+	if p.counts {
+		f.tally.live = append(f.tally.live, p.share)
+	}
+}
+
+// written returns when the field was last written, in Unix nanoseconds.
+func (f *field) written() (at int64) {
+	for i := range f.versions {
+		if f.versions[i].IsLive() {
+			at = max(at, f.versions[i].Timestamp)
+		}
+	}
+	return at
+}
+
+// value returns the value of the field. exists is false if it was deleted.
+func (f *field) value(clock version.Clock) (text []byte, exists bool) {
+	sum, counted := f.tally.sum(clock)
+	if !counted {
+		return f.text, f.newest != nil
+	}
+	if number, ok := f.number(); ok {
+		return strconv.AppendInt(nil, number+sum, 10), true
+	}
+	return f.text, true
+}
+
+// number returns the number that was put, to which the shares are added. Without one it is 0.
+func (f *field) number() (n int64, ok bool) {
+	if f.newest == nil {
+		return 0, true
+	}
+	return Number(f.text)
+}
+
+// Number returns the number in a value to which a counter can add.
+func Number(value []byte) (n int64, ok bool) {
+	n, err := strconv.ParseInt(string(value), 10, 64)
+	return n, err == nil && strconv.FormatInt(n, 10) == string(value)
+}
+
+// Field is a member of a set, or a field of a map with its value.
+type Field struct{ Name, Value []byte }
+
+// Read returns the type of a key at a time, and its fields in the order of their names. A value has one field
+// with an empty name.
+func Read(set version.Siblings, at int64) (Type, []Field) {
+	typ, fields := read(set, at, None, nil).shown(set.Clock)
+	if len(fields) == 0 {
+		return None, nil
+	}
+	return typ, fields
+}
+
+// ReadOnly is Read for the fields with these names. It is faster for large sets and maps.
+func ReadOnly(set version.Siblings, at int64, names [][]byte) (Type, []Field) {
+	wanted := make(map[string]bool, len(names))
+	for _, name := range names {
+		wanted[string(name)] = true
+	}
+	wants := func(name []byte) bool { return wanted[string(name)] }
+	return read(set, at, None, wants).shown(set.Clock)
+}
+
+// shown returns the type and the fields that exist.
+func (c content) shown(clock version.Clock) (Type, []Field) {
+	fields := make([]Field, 0, len(c.fields))
+	for name, f := range c.fields {
+		if text, exists := f.value(clock); exists {
+			fields = append(fields, Field{[]byte(name), text})
+		}
+	}
+	slices.SortFunc(fields, func(a, b Field) int { return bytes.Compare(a.Name, b.Name) })
+	return c.typ, fields
+}
+
+// Ends returns when a key ends, in Unix nanoseconds, or 0 if it never does.
+func Ends(set version.Siblings, at int64) int64 {
+	return read(set, at, None, func([]byte) bool { return false }).ends
+}
+
+// AsValues returns a set as readers see it who know only values: a counter is one value with its number. typ is
+// Set or Map if the key has no value because it is one.
+func AsValues(set version.Siblings, at int64) (values version.Siblings, typ Type) {
+	if !slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Kind == version.Part || v.Kind == version.Count }) {
+		return set.ReadAt(at), Value
+	}
+	c := read(set, at, None, func(name []byte) bool { return len(name) == 0 })
+	f := c.fields[""]
+	if c.typ == Set || c.typ == Map {
+		latest := func(name []byte) bool { return bytes.Equal(name, c.latest) } // it nearly always exists
+		if read(set, at, None, latest).hasField(set.Clock) || read(set, at, None, nil).hasField(set.Clock) {
+			return version.Siblings{Clock: set.Clock}, c.typ
+		}
+	} else if f != nil {
+		if _, counted := f.tally.sum(set.Clock); !counted {
+			return c.siblings(set, f), Value
+		}
+		if text, exists := f.value(set.Clock); exists {
+			return version.Siblings{Clock: set.Clock, Versions: []version.Version{f.shown(text, c.ends)}}, Value
+		}
+	}
+	return deleted(set), Value
+}
+
+// hasField reports whether one of the fields exists.
+func (c content) hasField(clock version.Clock) bool {
+	for _, f := range c.fields {
+		if _, exists := f.value(clock); exists {
+			return true
+		}
+	}
+	return false
+}
+
+// siblings returns the values that were put into a key to which nothing was added since. What remains of earlier
+// counters does not hide any of them, because the next put with a context replaces them all.
+func (c *content) siblings(set version.Siblings, f *field) version.Siblings {
+	out := deleted(set)
+	at := 0
+	for _, v := range f.versions { // they are in the order of the set
+		if p := partOf(v); p.hasText && !c.isGone(v, headOf(v)) {
+			for out.Versions[at].Dot != v.Dot {
+				at++
+			}
+			shown := &out.Versions[at]
+			shown.Tombstone, shown.Expires, shown.Data = false, v.Expires, p.text
+		}
+	}
+	return out
+}
+
+// shown returns the newest version of the field, with what readers see as its data.
+func (f *field) shown(text []byte, ends int64) version.Version {
+	latest := f.versions[0]
+	for _, v := range f.versions {
+		if isNewer(v, latest) {
+			latest = v
+		}
+	}
+	return version.Version{Dot: latest.Dot, WriteID: latest.WriteID, Timestamp: latest.Timestamp, Expires: ends, Data: text}
+}
+
+// deleted returns the set of a key whose versions have all been deleted or have ended.
+func deleted(set version.Siblings) version.Siblings {
+	out := version.Siblings{Clock: set.Clock, Versions: make([]version.Version, len(set.Versions))}
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		out.Versions[i] = version.Version{Dot: v.Dot, WriteID: v.WriteID, Timestamp: v.Timestamp, Tombstone: true}
+	}
+	return out
+}

@@ -1,0 +1,160 @@
+package types
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// tally adds the shares of a counter. Sums wrap around, so their order does not matter.
+type tally struct {
+	live []share  // present in the set, with a version each
+	seen []amount // replaced by puts and deletes, or ended
+}
+
+// fewAmounts is enough for most counters. Functions that run for each field of a map keep so many on the stack.
+const fewAmounts = 4
+
+// sum returns what the live shares have counted and no put or delete has seen. counted is false if there is
+// nothing of the kind.
+func (t *tally) sum(clock version.Clock) (sum int64, counted bool) {
+	var room [2][fewAmounts]amount
+	live, seen := latest(appendAmountsOf(room[0][:0], t.settled(clock))), latestOfActors(append(room[1][:0], t.seen...))
+	for i := range live {
+		if rest, left := remaining(&live[i], seen); left && !t.isVoid(&live[i]) {
+			sum, counted = sum+rest, true
+		}
+	}
+	return sum, counted
+}
+
+// remaining returns what is left of an amount after puts and deletes have seen a part of it. seen has the latest
+// amount of each actor.
+func remaining(a *amount, seen []amount) (rest int64, left bool) {
+	i, found := slices.BinarySearchFunc(seen, a.actor, func(s amount, actor version.Actor) int { return s.actor.Compare(actor) })
+	switch {
+	case !found || seen[i].first < a.first:
+		return a.sum + a.before, true
+	case seen[i].first > a.first || seen[i].at >= a.at:
+		return 0, false
+	}
+	return a.sum - seen[i].sum, true
+}
+
+// isVoid reports whether the actor of a share has begun another one since, which does not carry it. So the actor
+// has seen its end.
+func (t *tally) isVoid(a *amount) bool {
+	return slices.ContainsFunc(t.live, func(s share) bool {
+		return s.actor == a.actor && s.first > a.first && !s.carries(a)
+	})
+}
+
+// amounts returns the amounts of shares, and those that they carry.
+func amounts(shares []share) []amount { return appendAmountsOf(nil, shares) }
+
+// appendAmountsOf appends the amounts of shares, and those that they carry.
+func appendAmountsOf(all []amount, shares []share) []amount {
+	for i := range shares {
+		all = append(append(all, shares[i].amount), shares[i].carried...)
+	}
+	return all
+}
+
+// latest returns the latest amount of each share, in order. It modifies all.
+func latest(all []amount) []amount {
+	slices.SortFunc(all, func(a, b amount) int { return cmp.Or(a.compare(&b), cmp.Compare(b.at, a.at)) })
+	return slices.CompactFunc(all, func(a, b amount) bool { return a.compare(&b) == 0 })
+}
+
+// latestOfActors returns the latest amount of each actor, in order. Whoever has seen a share of an actor has also
+// seen its earlier ones, because an actor never loses what it has counted. It modifies all.
+func latestOfActors(all []amount) []amount {
+	slices.SortFunc(all, func(a, b amount) int {
+		return cmp.Or(a.actor.Compare(b.actor), cmp.Compare(b.first, a.first), cmp.Compare(b.at, a.at))
+	})
+	return slices.CompactFunc(all, func(a, b amount) bool { return a.actor == b.actor })
+}
+
+// settled returns the live shares. Where the clock has no entry for any actor that a share carries, all members
+// have confirmed that nothing else of these actors exists, and that they know this share. Then the share has the
+// amounts as its own, unless another one carries them too.
+func (t *tally) settled(clock version.Clock) []share {
+	if !slices.ContainsFunc(t.live, func(s share) bool { return len(s.carried) > 0 }) {
+		return t.live
+	}
+	out := slices.Clone(t.live)
+	for i := range out {
+		s := &out[i]
+		open := func(c amount) bool {
+			return clock.Max(c.actor) > 0 || slices.ContainsFunc(t.live, func(o share) bool { return o.compare(&s.amount) != 0 && o.carries(&c) })
+		}
+		if slices.ContainsFunc(s.carried, open) {
+			continue
+		}
+		seen := latestOfActors(slices.Clone(t.seen))
+		for j := range s.carried {
+			rest, _ := remaining(&s.carried[j], seen)
+			s.before += rest
+		}
+		s.carried = nil
+	}
+	return out
+}
+
+// add returns the share of an actor after it has counted delta more. A new share carries the earlier ones of its
+// node.
+func (t *tally) add(actor version.Actor, delta int64, clock version.Clock) share {
+	own := make([]share, 0, 1)
+	for _, s := range t.settled(clock) {
+		if s.actor.Node == actor.Node {
+			own = append(own, s)
+		}
+	}
+	if len(own) == 1 && own[0].actor == actor {
+		own[0].sum += delta
+		return own[0]
+	}
+	if len(own) == 1 && bug.On(bug.ContinueShare) {
+		return share{amount: amount{actor: actor, sum: own[0].sum + delta}}
+	}
+	return share{amount: amount{actor: actor, sum: delta}, carried: latest(amounts(own))}
+}
+
+// replaced returns what a version must keep that replaces all of t: the latest amount of each actor that it has
+// seen.
+func (t *tally) replaced(clock version.Clock) []amount {
+	var room [fewAmounts]amount
+	return prune(appendAmountsOf(append(room[:0], t.seen...), t.live), nil, clock)
+}
+
+// prune returns the latest amount of each actor, in order. It leaves out those that cannot appear any more: the
+// clock has no entry for the actor, and no share carries an amount of it. But other nodes may forget the entry later,
+// and have a later share of the same node that still carries the amount. So the latest few of each node stay.
+// It modifies all.
+func prune(all []amount, live []share, clock version.Clock) (kept []amount) {
+	var node id.Node
+	later := 0 // kept amounts of the node
+	all = latestOfActors(all)
+	kept = slices.Grow(kept, len(all))
+	for _, a := range slices.Backward(all) {
+		if a.actor.Node != node {
+			node, later = a.actor.Node, 0
+		}
+		carries := func(s share) bool {
+			return slices.ContainsFunc(s.carried, func(c amount) bool { return c.actor == a.actor })
+		}
+		if clock.Max(a.actor) > 0 || slices.ContainsFunc(live, carries) || later > 0 && later <= id.PruneClockEntries {
+			kept = append(kept, a)
+			later++
+		}
+	}
+	slices.Reverse(kept)
+	return kept
+}
+
+func (s *share) carries(a *amount) bool {
+	return slices.ContainsFunc(s.carried, func(c amount) bool { return c.compare(a) == 0 })
+}

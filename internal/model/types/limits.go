@@ -1,0 +1,126 @@
+package types
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// FieldsOverLimit returns by how many the members or fields that a reader sees at a time exceed MaxFields, or 0.
+func FieldsOverLimit(set version.Siblings, at int64) int {
+	if len(set.Versions) <= MaxFields {
+		return 0
+	}
+	// The names of the live versions are an upper bound, and much cheaper than a read.
+	names := make(map[string]struct{}, MaxFields)
+	for i := range set.Versions {
+		if v := &set.Versions[i]; v.Kind != version.Value && v.IsLive() {
+			name := nameOf(v)
+			if _, found := names[string(name)]; !found {
+				names[string(name)] = struct{}{}
+			}
+		}
+	}
+	if len(names) <= MaxFields {
+		return 0
+	}
+	_, fields := Read(set, at)
+	return max(0, len(fields)-MaxFields)
+}
+
+// A remnant is what a counter in a map leaves when it is removed or has ended: a version that says how much of each
+// share is gone. Readers need it if a node has continued its share without knowing that.
+const (
+	// keptRemnants is how many remnants a key may have before Trim removes any. Below it they cost less than sending
+	// the whole key.
+	keptRemnants = 1000
+	// trimInterval is after how many of its versions an actor looks for remnants to remove, which decodes them all.
+	trimInterval = 1000
+)
+
+func isRemnant(v *version.Version) bool { return v.Kind == version.Count && !v.IsLive() }
+
+// Trim removes from the remnants of a map what nobody can need any more. An owner calls it with the result of each of
+// its updates, and the highest counter that its actor had before. If trimmed is true, the other owners must get the whole
+// set: only its clock covers all states of the shares whose remnants are gone.
+//
+// Only the actor of a share knows that it has not continued it. So each actor removes its own amounts, and those of actors
+// that forgetting has removed from the clock. The amounts of an actor grow only while it counts, so they are bounded.
+//
+// durable returns the clock that the key has on the owner's disk. Newer remnants stay, because after a crash the owner could
+// find its share again, and carry it into a new one.
+func Trim(set version.Siblings, actor version.Actor, before uint64, durable func() version.Clock) (_ version.Siblings, trimmed bool) {
+	if !needsTrim(set, actor, before) {
+		return set, false
+	}
+	return trim(set, actor, durable())
+}
+
+func trim(set version.Siblings, actor version.Actor, durable version.Clock) (_ version.Siblings, trimmed bool) {
+	counting := make(map[string]bool) // fields with a live share, which may continue or carry a removed one
+	for i := range set.Versions {
+		if v := &set.Versions[i]; v.Kind == version.Count && v.IsLive() {
+			if name := nameOf(v); !counting[string(name)] {
+				counting[string(name)] = true
+			}
+		}
+	}
+	var replaced []version.Dot
+	var writes []version.Write
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		if !isRemnant(v) || !durable.Covers(v.Dot) && !bug.On(bug.TrimVolatile) {
+			continue
+		}
+		p := partOf(v)
+		if p.typ != Map || counting[string(p.field)] {
+			continue
+		}
+		seen, changed := trimRemnant(v, &p, actor, set.Clock)
+		if !changed {
+			continue
+		}
+		replaced = append(replaced, v.Dot)
+		if len(seen) > 0 {
+			p = part{typ: Map, field: p.field, seen: seen}
+			writes = append(writes, version.Write{Timestamp: v.Timestamp, Tombstone: true, Kind: version.Count, Data: p.encode()})
+		}
+	}
+	if len(replaced) == 0 {
+		return set, false
+	}
+	set, _ = set.PutAll(version.ClockOfDots(replaced), actor, writes)
+	return set, true
+}
+
+// needsTrim reports whether a set has many remnants, and it is time to look at them: the actor is new, has completed
+// an interval, or the write would be refused for its size.
+func needsTrim(set version.Siblings, actor version.Actor, before uint64) bool {
+	remnants := 0
+	for i := range set.Versions {
+		if isRemnant(&set.Versions[i]) {
+			remnants++
+		}
+	}
+	return remnants > keptRemnants &&
+		(before == 0 || before/trimInterval != set.Clock.Max(actor)/trimInterval || set.Size() > id.MaxSetBytes)
+}
+
+// trimRemnant returns the amounts that a remnant must keep, and whether the actor must write it again.
+//
+// Forgetting removes an actor from the clock only if it has no version. So a remnant is also written again if it could
+// keep its own amounts from being removed: it has an amount of its own actor, or is from an earlier actor of this node.
+func trimRemnant(v *version.Version, p *part, actor version.Actor, clock version.Clock) (seen []amount, changed bool) {
+	all := p.seen
+	if p.counts {
+		all = append(all, amounts([]share{p.share})...)
+	}
+	n := len(all)
+	own := func(a amount) bool { return a.actor == actor || bug.On(bug.TrimOthers) }
+	seen = prune(slices.DeleteFunc(all, own), nil, clock)
+	minter := v.Dot.Actor
+	pins := minter.Node == actor.Node || slices.ContainsFunc(seen, func(a amount) bool { return a.actor == minter })
+	return seen, len(seen) < n || minter != actor && pins
+}

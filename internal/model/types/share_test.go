@@ -1,0 +1,93 @@
+package types
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// Nodes that restart all the time do not make the versions of a counter more or larger without limit, because
+// forgetting removes the clock entries of their earlier starts. Deletes do not either.
+func TestSharesDoNotPileUp(t *testing.T) {
+	for _, test := range []struct {
+		name              string
+		restarts, deletes int // how many rounds lie between them; 0: none
+		limit             int // amounts in all versions
+	}{
+		{"restarts", 1, 0, 3 + id.PruneClockEntries + 1},
+		{"deletes", 0, 1, 3 + 3},
+		{"both", 7, 3, 3 * (id.PruneClockEntries + 1)},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newCounted()
+			largest := 0
+			for round := range 1000 {
+				n := &c.nodes[round%len(c.nodes)]
+				if test.restarts > 0 && round%test.restarts == 0 {
+					c.restart(n)
+				}
+				c.add(t, n, 1)
+				if test.deletes > 0 && round%test.deletes == 0 {
+					c.delete(n)
+				}
+				for i := range c.nodes {
+					c.nodes[i].state = n.state
+				}
+				largest = max(largest, countAmounts(n.set))
+				if n.set.Unused() > id.PruneClockEntries {
+					c.settle()
+				}
+			}
+			if largest > test.limit {
+				t.Errorf("the counter had %d amounts, want at most %d", largest, test.limit)
+			}
+		})
+	}
+}
+
+func countAmounts(set version.Siblings) (n int) {
+	for i := range set.Versions {
+		p := partOf(&set.Versions[i])
+		n += len(p.share.carried) + len(p.seen)
+		if p.counts {
+			n++
+		}
+	}
+	return n
+}
+
+// A delete removes what a share carries, also if its node has forgotten the clock entries of the carried amounts and
+// the node of the share has not.
+func TestDeleteAfterForgetting(t *testing.T) {
+	c := newCounted()
+	n0, n1 := &c.nodes[0], &c.nodes[1]
+	c.add(t, n0, 1)
+	c.restart(n0)
+	c.add(t, n0, 10)
+	c.agree()
+	c.add(t, n0, 100) // n1 has not seen this
+	n1.forget()
+	c.delete(n1)
+	c.agree()
+	c.check(t)
+	c.settle()
+	c.check(t)
+}
+
+// A node that has only the latest change of a counter keeps what earlier deletes have seen.
+func TestDeleteAfterDelta(t *testing.T) {
+	c := newCounted()
+	n0, n1, n2 := &c.nodes[0], &c.nodes[1], &c.nodes[2]
+	c.add(t, n0, 10)
+	n1.state = n0.state
+	c.delete(n1)
+	n2.state = state{c.add(t, n1, 100), n1.seen}
+	c.delete(n2)
+	c.add(t, n0, 1) // n0 has not seen the deletes
+	c.agree()
+	c.check(t)
+	if sum, _ := n0.seen.sum(); sum != 1 {
+		t.Errorf("the sum is %d, want 1", sum)
+	}
+}

@@ -1,0 +1,138 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
+)
+
+var (
+	errConnectTimeout = fmt.Errorf("no connection and hello within %s", ConnectTimeout)
+	errTooManyAnswers = errors.New("the peer has answered more parts than it got")
+)
+
+// connection is a link to a peer, with what is known about it. Its goroutine receives the peer's
+// answers.
+type connection struct {
+	link      Link
+	prompt    Prompt // the same link, or nil if it cannot send without blocking
+	partBytes int
+	format    core.Format // newest format that the peer reads
+	nodes     certs.Nodes // who the peer can be
+	born      time.Time
+	pauses    uint64 // pause count of this process before it connected
+
+	right  bool // it has led to the receiver of a message
+	astray bool // it has only led to another node, so it must be replaced
+
+	answers   chan wire.PartAnswer // can hold all possible answers
+	broken    chan struct{}        // closed when the connection has ended
+	err       error                // why it ended; set before broken is closed
+	closeLink func()               // idempotent
+}
+
+// connect connects to addr and waits for the peer's hello. The hello detects a peer that accepts
+// connections but does not answer, such as a suspended process, before it gets any message.
+func (t *Transport) connect(carrier *Carrier, addr string) (*connection, error) {
+	if carrier.CheckAddr != nil {
+		if err := carrier.CheckAddr(addr); err != nil {
+			return nil, err
+		}
+	}
+	c := &connection{partBytes: carrier.PartBytes, pauses: t.pauses.Now()}
+	err := t.handshake(c, carrier, addr)
+	if errors.Is(err, ErrUnsupported) && carrier.Fallback != nil {
+		return t.connect(carrier.Fallback, addr)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.prompt, _ = c.link.(Prompt)
+	c.born = time.Now()
+	c.answers, c.broken = make(chan wire.PartAnswer, maxUnanswered), make(chan struct{})
+	c.closeLink = sync.OnceFunc(func() { _ = c.link.Close() })
+	t.running.Go(func() { c.receive(t.ctx) })
+	return c, nil
+}
+
+// handshake opens the link of c within ConnectTimeout.
+func (t *Transport) handshake(c *connection, carrier *Carrier, addr string) error {
+	ctx, cancel := context.WithTimeoutCause(t.ctx, ConnectTimeout, errConnectTimeout)
+	defer cancel()
+	conn, err := t.options.Dial(ctx, addr)
+	if err != nil {
+		return err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if c.nodes, err = t.options.Rule.Nodes(certs.StateOf(conn)); err == nil {
+		c.link, c.format, err = carrier.Handshake(conn, addr, c.nodes)
+	}
+	if !stop() {
+		if err == nil {
+			_ = c.link.Close()
+		}
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		_ = conn.Close()
+	}
+	return err
+}
+
+// receive passes on the peer's answers until the connection or ctx ends.
+func (c *connection) receive(ctx context.Context) {
+	defer context.AfterFunc(ctx, c.closeLink)()
+	defer c.closeLink() // ends a Send that is blocked
+	defer close(c.broken)
+	for c.err == nil {
+		var answer wire.PartAnswer
+		if answer, c.err = c.link.Receive(); c.err != nil {
+			return
+		}
+		select {
+		case c.answers <- answer:
+		default:
+			c.err = errTooManyAnswers
+		}
+	}
+}
+
+// events returns the channels of the answers and of the end. They are nil if c is nil.
+func (c *connection) events() (answers <-chan wire.PartAnswer, broken <-chan struct{}) {
+	if c == nil {
+		return nil, nil
+	}
+	return c.answers, c.broken
+}
+
+// alive reports whether the connection has not ended, as far as is known.
+func (c *connection) alive() bool {
+	select {
+	case <-c.broken:
+		return false
+	default:
+		return true
+	}
+}
+
+// finish sends the rest of a message that flushAtOnce has begun.
+func (c *connection) finish() error {
+	if c.prompt == nil {
+		return nil
+	}
+	return c.prompt.Finish()
+}
+
+// close closes the connection and returns why it has ended.
+func (c *connection) close() error {
+	c.closeLink()
+	_ = c.finish() // it fails at once, and releases the link for Receive
+	<-c.broken
+	return c.err
+}

@@ -1,0 +1,567 @@
+package wire
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+	"unicode/utf8"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// ErrInvalid is wrapped by every error of a Decoder and of DecodeHello.
+var ErrInvalid = errors.New("invalid message")
+
+// errUnknown means that an envelope comes from a newer node. It has an unknown message or
+// enum value.
+var errUnknown = errors.New("unknown kind of message")
+
+// Result has the results of Decode.
+type Result struct {
+	Delivered int // envelopes that were delivered
+	Unknown   int // envelopes that were skipped because only newer nodes know them
+	// Part is set if the message was a part instead of envelopes. Its data is a slice of
+	// the input.
+	Part *Part
+}
+
+// envelope converts an envelope and checks it.
+func envelope(now time.Duration, in *dynamov1.Envelope) (*core.Envelope, error) {
+	if in.Partition >= id.MaxPartitions {
+		return nil, fmt.Errorf("the partition is %d; it must be less than %d", in.Partition, id.MaxPartitions)
+	}
+	if in.Remaining < 1 || in.Remaining > uint64(id.MaxMessageAge) {
+		return nil, fmt.Errorf("the remaining time is %d ns; it must be between 1 and %d", in.Remaining, id.MaxMessageAge)
+	}
+	stamp, err := stamp(in.LayoutNumber, in.LayoutDigest, in.Phase)
+	if err != nil {
+		return nil, err
+	}
+	m, reply, err := message(in)
+	if err != nil {
+		return nil, err
+	}
+	return &core.Envelope{
+		Req:       core.ReqID(in.Req),
+		Reply:     reply,
+		Start:     in.Start,
+		Partition: ring.Partition(in.Partition),
+		Stamp:     stamp,
+		Deadline:  now + time.Duration(in.Remaining),
+		Voted:     in.VoteNumber,
+		Trace:     decodeTrace(in.Trace),
+		Msg:       m,
+	}, nil
+}
+
+// message returns the message of an envelope and reports whether it is a reply.
+func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+	switch in := in.Message.(type) {
+	case *dynamov1.Envelope_Apply:
+		return asRequest(apply(in.Apply))
+	case *dynamov1.Envelope_Applied:
+		return asReply(core.AppliedBy(in.Applied.GetUnfilled()), nil)
+	case *dynamov1.Envelope_Hint:
+		return asRequest(hint(in.Hint))
+	case *dynamov1.Envelope_Hinted:
+		return asReply(&core.Hinted{}, nil)
+	case *dynamov1.Envelope_Relay:
+		return asRequest(relay(in.Relay))
+	case *dynamov1.Envelope_Relayed:
+		return asReply(&core.Relayed{}, nil)
+	case *dynamov1.Envelope_Read:
+		return asRequest(read(in.Read))
+	case *dynamov1.Envelope_ReadReply:
+		return asReply(readReply(in.ReadReply))
+	case *dynamov1.Envelope_Refused:
+		return asReply(refused(in.Refused))
+	case *dynamov1.Envelope_Forward:
+		return asRequest(forward(in.Forward))
+	case *dynamov1.Envelope_Forwarded:
+		return asReply(forwarded(in.Forwarded))
+	case *dynamov1.Envelope_Gossip:
+		return asRequest(gossip(in.Gossip.State))
+	case *dynamov1.Envelope_GossipReply:
+		return asReply(gossipReply(in.GossipReply.State))
+	case *dynamov1.Envelope_Pull:
+		return asRequest(pull(in.Pull))
+	case *dynamov1.Envelope_PullReply:
+		return asReply(pullReply(in.PullReply))
+	case *dynamov1.Envelope_List:
+		return asRequest(list(in.List))
+	case *dynamov1.Envelope_Listed:
+		return asReply(listed(in.Listed))
+	case *dynamov1.Envelope_TreeCompare:
+		return asRequest(treeCompare(in.TreeCompare))
+	case *dynamov1.Envelope_TreeDiffer:
+		return asReply(treeDiffer(in.TreeDiffer))
+	case *dynamov1.Envelope_BucketAsk:
+		return asRequest(bucketAsk(in.BucketAsk))
+	case *dynamov1.Envelope_BucketReply:
+		return asReply(bucketReply(in.BucketReply))
+	case *dynamov1.Envelope_Confirm:
+		return asRequest(confirm(in.Confirm))
+	case *dynamov1.Envelope_Confirmed:
+		return asReply(confirmed(in.Confirmed))
+	case *dynamov1.Envelope_Forget:
+		return asRequest(forget(in.Forget))
+	case *dynamov1.Envelope_Forgotten:
+		return asReply(forgotten(in.Forgotten))
+	case *dynamov1.Envelope_Vote:
+		return asRequest(vote(in.Vote))
+	case *dynamov1.Envelope_Voted:
+		return asReply(voted(in.Voted))
+	}
+	return guardedMessage(in)
+}
+
+func asRequest(m core.Message, err error) (core.Message, bool, error) { return m, false, err }
+func asReply(m core.Message, err error) (core.Message, bool, error)   { return m, true, err }
+
+func stamp(number, digest uint64, p dynamov1.Phase) (core.Stamp, error) {
+	phase, err := phase(p)
+	return core.Stamp{Layout: ring.Name{Number: number, Digest: digest}, Phase: phase}, err
+}
+
+// after returns the key after which a scan continues, or none if it is at the start.
+func after(b []byte) (core.Key, error) {
+	if len(b) == 0 {
+		return core.Key{}, nil
+	}
+	key, err := core.ParseKey(b)
+	if err != nil {
+		return key, fmt.Errorf("the key of a scan: %w", err)
+	}
+	return key, nil
+}
+
+func read(in *dynamov1.Read) (core.Message, error) {
+	key, err := core.ParseKey(in.Key)
+	out := &core.Read{Key: key, Hints: in.Hints}
+	if n := len(in.WriteId); n != 0 && n != len(out.Write) {
+		return nil, fmt.Errorf("the write ID of a read has %d bytes; it must have %d or none", n, len(out.Write))
+	}
+	copy(out.Write[:], in.WriteId)
+	return out, err
+}
+
+// set decodes a sibling set that uses all of b. The data of its versions are slices of b.
+func set(b []byte) (version.Siblings, error) {
+	if len(b) == 0 {
+		return version.Siblings{}, nil
+	}
+	s, rest, err := version.DecodeSiblings(b)
+	if err != nil {
+		return version.Siblings{}, err
+	}
+	if len(rest) > 0 {
+		return version.Siblings{}, fmt.Errorf("there are %d bytes after the sibling set", len(rest))
+	}
+	for i := range s.Versions {
+		if n := len(s.Versions[i].Data); n > id.MaxValueBytes {
+			return version.Siblings{}, fmt.Errorf("a value has %d bytes; the limit is %d", n, id.MaxValueBytes)
+		}
+	}
+	return s, nil
+}
+
+// clock decodes a clock that uses all of b.
+func clock(b []byte) (version.Clock, error) {
+	c, rest, err := version.DecodeClock(b)
+	if err != nil {
+		return version.Clock{}, err
+	}
+	if len(rest) > 0 {
+		return version.Clock{}, fmt.Errorf("there are %d bytes after the clock", len(rest))
+	}
+	return c, nil
+}
+
+func apply(in *dynamov1.Apply) (core.Message, error) {
+	key, err := core.ParseKey(in.Key)
+	if err != nil {
+		return nil, err
+	}
+	s, err := set(in.Set)
+	return &core.Apply{Key: key, Set: s, Compare: in.Compare}, err
+}
+
+func relay(in *dynamov1.Relay) (core.Message, error) {
+	key, err := core.ParseKey(in.Key)
+	if err != nil {
+		return nil, err
+	}
+	s, err := set(in.Set)
+	return &core.Relay{Key: key, Set: s}, err
+}
+
+func hint(in *dynamov1.Hint) (core.Message, error) {
+	key, err := core.ParseKey(in.Key)
+	if err != nil {
+		return nil, err
+	}
+	owner, err := id.ParseNode(in.Owner)
+	if err != nil {
+		return nil, fmt.Errorf("the owner of a hint: %w", err)
+	}
+	s, err := set(in.Set)
+	return &core.Hint{Key: key, Set: s, Owner: owner}, err
+}
+
+func readReply(in *dynamov1.ReadReply) (core.Message, error) {
+	s, err := set(in.Set)
+	m := &core.ReadReply{Set: s, Unfilled: in.Unfilled, Comparing: in.Comparing}
+	if err != nil || !in.Replaced {
+		return m, err
+	}
+	m.Replaced = new(version.Clock)
+	if len(in.ReplacedDots) > 0 {
+		*m.Replaced, err = clock(in.ReplacedDots)
+	}
+	return m, err
+}
+
+func refused(in *dynamov1.Refused) (core.Message, error) {
+	why, err := refusal(in.Why)
+	return &core.Refused{Why: why, Attempt: in.Attempt, Clock: time.Duration(in.Clock)}, err
+}
+
+func forward(in *dynamov1.Forward) (core.Message, error) {
+	op, err := writeOp(in.Op)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case in.Timeout > uint64(id.MaxMessageAge):
+		return nil, fmt.Errorf("the timeout of a forward is %d ns; the limit is %d", in.Timeout, id.MaxMessageAge)
+	case op != core.OpRestore && len(in.Value) > id.MaxValueBytes:
+		return nil, fmt.Errorf("a value has %d bytes; the limit is %d", len(in.Value), id.MaxValueBytes)
+	case op == core.OpDelete && len(in.Value) > 0:
+		return nil, fmt.Errorf("a delete has a value of %d bytes; it must have none", len(in.Value))
+	}
+	key, err := core.ParseKey(in.Key)
+	if err != nil {
+		return nil, err
+	}
+	out := &core.Forward{
+		Start:    in.Start,
+		BeginBy:  time.Duration(in.BeginBy),
+		Limit:    time.Duration(in.Limit),
+		Timeout:  time.Duration(in.Timeout),
+		Attempt:  in.Attempt,
+		Op:       op,
+		Key:      key,
+		Fallback: in.Fallback,
+	}
+	if err := out.SetArgument(bytesOrNil(in.Value)); err != nil {
+		return nil, err
+	}
+	if in.Context != nil {
+		if out.Context, err = clock(in.Context); err != nil {
+			return nil, err
+		}
+	}
+	out.Options, err = options(in.Options)
+	return out, err
+}
+
+// bytesOrNil returns nil for an empty slice, so that there is only one form of it.
+func bytesOrNil(b []byte) []byte {
+	if len(b) == 0 {
+		return nil
+	}
+	return b
+}
+
+func options(in *dynamov1.Options) (core.Options, error) {
+	q, err := quorum(in.GetQuorum())
+	if err != nil {
+		return core.Options{}, err
+	}
+	if in.GetR() > maxReplicas || in.GetW() > maxReplicas {
+		return core.Options{}, fmt.Errorf("r is %d and w is %d; the limit is %d", in.GetR(), in.GetW(), maxReplicas)
+	}
+	out := core.Options{R: int(in.GetR()), W: int(in.GetW()), Quorum: q, Overwrite: in.GetOverwrite()}
+	if n := len(in.GetWriteId()); n != len(out.WriteID) {
+		return core.Options{}, fmt.Errorf("the write ID of a forward has %d bytes; it must have %d", n, len(out.WriteID))
+	}
+	copy(out.WriteID[:], in.GetWriteId())
+	out.Expires, out.Previous = in.GetExpires(), in.GetPrevious()
+	if out.Repeat, err = enum(in.GetRepeat(), core.RepeatNamed); err != nil {
+		return core.Options{}, err
+	}
+	if out.WriteID.IsZero() {
+		return core.Options{}, errors.New("the write ID of a forward is zero")
+	}
+	return out, nil
+}
+
+func forwarded(m *dynamov1.Forwarded) (core.Message, error) {
+	in := m.Result
+	code, err := code(in.GetCode())
+	if err != nil {
+		return nil, err
+	}
+	outcome, err := outcome(in.GetOutcome())
+	if err != nil {
+		return nil, err
+	}
+	if in.GetAcknowledged() > maxReplicas || in.GetRequired() > maxReplicas {
+		return nil, fmt.Errorf("%d of %d replicas have answered; the limit is %d", in.GetAcknowledged(), in.GetRequired(), maxReplicas)
+	}
+	if m.Fallbacks > in.GetAcknowledged() {
+		return nil, fmt.Errorf("there are %d fallbacks among %d replicas that have answered", m.Fallbacks, in.GetAcknowledged())
+	}
+	r := core.Result{
+		Code:         code,
+		Outcome:      outcome,
+		Acknowledged: int(in.GetAcknowledged()),
+		Fallbacks:    int(m.Fallbacks),
+		Required:     int(in.GetRequired()),
+		Number:       in.GetNumber(),
+	}
+	if r.Set, err = set(in.GetSet()); err != nil {
+		return nil, err
+	}
+	if len(in.GetContext()) > 0 {
+		if r.Context, err = clock(in.GetContext()); err != nil {
+			return nil, err
+		}
+	}
+	return &core.Forwarded{Result: r, Clock: time.Duration(m.Clock)}, nil
+}
+
+func pull(in *dynamov1.Pull) (core.Message, error) {
+	key, err := after(in.After)
+	if err != nil {
+		return nil, err
+	}
+	if len(in.Known) > core.MaxKnownKeys {
+		return nil, fmt.Errorf("the sender of a pull knows %d keys; the limit is %d", len(in.Known), core.MaxKnownKeys)
+	}
+	until, untilErr := after(in.Until)
+	root, rootErr := rootOf(in.Root)
+	layout := ring.Name{Number: in.LayoutNumber, Digest: in.LayoutDigest}
+	return &core.Pull{Layout: layout, After: key, Known: in.Known, Until: until, Hints: in.Hints, Root: root}, cmp.Or(untilErr, rootErr)
+}
+
+func pullReply(in *dynamov1.PullReply) (core.Message, error) {
+	through, throughErr := after(in.Through)
+	all, itemsErr := items(in.Items)
+	return &core.PullReply{Items: all, Done: in.Done, Through: through, Unfilled: in.Unfilled}, cmp.Or(throughErr, itemsErr)
+}
+
+// each converts the elements of a list, and stops at the first error. It returns nil for an empty
+// list. convert gets the number of the element, from 1.
+func each[I, O any](in []I, convert func(n int, element I) (O, error)) (out []O, err error) {
+	if len(in) > 0 {
+		out = make([]O, len(in))
+	}
+	for i := range in {
+		if out[i], err = convert(i+1, in[i]); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+func items(in []*dynamov1.Item) ([]core.Item, error) {
+	return each(in, func(n int, item *dynamov1.Item) (core.Item, error) {
+		key, keyErr := core.ParseKey(item.Key)
+		s, setErr := set(item.Set)
+		if err := cmp.Or(keyErr, setErr); err != nil {
+			return core.Item{}, fmt.Errorf("item %d of %d: %w", n, len(in), err)
+		}
+		return core.Item{Key: key, Set: s}, nil
+	})
+}
+
+func confirm(in *dynamov1.Confirm) (core.Message, error) {
+	keys, err := keyDigestsOf(in.Keys)
+	return &core.Confirm{Round: in.Round, Again: in.Again, Members: in.Members, Keys: keys}, err
+}
+
+func confirmed(in *dynamov1.Confirmed) (core.Message, error) {
+	return &core.Confirmed{Except: in.Except}, checkExcept(in.Except)
+}
+
+func forget(in *dynamov1.Forget) (core.Message, error) {
+	keys, err := keyDigestsOf(in.Keys)
+	return &core.Forget{Round: in.Round, Members: in.Members, Keys: keys}, err
+}
+
+func forgotten(in *dynamov1.Forgotten) (core.Message, error) {
+	return &core.Forgotten{Except: in.Except}, checkExcept(in.Except)
+}
+
+func keyDigestsOf(in []*dynamov1.KeyDigest) ([]core.KeyDigest, error) {
+	if len(in) < 1 || len(in) > core.MaxForgetKeys {
+		return nil, fmt.Errorf("a round has %d keys; it must have 1 to %d", len(in), core.MaxForgetKeys)
+	}
+	return each(in, func(n int, k *dynamov1.KeyDigest) (core.KeyDigest, error) {
+		key, err := core.ParseKey(k.Key)
+		if err != nil {
+			err = fmt.Errorf("key %d of %d: %w", n, len(in), err)
+		}
+		return core.KeyDigest{Key: key, Digest: k.Digest}, err
+	})
+}
+
+// checkExcept checks the indexes of keys that an answer excludes.
+func checkExcept(except []uint32) error {
+	for i, n := range except {
+		switch {
+		case n >= core.MaxForgetKeys:
+			return fmt.Errorf("the index of a key is %d; a round has at most %d keys", n, core.MaxForgetKeys)
+		case i > 0 && except[i-1] >= n:
+			return fmt.Errorf("the index %d of a key follows %d; indexes must ascend", n, except[i-1])
+		}
+	}
+	return nil
+}
+
+func gossip(in *dynamov1.GossipState) (core.Message, error) {
+	s, err := state(in)
+	return &core.Gossip{State: s}, err
+}
+
+func gossipReply(in *dynamov1.GossipState) (core.Message, error) {
+	s, err := state(in)
+	return &core.GossipReply{State: s}, err
+}
+
+func state(in *dynamov1.GossipState) (core.GossipState, error) {
+	members, membersErr := each(in.GetMembers(), func(_ int, m *dynamov1.Member) (core.Member, error) { return memberOf(m) })
+	live, layoutsErr := layouts(in)
+	digest, digestErr := digestOf(in)
+	wanted, wantsErr := wants(in)
+	out := core.GossipState{
+		Cluster: in.GetCluster(), Format: core.Format(in.GetFormat()), DiskStamp: in.GetDiskStamp(), Remembers: in.GetRemembers(),
+		Voted: in.GetVoted(), Wall: in.GetWall(),
+		Members: members, Layouts: live, Digest: digest, Wants: wanted,
+	}
+	err := cmp.Or(membersErr, layoutsErr, digestErr, wantsErr, siteOf(in, &out), decisionsOf(in, &out))
+	return out, err
+}
+
+// siteOf decodes what a gossip message says about the sites of a divided cluster.
+func siteOf(in *dynamov1.GossipState, out *core.GossipState) (err error) {
+	out.Site = in.GetSite()
+	if err := checkText("site", out.Site, 0, ring.MaxZoneBytes); err != nil {
+		return err
+	}
+	if n := len(in.GetSites()); n > decision.MaxSites {
+		return fmt.Errorf("there are %d sites; the limit is %d", n, decision.MaxSites)
+	}
+	for _, s := range in.GetSites() {
+		v := core.SiteVersion{Name: s.GetName(), Decided: s.GetDecided()}
+		if err := checkText("site", v.Name, 0, ring.MaxZoneBytes); err != nil {
+			return err
+		}
+		if v.Stamp, err = stamp(s.GetNumber(), s.GetDigest(), s.GetPhase()); err != nil {
+			return err
+		}
+		out.Sites = append(out.Sites, v)
+	}
+	return nil
+}
+
+// layouts decodes the live layouts. There are at most two, and the older one comes first.
+func layouts(in *dynamov1.GossipState) (core.LayoutState, error) {
+	p, err := phase(in.GetPhase())
+	if err != nil {
+		return core.LayoutState{}, err
+	}
+	if n := len(in.GetLayouts()); n > 2 {
+		return core.LayoutState{}, fmt.Errorf("there are %d live layouts; the limit is 2", n)
+	}
+	out := core.LayoutState{Phase: p}
+	for _, b := range in.GetLayouts() {
+		l, err := ring.DecodeLayout(b)
+		if err != nil {
+			return core.LayoutState{}, err
+		}
+		if n := len(out.Live); n > 0 && out.Live[n-1].Name().Compare(l.Name()) >= 0 {
+			return core.LayoutState{}, fmt.Errorf("layout %s does not follow %s", l.Name(), out.Live[n-1].Name())
+		}
+		out.Live = append(out.Live, l)
+	}
+	return out, nil
+}
+
+func memberOf(in *dynamov1.Member) (core.Member, error) {
+	node, err := id.ParseNode(in.Id)
+	if err != nil {
+		return core.Member{}, err
+	}
+	if err := checkMember(in); err != nil {
+		return core.Member{}, fmt.Errorf("member %s: %w", node, err)
+	}
+	st, stateErr := memberState(in.State)
+	adopted, stampErr := stamp(in.LayoutNumber, in.LayoutDigest, in.Phase)
+	progress, fillErr := fillOf(in.Fill)
+	return core.Member{
+		ID:          node,
+		Addr:        in.Addr,
+		Zone:        in.Zone,
+		Datacentre:  in.Datacentre,
+		Site:        in.Site,
+		Weight:      in.Weight,
+		Instance:    in.Instance,
+		Start:       in.Start,
+		Incarnation: in.Incarnation,
+		Heartbeat:   in.Heartbeat,
+		Changed:     in.Changed,
+		Delivered:   in.Delivered,
+		Stopped:     in.Stopped,
+		Renewed:     in.Renewed,
+		Copied:      in.Copied,
+		Lag:         core.Lag{Keys: in.Lacks, Comparing: in.Comparing},
+		Fill:        progress,
+		Compared:    in.Compared,
+		State:       st,
+		Stamp:       adopted,
+		Synced:      ring.Name{Number: in.SyncedNumber, Digest: in.SyncedDigest},
+	}, cmp.Or(stateErr, stampErr, fillErr)
+}
+
+// fillOf decodes the progress of a new disk. in may be nil.
+func fillOf(in *dynamov1.Fill) (core.Fill, error) {
+	f := core.Fill{
+		Partitions: in.GetPartitions(), Left: in.GetLeft(), Bytes: in.GetBytes(), BytesLeft: in.GetBytesLeft(), Rate: in.GetRate(),
+		Incomplete: in.GetIncomplete(), WaitsFor: id.Node(in.GetWaitsFor()),
+	}
+	return f, f.Check()
+}
+
+// checkMember checks the configured values of a member. If they were invalid, package ring
+// could not plan a layout.
+func checkMember(in *dynamov1.Member) error {
+	err := cmp.Or(
+		checkText("address", in.Addr, 1, MaxAddrBytes),
+		checkText("zone", in.Zone, 0, ring.MaxZoneBytes),
+		checkText("datacentre", in.Datacentre, 0, ring.MaxZoneBytes),
+		checkText("site", in.Site, 0, ring.MaxZoneBytes))
+	if err == nil && in.Weight == 0 {
+		return fmt.Errorf("the weight is 0; it must be between 1 and %d", uint32(math.MaxUint32))
+	}
+	return err
+}
+
+// checkText checks the length and the encoding of a text.
+func checkText(what, s string, shortest, longest int) error {
+	if len(s) < shortest || len(s) > longest {
+		return fmt.Errorf("the %s has %d bytes; it must have %d to %d", what, len(s), shortest, longest)
+	}
+	if !utf8.ValidString(s) {
+		return fmt.Errorf("the %s %q is not valid UTF-8", what, s)
+	}
+	return nil
+}

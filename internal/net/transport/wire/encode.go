@@ -1,0 +1,340 @@
+package wire
+
+import (
+	"slices"
+	"time"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// keepScratch limits the memory for sets that an Encoder keeps between two messages. It is
+// enough for a full batch.
+const keepScratch = 2 * MaxBatchBytes
+
+// Encoder encodes batches. It reuses its memory, so that messages for puts and gets need no
+// allocations. The zero value is ready to use, by one goroutine at a time.
+type Encoder struct {
+	batch dynamov1.Batch
+	slots []*slot
+	sets  []byte // memory for the encoded sets and clocks of the current batch
+}
+
+// slot has the structs of one envelope with a frequent message, which are reused for
+// encoding and decoding.
+type slot struct {
+	envelope  dynamov1.Envelope
+	trace     [traceBytes]byte
+	apply     dynamov1.Apply
+	applyOf   dynamov1.Envelope_Apply
+	applied   dynamov1.Applied
+	appliedOf dynamov1.Envelope_Applied
+	read      dynamov1.Read
+	readOf    dynamov1.Envelope_Read
+	reply     dynamov1.ReadReply
+	replyOf   dynamov1.Envelope_ReadReply
+}
+
+func newSlot() *slot {
+	s := new(slot)
+	s.applyOf.Apply = &s.apply
+	s.appliedOf.Applied = &s.applied
+	s.readOf.Read = &s.read
+	s.replyOf.ReadReply = &s.reply
+	return s
+}
+
+func (s *slot) reset() {
+	s.envelope.Reset()
+	s.apply.Reset()
+	s.applied.Reset()
+	s.read.Reset()
+	s.reply.Reset()
+}
+
+// Encode encodes a batch into memory from alloc and returns this memory. It calls alloc
+// once with the exact length. The envelopes must have the same From, To, Cluster and
+// Instance. now is Mono, and no deadline may have passed. A deadline that is later than
+// id.MaxMessageAge is reduced to that. Encode does not keep references to the envelopes.
+func (c *Encoder) Encode(now time.Duration, envelopes []core.Envelope, alloc func(size int) []byte) []byte {
+	c.fill(now, envelopes)
+	b := marshalBatch(&c.batch, alloc)
+	c.release(len(envelopes))
+	return b
+}
+
+// fill creates the batch for the envelopes. The caller must call release afterwards.
+func (c *Encoder) fill(now time.Duration, envelopes []core.Envelope) {
+	first := &envelopes[0]
+	c.batch.From, c.batch.To, c.batch.Cluster, c.batch.Instance = string(first.From), string(first.To), first.Cluster, first.Instance
+	for i := range envelopes {
+		if i == len(c.slots) {
+			c.slots = append(c.slots, newSlot())
+		}
+		c.batch.Envelopes = append(c.batch.Envelopes, &c.slots[i].envelope)
+		c.envelope(c.slots[i], now, &envelopes[i])
+	}
+}
+
+// release releases the messages of the first n slots.
+func (c *Encoder) release(n int) {
+	for _, s := range c.slots[:n] {
+		s.envelope.Message = nil
+		s.apply.Key, s.apply.Set, s.read.Key, s.read.WriteId = nil, nil, nil, nil
+		s.reply.Set, s.reply.ReplacedDots = nil, nil
+	}
+	clear(c.batch.Envelopes)
+	c.batch.Envelopes = c.batch.Envelopes[:0]
+	c.sets = c.sets[:0]
+	if cap(c.sets) > keepScratch {
+		c.sets = nil
+	}
+}
+
+// envelope converts an envelope to protobuf, with the structs of s for frequent messages.
+func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
+	out := &s.envelope
+	out.Req, out.Start, out.VoteNumber = uint64(e.Req), e.Start, e.Voted
+	out.Partition = uint32(e.Partition)
+	out.LayoutNumber, out.LayoutDigest = e.Stamp.Layout.Number, e.Stamp.Layout.Digest
+	out.Phase = dynamov1.Phase(e.Stamp.Phase)
+	out.Remaining = uint64(min(e.Deadline-now, id.MaxMessageAge))
+	out.Trace = appendTrace(s.trace[:0], e.Trace)
+	switch m := e.Msg.(type) {
+	case *core.Apply:
+		s.apply.Key, s.apply.Set, s.apply.Compare = m.Key.Bytes(), c.set(m.Set), m.Compare
+		out.Message = &s.applyOf
+	case *core.Applied:
+		s.applied.Unfilled = m.Unfilled
+		out.Message = &s.appliedOf
+	case *core.Hint:
+		out.Message = &dynamov1.Envelope_Hint{Hint: &dynamov1.Hint{Key: m.Key.Bytes(), Set: c.set(m.Set), Owner: string(m.Owner)}}
+	case *core.Hinted:
+		out.Message = &dynamov1.Envelope_Hinted{Hinted: &dynamov1.Hinted{}}
+	case *core.Read:
+		s.read.Key, s.read.Hints, s.read.WriteId = m.Key.Bytes(), m.Hints, writeID(&m.Write)
+		out.Message = &s.readOf
+	case *core.ReadReply:
+		c.readReply(&s.reply, m)
+		out.Message = &s.replyOf
+	case *core.Refused:
+		out.Message = &dynamov1.Envelope_Refused{Refused: &dynamov1.Refused{Why: dynamov1.Refusal(m.Why), Attempt: m.Attempt, Clock: int64(m.Clock)}}
+	case *core.Forward:
+		out.Message = &dynamov1.Envelope_Forward{Forward: c.forward(m)}
+	case *core.Forwarded:
+		out.Message = &dynamov1.Envelope_Forwarded{Forwarded: c.forwarded(m)}
+	case *core.Gossip:
+		out.Message = &dynamov1.Envelope_Gossip{Gossip: &dynamov1.Gossip{State: gossipState(&m.State)}}
+	case *core.GossipReply:
+		out.Message = &dynamov1.Envelope_GossipReply{GossipReply: &dynamov1.GossipReply{State: gossipState(&m.State)}}
+	case *core.Pull:
+		out.Message = &dynamov1.Envelope_Pull{Pull: &dynamov1.Pull{
+			LayoutNumber: m.Layout.Number, LayoutDigest: m.Layout.Digest, After: m.After.Bytes(),
+			Known: m.Known, Until: m.Until.Bytes(), Hints: m.Hints, Root: encodeRoot(m.Root),
+		}}
+	case *core.PullReply:
+		out.Message = &dynamov1.Envelope_PullReply{PullReply: c.pullReply(m)}
+	case *core.Relay:
+		out.Message = &dynamov1.Envelope_Relay{Relay: &dynamov1.Relay{Key: m.Key.Bytes(), Set: c.set(m.Set)}}
+	case *core.Relayed:
+		out.Message = &dynamov1.Envelope_Relayed{Relayed: &dynamov1.Relayed{}}
+	case *core.List, *core.Listed:
+		c.list(out, m)
+	case *core.TreeCompare:
+		out.Message = encodeTreeCompare(m)
+	case *core.TreeDiffer:
+		out.Message = encodeTreeDiffer(m)
+	case *core.BucketAsk:
+		out.Message = encodeBucketAsk(m)
+	case *core.BucketReply:
+		out.Message = encodeBucketReply(m)
+	case *core.Confirm:
+		out.Message = &dynamov1.Envelope_Confirm{Confirm: &dynamov1.Confirm{Round: m.Round, Again: m.Again, Members: m.Members, Keys: keyDigests(m.Keys)}}
+	case *core.Confirmed:
+		out.Message = &dynamov1.Envelope_Confirmed{Confirmed: &dynamov1.Confirmed{Except: m.Except}}
+	case *core.Forget:
+		out.Message = &dynamov1.Envelope_Forget{Forget: &dynamov1.Forget{Round: m.Round, Members: m.Members, Keys: keyDigests(m.Keys)}}
+	case *core.Forgotten:
+		out.Message = &dynamov1.Envelope_Forgotten{Forgotten: &dynamov1.Forgotten{Except: m.Except}}
+	case *core.Vote:
+		out.Message = &dynamov1.Envelope_Vote{Vote: encodeVote(&m.Question)}
+	case *core.Voted:
+		out.Message = &dynamov1.Envelope_Voted{Voted: encodeVoted(&m.Answer)}
+	default:
+		encodeGuarded(out, m)
+	}
+}
+
+// set returns the encoding of s. If s does not have it already, it is in the scratch
+// memory. It is empty for an empty set.
+func (c *Encoder) set(s version.Siblings) []byte {
+	if s.IsEmpty() {
+		return nil
+	}
+	if b := s.Encoded(); b != nil {
+		return b
+	}
+	if cap(c.sets)-len(c.sets) < MaxUnsplitBytes {
+		c.sets = slices.Grow(c.sets, s.Size()) // one allocation for the whole set
+	}
+	from := len(c.sets)
+	c.sets = s.AppendBinary(c.sets)
+	return c.sets[from:]
+}
+
+// readReply sets all fields of out, which an earlier message may have used.
+func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
+	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
+	out.Comparing = m.Comparing
+	if m.Replaced != nil {
+		out.ReplacedDots = c.clock(*m.Replaced)
+	}
+}
+
+// clock returns the encoding of k in the scratch memory.
+func (c *Encoder) clock(k version.Clock) []byte {
+	from := len(c.sets)
+	c.sets = k.AppendBinary(c.sets)
+	return c.sets[from:]
+}
+
+// writeID returns the bytes of a write ID, and none for the zero one.
+func writeID(w *version.WriteID) []byte {
+	if w.IsZero() {
+		return nil
+	}
+	return w[:]
+}
+
+func (c *Encoder) forward(m *core.Forward) *dynamov1.Forward {
+	out := &dynamov1.Forward{
+		Start:    m.Start,
+		BeginBy:  int64(m.BeginBy),
+		Limit:    int64(m.Limit),
+		Timeout:  uint64(m.Timeout),
+		Attempt:  m.Attempt,
+		Op:       dynamov1.Op(m.Op),
+		Key:      m.Key.Bytes(),
+		Value:    m.Argument(),
+		Fallback: m.Fallback,
+		Options: &dynamov1.Options{
+			R:         uint32(m.Options.R),
+			W:         uint32(m.Options.W),
+			Quorum:    dynamov1.Quorum(m.Options.Quorum),
+			Overwrite: m.Options.Overwrite,
+			WriteId:   m.Options.WriteID[:],
+			Expires:   m.Options.Expires,
+			Previous:  m.Options.Previous,
+			Repeat:    dynamov1.Repeat(m.Options.Repeat),
+		},
+	}
+	if !m.Context.IsEmpty() {
+		out.Context = c.clock(m.Context)
+	}
+	return out
+}
+
+func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
+	r := &m.Result
+	out := &dynamov1.Result{
+		Code:         dynamov1.Code(r.Code),
+		Outcome:      dynamov1.Outcome(r.Outcome),
+		Acknowledged: uint32(r.Acknowledged),
+		Required:     uint32(r.Required),
+		Set:          c.set(r.Set),
+		Number:       r.Number,
+	}
+	if !r.Context.IsEmpty() {
+		out.Context = c.clock(r.Context)
+	}
+	return &dynamov1.Forwarded{Result: out, Fallbacks: uint32(r.Fallbacks), Clock: int64(m.Clock)}
+}
+
+func (c *Encoder) pullReply(m *core.PullReply) *dynamov1.PullReply {
+	return &dynamov1.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items), Unfilled: m.Unfilled}
+}
+
+func (c *Encoder) items(items []core.Item) []*dynamov1.Item {
+	out, all := make([]*dynamov1.Item, len(items)), make([]dynamov1.Item, len(items))
+	for i := range items {
+		out[i] = &all[i]
+		out[i].Key, out[i].Set = items[i].Key.Bytes(), c.set(items[i].Set)
+	}
+	return out
+}
+
+func keyDigests(keys []core.KeyDigest) []*dynamov1.KeyDigest {
+	out := make([]*dynamov1.KeyDigest, len(keys))
+	for i := range keys {
+		out[i] = &dynamov1.KeyDigest{Key: keys[i].Key.Bytes(), Digest: keys[i].Digest}
+	}
+	return out
+}
+
+func gossipState(s *core.GossipState) *dynamov1.GossipState {
+	out := &dynamov1.GossipState{
+		DiskStamp: s.DiskStamp, Remembers: s.Remembers, Voted: s.Voted,
+		Cluster: s.Cluster, Format: uint32(s.Format),
+		Members: make([]*dynamov1.Member, len(s.Members)),
+		Phase:   dynamov1.Phase(s.Layouts.Phase),
+	}
+	for i := range s.Members {
+		out.Members[i] = member(&s.Members[i])
+	}
+	for _, l := range s.Layouts.Live {
+		out.Layouts = append(out.Layouts, l.AppendBinary(nil))
+	}
+	digest(out, &s.Digest)
+	out.Wants = s.Wants
+	out.Decided, out.Decisions = s.Decided, encodeDecisions(&s.Decisions)
+	out.Expect, out.Refusal, out.Wall = uint32(s.Expect), s.Refusal, s.Wall
+	out.Site = s.Site
+	for _, v := range s.Sites {
+		out.Sites = append(out.Sites, &dynamov1.SiteVersion{
+			Name: v.Name, Number: v.Stamp.Layout.Number, Digest: v.Stamp.Layout.Digest, Phase: dynamov1.Phase(v.Stamp.Phase), Decided: v.Decided,
+		})
+	}
+	return out
+}
+
+func member(m *core.Member) *dynamov1.Member {
+	return &dynamov1.Member{
+		Id:           string(m.ID),
+		Addr:         m.Addr,
+		Zone:         m.Zone,
+		Datacentre:   m.Datacentre,
+		Weight:       m.Weight,
+		Instance:     m.Instance,
+		Start:        m.Start,
+		Incarnation:  m.Incarnation,
+		Heartbeat:    m.Heartbeat,
+		State:        dynamov1.State(m.State),
+		LayoutNumber: m.Stamp.Layout.Number,
+		LayoutDigest: m.Stamp.Layout.Digest,
+		Phase:        dynamov1.Phase(m.Stamp.Phase),
+		SyncedNumber: m.Synced.Number,
+		SyncedDigest: m.Synced.Digest,
+		Changed:      m.Changed,
+		Delivered:    m.Delivered,
+		Stopped:      m.Stopped,
+		Site:         m.Site,
+		Renewed:      m.Renewed,
+		Copied:       m.Copied,
+		Lacks:        m.Lag.Keys,
+		Comparing:    m.Lag.Comparing,
+		Fill:         fill(&m.Fill),
+		Compared:     m.Compared,
+	}
+}
+
+func fill(f *core.Fill) *dynamov1.Fill {
+	if *f == (core.Fill{}) {
+		return nil
+	}
+	return &dynamov1.Fill{
+		Partitions: f.Partitions, Left: f.Left, Bytes: f.Bytes, BytesLeft: f.BytesLeft, Rate: f.Rate,
+		Incomplete: f.Incomplete, WaitsFor: string(f.WaitsFor),
+	}
+}

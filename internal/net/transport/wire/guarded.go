@@ -1,0 +1,297 @@
+package wire
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"time"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// Upper bounds for encoded lengths, without keys, data and states.
+const (
+	guardBytes        = fieldBytes + varintBytes + fixedBytes
+	guardedKeyBytes   = flagBytes + fieldBytes
+	guardedValueBytes = 2*fieldBytes + flagBytes + fixedBytes + 3*varintBytes
+	guardedWriteBytes = fieldBytes + flagBytes + 3*varintBytes + guardedValueBytes
+)
+
+// guardedSize returns a bound for the length of a message about guarded keys, and 0 for other messages.
+func guardedSize(m core.Message) int {
+	switch m := m.(type) {
+	case *core.Propose:
+		size := guardedKeyBytes + len(m.Key.Bytes()) + 3*varintBytes + fixedBytes
+		if m.Write != nil {
+			size += guardedWriteBytes + len(m.Write.Value.Data)
+		}
+		return size
+	case *core.Proposed:
+		return 2*flagBytes + fixedBytes + varintBytes + guardedValueBytes + len(m.Value.Data)
+	case *core.Prepare:
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + flagBytes
+	case *core.Prepared:
+		return fixedBytes + flagBytes + 4*varintBytes + fieldBytes + len(m.State)
+	case *core.Accept:
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + 2*varintBytes + fieldBytes + len(m.State)
+	case *core.Accepted:
+		return fixedBytes + flagBytes + 2*varintBytes
+	case *core.Erase:
+		return guardBytes + guardedKeyBytes + len(m.Key.Bytes()) + varintBytes
+	case *core.Scan:
+		return guardBytes + guardedKeyBytes + len(m.After.Bytes()) + 2*flagBytes + 2*varintBytes + fieldBytes + len(m.Prefix)
+	case *core.Scanned:
+		size := fixedBytes + guardedKeyBytes + len(m.Through.Bytes()) + flagBytes
+		for _, s := range m.States {
+			size += 2*fieldBytes + guardedKeyBytes + len(s.Key.Bytes()) + 2*varintBytes + len(s.State)
+		}
+		return size
+	}
+	return 0
+}
+
+// encodeGuarded converts a message about guarded keys.
+func encodeGuarded(out *dynamov1.Envelope, m core.Message) {
+	switch m := m.(type) {
+	case *core.Propose:
+		out.Message = &dynamov1.Envelope_Propose{Propose: &dynamov1.Propose{
+			Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Write: encodeGuardedWrite(m.Write), Serial: m.Serial, Open: m.Open,
+			Start: m.Start, BeginBy: uint64(m.BeginBy),
+		}}
+	case *core.Proposed:
+		out.Message = &dynamov1.Envelope_Proposed{Proposed: &dynamov1.Proposed{
+			Code: dynamov1.Code(m.Code), Value: encodeGuardedValue(&m.Value), Again: m.Again, Start: m.Start, Clock: uint64(m.Clock),
+		}}
+	case *core.Prepare:
+		out.Message = &dynamov1.Envelope_Prepare{Prepare: &dynamov1.Prepare{
+			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), First: uint64(m.First), Last: uint64(m.Last),
+			Cleans: m.Cleans,
+		}}
+	case *core.Prepared:
+		out.Message = &dynamov1.Envelope_Prepared{Prepared: &dynamov1.Prepared{
+			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Accepted: uint64(m.Accepted), State: m.State, Age: uint64(max(0, m.Age)),
+			Lived: uint64(m.Lived),
+		}}
+	case *core.Accept:
+		out.Message = &dynamov1.Envelope_Accept{Accept: &dynamov1.Accept{
+			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot), State: m.State,
+			Lived: uint64(m.Lived),
+		}}
+	case *core.Accepted:
+		out.Message = &dynamov1.Envelope_Accepted{Accepted: &dynamov1.Accepted{
+			Disk: m.Disk, Granted: m.Granted, Promised: uint64(m.Promised), Lived: uint64(m.Lived),
+		}}
+	case *core.Erase:
+		out.Message = &dynamov1.Envelope_Erase{Erase: &dynamov1.Erase{
+			Guard: encodeGuard(m.Guard), Database: uint32(m.Key.Database()), Key: m.Key.Bytes(), Ballot: uint64(m.Ballot),
+		}}
+	case *core.Scan:
+		limit := m.Bounded().Limit
+		out.Message = &dynamov1.Envelope_Scan{Scan: &dynamov1.Scan{
+			Guard: encodeGuard(m.Guard), AfterDatabase: uint32(m.After.Database()), After: m.After.Bytes(), Database: uint32(m.Database),
+			Prefix: m.Prefix, Data: m.Data, Keys: uint32(limit.Keys), Bytes: uint32(limit.Bytes),
+		}}
+	case *core.Scanned:
+		out.Message = &dynamov1.Envelope_Scanned{Scanned: encodeScanned(m)}
+	default:
+		panic(fmt.Sprintf("wire: no encoding for %T", m))
+	}
+}
+
+func encodeGuard(n ring.Name) *dynamov1.GuardName {
+	return &dynamov1.GuardName{Number: n.Number, Digest: n.Digest}
+}
+
+func encodeGuardedWrite(w *core.GuardedWrite) *dynamov1.ProposedWrite {
+	if w == nil {
+		return nil
+	}
+	return &dynamov1.ProposedWrite{
+		Condition: dynamov1.WriteIf(w.If), Version: w.Version, Value: encodeGuardedValue(&w.Value), Losses: w.Losses, Above: w.Above,
+	}
+}
+
+func encodeGuardedValue(v *core.GuardedValue) *dynamov1.ProposedValue {
+	return &dynamov1.ProposedValue{Type: uint32(v.Type), Data: v.Data, Expires: v.Expires, Version: v.Version, Ttl: uint64(v.TTL), Left: uint64(v.Left)}
+}
+
+func encodeScanned(m *core.Scanned) *dynamov1.Scanned {
+	out := &dynamov1.Scanned{
+		Disk: m.Disk, States: make([]*dynamov1.AcceptedState, len(m.States)),
+		ThroughDatabase: uint32(m.Through.Database()), Through: m.Through.Bytes(), Done: m.Done,
+	}
+	for i, s := range m.States {
+		out.States[i] = &dynamov1.AcceptedState{
+			Database: uint32(s.Key.Database()), Key: s.Key.Bytes(), Ballot: uint64(s.Ballot), State: s.State, Lived: uint64(s.Lived),
+		}
+	}
+	return out
+}
+
+// guardedMessage is message for the messages about guarded keys.
+func guardedMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+	switch in := in.Message.(type) {
+	case *dynamov1.Envelope_Propose:
+		return asRequest(propose(in.Propose))
+	case *dynamov1.Envelope_Proposed:
+		return asReply(proposed(in.Proposed))
+	case *dynamov1.Envelope_Prepare:
+		return asRequest(prepare(in.Prepare))
+	case *dynamov1.Envelope_Prepared:
+		return asReply(prepared(in.Prepared))
+	case *dynamov1.Envelope_Accept:
+		return asRequest(accept(in.Accept))
+	case *dynamov1.Envelope_Accepted:
+		return asReply(accepted(in.Accepted))
+	case *dynamov1.Envelope_Erase:
+		return asRequest(erase(in.Erase))
+	case *dynamov1.Envelope_Scan:
+		return asRequest(guardedScan(in.Scan))
+	case *dynamov1.Envelope_Scanned:
+		return asReply(scanned(in.Scanned))
+	}
+	return nil, false, errUnknown
+}
+
+func propose(in *dynamov1.Propose) (core.Message, error) {
+	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
+	write, writeErr := guardedWrite(in.Write)
+	out := &core.Propose{Key: key, Write: write, Serial: in.Serial, Open: in.Open, Start: in.Start, BeginBy: nanoseconds(in.BeginBy)}
+	return out, cmp.Or(keyErr, writeErr)
+}
+
+func guardedWrite(in *dynamov1.ProposedWrite) (*core.GuardedWrite, error) {
+	if in == nil {
+		return nil, nil
+	}
+	if in.Above > core.MaxRestoredVersion {
+		return nil, fmt.Errorf("a restored version is %d; the limit is %d", in.Above, uint64(core.MaxRestoredVersion))
+	}
+	condition, conditionErr := enum(in.Condition, core.IfVersion)
+	value, valueErr := guardedValue(in.Value)
+	return &core.GuardedWrite{If: condition, Version: in.Version, Value: value, Losses: in.Losses, Above: in.Above}, cmp.Or(conditionErr, valueErr)
+}
+
+func guardedValue(in *dynamov1.ProposedValue) (core.GuardedValue, error) {
+	if n := len(in.GetData()); n > core.MaxGuardedBytes {
+		return core.GuardedValue{}, fmt.Errorf("a guarded value has %d bytes; the limit is %d", n, core.MaxGuardedBytes)
+	}
+	if in.GetExpires() < 0 {
+		return core.GuardedValue{}, fmt.Errorf("the end of a guarded value is %d; it must not be negative", in.GetExpires())
+	}
+	typ, err := enum(int32(in.GetType()), types.MaxType)
+	out := core.GuardedValue{
+		Type: typ, Data: bytesOrNil(in.GetData()), Expires: in.GetExpires(), Version: in.GetVersion(),
+		TTL: nanoseconds(in.GetTtl()), Left: nanoseconds(in.GetLeft()),
+	}
+	return out, cmp.Or(err, checkBallots(out.Version))
+}
+
+func proposed(in *dynamov1.Proposed) (core.Message, error) {
+	code, codeErr := code(in.Code)
+	value, valueErr := guardedValue(in.Value)
+	return &core.Proposed{Code: code, Value: value, Again: in.Again, Start: in.Start, Clock: nanoseconds(in.Clock)}, cmp.Or(codeErr, valueErr)
+}
+
+func prepare(in *dynamov1.Prepare) (core.Message, error) {
+	if in.First > in.Last {
+		return nil, fmt.Errorf("the first ballot of a round is %d and the last one %d", in.First, in.Last)
+	}
+	name, guardErr := guard(in.Guard)
+	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
+	out := &core.Prepare{Guard: name, Key: key, First: core.Ballot(in.First), Last: core.Ballot(in.Last), Cleans: in.Cleans}
+	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Last))
+}
+
+func prepared(in *dynamov1.Prepared) (core.Message, error) {
+	return &core.Prepared{
+		Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Accepted: core.Ballot(in.Accepted),
+		State: bytesOrNil(in.State), Age: time.Duration(min(in.Age, math.MaxInt64)), Lived: nanoseconds(in.Lived),
+	}, cmp.Or(checkBallots(in.Promised, in.Accepted), checkGuardedState(in.State))
+}
+
+func accept(in *dynamov1.Accept) (core.Message, error) {
+	name, guardErr := guard(in.Guard)
+	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
+	out := &core.Accept{Guard: name, Key: key, Ballot: core.Ballot(in.Ballot), State: bytesOrNil(in.State), Lived: nanoseconds(in.Lived)}
+	return out, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot), checkGuardedState(in.State))
+}
+
+func accepted(in *dynamov1.Accepted) (core.Message, error) {
+	out := &core.Accepted{Disk: in.Disk, Granted: in.Granted, Promised: core.Ballot(in.Promised), Lived: nanoseconds(in.Lived)}
+	return out, checkBallots(in.Promised)
+}
+
+func erase(in *dynamov1.Erase) (core.Message, error) {
+	name, guardErr := guard(in.Guard)
+	key, keyErr := core.ParseGuardedKey(uint64(in.Database), in.Key)
+	return &core.Erase{Guard: name, Key: key, Ballot: core.Ballot(in.Ballot)}, cmp.Or(guardErr, keyErr, checkBallots(in.Ballot))
+}
+
+func guardedScan(in *dynamov1.Scan) (core.Message, error) {
+	if in.Database > core.MaxDatabase {
+		return nil, fmt.Errorf("the database of a scan is %d; the limit is %d", in.Database, core.MaxDatabase)
+	}
+	name, guardErr := guard(in.Guard)
+	key, keyErr := guardedAfter(in.AfterDatabase, in.After)
+	options, optionsErr := listOptions(in.Prefix, in.Data, in.Keys, in.Bytes)
+	return &core.Scan{Guard: name, After: key, Database: uint8(in.Database), ListOptions: options}, cmp.Or(guardErr, keyErr, optionsErr)
+}
+
+func scanned(in *dynamov1.Scanned) (core.Message, error) {
+	if len(in.States) > core.MaxListKeys {
+		return nil, fmt.Errorf("a scan has %d states; the limit is %d", len(in.States), core.MaxListKeys)
+	}
+	through, throughErr := guardedAfter(in.ThroughDatabase, in.Through)
+	states, statesErr := each(in.States, func(n int, s *dynamov1.AcceptedState) (core.AcceptedState, error) {
+		key, keyErr := core.ParseGuardedKey(uint64(s.Database), s.Key)
+		if err := cmp.Or(keyErr, checkBallots(s.Ballot), checkGuardedState(s.State)); err != nil {
+			return core.AcceptedState{}, fmt.Errorf("state %d of %d: %w", n, len(in.States), err)
+		}
+		return core.AcceptedState{Key: key, Ballot: core.Ballot(s.Ballot), State: bytesOrNil(s.State), Lived: nanoseconds(s.Lived)}, nil
+	})
+	return &core.Scanned{Disk: in.Disk, States: states, Through: through, Done: in.Done}, cmp.Or(throughErr, statesErr)
+}
+
+func guard(in *dynamov1.GuardName) (ring.Name, error) {
+	if n := in.GetNumber(); n > decision.MaxGuardNumber {
+		return ring.Name{}, fmt.Errorf("the number of a guard is %d; the limit is %d", n, decision.MaxGuardNumber)
+	}
+	return ring.Name{Number: in.GetNumber(), Digest: in.GetDigest()}, nil
+}
+
+// guardedAfter is after for a guarded key.
+func guardedAfter(database uint32, b []byte) (core.GuardedKey, error) {
+	if database == 0 && len(b) == 0 {
+		return core.GuardedKey{}, nil
+	}
+	key, err := core.ParseGuardedKey(uint64(database), b)
+	if err != nil {
+		return key, fmt.Errorf("the key of a scan: %w", err)
+	}
+	return key, nil
+}
+
+// nanoseconds returns a duration. It is at most 146 years, so that the sum of two does not overflow.
+func nanoseconds(n uint64) time.Duration { return time.Duration(min(n, math.MaxInt64/2)) }
+
+// checkBallots checks that ballots or versions have at most 63 bits.
+func checkBallots(ballots ...uint64) error {
+	for _, b := range ballots {
+		if b > math.MaxInt64 {
+			return fmt.Errorf("a ballot or version is %d; the limit is %d", b, int64(math.MaxInt64))
+		}
+	}
+	return nil
+}
+
+func checkGuardedState(state []byte) error {
+	if len(state) > core.MaxGuardedStateBytes {
+		return fmt.Errorf("the state of a guarded key has %d bytes; the limit is %d", len(state), core.MaxGuardedStateBytes)
+	}
+	return nil
+}

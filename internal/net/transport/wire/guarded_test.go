@@ -1,0 +1,136 @@
+package wire
+
+import (
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+func genGuardedKey(t *rapid.T) core.GuardedKey {
+	return core.NewGuardedKey(rapid.Uint8Range(1, core.MaxDatabase).Draw(t, "database"), genKey(t))
+}
+
+// genGuardedAfter draws a guarded key, or none.
+func genGuardedAfter(t *rapid.T) core.GuardedKey {
+	if rapid.Bool().Draw(t, "from the start") {
+		return core.GuardedKey{}
+	}
+	return genGuardedKey(t)
+}
+
+func genGuardedBallot(t *rapid.T) core.Ballot {
+	return core.Ballot(rapid.Uint64Max(math.MaxInt64).Draw(t, "ballot"))
+}
+
+func genGuardedValue(t *rapid.T) core.GuardedValue {
+	return core.GuardedValue{
+		Type: types.Type(rapid.Uint8Max(uint8(types.Map)).Draw(t, "type")), Data: genBytes(t, "data"),
+		Expires: rapid.Int64Min(0).Draw(t, "expires"), Version: uint64(genGuardedBallot(t)),
+	}
+}
+
+func genPropose(t *rapid.T) *core.Propose {
+	m := &core.Propose{Key: genGuardedKey(t), Serial: rapid.Uint64().Draw(t, "serial"), Open: rapid.Uint64().Draw(t, "open")}
+	if rapid.Bool().Draw(t, "writes") {
+		m.Write = &core.GuardedWrite{
+			If: core.Condition(rapid.Uint8Max(uint8(core.IfVersion)).Draw(t, "condition")), Version: rapid.Uint64().Draw(t, "version"),
+			Value: genGuardedValue(t), Losses: rapid.Uint32().Draw(t, "losses"), Above: rapid.Uint64Max(core.MaxRestoredVersion).Draw(t, "above"),
+		}
+	}
+	return m
+}
+
+// genGuarded draws a message about guarded keys.
+func genGuarded(t *rapid.T) core.Message {
+	guard := ring.Name{Number: rapid.Uint64Max(decision.MaxGuardNumber).Draw(t, "guard"), Digest: rapid.Uint64().Draw(t, "digest")}
+	disk, yes := rapid.Uint64().Draw(t, "disk"), rapid.Bool().Draw(t, "granted or done")
+	a, b := genGuardedBallot(t), genGuardedBallot(t)
+	switch rapid.IntRange(0, 8).Draw(t, "guarded kind") {
+	case 0:
+		return genPropose(t)
+	case 1:
+		return &core.Proposed{Code: core.Code(rapid.IntRange(1, core.Codes-1).Draw(t, "code")), Value: genGuardedValue(t)}
+	case 2:
+		return &core.Prepare{Guard: guard, Key: genGuardedKey(t), First: min(a, b), Last: max(a, b)}
+	case 3:
+		age := time.Duration(rapid.Int64Min(0).Draw(t, "age"))
+		return &core.Prepared{Disk: disk, Granted: yes, Promised: a, Accepted: b, State: genBytes(t, "state"), Age: age}
+	case 4:
+		return &core.Accept{Guard: guard, Key: genGuardedKey(t), Ballot: a, State: genBytes(t, "state")}
+	case 5:
+		return &core.Accepted{Disk: disk, Granted: yes, Promised: a}
+	case 6:
+		return &core.Erase{Guard: guard, Key: genGuardedKey(t), Ballot: a}
+	case 7:
+		database := rapid.Uint8Max(core.MaxDatabase).Draw(t, "database")
+		return &core.Scan{Guard: guard, After: genGuardedAfter(t), Database: database, ListOptions: genList(t).ListOptions}
+	}
+	m := &core.Scanned{Disk: disk, Through: genGuardedAfter(t), Done: yes}
+	for range rapid.IntRange(0, 3).Draw(t, "states") {
+		m.States = append(m.States, core.AcceptedState{Key: genGuardedKey(t), Ballot: genGuardedBallot(t), State: genBytes(t, "state")})
+	}
+	return m
+}
+
+// sampleGuard returns a guard with two live groups.
+func sampleGuard(tb rapid.TB, disks []decision.Disk) *decision.Guard {
+	tb.Helper()
+	live := liveLayouts(tb, 2, 3)
+	return decision.NewGuard(2, true, decision.NewGroup(live[:1], disks), decision.NewGroup(live[1:], disks))
+}
+
+// guardedSamples is samples for the messages about guarded keys.
+func guardedSamples() []core.Message {
+	guard, key, state := ring.Name{Number: 3, Digest: 4}, core.NewGuardedKey(2, core.NewKey("key")), []byte("state")
+	value := core.GuardedValue{Type: types.Set, Data: []byte("value"), Expires: 5, Version: 6, TTL: 7, Left: 8}
+	return []core.Message{
+		&core.Propose{Key: key, Write: &core.GuardedWrite{If: core.IfVersion, Version: 1, Value: value, Losses: 2, Above: 3}, Serial: 8, Open: 7, Start: 9, BeginBy: 10},
+		&core.Proposed{Code: core.CodeConditionFailed, Value: value, Again: true, Start: 1, Clock: 2},
+		&core.Prepare{Guard: guard, Key: key, First: 1, Last: 2, Cleans: true},
+		&core.Prepared{Disk: 1, Granted: true, Promised: 3, Accepted: 2, State: state, Age: time.Hour, Lived: 4},
+		&core.Accept{Guard: guard, Key: key, Ballot: 1, State: state, Lived: 2},
+		&core.Accepted{Disk: 1, Granted: true, Promised: 2, Lived: 3},
+		&core.Erase{Guard: guard, Key: key, Ballot: 1},
+		&core.Scan{Guard: guard, After: key, Database: 3, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
+		&core.Scanned{Disk: 1, States: []core.AcceptedState{{Key: key, Ballot: 2, State: state, Lived: 3}}, Through: key, Done: true},
+	}
+}
+
+// breaking returns a function that keeps the message of one kind and changes it.
+func breaking[K any](change func(K)) breaks {
+	return func(t *testing.T, b *dynamov1.Batch) {
+		_, m := only[K](t, b)
+		change(m)
+	}
+}
+
+// breakGuarded returns functions that make the messages about guarded keys malformed, by the expected error.
+func breakGuarded() map[string]breaks {
+	return map[string]breaks{
+		"the database is 0":                 breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Database = 0 }),
+		"the database is 257":               breaking(func(m *dynamov1.Envelope_Erase) { m.Erase.Database = 257 }),
+		"the database of a scan is 16":      breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Database = 16 }),
+		"a list is limited to 0 keys":       breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.Keys = 0 }),
+		"the key of a scan: the key has 0":  breaking(func(m *dynamov1.Envelope_Scan) { m.Scan.After = nil }),
+		"a restored version is":             breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Above = core.MaxRestoredVersion + 1 }),
+		"a guarded value has 1048577 bytes": breaking(func(m *dynamov1.Envelope_Proposed) { m.Proposed.Value.Data = make([]byte, core.MaxGuardedBytes+1) }),
+		"the end of a guarded value is -1":  breaking(func(m *dynamov1.Envelope_Propose) { m.Propose.Write.Value.Expires = -1 }),
+		"the first ballot of a round is 3":  breaking(func(m *dynamov1.Envelope_Prepare) { m.Prepare.First = 3 }),
+		"the number of a guard is 1048576":  breaking(func(m *dynamov1.Envelope_Accept) { m.Accept.Guard.Number = decision.MaxGuardNumber + 1 }),
+		"a ballot or version is":            breaking(func(m *dynamov1.Envelope_Accepted) { m.Accepted.Promised = 1 << 63 }),
+		"the state of a guarded key has":    breaking(func(m *dynamov1.Envelope_Prepared) { m.Prepared.State = make([]byte, core.MaxGuardedStateBytes+1) }),
+		"state 1 of 1: the key has 2049":    breaking(func(m *dynamov1.Envelope_Scanned) { m.Scanned.States[0].Key = longKey() }),
+		"a scan has 513 states": breaking(func(m *dynamov1.Envelope_Scanned) {
+			m.Scanned.States = slices.Repeat(m.Scanned.States, core.MaxListKeys+1)
+		}),
+	}
+}

@@ -1,0 +1,171 @@
+package wire
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+const (
+	// MaxBatchEnvelopes limits the envelopes of one message. More envelopes would hardly
+	// reduce the cost of each one, and increase the latency.
+	MaxBatchEnvelopes = 1024
+
+	// MaxBatchBytes limits a message with several envelopes. 1 MiB takes some milliseconds
+	// even on a slow link, so small envelopes do not wait long for the rest of their batch.
+	MaxBatchBytes = 1 << 20
+
+	// MaxUnsplitBytes limits the Size of an envelope that is sent in a batch. A larger one is
+	// split into parts, so that it does not delay others.
+	MaxUnsplitBytes = 256 << 10
+
+	// MaxWholeBytes limits an envelope for a node that does not understand parts. With the
+	// header of its batch it fills a message of id.MaxMessageBytes.
+	MaxWholeBytes = id.MaxMessageBytes - headerBytes
+
+	// MaxEnvelopeBytes limits the Size of an envelope. It is enough for the largest sibling
+	// set, which merges create if the largest number of owners were separated and each
+	// accepted as much as clients may write. It has space for one more such set, for
+	// fallbacks or the rest of a chunk.
+	MaxEnvelopeBytes = (ring.MaxReplicas + 1) * id.MaxSetBytes
+
+	// MaxSplitBytes limits the message with such an envelope, which is sent in parts.
+	MaxSplitBytes = MaxEnvelopeBytes + headerBytes
+
+	// MaxAddrBytes limits an address: a host name of 253 bytes, brackets, a colon and a
+	// port.
+	MaxAddrBytes = 253 + 2 + 1 + 5
+
+	// maxElements limits the items and member records of one message. The shortest ones
+	// need a few bytes in a message and hundreds in memory. MaxBatchBytes has no space for
+	// more valid ones.
+	maxElements = 1 << 15
+
+	// maxReplicas limits the numbers of replicas in a request or a reply.
+	maxReplicas = id.MaxMembers
+)
+
+// Upper bounds for encoded lengths, in bytes. A field has a tag of at most 2 bytes. A
+// string or a message also has a length of at most 5 bytes.
+const (
+	fieldBytes    = 2 + 5
+	varintBytes   = 2 + 10
+	fixedBytes    = 2 + 8
+	headerBytes   = 2*(fieldBytes+id.MaxNodeBytes) + 2*fixedBytes
+	envelopeBytes = fieldBytes + 2*fixedBytes + 4*varintBytes + fixedBytes + fieldBytes + fieldBytes + traceBytes
+	memberBytes   = fieldBytes + 4*fieldBytes + 7*fixedBytes + 11*varintBytes + flagBytes
+	ballotBytes   = fieldBytes + varintBytes + fixedBytes
+	resultBytes   = fieldBytes + 5*varintBytes + 2*fieldBytes
+	forwardBytes  = 2*fixedBytes + 5*varintBytes + 3*fieldBytes + fieldBytes + 4*varintBytes + flagBytes + fixedBytes + fieldBytes + len(version.WriteID{})
+
+	// clockEntryBytes is the bound for an entry of a clock or a single dot, whose actor has
+	// the longest node ID.
+	clockEntryBytes = 1 + id.MaxNodeBytes + 8 + 10 + 10
+	clockBytes      = 1 + 2*10
+	layoutBytes     = fieldBytes + 1 + 1 + 4*10 + 8 + 10 + 8
+	ringMemberBytes = 3 * 10
+	ownerBytes      = 2
+	flagBytes       = 2 // for a bool or a small enum
+	indexBytes      = 2 // for an index below core.MaxForgetKeys
+)
+
+// Size returns a close upper bound for the size of e in a message. Outboxes count this
+// size.
+func Size(e *core.Envelope) int {
+	return envelopeBytes + messageSize(e.Msg)
+}
+
+func messageSize(m core.Message) int {
+	switch m := m.(type) {
+	case *core.Apply:
+		return 2*fieldBytes + m.Key.Len() + m.Set.Size() + flagBytes
+	case *core.Relay:
+		return 2*fieldBytes + m.Key.Len() + m.Set.Size()
+	case *core.Hint:
+		return 3*fieldBytes + m.Key.Len() + m.Set.Size() + len(m.Owner)
+	case *core.Read:
+		return 2*fieldBytes + m.Key.Len() + flagBytes + len(m.Write)
+	case *core.ReadReply:
+		if m.Replaced != nil {
+			return 2*fieldBytes + m.Set.Size() + flagBytes + clockSize(*m.Replaced)
+		}
+		return fieldBytes + m.Set.Size()
+	case *core.Forward:
+		return forwardBytes + m.Key.Len() + m.Size() + clockSize(m.Context)
+	case *core.Forwarded:
+		return resultBytes + varintBytes + m.Result.Set.Size() + clockSize(m.Result.Context)
+	case *core.Pull:
+		return varintBytes + fixedBytes + 3*fieldBytes + m.After.Len() + m.Until.Len() + 8*len(m.Known)
+	case *core.PullReply:
+		return varintBytes + fieldBytes + m.Through.Len() + itemsSize(m.Items)
+	case *core.List:
+		return 3*fieldBytes + 4*varintBytes + m.After.Len() + len(m.Prefix) + treeHashBytes
+	case *core.Listed:
+		return 2*varintBytes + fieldBytes + m.Through.Len() + itemsSize(m.Items)
+	case *core.Gossip:
+		return stateSize(m.State)
+	case *core.GossipReply:
+		return stateSize(m.State)
+	case *core.Confirm:
+		return 2*varintBytes + fixedBytes + keyDigestsSize(m.Keys)
+	case *core.Forget:
+		return varintBytes + fixedBytes + keyDigestsSize(m.Keys)
+	case *core.Confirmed:
+		return exceptSize(m.Except)
+	case *core.Forgotten:
+		return exceptSize(m.Except)
+	case *core.Refused:
+		return 3 * varintBytes
+	case *core.Vote:
+		return ballotBytes + decisionsSize(&m.Question.Base) + decisionsSize(&m.Question.Value)
+	case *core.Voted:
+		return 3*ballotBytes + 2*varintBytes + decisionsSize(&m.Answer.Value) + decisionsSize(&m.Answer.Decided)
+	}
+	return treeSize(m) + guardedSize(m)
+}
+
+func clockSize(c version.Clock) int { return clockBytes + c.Len()*clockEntryBytes }
+
+func itemsSize(items []core.Item) int {
+	size := 0
+	for i := range items {
+		size += 3*fieldBytes + items[i].Key.Len() + items[i].Set.Size()
+	}
+	return size
+}
+
+func keyDigestsSize(keys []core.KeyDigest) int {
+	size := 0
+	for i := range keys {
+		size += 2*fieldBytes + fixedBytes + keys[i].Key.Len()
+	}
+	return size
+}
+
+// exceptSize returns the bound for a packed list of indexes below core.MaxForgetKeys.
+func exceptSize(except []uint32) int { return fieldBytes + indexBytes*len(except) }
+
+func stateSize(s core.GossipState) int {
+	size := 3*fieldBytes + 3*fixedBytes + 4*varintBytes + decisionsSize(&s.Decisions) + len(s.Refusal)
+	size += fieldBytes + len(s.Site)
+	for i := range s.Sites {
+		size += 3*fieldBytes + fixedBytes + 2*varintBytes + len(s.Sites[i].Name)
+	}
+	for i := range s.Members {
+		m := &s.Members[i]
+		size += memberBytes + len(m.ID) + len(m.Addr) + len(m.Zone) + len(m.Datacentre) + fieldBytes + len(m.Site)
+	}
+	for _, l := range s.Layouts.Live {
+		size += layoutSize(l)
+	}
+	return size + digestSize(&s.Digest) + fieldBytes + len(s.Wants)*wantBytes
+}
+
+func layoutSize(l *ring.Layout) int {
+	size := layoutBytes + l.Partitions()*l.OwnerCount()*ownerBytes
+	for _, m := range l.Members() {
+		size += ringMemberBytes + len(m.ID) + len(m.Zone)
+	}
+	return size
+}

@@ -1,0 +1,68 @@
+package wire
+
+import (
+	"cmp"
+	"fmt"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// list converts a message about a list of keys.
+func (c *Encoder) list(out *dynamov1.Envelope, m core.Message) {
+	switch m := m.(type) {
+	case *core.List:
+		out.Message = &dynamov1.Envelope_List{List: &dynamov1.List{
+			After: m.After.Bytes(), Prefix: m.Prefix, Hints: m.Hints, Data: m.Data,
+			Keys: uint32(m.Limit.Keys), Bytes: uint32(m.Limit.Bytes), Root: encodeRoot(m.Root),
+		}}
+	case *core.Listed:
+		out.Message = &dynamov1.Envelope_Listed{Listed: &dynamov1.Listed{
+			Items: c.items(m.Items), Through: m.Through.Bytes(), Done: m.Done, Same: m.Same, Unfilled: m.Unfilled,
+		}}
+	}
+}
+
+// encodeRoot returns the bytes of the root of a hash tree, and none for the zero one.
+func encodeRoot(root core.TreeHash) []byte {
+	if root == (core.TreeHash{}) {
+		return nil
+	}
+	return appendHash(nil, root)
+}
+
+// rootOf is the reverse of encodeRoot.
+func rootOf(b []byte) (core.TreeHash, error) {
+	switch len(b) {
+	case 0:
+		return core.TreeHash{}, nil
+	case treeHashBytes:
+		return hashOf(b), nil
+	}
+	return core.TreeHash{}, fmt.Errorf("the root of a hash tree has %d bytes; it must have %d", len(b), treeHashBytes)
+}
+
+func list(in *dynamov1.List) (core.Message, error) {
+	root, rootErr := rootOf(in.Root)
+	key, keyErr := after(in.After)
+	options, optionsErr := listOptions(in.Prefix, in.Data, in.Keys, in.Bytes)
+	return &core.List{After: key, Hints: in.Hints, Root: root, ListOptions: options}, cmp.Or(rootErr, keyErr, optionsErr)
+}
+
+func listOptions(prefix []byte, data bool, keys, bytes uint32) (core.ListOptions, error) {
+	switch {
+	case len(prefix) > id.MaxKeyBytes:
+		return core.ListOptions{}, fmt.Errorf("the prefix of a list has %d bytes; the limit is %d", len(prefix), id.MaxKeyBytes)
+	case keys < 1 || keys > core.MaxListKeys || bytes < 1 || bytes > core.MaxListBytes:
+		return core.ListOptions{}, fmt.Errorf("a list is limited to %d keys and %d bytes; the limits must be between 1 and %d keys and %d bytes",
+			keys, bytes, core.MaxListKeys, core.MaxListBytes)
+	}
+	return core.ListOptions{Prefix: bytesOrNil(prefix), Data: data, Limit: core.Limit{Keys: int(keys), Bytes: int(bytes)}}, nil
+}
+
+func listed(in *dynamov1.Listed) (core.Message, error) {
+	through, throughErr := after(in.Through)
+	all, itemsErr := items(in.Items)
+	return &core.Listed{Same: in.Same, Unfilled: in.Unfilled, Page: core.Page{Items: all, Through: through, Done: in.Done}}, cmp.Or(throughErr, itemsErr)
+}

@@ -1,0 +1,151 @@
+package wire
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// treeFormat is the version of the structure and the hash functions of hash trees. A
+// comparison with another version is skipped as unknown, because all keys would seem to
+// differ.
+const treeFormat = 1
+
+const (
+	treeHashBytes = 16
+	nodeBytes     = 5 // a node number as a varint
+
+	// maxTreeMessage limits a TreeCompare, a TreeDiffer and a BucketAsk. Their numbers need
+	// one byte each in a message and four in memory.
+	maxTreeMessage = 2*varintBytes + 3*fieldBytes + core.MaxTreeNodes*(nodeBytes+treeHashBytes) + id.MaxKeyBytes
+)
+
+func treeSize(m core.Message) int {
+	switch m := m.(type) {
+	case *core.TreeCompare:
+		return 2*varintBytes + 2*fieldBytes + len(m.Nodes)*nodeBytes + len(m.Hashes)*treeHashBytes
+	case *core.TreeDiffer:
+		return 3*fieldBytes + (len(m.Differ)+len(m.Unknown)+len(m.Elsewhere))*nodeBytes
+	case *core.BucketAsk:
+		return 2*fieldBytes + len(m.Leaves)*nodeBytes + m.After.Len()
+	case *core.BucketReply:
+		size := varintBytes
+		for i := range m.Keys {
+			size += 3*fieldBytes + m.Keys[i].Key.Len() + treeHashBytes
+		}
+		return size
+	}
+	return 0
+}
+
+func appendHash(b []byte, h core.TreeHash) []byte {
+	b = binary.LittleEndian.AppendUint64(b, h[0])
+	return binary.LittleEndian.AppendUint64(b, h[1])
+}
+
+func hashOf(b []byte) core.TreeHash {
+	return core.TreeHash{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
+}
+
+func encodeTreeCompare(m *core.TreeCompare) *dynamov1.Envelope_TreeCompare {
+	hashes := make([]byte, 0, len(m.Hashes)*treeHashBytes)
+	for _, h := range m.Hashes {
+		hashes = appendHash(hashes, h)
+	}
+	return &dynamov1.Envelope_TreeCompare{TreeCompare: &dynamov1.TreeCompare{
+		Format: treeFormat, Level: uint32(m.Level), Nodes: m.Nodes, Hashes: hashes,
+	}}
+}
+
+func encodeTreeDiffer(m *core.TreeDiffer) *dynamov1.Envelope_TreeDiffer {
+	return &dynamov1.Envelope_TreeDiffer{TreeDiffer: &dynamov1.TreeDiffer{
+		Differ: m.Differ, Unknown: m.Unknown, Elsewhere: m.Elsewhere,
+	}}
+}
+
+func encodeBucketAsk(m *core.BucketAsk) *dynamov1.Envelope_BucketAsk {
+	return &dynamov1.Envelope_BucketAsk{BucketAsk: &dynamov1.BucketAsk{Leaves: m.Leaves, After: m.After.Bytes()}}
+}
+
+func encodeBucketReply(m *core.BucketReply) *dynamov1.Envelope_BucketReply {
+	out := &dynamov1.BucketReply{More: m.More, Keys: make([]*dynamov1.KeyHash, len(m.Keys))}
+	hashes := make([]byte, 0, len(m.Keys)*treeHashBytes)
+	for i := range m.Keys {
+		from := len(hashes)
+		hashes = appendHash(hashes, m.Keys[i].Hash)
+		out.Keys[i] = &dynamov1.KeyHash{Key: m.Keys[i].Key.Bytes(), Hash: hashes[from:]}
+	}
+	return &dynamov1.Envelope_BucketReply{BucketReply: out}
+}
+
+// checkAscending checks a list of nodes, partitions or leaves. It must be short enough and
+// ascend, so that there are no duplicates.
+func checkAscending(what string, in []uint32, most int) error {
+	if len(in) > most {
+		return fmt.Errorf("there are %d %s; the limit is %d", len(in), what, most)
+	}
+	for i := 1; i < len(in); i++ {
+		if in[i-1] >= in[i] {
+			return fmt.Errorf("the %s %d and %d do not ascend", what, in[i-1], in[i])
+		}
+	}
+	return nil
+}
+
+func treeCompare(in *dynamov1.TreeCompare) (core.Message, error) {
+	if in.Format != treeFormat {
+		return nil, fmt.Errorf("%w: a hash tree has the format %d", errUnknown, in.Format)
+	}
+	const deepest = 2
+	if in.Level > deepest {
+		return nil, fmt.Errorf("the level of a hash tree is %d; the last one is %d", in.Level, deepest)
+	}
+	if err := checkAscending("nodes", in.Nodes, core.MaxTreeNodes); err != nil {
+		return nil, err
+	}
+	if len(in.Nodes) == 0 || len(in.Hashes) != len(in.Nodes)*treeHashBytes {
+		return nil, fmt.Errorf("there are %d bytes of hashes for %d nodes", len(in.Hashes), len(in.Nodes))
+	}
+	out := &core.TreeCompare{Level: uint8(in.Level), Nodes: in.Nodes, Hashes: make([]core.TreeHash, len(in.Nodes))}
+	for i := range out.Hashes {
+		out.Hashes[i] = hashOf(in.Hashes[i*treeHashBytes:])
+	}
+	return out, nil
+}
+
+func treeDiffer(in *dynamov1.TreeDiffer) (core.Message, error) {
+	for _, list := range [][]uint32{in.Differ, in.Unknown, in.Elsewhere} {
+		if err := checkAscending("nodes", list, core.MaxTreeNodes); err != nil {
+			return nil, err
+		}
+	}
+	return &core.TreeDiffer{Differ: in.Differ, Unknown: in.Unknown, Elsewhere: in.Elsewhere}, nil
+}
+
+func bucketAsk(in *dynamov1.BucketAsk) (core.Message, error) {
+	if err := checkAscending("leaves", in.Leaves, core.MaxBucketLeaves); err != nil {
+		return nil, err
+	}
+	key, err := after(in.After)
+	return &core.BucketAsk{Leaves: in.Leaves, After: key}, err
+}
+
+func bucketReply(in *dynamov1.BucketReply) (core.Message, error) {
+	if len(in.Keys) > core.MaxBucketKeys {
+		return nil, fmt.Errorf("a list has %d keys; the limit is %d", len(in.Keys), core.MaxBucketKeys)
+	}
+	keys, err := each(in.Keys, func(n int, k *dynamov1.KeyHash) (core.KeyHash, error) {
+		key, err := core.ParseKey(k.Key)
+		if err != nil {
+			return core.KeyHash{}, fmt.Errorf("key %d of %d: %w", n, len(in.Keys), err)
+		}
+		if len(k.Hash) != treeHashBytes {
+			return core.KeyHash{}, fmt.Errorf("the hash of key %d of %d has %d bytes; it must have %d", n, len(in.Keys), len(k.Hash), treeHashBytes)
+		}
+		return core.KeyHash{Key: key, Hash: hashOf(k.Hash)}, nil
+	})
+	return &core.BucketReply{Keys: keys, More: in.More}, err
+}

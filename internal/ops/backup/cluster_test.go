@@ -1,0 +1,258 @@
+package backup_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// cluster is a store in memory behind the HTTP servers of several nodes.
+type cluster struct {
+	t      testing.TB
+	status core.ClusterStatus
+	nodes  *backup.Nodes
+	page   int // most keys of a page
+
+	mu      sync.Mutex // guards the fields below
+	sets    map[string]version.Siblings
+	guarded map[string]core.GuardedValue // by store key
+	failed  int                          // requests to fail before others succeed
+	lost    int                          // restored keys that are written, but whose answer is lost
+	partial int                          // from the list with this number on, an owner that is not filled answers; 0: never
+	above   uint64                       // the highest GuardedWrite.Above of the writes without a value
+	asked   map[core.Op]int
+	said    []string
+	// meanwhile has values that clients write in place of those that they have read, just before a
+	// restoration writes the key.
+	meanwhile map[string]string
+}
+
+func newCluster(t testing.TB, number uint64, partitions int) *cluster {
+	t.Helper()
+	layout, err := ring.Form(partitions, 1, []ring.Member{{ID: "n1", Weight: 1}, {ID: "n2", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster{t: t, page: 7, sets: map[string]version.Siblings{}, guarded: map[string]core.GuardedValue{}, asked: map[core.Op]int{}}
+	c.status = core.ClusterStatus{Self: "n1", Cluster: number, Layouts: core.LayoutState{Live: []*ring.Layout{layout}}}
+	var addrs []string
+	for i := range 2 {
+		s := httpapi.New(httpapi.Options{
+			Backend: c, Logger: slog.New(slog.DiscardHandler),
+			Limits: rules.Limits{Replicas: func() int { return 1 }, MaxValueBytes: 1 << 20, Timeout: time.Minute},
+		})
+		h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			s.ServeHTTP(&cutter{ResponseWriter: w, c: c}, r)
+		}))
+		t.Cleanup(h.Close)
+		addrs = append(addrs, h.Listener.Addr().String())
+		c.status.Members = append(c.status.Members, core.MemberStatus{Member: core.Member{ID: id.Node(fmt.Sprint("n", i+1)), Addr: addrs[i]}})
+	}
+	st := c.nodestatus()
+	c.nodes = backup.NewNodes(&st, addrs[0], nodehttp.Options{}, func(line string) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.said = append(c.said, line)
+	})
+	t.Cleanup(c.nodes.Close)
+	return c
+}
+
+func (c *cluster) nodestatus() nodestatus.Status { return nodestatus.Of(c.status, time.UTC) }
+
+// cutter cuts the connection in the middle of an answer instead of failing a request.
+type cutter struct {
+	http.ResponseWriter
+	c       *cluster
+	written int
+}
+
+func (w *cutter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *cutter) Write(b []byte) (int, error) {
+	if w.written > 0 && w.c.fails() {
+		_, _ = w.ResponseWriter.Write(b[:len(b)/2])
+		panic(http.ErrAbortHandler)
+	}
+	w.written += len(b)
+	return w.ResponseWriter.Write(b)
+}
+
+// fails reports whether a request is to fail.
+func (c *cluster) fails() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failed > 0 {
+		c.failed--
+		return true
+	}
+	return false
+}
+
+// count returns how many requests of a kind the nodes have had.
+func (c *cluster) count(op core.Op) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.asked[op]
+}
+
+func (c *cluster) Refuses(core.Op, core.Key) core.Code { return core.CodeOK }
+
+func (c *cluster) Status() core.ClusterStatus { return c.status }
+
+func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+	if c.fails() {
+		return core.Result{Code: core.CodeQuorum, Outcome: core.Unknown}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.asked[q.Op]++
+	set := c.sets[q.Key.String()]
+	switch q.Op {
+	case core.OpGet:
+		set = set.ReadAt(time.Now().UnixNano())
+		if len(set.Live()) == 0 {
+			return core.Result{Code: core.CodeNotFound, Set: set, Context: set.Clock}
+		}
+		return core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}
+	case core.OpRestore:
+		writes := q.Restore.Writes
+		actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: c.status.Cluster, Seq: 1}}
+		if value, ok := c.meanwhile[q.Key.String()]; ok {
+			set, _ = set.Put(set.Clock, actor, version.Write{Data: []byte(value)})
+		}
+		context := q.Context
+		for _, w := range writes {
+			set, _ = set.Put(context, actor, w)
+			context = version.Clock{}
+		}
+		c.sets[q.Key.String()] = set
+		if c.lost > 0 {
+			c.lost--
+			return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+		}
+		return core.Result{Code: core.CodeOK, Outcome: core.Written}
+	case core.OpList:
+		result := core.Result{Code: core.CodeOK, Page: c.list(q)}
+		if c.partial > 0 && c.asked[q.Op] >= c.partial {
+			result.Fallbacks, result.Unfilled = 1, 1
+		}
+		return result
+	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedList:
+		return c.doGuarded(q)
+	default:
+		c.t.Errorf("unexpected %v", q.Op)
+		return core.Result{Code: core.CodeRefused}
+	}
+}
+
+func (c *cluster) list(q *core.Request) *core.Page {
+	page := &core.Page{Done: true}
+	for key, set := range c.sets {
+		if k := core.NewKey(key); k.Position() >= q.Range.First && k.Position() <= q.Range.Last && k.Compare(q.Range.After) > 0 {
+			if !q.List.Data {
+				set = set.Shape()
+			}
+			page.Items = append(page.Items, core.Item{Key: k, Set: set})
+		}
+	}
+	slices.SortFunc(page.Items, func(a, b core.Item) int { return a.Key.Compare(b.Key) })
+	if len(page.Items) > c.page {
+		page.Items, page.Done = page.Items[:c.page], false
+		page.Through = page.Items[c.page-1].Key
+	}
+	return page
+}
+
+// put writes a value. An empty context makes it a sibling.
+func (c *cluster) put(key string, context version.Clock, w version.Write) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	w.Timestamp = int64(len(w.Data)) + 1
+	c.sets[key], _ = c.sets[key].Put(context, version.Actor{Node: "n1", Epoch: version.Epoch{Start: c.status.Cluster, Seq: 1}}, w)
+}
+
+func (c *cluster) overwrite(key, value string) {
+	c.put(key, c.sets[key].Clock, version.Write{Data: []byte(value)})
+}
+
+func (c *cluster) remove(key string) { c.put(key, c.sets[key].Clock, version.Write{Tombstone: true}) }
+
+// values returns the values of all keys, with their times. Long ones are shortened.
+func (c *cluster) values() map[string][]string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := map[string][]string{}
+	for key, set := range c.sets {
+		for _, v := range backup.RecordOf(core.NewKey(key), set, time.Now().UnixNano()).Values {
+			text := string(v.Data)
+			if len(text) > 100 {
+				text = fmt.Sprintf("%d bytes with the hash %x", len(text), sha256.Sum256(v.Data))
+			}
+			out[key] = append(out[key], fmt.Sprint(text, ", written at ", v.Timestamp, ", ends at ", v.Expires))
+		}
+	}
+	return out
+}
+
+// fill writes keys of all kinds.
+func (c *cluster) fill() {
+	later := time.Now().Add(time.Hour).UnixNano()
+	for i := range 100 {
+		c.overwrite(fmt.Sprint("key-", i), fmt.Sprint("value-", i))
+	}
+	c.overwrite("\xff\x00\r\n", "binary")
+	c.overwrite("empty", "")
+	c.overwrite(strings.Repeat("k", id.MaxKeyBytes), "long")
+	c.overwrite("deleted", "x")
+	c.remove("deleted")
+	c.put("ends", version.Clock{}, version.Write{Data: []byte("soon"), Expires: later})
+	c.put("ended", version.Clock{}, version.Write{Data: []byte("late"), Expires: 1})
+	for i := range id.MaxSiblings {
+		c.put("siblings", version.Clock{}, version.Write{Data: bytes.Repeat([]byte{byte(i)}, i), Expires: later * int64(i%2)})
+	}
+	for range 5 {
+		c.put("large", version.Clock{}, version.Write{Data: make([]byte, 1<<20)})
+	}
+}
+
+// take makes a backup.
+func (c *cluster) take(path string, since ...string) backup.Info {
+	c.t.Helper()
+	st := c.nodestatus()
+	info, err := backup.Take(c.t.Context(), &backup.TakeOptions{Nodes: c.nodes, Status: &st, Path: path, Since: since, Progress: func(backup.Progress) {}})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return info
+}
+
+// restore restores files, and returns the result without the lists.
+func (c *cluster) restore(o *backup.RestoreOptions) *backup.Restoration {
+	c.t.Helper()
+	o.Nodes, o.Progress = c.nodes, func(uint64, int64, int64) {}
+	r, err := backup.Restore(c.t.Context(), o)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return r
+}

@@ -1,0 +1,197 @@
+package backup
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// kind says what a frame has.
+type kind byte
+
+const (
+	kindHead    kind = 'H' // the Head, as JSON
+	kindBlock   kind = 'B' // a Block: its keys, and their values
+	kindTyped   kind = 'T' // a Block with sets or maps
+	kindGuarded kind = 'G' // a Block with guarded keys
+	kindEnd     kind = 'E' // the Totals, as JSON, and the index of the blocks
+)
+
+func (k kind) isBlock() bool { return k == kindBlock || k == kindTyped || k == kindGuarded }
+
+// format returns the version of the format that has added the kind.
+func (k kind) format() byte {
+	switch k {
+	case kindGuarded:
+		return formatGuarded
+	case kindTyped:
+		return formatTypes
+	case kindHead, kindBlock, kindEnd:
+	}
+	return formatValues
+}
+
+const (
+	headerBytes = 40
+	// checkedBytes is the part of a header that its own checksum covers.
+	checkedBytes = headerBytes - 8
+	// maxSectionBytes limits a section, compressed or not. It is enough for the largest sibling set that
+	// merges create, if all owners were separated, and for the index of 100 TiB.
+	maxSectionBytes = (ring.MaxReplicas + 2) * id.MaxSetBytes
+	// firstSectionBytes is the memory that is reserved before a section arrives. Nearly all fit.
+	firstSectionBytes = 2 << 20
+)
+
+// header is the start of a frame:
+//
+//	0   kind, and 3 zero bytes
+//	4   partition
+//	8   size of each of the two sections
+//	16  XXH64 of each section
+//	32  XXH64 of these 32 bytes
+//
+// Integers are in little-endian order.
+type header struct {
+	kind      kind
+	partition ring.Partition
+	sizes     [2]uint32
+	sums      [2]uint64
+}
+
+// size returns the size of the whole frame.
+func (h *header) size() int { return headerBytes + int(h.sizes[0]) + int(h.sizes[1]) }
+
+func (h *header) append(b []byte) []byte {
+	start := len(b)
+	b = append(b, byte(h.kind), 0, 0, 0)
+	b = binary.LittleEndian.AppendUint32(b, uint32(h.partition))
+	for _, n := range h.sizes {
+		b = binary.LittleEndian.AppendUint32(b, n)
+	}
+	for _, sum := range h.sums {
+		b = binary.LittleEndian.AppendUint64(b, sum)
+	}
+	return binary.LittleEndian.AppendUint64(b, xxhash.Sum64(b[start:]))
+}
+
+// errChecksum is the reason of all wrong checksums.
+var errChecksum = errors.New("the checksum is wrong")
+
+func parseHeader(b []byte) (h header, err error) {
+	if binary.LittleEndian.Uint64(b[checkedBytes:]) != xxhash.Sum64(b[:checkedBytes]) {
+		return h, errChecksum
+	}
+	h.kind, h.partition = kind(b[0]), ring.Partition(binary.LittleEndian.Uint32(b[4:]))
+	for i := range h.sizes {
+		h.sizes[i] = binary.LittleEndian.Uint32(b[8+4*i:])
+		h.sums[i] = binary.LittleEndian.Uint64(b[16+8*i:])
+		if h.sizes[i] > maxSectionBytes {
+			return h, fmt.Errorf("a section has %d bytes; at most %d are allowed", h.sizes[i], maxSectionBytes)
+		}
+	}
+	return h, nil
+}
+
+// frame is a frame as it is stored.
+type frame struct {
+	header
+	bytes []byte // the whole frame
+}
+
+// readFrame reads the next frame without checking its sections. The error is io.EOF if there is none,
+// and io.ErrUnexpectedEOF if it is not complete.
+func readFrame(r io.Reader) (f frame, err error) {
+	var head [headerBytes]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return f, err
+	}
+	if f.header, err = parseHeader(head[:]); err != nil {
+		return f, err
+	}
+	var b bytes.Buffer // grows as bytes arrive, so that a wrong size cannot reserve memory
+	b.Grow(min(f.size(), firstSectionBytes))
+	b.Write(head[:])
+	if _, err := io.CopyN(&b, r, int64(f.size()-headerBytes)); err != nil {
+		if errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		return f, err
+	}
+	f.bytes = b.Bytes()
+	return f, nil
+}
+
+// readChecked is like readFrame, and also checks the checksums of both sections.
+func readChecked(r io.Reader) (frame, error) {
+	f, err := readFrame(r)
+	for i := range f.sizes {
+		if err == nil && xxhash.Sum64(f.section(i)) != f.sums[i] {
+			err = errChecksum
+		}
+	}
+	return f, err
+}
+
+// section returns a section as it is stored. It checks nothing.
+func (f *frame) section(i int) []byte {
+	start := headerBytes
+	if i == 1 {
+		start += int(f.sizes[0])
+	}
+	return f.bytes[start : start+int(f.sizes[i])]
+}
+
+// Codec compresses and decompresses sections. It is safe for concurrent use.
+type Codec struct {
+	in  *zstd.Encoder
+	out *zstd.Decoder
+}
+
+// NewCodec returns a Codec that refuses sections of more than limit bytes.
+func NewCodec(limit int) *Codec {
+	in, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
+	if err != nil {
+		panic(err) // only possible with wrong options
+	}
+	out, err := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(uint64(limit)))
+	if err != nil {
+		panic(err)
+	}
+	return &Codec{in: in, out: out}
+}
+
+// appendFrame appends a frame with these sections.
+func (c *Codec) appendFrame(b []byte, k kind, p ring.Partition, sections [2][]byte) []byte {
+	h, start := header{kind: k, partition: p}, len(b)
+	b = append(b, make([]byte, headerBytes)...)
+	for i, section := range sections {
+		at := len(b)
+		b = c.in.EncodeAll(section, b)
+		h.sizes[i], h.sums[i] = uint32(len(b)-at), xxhash.Sum64(b[at:])
+	}
+	h.append(b[:start])
+	return b
+}
+
+// unpack checks and decompresses a section.
+func (c *Codec) unpack(section []byte, sum uint64) ([]byte, error) {
+	if xxhash.Sum64(section) != sum {
+		return nil, errChecksum
+	}
+	out, err := c.out.DecodeAll(section, nil)
+	if err != nil {
+		return nil, fmt.Errorf("decompress: %w", err)
+	}
+	return out, nil
+}
+
+// IsTooLarge reports whether a section has more bytes than the codec allows.
+func IsTooLarge(err error) bool { return errors.Is(err, zstd.ErrDecoderSizeExceeded) }

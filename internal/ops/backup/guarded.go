@@ -1,0 +1,61 @@
+package backup
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// Name names an ordinary or a guarded key. The zero Name stands for no key.
+type Name struct {
+	Database uint8 // of a guarded key; 0 for an ordinary one
+	Key      core.Key
+}
+
+// GuardedName returns the name of a guarded key.
+func GuardedName(key core.GuardedKey) Name { return Name{key.Database(), core.NewKey(key.Bytes())} }
+
+// IsZero reports whether n is no key.
+func (n Name) IsZero() bool { return n.Key.IsZero() }
+
+// IsGuarded reports whether n names a guarded key.
+func (n Name) IsGuarded() bool { return n.Database != 0 }
+
+// Compare orders the keys of a partition: first the ordinary and then the guarded ones, each in the order of the store.
+func (n Name) Compare(o Name) int {
+	if !n.IsGuarded() || !o.IsGuarded() {
+		return cmp.Or(cmp.Compare(n.Database, o.Database), n.Key.Compare(o.Key))
+	}
+	return cmp.Or(cmp.Compare(n.Key.Position(), o.Key.Position()), cmp.Compare(n.Database, o.Database), n.Key.Compare(o.Key))
+}
+
+// Name returns the name of the record's key.
+func (r *Record) Name() Name { return Name{r.Database, r.Key} }
+
+// GuardedRecord returns the record of a guarded key that exists. Its digest is the key's version.
+func GuardedRecord(item *core.GuardedItem) Record {
+	name, v := GuardedName(item.Key), Value{Type: item.Value.Type, Data: item.Value.Data, Expires: item.Value.Expires}
+	if v.Type == types.Value {
+		v.Type = types.None
+	}
+	return Record{Key: name.Key, Database: name.Database, Digest: item.Value.Version, Values: []Value{v}}
+}
+
+// Guarded returns v as the value of a guarded key, without a version.
+func (v *Value) Guarded() core.GuardedValue {
+	return core.GuardedValue{Type: cmp.Or(v.Type, types.Value), Data: v.Data, Expires: v.Expires}
+}
+
+// HasGuarded reports whether a block names guarded keys, which need a newer format than ordinary ones.
+func (b *Block) HasGuarded() bool {
+	return b.Through.IsGuarded() || slices.ContainsFunc(b.Records, func(r Record) bool { return r.Database != 0 })
+}
+
+// StoresGuarded reports whether a program that sends this FormatHeader can store guarded keys.
+func StoresGuarded(format string) bool {
+	n, _ := strconv.Atoi(format) // 0 without the header
+	return n >= formatGuarded
+}

@@ -1,0 +1,282 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/url"
+	"slices"
+	"sync"
+
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// The limits of a request to restore. A larger key has a request of its own.
+const (
+	maxBatchKeys  = 1024
+	maxBatchBytes = 1 << 20
+)
+
+// MaxFailed limits the keys that are listed as failed.
+const MaxFailed = 1000
+
+// RestoreOptions has the options of Restore.
+type RestoreOptions struct {
+	Nodes *Nodes
+	Paths []string  // a backup and the later ones that are based on it
+	In    io.Reader // has the backup, if there are no paths
+	// Prefix is that of the keys to restore.
+	Prefix []byte
+	// Replace also replaces the values of keys that differ from the backup.
+	Replace bool
+	// DryRun only counts.
+	DryRun bool
+	// SkipGuarded leaves out guarded keys, and does not raise their versions.
+	SkipGuarded bool
+	// Progress is called often, from several goroutines. total is 0 if it is not known.
+	Progress func(keys uint64, read, total int64)
+}
+
+// Restoration is the result of Restore.
+type Restoration struct {
+	Restored
+	MoreFailed int `json:"more_failed,omitzero"` // keys that are not listed
+	Damages        // parts of the backup that are missing
+}
+
+// batch has the records of a request.
+type batch struct {
+	records []Record
+	// unsure is how many of them, at most, an earlier request may have written. They did not exist before, so
+	// they count as written if they exist now.
+	unsure uint64
+}
+
+// restoring is a running restoration.
+type restoring struct {
+	*RestoreOptions
+	codec *Codec
+
+	mu     sync.Mutex // guards the fields below
+	result Restoration
+	read   int64 // bytes of the backup
+	total  int64
+}
+
+// Restore writes the keys of a backup into a cluster. It reads around damaged parts. The result counts what
+// was done, also after an error.
+func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
+	r := &restoring{RestoreOptions: o, codec: NewCodec(maxSectionBytes)}
+	r.result.Failed, r.result.Damage = []FailedKey{}, []Damage{}
+	if len(o.Paths) == 0 {
+		return &r.result, r.restoreStream(ctx)
+	}
+	files, err := openWhole(r.codec, o.Paths)
+	if err != nil {
+		return &r.result, invalid(err)
+	}
+	for _, f := range files {
+		r.total += f.Bytes
+	}
+	if err = r.raiseVersions(ctx, files[0].Cluster, files.highestVersion()); err == nil {
+		err = share(ctx, o.Nodes, writersPerNode, r.batches(r.merged(files)), r.write)
+	}
+	return &r.result, errors.Join(err, files.close())
+}
+
+// restoreStream restores a backup that can be read only once. If its head has no highest version, that is known at the end.
+func (r *restoring) restoreStream(ctx context.Context) error {
+	in := bufio.NewReaderSize(r.In, firstSectionBytes)
+	head, size, err := r.codec.readHead(in)
+	if err == nil && head.Since != "" {
+		err = fmt.Errorf("it has only the changes since the backup %s; name the files as arguments", head.Since)
+	}
+	if err != nil {
+		return invalid(fmt.Errorf("standard input: %w", err))
+	}
+	r.addRead(int64(size))
+	if err := r.raiseVersions(ctx, head.Cluster, head.HighestVersion); err != nil {
+		return err
+	}
+	var highest uint64
+	if err := share(ctx, r.Nodes, writersPerNode, r.batches(r.stream(in, &highest)), r.write); err != nil || head.HighestVersion != 0 {
+		return err
+	}
+	return r.raiseVersions(ctx, head.Cluster, highest)
+}
+
+// merged returns the newest records of a chain.
+func (r *restoring) merged(files chain) iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for p := range ring.Partition(files[0].Partitions) {
+			records := files.records(p, Name{}, false, r.addDamage)
+			for rec, ok := records.next(); ok; rec, ok = records.next() {
+				if !yield(rec) {
+					return
+				}
+			}
+			for _, f := range files {
+				for _, at := range f.part(p) {
+					r.addRead(int64(at.size))
+				}
+			}
+		}
+	}
+}
+
+// stream returns the records of a backup that can be read only once. It notes the highest version of its guarded keys.
+func (r *restoring) stream(in io.Reader, highest *uint64) iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for {
+			f, err := readFrame(in)
+			if err == nil && f.kind == kindEnd {
+				return
+			}
+			at := Damage{File: "standard input", Offset: r.addRead(int64(f.size()))}
+			if err != nil { // nobody knows where the next frame begins
+				at.Why = noEOF(err).Error() + "; what follows was not restored"
+				r.addDamage(at)
+				return
+			}
+			b, err := r.codec.block(&f)
+			if err != nil {
+				at.Bytes, at.Why = int64(f.size()), err.Error()
+				r.addDamage(at)
+				continue
+			}
+			*highest = max(*highest, highestIn(b.Records))
+			for _, rec := range b.Records {
+				if !yield(rec) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (r *restoring) addDamage(d Damage) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.result.add(d)
+}
+
+// addRead counts bytes that were read, and returns the number before.
+func (r *restoring) addRead(n int64) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.read += n
+	return r.read - n
+}
+
+// batches groups the records that are to be restored.
+func (r *restoring) batches(records iter.Seq[Record]) iter.Seq[batch] {
+	return func(yield func(batch) bool) {
+		var next []Record
+		size := 0
+		for rec := range records {
+			if !bytes.HasPrefix(rec.Key.Bytes(), r.Prefix) || r.SkipGuarded && rec.Database != 0 {
+				continue
+			}
+			n := rec.Size() + rec.Key.Len()
+			if len(next) == maxBatchKeys || len(next) > 0 && size+n > maxBatchBytes {
+				if !yield(batch{records: next}) {
+					return
+				}
+				next, size = nil, 0
+			}
+			next, size = append(next, rec), size+n
+		}
+		if len(next) > 0 {
+			yield(batch{records: next})
+		}
+	}
+}
+
+// write has a node write records. The batch then has those that another node may still write.
+func (r *restoring) write(ctx context.Context, addr string, b *batch) error {
+	query := url.Values{}
+	if r.Replace {
+		query.Set("replace", "true")
+	}
+	if r.DryRun {
+		query.Set("dry_run", "true")
+	}
+	answer, err := r.Nodes.ask(ctx, addr, RestorePath, query, r.codec.AppendBlock(nil, &Block{Records: b.records}))
+	if refused, ok := errors.AsType[*answerError](err); ok && len(b.records) == 1 && refused.code == contract.CodeTooLarge.String() {
+		r.count(&Restored{}, []FailedKey{NewFailedKey(b.records[0].Name(), refused.code, refused.message)})
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var done Restored
+	err = json.NewDecoder(answer.Body).Decode(&done)
+	if err := errors.Join(err, answer.Body.Close()); err != nil {
+		return fmt.Errorf("%s: the answer cannot be read: %w", addr, noEOF(err))
+	}
+	return r.sort(addr, b, &done)
+}
+
+// sort counts an answer, and keeps the records that have failed for a reason that may pass.
+func (r *restoring) sort(addr string, b *batch, done *Restored) error {
+	late := min(b.unsure, done.Present)
+	done.Written, done.Present, b.unsure = done.Written+late, done.Present-late, b.unsure-late
+	var failed []FailedKey
+	type name struct {
+		database uint8
+		key      string
+	}
+	again := make(map[name]bool)
+	var why *answerError
+	for _, f := range done.Failed {
+		if isFaultOfKey(f.Code) {
+			failed = append(failed, f)
+			continue
+		}
+		again[name{f.Database, f.Name()}] = true
+		if f.Outcome == core.Unknown.String() {
+			b.unsure++
+		}
+		if why == nil || isFinal(&answerError{code: f.Code}) {
+			why = &answerError{addr, f.Code, f.Message}
+		}
+	}
+	if len(again) < len(b.records) {
+		r.Nodes.noteSuccess()
+	}
+	r.count(done, failed)
+	if why == nil {
+		return nil
+	}
+	b.records = slices.DeleteFunc(b.records, func(rec Record) bool { return !again[name{rec.Database, rec.Key.String()}] })
+	b.unsure = min(b.unsure, uint64(len(b.records)))
+	return why
+}
+
+// isFaultOfKey reports whether a key cannot be written, although others can.
+func isFaultOfKey(code string) bool {
+	return slices.Contains([]contract.Code{
+		contract.CodeInvalidRequest, contract.CodeTooLarge, contract.CodeTooManySiblings, contract.CodeSetTooLarge, contract.CodeClockTooLong,
+	}, contract.CodeNamed(code))
+}
+
+// count adds an answer of a node to the result.
+func (r *restoring) count(done *Restored, failed []FailedKey) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := &r.result
+	all.Written += done.Written
+	all.Present += done.Present
+	all.Ended += done.Ended
+	room := min(len(failed), MaxFailed-len(all.Failed))
+	all.Failed = append(all.Failed, failed[:room]...)
+	all.MoreFailed += len(failed) - room
+	r.Progress(all.Written+all.Present+all.Ended, r.read, r.total)
+}

@@ -1,0 +1,220 @@
+package backup
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
+)
+
+// Path is the path of the HTTP API that returns a part of the data.
+const Path = "/v1/backup"
+
+// FormatHeader is the header that says which version of the format a program can store. Without it, that is 1.
+const FormatHeader = "Dynamo-Backup-Format"
+
+// PartialHeader is set in an answer for which too few filled owners were read, so that it may lack keys or have old values.
+const PartialHeader = "Dynamo-Backup-Partial"
+
+// The limits of a list of known keys in a request. MaxKnownBytes is also enough for the longest key.
+const (
+	MaxKnownBytes = 1 << 20
+	knownBytes    = MaxKnownBytes / 2 // of the keys, so that the rest fits too
+)
+
+// TakeOptions has the options of Take.
+type TakeOptions struct {
+	Nodes  *Nodes
+	Status *nodestatus.Status // of a node
+	// Path is the file for the backup. If it has an interrupted one, Take continues that. If Path is
+	// empty, the backup goes to Out.
+	Path string
+	Out  io.Writer
+	// Since has a backup and the later ones that are based on it. Take then only writes what has changed.
+	Since       []string
+	SkipGuarded bool           // leave out guarded keys
+	Progress    func(Progress) // called often, from several goroutines
+}
+
+// taking is a running backup.
+type taking struct {
+	*TakeOptions
+	since   chain
+	to      *writer
+	partial atomic.Int64 // partitions with PartialHeader
+}
+
+// piece is the work for a partition.
+type piece struct {
+	partition ring.Partition
+	part      part  // what is written
+	earlier   merge // the further keys of the earlier backups
+	known     *Block
+	body      []byte // known as a frame
+	partial   bool   // an answer has had PartialHeader
+}
+
+// Take reads all data of a cluster into a backup.
+func Take(ctx context.Context, o *TakeOptions) (info Info, err error) {
+	codec := NewCodec(maxSectionBytes)
+	since, err := openWhole(codec, o.Since)
+	if err != nil {
+		return Info{}, invalid(err)
+	}
+	defer func() { err = errors.Join(err, since.close()) }()
+	head := Head{
+		ID: newID(), Cluster: o.Status.Cluster, Partitions: o.Status.Layout.Partitions, Nodes: len(o.Status.Members), Began: time.Now().UTC(),
+		HighestVersion: highestVersionOf(o.Status),
+	}
+	if len(since) > 0 {
+		last := since[len(since)-1]
+		if head.Since = last.ID; last.Cluster != head.Cluster {
+			return Info{}, invalid(fmt.Errorf("%s is a backup of the cluster %s, and this is the cluster %s; make a backup without --since", last.File, last.Cluster, head.Cluster))
+		}
+	}
+	if err := head.valid(); err != nil {
+		return Info{}, errors.New("the cluster has no layout yet; try again when 'dynamo status' shows one")
+	}
+	t := &taking{TakeOptions: o, since: since}
+	if o.Path == "" {
+		t.to = newWriter(codec, &head)
+		t.to.out, t.to.stream, t.to.format = o.Out, true, formatTypes
+		if o.Status.Guarded != nil && !o.SkipGuarded {
+			t.to.format = formatGuarded
+		}
+		if err := t.to.writeHead(); err != nil {
+			return Info{}, err
+		}
+		return t.run(ctx)
+	}
+	to, f, err := openTarget(codec, o.Path, &head, o.Progress)
+	if err != nil {
+		return Info{}, invalid(err)
+	}
+	t.to = to
+	if info, err = t.run(ctx); err == nil {
+		err = errors.Join(f.Sync(), safefile.SyncName(o.Path))
+	}
+	return info, errors.Join(err, f.Close())
+}
+
+// run takes all partitions that are not complete, and ends the file.
+func (t *taking) run(ctx context.Context) (Info, error) {
+	var left []piece
+	for p, reached := range t.to.parts {
+		if !reached.done {
+			left = append(left, piece{partition: ring.Partition(p), part: reached})
+		}
+	}
+	if err := share(ctx, t.Nodes, readersPerNode, slices.Values(left), t.take); err != nil {
+		return Info{}, err
+	}
+	if err := t.to.finish(time.Now().UTC()); err != nil {
+		return Info{}, err
+	}
+	return Info{File: t.Path, Head: t.to.head, Totals: t.to.totals, Bytes: t.to.offset, Partial: int(t.partial.Load())}, nil
+}
+
+// take takes the rest of a partition from a node.
+func (t *taking) take(ctx context.Context, addr string, p *piece) error {
+	for !p.part.done {
+		if err := t.list(p); err != nil {
+			return &localError{err}
+		}
+		if err := t.ask(ctx, addr, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// list prepares the next list of the keys that the earlier backups have, if there are any.
+func (t *taking) list(p *piece) error {
+	if len(t.since) == 0 || p.known != nil && (p.known.Last() || p.part.through.Compare(p.known.Through) < 0) {
+		return nil
+	}
+	var err error
+	if p.earlier == nil {
+		p.earlier = t.since.records(p.partition, p.part.through, true, func(d Damage) {
+			err = fmt.Errorf("%s is damaged at %d: %s; make a backup without it", d.File, d.Offset, d.Why)
+		})
+	}
+	p.known = &Block{Partition: p.partition}
+	for size := 0; err == nil; {
+		r, ok := p.earlier.next()
+		if !ok {
+			break
+		}
+		p.known.Records = append(p.known.Records, r)
+		if size += minRecordBytes + r.Key.Len(); size > knownBytes {
+			p.known.Through = r.Name()
+			break
+		}
+	}
+	p.body = t.to.codec.AppendBlock(nil, p.known)
+	return err
+}
+
+// ask asks a node for the next blocks of a partition, and writes them.
+func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
+	query := url.Values{"partition": {strconv.Itoa(int(p.partition))}}
+	if !p.part.through.IsZero() {
+		query.Set("after", p.part.through.Key.String())
+	}
+	if p.part.through.IsGuarded() {
+		query.Set("after_database", strconv.Itoa(int(p.part.through.Database)))
+	}
+	if t.SkipGuarded && t.Status.Guarded != nil { // nodes of older releases do not know the parameter
+		query.Set("skip_guarded", "true")
+	}
+	answer, err := t.Nodes.ask(ctx, addr, Path, query, p.body)
+	if err != nil {
+		return err
+	}
+	if answer.Header.Get(PartialHeader) != "" {
+		t.notePartial(p)
+	}
+	in := bufio.NewReader(answer.Body)
+	for blocks := 0; err == nil; blocks++ {
+		var f frame
+		if f, err = readChecked(in); errors.Is(err, io.EOF) && blocks > 0 {
+			return answer.Body.Close()
+		}
+		if err == nil {
+			err = t.add(&f, p)
+		}
+	}
+	return errors.Join(fmt.Errorf("%s: %w", addr, noEOF(err)), answer.Body.Close())
+}
+
+// notePartial counts a partition that was read from too few filled owners. It warns at the first one, so that a run that is
+// interrupted warns too.
+func (t *taking) notePartial(p *piece) {
+	if !p.partial && t.partial.Add(1) == 1 {
+		t.Nodes.tell("warning: the backup may lack keys or have old values, because owners are down or refill their disks; " +
+			"make another one when 'dynamo status' shows neither")
+	}
+	p.partial = true
+}
+
+// add writes a block.
+func (t *taking) add(f *frame, p *piece) error {
+	reached, err := t.to.add(f, p.partition)
+	if err != nil {
+		return err
+	}
+	p.part = reached
+	t.Nodes.noteSuccess()
+	t.Progress(t.to.progress())
+	return nil
+}

@@ -1,0 +1,58 @@
+package backup
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/decode"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// contentOf returns the set or map that a set of versions is at a time.
+func contentOf(set version.Siblings, at int64) Value {
+	typ, fields := types.Read(set, at)
+	v := Value{Type: typ, Expires: types.Ends(set, at)}
+	for i := range fields {
+		v.Data = appendBytes(appendBytes(v.Data, fields[i].Name), fields[i].Value)
+	}
+	for i := range set.Versions {
+		v.Timestamp = max(v.Timestamp, set.Versions[i].Timestamp)
+	}
+	return v
+}
+
+// Fields returns the members of a set or the fields of a map.
+func (v *Value) Fields() (fields []types.Field, err error) {
+	d := decoder{decode.NewReader(v.Data)}
+	for d.Len() > 0 {
+		fields = append(fields, types.Field{Name: d.bytes(), Value: d.bytes()})
+	}
+	if d.Err() != nil || len(fields) == 0 {
+		return nil, errMalformed
+	}
+	return fields, nil
+}
+
+// HasTypes reports whether a block has sets or maps, which need a newer format than values.
+func (b *Block) HasTypes() bool {
+	return slices.ContainsFunc(b.Records, func(r Record) bool {
+		return slices.ContainsFunc(r.Values, func(v Value) bool { return v.Type != types.None })
+	})
+}
+
+// StoresTypes reports whether a program that sends this FormatHeader can store sets and maps.
+func StoresTypes(format string) bool { return format != "" && format != "1" }
+
+// types reads the types of all values.
+func (d *decoder) types(records []Record) {
+	for i := range records {
+		for j := range records[i].Values {
+			typ := types.Type(d.Byte("type"))
+			if d.Err() != nil || typ > types.MaxType {
+				d.Check(errMalformed)
+				return
+			}
+			records[i].Values[j].Type = typ
+		}
+	}
+}

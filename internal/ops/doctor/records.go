@@ -1,0 +1,263 @@
+package doctor
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strconv"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
+	"github.com/dynamo-kv/dynamo/internal/machine/handoff"
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// siblingSizes are the upper bounds of the classes in Data.Siblings.
+var siblingSizes = [...]int{1, 2, 4, 8, 16, 32, 64, id.MaxSiblings} //nolint:gochecknoglobals // a constant table
+
+// progressRecords is the number of records between two progress reports.
+const progressRecords = 4096
+
+// Pair implements storage.Examiner.
+func (c *checker) Pair(key, value []byte) {
+	if c.status.Records++; c.status.Records%progressRecords == 0 {
+		c.progress(c.status)
+	}
+	if err := c.checkRecord(key, value); err != nil {
+		c.addRecordDamage(key, Damage{What: err.Error(), Cost: CostStore})
+	}
+}
+
+// checkRecord checks the record of a key.
+func (c *checker) checkRecord(key, value []byte) error {
+	partition, isTree := core.TreePartition(key)
+	switch name, isControl := core.ControlName(key); {
+	case core.IsDataKey(key):
+		return c.checkData(key, value)
+	case core.IsHintKey(key):
+		return c.checkHint(key, value)
+	case core.IsTallyKey(key):
+		return c.checkTally(key, value)
+	case core.IsDueKey(key):
+		return checkDue(key)
+	case core.IsGuardedKey(key):
+		return c.checkGuarded(core.GuardedKeyAt(key), value)
+	case core.IsTenureKey(key):
+		return guarded.CheckTenure(value)
+	case isTree:
+		return c.checkTree(partition, value)
+	case core.IsPullKey(key):
+		return handoff.CheckProgress(value)
+	case core.IsVoteClockKey(key):
+		_, err := core.DecodeVoteClock(value)
+		return err
+	case isControl:
+		c.controlRecords[name] = true
+		return c.stored.Take(name, value)
+	default:
+		return fmt.Errorf("its type is unknown; a newer program has written it, so start that one")
+	}
+}
+
+// checkKey checks the key of a data record or a hint.
+func checkKey(key []byte) error {
+	if len(key) < core.KeyHeaderBytes {
+		return fmt.Errorf("its key has %d bytes, which is too short", len(key))
+	}
+	client := core.ClientKey(key)
+	switch {
+	case len(client) == 0 || len(client) > id.MaxKeyBytes:
+		return fmt.Errorf("its key has %d bytes; it must have 1 to %d", len(client), id.MaxKeyBytes)
+	case ring.Hash(client) != core.DataPosition(key):
+		return fmt.Errorf("its position does not match the hash of its key")
+	}
+	return nil
+}
+
+func slotOf(key []byte) uint16 { return uint16(core.DataPosition(key) >> (64 - slotBits)) }
+
+// checkData checks a sibling set. Decoding already verifies the dots and the clock.
+func (c *checker) checkData(key, value []byte) error {
+	if err := checkKey(key); err != nil {
+		return err
+	}
+	owners, set, err := replica.StoredHint(value)
+	if err != nil {
+		return err
+	}
+	if len(owners) > 0 {
+		return fmt.Errorf("it has owners like a hint, but is stored as data")
+	}
+	c.countKey(key, value, set)
+	c.noteLimits(key, set)
+	s := &c.slots[slotOf(key)]
+	s.keys++
+	if !set.IsEmpty() {
+		c.scratch = replica.HashInput(c.scratch[:0], core.ClientKey(key), set)
+		s.sum = s.sum.Plus(merkle.HashOf(c.scratch))
+	}
+	return nil
+}
+
+// countKey adds a key to the report.
+func (c *checker) countKey(key, value []byte, set version.Siblings) {
+	d := &c.report.Data
+	d.Bytes += uint64(len(key) + len(value))
+	live := len(set.Live())
+	d.Tombstones += uint64(len(set.Versions) - live - set.CountEnds())
+	if live == 0 {
+		d.Deleted++
+		return
+	}
+	d.Keys++
+	class := 0
+	for class < len(siblingSizes)-1 && len(set.Versions)-set.CountParts() > siblingSizes[class] {
+		class++
+	}
+	c.siblingCounts[class]++
+}
+
+// noteLimits adds a note for a sibling set that exceeds a limit. This is not damage,
+// because merges are never refused.
+func (c *checker) noteLimits(key []byte, set version.Siblings) {
+	parts := set.CountParts()
+	if over := types.FieldsOverLimit(set, 0); over > 0 {
+		c.note("%s has %d members or fields; no further ones are accepted above %d", recordName(key), types.MaxFields+over, types.MaxFields)
+	}
+	if n := len(set.Versions) - parts; n > id.MaxSiblings {
+		c.note("%s has %d siblings; puts are refused above %d, until a client resolves them", recordName(key), n, id.MaxSiblings)
+	}
+	if n := set.Size(); n > id.MaxSetBytes {
+		c.note("%s has a sibling set of %d bytes; puts are refused above %d", recordName(key), n, id.MaxSetBytes)
+	}
+	if n := set.Clock.Len(); n >= id.MaxClockEntries {
+		c.note("%s has a clock of %d entries; from %d on, puts that leave siblings are refused until entries are removed", recordName(key), n, id.MaxClockEntries)
+	}
+}
+
+// checkHint checks a hint or a marker.
+func (c *checker) checkHint(key, value []byte) error {
+	if err := checkKey(key); err != nil {
+		return err
+	}
+	owners, set, err := replica.StoredHint(value)
+	if err != nil {
+		return err
+	}
+	if len(owners) == 0 {
+		return fmt.Errorf("the hint has no owner")
+	}
+	keeps := false
+	for _, o := range owners {
+		keeps = keeps || o.Data
+		p := c.pending[string(o.Node)]
+		if p == nil {
+			p = &Pending{Target: string(o.Node)}
+			c.pending[p.Target] = p
+		}
+		p.Keys++
+		if !o.Data {
+			p.Marked++
+		}
+	}
+	if keeps == set.IsEmpty() {
+		return fmt.Errorf("the hint has a sibling set without an owner for it, or an owner without a sibling set")
+	}
+	s := &c.slots[slotOf(key)]
+	s.hints++
+	s.hintBytes += uint64(len(key) + len(value))
+	return nil
+}
+
+func (c *checker) checkTally(key, value []byte) error {
+	records, bytes, err := replica.StoredTally(value)
+	if err != nil {
+		return err
+	}
+	c.tallies[core.TallyPartition(key)] = savedTally{records, bytes}
+	return nil
+}
+
+func (c *checker) checkTree(p ring.Partition, value []byte) error {
+	root, bits, err := replica.SavedRoot(value)
+	if err != nil {
+		return err
+	}
+	c.report.Trees.Saved++
+	c.trees[p] = savedTree{root, bits}
+	return nil
+}
+
+// checkDue checks an entry of the due index. One that does not belong to its record any more is no
+// damage, because the node removes it when its time comes.
+func checkDue(key []byte) error {
+	_, kind, _, record, ok := core.ParseDueKey(key)
+	if !ok || kind != core.DueMark && !core.IsDataKey(record) && !core.IsHintKey(record) {
+		return fmt.Errorf("it is not a valid entry of the due index")
+	}
+	return nil
+}
+
+// addRecordDamage adds damage of a record. A lost data record can come from the other
+// owners, and so can guarded keys, which the node copies again. A saved tree or an entry of the due index is
+// built again. Other records have no certain copy, so the node stops.
+func (c *checker) addRecordDamage(key []byte, d Damage) {
+	d.Record = recordName(key)
+	data, hint := core.IsDataKey(key), core.IsHintKey(key)
+	if (data || hint) && checkKey(key) == nil {
+		d.Key = strconv.Quote(string(core.ClientKey(key)))
+		d.position = new(core.DataPosition(key))
+	}
+	if core.IsGuardedKey(key) {
+		k := core.GuardedKeyAt(key)
+		d.Key, d.Database, d.position = strconv.Quote(string(k.Bytes())), k.Database(), new(k.Position())
+	}
+	p, isTree := core.TreePartition(key)
+	if isTree {
+		d.Partition = new(uint32(p))
+	}
+	if data && len(key) > core.KeyHeaderBytes {
+		c.lostSlots[slotOf(key)] = true
+	}
+	if isTree || core.IsDueKey(key) || core.IsPullKey(key) || core.IsVoteClockKey(key) {
+		d.Cost = CostNothing
+	} else if d.Cost == CostRecord && !data && !core.IsGuardedKey(key) && !core.IsTenureKey(key) {
+		d.Cost = CostStore
+	}
+	if storedName, ok := core.ControlName(key); ok {
+		c.controlRecords[storedName] = true // it exists, although it is damaged
+	}
+	c.add(d)
+}
+
+// maxNameBytes limits how much of an unknown key is shown.
+const maxNameBytes = 64
+
+// recordName returns a description of a record for people.
+func recordName(key []byte) string {
+	partition, isTree := core.TreePartition(key)
+	control, isControl := core.ControlName(key)
+	switch {
+	case core.IsDataKey(key) && len(key) > core.KeyHeaderBytes:
+		return "the key " + strconv.Quote(string(core.ClientKey(key)))
+	case core.IsHintKey(key) && len(key) > core.KeyHeaderBytes:
+		return "the hint of the key " + strconv.Quote(string(core.ClientKey(key)))
+	case core.IsTallyKey(key):
+		return fmt.Sprintf("the tally of hints of partition %d", core.TallyPartition(key))
+	case core.IsDueKey(key):
+		return "an entry of the due index"
+	case core.IsGuardedKey(key):
+		return fmt.Sprintf("the guarded key %q in database %d", core.GuardedKeyAt(key).Bytes(), core.GuardedKeyAt(key).Database())
+	case core.IsTenureKey(key):
+		return fmt.Sprintf("the record of the guarded keys of partition %d", binary.BigEndian.Uint32(key[1:]))
+	case isTree:
+		return fmt.Sprintf("the hash tree of partition %d", partition)
+	case isControl:
+		return fmt.Sprintf("the control record %q", control)
+	}
+	return fmt.Sprintf("the record %q", key[:min(len(key), maxNameBytes)])
+}

@@ -1,0 +1,87 @@
+package opaque
+
+import (
+	"errors"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// Quorum says which nodes may vote for a request.
+type Quorum uint8
+
+// The kinds of quorums.
+const (
+	QuorumDefault Quorum = iota // as the nodes are configured
+	QuorumStrict                // only owners vote
+	QuorumSloppy                // fallbacks vote for owners that cannot be reached
+)
+
+// Options is what the options of a request have set. A zero field means that its option is missing. Each option checks
+// its own argument. Check says whether the options fit an operation.
+//
+// The parameters are the types of package store with these names, because that package imports this one.
+type Options[Context, QuorumMet, Version any] struct {
+	R, W      uint32
+	Quorum    Quorum
+	Overwrite bool
+	Blocking  bool // BlockingRepair
+	Named     bool // WriteID is that of WithIdempotencyKey, so the caller may have used it before
+	WriteID   version.WriteID
+	Lifetime  contract.Lifetime // of the value of a put
+	Timeout   time.Duration
+	Seen      *Context
+	Report    *QuorumMet // the request sets it when it ends
+	Cursor    *string    // of a list of keys
+
+	GuardedOptions
+
+	RequestID string
+	Settle    func(siblings []Version) ([]byte, error) // only for the Update of a client
+
+	Err error // of the first invalid argument or option
+}
+
+// Reject records the error of an invalid argument or option, unless there is one already. err may be nil.
+func (o *Options[_, _, _]) Reject(err error) {
+	if o.Err == nil {
+		o.Err = err
+	}
+}
+
+// Op is a kind of request for ordinary keys. Operations that take the same options are of one kind.
+type Op uint8
+
+// The kinds of requests.
+const (
+	Read   Op = iota // of a value, counter, set or map
+	Put              // of a value
+	Change           // a delete, or a change of a counter, set or map
+	List
+)
+
+// Check returns the error of an invalid option, or of one that does not fit a request for ordinary keys.
+func (o *Options[_, _, _]) Check(op Op) error {
+	switch {
+	case o.Err != nil:
+		return o.Err
+	case o.GuardedOptions != GuardedOptions{}:
+		return errors.New("IfMissing, IfExists, IfVersion, KeepExpiry and WithDatabase are only allowed for guarded keys; use Guarded(key)")
+	case o.Settle != nil:
+		return errors.New("the option Settle is only allowed for the Update of a client")
+	case o.Overwrite && (op == Read || op == List):
+		return errors.New("the option Overwrite is only allowed for writes")
+	case o.Lifetime != contract.Lifetime{} && op != Put:
+		return errors.New("WithTTL and WithExpires are only allowed for puts")
+	case o.Cursor != nil && op != List:
+		return errors.New("WithCursor is only allowed for Keys")
+	case o.Seen != nil && op != Read:
+		return errors.New("WithSeen is only allowed for reads of a single key")
+	case o.Blocking && op != Read:
+		return errors.New("BlockingRepair is only allowed for reads of a single key")
+	case o.Report != nil && op == List:
+		return errors.New("ReportQuorum is not allowed for Keys, which needs many quorums")
+	}
+	return o.Lifetime.Check()
+}

@@ -1,0 +1,71 @@
+package wrap
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/store"
+)
+
+// Options is what a store.Option sets.
+type Options = opaque.Options[store.Context, store.QuorumMet, store.Version]
+
+// Context returns the public form of c.
+func Context(c version.Context) *store.Context {
+	out := new(store.Context)
+	*opaque.Open(out) = c
+	return out
+}
+
+// Inner returns the content of c, which must not be nil.
+func Inner(c *store.Context) version.Context { return *opaque.Open(c) }
+
+// SetVersion sets all fields of v. timestamp and expires are in Unix nanoseconds, and expires is 0 if the value never
+// ends.
+func SetVersion(v *store.Version, data []byte, clock version.Clock, timestamp, expires int64) {
+	*v = store.Version{Data: data, Timestamp: time.Unix(0, timestamp).UTC()}
+	*opaque.Open(&v.VectorClock) = clock
+	if expires != 0 {
+		v.Expires = time.Unix(0, expires).UTC()
+	}
+}
+
+// Apply returns what options set.
+func Apply(options []store.Option) *Options {
+	o := new(Options)
+	for _, option := range options {
+		option(o)
+	}
+	return o
+}
+
+// Guarded returns the public form of a guarded key. The options apply to each of its requests.
+func Guarded(key opaque.GuardedKey, options []store.Option) *store.Guarded {
+	out := new(store.Guarded)
+	*opaque.Open(out) = opaque.Guarded[store.Option]{Key: key, Options: options}
+	return out
+}
+
+// holder is a pointer to a counter, set or map.
+type holder[T any] interface {
+	*T
+	opaque.Holder[opaque.Key]
+}
+
+// keyPointer is a pointer that implements opaque.Key.
+type keyPointer[K any] interface {
+	*K
+	opaque.Key
+}
+
+// Typed returns a counter, set or map with a key. Both share one allocation, because programs often create them for a
+// single request.
+func Typed[T, K any, H holder[T], P keyPointer[K]](key K) *T {
+	both := &struct {
+		typed T
+		key   K
+	}{key: key}
+	*opaque.Open(H(&both.typed)) = P(&both.key)
+	return &both.typed
+}

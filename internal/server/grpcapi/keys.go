@@ -1,0 +1,117 @@
+package grpcapi
+
+import (
+	"context"
+	"time"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// Keys handles a unary call.
+func (s *Service) Keys(ctx context.Context, m *dynamov1.KeysRequest) (*dynamov1.KeysReply, error) {
+	query, err := s.parseKeys(m)
+	return s.unaryKeys(ctx, query, err)
+}
+
+// unaryKeys executes the query of a unary call. refused is the error of its parser, or nil.
+func (s *Service) unaryKeys(ctx context.Context, query rules.KeysQuery, refused error) (*dynamov1.KeysReply, error) {
+	defer s.markIdle(s.markBusy(ctx))
+	o, traceparent := incoming(ctx)
+	q := core.Request{Op: query.Op()}
+	if refused != nil {
+		return nil, s.fail(ctx, &o, &q, refusal(q.Op, refused))
+	}
+	query.Timeout = s.callTimeout(ctx, &q)
+	s.startTrace(ctx, &o, &q, traceparent)
+	page, r, f := s.listPage(ctx, query)
+	o.endTrace(r)
+	if f != nil {
+		return nil, s.fail(ctx, &o, &q, f)
+	}
+	s.logDone(ctx, &o, &q, r)
+	return page, nil
+}
+
+// parseKeys returns the query of a request.
+func (s *Service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
+	quorum, err := quorumOf(m.Quorum)
+	if err != nil {
+		return rules.KeysQuery{}, err
+	}
+	q := rules.KeysQuery{
+		Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor),
+		Options: core.Options{R: int(m.R), Quorum: quorum}, Private: s.Users != nil && len(m.Prefix) > 0,
+	}
+	return q, s.Limits.Check(&core.Request{Op: core.OpList, Options: q.Options})
+}
+
+// listPage returns a page of keys, or a failure.
+func (s *Service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.KeysReply, core.Result, *failure) {
+	if !s.lists.TryAcquire(1) {
+		r := overloaded()
+		return nil, r, failed(q.Op(), r)
+	}
+	defer s.lists.Release(1)
+	page, r, err := s.list(ctx, s.Backend, q)
+	switch {
+	case err != nil:
+		f := refusal(q.Op(), err)
+		return nil, core.Result{Code: f.code}, f
+	case r.Code != core.CodeOK:
+		return nil, r, failed(q.Op(), r)
+	}
+	return &dynamov1.KeysReply{Keys: page.Keys, Cursor: []byte(page.Cursor)}, r, nil
+}
+
+// acceptKeys starts a request for a page of keys in a goroutine of its own, which ends with ctx. Other
+// requests need none, but they are much shorter. err is that of the query's parser, or nil.
+func (t *session) acceptKeys(ctx context.Context, r *dynamov1.Request, q rules.KeysQuery, err error) {
+	c := &call{session: t, id: r.Id, request: core.Request{Op: q.Op()}, requestInfo: infoOf(r.RequestId)}
+	if err == nil {
+		q.Timeout, err = t.service.timeoutOf(&c.request, r.Timeout)
+	}
+	if err == nil {
+		err = t.service.check(ctx, t.access, pathOf(q.Op()), string(q.Prefix))
+	}
+	switch {
+	case err != nil:
+		c.refuse(refusal(q.Op(), err))
+	case t.service.isStopping():
+		c.refuse(failed(q.Op(), core.NotExecuted(core.CodeStopped)))
+	default:
+		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
+		t.lists.Go(func() {
+			if f := c.list(ctx, q); f != nil {
+				f.Flush()
+			}
+		})
+	}
+}
+
+// list executes a request for a page of keys.
+func (c *call) list(ctx context.Context, q rules.KeysQuery) core.Flusher {
+	page, r, f := c.session.service.listPage(ctx, q)
+	c.endTrace(r)
+	if f != nil {
+		return c.refuse(f)
+	}
+	size := int64(0)
+	for _, key := range page.Keys {
+		size += int64(len(key))
+	}
+	if !c.reserve(size) {
+		return c.refuse(failed(q.Op(), overloaded()))
+	}
+	c.result, c.page = r, page
+	return c.session.finish(c)
+}
+
+// defaultTimeout returns the timeout of a request that sets none.
+func (s *Service) defaultTimeout(q *core.Request) time.Duration {
+	if q.Op == core.OpList || q.Op == core.OpGuardedList {
+		return rules.KeysTimeout
+	}
+	return s.Limits.DefaultTimeout(q)
+}

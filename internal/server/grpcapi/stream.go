@@ -1,0 +1,491 @@
+package grpcapi
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/frame"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// call is a request of a session, until its reply is in a message.
+type call struct {
+	request core.Request
+	requestInfo
+	session *session
+	id      uint64
+	held    int64 // bytes reserved from the memory of the service
+	result  core.Result
+	page    *dynamov1.KeysReply // of a request for keys
+	names   [][]byte            // of a FieldsRequest
+	present bool                // the failure of a guarded write may have the value of the key
+	failure *failure            // set instead of result if the request failed
+}
+
+// rejection is a request that was refused on arrival because of overload. It has no call.
+type rejection struct {
+	id uint64
+	op core.Op
+}
+
+// session serves the requests of one stream or connection. Its goroutine receives requests.
+// The goroutine that completes a request sends the reply. See frame.Sender.
+type session struct {
+	service  *Service
+	ctx      context.Context //nolint:containedctx // for logs; ends with the connection
+	maxReply int64           // largest reply to a read, in bytes
+	access   *users.Session  // says what the client may do; only the receiving goroutine uses it
+	sender   *frame.Sender
+	answered chan struct{}  // capacity 1; signals that running has decreased
+	held     atomic.Int64   // bytes reserved for all calls of the session
+	lists    sync.WaitGroup // goroutines that read pages of keys
+
+	// Only the sender uses these fields. calls and nextRejections are still to be encoded.
+	// sending and sendingRejections are in the message that is being sent.
+	encoder           encoder
+	callMemory        []*call // memory of calls
+	calls             []*call
+	rejectionMemory   []rejection // memory of nextRejections
+	nextRejections    []rejection
+	sending           []*call
+	sendingRejections int
+
+	mu         sync.Mutex  // guards the fields below
+	finished   []*call     // completed calls without a reply
+	rejections []rejection // rejected requests without a reply
+	slow       bool        // encoding or logging one of finished would block the goroutine that sends it
+	messageDue bool        // send a message even if there are no replies
+	stopDue    bool        // the next message tells the client that the node is stopping
+	running    int         // requests whose reply is not in a message yet
+	closed     bool        // nothing will be sent any more
+	from       net.Addr    // address of the client; nil if connections is not informed
+}
+
+// carrier receives messages of requests from a client and sends messages of replies.
+type carrier interface {
+	frame.Carrier
+	// Next returns the next message, which is valid until the next call.
+	Next() ([]byte, error)
+	// More reports whether Next returns at once.
+	More() bool
+}
+
+func (s *Service) newSession(ctx context.Context, maxReply int64, over carrier, access *users.Session) *session {
+	t := &session{service: s, ctx: ctx, maxReply: maxReply, access: access, answered: make(chan struct{}, 1), encoder: encoder{overloaded: s.overloaded}}
+	t.sender = frame.NewSender(over, t)
+	return t
+}
+
+// Stream serves a stream of requests.
+func (s *Service) Stream(stream grpc.BidiStreamingServer[dynamov1.Requests, dynamov1.Replies]) error {
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	limited := &limitedStream{ServerStream: stream, arrival: arrival{of: s.arriving}}
+	defer limited.release()
+	over := frame.NewStreamed(limited, cancel)
+	t := s.newSession(ctx, maxReply(ctx), over, s.sessionOf(ctx))
+	if conn := connOf(ctx); conn != nil { // nothing else ends a send that waits
+		over.Writes = t.watchWrites(conn, &limited.arrival)
+	}
+	from := s.markBusy(ctx)
+	s.markIdle(from) // from now on running decides whether the connection has a request
+	t.from = from
+	err := t.receive(ctx, over)
+	if errors.Is(err, io.EOF) {
+		err = nil
+		t.awaitAll(ctx)
+	}
+	cancel()
+	t.end()
+	return err
+}
+
+// receive starts requests until the client closes the connection or it fails.
+func (t *session) receive(ctx context.Context, over carrier) error {
+	var d decoder
+	for {
+		message, err := over.Next()
+		if err != nil {
+			return err
+		}
+		err = t.acceptAll(ctx, &d, message)
+		if err != nil || !over.More() {
+			t.service.Backend.Process()
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// awaitAll waits until all requests are answered or the stream has ended.
+func (t *session) awaitAll(ctx context.Context) {
+	for {
+		t.mu.Lock()
+		running := t.running
+		t.mu.Unlock()
+		if running == 0 {
+			return
+		}
+		select {
+		case <-t.answered:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// acceptAll starts the requests of one message.
+func (t *session) acceptAll(ctx context.Context, d *decoder, message []byte) error {
+	defer d.clear()
+	requests, err := d.decode(message)
+	if err != nil {
+		return status.Errorf(codes.InvalidArgument, "the message is malformed: %v", err)
+	}
+	if d.authorization != "" {
+		t.access.Identify(d.authorization)
+		d.authorization = "" // it may be large
+	}
+	if len(requests) == 0 {
+		t.requireMessage()
+	}
+	for _, r := range requests {
+		if !t.admit(ctx) {
+			return status.FromContextError(ctx.Err()).Err()
+		}
+		t.accept(ctx, r)
+	}
+	t.sender.Flush() // sends the replies to rejected requests
+	return nil
+}
+
+// requireMessage makes the session send a message even if there are no replies. It answers
+// a ping, which is a message without requests.
+func (t *session) requireMessage() {
+	t.mu.Lock()
+	t.messageDue = true
+	t.mu.Unlock()
+}
+
+// admit waits until fewer than maxRunning requests are running, and counts one more. It
+// returns false if the stream has ended.
+func (t *session) admit(ctx context.Context) bool {
+	for {
+		t.mu.Lock()
+		ok := t.running < maxRunning
+		if ok {
+			t.count(1)
+		}
+		t.mu.Unlock()
+		if ok {
+			return true
+		}
+		t.service.Backend.Process() // or the requests that have just begun would never end
+		select {
+		case <-t.answered:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// count adds change to running. The caller holds t.mu.
+func (t *session) count(change int) {
+	before := t.running
+	t.running += change
+	switch {
+	case t.from == nil || (before == 0) == (t.running == 0):
+	case before == 0:
+		t.service.Connections.BeginRequest(t.from)
+	default:
+		t.service.Connections.EndRequest(t.from)
+	}
+}
+
+// accept checks and starts one request. It keeps nothing that the decoder reuses.
+func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
+	switch op := r.Op.(type) {
+	case *dynamov1.Request_Keys:
+		query, err := t.service.parseKeys(op.Keys)
+		t.acceptKeys(ctx, r, query, err)
+		return
+	case *dynamov1.Request_GuardedKeys:
+		query, err := t.service.parseGuardedKeys(op.GuardedKeys)
+		t.acceptKeys(ctx, r, query, err)
+		return
+	}
+	var q core.Request
+	timeout, err := t.service.read(&q, r)
+	if err == nil && t.access != nil {
+		err = t.service.check(ctx, t.access, pathOf(q.Op), q.Key.String())
+	}
+	code := core.CodeOK
+	if err == nil {
+		code = t.service.Backend.Refuses(q.Op, q.Key)
+	}
+	if code == core.CodeOverloaded {
+		t.reject(r.Id, q.Op)
+		return
+	}
+	c := &call{session: t, id: r.Id, request: q, requestInfo: infoOf(r.RequestId)}
+	c.request.Value, c.request.Update, c.request.Guarded = nil, nil, nil // until their memory is reserved
+	if op, ok := r.Op.(*dynamov1.Request_Fields); ok {
+		c.names = op.Fields.Names
+	}
+	switch {
+	case err != nil:
+		c.refuse(refusal(q.Op, err))
+	case code != core.CodeOK:
+		c.refuse(failed(q.Op, core.NotExecuted(code)))
+	case t.service.isStopping():
+		c.refuse(failed(q.Op, core.NotExecuted(core.CodeStopped)))
+	case !c.reserve(sizeOf(&q)):
+		c.refuse(failed(q.Op, overloaded()))
+	default:
+		c.request.Value, c.request.Update, c.request.Guarded = q.Value, q.Update, q.Guarded
+		c.present = q.Op == core.OpGuardedWrite && t.returnsPresent(ctx, r, q.Key)
+		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
+		t.service.Backend.Enqueue(&c.request, timeout, c)
+	}
+}
+
+// reserve reserves memory for the call and reports whether there was enough.
+func (c *call) reserve(n int64) bool {
+	if !c.session.service.memory.Reserve(c.session.held.Load(), n) {
+		return false
+	}
+	c.session.held.Add(n)
+	c.held += n
+	return true
+}
+
+// read parses a request and returns its timeout.
+func (s *Service) read(q *core.Request, r *dynamov1.Request) (time.Duration, error) {
+	if err := s.parse(q, r); err != nil {
+		return 0, err
+	}
+	if r.Repeat < 0 || r.Repeat > dynamov1.RepeatKind_REPEAT_KIND_NAMED {
+		return 0, rules.Invalidf("repeat is %d; it must be between 0 and %d", r.Repeat, dynamov1.RepeatKind_REPEAT_KIND_NAMED)
+	}
+	if !q.Options.WriteID.IsZero() {
+		q.Options.Repeat = core.Repeat(r.Repeat) // the numbers are the same
+	}
+	q.BeginBy = time.Duration(r.BeginBy)
+	return s.timeoutOf(q, r.Timeout)
+}
+
+func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
+	switch op := r.Op.(type) {
+	case *dynamov1.Request_Get:
+		return s.parseGet(q, op.Get)
+	case *dynamov1.Request_Put:
+		return s.parsePut(q, op.Put)
+	case *dynamov1.Request_EndingPut:
+		return s.parsePut(q, op.EndingPut)
+	case *dynamov1.Request_Delete:
+		return s.parseDelete(q, op.Delete)
+	case *dynamov1.Request_Fields:
+		return s.parseFields(q, op.Fields)
+	case *dynamov1.Request_Update:
+		return s.parseUpdate(q, op.Update)
+	case *dynamov1.Request_GuardedGet:
+		return parseGuardedKey(q, core.OpGuardedGet, op.GuardedGet)
+	case *dynamov1.Request_GuardedPut:
+		return s.parseGuardedPut(q, op.GuardedPut)
+	case *dynamov1.Request_GuardedDelete:
+		return parseGuardedWrite(q, op.GuardedDelete)
+	}
+	q.Op = core.OpGet // so that the failure has no outcome of a write
+	return rules.Invalidf("the request has no known operation; it must have get, put, delete, keys, fields, update or one for guarded keys")
+}
+
+// Take implements core.ResultReceiver. It gets the result of the call.
+func (c *call) Take(reply *core.Reply) core.Flusher {
+	q := &c.request
+	r := rules.AsValue(q.Op, reply.Result)
+	c.endTrace(r)
+	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
+		f := c.session.service.failedAtKey(q, r)
+		if c.present && r.Code == core.CodeConditionFailed {
+			c.addPresent(f, r.Guarded)
+		}
+		return c.refuse(f)
+	}
+	if !q.Op.IsWrite() {
+		size := replySize(q, &r)
+		if most := c.session.maxReply; size > most {
+			return c.refuse(tooLarge(q.Op, most))
+		}
+		if !c.reserve(min(size, maxHeld)) {
+			return c.refuse(failed(q.Op, overloaded()))
+		}
+	}
+	q.Value, q.Update, q.Guarded = nil, nil, nil
+	c.result = r
+	return c.session.finish(c)
+}
+
+// refuse completes the call with a failure.
+func (c *call) refuse(f *failure) core.Flusher {
+	f.RequestId = c.name()
+	c.failure = f
+	return c.session.finish(c)
+}
+
+// finish queues the reply to a call. The caller must flush the result, unless it is nil.
+func (t *session) finish(c *call) core.Flusher {
+	slow := c.held > maxPrompt || t.service.logs(t.ctx, c)
+	t.mu.Lock()
+	if t.closed {
+		t.mu.Unlock()
+		t.freeMemory(c.held)
+		return nil
+	}
+	t.finished = append(t.finished, c)
+	t.slow = t.slow || slow
+	t.mu.Unlock()
+	return t
+}
+
+// Flush implements core.Flusher. It sends the replies to all completed calls.
+func (t *session) Flush() { t.sender.Flush() }
+
+// reject queues the reply to a rejected request.
+func (t *session) reject(id uint64, op core.Op) {
+	t.mu.Lock()
+	if !t.closed {
+		t.rejections = append(t.rejections, rejection{id, op})
+	}
+	t.mu.Unlock()
+}
+
+// Next implements frame.Source. It writes the next message of replies.
+func (t *session) Next(alloc func(size int) []byte, prompt bool) frame.Waiting {
+	if len(t.calls)+len(t.nextRejections) == 0 {
+		if waiting := t.take(prompt); waiting != frame.Written {
+			return waiting
+		}
+	}
+	n, size := 0, 0
+	for n < len(t.calls) && n < maxReplies && (n == 0 || size < maxReplyBytes) {
+		size += int(t.calls[n].held)
+		t.encoder.add(t.calls[n])
+		n++
+	}
+	rejected := min(len(t.nextRejections), maxReplies-n)
+	for _, one := range t.nextRejections[:rejected] {
+		t.encoder.addRejection(one)
+	}
+	t.sending, t.calls = t.calls[:n], t.calls[n:]
+	t.sendingRejections, t.nextRejections = rejected, t.nextRejections[rejected:]
+	t.encoder.replies.Clock = t.service.now()
+	t.encoder.encode(alloc)
+	return frame.Written
+}
+
+// take takes the completed calls and rejected requests from their queues. It reports
+// whether Next can send a message now.
+func (t *session) take(prompt bool) frame.Waiting {
+	t.mu.Lock()
+	switch {
+	case len(t.finished)+len(t.rejections) == 0 && !t.messageDue:
+		t.mu.Unlock()
+		return frame.Nothing
+	case prompt && t.slow:
+		t.mu.Unlock()
+		return frame.Later
+	}
+	t.callMemory, t.finished = t.finished, t.callMemory[:0]
+	t.rejectionMemory, t.rejections = t.rejections, t.rejectionMemory[:0]
+	t.calls, t.nextRejections = t.callMemory, t.rejectionMemory
+	t.encoder.replies.Leaving = t.stopDue
+	t.slow, t.messageDue, t.stopDue = false, false, false
+	t.mu.Unlock()
+	if !prompt {
+		t.log(t.calls)
+	}
+	return frame.Written
+}
+
+// log logs completed calls. The sender does this, because a goroutine that completes a call
+// must not block.
+func (t *session) log(calls []*call) {
+	for _, c := range calls {
+		if c.failure != nil {
+			t.service.logFailure(t.ctx, &c.requestInfo, &c.request, c.failure)
+		} else {
+			t.service.logDone(t.ctx, &c.requestInfo, &c.request, c.result)
+		}
+	}
+}
+
+// Sent implements frame.Source. It releases the memory of the calls in the latest message.
+func (t *session) Sent() {
+	t.release(t.sending, t.sendingRejections)
+	clear(t.sending)
+	t.sending, t.sendingRejections = nil, 0
+}
+
+// release releases the memory of calls, and counts them and a number of rejected requests
+// as answered.
+func (t *session) release(calls []*call, rejected int) {
+	held := int64(0)
+	for _, c := range calls {
+		held += c.held
+	}
+	t.freeMemory(held)
+	t.mu.Lock()
+	t.count(-len(calls) - rejected)
+	t.mu.Unlock()
+	signal(t.answered)
+}
+
+// freeMemory releases n bytes that calls of the session had reserved.
+func (t *session) freeMemory(n int64) {
+	t.held.Add(-n)
+	t.service.memory.Release(n)
+}
+
+// end releases everything when the connection of the session and its context have ended.
+func (t *session) end() {
+	t.lists.Wait()
+	t.close()
+	t.sender.End()
+	t.release(t.calls, len(t.nextRejections))
+	t.calls, t.nextRejections = nil, nil
+}
+
+// close drops all completed calls, and those that complete later, because nothing is sent
+// any more.
+func (t *session) close() {
+	t.mu.Lock()
+	t.closed = true
+	calls, rejected := t.finished, len(t.rejections)
+	t.finished, t.rejections = nil, nil
+	if t.running > 0 && t.from != nil {
+		t.service.Connections.EndRequest(t.from) // the client no longer waits for the running requests
+	}
+	t.from = nil
+	t.mu.Unlock()
+	t.release(calls, rejected)
+}
+
+// signal sends to c unless its buffer is full.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

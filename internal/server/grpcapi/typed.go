@@ -1,0 +1,72 @@
+package grpcapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// Fields handles a unary call.
+func (s *Service) Fields(ctx context.Context, m *dynamov1.FieldsRequest) (*dynamov1.FieldsReply, error) {
+	var q core.Request
+	reply := func(_ *core.Request, r core.Result) *dynamov1.FieldsReply { return fieldsOf(&r, m.Names) }
+	return unary(ctx, s, &q, s.parseFields(&q, m), reply)
+}
+
+// Update handles a unary call.
+func (s *Service) Update(ctx context.Context, m *dynamov1.UpdateRequest) (*dynamov1.UpdateReply, error) {
+	var q core.Request
+	return unary(ctx, s, &q, s.parseUpdate(&q, m), updatedOf)
+}
+
+func (s *Service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) error {
+	q.Options.Typed = true
+	return s.parseGet(q, m)
+}
+
+func (s *Service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) error {
+	q.Op, q.Options.W = core.OpUpdate, int(m.W)
+	if err := cmp.Or(parseKey(q, m), parseWriteID(q, m.WriteId)); err != nil {
+		return err
+	}
+	// Check refuses an unknown type or action, which becomes 0.
+	u := types.Update{Type: known(m.Type, types.MaxType), Changes: make([]types.Change, len(m.Changes))}
+	for i, c := range m.Changes {
+		u.Changes[i] = types.Change{Action: known(c.GetAction(), types.Remove), Field: c.GetField(), Value: c.GetValue(), Number: c.GetNumber()}
+	}
+	if err := u.Check(); err != nil {
+		return rules.Invalidf("%v", err)
+	}
+	q.Update = &u
+	return s.Limits.Check(q)
+}
+
+// fieldsOf returns the reply to a read of a set or map. names says which fields it has; none: all of them.
+func fieldsOf(r *core.Result, names [][]byte) *dynamov1.FieldsReply {
+	typ, fields := types.Read(r.Set, time.Now().UnixNano())
+	out := &dynamov1.FieldsReply{
+		Type: dynamov1.KeyType(typ), Replicas: uint32(r.Acknowledged), Fallbacks: uint32(r.Fallbacks), Required: uint32(r.Required),
+		OptionsApplied: true,
+	}
+	names = slices.SortedFunc(slices.Values(names), bytes.Compare)
+	for _, f := range fields {
+		if _, wanted := slices.BinarySearchFunc(names, f.Name, bytes.Compare); wanted || len(names) == 0 {
+			out.Fields = append(out.Fields, &dynamov1.Field{Name: f.Name, Value: f.Value})
+		}
+	}
+	return out
+}
+
+// updatedOf returns the reply to an update.
+func updatedOf(_ *core.Request, r core.Result) *dynamov1.UpdateReply {
+	return &dynamov1.UpdateReply{
+		Number: r.Number, Replicas: uint32(r.Acknowledged), Hinted: uint32(r.Fallbacks), Required: uint32(r.Required),
+	}
+}

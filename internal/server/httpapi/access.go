@@ -1,0 +1,109 @@
+package httpapi
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// certificateKey is the context key for the name in a client certificate.
+type certificateKey struct{}
+
+// withCertificate returns a function for http.Server.ConnContext that stores the name in the client certificate. before
+// may be nil.
+func withCertificate(before func(context.Context, net.Conn) context.Context) func(context.Context, net.Conn) context.Context {
+	return func(ctx context.Context, c net.Conn) context.Context {
+		if before != nil {
+			ctx = before(ctx, c)
+		}
+		if name := users.NameOf(c); name != "" {
+			ctx = context.WithValue(ctx, certificateKey{}, name)
+		}
+		return ctx
+	}
+}
+
+// admit reports whether the client may make a request. Otherwise it answers the request.
+func (s *Server) admit(w http.ResponseWriter, r *http.Request, pattern string) bool {
+	if strings.HasPrefix(pattern, peerPrefix+"/") {
+		pattern = peerPrefix + "/"
+	}
+	need, allowed, ok := users.NeedOfHTTP(r.Method, pattern)
+	if !ok {
+		if len(allowed) == 0 {
+			s.unknownPath(w, r)
+		} else {
+			s.fail(w, r, notAllowed(w, r, allowed...))
+		}
+		return false
+	}
+	keys, err := keysIn(r, pattern)
+	if err == nil {
+		err = rules.CheckAccess(r.Context(), s.sessionOf(r), need, keys)
+	}
+	if err != nil {
+		s.fail(w, r, refusal(opOf(r), err))
+	}
+	return err == nil
+}
+
+// sessionOf returns the session of the client that has sent a request.
+func (s *Server) sessionOf(r *http.Request) *users.Session {
+	certificate, _ := r.Context().Value(certificateKey{}).(string)
+	return s.Users.Session(users.Client{Authorization: authorizationIn(r.Header), Certificate: certificate, Addr: r.RemoteAddr})
+}
+
+// rightsPrefix is the path before a key for which a client wants to know its rights.
+const rightsPrefix = "/v1/rights/"
+
+// rightsJSON says what the client may do with a key.
+type rightsJSON struct {
+	Read  bool `json:"read"`
+	Write bool `json:"write"`
+	Admin bool `json:"admin"`
+}
+
+// rights answers GET /v1/rights/{key}, so that the console offers only what its user may do.
+func (s *Server) rights(w http.ResponseWriter, r *http.Request) {
+	key, err := parseKey(r.URL.EscapedPath())
+	if err != nil {
+		s.fail(w, r, refusal(core.OpGet, err))
+		return
+	}
+	ctx, session := r.Context(), s.sessionOf(r)
+	may := func(method, pattern string) bool {
+		need, _, ok := users.NeedOfHTTP(method, pattern)
+		return ok && session.Check(ctx, need, key.String()) == nil
+	}
+	s.writeJSON(w, http.StatusOK, rightsJSON{
+		Read: may(http.MethodGet, keyPrefix), Write: may(http.MethodPut, keyPrefix), Admin: may(http.MethodGet, explainPrefix),
+	})
+}
+
+// authorizationIn returns what the client says about itself. Several headers count as a wrong one.
+func authorizationIn(h http.Header) string { return strings.Join(h["Authorization"], ", ") }
+
+// keysIn returns the key of a request, or the prefix of the keys that it lists. Other requests have none.
+func keysIn(r *http.Request, pattern string) (keys string, err error) {
+	switch pattern {
+	case keyPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, explainPrefix:
+		key, err := parseKey(r.URL.EscapedPath())
+		return key.String(), err
+	case keysPath, guardedPath:
+		given := slices.Sorted(maps.Keys(r.URL.Query())) // unknown ones are refused after the check of the user
+		err = eachParam(r.URL.RawQuery, given, "", func(name, value string) error {
+			if name == "prefix" {
+				keys = value
+			}
+			return nil
+		})
+	}
+	return keys, err
+}

@@ -1,0 +1,23 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+)
+
+// A load balancer does not choose a node to which no client can connect.
+func TestHealthWithInvalidCertificate(t *testing.T) {
+	for state, want := range map[nodestatus.TLS]int{{}: 200, {Invalid: "it has ended"}: 503, {Invalid: "it has ended", Optional: true}: 200} {
+		s, w := newServer(&fake{status: core.ClusterStatus{Serving: true}}), httptest.NewRecorder()
+		s.TLS = func() nodestatus.TLS { return state }
+		s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/health", http.NoBody))
+		if w.Code != want || strings.Contains(w.Body.String(), "a valid certificate: it has ended") != (want == 503) {
+			t.Errorf("%+v: %d %s", state, w.Code, w.Body)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// keysPath is the path of the list of keys.
+const keysPath = "/v1/keys"
+
+// keysMemory is the memory of a page and of its JSON, in bytes.
+const keysMemory = 4 * rules.MaxPageBytes
+
+// keysJSON is the body of /v1/keys.
+type keysJSON struct {
+	Keys   []keyJSON `json:"keys"`
+	Cursor string    `json:"cursor,omitempty"` // absent at the end
+}
+
+type keyJSON struct {
+	Key       string `json:"key,omitempty"`
+	KeyBase64 []byte `json:"key_base64,omitempty"` // instead of key, if the key is not UTF-8
+}
+
+// keys answers with a page of the keys that exist.
+func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
+	q := rules.KeysQuery{Timeout: rules.KeysTimeout}
+	err := eachParam(r.URL.RawQuery, []string{"prefix", "limit", "cursor", "r", "quorum", "timeout"}, "", func(name, value string) error {
+		return s.parseKeysParam(&q, name, value)
+	})
+	s.sendKeys(w, r, q, err)
+}
+
+// sendKeys answers with the page of a query. refused is the error of its parser, or nil.
+func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQuery, refused error) {
+	if refused != nil {
+		s.fail(w, r, refusal(q.Op(), refused))
+		return
+	}
+	q.Private = s.Users != nil && len(q.Prefix) > 0
+	release, ok := s.bodies.reserve(keysMemory)
+	if !ok {
+		s.fail(w, r, failed(q.Op(), core.Result{Code: core.CodeOverloaded}))
+		return
+	}
+	defer release()
+	page, result, err := rules.ListKeys(r.Context(), s.Backend, q)
+	switch {
+	case err != nil:
+		s.fail(w, r, refusal(q.Op(), err))
+	case result.Code != core.CodeOK:
+		s.fail(w, r, failed(q.Op(), result))
+	default:
+		s.writeJSON(answerByProgress(w, keysMemory), http.StatusOK, keysOf(page))
+	}
+}
+
+func keysOf(page rules.KeysPage) keysJSON {
+	out := keysJSON{Keys: make([]keyJSON, len(page.Keys)), Cursor: page.Cursor}
+	for i, key := range page.Keys {
+		out.Keys[i] = keyOf(key)
+	}
+	return out
+}
+
+func keyOf(key []byte) keyJSON {
+	if utf8.Valid(key) {
+		return keyJSON{Key: string(key)}
+	}
+	return keyJSON{KeyBase64: key}
+}
+
+// parseKeysParam adds a parameter to the query of a list of keys.
+func (s *Server) parseKeysParam(q *rules.KeysQuery, name, value string) (err error) {
+	switch name {
+	case "prefix":
+		q.Prefix = []byte(value)
+	case "cursor":
+		q.Cursor = value
+	case "db":
+		q.Database, err = parseDatabase(name, value)
+	case "limit":
+		if q.Limit, err = strconv.Atoi(strings.TrimSpace(value)); err != nil || q.Limit < 1 {
+			err = rules.Invalidf("limit is %q; it must be a number of at least 1", value)
+		}
+	default:
+		p := params{options: q.Options, timeout: q.Timeout}
+		err = s.parseParam(&p, name, value)
+		q.Options, q.Timeout = p.options, p.timeout
+	}
+	return err
+}

@@ -1,0 +1,112 @@
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// lister is a backend with some keys. It answers a list with all of them in its range, unless its result is set.
+type lister struct {
+	fake
+	items []core.Item // in the order of the store
+}
+
+func newLister(t testing.TB, partitions int, keys ...string) *lister {
+	t.Helper()
+	layout, err := ring.Form(partitions, 1, []ring.Member{{ID: "n1", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := new(lister)
+	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+	for _, key := range keys {
+		b.items = append(b.items, core.Item{Key: core.NewKey(key), Set: siblings("v")})
+	}
+	slices.SortFunc(b.items, func(x, y core.Item) int { return x.Key.Compare(y.Key) })
+	return b
+}
+
+func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+	if b.result.Code != 0 {
+		return b.result
+	}
+	page := &core.Page{Done: true}
+	for _, it := range b.items {
+		at := it.Key.Position()
+		if at >= q.Range.First && at <= q.Range.Last && q.Range.After.Compare(it.Key) < 0 && bytes.HasPrefix(it.Key.Bytes(), q.List.Prefix) {
+			page.Items = append(page.Items, it)
+		}
+	}
+	return core.Result{Code: core.CodeOK, Page: page}
+}
+
+// ask sends a GET to a server with this backend.
+func (b *lister) ask(t *testing.T, target string) *httptest.ResponseRecorder {
+	t.Helper()
+	w := httptest.NewRecorder()
+	newServer(b).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, http.NoBody))
+	return w
+}
+
+func (b *lister) list(t *testing.T, query url.Values) (int, keysJSON, string) {
+	t.Helper()
+	w := b.ask(t, "/v1/keys?"+query.Encode())
+	var got keysJSON
+	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
+		t.Fatal(err)
+	}
+	return w.Code, got, w.Body.String()
+}
+
+func TestKeysOverHTTP(t *testing.T) {
+	b := newLister(t, 4, "a b+c", "a\xff", "b")
+	status, got, body := b.list(t, url.Values{"prefix": {"a"}, "r": {"1"}, "quorum": {"strict"}, "timeout": {"5s"}, "limit": {" 9 "}})
+	slices.SortFunc(got.Keys, func(x, y keyJSON) int { return strings.Compare(x.Key, y.Key) })
+	if status != http.StatusOK || len(got.Keys) != 2 || string(got.Keys[0].KeyBase64) != "a\xff" || got.Keys[1].Key != "a b+c" || got.Cursor != "" {
+		t.Errorf("%d %s", status, body)
+	}
+	if _, _, body := b.list(t, url.Values{"prefix": {"z"}}); body != "{\"keys\":[]}\n" {
+		t.Errorf("without keys: %s", body)
+	}
+	_, first, _ := b.list(t, url.Values{"limit": {"1"}})
+	if len(first.Keys) != 1 || first.Cursor == "" {
+		t.Fatalf("%+v", first)
+	}
+	if _, rest, _ := b.list(t, url.Values{"cursor": {first.Cursor}}); len(rest.Keys) != 2 || rest.Cursor != "" {
+		t.Errorf("%+v", rest)
+	}
+	for query, want := range map[string]string{
+		"cursor=" + first.Cursor + "&prefix=a": "belongs to another prefix",
+		"cursor=" + first.Cursor[1:]:           "damaged",
+		"cursor=x":                             "damaged",
+		"limit=0":                              "limit is",
+		"limit=all":                            "limit is",
+		"r=4":                                  "between 1 and 3",
+		"timeout=1h":                           "timeout",
+		"w=1":                                  "is unknown",
+		"limit=1&limit=2":                      "use it once",
+		"prefix=" + strings.Repeat("a", 3000):  "the prefix has 3000 bytes",
+	} {
+		if w := b.ask(t, "/v1/keys?"+query); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) {
+			t.Errorf("%.60s: %d %s; want %q", query, w.Code, w.Body, want)
+		}
+	}
+	b.result = core.Result{Code: core.CodeQuorum, Acknowledged: 1, Required: 2}
+	if w := b.ask(t, "/v1/keys"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "1 of 2 replicas answered") {
+		t.Errorf("without a quorum: %d %s", w.Code, w.Body)
+	}
+	if w := call(t, &b.fake, http.MethodPost, "/v1/keys", ""); w.Code != http.StatusMethodNotAllowed {
+		t.Errorf("POST: %d", w.Code)
+	}
+}

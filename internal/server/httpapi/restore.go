@@ -1,0 +1,61 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/restore"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// restoreQuery is the query of a request to restore keys.
+type restoreQuery struct {
+	replace, dryRun bool // see restore.Writer
+	// above is a version that all later ones of guarded keys must exceed; 0: none.
+	above uint64
+}
+
+// restore writes the records of the block in the body.
+func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
+	if !s.restores.TryAcquire(1) {
+		s.fail(w, r, failed(core.OpPut, core.NotExecuted(core.CodeOverloaded)))
+		return
+	}
+	defer s.restores.Release(1)
+	q, block, err := s.parseRestore(w, r)
+	if err != nil {
+		s.fail(w, r, refusal(core.OpPut, err))
+		return
+	}
+	writer := restore.Writer{Backend: s.Backend, Limits: s.Limits, Replace: q.replace, DryRun: q.dryRun}
+	if q.above != 0 && !q.dryRun {
+		if result := writer.RaiseVersions(r.Context(), q.above); result.Code != core.CodeConditionFailed {
+			s.fail(w, r, failed(core.OpGuardedWrite, result))
+			return
+		}
+	}
+	s.writeJSON(w, http.StatusOK, writer.Write(r.Context(), block.Records))
+}
+
+// parseRestore parses the query, and then reads the body.
+func (s *Server) parseRestore(w http.ResponseWriter, r *http.Request) (q restoreQuery, block *backup.Block, err error) {
+	err = eachParam(r.URL.RawQuery, []string{"replace", "dry_run", "above"}, "", func(name, value string) (err error) {
+		switch name {
+		case "replace":
+			q.replace, err = parseFlag(name, value)
+		case "dry_run":
+			q.dryRun, err = parseFlag(name, value)
+		case "above":
+			if q.above, err = strconv.ParseUint(value, 10, 64); err != nil || q.above > core.MaxRestoredVersion {
+				err = rules.Invalidf("above is %q; it must be a version between 0 and %d", value, uint64(core.MaxRestoredVersion))
+			}
+		}
+		return err
+	})
+	if err == nil {
+		block, err = s.readBody(w, r)
+	}
+	return q, block, err
+}

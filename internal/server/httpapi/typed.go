@@ -1,0 +1,110 @@
+package httpapi
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// The paths before the keys of counters, sets and maps.
+const (
+	countersPrefix = "/v1/counters/"
+	setsPrefix     = "/v1/sets/"
+	mapsPrefix     = "/v1/maps/"
+)
+
+// getTyped answers with the content of a counter, set or map.
+func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type) {
+	c, ok := s.accept(w, r, core.OpGet, nil)
+	if !ok {
+		return
+	}
+	q := &c.Request
+	q.Options.Typed = true
+	result := s.do(w, r, c)
+	var body any
+	if result.Code == core.CodeOK {
+		release, ok := s.bodies.reserve(rules.DataBytes(result.Set))
+		if !ok {
+			s.fail(w, r, failed(q.Op, core.Result{Code: core.CodeOverloaded}))
+			return
+		}
+		defer release()
+		body, result.Code = contentOf(result, typ, time.Now().UnixNano())
+	}
+	h := head{}
+	h.result(q, &result)
+	if ends := types.Ends(result.Set, time.Now().UnixNano()); result.Code == core.CodeOK && ends != 0 {
+		h.time(HeaderExpires, ends)
+	}
+	h.setIn(w.Header())
+	if result.Code != core.CodeOK {
+		s.fail(w, r, failed(q.Op, result))
+		return
+	}
+	s.writeJSON(answerByProgress(w, rules.DataBytes(result.Set)), http.StatusOK, body)
+}
+
+// overwriteWithoutContext makes the delete of a counter, set or map remove all versions that it finds, unless it has a
+// context.
+func overwriteWithoutContext(c *keyRequest) error {
+	c.Options.Overwrite = c.Options.Overwrite || !c.HasContext
+	return nil
+}
+
+// update changes a counter, set or map.
+func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) {
+	c, ok := s.accept(w, r, core.OpUpdate, func(c *keyRequest) error {
+		switch {
+		case c.HasContext || c.Options.Overwrite:
+			return rules.Invalidf("a change of a counter, set or map merges with all others, so it needs no context and no overwrite")
+		case c.Options.Expires != 0:
+			return rules.Invalidf("ttl and expires are only allowed for PUT %s{key}", keyPrefix)
+		}
+		return nil
+	})
+	if !ok {
+		return
+	}
+	q := &c.Request
+	body, release, ok := s.readValue(w, r, q)
+	if !ok {
+		return
+	}
+	defer release()
+	u, err := parseUpdate(typ, body)
+	if err == nil {
+		q.Update = &u
+		err = s.Limits.Check(q)
+	}
+	if err != nil {
+		s.fail(w, r, refusal(q.Op, err))
+		return
+	}
+	result := s.do(w, r, c)
+	h := head{}
+	h.result(q, &result)
+	h.setIn(w.Header())
+	if result.Code != core.CodeOK {
+		s.fail(w, r, failed(q.Op, result))
+		return
+	}
+	s.writeJSON(w, http.StatusOK, numberOf(&u, result.Number))
+}
+
+// numberOf returns the answer to an update: the new number if that is all that has changed, or how many members or
+// fields were created or removed. Of other updates it says nothing.
+func numberOf(u *types.Update, n int64) any {
+	switch {
+	case !u.Counts():
+		return struct {
+			Changed int64 `json:"changed"`
+		}{n}
+	case len(u.Changes) == 1:
+		return counterJSON{n}
+	}
+	return struct{}{}
+}

@@ -1,0 +1,94 @@
+package rules
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// ChangeTimeout is the default time for the nodes to agree on a change of the cluster.
+const ChangeTimeout = 10 * time.Second
+
+// CheckChange returns a *Refused if a change lacks something, or has numbers that are not allowed.
+func CheckChange(c *core.Change) error {
+	switch c.Kind {
+	case core.LeaveNode, core.RemoveNodes, core.ReplaceNode, core.StopNode:
+		if c.Datacentre != "" && len(c.Nodes) > 0 {
+			return Invalidf("name either nodes or a datacentre, not both")
+		}
+		if len(c.Nodes) == 0 && c.Datacentre == "" {
+			return Invalidf("no node is named; say which one is meant")
+		}
+	case core.SetReplicas:
+		if len(c.Copies) > 0 {
+			return checkDatacentreCopies(c)
+		}
+		if c.Replicas < 1 || c.Replicas > ring.MaxReplicas {
+			return Invalidf("replicas is %d; it must be between 1 and %d", c.Replicas, ring.MaxReplicas)
+		}
+		for _, q := range [...]struct {
+			name  string
+			value int
+		}{{"r", c.Quorums.R}, {"w", c.Quorums.W}} {
+			if q.value < 0 || q.value > c.Replicas {
+				return Invalidf("%s is %d; it must be between 1 and %d, the number of replicas", q.name, q.value, c.Replicas)
+			}
+		}
+	case core.CancelChange, core.AcceptLoss:
+	}
+	if c.Kind == core.ReplaceNode && c.Replacement == "" {
+		return Invalidf("no node is named that takes the place of %s", c.Nodes[0])
+	}
+	if len(c.Nodes) > id.MaxMembers {
+		return Invalidf("%d nodes are named; at most %d are allowed", len(c.Nodes), id.MaxMembers)
+	}
+	slices.Sort(c.Nodes)
+	c.Nodes = slices.Compact(c.Nodes)
+	return nil
+}
+
+// checkDatacentreCopies checks a change that gives datacentres their own copies.
+func checkDatacentreCopies(c *core.Change) error {
+	if c.Quorums != (ring.Quorums{}) {
+		return Invalidf("r and w are more than half of the copies in each datacentre; leave them out")
+	}
+	for _, in := range c.Copies {
+		if in.Datacentre == "" || in.Replicas < 1 || in.Replicas > ring.MaxReplicas {
+			return Invalidf("datacentre %q has %d replicas; it needs a name, and between 1 and %d", in.Datacentre, in.Replicas, ring.MaxReplicas)
+		}
+	}
+	return nil
+}
+
+// ParseDatacentreCopies parses the number of copies in each datacentre, such as eu=3,us=3.
+func ParseDatacentreCopies(text string) (all []core.Copies, err error) {
+	for part := range strings.SplitSeq(text, ",") {
+		name, number, ok := strings.Cut(part, "=")
+		name = strings.TrimSpace(name)
+		n, err := strconv.Atoi(strings.TrimSpace(number))
+		if !ok || name == "" || err != nil || n < 1 || n > ring.MaxReplicas {
+			return nil, Invalidf("%q is no number of copies in a datacentre; write for example eu=3,us=3, with numbers between 1 and %d", part, ring.MaxReplicas)
+		}
+		if slices.ContainsFunc(all, func(c core.Copies) bool { return c.Datacentre == name }) {
+			return nil, Invalidf("datacentre %s is named twice", name)
+		}
+		all = append(all, core.Copies{Datacentre: name, Replicas: n})
+	}
+	return all, nil
+}
+
+// ExplainChange returns a sentence that says why the cluster was not changed.
+func ExplainChange(r *core.Reply) string {
+	if r.Detail != "" {
+		return r.Detail
+	}
+	if r.Result.Code == core.CodeTimeout {
+		return "the nodes have not agreed in time; the change may still follow, so repeat the request"
+	}
+	return r.Result.Code.Info().Message
+}

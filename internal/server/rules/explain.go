@@ -1,0 +1,86 @@
+package rules
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// Explain returns a sentence that says why a request failed and what the client can do.
+func Explain(op core.Op, r core.Result) string {
+	if op == core.OpGuardedWrite {
+		return ExplainTo(op, r, "read the key; the write can still take effect while its condition holds")
+	}
+	return ExplainTo(op, r, "read the key, or repeat the write with the same idempotency key")
+}
+
+// ExplainTo is Explain for a protocol with other advice for writes whose outcome is unknown.
+func ExplainTo(op core.Op, r core.Result, ifUnknown string) string {
+	if IsGuarded(op) {
+		return explainGuarded(op, r, ifUnknown)
+	}
+	if r.Code == core.CodeSetTooLarge && (op == core.OpUpdate || op == core.OpRestore) {
+		return fmt.Sprintf("a set or map can have at most %d members or fields, and a key at most %d MiB; "+
+			"remove some of its data, or divide it among several keys", types.MaxFields, id.MaxSetBytes>>20)
+	}
+	message := r.Code.Info().Message
+	if !strings.Contains(message, "{") {
+		return message
+	}
+	verb := "answered"
+	if op.IsWrite() {
+		verb = "acknowledged"
+	}
+	replicas := fmt.Sprintf("%d of %d replicas %s", r.Acknowledged, r.Required, verb)
+	if r.Required == 0 { // it is not known how many have
+		replicas = "no result"
+	}
+	return strings.NewReplacer(
+		"{replicas}", replicas,
+		"{outcome}", outcomeText(op, r.Outcome, ifUnknown),
+	).Replace(message)
+}
+
+// explainGuarded is ExplainTo for guarded keys, whose requests count no replicas.
+func explainGuarded(op core.Op, r core.Result, ifUnknown string) string {
+	message := r.Code.Info().Message
+	switch r.Code {
+	case core.CodeTimeout:
+		message = "a majority of the owners has not answered in time{outcome}"
+	case core.CodeQuorum:
+		message = core.CodeNoMajority.Info().Message
+	case core.CodeStorageFull:
+		message = "too few owners of the guarded key have space{outcome}"
+	case core.CodeWrongType:
+		message = "the guarded key is a set or a map, which only Redis clients can read"
+	case core.CodeConditionFailed:
+		message = explainCondition(r.Guarded) + outcomeText(op, core.NotWritten, "")
+	default:
+		if r.Outcome == core.Unknown && !strings.Contains(message, "{outcome}") {
+			message += "{outcome}"
+		}
+	}
+	return strings.ReplaceAll(message, "{outcome}", outcomeText(op, r.Outcome, ifUnknown))
+}
+
+// explainCondition says what a guarded key has, for which a condition does not hold.
+func explainCondition(present *core.GuardedValue) string {
+	if present == nil || !present.Exists() {
+		return "the guarded key does not exist"
+	}
+	return fmt.Sprintf("the guarded key exists with version %d", present.Version)
+}
+
+// outcomeText returns a text about the outcome of a failed write.
+func outcomeText(op core.Op, o core.Outcome, ifUnknown string) string {
+	switch {
+	case !op.IsWrite():
+		return ""
+	case o == core.NotWritten:
+		return "; nothing was written"
+	}
+	return "; the outcome is unknown: " + ifUnknown
+}

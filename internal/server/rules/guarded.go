@@ -1,0 +1,81 @@
+package rules
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// IsGuarded reports whether an operation is about guarded keys.
+func IsGuarded(op core.Op) bool {
+	return op == core.OpGuardedGet || op == core.OpGuardedWrite || op == core.OpGuardedList
+}
+
+// DatabaseOf returns the database of guarded keys that a client has named, or a *Refused.
+func DatabaseOf(n uint64) (uint8, error) {
+	if n < 1 || n > core.MaxDatabase {
+		return 0, invalidDatabase(n)
+	}
+	return uint8(n), nil
+}
+
+func invalidDatabase(n any) error {
+	return Invalidf("the database is %d; guarded keys are in the databases 1 to %d", n, core.MaxDatabase)
+}
+
+// IfVersion returns a write whose condition is that the key has a version. A key that does not exist has the version 0.
+func IfVersion(version uint64) core.GuardedWrite {
+	if version == 0 {
+		return core.GuardedWrite{If: core.IfMissing}
+	}
+	return core.GuardedWrite{If: core.IfVersion, Version: version}
+}
+
+// SetGuardedValue makes w a put of a value that has a lifetime from now on, or returns a *Refused. With IfVersion the end
+// may be past: the write may keep the end of that version, and fails anyway if the version has ended.
+func SetGuardedValue(w *core.GuardedWrite, data []byte, l contract.Lifetime, now time.Time) error {
+	if w.If == core.IfVersion && l.Expires.Unix() > 0 && !l.Expires.After(now) {
+		now = l.Expires.Add(-1)
+	}
+	end, err := l.End(now)
+	if err != nil {
+		return Invalidf("%v", err)
+	}
+	w.Value = core.GuardedValue{Type: types.Value, Data: data, Expires: end, TTL: l.TTL}
+	return nil
+}
+
+// IsReadable reports whether clients other than those for Redis can read a guarded key: it is no set or map.
+func IsReadable(v *core.GuardedValue) bool { return v.Type == types.None || v.Type == types.Value }
+
+// AsValue returns the result of a request as clients other than those for Redis get it: a read of a guarded set or map
+// has CodeWrongType.
+func AsValue(op core.Op, r core.Result) core.Result {
+	if op == core.OpGuardedGet && r.Code == core.CodeOK && !IsReadable(r.Guarded) {
+		r.Code = core.CodeWrongType
+	}
+	return r
+}
+
+// GuardedTooLarge returns the *Refused for a value above the limit of guarded keys.
+func GuardedTooLarge() error {
+	return &Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("the value has more than %d bytes, the limit of a guarded key", core.MaxGuardedBytes)}
+}
+
+// checkGuarded refuses a large value, and the options of ordinary keys.
+func checkGuarded(q *core.Request) error {
+	switch o := &q.Options; {
+	case q.Size() > core.MaxGuardedBytes:
+		return GuardedTooLarge()
+	case o.R != 0 || o.W != 0 || o.Quorum != core.QuorumDefault || o.Repair != core.RepairBackground:
+		return Invalidf("r, w, quorum and repair do not apply to guarded keys; a majority of the owners decides each request")
+	case o.Overwrite || q.HasContext:
+		return Invalidf("contexts and overwrite do not apply to guarded keys, which have no siblings; use a condition with a version")
+	case !o.WriteID.IsZero():
+		return Invalidf("a write of a guarded key has no idempotency key; if its outcome is unknown, read the key")
+	}
+	return nil
+}

@@ -1,0 +1,311 @@
+package rules
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+const (
+	// MaxPageBytes and maxPageKeys limit the keys of a page. gRPC clients accept messages of 4 MiB.
+	MaxPageBytes = 2 << 20
+	maxPageKeys  = 1 << 15
+
+	// pageTime is the time after which a page ends, even if it has few keys. Half of the query's timeout
+	// also ends it, so that the requests that are under way can end.
+	pageTime = time.Second
+
+	// maxAhead limits the partitions that are read at the same time. So a cluster with few keys does not
+	// need a round trip for each partition.
+	maxAhead = 32
+)
+
+// KeysQuery asks for a page of the keys that exist. The caller has checked its Options and its Timeout.
+type KeysQuery struct {
+	// Database is 0 for ordinary keys, or that of guarded keys, to which Options do not apply.
+	Database uint8
+
+	Prefix []byte // of the keys; empty: all keys
+	Limit  int    // most keys of the page; 0: the node's limit, which also applies to higher ones
+	Cursor string // of the previous page; empty: the first page
+	// After is a key behind which the first page begins, and Partition is where it begins without one.
+	After     core.Key
+	Partition ring.Partition
+	Options   core.Options
+	Timeout   time.Duration
+	// Private keeps keys without the prefix out of the cursor, because the client may not see them. Then a page can
+	// take up to its timeout.
+	Private bool
+}
+
+// Op returns the operation of the query's requests.
+func (q *KeysQuery) Op() core.Op {
+	if q.Database != 0 {
+		return core.OpGuardedList
+	}
+	return core.OpList
+}
+
+// KeysPage is a page of keys, in no order. It may be empty although there are more.
+type KeysPage struct {
+	Keys   [][]byte
+	Cursor string // for the next page; empty: this is the last one
+}
+
+// Lister is ListKeys, or a function of a test.
+type Lister func(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Result, error)
+
+// ListKeys returns a page of keys. If the code of the result is not CodeOK, there is no page. A query
+// that is not valid returns a *Refused.
+func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Result, error) {
+	switch {
+	case len(q.Prefix) > id.MaxKeyBytes:
+		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; a key has at most %d", len(q.Prefix), id.MaxKeyBytes)
+	case q.Limit < 0:
+		return KeysPage{}, core.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
+	case q.Database > core.MaxDatabase:
+		return KeysPage{}, core.Result{}, invalidDatabase(q.Database)
+	}
+	st := b.Status()
+	l := st.Layouts.Reading()
+	if l == nil {
+		return KeysPage{}, core.Result{Code: core.CodeNotReady}, nil
+	}
+	at, err := parseCursor(&q, l)
+	if err != nil {
+		return KeysPage{}, core.Result{}, err
+	}
+	switch {
+	case q.Cursor != "":
+	case q.After.IsZero():
+		at.partition = q.Partition
+	default:
+		at = place{l.At(q.After.Position()), mark{q.After, q.Database}}
+	}
+	now := time.Now()
+	w := &walk{
+		backend: b, query: &q, layout: l, now: now.UnixNano(),
+		until: now.Add(min(pageTime, q.Timeout/2)), deadline: now.Add(q.Timeout),
+		room: room{keys: maxPageKeys, bytes: MaxPageBytes},
+	}
+	if q.Limit != 0 {
+		w.room.keys = min(q.Limit, maxPageKeys)
+	}
+	page, result := w.page(ctx, at)
+	return page, result, nil
+}
+
+// place is where a page continues: at the beginning of a partition, or behind one of its keys.
+type place struct {
+	partition ring.Partition
+	mark
+}
+
+// mark is the key behind which a list continues. It is zero at the beginning of a partition.
+type mark struct {
+	after core.Key
+	// database is that of the key. The guarded keys of all databases are stored together, so it may not be the listed one.
+	database uint8
+}
+
+func (m mark) equal(o mark) bool { return m.database == o.database && m.after.Equal(o.after) }
+
+// markAt returns the mark of a listed key.
+func (w *walk) markAt(key []byte) mark { return mark{core.NewKey(key), w.query.Database} }
+
+// walk reads a page, one partition after the other.
+type walk struct {
+	backend  Backend
+	query    *KeysQuery
+	layout   *ring.Layout // any one, because the number of partitions never changes
+	now      int64        // Unix nanoseconds; values that have ended before do not exist
+	until    time.Time    // when the page ends
+	deadline time.Time    // of all requests
+	room     room         // for further keys in the page
+	reading  sync.WaitGroup
+}
+
+// room is a number of keys, and their size.
+type room struct{ keys, bytes int }
+
+func (r room) isFull() bool { return r.keys <= 0 || r.bytes <= 0 }
+
+// take removes the room of a key.
+func (r *room) take(key []byte) { r.keys, r.bytes = r.keys-1, r.bytes-len(key) }
+
+// stretch is what was read of a partition.
+type stretch struct {
+	mark               // the last key that was read, if the partition has more
+	keys   [][]byte    // that exist
+	done   bool        // the partition has no more
+	result core.Result // of the latest request
+}
+
+// page returns the keys from a place on. If requests fail after others have succeeded, it returns a short
+// page, and the next one shows whether the reason lasts.
+func (w *walk) page(ctx context.Context, from place) (KeysPage, core.Result) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer w.reading.Wait()
+	defer cancel() // of what does not fit into the page
+	var (
+		out   KeysPage
+		ahead []<-chan stretch // of the next partitions
+		all   = w.room
+		at    = from
+	)
+	for read := 0; int(at.partition) < w.layout.Partitions(); read++ {
+		for n := w.ahead(all, read); len(ahead) < n && int(at.partition)+len(ahead) < w.layout.Partitions(); {
+			one := at
+			if len(ahead) > 0 {
+				one = place{partition: at.partition + ring.Partition(len(ahead))}
+			}
+			ahead = append(ahead, w.begin(ctx, one))
+		}
+		if len(ahead) == 0 {
+			out.Cursor = at.cursor(w.layout, w.query)
+			break
+		}
+		s := <-ahead[0]
+		ahead = ahead[1:]
+		w.add(&out, &s)
+		if !s.done {
+			if s.result.Code != core.CodeOK && read == 0 && s.equal(from.mark) {
+				return KeysPage{}, s.result // nothing was read
+			}
+			at.mark = s.mark
+			out.Cursor = at.cursor(w.layout, w.query)
+			break
+		}
+		at = place{partition: at.partition + 1}
+	}
+	return out, core.Result{Code: core.CodeOK}
+}
+
+// ahead returns how many partitions to read at the same time: as many as probably fit into the page. It is 0
+// when the page ends.
+func (w *walk) ahead(all room, read int) int {
+	if read == 0 {
+		return 1 // nothing is known yet
+	}
+	if time.Now().After(w.until) {
+		return 0
+	}
+	n := maxAhead
+	if keys := all.keys - w.room.keys; keys > 0 {
+		n = min(n, w.room.keys*read/keys)
+	}
+	if bytes := all.bytes - w.room.bytes; bytes > 0 {
+		n = min(n, w.room.bytes*read/bytes)
+	}
+	return n
+}
+
+// add adds the keys of a stretch to the page. If they do not all fit, the stretch ends with the last one
+// that does, or at the beginning of its partition.
+func (w *walk) add(out *KeysPage, s *stretch) {
+	for i, key := range s.keys {
+		if w.room.isFull() {
+			s.done, s.mark = false, mark{}
+			if i > 0 {
+				s.mark = w.markAt(s.keys[i-1])
+			}
+			return
+		}
+		w.room.take(key)
+		out.Keys = append(out.Keys, key)
+	}
+}
+
+// begin starts to read a partition from a place on. The channel receives the result.
+func (w *walk) begin(ctx context.Context, at place) <-chan stretch {
+	out, left := make(chan stretch, 1), w.room
+	w.reading.Go(func() {
+		s := w.read(ctx, at, left)
+		if w.query.Private {
+			w.hide(&s, at)
+		}
+		out <- s
+	})
+	return out
+}
+
+// read reads a partition from a place on, until there is no room left or the time of the page is over.
+func (w *walk) read(ctx context.Context, at place, left room) stretch {
+	s := stretch{mark: at.mark}
+	first, last := w.layout.Range(at.partition)
+	for {
+		q := &core.Request{
+			Op: w.query.Op(), Range: &core.Range{First: first, Last: last},
+			List: &core.ListOptions{Prefix: w.query.Prefix, Limit: w.limit(left)},
+		}
+		had := len(s.keys)
+		if w.query.Database == 0 {
+			w.readOrdinary(ctx, q, &s)
+		} else {
+			w.readGuarded(ctx, q, &s)
+		}
+		for _, key := range s.keys[had:] {
+			left.take(key)
+		}
+		if s.result.Code != core.CodeOK || s.done || left.isFull() || !w.query.Private && time.Now().After(w.until) {
+			return s
+		}
+	}
+}
+
+// readOrdinary completes and executes a request for the ordinary keys that follow a stretch, and adds them to it.
+func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
+	q.Options, q.Range.After = w.query.Options, s.after
+	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != core.CodeOK {
+		return
+	}
+	page := s.result.Page
+	for i := range page.Items {
+		if it := &page.Items[i]; it.Set.Exists(w.now) {
+			s.keys = append(s.keys, it.Key.Bytes())
+		}
+	}
+	s.after, s.done = page.Through, page.Done
+}
+
+// readGuarded is readOrdinary for guarded keys.
+func (w *walk) readGuarded(ctx context.Context, q *core.Request, s *stretch) {
+	q.Guarded = &core.Guarded{Database: w.query.Database}
+	if !s.after.IsZero() {
+		q.Guarded.After = core.NewGuardedKey(s.database, s.after)
+	}
+	if s.result = w.backend.Do(ctx, q, time.Until(w.deadline)); s.result.Code != core.CodeOK {
+		return
+	}
+	page := s.result.GuardedPage
+	for i := range page.Items {
+		s.keys = append(s.keys, page.Items[i].Key.Bytes())
+	}
+	if s.done = page.Done; !page.Through.IsZero() {
+		s.mark = mark{core.NewKey(page.Through.Bytes()), page.Through.Database()}
+	}
+}
+
+// hide makes a stretch of a private list that began at a place end with a key that it has.
+func (w *walk) hide(s *stretch, from place) {
+	if s.done {
+		return
+	}
+	s.mark = from.mark
+	if n := len(s.keys); n > 0 {
+		s.mark = w.markAt(s.keys[n-1])
+	}
+}
+
+// limit returns the limit of a request. It is for the keys that nodes read, and most of them may lack
+// the prefix.
+func (w *walk) limit(left room) core.Limit {
+	if len(w.query.Prefix) > 0 {
+		return core.Limit{}
+	}
+	return core.Limit{Keys: left.keys}
+}

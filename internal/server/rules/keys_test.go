@@ -1,0 +1,290 @@
+package rules
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// lister is a backend with some keys. It answers lists with pages of random sizes.
+type lister struct {
+	status core.ClusterStatus
+	mu     sync.Mutex
+	rng    *rand.Rand
+	items  []core.Item // in the order of the store
+	fails  int         // the number of the request that fails; 0: none
+	asked  int         // requests so far
+	widest int         // most keys that a page has
+}
+
+func newLister(t testing.TB, partitions int, keys ...string) *lister {
+	t.Helper()
+	layout, err := ring.Form(partitions, 1, []ring.Member{{ID: "n1", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &lister{rng: rand.New(rand.NewPCG(1, 2)), widest: 20}
+	b.status = core.ClusterStatus{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{layout}, Phase: core.PhaseDone}}
+	for _, key := range keys {
+		b.items = append(b.items, core.Item{Key: core.NewKey(key), Set: setOf(version.Write{Data: []byte("v")})})
+	}
+	b.sort()
+	return b
+}
+
+// setOf returns the sibling set after one write.
+func setOf(w version.Write) version.Siblings {
+	set, _ := version.Siblings{}.Put(version.Clock{}, version.Actor{Node: "n1", Epoch: version.Epoch{Start: 7, Seq: 1}}, w)
+	return set
+}
+
+func (b *lister) Refuses(core.Op, core.Key) core.Code { return core.CodeOK }
+
+func (b *lister) Status() core.ClusterStatus { return b.status }
+
+func (b *lister) sort() {
+	slices.SortFunc(b.items, func(x, y core.Item) int { return x.Key.Compare(y.Key) })
+}
+
+func (b *lister) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.asked++; b.asked == b.fails {
+		return core.Result{Code: core.CodeQuorum, Acknowledged: 1, Required: 2}
+	}
+	o := q.List.Bounded()
+	left := min(o.Limit.Keys, 1+b.rng.IntN(b.widest))
+	page := &core.Page{Done: true}
+	for _, it := range b.items {
+		at := it.Key.Position()
+		switch {
+		case at < q.Range.First || at > q.Range.Last || q.Range.After.Compare(it.Key) >= 0:
+			continue
+		case left == 0:
+			page.Done = false
+			return core.Result{Code: core.CodeOK, Page: page}
+		case strings.HasPrefix(it.Key.String(), string(o.Prefix)):
+			page.Items = append(page.Items, it)
+		}
+		page.Through = it.Key
+		left--
+	}
+	return core.Result{Code: core.CodeOK, Page: page}
+}
+
+// all lists all pages, and checks their limits.
+func (b *lister) all(t *testing.T, prefix string, limit func() int) (keys []string, pages int) {
+	t.Helper()
+	for cursor := ""; ; {
+		q := KeysQuery{Prefix: []byte(prefix), Limit: limit(), Cursor: cursor, Timeout: time.Minute}
+		page, result, err := ListKeys(t.Context(), b, q)
+		if result.Code == core.CodeQuorum && b.fails > 0 {
+			continue // the first request of the page has failed, which happens once
+		}
+		if err != nil || result.Code != core.CodeOK {
+			t.Fatal(result, err)
+		}
+		if q.Limit > 0 && len(page.Keys) > q.Limit {
+			t.Fatalf("%d keys with the limit %d", len(page.Keys), q.Limit)
+		}
+		for _, key := range page.Keys {
+			keys = append(keys, string(key))
+		}
+		pages++
+		if cursor = page.Cursor; cursor == "" {
+			slices.Sort(keys)
+			return keys, pages
+		}
+	}
+}
+
+func someKeys(n int) (keys []string) {
+	for i := range n {
+		keys = append(keys, fmt.Sprint([]string{"a/", "b/"}[i%2], i))
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+func TestKeysAreListedOnce(t *testing.T) {
+	for partitions, n := range map[int]int{1: 500, 16: 1000, 1024: 100} {
+		keys := someKeys(n)
+		b := newLister(t, partitions, keys...)
+		for _, most := range []int{1, 10, 2 * n} {
+			got, _ := b.all(t, "", func() int { return 1 + b.rng.IntN(most) })
+			if !slices.Equal(got, keys) {
+				t.Errorf("%d partitions, limit up to %d: %d keys are listed, want each of %d once", partitions, most, len(got), n)
+			}
+		}
+		if got, _ := b.all(t, "b/", func() int { return 7 }); !slices.Equal(got, keys[n/2:]) {
+			t.Errorf("%d partitions: %d keys have the prefix; want %d", partitions, len(got), n/2)
+		}
+		if got, _ := b.all(t, "c", func() int { return 0 }); len(got) != 0 {
+			t.Errorf("%q have a prefix that no key has", got)
+		}
+		if got, pages := b.all(t, "", func() int { return 0 }); len(got) != n || pages != 1 {
+			t.Errorf("%d partitions: %d keys in %d pages; want one page", partitions, len(got), pages)
+		}
+	}
+}
+
+// A page has at most MaxPageBytes, so that it fits into a message.
+func TestPagesOfLongKeys(t *testing.T) {
+	var keys []string
+	for i := range 3 * MaxPageBytes / id.MaxKeyBytes {
+		keys = append(keys, fmt.Sprintf("%0*d", id.MaxKeyBytes, i))
+	}
+	b := newLister(t, 16, keys...)
+	b.widest = 500
+	got, pages := b.all(t, "", func() int { return 0 })
+	if !slices.Equal(got, keys) || pages < 3 || pages > 6 {
+		t.Errorf("%d of %d keys are listed in %d pages", len(got), len(keys), pages)
+	}
+}
+
+// Keys that are deleted or have ended are not listed.
+func TestListedKeysExist(t *testing.T) {
+	b := newLister(t, 4, "lives")
+	now := time.Now().UnixNano()
+	for key, w := range map[string]version.Write{
+		"deleted": {Tombstone: true}, "ended": {Data: []byte("v"), Expires: now}, "ends": {Data: []byte("v"), Expires: now + int64(time.Hour)},
+	} {
+		b.items = append(b.items, core.Item{Key: core.NewKey(key), Set: setOf(w)})
+	}
+	b.sort()
+	if got, _ := b.all(t, "", func() int { return 0 }); !slices.Equal(got, []string{"ends", "lives"}) {
+		t.Errorf("listed %q", got)
+	}
+}
+
+// A failure ends a page. Only one that nothing precedes is reported.
+func TestFailedLists(t *testing.T) {
+	keys := someKeys(300)
+	for fails := 2; fails < 40; fails++ {
+		b := newLister(t, 16, keys...)
+		b.fails = fails
+		if got, _ := b.all(t, "", func() int { return 150 }); !slices.Equal(got, keys) {
+			t.Errorf("request %d fails: %d keys are listed, want each of %d once", fails, len(got), len(keys))
+		}
+	}
+	b := newLister(t, 16, keys...)
+	b.fails = 1
+	if page, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != core.CodeQuorum || err != nil || len(page.Keys) != 0 {
+		t.Errorf("%+v %+v %v", page, result, err)
+	}
+	b.status = core.ClusterStatus{}
+	if _, result, err := ListKeys(t.Context(), b, KeysQuery{Timeout: time.Minute}); result.Code != core.CodeNotReady || err != nil {
+		t.Errorf("without a layout: %+v %v", result, err)
+	}
+}
+
+func query(cursor, prefix string) *KeysQuery {
+	return &KeysQuery{Cursor: cursor, Prefix: []byte(prefix)}
+}
+
+// A cursor names the same place for ever, and is never taken for another one.
+func TestCursors(t *testing.T) {
+	l := newLister(t, 8).status.Layouts.Live[0]
+	first, _ := l.Range(5)
+	for cursor, want := range map[string]place{
+		"AaAAAAAAAAAAM5hcPg":     {partition: 5},
+		"AUR3YlYt4UM0a2V50b6dvw": {partition: l.Partition([]byte("key")), mark: mark{after: core.NewKey("key")}},
+	} {
+		if got := want.cursor(l, query("", "k")); got != cursor {
+			t.Errorf("the cursor of %v is %s; want %s", want, got, cursor)
+		}
+		got, err := parseCursor(query(cursor, "k"), l)
+		if err != nil || got.partition != want.partition || !got.after.Equal(want.after) {
+			t.Errorf("%s is %v, %v", cursor, got, err)
+		}
+		for i := range len(cursor) {
+			changed := cursor[:i] + string(cursor[i]^1) + cursor[i+1:]
+			if got, err := parseCursor(query(changed, "k"), l); err == nil {
+				t.Errorf("%s, which was changed, is %v", changed, got)
+			}
+		}
+		if share := CursorShare(cursor); share < float64(first)/(1<<64)-0.5 || share >= 1 {
+			t.Errorf("%s is at %v", cursor, share)
+		}
+	}
+	if _, err := parseCursor(query("AaAAAAAAAAAAM5hcPg", "k"), newLister(t, 2).status.Layouts.Live[0]); err == nil {
+		t.Error("a cursor of a cluster with more partitions is accepted")
+	}
+	elsewhere := binary.BigEndian.AppendUint64([]byte{cursorFormat}, uint64(first))
+	elsewhere = append(elsewhere, "key"...)
+	forged := base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(elsewhere, cursorSum(elsewhere, query("", ""))))
+	if got, err := parseCursor(query(forged, ""), l); err == nil {
+		t.Errorf("a cursor with a key at another position is %v", got)
+	}
+	if CursorShare("") != 0 || CursorShare("x") != 0 {
+		t.Error("a text that is no cursor has a share")
+	}
+}
+
+// FuzzCursor checks that a cursor is refused, or names a place of the cluster that gives the same cursor.
+func FuzzCursor(f *testing.F) {
+	l := newLister(f, 8).status.Layouts.Live[0]
+	f.Add([]byte("\x01\xa0\x00\x00\x00\x00\x00\x00\x00"), "")
+	f.Add([]byte("\x01Dwb\x56-\xe1C4key"), "k")
+	f.Fuzz(func(t *testing.T, body []byte, prefix string) {
+		cursor := base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(body, cursorSum(body, query("", prefix))))
+		p, err := parseCursor(query(cursor, prefix), l)
+		if err != nil {
+			return
+		}
+		if again := p.cursor(l, query("", prefix)); int(p.partition) >= l.Partitions() || again != cursor {
+			t.Errorf("%s is %v, with the cursor %s", cursor, p, again)
+		}
+	})
+}
+
+// A private list has all keys with the prefix, and its cursors have no others.
+func TestPrivateCursors(t *testing.T) {
+	keys := someKeys(300)
+	b := newLister(t, 4, keys...)
+	for limit := 1; limit < 40; limit += 7 {
+		var got []string
+		for cursor := ""; len(got) == 0 || cursor != ""; {
+			q := KeysQuery{Prefix: []byte("a/"), Limit: limit, Cursor: cursor, Timeout: time.Minute, Private: true}
+			page, result, err := ListKeys(t.Context(), b, q)
+			if err != nil || result.Code != core.CodeOK {
+				t.Fatal(result, err)
+			}
+			for _, key := range page.Keys {
+				got = append(got, string(key))
+			}
+			if cursor = page.Cursor; cursor != "" {
+				if body, _, ok := decodeCursor(cursor); !ok || len(body) > cursorHead && !strings.HasPrefix(string(body[cursorHead:]), "a/") {
+					t.Fatalf("a cursor has %q", body)
+				}
+			}
+		}
+		slices.Sort(got)
+		want := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.HasPrefix(key, "a/") })
+		if !slices.Equal(got, want) {
+			t.Errorf("with the limit %d the list has %d keys, want %d", limit, len(got), len(want))
+		}
+	}
+}
+
+// A private list that finds nothing in time fails, because its cursor would stay the same for ever.
+func TestPrivateListInTime(t *testing.T) {
+	b := newLister(t, 1, "b/1", "b/2", "b/3")
+	b.widest, b.fails = 1, 3
+	_, result, err := ListKeys(t.Context(), b, KeysQuery{Prefix: []byte("a/"), Timeout: time.Minute, Private: true})
+	if err != nil || result.Code != core.CodeQuorum {
+		t.Errorf("the list ends with %v, %v", result.Code, err)
+	}
+}

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package framed
-
-import "net"
-
-// delayAcks returns a function that does nothing, because this system has no such option.
-func delayAcks(net.Conn) func() { return func() {} }

@@ -1,0 +1,95 @@
+package released
+
+import (
+	"context"
+	_ "embed" // for latest.txt
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	compiled "github.com/dynamo-kv/dynamo/test/internal/program"
+)
+
+// FirstCommit is the commit of the first release.
+const FirstCommit = "b9af4daa0f9bd7dfe3f68b385729a5bdadc20b52"
+
+// SecondCommit is the commit of the second release, which is the last one without guarded keys.
+const SecondCommit = "d80f058eaea7103fcd974b8b9da7098d23cd2383"
+
+//go:embed latest.txt
+var latest string
+
+// LatestCommit returns the commit of the latest release. `make released` writes it to latest.txt.
+func LatestCommit() string { return strings.TrimSpace(latest) }
+
+// Short returns the short form of a commit, which names files and folders of a release.
+func Short(commit string) string { return commit[:8] }
+
+// Source writes the source of a release into a folder. It comes from the history of this
+// repository.
+func Source(ctx context.Context, commit, folder string) error {
+	top, err := compiled.Git(ctx, "rev-parse", "--show-toplevel")
+	if err != nil {
+		return fmt.Errorf("building a release needs the git history of this repository: %w", err)
+	}
+	root := strings.TrimSpace(top)
+	if _, err := compiled.Git(ctx, "-C", root, "cat-file", "-e", commit+"^{commit}"); err != nil {
+		return fmt.Errorf("this clone lacks commit %s of a release; run `git fetch --unshallow`: %w", Short(commit), err)
+	}
+	archive, err := compiled.Git(ctx, "-C", root, "archive", "--format=tar", commit)
+	if err != nil {
+		return err
+	}
+	return extract(strings.NewReader(archive), folder)
+}
+
+// Build builds the program of a release in an existing folder and returns its path. The source is
+// in the folder that SourceIn returns.
+func Build(ctx context.Context, commit, folder string) (program string, err error) {
+	source := SourceIn(folder, commit)
+	if err := Source(ctx, commit, source); err != nil {
+		return "", err
+	}
+	program = filepath.Join(folder, "dynamo-"+Short(commit))
+	_, err = compiled.Go(ctx, source, "build", "-o", program, "./cmd/dynamo")
+	return program, err
+}
+
+// SourceIn returns where Build puts the source of a release.
+func SourceIn(folder, commit string) string { return filepath.Join(folder, "source-"+Short(commit)) }
+
+// HasGroups reports whether a source has its packages in groups such as internal/model. Older releases have them
+// directly below internal.
+func HasGroups(source string) bool {
+	_, err := os.Stat(filepath.Join(source, "internal", "model"))
+	return err == nil
+}
+
+// Cached returns the program of a release. It builds it once on a machine, and keeps it in the cache of
+// the user.
+func Cached(ctx context.Context, commit string) (program string, err error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	releases := filepath.Join(cache, "dynamo", "releases")
+	program = filepath.Join(releases, Short(commit))
+	if _, err := os.Stat(program); err == nil {
+		return program, nil
+	}
+	if err := os.MkdirAll(releases, 0o700); err != nil {
+		return "", err
+	}
+	folder, err := os.MkdirTemp(releases, "build")
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	built, err := Build(ctx, commit, folder)
+	if err != nil {
+		return "", err
+	}
+	return program, os.Rename(built, program)
+}
