@@ -238,7 +238,8 @@ func (cs *calls) refused(now core.Now, p *peer, why core.Refusal, stamp core.Sta
 	cs.c.caller.Refused(&p.call)
 }
 
-// failed notes that a peer was not sent a question, or has not answered it. Fallbacks vote for it at once.
+// failed notes that a peer was not sent a question, or has not answered it. The call may be repeated, but a sloppy
+// request that lacks votes asks a fallback without waiting for that.
 func (cs *calls) failed(now core.Now, p *peer, why peercall.Reason, deadline time.Duration, out *core.Out) {
 	invariant.Check(p.State == quorum.Asked, "only an open call fails")
 	p.State, p.Missed = quorum.Failed, true

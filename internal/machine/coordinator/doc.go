@@ -52,8 +52,9 @@
 // # Layout changes
 //
 // While two layouts are live, a write needs W votes in each, and goes to the owners of both. A new owner may be a fallback
-// in the old layout, and an old one in the new layout. A replica with a newer layout refuses; the request waits for the view
-// that Control fetches, and goes on by it. What nodes have acknowledged stays valid. A read needs a quorum only in the layout
+// in the old layout, and an old one in the new layout. A node with a newer layout refuses (node.Shard.deliverRequest); the
+// request waits for the view that Control fetches, and goes on by it.
+// What nodes have acknowledged stays valid. A read needs a quorum only in the layout
 // that reads use, and starts over if that changes.
 //
 // # Order of owners

@@ -49,8 +49,8 @@ func (r *request) mayStandIn(live []*ring.Layout, n id.Node) bool {
 	if r.minted && n == r.c.shard.Self {
 		return false // it has the write
 	}
-	foreign := slices.ContainsFunc(live, func(l *ring.Layout) bool { return !l.Owns(n, r.partition) })
-	return foreign && r.calls.fallback(n) == nil && !slices.Contains(r.fallbacks.nodes, n) && !r.lacksSpace(n)
+	isNoOwner := slices.ContainsFunc(live, func(l *ring.Layout) bool { return !l.Owns(n, r.partition) })
+	return isNoOwner && r.calls.fallback(n) == nil && !slices.Contains(r.fallbacks.nodes, n) && !r.lacksSpace(n)
 }
 
 // takeFallback returns the next fallback in l.

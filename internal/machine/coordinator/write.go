@@ -220,7 +220,7 @@ func (w *writing) settle(now core.Now, out *core.Out) outcome {
 	invariant.Require(verdict == quorum.Lost || r.hasEnough(votes), "a write is acknowledged only with enough votes")
 	r.c.countQuorum(core.QuorumWrite, verdict, votes)
 	r.answer(now, w.result(verdict, votes), out)
-	if verdict == quorum.Lost || votes.Missing() > 0 { // the markers must not wait for nodes that cannot be reached
+	if verdict == quorum.Lost || votes.Missing() > 0 { // a reduced quorum: the markers must not wait for unreachable nodes
 		return w.end(now, out)
 	}
 	return w.awaitRest(now, out)
@@ -300,11 +300,19 @@ func (w *writing) askSkipped(now core.Now, out *core.Out) (found bool) {
 }
 
 // end ends a write that was answered. Each owner that may have missed it, and for which no fallback has it, gets a
-// marker, so that it is sent the write later. What an owner missed of the key before comes with it.
+// marker, so that it is sent the whole set of the key later.
 func (w *writing) end(now core.Now, out *core.Out) outcome {
 	r, c := w.r, w.r.c
 	invariant.Check(r.minted && r.replied, "a write leaves markers after it was stored and answered")
-	switch missed := w.settleHints(out); {
+	var missed []id.Node
+	for owner := range w.otherOwners {
+		if r.stateOf(owner) != quorum.Done {
+			missed = w.addMissed(missed, owner)
+		} else if c.local.HintsFor(r.Key, owner) {
+			c.local.RemoveHint(r.Key, owner, w.set, out)
+		}
+	}
+	switch {
 	case len(missed) == 0, bug.On(bug.NoMarkers):
 	case c.view.Leaving && !c.view.Layouts.Owns(c.shard.Self, r.partition):
 		// This node gives its copy to all owners. It must not store anything else, because it may be stopped.
@@ -318,29 +326,25 @@ func (w *writing) end(now core.Now, out *core.Out) outcome {
 	return then(finish)
 }
 
-// settleHints removes this node's hints of the key for the owners that have the set. It returns the owners for which
-// no other node has it.
-func (w *writing) settleHints(out *core.Out) (missed []id.Node) {
-	r, c := w.r, w.r.c
+// otherOwners yields the owners in all live layouts, without this node.
+func (w *writing) otherOwners(yield func(id.Node) bool) {
+	r := w.r
 	live := r.layouts()
 	for i, l := range live {
 		for _, owner := range l.Owners(r.partition) {
-			switch {
-			case owner == c.shard.Self, i > 0 && live[0].Owns(owner, r.partition):
-			case r.stateOf(owner) == quorum.Done:
-				if c.local.HintsFor(r.Key, owner) {
-					c.local.RemoveHint(r.Key, owner, w.set, out)
-				}
-			case r.calls.first(func(p *peer) bool { return p.For == owner && p.State == quorum.Done }) == nil:
-				missed = w.addMissed(missed, owner)
+			seen := i > 0 && live[0].Owns(owner, r.partition)
+			if owner != r.c.shard.Self && !seen && !yield(owner) {
+				return
 			}
 		}
 	}
-	return missed
 }
 
-// addMissed adds an owner that gets a marker. Another site gets one for all its owners.
+// addMissed adds an owner that gets a marker, unless a fallback has the write for it. Another site gets one for all its owners.
 func (w *writing) addMissed(missed []id.Node, owner id.Node) []id.Node {
+	if w.r.calls.first(func(p *peer) bool { return p.For == owner && p.State == quorum.Done }) != nil {
+		return missed
+	}
 	view := w.r.c.view
 	if site := view.FindSiteOwner(owner); site != nil && !view.Layouts.Owns(owner, w.r.partition) {
 		owner = site.Owner
