@@ -37,7 +37,7 @@ func TestUncomparedClock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, "a", 3)
 			b.clockView(core.ClockUnknown)
-			b.submit(b.ending(time.Minute))
+			b.submit(b.ending())
 			if c.then(b); c.want == core.CodeOK {
 				b.take("b")
 			} else if r := b.result(); r.Code != c.want || r.Outcome != core.NotWritten {

@@ -17,22 +17,23 @@ func (b *bench) expiryView() {
 	b.setView(&v)
 }
 
-func (b *bench) ending(after time.Duration) core.Request {
+// ending returns a put that expires in a minute.
+func (b *bench) ending() core.Request {
 	r := b.put(true)
-	r.Options.Expires = int64(b.now.Wall + after)
+	r.Options.Expires = int64(b.now.Wall + time.Minute)
 	return r
 }
 
 func TestExpiryNeedsAllMembers(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.submit(b.ending(time.Minute))
+	b.submit(b.ending())
 	if r := b.result(); r.Code != core.CodeUnsupported || r.Outcome != core.NotWritten || b.NeedsFormat() != 0 {
 		t.Errorf("with an older member: %+v", r)
 	}
 	v := *b.Coordinator.view
 	v.Possible, v.Peers = core.FormatExpiry, nil
 	b.setView(&v)
-	b.submit(b.ending(time.Minute))
+	b.submit(b.ending())
 	if b.silent(); b.NeedsFormat() == 0 || len(b.sent) > 0 {
 		t.Error("the write does not wait until the members agree")
 	}
@@ -45,7 +46,7 @@ func TestExpiryNeedsAllMembers(t *testing.T) {
 	for format, want := range map[core.Format]core.Code{core.FormatReleased: core.CodeUnsupported, core.FormatExpiry: core.CodeTimeout} {
 		v.Format = format
 		b.setView(&v)
-		b.submit(b.ending(time.Minute))
+		b.submit(b.ending())
 		b.pass(5 * time.Second)
 		if r := b.result(); r.Code != want || r.Outcome != core.NotWritten || b.NeedsFormat() != 0 {
 			t.Errorf("without an agreement in time, and with the format %d: %+v", format, r)
@@ -57,7 +58,7 @@ func TestExpiryNeedsAllMembers(t *testing.T) {
 func TestGetAfterTheEnd(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.expiryView()
-	put := b.ending(time.Minute)
+	put := b.ending()
 	b.submit(put)
 	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
