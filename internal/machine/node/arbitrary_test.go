@@ -42,6 +42,30 @@ func TestArbitraryInputsBreakNoInvariant(t *testing.T) {
 	}
 }
 
+// An Accepted has no state, so a majority of them does not answer the first question of a round.
+func TestAcceptedIsNoPromise(t *testing.T) {
+	c := newChaos(t, 0)
+	n := c.nodes[0]
+	v := *n.view
+	v.Peers = slices.Clone(v.Peers)
+	for i := range v.Peers {
+		v.Peers[i].Status = core.Suspected // so that this node is the proposer
+	}
+	var out, later core.Out
+	n.SetView(c.now, &v, &out)
+	out.Reset()
+	n.Submit(c.now, &core.Request{
+		Op: core.OpGuardedGet, Key: c.key(), Deadline: c.now.Mono + time.Second, Guarded: &core.Guarded{Database: core.DefaultDatabase},
+	}, &out)
+	for _, e := range out.Sends {
+		answer := stableView(e.To, v.ReadLayout()).Answer(&e, c.now.Mono+time.Second, &core.Accepted{Disk: 1, Granted: true})
+		n.Deliver(c.now, &answer, &later)
+	}
+	if len(out.Sends) < 2 || len(later.Replies) > 0 {
+		t.Errorf("%d owners were asked, and the client gets %+v; want a majority, and no answer", len(out.Sends), later.Replies)
+	}
+}
+
 // chaos is a cluster without Control, whose network, disks and views follow a random generator.
 type chaos struct {
 	*rand.Rand
