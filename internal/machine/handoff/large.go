@@ -26,8 +26,8 @@ const (
 	maxLargeSends = 8
 
 	// largeReqSlot is the slot of all large sets in a core.ReqID. The slots below it are for
-	// small hints.
-	largeReqSlot = hintReqSlot + hintWindow
+	// small hints, of which a window has one for each key and owner.
+	largeReqSlot = core.MaxSlots - 1
 )
 
 // largeKey is a key whose set is large and must be sent to its owners. Only one large set at a

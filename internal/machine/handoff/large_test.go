@@ -2,6 +2,7 @@ package handoff
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -337,5 +338,42 @@ func TestLargeUnownedKeysOverSlowLink(t *testing.T) {
 	}
 	if len(l.large) != 9 || l.small[len(l.small)-1] > l.large[0] {
 		t.Errorf("%d large sets are sent; want 3 keys to 3 owners, the small ones first", len(l.large))
+	}
+}
+
+// TestSmallHintsAcknowledgeNoLargeOne checks that the answers to a window with more deliveries than keys count for their
+// own hints, and not for a large one whose message was lost.
+func TestSmallHintsAcknowledgeNoLargeOne(t *testing.T) {
+	f := newFallback(t)
+	f.storeHint([]byte("first"), setOf("a", "1"), "a") // so that windows and large sets get the same generation
+	f.tick(2 * time.Second)
+	f.answerAll(applied)
+	f.setStatus("a", core.Dead)
+	f.setStatus("b", core.Dead)
+	var keys []core.Key
+	for i := range 50 {
+		keys = append(keys, core.NewKey(f.key(i)))
+	}
+	slices.SortFunc(keys, core.Key.Compare)
+	f.storeHint(keys[0].Bytes(), setOf("a", strings.Repeat("x", id.LargeBytes+1)), "a")
+	for _, key := range keys[1:] {
+		f.storeHint(key.Bytes(), setOf("a", "1"), "a")
+		f.storeHint(key.Bytes(), setOf("a", "1"), "b")
+	}
+	f.peers[0].Status = core.Alive
+	f.setStatus("b", core.Alive)
+	f.tick(0)
+	f.tick(0)
+	if len(f.hints.window) <= hintWindow {
+		t.Fatalf("the window has only %d deliveries", len(f.hints.window))
+	}
+	f.answerAll(func(e core.Envelope) core.Message {
+		if e.Msg.(*core.Apply).Set.Size() > id.LargeBytes {
+			return nil
+		}
+		return applied(e)
+	})
+	if held, _ := f.replica.HoldsHint(keys[0], &f.out); !held || f.hintCount() != 1 {
+		t.Errorf("%d hints are left, and the large one among them: %t; want only that one", f.hintCount(), held)
 	}
 }
