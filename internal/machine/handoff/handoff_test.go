@@ -218,6 +218,45 @@ func TestPullRefusesKeysOfOtherPartitions(t *testing.T) {
 	}
 }
 
+// TestRefusedLateChunkEndsNoPull checks that a pull waits until its last chunk is durable, also if a late chunk of another
+// source is refused meanwhile.
+func TestRefusedLateChunkEndsNoPull(t *testing.T) {
+	old, next := layouts(t)
+	b := newBench(t, "d")
+	b.view(core.PhaseCopy, old, next)
+	p := gained(t, next)
+	var asked []core.Envelope
+	answerSecondSource := func(e core.Envelope) core.Message {
+		if e.Partition == p {
+			if asked = append(asked, e); len(asked) != 2 {
+				return nil
+			}
+		}
+		return emptyChunk(e)
+	}
+	for range 3 {
+		b.answerAll(answerSecondSource)
+		if len(asked) < 3 {
+			b.tick(chunkTimeout)
+		}
+	}
+	deliver := func(e core.Envelope, keyOf ring.Partition) {
+		chunk := &core.PullReply{Items: []core.Item{{Key: core.NewKey(keysIn(old, keyOf, 1)[0]), Set: setOf("a", "v")}}, Done: true}
+		b.Deliver(b.now, &core.Envelope{From: e.To, To: e.From, Req: e.Req, Reply: true, Msg: chunk}, &b.out)
+	}
+	deliver(asked[2], p)
+	deliver(asked[0], (p+1)%8)
+	b.now.Mono += retryPause
+	b.Tick(b.now, &b.out)
+	if len(b.pulls) != 1 {
+		t.Fatal("the pull has ended before its last chunk is durable")
+	}
+	b.collect()
+	if r := b.last(); r.Synced != next.Name() {
+		t.Errorf("when the chunk is durable: %+v", r)
+	}
+}
+
 func TestPullContinuesAfterFailures(t *testing.T) {
 	old, next := layouts(t)
 	b := newBench(t, "d")

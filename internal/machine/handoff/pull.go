@@ -111,6 +111,7 @@ func (h *Handoff) pullTimedOut(now core.Now, p *pull) {
 // is held until the chunk is durable here.
 func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 	invariant.Check(p.state == waiting && !p.call.Pending(), "a pull requests one chunk at a time")
+	invariant.Check(p.batch == 0, "a pull goes on only when its chunks are durable")
 	if !h.local.HasSpace() {
 		h.releaseSlot(now, p)
 		p.state, p.due = waiting, now.Mono+spacePause
@@ -218,11 +219,13 @@ func (h *Handoff) releaseSlot(now core.Now, p *pull) {
 }
 
 // tryNextSource makes the pull continue with its next source. Each source continues after its
-// own last key, because one source's whole partition is needed.
+// own last key, because one source's whole partition is needed. A chunk that was stored must become durable first.
 func (h *Handoff) tryNextSource(now core.Now, p *pull) {
 	h.releaseSlot(now, p)
 	p.sources = append(p.sources[1:], p.sources[0])
-	p.state, p.due = waiting, now.Mono+retryPause
+	if p.state != syncing {
+		p.state, p.due = waiting, now.Mono+retryPause
+	}
 }
 
 // findSource returns the pull and the index of the source that a request to a node was for. The pull is nil if
