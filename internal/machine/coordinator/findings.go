@@ -166,6 +166,9 @@ func (r *request) resultOfGet(now core.Now, t quorum.Tally) core.Result {
 	case 1:
 	default:
 		r.c.counters.Divergent++
+		if r.Options.Latest {
+			result.Set = types.OnlyNewest(result.Set)
+		}
 	}
 	return result
 }

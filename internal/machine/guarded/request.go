@@ -36,7 +36,8 @@ type request struct {
 	m         *Machine
 	key       core.GuardedKey
 	partition ring.Partition
-	serial    uint64        // of a write
+	serial    uint64        // of a write; of its first try if it only sets the expiry
+	try       uint64        // how often a write that only sets the expiry has lost
 	clock     time.Duration // the wall time at which Mono was 0, when its end was computed
 	began     time.Duration // Mono
 
@@ -89,6 +90,9 @@ func (m *Machine) Submit(now core.Now, q *core.Request, out *core.Out) {
 		if m.clients++; q.Op.IsWrite() {
 			m.serial++
 			r.serial, m.open[string(r.key.Data())] = m.serial, append(m.open[string(r.key.Data())], m.serial)
+			if q.Options.OnlyExpiry {
+				r.beginExpiry()
+			}
 		}
 		m.start(&r.ticket, r)
 		r.askNext(now, out)
@@ -137,7 +141,7 @@ func (r *request) askNext(now core.Now, out *core.Out) {
 func (r *request) message() *core.Propose {
 	message := &core.Propose{Key: r.key}
 	if r.Op.IsWrite() {
-		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial, r.m.open[string(r.key.Data())][0]
+		message.Write, message.Serial, message.Open = &r.Guarded.Write, r.serial+r.try, r.m.open[string(r.key.Data())][0]
 	}
 	invariant.Check(message.Open <= message.Serial, "a write that is sent does not count as ended")
 	return message
@@ -263,6 +267,8 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 
 func (r *request) answered(now core.Now, from id.Node, a *core.Proposed, out *core.Out) {
 	switch r.noteAnswer(from); {
+	case a.Code == core.CodeConditionFailed && r.Options.OnlyExpiry:
+		r.retryExpiry(now, &a.Value, out)
 	case a.Code == core.CodeOK || a.Code == core.CodeNotFound || a.Code == core.CodeConditionFailed:
 		r.m.usual += (min(now.Mono-r.began, maxPatience) - r.m.usual) / 16
 		r.end(a.Code, &a.Value, out)

@@ -148,6 +148,8 @@ const (
 	ChangeByWrongClock Bug = "change-by-wrong-clock"
 	// ReadByWrongClock: a node with a wrong clock decides by it whether a value has ended.
 	ReadByWrongClock Bug = "read-by-wrong-clock"
+	// ChangeDropsTTL: a change of a counter, set or map ignores its TTL.
+	ChangeDropsTTL Bug = "change-drops-ttl"
 	// EndWritesAgain: a change of the end writes the whole content again.
 	EndWritesAgain Bug = "end-writes-again"
 	// OneLife: a change of a missing key begins no new life.
@@ -296,6 +298,8 @@ const (
 	GuardedWallTTL Bug = "guarded-wall-ttl"
 	// GuardedOneAge: a value expires when one owner reports its age.
 	GuardedOneAge Bug = "guarded-one-age"
+	// GuardedExpiryOverwrites: a change of the expiry writes the value that it has read, although another write has come between.
+	GuardedExpiryOverwrites Bug = "guarded-expiry-overwrites"
 	// GuardedAgeAnew: the age of a value begins again when an owner accepts it again.
 	GuardedAgeAnew Bug = "guarded-age-anew"
 	// GuardedLateWrite: a write that was delayed in the network gets its time anew.

@@ -34,6 +34,9 @@ const (
 	// FormatAges adds guarded values that expire by their age, and the numbers of votes.
 	FormatAges Format = 10
 
+	// FormatChangeTTL adds changes of counters, sets and maps that also set when the key expires.
+	FormatChangeTTL Format = 11
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatAges
+	FormatNewest = FormatChangeTTL
 )

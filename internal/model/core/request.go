@@ -139,7 +139,14 @@ type Options struct {
 	Overwrite bool            // replace all that a quorum has stored
 	Repeat    Repeat          // of a write with a WriteID
 	WriteID   version.WriteID // if it is zero, the first node draws one
-	Expires   int64           // when the value of a put ends, in Unix nanoseconds; 0: never
+	// Expires is when the value of a put, or the key of an OpUpdate, expires, in Unix nanoseconds. 0 means never, but a
+	// change of a counter, set or map then keeps the expiry of its key.
+	Expires int64
+	// Latest has a get return only the newest sibling. The context still covers all of them.
+	Latest bool
+	// OnlyExpiry says that the request reads or sets the expiry of a key of any type. An OpGuardedWrite then keeps the
+	// value, has no condition, and ends with CodeNotFound if the key does not exist.
+	OnlyExpiry bool
 	// Previous has an overwrite read a quorum first, and return what it has replaced in Result.Set. An OpUpdate
 	// returns the key as it was before the change.
 	Previous bool
@@ -211,6 +218,8 @@ func sizeOf(value []byte, u *types.Update, r *Restore) int {
 // Format returns the format that all members must read before a write can begin.
 func (q *Request) Format() Format {
 	switch {
+	case q.Update != nil && q.Options.Expires != 0 && !q.Update.IsEnd():
+		return FormatChangeTTL
 	case q.Op == OpUpdate, q.Op == OpRestore && q.Options.Typed, q.Options.Previous:
 		return FormatTypes
 	case q.Options.Expires != 0 || q.Op == OpRestore:

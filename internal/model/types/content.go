@@ -142,6 +142,14 @@ func Newest(values version.Siblings) (newest *version.Version) {
 	return newest
 }
 
+// OnlyNewest returns values without all siblings but the newest one. The clock still covers them.
+func OnlyNewest(values version.Siblings) version.Siblings {
+	if v := Newest(values); v != nil && len(values.Versions) > 1 {
+		values.Versions = []version.Version{*v}
+	}
+	return values
+}
+
 // isNewer says which of two versions is shown if both are a value of the same field. All nodes choose the same.
 func isNewer(v, than *version.Version) bool {
 	if v.Timestamp != than.Timestamp {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -53,6 +54,12 @@ type Update struct {
 func (u *Update) Counts() bool {
 	return slices.ContainsFunc(u.Changes, func(c Change) bool { return c.Action == Add })
 }
+
+// IsEnd reports whether the update only sets when the key ends.
+func (u *Update) IsEnd() bool { return u.Changes[0].Action == End }
+
+// EndUpdate returns the update that sets when a key of any type ends.
+func EndUpdate() *Update { return &Update{Changes: []Change{{Action: End}}} }
 
 // Encode returns the encoding: the type (1 byte), the number of changes, and for each change its action (1 byte),
 // field, value and number.
@@ -137,7 +144,7 @@ type Stamp struct {
 	ID      version.WriteID
 	Actor   version.Actor
 	Wall    int64 // Unix nanoseconds
-	Expires int64 // when the key ends, of an update with End; 0: never
+	Expires int64 // when the key ends; 0: never in an update with End, and as before in the others
 	// Lives says that all members read named lives, and ends that are versions of their own.
 	Lives bool
 	// Unsure says that the clock was not compared with others. What has ended by it is not replaced.
@@ -160,15 +167,27 @@ type Result struct {
 // Apply applies the update to the versions of a key. If it returns another code than CodeOK, nothing has changed.
 // An update without an effect, such as the removal of a missing field, creates no version.
 func (u *Update) Apply(set version.Siblings, s Stamp) (Result, contract.Code) {
+	s.Lives = s.Lives || set.HasLives() // another node may have heard of the agreement first
+	if u.IsEnd() {
+		return end(set, s), contract.CodeOK
+	}
+	r, code := u.changeFields(set, s)
+	if code != contract.CodeOK || s.Expires == 0 || bug.On(bug.ChangeDropsTTL) {
+		return r, code
+	}
+	if ended := end(r.Set, s); ended.Number > 0 {
+		r.Set, r.Delta = ended.Set, ended.Delta
+	}
+	return r, code
+}
+
+// changeFields applies the changes of members, fields and numbers, and keeps the end of the key.
+func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.Code) {
 	last := make(map[string]int, len(u.Changes)) // the last change of each field counts
 	for i := range u.Changes {
 		last[string(u.Changes[i].Field)] = i
 	}
 	wants := func(name []byte) bool { _, found := last[string(name)]; return found }
-	s.Lives = s.Lives || set.HasLives() // another node may have heard of the agreement first
-	if u.Changes[0].Action == End {
-		return end(set, s), contract.CodeOK
-	}
 	w := writer{set: set, stamp: s, content: read(set, s.Wall, u.Type, wants)}
 	if w.content.typ != u.Type {
 		return Result{}, contract.CodeWrongType
@@ -204,11 +223,11 @@ func (u *Update) Repeated(set version.Siblings, written version.WriteID, at int6
 		}
 		return number
 	}
-	if u.Changes[0].Action == End {
+	if u.IsEnd() {
 		return 1
 	}
 	for i := range set.Versions {
-		if set.Versions[i].WriteID == written {
+		if v := &set.Versions[i]; v.WriteID == written && v.Kind != version.End {
 			number++
 		}
 	}

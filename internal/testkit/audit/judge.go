@@ -33,6 +33,8 @@ type Change struct {
 	// SetsEnd says that the write sets when the key ends: what it adds itself or, if it adds nothing, what it finds.
 	SetsEnd bool
 	End     time.Duration // 0: never
+	// ThenEnd is the end that a change of a counter, set or map gives to the whole key in the same step; 0: none.
+	ThenEnd time.Duration
 }
 
 // Item is a member of a set, or a number in a field of a map or in a value, whose field is empty. Each number is a digit
@@ -58,6 +60,9 @@ func (c *Change) String() string {
 	if c.SetsEnd {
 		_, _ = fmt.Fprintf(&s, " ends at %v,", c.End)
 	}
+	if c.ThenEnd != 0 {
+		_, _ = fmt.Fprintf(&s, " then lets all end at %v,", c.ThenEnd)
+	}
 	s.WriteString(" has found")
 	if c.OnlySeen {
 		s.WriteString(" only")
@@ -78,6 +83,8 @@ type Judge struct {
 	Changes []*Change
 	// ClockError is by how much earlier or later than its end a value may end.
 	ClockError time.Duration
+	// OnlyNewest says that the reader sees only the newest of several siblings.
+	OnlyNewest bool
 	// EarlierEnds counts the removals that Check has not insisted on, because they may have found the key ended.
 	EarlierEnds uint64
 }
@@ -88,11 +95,12 @@ func (j *Judge) Check(now time.Duration, certain Set, typ types.Type, fields []t
 	failf := func(promise, format string, args ...any) {
 		problems = append(problems, Problem{Promise: promise, Detail: fmt.Sprintf(format, args...)})
 	}
-	v := verdicts{Judge: j, now: now, certain: certain}
-	for i := range j.Changes {
+	v := verdicts{Judge: j, now: now}
+	v.Changes, v.certain = withEnds(j.Changes, certain)
+	for i := range v.Changes {
 		v.gone = append(v.gone, v.whyEnded(i))
 	}
-	for i, c := range j.Changes {
+	for i, c := range v.Changes {
 		for n := range c.Adds {
 			item := &c.Adds[n]
 			times := countShown(c.Type, item, typ, fields)
@@ -115,6 +123,41 @@ func (j *Judge) Check(now time.Duration, certain Set, typ types.Type, fields []t
 		}
 	}
 	return problems
+}
+
+// withEnds appends a change that only sets the end for each change with ThenEnd. Both have found each other, and whoever has
+// found the first one has found the second one too.
+func withEnds(changes []*Change, certain Set) ([]*Change, Set) {
+	var first []int // the index of each change with ThenEnd
+	for i, c := range changes {
+		if c.ThenEnd != 0 {
+			first = append(first, i)
+		}
+	}
+	both := func(s Set) (out Set) {
+		out.AddAll(s)
+		for n, i := range first {
+			if s.Has(i) {
+				out.Add(len(changes) + n)
+			}
+		}
+		return out
+	}
+	all := make([]*Change, 0, len(changes)+len(first))
+	for _, c := range changes {
+		copied := *c
+		copied.Seen, copied.Partly = both(c.Seen), both(c.Partly)
+		all = append(all, &copied)
+	}
+	for _, i := range first {
+		c := all[i]
+		end := &Change{Number: c.Number, Outcome: c.Outcome, Began: c.Began, Ended: c.Ended, Partly: c.Partly, SetsEnd: true, End: c.ThenEnd}
+		end.Seen.AddAll(c.Seen)
+		end.Seen.Add(i)
+		c.Seen.Add(len(all))
+		all = append(all, end)
+	}
+	return all, both(certain)
 }
 
 // String describes the item.
@@ -150,6 +193,7 @@ func countShown(as types.Type, item *Item, typ types.Type, fields []types.Field)
 // verdicts is what the judge knows about the changes at a time.
 type verdicts struct {
 	*Judge
+	Changes []*Change // see withEnds
 	now     time.Duration
 	certain Set
 	gone    []string // by index: why all that the change has added is gone; empty: it may be there
@@ -199,7 +243,7 @@ func (v *verdicts) mayMiss(i int, item *Item) bool {
 	if v.mayHaveEnded(i) || v.mayBeRemovedHidden(i) {
 		return true
 	}
-	siblings := c.Type == types.Value && !v.hasSums()
+	siblings := c.Type == types.Value && !v.hasSums() && !v.OnlyNewest
 	for n, o := range v.Changes {
 		if n == i || o.Outcome == NotWritten {
 			continue

@@ -63,6 +63,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.OverwriteOwnCopy, 300, []string{"stays gone"}, []uint64{20}},
 		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{23}},
 		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{22}},
+		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, nil},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
@@ -144,6 +145,7 @@ func guardedBugs() []seeded {
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
 		{bug.GuardedWipedDisk, 40, linearizable, []uint64{29}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
+		{bug.GuardedExpiryOverwrites, 20, linearizable, nil},
 	}
 }
 

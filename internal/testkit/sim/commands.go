@@ -48,6 +48,7 @@ func commands() []command {
 	values := []keyKind{plainKey, counterKey}
 	return []command{
 		{"Get", 6, nil, func(d *drawing) *operation { return d.c.get(d.w, d.k) }},
+		{"Get the latest", 2, values, (*drawing).getLatest},
 		{"Fields", 6, nil, (*drawing).read},
 		{"Keys", 1, nil, (*drawing).list},
 		{"Put", 2, value, func(d *drawing) *operation { return d.put(nil, 0) }},
@@ -73,6 +74,13 @@ func commands() []command {
 		{"HSET", 6, hash, (*drawing).putFields},
 		{"HINCRBY", 8, []keyKind{countersKey}, func(d *drawing) *operation { return d.add(types.Map, d.field()) }},
 		{"HDEL", 3, hash, func(d *drawing) *operation { return d.removeFields(types.Map) }},
+		{"Add with a TTL", 2, counter, func(d *drawing) *operation { return d.withEnd(d.add(types.Value, "")) }},
+		{"Add members with a TTL", 2, set, func(d *drawing) *operation { return d.withEnd(d.addMembers()) }},
+		{"Remove members with a TTL", 1, set, func(d *drawing) *operation { return d.withEnd(d.removeFields(types.Set)) }},
+		{"Put fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withEnd(d.putFields()) }},
+		{"Add to a field with a TTL", 1, []keyKind{countersKey}, func(d *drawing) *operation { return d.withEnd(d.add(types.Map, d.field())) }},
+		{"Remove fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withEnd(d.removeFields(types.Map)) }},
+		{"Set the expiry", 1, nil, func(d *drawing) *operation { return d.end(pick(d.rng, d.drawEnd(), 0), false) }},
 		{"EXPIRE", 2, nil, func(d *drawing) *operation {
 			return d.after(d.read(), d.ifExists(func() *operation { return d.end(d.drawEnd(), false) }))
 		}},
@@ -177,6 +185,12 @@ const farEnd = 3 * time.Hour
 func (d *drawing) read() *operation {
 	o := d.c.get(d.w, d.k)
 	o.options.Typed = true
+	return o
+}
+
+func (d *drawing) getLatest() *operation {
+	o := d.c.get(d.w, d.k)
+	o.options.Latest = true
 	return o
 }
 
@@ -368,6 +382,15 @@ func (d *drawing) removeFields(typ types.Type) *operation {
 		changes = append(changes, types.Change{Action: types.Remove, Field: []byte(name)})
 	}
 	return d.update(change, typ, changes...)
+}
+
+// withEnd makes a change of a counter, set or map, which may be nil, also set when the key ends.
+func (d *drawing) withEnd(o *operation) *operation {
+	if o != nil {
+		o.write.change.ThenEnd = d.drawEnd()
+		o.options.Expires = expiresOf(o.write.change.ThenEnd)
+	}
+	return o
 }
 
 // end sets when the key ends.

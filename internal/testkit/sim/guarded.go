@@ -129,6 +129,7 @@ type guardedCall struct {
 	gen             uint32
 	began, deadline time.Duration
 	ended           time.Duration // 0: the client still waits
+	onlyExpiry      bool          // the write keeps the value
 	answered        bool
 	failed          bool                  // the node has answered without a result
 	copies          map[*core.Propose]int // how often each message with the write has arrived, minus 1
@@ -217,6 +218,8 @@ func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen core.GuardedVa
 		call.op = core.OpGuardedGet
 	case n < 28:
 		call.op = core.OpGuardedList
+	case n < 34 && k.ends:
+		call.onlyExpiry, call.write.If = true, core.IfExists
 	case n < 48:
 		call.write = core.GuardedWrite{If: core.IfMissing, Value: value}
 	case n < 68:
@@ -229,8 +232,8 @@ func (g *guardedRun) drawCall(rng *rand.Rand, k *guardedKey, seen core.GuardedVa
 		call.write = core.GuardedWrite{If: pick(rng, core.Always, core.IfExists)}
 	}
 	switch w := &call.write; {
-	case !w.Value.Exists():
-	case rng.IntN(2000) == 0: // as a restore does
+	case !w.Value.Exists() && !call.onlyExpiry:
+	case !call.onlyExpiry && rng.IntN(2000) == 0: // as a restore does
 		w.Above = seen.Version
 	case w.If == core.IfVersion && seen.Expires != 0 && rng.IntN(2) == 0:
 		w.Value.Expires = seen.Expires
@@ -265,7 +268,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 		}
 		q := &core.Request{
 			Req: core.ReqID(number), Op: call.op, Key: call.key.name, Guarded: &core.Guarded{Database: call.key.database, Write: call.write},
-			Arrived: w.mono(p), Deadline: w.mono(p) + timeout,
+			Options: core.Options{OnlyExpiry: call.onlyExpiry}, Arrived: w.mono(p), Deadline: w.mono(p) + timeout,
 		}
 		if call.op == core.OpGuardedList {
 			q.Range, q.List = &core.Range{First: q.Key.Position()}, &core.ListOptions{Data: true}
@@ -284,7 +287,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *core.Request) {
 	before, call := l.shard.GuardedSerial(), g.calls[q.Req]
 	l.shard.Submit(now, q, &l.out)
-	if serial := l.shard.GuardedSerial(); serial != before {
+	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {
 		g.sent[sentWrite{string(core.NewGuardedKey(q.Guarded.Database, q.Key).Data()), p.start, serial}] = call
 	}
 }

@@ -100,9 +100,9 @@ func (w *world) judgedChange(wr *write, final bool) *audit.Change {
 }
 
 // judge compares what is read of a mixed key with the writes of its clients. certain has the writes that the reader must
-// find. In the end, these are all that are acknowledged.
-func (h *history) judge(who string, k *keyHistory, final bool, certain audit.Set, typ types.Type, fields []types.Field) {
-	j := audit.Judge{ClockError: judgeError}
+// find. In the end, these are all that are acknowledged. With latest, the reader has asked for the newest sibling only.
+func (h *history) judge(who string, k *keyHistory, final, latest bool, certain audit.Set, typ types.Type, fields []types.Field) {
+	j := audit.Judge{ClockError: judgeError, OnlyNewest: latest}
 	if h.w.clocksMislead {
 		j.ClockError = year
 	}
@@ -175,7 +175,7 @@ func (h *history) judgeFinal(who string, k *keyHistory, final *version.Siblings)
 		return
 	}
 	typ, fields := contentOf(*final, int64(epoch+h.w.now))
-	h.judge(who, k, true, nil, typ, fields)
+	h.judge(who, k, true, false, nil, typ, fields)
 }
 
 // mixedGetDone checks a get of a mixed key.
@@ -188,7 +188,10 @@ func (h *history) mixedGetDone(o *operation, r *core.Result) {
 			found = k.writesOf(o.mustSee)
 		}
 		typ, fields := contentOf(r.Set, int64(epoch+h.w.now))
-		h.judge("a get", k, false, found, typ, fields)
+		h.judge("a get", k, false, o.options.Latest, found, typ, fields)
+	}
+	if o.options.Latest && len(r.Set.Live()) > 1 {
+		h.w.fail("latest", "a get of the latest value of %s returns %d siblings", k.key, len(r.Set.Live()))
 	}
 	h.checkCovered(o, r, covered)
 	if o.final {

@@ -181,6 +181,9 @@ func (r register) step(e *effect) (register, bool) {
 		return r, false
 	}
 	next := register{data: string(write.Value.Data), version: e.versions[i], expires: write.Value.Expires}
+	if e.call.onlyExpiry {
+		next.data = r.data
+	}
 	if write.Value.TTL != 0 {
 		next.lasts = e.call.began + write.Value.TTL
 	} else if write.If == core.IfVersion && next.expires == r.expires {

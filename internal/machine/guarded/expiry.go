@@ -1,0 +1,54 @@
+package guarded
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// A request that only sets the expiry of a key writes the value again, on the condition that its version is unchanged. So
+// proposers of all releases can execute it. Its first try names the version 0, and learns the value by losing.
+
+// maxExpiryTries limits these tries. A write that has lost twice gets a turn, so it rarely needs more than four.
+const maxExpiryTries = 16
+
+// beginExpiry prepares the first try, and reserves the serials of the others.
+func (r *request) beginExpiry() {
+	r.m.serial += maxExpiryTries - 1
+	r.writeAgain(&core.GuardedValue{Type: types.Value})
+}
+
+// writeAgain makes the request write a value again, with the expiry that its client wants.
+func (r *request) writeAgain(v *core.GuardedValue) {
+	wanted := &r.Guarded.Write.Value
+	w := core.GuardedWrite{
+		If: core.IfVersion, Version: v.Version, Losses: uint32(r.try),
+		Value: core.GuardedValue{Type: v.Type, Data: v.Data, Expires: wanted.Expires, TTL: wanted.TTL},
+	}
+	if v.Version != 0 && bug.On(bug.GuardedExpiryOverwrites) {
+		w.If = core.IfExists
+	}
+	r.Guarded = &core.Guarded{Database: r.Guarded.Database, Write: w}
+}
+
+// retryExpiry goes on after a try has lost, with what the key has. The next try is another request, so that it ignores
+// late answers to this one. This one can no longer win, because versions only grow.
+func (r *request) retryExpiry(now core.Now, present *core.GuardedValue, out *core.Out) {
+	r.sent, r.proposed = 0, false
+	switch {
+	case !present.Exists():
+		r.end(core.CodeNotFound, present, out)
+	case now.Mono >= r.Deadline:
+		r.end(core.CodeTimeout, nil, out)
+	case r.try+1 == maxExpiryTries:
+		r.end(core.CodeOverloaded, nil, out)
+	default:
+		next := &request{
+			Request: r.Request, m: r.m, key: r.key, partition: r.partition, serial: r.serial, try: r.try + 1, clock: r.clock, began: now.Mono,
+		}
+		r.m.end(&r.ticket)
+		r.m.start(&next.ticket, next)
+		next.writeAgain(present)
+		next.askNext(now, out)
+	}
+}
