@@ -9,6 +9,9 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -27,44 +30,72 @@ import (
 //		fmt.Println(key)
 //	}
 func (n *Node) Keys(ctx context.Context, prefix string, options ...Option) iter.Seq2[string, error] {
-	return n.keys(ctx, rules.ListKeys, prefix, options)
+	return pages(ctx, n.list(prefix, opaque.List, options), keysOfPage)
 }
 
-func (n *Node) keys(ctx context.Context, list rules.Lister, prefix string, options []Option) iter.Seq2[string, error] {
-	r := &request{limits: n.service.Limits()}
+// Entries is [Node.Keys] with the content of each key. It also takes [Latest].
+func (n *Node) Entries(ctx context.Context, prefix string, options ...Option) iter.Seq2[Entry, error] {
+	return pages(ctx, n.list(prefix, opaque.ListValues, options), entriesOfPage)
+}
+
+// list is a list of ordinary or guarded keys.
+type list struct {
+	node   *Node
+	read   rules.Lister
+	query  rules.KeysQuery // without a cursor; its timeout may be 0
+	cursor *string         // of WithCursor; may be nil
+	name   string          // of WithRequestID
+	err    error           // of the options
+}
+
+func (n *Node) list(prefix string, kind opaque.Op, options []Option) *list {
+	r := &request{limits: n.service.Limits(), kind: kind}
 	r.Op = core.OpList
 	n.apply(r, options)
-	r.setErr(r.check())
-	return n.pages(ctx, list, rules.KeysQuery{Prefix: []byte(prefix), Options: r.Options, Timeout: r.timeout}, r)
+	q := rules.KeysQuery{Prefix: []byte(prefix), Values: kind == opaque.ListValues, Options: r.Options, Timeout: r.timeout}
+	return &list{node: n, read: rules.ListKeys, query: q, cursor: r.cursor, name: r.name, err: r.check()}
 }
 
-// pages returns the keys of all pages of a query, whose timeout may be 0. r has the cursor, the name and the error
-// of its options.
-func (n *Node) pages(ctx context.Context, list rules.Lister, q rules.KeysQuery, r *request) iter.Seq2[string, error] {
-	return contract.Keys(r.cursor, func(cursor string) ([][]byte, string, error) {
-		if r.err != nil {
-			return nil, "", named(refused(q.Op(), r.err), r.name)
-		}
-		next := q
-		next.Cursor, next.Timeout = cursor, within(ctx, cmp.Or(q.Timeout, rules.KeysTimeout))
-		keys, cursor, e := n.page(ctx, list, next)
-		return keys, cursor, named(e, r.name)
+// pages returns the elements of all pages of a list.
+func pages[T any](ctx context.Context, l *list, elementsOf func(rules.KeysPage) []T) iter.Seq2[T, error] {
+	return contract.Pages(l.cursor, func(cursor string) ([]T, string, error) {
+		page, e := l.page(ctx, cursor)
+		return elementsOf(page), page.Cursor, named(e, l.name)
 	})
 }
 
-// page returns a page of keys, and the cursor of the next one.
-func (n *Node) page(ctx context.Context, list rules.Lister, q rules.KeysQuery) ([][]byte, string, *Error) {
-	if _, err := n.service.Status(); err != nil {
-		return nil, "", n.unavailable(q.Op().String(), err)
+// page returns the page at a cursor.
+func (l *list) page(ctx context.Context, cursor string) (rules.KeysPage, *Error) {
+	q := l.query
+	if l.err != nil {
+		return rules.KeysPage{}, refused(q.Op(), l.err)
 	}
-	page, result, err := list(ctx, backend{n.service}, q)
+	if _, err := l.node.service.Status(); err != nil {
+		return rules.KeysPage{}, l.node.unavailable(q.Op().String(), err)
+	}
+	q.Cursor, q.Timeout = cursor, within(ctx, cmp.Or(q.Timeout, rules.KeysTimeout))
+	page, result, err := l.read(ctx, backend{l.node.service}, q)
 	if err != nil {
-		return nil, "", refused(q.Op(), err)
+		return page, refused(q.Op(), err)
 	}
-	if e := failed(ctx, q.Op(), result); e != nil {
-		return nil, "", e
+	return page, failed(ctx, q.Op(), result)
+}
+
+func keysOfPage(page rules.KeysPage) []string { return contract.Strings(page.Keys) }
+
+func entriesOfPage(page rules.KeysPage) []Entry {
+	out := make([]Entry, len(page.Keys))
+	for i, key := range page.Keys {
+		c, e := &page.Contents[i], &out[i]
+		*e = wrap.Entry(key, c.Type, c.Fields, c.Expires)
+		if e.Version, e.Omitted = c.Version, c.Omitted; len(c.Values) > 0 {
+			e.Values = versionsOf(c.Values)
+		}
+		if !c.Context.IsEmpty() {
+			e.Context = wrap.Context(version.NewContext(key, c.Context))
+		}
 	}
-	return page.Keys, page.Cursor, nil
+	return out
 }
 
 // backend is the node as a backend of package rules.

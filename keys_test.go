@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -71,7 +72,7 @@ func TestKeys(t *testing.T) {
 		}
 		return rules.KeysPage{}, core.Result{}, &rules.Refused{Code: core.CodeInvalidRequest, Message: "the cursor is malformed"}
 	}
-	keys, err := keysOf(n.keys(t.Context(), list, "prefix", []Option{WithR(1), Strict(), WithTimeout(time.Second)}))
+	keys, err := keysOf(keysFrom(t, n, list, "prefix", []Option{WithR(1), Strict(), WithTimeout(time.Second)}))
 	if err != nil || !slices.Equal(keys, []string{"a", "b", "c"}) {
 		t.Errorf("the keys are %q, %v", keys, err)
 	}
@@ -81,14 +82,14 @@ func TestKeys(t *testing.T) {
 		}
 	}
 	cursor := "2"
-	if keys, err = keysOf(n.keys(t.Context(), list, "", []Option{WithCursor(&cursor)})); err != nil || !slices.Equal(keys, []string{"c"}) || cursor != "" {
+	if keys, err = keysOf(keysFrom(t, n, list, "", []Option{WithCursor(&cursor)})); err != nil || !slices.Equal(keys, []string{"c"}) || cursor != "" {
 		t.Errorf("from a cursor the keys are %q, %v", keys, err)
 	}
 	if last := asked[len(asked)-1]; last.Timeout != rules.KeysTimeout {
 		t.Errorf("the default timeout of a page is %v", last.Timeout)
 	}
 	cursor = "nonsense"
-	_, err = keysOf(n.keys(t.Context(), list, "", []Option{WithCursor(&cursor)}))
+	_, err = keysOf(keysFrom(t, n, list, "", []Option{WithCursor(&cursor)}))
 	if e, ok := errors.AsType[*Error](err); !ok || !errors.Is(err, ErrInvalidRequest) || e.Op != "list" || e.Outcome != "" {
 		t.Errorf("a malformed cursor: %v", err)
 	}
@@ -99,7 +100,7 @@ func TestKeysFail(t *testing.T) {
 	fails := func(context.Context, rules.Backend, rules.KeysQuery) (rules.KeysPage, core.Result, error) {
 		return rules.KeysPage{}, core.Result{Code: core.CodeQuorum, Required: 2}, nil
 	}
-	_, err := keysOf(n.keys(t.Context(), fails, "", nil))
+	_, err := keysOf(keysFrom(t, n, fails, "", nil))
 	if e, ok := errors.AsType[*Error](err); !ok || !errors.Is(err, ErrQuorum) || e.Outcome != "" {
 		t.Errorf("no quorum: %v", err)
 	}
@@ -121,4 +122,12 @@ func TestKeysFail(t *testing.T) {
 	if _, err := keysOf(idle.Keys(t.Context(), "")); !errors.Is(err, ErrNotReady) {
 		t.Errorf("a node that is not started: %v", err)
 	}
+}
+
+// keysFrom is Node.Keys with pages from read.
+func keysFrom(t *testing.T, n *Node, read rules.Lister, prefix string, options []Option) iter.Seq2[string, error] {
+	t.Helper()
+	l := n.list(prefix, opaque.List, options)
+	l.read = read
+	return pages(t.Context(), l, keysOfPage)
 }

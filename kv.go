@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -20,7 +21,7 @@ import (
 //
 // After an error, its Outcome says whether the value may still appear.
 func (n *Node) Put(ctx context.Context, key string, value []byte, c *Context, options ...Option) (*Context, error) {
-	r := n.request(core.OpPut, key, c, options)
+	r := n.request(core.OpPut, opaque.Write, key, c, options)
 	r.Value = bytes.Clone(value)
 	return n.write(ctx, r)
 }
@@ -29,13 +30,13 @@ func (n *Node) Put(ctx context.Context, key string, value []byte, c *Context, op
 // that the coordinator has stored. Values that c does not cover remain. It is no error if the key
 // does not exist.
 func (n *Node) Delete(ctx context.Context, key string, c *Context, options ...Option) (*Context, error) {
-	return n.write(ctx, n.request(core.OpDelete, key, c, options))
+	return n.write(ctx, n.request(core.OpDelete, opaque.Delete, key, c, options))
 }
 
 // Get reads a key. If the key does not exist, Get returns ErrKeyNotFound and a result without
 // values. The context of this result covers the deletes that the read found.
 func (n *Node) Get(ctx context.Context, key string, options ...Option) (*GetResult, error) {
-	r := n.request(core.OpGet, key, nil, options)
+	r := n.request(core.OpGet, opaque.Get, key, nil, options)
 	result, err := n.do(ctx, r)
 	if err != nil && !errors.Is(err, ErrKeyNotFound) {
 		return nil, err
@@ -68,7 +69,7 @@ func (n *Node) execute(ctx context.Context, r *request) (core.Result, *Error) {
 		e.Outcome = outcomeOf(r.Op, core.NotWritten)
 		return core.Result{}, e
 	}
-	result = rules.AsValue(r.Op, result)
+	result = rules.AsValue(&r.Request, result)
 	if r.met != nil {
 		*r.met = quorumMet(r.Op, result)
 	}
@@ -104,14 +105,17 @@ func within(ctx context.Context, timeout time.Duration) time.Duration {
 
 func resultOf(key core.Key, r core.Result) *GetResult {
 	var few [2]rules.Shown // saves an allocation, because most keys have one value
-	shown := rules.Show(few[:0], r.Set)
-	out := &GetResult{
-		Values:  make([]Version, len(shown)),
+	return &GetResult{
+		Values:  versionsOf(rules.Show(few[:0], r.Set)),
 		Context: wrap.Context(version.ContextAt(uint64(key.Position()), r.Context)),
 		Quorum:  quorumMet(core.OpGet, r),
 	}
+}
+
+func versionsOf(shown []rules.Shown) []Version {
+	out := make([]Version, len(shown))
 	for i, v := range shown {
-		wrap.SetVersion(&out.Values[i], bytes.Clone(v.Data), v.Clock, v.Timestamp, v.Expires)
+		wrap.SetVersion(&out[i], bytes.Clone(v.Data), v.Clock, v.Timestamp, v.Expires)
 	}
 	return out
 }

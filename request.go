@@ -14,8 +14,9 @@ import (
 // request is a request with its options.
 type request struct {
 	core.Request
+	kind     opaque.Op         // says which options fit
 	timeout  time.Duration     // 0: the default for the size of the value
-	lifetime contract.Lifetime // of the value of a put
+	lifetime contract.Lifetime // of the value of a put, or of the key of a change
 	met      *QuorumMet        // set at the end, if not nil
 	cursor   *string           // of Keys; may be nil
 	name     string            // of WithRequestID
@@ -24,8 +25,8 @@ type request struct {
 }
 
 // request returns a request. If an argument is invalid, its err is set.
-func (n *Node) request(op core.Op, key string, c *Context, options []Option) *request {
-	r := &request{limits: n.service.Limits()}
+func (n *Node) request(op core.Op, kind opaque.Op, key string, c *Context, options []Option) *request {
+	r := &request{limits: n.service.Limits(), kind: kind}
 	var err error
 	r.Op = op
 	r.Key, err = rules.KeyOf(key)
@@ -51,10 +52,10 @@ func (n *Node) apply(r *request, options []Option) {
 
 // setOptions checks options, and copies them into the request.
 func (r *request) setOptions(o *wrap.Options) {
-	r.setErr(o.Check(kindOf(r.Op)))
+	r.setErr(o.Check(r.kind))
 	r.setContext(o.Seen)
 	r.timeout, r.lifetime, r.met, r.cursor, r.name = o.Timeout, o.Lifetime, o.Report, o.Cursor, o.RequestID
-	r.Options = core.Options{R: int(o.R), W: int(o.W), Overwrite: o.Overwrite, WriteID: o.WriteID}
+	r.Options = core.Options{R: int(o.R), W: int(o.W), Overwrite: o.Overwrite, Latest: o.Latest, WriteID: o.WriteID}
 	switch o.Quorum {
 	case opaque.QuorumStrict:
 		r.Options.Quorum = core.QuorumStrict
@@ -67,20 +68,6 @@ func (r *request) setOptions(o *wrap.Options) {
 	}
 	if o.Named {
 		r.Options.Repeat = core.RepeatNamed
-	}
-}
-
-// kindOf returns the kind of an operation on ordinary keys.
-func kindOf(op core.Op) opaque.Op {
-	switch op {
-	case core.OpGet:
-		return opaque.Read
-	case core.OpPut:
-		return opaque.Put
-	case core.OpList:
-		return opaque.List
-	default:
-		return opaque.Change
 	}
 }
 
@@ -99,9 +86,11 @@ func (r *request) setContext(c *Context) {
 
 // check completes a request, and returns the first error of its arguments and options.
 func (r *request) check() error {
-	var err error
-	r.Options.Expires, err = r.lifetime.End(time.Now())
-	r.setErr(err)
+	if r.Op.IsWrite() && !r.Options.OnlyExpiry {
+		var err error
+		r.Options.Expires, err = r.lifetime.End(time.Now())
+		r.setErr(err)
+	}
 	r.setErr(r.limits.Check(&r.Request))
 	return r.err
 }

@@ -24,6 +24,12 @@ type (
 	Set = store.Set
 	// Map is a map from fields to values that many clients can change at the same time. See [store.Map].
 	Map = store.Map
+	// Expiry reads and changes when a key of any type expires. See [store.Expiry].
+	Expiry = store.Expiry
+	// Entry is a listed key with its content. See [store.Entry].
+	Entry = store.Entry
+	// KeyType is the type of a key. See [store.KeyType].
+	KeyType = store.KeyType
 	// GuardedStore is a Store with guarded keys. See [store.GuardedStore].
 	GuardedStore = store.GuardedStore
 	// Guarded is a key that only one of several concurrent writes can change. See [store.Guarded].
@@ -50,6 +56,13 @@ const (
 	Before     = store.Before     // the other clock has seen all writes of this one, and more
 	After      = store.After      // this clock has seen all writes of the other one, and more
 	Concurrent = store.Concurrent // each has seen writes that the other has not
+)
+
+// The types of keys.
+const (
+	TypeValue = store.TypeValue // also a counter
+	TypeSet   = store.TypeSet
+	TypeMap   = store.TypeMap
 )
 
 // The outcomes of a failed write.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
@@ -26,7 +27,7 @@ func (n *Node) Map(key string, options ...Option) *Map {
 	return wrap.Typed[Map](typedKey{n, key, options})
 }
 
-// typedKey implements opaque.Key.
+// typedKey implements opaque.Key and opaque.Expiry.
 type typedKey struct {
 	node    *Node
 	key     string
@@ -35,7 +36,7 @@ type typedKey struct {
 
 // Fields implements opaque.Key.
 func (k *typedKey) Fields(ctx context.Context, _ ...string) (types.Type, []types.Field, error) {
-	r := k.node.request(core.OpGet, k.key, nil, k.options)
+	r := k.node.request(core.OpGet, opaque.Read, k.key, nil, k.options)
 	r.Options.Typed = true
 	result, err := k.node.do(ctx, r)
 	if err != nil {
@@ -50,7 +51,7 @@ func (k *typedKey) Fields(ctx context.Context, _ ...string) (types.Type, []types
 
 // Update implements opaque.Key.
 func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
-	r := k.node.request(core.OpUpdate, k.key, nil, k.options)
+	r := k.node.request(core.OpUpdate, opaque.Write, k.key, nil, k.options)
 	r.setErr(u.Check())
 	u.Detach() // the request may outlive this call
 	r.Update = &u

@@ -47,7 +47,7 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 	switch r.op {
 	case opGet:
 		s.get.Key, s.get.R, s.get.Quorum, s.get.BlockingRepair, s.get.Seen = r.key, r.R, r.quorum(), r.Blocking, r.context
-		s.request.Op = &s.getOf
+		s.get.Latest, s.request.Op = r.Latest, &s.getOf
 	case opPut:
 		s.put.Key, s.put.Value, s.put.Context, s.put.Overwrite = r.key, r.value, r.context, r.Overwrite
 		s.put.W, s.put.Quorum, s.put.WriteId = r.W, r.quorum(), r.WriteID[:]
@@ -62,7 +62,7 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 		s.request.Op = &s.deleteOf
 	case opList: // rare, so it needs no memory in each slot
 		s.request.Op = &dynamov1.Request_Keys{Keys: &dynamov1.KeysRequest{
-			Prefix: r.key, Cursor: []byte(r.page), R: r.R, Quorum: r.quorum(),
+			Prefix: r.key, Cursor: []byte(r.page), R: r.R, Quorum: r.quorum(), Values: r.values, Latest: r.Latest,
 		}}
 	case opFields:
 		s.request.Op = &dynamov1.Request_Fields{Fields: &dynamov1.FieldsRequest{
@@ -70,6 +70,11 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 		}}
 	case opUpdate:
 		s.request.Op = &dynamov1.Request_Update{Update: r.update}
+		if r.Lifetime != (contract.Lifetime{}) {
+			s.request.Op = &dynamov1.Request_EndingUpdate{EndingUpdate: r.update}
+		}
+	case opGetExpiry, opSetExpiry, opGuardedGetExpiry, opGuardedSetExpiry:
+		r.setExpiry(&s.request)
 	case opGuardedGet, opGuardedPut, opGuardedDelete, opGuardedList:
 		r.setGuarded(&s.request)
 	}

@@ -22,6 +22,11 @@ func (c *Client) GuardedKeys(ctx context.Context, prefix string, options ...Opti
 	return c.keys(ctx, opGuardedList, prefix, options)
 }
 
+// GuardedEntries is [Client.GuardedKeys] with the value and the version of each key.
+func (c *Client) GuardedEntries(ctx context.Context, prefix string, options ...Option) iter.Seq2[Entry, error] {
+	return c.entries(ctx, opGuardedList, prefix, options)
+}
+
 // guardedKey implements opaque.GuardedKey.
 type guardedKey struct {
 	client *Client
@@ -30,7 +35,10 @@ type guardedKey struct {
 
 // Do implements opaque.GuardedKey.
 func (k *guardedKey) Do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.GuardedResult, error) {
-	ops := [...]op{opaque.GuardedGet: opGuardedGet, opaque.GuardedPut: opGuardedPut, opaque.GuardedDelete: opGuardedDelete}
+	ops := [...]op{
+		opaque.GuardedGet: opGuardedGet, opaque.GuardedPut: opGuardedPut, opaque.GuardedDelete: opGuardedDelete,
+		opaque.GuardedGetExpiry: opGuardedGetExpiry, opaque.GuardedSetExpiry: opGuardedSetExpiry,
+	}
 	r := k.client.newRequest(ops[q.Op], k.key, nil, nil)
 	defer k.client.recycle(r)
 	r.Database, r.Lifetime, r.Timeout, r.RequestID = q.Database, q.Lifetime, q.Timeout, q.RequestID
@@ -39,6 +47,10 @@ func (k *guardedKey) Do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.
 		r.condition = &dynamov1.Condition{ // the kinds have the same numbers
 			Kind: dynamov1.ConditionKind(q.If.Kind), Version: q.If.Version, Losses: q.Losses, ReturnPresent: q.Present,
 		}
+	}
+	if r.op == opGuardedGetExpiry || r.op == opGuardedSetExpiry {
+		at, left, err := k.client.doExpiry(ctx, r)
+		return &opaque.GuardedResult{Expires: at, Left: left}, err
 	}
 	reply, err := k.client.do(ctx, r)
 	switch {
@@ -74,6 +86,8 @@ func (r *request) setGuarded(m *dynamov1.Request) {
 	case opGuardedDelete:
 		m.Op = &dynamov1.Request_GuardedDelete{GuardedDelete: &dynamov1.GuardedDeleteRequest{Key: r.key, Database: database, Condition: r.condition}}
 	default:
-		m.Op = &dynamov1.Request_GuardedKeys{GuardedKeys: &dynamov1.GuardedKeysRequest{Prefix: r.key, Cursor: []byte(r.page), Database: database}}
+		m.Op = &dynamov1.Request_GuardedKeys{GuardedKeys: &dynamov1.GuardedKeysRequest{
+			Prefix: r.key, Cursor: []byte(r.page), Database: database, Values: r.values,
+		}}
 	}
 }

@@ -48,6 +48,9 @@ func (c *Client) get(ctx context.Context, key string, seen *Context, options []O
 	if err != nil {
 		return nil, malformed(r, err)
 	}
+	if r.Latest && len(result.Values) > 1 { // the node has an older release
+		result.Values = onlyNewest(result.Values)
+	}
 	if r.Report != nil {
 		*r.Report = result.Quorum
 	}
@@ -112,28 +115,47 @@ func (c *Client) recycle(r *request) {
 
 // resultOf returns the result that a node has sent for a key.
 func resultOf(key []byte, m *dynamov1.GetReply) (*GetResult, error) {
-	out := &GetResult{
-		Values: make([]Version, len(m.GetValues())),
-		Quorum: QuorumMet{Replicas: int(m.GetReplicas()), Fallbacks: int(m.GetFallbacks()), Required: int(m.GetRequired())},
+	values, err := versionsOf(m.GetValues())
+	if err != nil {
+		return nil, err
 	}
 	seen := version.NewContext(key, version.Clock{}) // for a key that was never written
 	if b := m.GetContext(); len(b) > 0 {
-		var err error
 		if seen, err = version.DecodeContext(b); err != nil {
 			return nil, err
 		}
 	}
-	out.Context = wrap.Context(seen)
-	for i, v := range m.GetValues() {
-		clock, _, err := version.DecodeClock(v.GetClock())
-		if err != nil {
-			return nil, err
+	return &GetResult{
+		Values: values, Context: wrap.Context(seen),
+		Quorum: QuorumMet{Replicas: int(m.GetReplicas()), Fallbacks: int(m.GetFallbacks()), Required: int(m.GetRequired())},
+	}, nil
+}
+
+func versionsOf(values []*dynamov1.Value) (out []Version, err error) {
+	out = make([]Version, len(values))
+	for i, v := range values {
+		var clock version.Clock // a guarded key has none
+		if len(v.GetClock()) > 0 {
+			if clock, _, err = version.DecodeClock(v.GetClock()); err != nil {
+				return nil, err
+			}
 		}
 		data := v.GetData()
 		if data == nil {
 			data = []byte{}
 		}
-		wrap.SetVersion(&out.Values[i], data, clock, v.GetTimestamp(), v.GetExpires())
+		wrap.SetVersion(&out[i], data, clock, v.GetTimestamp(), v.GetExpires())
 	}
 	return out, nil
+}
+
+// onlyNewest returns the sibling that a node returns for [Latest]: of those with the latest timestamp, the last one.
+func onlyNewest(values []Version) []Version {
+	newest := 0
+	for i := range values {
+		if !values[i].Timestamp.Before(values[newest].Timestamp) {
+			newest = i
+		}
+	}
+	return values[newest : newest+1]
 }

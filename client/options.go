@@ -15,13 +15,16 @@ type Option = store.Option
 // Overwrite makes a write replace all values that a quorum has stored, without a context. See [store.Overwrite].
 func Overwrite() Option { return store.Overwrite() }
 
+// Latest makes a read return only the newest sibling, with a context that covers all. See [store.Latest].
+func Latest() Option { return store.Latest() }
+
 // WithR sets the number of replicas that must answer a read. See [store.WithR].
 func WithR(n int) Option { return store.WithR(n) }
 
 // WithW sets the number of replicas that must store a write. See [store.WithW].
 func WithW(n int) Option { return store.WithW(n) }
 
-// WithTTL makes the value of a put expire after d. See [store.WithTTL].
+// WithTTL makes the value of a put, or a changed counter, set or map, expire after d. See [store.WithTTL].
 func WithTTL(d time.Duration) Option { return store.WithTTL(d) }
 
 // WithExpires makes the value of a put expire at t, unless t is zero. See [store.WithExpires].

@@ -21,20 +21,29 @@ const (
 	opList
 	opFields // reads a counter, set or map
 	opUpdate // changes one
+	opGetExpiry
+	opSetExpiry
 	opGuardedGet
 	opGuardedPut
 	opGuardedDelete
 	opGuardedList
+	opGuardedGetExpiry
+	opGuardedSetExpiry
 )
 
 // String returns the name of the operation for error messages.
 func (o op) String() string {
-	return [...]string{"get", "put", "delete", "list", "get", "update", "guarded_get", "guarded_write", "guarded_write", "guarded_list"}[o]
+	return [...]string{
+		opGet: "get", opPut: "put", opDelete: "delete", opList: "list", opFields: "get", opUpdate: "update", opGetExpiry: "get", opSetExpiry: "update",
+		opGuardedGet: "guarded_get", opGuardedPut: "guarded_write", opGuardedDelete: "guarded_write", opGuardedList: "guarded_list",
+		opGuardedGetExpiry: "guarded_get", opGuardedSetExpiry: "guarded_write",
+	}[o]
 }
 
 // writes reports whether the operation can change a key, so that its failure has an outcome.
 func (o op) writes() bool {
-	return o == opPut || o == opDelete || o == opUpdate || o == opGuardedPut || o == opGuardedDelete
+	return o == opPut || o == opDelete || o == opUpdate || o == opSetExpiry ||
+		o == opGuardedPut || o == opGuardedDelete || o == opGuardedSetExpiry
 }
 
 // lists reports whether the operation returns a page of keys.
@@ -58,6 +67,8 @@ func (o op) answeredBy(r *dynamov1.Reply) bool {
 		return r.GetGuardedGot() != nil
 	case opGuardedPut, opGuardedDelete:
 		return r.GetGuardedWritten() != nil
+	case opGetExpiry, opSetExpiry, opGuardedGetExpiry, opGuardedSetExpiry:
+		return r.GetExpiry() != nil
 	case opPut, opDelete:
 	}
 	return r.GetWritten() != nil
@@ -70,6 +81,7 @@ type request struct {
 	value       []byte
 	context     []byte   // encoded, with Seen; empty if there is none. A write replaces it, and the result of a read covers it
 	page        string   // the cursor of this page of a list
+	values      bool     // the page has the contents of its keys
 	names       [][]byte // that the reply to opFields must have; none: all
 	update      *dynamov1.UpdateRequest
 	updateBytes int                 // of update
@@ -194,17 +206,22 @@ func (r *request) check() *Error {
 // checkOptions returns an error if an option does not fit the operation.
 func (r *request) checkOptions() error {
 	switch r.op {
-	case opGet, opFields:
+	case opGet:
+		return r.Check(opaque.Get)
+	case opFields, opGetExpiry:
 		return r.Check(opaque.Read)
-	case opPut:
-		return r.Check(opaque.Put)
-	case opDelete, opUpdate:
-		return r.Check(opaque.Change)
+	case opPut, opUpdate, opSetExpiry:
+		return r.Check(opaque.Write)
+	case opDelete:
+		return r.Check(opaque.Delete)
 	case opList:
+		if r.values {
+			return r.Check(opaque.ListValues)
+		}
 		return r.Check(opaque.List)
 	case opGuardedList:
 		return r.CheckGuardedList()
-	case opGuardedGet, opGuardedPut, opGuardedDelete: // package store has checked them
+	case opGuardedGet, opGuardedPut, opGuardedDelete, opGuardedGetExpiry, opGuardedSetExpiry: // package store has checked them
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func (c *Client) Map(key string, options ...Option) *Map {
 	return wrap.Typed[Map](typedKey{c, key, options})
 }
 
-// typedKey implements opaque.Key.
+// typedKey implements opaque.Key and opaque.Expiry.
 type typedKey struct {
 	client  *Client
 	key     string
@@ -49,11 +49,15 @@ func (k *typedKey) Fields(ctx context.Context, names ...string) (types.Type, []t
 		})
 	}
 	r.reportQuorum(m.GetReplicas(), m.GetFallbacks(), m.GetRequired())
-	fields := make([]types.Field, len(m.GetFields()))
-	for i, f := range m.GetFields() {
+	return types.Type(m.GetType()), fieldsOf(m.GetFields()), nil
+}
+
+func fieldsOf(in []*dynamov1.Field) []types.Field {
+	fields := make([]types.Field, len(in))
+	for i, f := range in {
 		fields[i] = types.Field{Name: f.GetName(), Value: append([]byte{}, f.GetValue()...)}
 	}
-	return types.Type(m.GetType()), fields, nil
+	return fields
 }
 
 // Update implements opaque.Key.
@@ -66,7 +70,7 @@ func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 	// The types and actions have the same numbers in both packages.
 	r.update = &dynamov1.UpdateRequest{
 		Key: []byte(k.key), Type: dynamov1.KeyType(u.Type), Changes: make([]*dynamov1.Change, len(u.Changes)),
-		W: r.W, Quorum: r.quorum(), WriteId: r.WriteID[:],
+		W: r.W, Quorum: r.quorum(), WriteId: r.WriteID[:], Ttl: uint64(r.Lifetime.TTL), Expires: expiresOf(r.Lifetime),
 	}
 	for i, c := range u.Changes {
 		r.update.Changes[i] = &dynamov1.Change{Action: dynamov1.Action(c.Action), Field: c.Field, Value: c.Value, Number: c.Number}

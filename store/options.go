@@ -21,6 +21,10 @@ type options = opaque.Options[Context, QuorumMet, Version]
 // last write may win. Concurrent writes through different nodes can still leave siblings.
 func Overwrite() Option { return func(o *options) { o.Overwrite = true } }
 
+// Latest makes a read return only the newest sibling, by the clocks of the nodes. Its context covers all siblings, so a
+// write with it also replaces those that the read has left out. Use it for data where the last write may win.
+func Latest() Option { return func(o *options) { o.Latest = true } }
+
 // WithR sets the number of replicas that must answer a read, from 1 to the cluster's N, instead of its R.
 func WithR(n int) Option {
 	return func(o *options) {
@@ -50,6 +54,9 @@ func checkReplicas(name string, n int) error {
 // WithTTL makes the value of a put expire after d, its time to live, of at most 100 years. The TTL begins when a node gets the put.
 // Then the key reads as deleted, and what the value replaced does not come back. A later put without this option has a
 // value that never expires.
+//
+// For a [Counter], [Set] or [Map], each change makes the whole key expire after d, in the same step. A change without this
+// option keeps the expiry.
 func WithTTL(d time.Duration) Option {
 	return func(o *options) {
 		o.Reject(contract.CheckTTL(d))

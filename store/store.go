@@ -44,5 +44,6 @@ type (
 	contextBox = opaque.Box[version.Context]
 	clockBox   = opaque.Box[version.Clock]
 	keyBox     = opaque.Box[opaque.Key]
+	expiryBox  = opaque.Box[opaque.Expiry]
 	guardedBox = opaque.Box[opaque.Guarded[Option]]
 )

@@ -512,7 +512,9 @@ type GetRequest struct {
 	BlockingRepair bool `protobuf:"varint,4,opt,name=blocking_repair,json=blockingRepair,proto3" json:"blocking_repair,omitempty"`
 	// Seen is a context that the client got for this key. The reply covers at least as much, or the request
 	// fails with REASON_STALE at its timeout.
-	Seen          []byte `protobuf:"bytes,5,opt,name=seen,proto3" json:"seen,omitempty"`
+	Seen []byte `protobuf:"bytes,5,opt,name=seen,proto3" json:"seen,omitempty"`
+	// Latest returns only the newest sibling, with a context that covers all of them. Older releases ignore it.
+	Latest        bool `protobuf:"varint,6,opt,name=latest,proto3" json:"latest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -580,6 +582,13 @@ func (x *GetRequest) GetSeen() []byte {
 		return x.Seen
 	}
 	return nil
+}
+
+func (x *GetRequest) GetLatest() bool {
+	if x != nil {
+		return x.Latest
+	}
+	return false
 }
 
 // GetReply is the result of a read.
@@ -949,8 +958,12 @@ type KeysRequest struct {
 	// Cursor is that of the previous page, or empty for the first page.
 	Cursor []byte `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// R and quorum have the same meaning as in a GetRequest.
-	R             uint32     `protobuf:"varint,4,opt,name=r,proto3" json:"r,omitempty"`
-	Quorum        QuorumKind `protobuf:"varint,5,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	R      uint32     `protobuf:"varint,4,opt,name=r,proto3" json:"r,omitempty"`
+	Quorum QuorumKind `protobuf:"varint,5,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	// Values asks for the contents of the keys. Older releases ignore it.
+	Values bool `protobuf:"varint,6,opt,name=values,proto3" json:"values,omitempty"`
+	// Latest has the same meaning as in a GetRequest. It needs values.
+	Latest        bool `protobuf:"varint,7,opt,name=latest,proto3" json:"latest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1020,13 +1033,29 @@ func (x *KeysRequest) GetQuorum() QuorumKind {
 	return QuorumKind_QUORUM_KIND_UNSPECIFIED
 }
 
+func (x *KeysRequest) GetValues() bool {
+	if x != nil {
+		return x.Values
+	}
+	return false
+}
+
+func (x *KeysRequest) GetLatest() bool {
+	if x != nil {
+		return x.Latest
+	}
+	return false
+}
+
 // KeysReply is a page of keys, in no order.
 type KeysReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Keys can be empty although there are more pages.
 	Keys [][]byte `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	// Cursor is for the next page. It is empty if this is the last one.
-	Cursor        []byte `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor []byte `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Contents has an element for each key, in the same order, if the request has asked for values.
+	Contents      []*Content `protobuf:"bytes,3,rep,name=contents,proto3" json:"contents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1075,6 +1104,382 @@ func (x *KeysReply) GetCursor() []byte {
 	return nil
 }
 
+func (x *KeysReply) GetContents() []*Content {
+	if x != nil {
+		return x.Contents
+	}
+	return nil
+}
+
+// Content is what a listed key has.
+type Content struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Type  KeyType                `protobuf:"varint,1,opt,name=type,proto3,enum=dynamo.v1.KeyType" json:"type,omitempty"`
+	// Values and context are those of a value or a counter, as in a GetReply. A guarded key has one value without a clock
+	// and a timestamp, and a version in place of the context.
+	Values  []*Value `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
+	Context []byte   `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
+	Version uint64   `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// Fields are those of a set or a map, as in a FieldsReply.
+	Fields []*Field `protobuf:"bytes,5,rep,name=fields,proto3" json:"fields,omitempty"`
+	// Expires is when the key expires, as in an ExpiryReply.
+	Expires int64 `protobuf:"fixed64,6,opt,name=expires,proto3" json:"expires,omitempty"`
+	// Omitted says that values and fields are left out: they have more than 2 MiB, or the key is a guarded set or map.
+	Omitted       bool `protobuf:"varint,7,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Content) Reset() {
+	*x = Content{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Content) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Content) ProtoMessage() {}
+
+func (x *Content) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Content.ProtoReflect.Descriptor instead.
+func (*Content) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Content) GetType() KeyType {
+	if x != nil {
+		return x.Type
+	}
+	return KeyType_KEY_TYPE_UNSPECIFIED
+}
+
+func (x *Content) GetValues() []*Value {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *Content) GetContext() []byte {
+	if x != nil {
+		return x.Context
+	}
+	return nil
+}
+
+func (x *Content) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Content) GetFields() []*Field {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
+func (x *Content) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
+func (x *Content) GetOmitted() bool {
+	if x != nil {
+		return x.Omitted
+	}
+	return false
+}
+
+// GetExpiryRequest reads when a key expires.
+type GetExpiryRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// Database is 0 for an ordinary key, and from 1 to 15 for a guarded one.
+	Database uint32 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
+	// The rest has the same meaning as in a GetRequest. It is only allowed for an ordinary key.
+	R              uint32     `protobuf:"varint,3,opt,name=r,proto3" json:"r,omitempty"`
+	Quorum         QuorumKind `protobuf:"varint,4,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	BlockingRepair bool       `protobuf:"varint,5,opt,name=blocking_repair,json=blockingRepair,proto3" json:"blocking_repair,omitempty"`
+	Seen           []byte     `protobuf:"bytes,6,opt,name=seen,proto3" json:"seen,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *GetExpiryRequest) Reset() {
+	*x = GetExpiryRequest{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetExpiryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetExpiryRequest) ProtoMessage() {}
+
+func (x *GetExpiryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetExpiryRequest.ProtoReflect.Descriptor instead.
+func (*GetExpiryRequest) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *GetExpiryRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *GetExpiryRequest) GetDatabase() uint32 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
+}
+
+func (x *GetExpiryRequest) GetR() uint32 {
+	if x != nil {
+		return x.R
+	}
+	return 0
+}
+
+func (x *GetExpiryRequest) GetQuorum() QuorumKind {
+	if x != nil {
+		return x.Quorum
+	}
+	return QuorumKind_QUORUM_KIND_UNSPECIFIED
+}
+
+func (x *GetExpiryRequest) GetBlockingRepair() bool {
+	if x != nil {
+		return x.BlockingRepair
+	}
+	return false
+}
+
+func (x *GetExpiryRequest) GetSeen() []byte {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
+// SetExpiryRequest sets when a key expires.
+type SetExpiryRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Key      []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Database uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"` // as in a GetExpiryRequest
+	// Ttl and expires have the same meaning as in a PutRequest. Without both, the key never expires.
+	Ttl     uint64 `protobuf:"varint,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Expires int64  `protobuf:"fixed64,4,opt,name=expires,proto3" json:"expires,omitempty"`
+	// The rest has the same meaning as in a PutRequest. It is only allowed for an ordinary key.
+	W             uint32     `protobuf:"varint,5,opt,name=w,proto3" json:"w,omitempty"`
+	Quorum        QuorumKind `protobuf:"varint,6,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	WriteId       []byte     `protobuf:"bytes,7,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetExpiryRequest) Reset() {
+	*x = SetExpiryRequest{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetExpiryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetExpiryRequest) ProtoMessage() {}
+
+func (x *SetExpiryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetExpiryRequest.ProtoReflect.Descriptor instead.
+func (*SetExpiryRequest) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *SetExpiryRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *SetExpiryRequest) GetDatabase() uint32 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
+}
+
+func (x *SetExpiryRequest) GetTtl() uint64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
+}
+
+func (x *SetExpiryRequest) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
+func (x *SetExpiryRequest) GetW() uint32 {
+	if x != nil {
+		return x.W
+	}
+	return 0
+}
+
+func (x *SetExpiryRequest) GetQuorum() QuorumKind {
+	if x != nil {
+		return x.Quorum
+	}
+	return QuorumKind_QUORUM_KIND_UNSPECIFIED
+}
+
+func (x *SetExpiryRequest) GetWriteId() []byte {
+	if x != nil {
+		return x.WriteId
+	}
+	return nil
+}
+
+// ExpiryReply says when a key expires.
+type ExpiryReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Exists says whether the key exists. If not, Set has changed nothing.
+	Exists bool `protobuf:"varint,1,opt,name=exists,proto3" json:"exists,omitempty"`
+	// Expires is the time in nanoseconds since 1970, and ttl the nanoseconds until then. Both are 0 if the key never
+	// expires, and in the reply to Set. Of several siblings, the newest one counts.
+	Expires int64  `protobuf:"fixed64,2,opt,name=expires,proto3" json:"expires,omitempty"`
+	Ttl     uint64 `protobuf:"varint,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// The rest has the same meaning as in a Failure.
+	Replicas      uint32 `protobuf:"varint,4,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	Fallbacks     uint32 `protobuf:"varint,5,opt,name=fallbacks,proto3" json:"fallbacks,omitempty"`
+	Required      uint32 `protobuf:"varint,6,opt,name=required,proto3" json:"required,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiryReply) Reset() {
+	*x = ExpiryReply{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiryReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiryReply) ProtoMessage() {}
+
+func (x *ExpiryReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiryReply.ProtoReflect.Descriptor instead.
+func (*ExpiryReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ExpiryReply) GetExists() bool {
+	if x != nil {
+		return x.Exists
+	}
+	return false
+}
+
+func (x *ExpiryReply) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
+func (x *ExpiryReply) GetTtl() uint64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
+}
+
+func (x *ExpiryReply) GetReplicas() uint32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return 0
+}
+
+func (x *ExpiryReply) GetFallbacks() uint32 {
+	if x != nil {
+		return x.Fallbacks
+	}
+	return 0
+}
+
+func (x *ExpiryReply) GetRequired() uint32 {
+	if x != nil {
+		return x.Required
+	}
+	return 0
+}
+
 // FieldsRequest reads a set or a map.
 type FieldsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1093,7 +1498,7 @@ type FieldsRequest struct {
 
 func (x *FieldsRequest) Reset() {
 	*x = FieldsRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1510,7 @@ func (x *FieldsRequest) String() string {
 func (*FieldsRequest) ProtoMessage() {}
 
 func (x *FieldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1523,7 @@ func (x *FieldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldsRequest.ProtoReflect.Descriptor instead.
 func (*FieldsRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{7}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FieldsRequest) GetKey() []byte {
@@ -1181,7 +1586,7 @@ type FieldsReply struct {
 
 func (x *FieldsReply) Reset() {
 	*x = FieldsReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1598,7 @@ func (x *FieldsReply) String() string {
 func (*FieldsReply) ProtoMessage() {}
 
 func (x *FieldsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1611,7 @@ func (x *FieldsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldsReply.ProtoReflect.Descriptor instead.
 func (*FieldsReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{8}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FieldsReply) GetType() KeyType {
@@ -1262,7 +1667,7 @@ type Field struct {
 
 func (x *Field) Reset() {
 	*x = Field{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1679,7 @@ func (x *Field) String() string {
 func (*Field) ProtoMessage() {}
 
 func (x *Field) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1692,7 @@ func (x *Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Field.ProtoReflect.Descriptor instead.
 func (*Field) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{9}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Field) GetName() []byte {
@@ -1312,16 +1717,20 @@ type UpdateRequest struct {
 	// Changes has one change of a counter, or up to 10,000 of different members or fields.
 	Changes []*Change `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
 	// W, quorum and write_id have the same meaning as in a PutRequest.
-	W             uint32     `protobuf:"varint,4,opt,name=w,proto3" json:"w,omitempty"`
-	Quorum        QuorumKind `protobuf:"varint,5,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
-	WriteId       []byte     `protobuf:"bytes,6,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
+	W       uint32     `protobuf:"varint,4,opt,name=w,proto3" json:"w,omitempty"`
+	Quorum  QuorumKind `protobuf:"varint,5,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	WriteId []byte     `protobuf:"bytes,6,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
+	// Ttl or expires sets when the whole key expires, in one step with the changes. Without both, the key keeps its
+	// expiry. Older releases ignore them; see Request.ending_update.
+	Ttl           uint64 `protobuf:"varint,7,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Expires       int64  `protobuf:"fixed64,8,opt,name=expires,proto3" json:"expires,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateRequest) Reset() {
 	*x = UpdateRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1333,7 +1742,7 @@ func (x *UpdateRequest) String() string {
 func (*UpdateRequest) ProtoMessage() {}
 
 func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1346,7 +1755,7 @@ func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{10}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UpdateRequest) GetKey() []byte {
@@ -1391,6 +1800,20 @@ func (x *UpdateRequest) GetWriteId() []byte {
 	return nil
 }
 
+func (x *UpdateRequest) GetTtl() uint64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
+}
+
+func (x *UpdateRequest) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
 // Change is a change of a counter, a member or a field.
 type Change struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1404,7 +1827,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1416,7 +1839,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1429,7 +1852,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{11}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Change) GetAction() Action {
@@ -1476,7 +1899,7 @@ type UpdateReply struct {
 
 func (x *UpdateReply) Reset() {
 	*x = UpdateReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1911,7 @@ func (x *UpdateReply) String() string {
 func (*UpdateReply) ProtoMessage() {}
 
 func (x *UpdateReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1924,7 @@ func (x *UpdateReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReply.ProtoReflect.Descriptor instead.
 func (*UpdateReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{12}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UpdateReply) GetNumber() int64 {
@@ -1548,7 +1971,7 @@ type WriteReply struct {
 
 func (x *WriteReply) Reset() {
 	*x = WriteReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1983,7 @@ func (x *WriteReply) String() string {
 func (*WriteReply) ProtoMessage() {}
 
 func (x *WriteReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1996,7 @@ func (x *WriteReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteReply.ProtoReflect.Descriptor instead.
 func (*WriteReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{13}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WriteReply) GetContext() []byte {
@@ -1616,7 +2039,7 @@ type GuardedGetRequest struct {
 
 func (x *GuardedGetRequest) Reset() {
 	*x = GuardedGetRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1628,7 +2051,7 @@ func (x *GuardedGetRequest) String() string {
 func (*GuardedGetRequest) ProtoMessage() {}
 
 func (x *GuardedGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1641,7 +2064,7 @@ func (x *GuardedGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedGetRequest.ProtoReflect.Descriptor instead.
 func (*GuardedGetRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{14}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GuardedGetRequest) GetKey() []byte {
@@ -1673,7 +2096,7 @@ type GuardedValue struct {
 
 func (x *GuardedValue) Reset() {
 	*x = GuardedValue{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +2108,7 @@ func (x *GuardedValue) String() string {
 func (*GuardedValue) ProtoMessage() {}
 
 func (x *GuardedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +2121,7 @@ func (x *GuardedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedValue.ProtoReflect.Descriptor instead.
 func (*GuardedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{15}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GuardedValue) GetVersion() uint64 {
@@ -1738,7 +2161,7 @@ type GuardedPutRequest struct {
 
 func (x *GuardedPutRequest) Reset() {
 	*x = GuardedPutRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +2173,7 @@ func (x *GuardedPutRequest) String() string {
 func (*GuardedPutRequest) ProtoMessage() {}
 
 func (x *GuardedPutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +2186,7 @@ func (x *GuardedPutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedPutRequest.ProtoReflect.Descriptor instead.
 func (*GuardedPutRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{16}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GuardedPutRequest) GetKey() []byte {
@@ -1820,7 +2243,7 @@ type GuardedDeleteRequest struct {
 
 func (x *GuardedDeleteRequest) Reset() {
 	*x = GuardedDeleteRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1832,7 +2255,7 @@ func (x *GuardedDeleteRequest) String() string {
 func (*GuardedDeleteRequest) ProtoMessage() {}
 
 func (x *GuardedDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1845,7 +2268,7 @@ func (x *GuardedDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedDeleteRequest.ProtoReflect.Descriptor instead.
 func (*GuardedDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{17}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GuardedDeleteRequest) GetKey() []byte {
@@ -1887,7 +2310,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1899,7 +2322,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1912,7 +2335,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{18}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Condition) GetKind() ConditionKind {
@@ -1954,7 +2377,7 @@ type GuardedWriteReply struct {
 
 func (x *GuardedWriteReply) Reset() {
 	*x = GuardedWriteReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +2389,7 @@ func (x *GuardedWriteReply) String() string {
 func (*GuardedWriteReply) ProtoMessage() {}
 
 func (x *GuardedWriteReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2402,7 @@ func (x *GuardedWriteReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedWriteReply.ProtoReflect.Descriptor instead.
 func (*GuardedWriteReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{19}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GuardedWriteReply) GetVersion() uint64 {
@@ -1996,13 +2419,14 @@ type GuardedKeysRequest struct {
 	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	Cursor        []byte                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	Database      uint32                 `protobuf:"varint,4,opt,name=database,proto3" json:"database,omitempty"` // as in a GuardedGetRequest
+	Values        bool                   `protobuf:"varint,5,opt,name=values,proto3" json:"values,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GuardedKeysRequest) Reset() {
 	*x = GuardedKeysRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2438,7 @@ func (x *GuardedKeysRequest) String() string {
 func (*GuardedKeysRequest) ProtoMessage() {}
 
 func (x *GuardedKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2451,7 @@ func (x *GuardedKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedKeysRequest.ProtoReflect.Descriptor instead.
 func (*GuardedKeysRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{20}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GuardedKeysRequest) GetPrefix() []byte {
@@ -2056,6 +2480,13 @@ func (x *GuardedKeysRequest) GetDatabase() uint32 {
 		return x.Database
 	}
 	return 0
+}
+
+func (x *GuardedKeysRequest) GetValues() bool {
+	if x != nil {
+		return x.Values
+	}
+	return false
 }
 
 // Failure says why a request failed.
@@ -2087,7 +2518,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2099,7 +2530,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2112,7 +2543,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{21}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Failure) GetReason() Reason {
@@ -2198,7 +2629,7 @@ type Requests struct {
 
 func (x *Requests) Reset() {
 	*x = Requests{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2641,7 @@ func (x *Requests) String() string {
 func (*Requests) ProtoMessage() {}
 
 func (x *Requests) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2654,7 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requests.ProtoReflect.Descriptor instead.
 func (*Requests) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{22}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Requests) GetRequests() []*Request {
@@ -2261,6 +2692,9 @@ type Request struct {
 	//	*Request_GuardedPut
 	//	*Request_GuardedDelete
 	//	*Request_GuardedKeys
+	//	*Request_EndingUpdate
+	//	*Request_GetExpiry
+	//	*Request_SetExpiry
 	Op isRequest_Op `protobuf_oneof:"op"`
 	// Traceparent is the W3C trace context of the request. An empty or malformed one is ignored.
 	Traceparent string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -2279,7 +2713,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2725,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2738,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Request) GetId() uint64 {
@@ -2427,6 +2861,33 @@ func (x *Request) GetGuardedKeys() *GuardedKeysRequest {
 	return nil
 }
 
+func (x *Request) GetEndingUpdate() *UpdateRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_EndingUpdate); ok {
+			return x.EndingUpdate
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetGetExpiry() *GetExpiryRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_GetExpiry); ok {
+			return x.GetExpiry
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetSetExpiry() *SetExpiryRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_SetExpiry); ok {
+			return x.SetExpiry
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
@@ -2506,6 +2967,19 @@ type Request_GuardedKeys struct {
 	GuardedKeys *GuardedKeysRequest `protobuf:"bytes,17,opt,name=guarded_keys,json=guardedKeys,proto3,oneof"`
 }
 
+type Request_EndingUpdate struct {
+	// Ending_update is an update with ttl or expires, for the same reason as ending_put.
+	EndingUpdate *UpdateRequest `protobuf:"bytes,18,opt,name=ending_update,json=endingUpdate,proto3,oneof"`
+}
+
+type Request_GetExpiry struct {
+	GetExpiry *GetExpiryRequest `protobuf:"bytes,19,opt,name=get_expiry,json=getExpiry,proto3,oneof"`
+}
+
+type Request_SetExpiry struct {
+	SetExpiry *SetExpiryRequest `protobuf:"bytes,20,opt,name=set_expiry,json=setExpiry,proto3,oneof"`
+}
+
 func (*Request_Get) isRequest_Op() {}
 
 func (*Request_Put) isRequest_Op() {}
@@ -2528,6 +3002,12 @@ func (*Request_GuardedDelete) isRequest_Op() {}
 
 func (*Request_GuardedKeys) isRequest_Op() {}
 
+func (*Request_EndingUpdate) isRequest_Op() {}
+
+func (*Request_GetExpiry) isRequest_Op() {}
+
+func (*Request_SetExpiry) isRequest_Op() {}
+
 // Replies is one message from the node in a Stream.
 type Replies struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2545,7 +3025,7 @@ type Replies struct {
 
 func (x *Replies) Reset() {
 	*x = Replies{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +3037,7 @@ func (x *Replies) String() string {
 func (*Replies) ProtoMessage() {}
 
 func (x *Replies) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +3050,7 @@ func (x *Replies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replies.ProtoReflect.Descriptor instead.
 func (*Replies) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Replies) GetReplies() []*Reply {
@@ -2608,6 +3088,7 @@ type Reply struct {
 	//	*Reply_Updated
 	//	*Reply_GuardedGot
 	//	*Reply_GuardedWritten
+	//	*Reply_Expiry
 	Result        isReply_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2615,7 +3096,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2627,7 +3108,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2640,7 +3121,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Reply) GetId() uint64 {
@@ -2729,6 +3210,15 @@ func (x *Reply) GetGuardedWritten() *GuardedWriteReply {
 	return nil
 }
 
+func (x *Reply) GetExpiry() *ExpiryReply {
+	if x != nil {
+		if x, ok := x.Result.(*Reply_Expiry); ok {
+			return x.Expiry
+		}
+	}
+	return nil
+}
+
 type isReply_Result interface {
 	isReply_Result()
 }
@@ -2765,6 +3255,10 @@ type Reply_GuardedWritten struct {
 	GuardedWritten *GuardedWriteReply `protobuf:"bytes,9,opt,name=guarded_written,json=guardedWritten,proto3,oneof"`
 }
 
+type Reply_Expiry struct {
+	Expiry *ExpiryReply `protobuf:"bytes,10,opt,name=expiry,proto3,oneof"`
+}
+
 func (*Reply_Got) isReply_Result() {}
 
 func (*Reply_Written) isReply_Result() {}
@@ -2781,6 +3275,8 @@ func (*Reply_GuardedGot) isReply_Result() {}
 
 func (*Reply_GuardedWritten) isReply_Result() {}
 
+func (*Reply_Expiry) isReply_Result() {}
+
 // TopologyRequest asks for the topology.
 type TopologyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2790,7 +3286,7 @@ type TopologyRequest struct {
 
 func (x *TopologyRequest) Reset() {
 	*x = TopologyRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +3298,7 @@ func (x *TopologyRequest) String() string {
 func (*TopologyRequest) ProtoMessage() {}
 
 func (x *TopologyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +3311,7 @@ func (x *TopologyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopologyRequest.ProtoReflect.Descriptor instead.
 func (*TopologyRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{30}
 }
 
 // TopologyReply lists the nodes and the owners of the partitions. If each datacentre has its own copies
@@ -2850,7 +3346,7 @@ type TopologyReply struct {
 
 func (x *TopologyReply) Reset() {
 	*x = TopologyReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2862,7 +3358,7 @@ func (x *TopologyReply) String() string {
 func (*TopologyReply) ProtoMessage() {}
 
 func (x *TopologyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2875,7 +3371,7 @@ func (x *TopologyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopologyReply.ProtoReflect.Descriptor instead.
 func (*TopologyReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TopologyReply) GetLayout() uint64 {
@@ -2959,7 +3455,7 @@ type TopologyNode struct {
 
 func (x *TopologyNode) Reset() {
 	*x = TopologyNode{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2971,7 +3467,7 @@ func (x *TopologyNode) String() string {
 func (*TopologyNode) ProtoMessage() {}
 
 func (x *TopologyNode) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2984,7 +3480,7 @@ func (x *TopologyNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopologyNode.ProtoReflect.Descriptor instead.
 func (*TopologyNode) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TopologyNode) GetId() string {
@@ -3026,14 +3522,15 @@ var File_dynamo_v1_kv_proto protoreflect.FileDescriptor
 
 const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x12dynamo/v1/kv.proto\x12\tdynamo.v1\"\x98\x01\n" +
+	"\x12dynamo/v1/kv.proto\x12\tdynamo.v1\"\xb0\x01\n" +
 	"\n" +
 	"GetRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\f\n" +
 	"\x01r\x18\x02 \x01(\rR\x01r\x12-\n" +
 	"\x06quorum\x18\x03 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12'\n" +
 	"\x0fblocking_repair\x18\x04 \x01(\bR\x0eblockingRepair\x12\x12\n" +
-	"\x04seen\x18\x05 \x01(\fR\x04seen\"\xa4\x01\n" +
+	"\x04seen\x18\x05 \x01(\fR\x04seen\x12\x16\n" +
+	"\x06latest\x18\x06 \x01(\bR\x06latest\"\xa4\x01\n" +
 	"\bGetReply\x12(\n" +
 	"\x06values\x18\x01 \x03(\v2\x10.dynamo.v1.ValueR\x06values\x12\x18\n" +
 	"\acontext\x18\x02 \x01(\fR\acontext\x12\x1a\n" +
@@ -3062,16 +3559,49 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\toverwrite\x18\x04 \x01(\bR\toverwrite\x12\f\n" +
 	"\x01w\x18\x05 \x01(\rR\x01w\x12-\n" +
 	"\x06quorum\x18\x06 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x19\n" +
-	"\bwrite_id\x18\a \x01(\fR\awriteId\"\x90\x01\n" +
+	"\bwrite_id\x18\a \x01(\fR\awriteId\"\xc0\x01\n" +
 	"\vKeysRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\f\n" +
 	"\x01r\x18\x04 \x01(\rR\x01r\x12-\n" +
-	"\x06quorum\x18\x05 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\"7\n" +
+	"\x06quorum\x18\x05 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x16\n" +
+	"\x06values\x18\x06 \x01(\bR\x06values\x12\x16\n" +
+	"\x06latest\x18\a \x01(\bR\x06latest\"g\n" +
 	"\tKeysReply\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\fR\x04keys\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"\xb1\x01\n" +
+	"\x06cursor\x18\x02 \x01(\fR\x06cursor\x12.\n" +
+	"\bcontents\x18\x03 \x03(\v2\x12.dynamo.v1.ContentR\bcontents\"\xed\x01\n" +
+	"\aContent\x12&\n" +
+	"\x04type\x18\x01 \x01(\x0e2\x12.dynamo.v1.KeyTypeR\x04type\x12(\n" +
+	"\x06values\x18\x02 \x03(\v2\x10.dynamo.v1.ValueR\x06values\x12\x18\n" +
+	"\acontext\x18\x03 \x01(\fR\acontext\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\x04R\aversion\x12(\n" +
+	"\x06fields\x18\x05 \x03(\v2\x10.dynamo.v1.FieldR\x06fields\x12\x18\n" +
+	"\aexpires\x18\x06 \x01(\x10R\aexpires\x12\x18\n" +
+	"\aomitted\x18\a \x01(\bR\aomitted\"\xba\x01\n" +
+	"\x10GetExpiryRequest\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
+	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\f\n" +
+	"\x01r\x18\x03 \x01(\rR\x01r\x12-\n" +
+	"\x06quorum\x18\x04 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12'\n" +
+	"\x0fblocking_repair\x18\x05 \x01(\bR\x0eblockingRepair\x12\x12\n" +
+	"\x04seen\x18\x06 \x01(\fR\x04seen\"\xc4\x01\n" +
+	"\x10SetExpiryRequest\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
+	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x10\n" +
+	"\x03ttl\x18\x03 \x01(\x04R\x03ttl\x12\x18\n" +
+	"\aexpires\x18\x04 \x01(\x10R\aexpires\x12\f\n" +
+	"\x01w\x18\x05 \x01(\rR\x01w\x12-\n" +
+	"\x06quorum\x18\x06 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x19\n" +
+	"\bwrite_id\x18\a \x01(\fR\awriteId\"\xa7\x01\n" +
+	"\vExpiryReply\x12\x16\n" +
+	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x18\n" +
+	"\aexpires\x18\x02 \x01(\x10R\aexpires\x12\x10\n" +
+	"\x03ttl\x18\x03 \x01(\x04R\x03ttl\x12\x1a\n" +
+	"\breplicas\x18\x04 \x01(\rR\breplicas\x12\x1c\n" +
+	"\tfallbacks\x18\x05 \x01(\rR\tfallbacks\x12\x1a\n" +
+	"\brequired\x18\x06 \x01(\rR\brequired\"\xb1\x01\n" +
 	"\rFieldsRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\f\n" +
 	"\x01r\x18\x02 \x01(\rR\x01r\x12-\n" +
@@ -3088,14 +3618,16 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x0foptions_applied\x18\x06 \x01(\bR\x0eoptionsApplied\"1\n" +
 	"\x05Field\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xce\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xfa\x01\n" +
 	"\rUpdateRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12&\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x12.dynamo.v1.KeyTypeR\x04type\x12+\n" +
 	"\achanges\x18\x03 \x03(\v2\x11.dynamo.v1.ChangeR\achanges\x12\f\n" +
 	"\x01w\x18\x04 \x01(\rR\x01w\x12-\n" +
 	"\x06quorum\x18\x05 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x19\n" +
-	"\bwrite_id\x18\x06 \x01(\fR\awriteId\"w\n" +
+	"\bwrite_id\x18\x06 \x01(\fR\awriteId\x12\x10\n" +
+	"\x03ttl\x18\a \x01(\x04R\x03ttl\x12\x18\n" +
+	"\aexpires\x18\b \x01(\x10R\aexpires\"w\n" +
 	"\x06Change\x12)\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x11.dynamo.v1.ActionR\x06action\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\fR\x05field\x12\x14\n" +
@@ -3136,12 +3668,13 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06losses\x18\x03 \x01(\rR\x06losses\x12%\n" +
 	"\x0ereturn_present\x18\x04 \x01(\bR\rreturnPresent\"-\n" +
 	"\x11GuardedWriteReply\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\x04R\aversion\"v\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\"\x8e\x01\n" +
 	"\x12GuardedKeysRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\x1a\n" +
-	"\bdatabase\x18\x04 \x01(\rR\bdatabase\"\xe8\x02\n" +
+	"\bdatabase\x18\x04 \x01(\rR\bdatabase\x12\x16\n" +
+	"\x06values\x18\x05 \x01(\bR\x06values\"\xe8\x02\n" +
 	"\aFailure\x12)\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x11.dynamo.v1.ReasonR\x06reason\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
@@ -3157,7 +3690,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	" \x01(\v2\x17.dynamo.v1.GuardedValueR\apresent\"`\n" +
 	"\bRequests\x12.\n" +
 	"\brequests\x18\x01 \x03(\v2\x12.dynamo.v1.RequestR\brequests\x12$\n" +
-	"\rauthorization\x18\x02 \x01(\tR\rauthorization\"\xac\x06\n" +
+	"\rauthorization\x18\x02 \x01(\tR\rauthorization\"\xe9\a\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x04R\atimeout\x12)\n" +
@@ -3175,7 +3708,12 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\vguarded_put\x18\x0f \x01(\v2\x1c.dynamo.v1.GuardedPutRequestH\x00R\n" +
 	"guardedPut\x12H\n" +
 	"\x0eguarded_delete\x18\x10 \x01(\v2\x1f.dynamo.v1.GuardedDeleteRequestH\x00R\rguardedDelete\x12B\n" +
-	"\fguarded_keys\x18\x11 \x01(\v2\x1d.dynamo.v1.GuardedKeysRequestH\x00R\vguardedKeys\x12 \n" +
+	"\fguarded_keys\x18\x11 \x01(\v2\x1d.dynamo.v1.GuardedKeysRequestH\x00R\vguardedKeys\x12?\n" +
+	"\rending_update\x18\x12 \x01(\v2\x18.dynamo.v1.UpdateRequestH\x00R\fendingUpdate\x12<\n" +
+	"\n" +
+	"get_expiry\x18\x13 \x01(\v2\x1b.dynamo.v1.GetExpiryRequestH\x00R\tgetExpiry\x12<\n" +
+	"\n" +
+	"set_expiry\x18\x14 \x01(\v2\x1b.dynamo.v1.SetExpiryRequestH\x00R\tsetExpiry\x12 \n" +
 	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12\x19\n" +
@@ -3185,7 +3723,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\aReplies\x12*\n" +
 	"\areplies\x18\x01 \x03(\v2\x10.dynamo.v1.ReplyR\areplies\x12\x18\n" +
 	"\aleaving\x18\x02 \x01(\bR\aleaving\x12\x14\n" +
-	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\xc4\x03\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\xf6\x03\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x03got\x18\x02 \x01(\v2\x13.dynamo.v1.GetReplyH\x00R\x03got\x121\n" +
@@ -3196,7 +3734,9 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\aupdated\x18\a \x01(\v2\x16.dynamo.v1.UpdateReplyH\x00R\aupdated\x12:\n" +
 	"\vguarded_got\x18\b \x01(\v2\x17.dynamo.v1.GuardedValueH\x00R\n" +
 	"guardedGot\x12G\n" +
-	"\x0fguarded_written\x18\t \x01(\v2\x1c.dynamo.v1.GuardedWriteReplyH\x00R\x0eguardedWrittenB\b\n" +
+	"\x0fguarded_written\x18\t \x01(\v2\x1c.dynamo.v1.GuardedWriteReplyH\x00R\x0eguardedWritten\x120\n" +
+	"\x06expiry\x18\n" +
+	" \x01(\v2\x16.dynamo.v1.ExpiryReplyH\x00R\x06expiryB\b\n" +
 	"\x06result\"\x11\n" +
 	"\x0fTopologyRequest\"\x90\x02\n" +
 	"\rTopologyReply\x12\x16\n" +
@@ -3300,7 +3840,10 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x03Get\x12\x1c.dynamo.v1.GuardedGetRequest\x1a\x17.dynamo.v1.GuardedValue\x12A\n" +
 	"\x03Put\x12\x1c.dynamo.v1.GuardedPutRequest\x1a\x1c.dynamo.v1.GuardedWriteReply\x12G\n" +
 	"\x06Delete\x12\x1f.dynamo.v1.GuardedDeleteRequest\x1a\x1c.dynamo.v1.GuardedWriteReply\x12;\n" +
-	"\x04Keys\x12\x1d.dynamo.v1.GuardedKeysRequest\x1a\x14.dynamo.v1.KeysReplyB4Z2github.com/dynamo-kv/dynamo/api/dynamo/v1;dynamov1b\x06proto3"
+	"\x04Keys\x12\x1d.dynamo.v1.GuardedKeysRequest\x1a\x14.dynamo.v1.KeysReply2\x80\x01\n" +
+	"\x06Expiry\x12:\n" +
+	"\x03Get\x12\x1b.dynamo.v1.GetExpiryRequest\x1a\x16.dynamo.v1.ExpiryReply\x12:\n" +
+	"\x03Set\x12\x1b.dynamo.v1.SetExpiryRequest\x1a\x16.dynamo.v1.ExpiryReplyB4Z2github.com/dynamo-kv/dynamo/api/dynamo/v1;dynamov1b\x06proto3"
 
 var (
 	file_dynamo_v1_kv_proto_rawDescOnce sync.Once
@@ -3315,7 +3858,7 @@ func file_dynamo_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_dynamo_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_dynamo_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_dynamo_v1_kv_proto_goTypes = []any{
 	(KeyType)(0),                 // 0: dynamo.v1.KeyType
 	(Action)(0),                  // 1: dynamo.v1.Action
@@ -3332,28 +3875,32 @@ var file_dynamo_v1_kv_proto_goTypes = []any{
 	(*DeleteRequest)(nil),        // 12: dynamo.v1.DeleteRequest
 	(*KeysRequest)(nil),          // 13: dynamo.v1.KeysRequest
 	(*KeysReply)(nil),            // 14: dynamo.v1.KeysReply
-	(*FieldsRequest)(nil),        // 15: dynamo.v1.FieldsRequest
-	(*FieldsReply)(nil),          // 16: dynamo.v1.FieldsReply
-	(*Field)(nil),                // 17: dynamo.v1.Field
-	(*UpdateRequest)(nil),        // 18: dynamo.v1.UpdateRequest
-	(*Change)(nil),               // 19: dynamo.v1.Change
-	(*UpdateReply)(nil),          // 20: dynamo.v1.UpdateReply
-	(*WriteReply)(nil),           // 21: dynamo.v1.WriteReply
-	(*GuardedGetRequest)(nil),    // 22: dynamo.v1.GuardedGetRequest
-	(*GuardedValue)(nil),         // 23: dynamo.v1.GuardedValue
-	(*GuardedPutRequest)(nil),    // 24: dynamo.v1.GuardedPutRequest
-	(*GuardedDeleteRequest)(nil), // 25: dynamo.v1.GuardedDeleteRequest
-	(*Condition)(nil),            // 26: dynamo.v1.Condition
-	(*GuardedWriteReply)(nil),    // 27: dynamo.v1.GuardedWriteReply
-	(*GuardedKeysRequest)(nil),   // 28: dynamo.v1.GuardedKeysRequest
-	(*Failure)(nil),              // 29: dynamo.v1.Failure
-	(*Requests)(nil),             // 30: dynamo.v1.Requests
-	(*Request)(nil),              // 31: dynamo.v1.Request
-	(*Replies)(nil),              // 32: dynamo.v1.Replies
-	(*Reply)(nil),                // 33: dynamo.v1.Reply
-	(*TopologyRequest)(nil),      // 34: dynamo.v1.TopologyRequest
-	(*TopologyReply)(nil),        // 35: dynamo.v1.TopologyReply
-	(*TopologyNode)(nil),         // 36: dynamo.v1.TopologyNode
+	(*Content)(nil),              // 15: dynamo.v1.Content
+	(*GetExpiryRequest)(nil),     // 16: dynamo.v1.GetExpiryRequest
+	(*SetExpiryRequest)(nil),     // 17: dynamo.v1.SetExpiryRequest
+	(*ExpiryReply)(nil),          // 18: dynamo.v1.ExpiryReply
+	(*FieldsRequest)(nil),        // 19: dynamo.v1.FieldsRequest
+	(*FieldsReply)(nil),          // 20: dynamo.v1.FieldsReply
+	(*Field)(nil),                // 21: dynamo.v1.Field
+	(*UpdateRequest)(nil),        // 22: dynamo.v1.UpdateRequest
+	(*Change)(nil),               // 23: dynamo.v1.Change
+	(*UpdateReply)(nil),          // 24: dynamo.v1.UpdateReply
+	(*WriteReply)(nil),           // 25: dynamo.v1.WriteReply
+	(*GuardedGetRequest)(nil),    // 26: dynamo.v1.GuardedGetRequest
+	(*GuardedValue)(nil),         // 27: dynamo.v1.GuardedValue
+	(*GuardedPutRequest)(nil),    // 28: dynamo.v1.GuardedPutRequest
+	(*GuardedDeleteRequest)(nil), // 29: dynamo.v1.GuardedDeleteRequest
+	(*Condition)(nil),            // 30: dynamo.v1.Condition
+	(*GuardedWriteReply)(nil),    // 31: dynamo.v1.GuardedWriteReply
+	(*GuardedKeysRequest)(nil),   // 32: dynamo.v1.GuardedKeysRequest
+	(*Failure)(nil),              // 33: dynamo.v1.Failure
+	(*Requests)(nil),             // 34: dynamo.v1.Requests
+	(*Request)(nil),              // 35: dynamo.v1.Request
+	(*Replies)(nil),              // 36: dynamo.v1.Replies
+	(*Reply)(nil),                // 37: dynamo.v1.Reply
+	(*TopologyRequest)(nil),      // 38: dynamo.v1.TopologyRequest
+	(*TopologyReply)(nil),        // 39: dynamo.v1.TopologyReply
+	(*TopologyNode)(nil),         // 40: dynamo.v1.TopologyNode
 }
 var file_dynamo_v1_kv_proto_depIdxs = []int32{
 	3,  // 0: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
@@ -3361,74 +3908,88 @@ var file_dynamo_v1_kv_proto_depIdxs = []int32{
 	3,  // 2: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	3,  // 3: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
 	3,  // 4: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 5: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	0,  // 6: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
-	17, // 7: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
-	0,  // 8: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
-	19, // 9: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
-	3,  // 10: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	1,  // 11: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
-	26, // 12: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
-	26, // 13: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
-	2,  // 14: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
-	4,  // 15: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
-	5,  // 16: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
-	23, // 17: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
-	31, // 18: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
-	8,  // 19: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
-	11, // 20: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
-	12, // 21: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
-	13, // 22: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
-	11, // 23: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
-	15, // 24: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
-	18, // 25: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
-	22, // 26: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
-	24, // 27: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
-	25, // 28: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
-	28, // 29: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
-	6,  // 30: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
-	33, // 31: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
-	9,  // 32: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
-	21, // 33: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
-	29, // 34: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
-	14, // 35: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
-	16, // 36: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
-	20, // 37: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
-	23, // 38: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
-	27, // 39: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
-	36, // 40: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
-	7,  // 41: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
-	8,  // 42: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
-	11, // 43: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
-	12, // 44: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
-	30, // 45: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
-	34, // 46: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
-	34, // 47: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
-	13, // 48: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
-	15, // 49: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
-	18, // 50: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
-	22, // 51: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
-	24, // 52: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
-	25, // 53: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
-	28, // 54: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
-	9,  // 55: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
-	21, // 56: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
-	21, // 57: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
-	32, // 58: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
-	35, // 59: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
-	35, // 60: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
-	14, // 61: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
-	16, // 62: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
-	20, // 63: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
-	23, // 64: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
-	27, // 65: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
-	27, // 66: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
-	14, // 67: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
-	55, // [55:68] is the sub-list for method output_type
-	42, // [42:55] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	15, // 5: dynamo.v1.KeysReply.contents:type_name -> dynamo.v1.Content
+	0,  // 6: dynamo.v1.Content.type:type_name -> dynamo.v1.KeyType
+	10, // 7: dynamo.v1.Content.values:type_name -> dynamo.v1.Value
+	21, // 8: dynamo.v1.Content.fields:type_name -> dynamo.v1.Field
+	3,  // 9: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 10: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 11: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	0,  // 12: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
+	21, // 13: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
+	0,  // 14: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
+	23, // 15: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
+	3,  // 16: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	1,  // 17: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
+	30, // 18: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
+	30, // 19: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
+	2,  // 20: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
+	4,  // 21: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
+	5,  // 22: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
+	27, // 23: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
+	35, // 24: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
+	8,  // 25: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
+	11, // 26: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
+	12, // 27: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
+	13, // 28: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
+	11, // 29: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
+	19, // 30: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
+	22, // 31: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
+	26, // 32: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
+	28, // 33: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
+	29, // 34: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
+	32, // 35: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
+	22, // 36: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
+	16, // 37: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
+	17, // 38: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
+	6,  // 39: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
+	37, // 40: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
+	9,  // 41: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
+	25, // 42: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
+	33, // 43: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
+	14, // 44: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
+	20, // 45: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
+	24, // 46: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
+	27, // 47: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
+	31, // 48: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
+	18, // 49: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
+	40, // 50: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
+	7,  // 51: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
+	8,  // 52: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
+	11, // 53: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
+	12, // 54: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
+	34, // 55: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
+	38, // 56: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
+	38, // 57: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
+	13, // 58: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
+	19, // 59: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
+	22, // 60: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
+	26, // 61: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
+	28, // 62: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
+	29, // 63: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
+	32, // 64: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
+	16, // 65: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
+	17, // 66: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
+	9,  // 67: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
+	25, // 68: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
+	25, // 69: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
+	36, // 70: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
+	39, // 71: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
+	39, // 72: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
+	14, // 73: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
+	20, // 74: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
+	24, // 75: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
+	27, // 76: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
+	31, // 77: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
+	31, // 78: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
+	14, // 79: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
+	18, // 80: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
+	18, // 81: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
+	67, // [67:82] is the sub-list for method output_type
+	52, // [52:67] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_kv_proto_init() }
@@ -3436,7 +3997,7 @@ func file_dynamo_v1_kv_proto_init() {
 	if File_dynamo_v1_kv_proto != nil {
 		return
 	}
-	file_dynamo_v1_kv_proto_msgTypes[23].OneofWrappers = []any{
+	file_dynamo_v1_kv_proto_msgTypes[27].OneofWrappers = []any{
 		(*Request_Get)(nil),
 		(*Request_Put)(nil),
 		(*Request_Delete)(nil),
@@ -3448,8 +4009,11 @@ func file_dynamo_v1_kv_proto_init() {
 		(*Request_GuardedPut)(nil),
 		(*Request_GuardedDelete)(nil),
 		(*Request_GuardedKeys)(nil),
+		(*Request_EndingUpdate)(nil),
+		(*Request_GetExpiry)(nil),
+		(*Request_SetExpiry)(nil),
 	}
-	file_dynamo_v1_kv_proto_msgTypes[25].OneofWrappers = []any{
+	file_dynamo_v1_kv_proto_msgTypes[29].OneofWrappers = []any{
 		(*Reply_Got)(nil),
 		(*Reply_Written)(nil),
 		(*Reply_Failure)(nil),
@@ -3458,6 +4022,7 @@ func file_dynamo_v1_kv_proto_init() {
 		(*Reply_Updated)(nil),
 		(*Reply_GuardedGot)(nil),
 		(*Reply_GuardedWritten)(nil),
+		(*Reply_Expiry)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3465,9 +4030,9 @@ func file_dynamo_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_kv_proto_rawDesc), len(file_dynamo_v1_kv_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   29,
+			NumMessages:   33,
 			NumExtensions: 0,
-			NumServices:   4,
+			NumServices:   5,
 		},
 		GoTypes:           file_dynamo_v1_kv_proto_goTypes,
 		DependencyIndexes: file_dynamo_v1_kv_proto_depIdxs,

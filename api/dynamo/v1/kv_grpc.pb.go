@@ -832,3 +832,151 @@ var Guarded_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "dynamo/v1/kv.proto",
 }
+
+const (
+	Expiry_Get_FullMethodName = "/dynamo.v1.Expiry/Get"
+	Expiry_Set_FullMethodName = "/dynamo.v1.Expiry/Set"
+)
+
+// ExpiryClient is the client API for Expiry service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Expiry is the service for the expiry of a key of any type, ordinary or guarded.
+type ExpiryClient interface {
+	// Get says when a key expires. If the key does not exist, the reply says so; that is no failure.
+	Get(ctx context.Context, in *GetExpiryRequest, opts ...grpc.CallOption) (*ExpiryReply, error)
+	// Set sets or removes the expiry of a key that exists, and keeps its content. A guarded key gets a new version.
+	Set(ctx context.Context, in *SetExpiryRequest, opts ...grpc.CallOption) (*ExpiryReply, error)
+}
+
+type expiryClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewExpiryClient(cc grpc.ClientConnInterface) ExpiryClient {
+	return &expiryClient{cc}
+}
+
+func (c *expiryClient) Get(ctx context.Context, in *GetExpiryRequest, opts ...grpc.CallOption) (*ExpiryReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExpiryReply)
+	err := c.cc.Invoke(ctx, Expiry_Get_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *expiryClient) Set(ctx context.Context, in *SetExpiryRequest, opts ...grpc.CallOption) (*ExpiryReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExpiryReply)
+	err := c.cc.Invoke(ctx, Expiry_Set_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ExpiryServer is the server API for Expiry service.
+// All implementations must embed UnimplementedExpiryServer
+// for forward compatibility.
+//
+// Expiry is the service for the expiry of a key of any type, ordinary or guarded.
+type ExpiryServer interface {
+	// Get says when a key expires. If the key does not exist, the reply says so; that is no failure.
+	Get(context.Context, *GetExpiryRequest) (*ExpiryReply, error)
+	// Set sets or removes the expiry of a key that exists, and keeps its content. A guarded key gets a new version.
+	Set(context.Context, *SetExpiryRequest) (*ExpiryReply, error)
+	mustEmbedUnimplementedExpiryServer()
+}
+
+// UnimplementedExpiryServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedExpiryServer struct{}
+
+func (UnimplementedExpiryServer) Get(context.Context, *GetExpiryRequest) (*ExpiryReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Get not implemented")
+}
+func (UnimplementedExpiryServer) Set(context.Context, *SetExpiryRequest) (*ExpiryReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Set not implemented")
+}
+func (UnimplementedExpiryServer) mustEmbedUnimplementedExpiryServer() {}
+func (UnimplementedExpiryServer) testEmbeddedByValue()                {}
+
+// UnsafeExpiryServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ExpiryServer will
+// result in compilation errors.
+type UnsafeExpiryServer interface {
+	mustEmbedUnimplementedExpiryServer()
+}
+
+func RegisterExpiryServer(s grpc.ServiceRegistrar, srv ExpiryServer) {
+	// If the following call panics, it indicates UnimplementedExpiryServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Expiry_ServiceDesc, srv)
+}
+
+func _Expiry_Get_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetExpiryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ExpiryServer).Get(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Expiry_Get_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ExpiryServer).Get(ctx, req.(*GetExpiryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Expiry_Set_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetExpiryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ExpiryServer).Set(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Expiry_Set_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ExpiryServer).Set(ctx, req.(*SetExpiryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Expiry_ServiceDesc is the grpc.ServiceDesc for Expiry service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Expiry_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "dynamo.v1.Expiry",
+	HandlerType: (*ExpiryServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Get",
+			Handler:    _Expiry_Get_Handler,
+		},
+		{
+			MethodName: "Set",
+			Handler:    _Expiry_Set_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "dynamo/v1/kv.proto",
+}

@@ -34,6 +34,13 @@ var needs = func() map[string]Need {
 		"POST /v1/maps/":       write,
 		"DELETE /v1/maps/":     write,
 
+		"GET /v1/ttl/":          read,
+		"PUT /v1/ttl/":          write,
+		"DELETE /v1/ttl/":       write,
+		"/dynamo.v1.Expiry/Get": read,
+		"/dynamo.v1.Expiry/Set": write,
+		"POST /v1/batch":        user, // each request in it needs what the single one needs
+
 		// A guarded key needs the rights of the ordinary key with its name, whatever its database is.
 		"GET /v1/guarded/":          read,
 		"PUT /v1/guarded/":          write,

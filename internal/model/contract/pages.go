@@ -2,29 +2,39 @@ package contract
 
 import "iter"
 
-// Keys yields the keys of a list that nodes return in pages. page returns the page at a cursor, and the
+// Pages yields the elements of a list that nodes return in pages. page returns the page at a cursor, and the
 // cursor of the next one, which is empty after the last page. After an error the sequence ends.
 //
-// The sequence begins at *cursor, and keeps it at the page whose keys it yields. A nil cursor means the
+// The sequence begins at *cursor, and keeps it at the page whose elements it yields. A nil cursor means the
 // first page.
-func Keys(cursor *string, page func(cursor string) (keys [][]byte, next string, err error)) iter.Seq2[string, error] {
-	return func(yield func(string, error) bool) {
+func Pages[T any](cursor *string, page func(cursor string) (elements []T, next string, err error)) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
 		at := cursor
 		if at == nil {
 			at = new(string)
 		}
 		for more := true; more; more = *at != "" {
-			keys, next, err := page(*at)
+			elements, next, err := page(*at)
 			if err != nil {
-				yield("", err)
+				var none T
+				yield(none, err)
 				return
 			}
-			for _, key := range keys {
-				if !yield(string(key), nil) {
+			for _, e := range elements {
+				if !yield(e, nil) {
 					return
 				}
 			}
 			*at = next
 		}
 	}
+}
+
+// Strings returns the keys of a page as text.
+func Strings(keys [][]byte) []string {
+	out := make([]string, len(keys))
+	for i, key := range keys {
+		out[i] = string(key)
+	}
+	return out
 }

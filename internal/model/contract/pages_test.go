@@ -10,16 +10,16 @@ import (
 )
 
 // pages returns the pages of a list with the keys a to e. The second one is empty.
-func pages(cursor string) (keys [][]byte, next string, err error) {
+func pages(cursor string) (keys []string, next string, err error) {
 	switch cursor {
 	case "":
-		return [][]byte{[]byte("a"), []byte("b")}, "1", nil
+		return []string{"a", "b"}, "1", nil
 	case "1":
 		return nil, "2", nil
 	case "2":
-		return [][]byte{[]byte("c"), []byte("d")}, "3", nil
+		return []string{"c", "d"}, "3", nil
 	case "3":
-		return [][]byte{[]byte("e")}, "", nil
+		return []string{"e"}, "", nil
 	}
 	return nil, "", errors.New("no such page")
 }
@@ -39,7 +39,7 @@ func read(list iter.Seq2[string, error], most int) (keys []string, err error) {
 }
 
 func TestKeys(t *testing.T) {
-	list := contract.Keys(nil, pages)
+	list := contract.Pages(nil, pages)
 	for range 2 { // each iteration begins again
 		if keys, err := read(list, 9); err != nil || !slices.Equal(keys, []string{"a", "b", "c", "d", "e"}) {
 			t.Errorf("the keys are %q, %v", keys, err)
@@ -50,7 +50,7 @@ func TestKeys(t *testing.T) {
 // A list that has ended early continues with its cursor. It repeats keys, and leaves none out.
 func TestKeysContinue(t *testing.T) {
 	var cursor string
-	list := contract.Keys(&cursor, pages)
+	list := contract.Pages(&cursor, pages)
 	for _, want := range [][]string{{"a", "b"}, {"a", "b", "c"}, {"c", "d"}, {"c", "d", "e"}} {
 		keys, err := read(list, len(want))
 		if err != nil || !slices.Equal(keys, want) {
@@ -66,7 +66,7 @@ func TestKeysContinue(t *testing.T) {
 func TestKeysFail(t *testing.T) {
 	down, cursor := errors.New("down"), ""
 	fails := true
-	list := contract.Keys(&cursor, func(at string) ([][]byte, string, error) {
+	list := contract.Pages(&cursor, func(at string) ([]string, string, error) {
 		if at == "2" && fails {
 			return nil, "", down
 		}

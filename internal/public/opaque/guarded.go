@@ -43,6 +43,9 @@ const (
 	GuardedGet GuardedOp = iota
 	GuardedPut
 	GuardedDelete
+	// These two are for keys of any type. They fail with ErrKeyNotFound if the key does not exist.
+	GuardedGetExpiry
+	GuardedSetExpiry
 )
 
 // GuardedRequest is a request for a guarded key, whose options fit its operation.
@@ -67,11 +70,13 @@ type GuardedResult struct {
 	Version uint64 // 0: the key does not exist
 	Data    []byte // the caller may change it
 	Expires int64  // in Unix nanoseconds; 0: never
+	// Left is the time until then. GuardedGetExpiry returns only these two.
+	Left time.Duration
 }
 
 // GuardedKey reads and writes a guarded key. The node and the client each implement it.
 type GuardedKey interface {
-	// Do executes a request. A read of a key that does not exist is a success. After an error the result is nil, except
+	// Do executes a request. A read of a key that does not exist is a success. After an error the result means nothing, except
 	// that a lost condition with GuardedRequest.Present may return what the key has.
 	Do(ctx context.Context, q *GuardedRequest) (*GuardedResult, error)
 	// Closed returns a channel that is closed when the node has stopped or the client is closed.
@@ -92,8 +97,8 @@ func (o *Options[_, _, _]) CheckGuarded() error {
 	case o.R != 0 || o.W != 0 || o.Quorum != QuorumDefault || o.Blocking || o.Report != nil:
 		return errors.New("WithR, WithW, Strict, Sloppy, BlockingRepair and ReportQuorum do not apply to guarded keys; " +
 			"a majority of the owners decides each request")
-	case o.Overwrite || o.Seen != nil || o.Settle != nil:
-		return errors.New("the options Overwrite, WithSeen and Settle do not apply to guarded keys, which have no siblings")
+	case o.Overwrite || o.Latest || o.Seen != nil || o.Settle != nil:
+		return errors.New("the options Overwrite, Latest, WithSeen and Settle do not apply to guarded keys, which have no siblings")
 	case o.Named:
 		return errors.New("WithIdempotencyKey does not apply to guarded keys; if the outcome of a write is unknown, read the key")
 	}

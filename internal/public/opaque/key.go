@@ -2,7 +2,9 @@ package opaque
 
 import (
 	"context"
+	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
@@ -12,4 +14,13 @@ type Key interface {
 	Fields(ctx context.Context, names ...string) (types.Type, []types.Field, error)
 	// Update changes the key, and returns the number of types.Result.
 	Update(ctx context.Context, u types.Update) (int64, error)
+}
+
+// Expiry reads and changes when a key expires. The node and the client each implement it. If the key does not exist, the
+// errors wrap ErrKeyNotFound.
+type Expiry interface {
+	// Expiry returns the time in Unix nanoseconds, and the time until then. Both are 0 if the key never expires.
+	Expiry(ctx context.Context) (at int64, left time.Duration, err error)
+	// SetExpiry gives the key a lifetime from now on.
+	SetExpiry(ctx context.Context, l contract.Lifetime) error
 }

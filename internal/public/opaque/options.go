@@ -27,9 +27,10 @@ type Options[Context, QuorumMet, Version any] struct {
 	Quorum    Quorum
 	Overwrite bool
 	Blocking  bool // BlockingRepair
+	Latest    bool
 	Named     bool // WriteID is that of WithIdempotencyKey, so the caller may have used it before
 	WriteID   version.WriteID
-	Lifetime  contract.Lifetime // of the value of a put
+	Lifetime  contract.Lifetime // of the value of a put, or of the key of a change
 	Timeout   time.Duration
 	Seen      *Context
 	Report    *QuorumMet // the request sets it when it ends
@@ -55,14 +56,17 @@ type Op uint8
 
 // The kinds of requests.
 const (
-	Read   Op = iota // of a value, counter, set or map
-	Put              // of a value
-	Change           // a delete, or a change of a counter, set or map
-	List
+	Get        Op = iota // of a value
+	Read                 // of a counter, set or map, or of an expiry
+	Write                // a put, or a change of a counter, set, map or expiry
+	Delete               // of a key
+	List                 // of keys
+	ListValues           // of keys with their contents
 )
 
 // Check returns the error of an invalid option, or of one that does not fit a request for ordinary keys.
 func (o *Options[_, _, _]) Check(op Op) error {
+	reads, lists := op == Get || op == Read, op == List || op == ListValues
 	switch {
 	case o.Err != nil:
 		return o.Err
@@ -70,17 +74,19 @@ func (o *Options[_, _, _]) Check(op Op) error {
 		return errors.New("IfMissing, IfExists, IfVersion, KeepExpiry and WithDatabase are only allowed for guarded keys; use Guarded(key)")
 	case o.Settle != nil:
 		return errors.New("the option Settle is only allowed for the Update of a client")
-	case o.Overwrite && (op == Read || op == List):
+	case o.Overwrite && (reads || lists):
 		return errors.New("the option Overwrite is only allowed for writes")
-	case o.Lifetime != contract.Lifetime{} && op != Put:
-		return errors.New("WithTTL and WithExpires are only allowed for puts")
-	case o.Cursor != nil && op != List:
+	case o.Lifetime != contract.Lifetime{} && op != Write && op != Read: // the options of a counter, set or map are also those of its reads
+		return errors.New("WithTTL and WithExpires are only allowed for puts, and for counters, sets and maps")
+	case o.Latest && op != Get && op != ListValues:
+		return errors.New("the option Latest is only allowed for Get and Entries")
+	case o.Cursor != nil && !lists:
 		return errors.New("WithCursor is only allowed for Keys")
-	case o.Seen != nil && op != Read:
+	case o.Seen != nil && !reads:
 		return errors.New("WithSeen is only allowed for reads of a single key")
-	case o.Blocking && op != Read:
+	case o.Blocking && !reads:
 		return errors.New("BlockingRepair is only allowed for reads of a single key")
-	case o.Report != nil && op == List:
+	case o.Report != nil && lists:
 		return errors.New("ReportQuorum is not allowed for Keys, which needs many quorums")
 	}
 	return o.Lifetime.Check()

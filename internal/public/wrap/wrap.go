@@ -3,6 +3,7 @@ package wrap
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 	"github.com/dynamo-kv/dynamo/store"
@@ -21,14 +22,17 @@ func Context(c version.Context) *store.Context {
 // Inner returns the content of c, which must not be nil.
 func Inner(c *store.Context) version.Context { return *opaque.Open(c) }
 
-// SetVersion sets all fields of v. timestamp and expires are in Unix nanoseconds, and expires is 0 if the value never
-// ends.
+// SetVersion sets all fields of v. timestamp and expires are in Unix nanoseconds, and 0 if the value has none.
 func SetVersion(v *store.Version, data []byte, clock version.Clock, timestamp, expires int64) {
-	*v = store.Version{Data: data, Timestamp: time.Unix(0, timestamp).UTC()}
+	*v = store.Version{Data: data, Timestamp: timeOf(timestamp), Expires: timeOf(expires)}
 	*opaque.Open(&v.VectorClock) = clock
-	if expires != 0 {
-		v.Expires = time.Unix(0, expires).UTC()
+}
+
+func timeOf(nanoseconds int64) time.Time {
+	if nanoseconds == 0 {
+		return time.Time{}
 	}
+	return time.Unix(0, nanoseconds).UTC()
 }
 
 // Apply returns what options set.
@@ -68,4 +72,27 @@ func Typed[T, K any, H holder[T], P keyPointer[K]](key K) *T {
 	}{key: key}
 	*opaque.Open(H(&both.typed)) = P(&both.key)
 	return &both.typed
+}
+
+// Expiry returns the public form of e.
+func Expiry(e opaque.Expiry) *store.Expiry {
+	out := new(store.Expiry)
+	*opaque.Open(out) = e
+	return out
+}
+
+// Entry returns a listed key without its values. expires is in Unix nanoseconds, and 0 if the key never expires.
+func Entry(key []byte, typ types.Type, fields []types.Field, expires int64) store.Entry {
+	e := store.Entry{Key: string(key), Type: store.KeyType(typ.String()), Expires: timeOf(expires)}
+	if typ == types.Map && len(fields) > 0 {
+		e.Fields = make(map[string][]byte, len(fields))
+	}
+	for _, f := range fields {
+		if typ == types.Map {
+			e.Fields[string(f.Name)] = append([]byte{}, f.Value...)
+		} else {
+			e.Members = append(e.Members, string(f.Name))
+		}
+	}
+	return e
 }

@@ -122,7 +122,7 @@ func opOf(message any) core.Op {
 		return core.OpPut
 	case *dynamov1.DeleteRequest:
 		return core.OpDelete
-	case *dynamov1.UpdateRequest:
+	case *dynamov1.UpdateRequest, *dynamov1.SetExpiryRequest:
 		return core.OpUpdate
 	case *dynamov1.GuardedPutRequest, *dynamov1.GuardedDeleteRequest:
 		return core.OpGuardedWrite
@@ -133,7 +133,7 @@ func opOf(message any) core.Op {
 // pathOf returns the single call that needs the same as a request in a stream.
 func pathOf(op core.Op) string {
 	switch op {
-	case core.OpGet: // also Types.Fields, which needs the same
+	case core.OpGet: // also Types.Fields and Expiry.Get, which need the same
 		return dynamov1.KV_Get_FullMethodName
 	case core.OpPut:
 		return dynamov1.KV_Put_FullMethodName
@@ -141,7 +141,7 @@ func pathOf(op core.Op) string {
 		return dynamov1.KV_Delete_FullMethodName
 	case core.OpList:
 		return dynamov1.Lists_Keys_FullMethodName
-	case core.OpUpdate:
+	case core.OpUpdate: // also Expiry.Set, which needs the same
 		return dynamov1.Types_Update_FullMethodName
 	case core.OpGuardedGet:
 		return dynamov1.Guarded_Get_FullMethodName

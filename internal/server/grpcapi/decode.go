@@ -12,8 +12,9 @@ import (
 // The numbers of the fields that the decoder looks at.
 const (
 	fieldRequests, fieldAuthorization = 1, 2 // of Requests
-	fieldGet, fieldPut                = 3, 4 // of Request, as the next two
+	fieldGet, fieldPut                = 3, 4 // of Request, as the next three
 	fieldFields, fieldUpdate          = 10, 11
+	fieldEndingUpdate                 = 18
 	fieldNames, fieldChanges          = 4, 3 // of FieldsRequest, and of UpdateRequest
 )
 
@@ -75,7 +76,7 @@ func (d *decoder) add(request []byte) error {
 			s.request.Op = &s.put
 		case fieldFields:
 			return d.count(op, fieldNames)
-		case fieldUpdate:
+		case fieldUpdate, fieldEndingUpdate:
 			return d.count(op, fieldChanges)
 		}
 		return nil

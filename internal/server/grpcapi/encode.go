@@ -56,6 +56,8 @@ func (e *encoder) add(c *call) {
 		s.reply.Result = &dynamov1.Reply_Failure{Failure: &c.failure.Failure}
 	case c.page != nil:
 		s.reply.Result = &dynamov1.Reply_Keys{Keys: c.page}
+	case c.request.Options.OnlyExpiry:
+		s.reply.Result = &dynamov1.Reply_Expiry{Expiry: expiryOf(&c.request, c.result)}
 	case c.request.Op == core.OpUpdate:
 		s.reply.Result = &dynamov1.Reply_Updated{Updated: updatedOf(&c.request, c.result)}
 	case c.request.Op == core.OpGuardedGet:
@@ -163,6 +165,9 @@ func (e *encoder) appendScratch(appendTo func([]byte) []byte) []byte {
 // replySize returns the approximate size of the reply to a read: the values, with a clock
 // for each. The members of a set and the fields of a map have no clocks.
 func replySize(q *core.Request, r *core.Result) (n int64) {
+	if q.Options.OnlyExpiry {
+		return 0
+	}
 	if r.Guarded != nil {
 		return int64(len(r.Guarded.Data))
 	}

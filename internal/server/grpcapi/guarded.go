@@ -103,7 +103,7 @@ func (s *Service) parseGuardedPut(q *core.Request, m *dynamov1.GuardedPutRequest
 func (s *Service) parseGuardedKeys(m *dynamov1.GuardedKeysRequest) (rules.KeysQuery, error) {
 	database, err := parseDatabase(m.Database)
 	return rules.KeysQuery{
-		Database: cmp.Or(database, core.DefaultDatabase), Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor),
+		Database: cmp.Or(database, core.DefaultDatabase), Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor), Values: m.Values,
 		Private: s.Users != nil && len(m.Prefix) > 0,
 	}, err
 }

@@ -6,6 +6,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -41,8 +42,8 @@ func (s *Service) parseKeys(m *dynamov1.KeysRequest) (rules.KeysQuery, error) {
 		return rules.KeysQuery{}, err
 	}
 	q := rules.KeysQuery{
-		Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor),
-		Options: core.Options{R: int(m.R), Quorum: quorum}, Private: s.Users != nil && len(m.Prefix) > 0,
+		Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor), Values: m.Values,
+		Options: core.Options{R: int(m.R), Quorum: quorum, Latest: m.Latest}, Private: s.Users != nil && len(m.Prefix) > 0,
 	}
 	return q, s.Limits.Check(&core.Request{Op: core.OpList, Options: q.Options})
 }
@@ -62,7 +63,31 @@ func (s *Service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.Ke
 	case r.Code != core.CodeOK:
 		return nil, r, failed(q.Op(), r)
 	}
-	return &dynamov1.KeysReply{Keys: page.Keys, Cursor: []byte(page.Cursor)}, r, nil
+	reply := &dynamov1.KeysReply{Keys: page.Keys, Cursor: []byte(page.Cursor)}
+	for i := range page.Contents {
+		reply.Contents = append(reply.Contents, contentOf(page.Keys[i], &page.Contents[i]))
+	}
+	return reply, r, nil
+}
+
+// contentOf returns the content of a listed key.
+func contentOf(key []byte, c *rules.Content) *dynamov1.Content {
+	out := &dynamov1.Content{Type: dynamov1.KeyType(c.Type), Version: c.Version, Expires: c.Expires, Omitted: c.Omitted}
+	if !c.Context.IsEmpty() {
+		out.Context = version.NewContext(key, c.Context).AppendBinary(nil)
+	}
+	for i := range c.Values {
+		v := &c.Values[i]
+		value := &dynamov1.Value{Data: v.Data, Timestamp: v.Timestamp, Expires: v.Expires}
+		if !v.Clock.IsEmpty() {
+			value.Clock = v.Clock.AppendBinary(nil)
+		}
+		out.Values = append(out.Values, value)
+	}
+	for _, f := range c.Fields {
+		out.Fields = append(out.Fields, &dynamov1.Field{Name: f.Name, Value: f.Value})
+	}
+	return out
 }
 
 // acceptKeys starts a request for a page of keys in a goroutine of its own, which ends with ctx. Other
@@ -97,11 +122,7 @@ func (c *call) list(ctx context.Context, q rules.KeysQuery) core.Flusher {
 	if f != nil {
 		return c.refuse(f)
 	}
-	size := int64(0)
-	for _, key := range page.Keys {
-		size += int64(len(key))
-	}
-	if !c.reserve(size) {
+	if !c.reserve(int64(page.SizeVT())) {
 		return c.refuse(failed(q.Op(), overloaded()))
 	}
 	c.result, c.page = r, page

@@ -47,14 +47,17 @@ func (s *Service) parseGet(q *core.Request, m readRequest) error {
 	return cmp.Or(parseContext(q, m.GetSeen()), s.Limits.Check(q))
 }
 
-func (s *Service) parsePut(q *core.Request, m *dynamov1.PutRequest) (err error) {
+func (s *Service) parsePut(q *core.Request, m *dynamov1.PutRequest) error {
 	q.Op, q.Value = core.OpPut, m.Value
-	if m.Ttl != 0 || m.Expires != 0 {
-		if q.Options.Expires, err = lifetimeOf(m.Ttl, m.Expires).End(time.Now()); err != nil {
-			return err
-		}
+	return cmp.Or(parseLifetime(q, m.Ttl, m.Expires), s.parseWrite(q, m))
+}
+
+// parseLifetime adds the fields ttl and expires of a put or an update to q.
+func parseLifetime(q *core.Request, ttl uint64, expires int64) (err error) {
+	if ttl != 0 || expires != 0 {
+		q.Options.Expires, err = lifetimeOf(ttl, expires).End(time.Now())
 	}
-	return s.parseWrite(q, m)
+	return err
 }
 
 // lifetimeOf returns the lifetime in the fields ttl and expires of a put.

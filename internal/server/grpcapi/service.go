@@ -42,7 +42,7 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Service serves clients over gRPC and frames. It has the services KV, Lists, Types and Guarded of dynamo.v1, and is
+// Service serves clients over gRPC and frames. It has the services of dynamo.v1, and is
 // safe for concurrent use.
 type Service struct {
 	dynamov1.UnimplementedKVServer
@@ -75,6 +75,7 @@ func (s *Service) Register(to grpc.ServiceRegistrar) {
 	dynamov1.RegisterListsServer(to, s)
 	dynamov1.RegisterTypesServer(to, s)
 	dynamov1.RegisterGuardedServer(to, guardedService{service: s})
+	dynamov1.RegisterExpiryServer(to, expiryService{service: s})
 }
 
 // ServeFrames serves the connections that ln accepts, until Close or until ln is closed.
@@ -93,7 +94,7 @@ func (s *Service) Close() { s.framed.Close() }
 
 // Get handles a unary call.
 func (s *Service) Get(ctx context.Context, m *dynamov1.GetRequest) (*dynamov1.GetReply, error) {
-	var q core.Request
+	q := core.Request{Options: core.Options{Latest: m.Latest}}
 	return unary(ctx, s, &q, s.parseGet(&q, m), gotOf)
 }
 
@@ -134,7 +135,7 @@ func unary[R any](ctx context.Context, s *Service, q *core.Request, refused erro
 	}
 	defer s.memory.Release(need)
 	s.startTrace(ctx, &o, q, traceparent)
-	r := rules.AsValue(q.Op, s.Backend.Do(ctx, q, s.callTimeout(ctx, q)))
+	r := rules.AsValue(q, s.Backend.Do(ctx, q, s.callTimeout(ctx, q)))
 	o.endTrace(r)
 	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
 		return nil, s.fail(ctx, &o, q, s.failedAtKey(q, r))

@@ -289,6 +289,7 @@ func (s *Service) read(q *core.Request, r *dynamov1.Request) (time.Duration, err
 func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 	switch op := r.Op.(type) {
 	case *dynamov1.Request_Get:
+		q.Options.Latest = op.Get.GetLatest()
 		return s.parseGet(q, op.Get)
 	case *dynamov1.Request_Put:
 		return s.parsePut(q, op.Put)
@@ -300,6 +301,12 @@ func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 		return s.parseFields(q, op.Fields)
 	case *dynamov1.Request_Update:
 		return s.parseUpdate(q, op.Update)
+	case *dynamov1.Request_EndingUpdate:
+		return s.parseUpdate(q, op.EndingUpdate)
+	case *dynamov1.Request_GetExpiry:
+		return s.parseGetExpiry(q, op.GetExpiry)
+	case *dynamov1.Request_SetExpiry:
+		return s.parseSetExpiry(q, op.SetExpiry)
 	case *dynamov1.Request_GuardedGet:
 		return parseGuardedKey(q, core.OpGuardedGet, op.GuardedGet)
 	case *dynamov1.Request_GuardedPut:
@@ -308,13 +315,13 @@ func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 		return parseGuardedWrite(q, op.GuardedDelete)
 	}
 	q.Op = core.OpGet // so that the failure has no outcome of a write
-	return rules.Invalidf("the request has no known operation; it must have get, put, delete, keys, fields, update or one for guarded keys")
+	return rules.Invalidf("the request has no known operation; it must have get, put, delete, keys, fields, update, or one for expiries or guarded keys")
 }
 
 // Take implements core.ResultReceiver. It gets the result of the call.
 func (c *call) Take(reply *core.Reply) core.Flusher {
 	q := &c.request
-	r := rules.AsValue(q.Op, reply.Result)
+	r := rules.AsValue(q, reply.Result)
 	c.endTrace(r)
 	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
 		f := c.session.service.failedAtKey(q, r)

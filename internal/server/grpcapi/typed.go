@@ -33,7 +33,7 @@ func (s *Service) parseFields(q *core.Request, m *dynamov1.FieldsRequest) error 
 
 func (s *Service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) error {
 	q.Op, q.Options.W = core.OpUpdate, int(m.W)
-	if err := cmp.Or(parseKey(q, m), parseWriteID(q, m.WriteId)); err != nil {
+	if err := cmp.Or(parseKey(q, m), parseWriteID(q, m.WriteId), parseLifetime(q, m.Ttl, m.Expires)); err != nil {
 		return err
 	}
 	// Check refuses an unknown type or action, which becomes 0.

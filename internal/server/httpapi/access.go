@@ -93,7 +93,7 @@ func authorizationIn(h http.Header) string { return strings.Join(h["Authorizatio
 // keysIn returns the key of a request, or the prefix of the keys that it lists. Other requests have none.
 func keysIn(r *http.Request, pattern string) (keys string, err error) {
 	switch pattern {
-	case keyPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, explainPrefix:
+	case keyPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix:
 		key, err := parseKey(r.URL.EscapedPath())
 		return key.String(), err
 	case keysPath, guardedPath:

@@ -58,6 +58,11 @@ func (b budget) reserve(size int64) (release func(), ok bool) {
 	if size <= freeAnswer {
 		return func() {}, true
 	}
+	return b.hold(size)
+}
+
+// hold is reserve for a part of an answer, which counts however small it is.
+func (b budget) hold(size int64) (release func(), ok bool) {
 	size = min(size, maxHeld)
 	if !b.answers.TryAcquire(size) {
 		return nil, false

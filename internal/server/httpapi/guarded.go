@@ -25,7 +25,7 @@ func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	result := rules.AsValue(c.Op, s.do(w, r, c))
+	result := rules.AsValue(&c.Request, s.do(w, r, c))
 	if result.Code != core.CodeOK {
 		s.fail(w, r, failed(c.Op, result))
 		return
@@ -149,7 +149,7 @@ func (s *Server) parseGuarded(c *keyRequest, r *http.Request) (err error) {
 // eachGuardedParam is eachParam for a request for guarded keys. It says why the parameters of ordinary keys are refused.
 func eachGuardedParam(r *http.Request, names []string, f func(name, value string) error) error {
 	given := r.URL.Query()
-	for _, name := range [...]string{"r", "w", "quorum", "repair", "overwrite"} {
+	for _, name := range [...]string{"r", "w", "quorum", "repair", "overwrite", "latest"} {
 		if given.Has(name) {
 			return rules.Invalidf("%s does not apply to guarded keys; a majority of the owners decides each request, and there are no siblings", name)
 		}
@@ -181,7 +181,7 @@ func refuseOrdinaryHeaders(h http.Header) error {
 // guardedKeys answers with a page of the guarded keys that exist in a database.
 func (s *Server) guardedKeys(w http.ResponseWriter, r *http.Request) {
 	q := rules.KeysQuery{Database: core.DefaultDatabase, Timeout: rules.KeysTimeout}
-	err := eachGuardedParam(r, []string{"db", "prefix", "limit", "cursor", "timeout"}, func(name, value string) error {
+	err := eachGuardedParam(r, []string{"db", "prefix", "limit", "cursor", "values", "timeout"}, func(name, value string) error {
 		return s.parseKeysParam(&q, name, value)
 	})
 	s.sendKeys(w, r, q, err)

@@ -18,8 +18,8 @@ const keysMemory = 4 * rules.MaxPageBytes
 
 // keysJSON is the body of /v1/keys.
 type keysJSON struct {
-	Keys   []keyJSON `json:"keys"`
-	Cursor string    `json:"cursor,omitempty"` // absent at the end
+	Keys   []entryJSON `json:"keys"`
+	Cursor string      `json:"cursor,omitempty"` // absent at the end
 }
 
 type keyJSON struct {
@@ -30,7 +30,7 @@ type keyJSON struct {
 // keys answers with a page of the keys that exist.
 func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 	q := rules.KeysQuery{Timeout: rules.KeysTimeout}
-	err := eachParam(r.URL.RawQuery, []string{"prefix", "limit", "cursor", "r", "quorum", "timeout"}, "", func(name, value string) error {
+	err := eachParam(r.URL.RawQuery, []string{"prefix", "limit", "cursor", "values", "latest", "r", "quorum", "timeout"}, "", func(name, value string) error {
 		return s.parseKeysParam(&q, name, value)
 	})
 	s.sendKeys(w, r, q, err)
@@ -61,9 +61,13 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 }
 
 func keysOf(page rules.KeysPage) keysJSON {
-	out := keysJSON{Keys: make([]keyJSON, len(page.Keys)), Cursor: page.Cursor}
+	out := keysJSON{Keys: make([]entryJSON, len(page.Keys)), Cursor: page.Cursor}
 	for i, key := range page.Keys {
-		out.Keys[i] = keyOf(key)
+		if page.Contents != nil {
+			out.Keys[i] = entryOf(key, &page.Contents[i])
+		} else {
+			out.Keys[i].keyJSON = keyOf(key)
+		}
 	}
 	return out
 }
@@ -82,6 +86,8 @@ func (s *Server) parseKeysParam(q *rules.KeysQuery, name, value string) (err err
 		q.Prefix = []byte(value)
 	case "cursor":
 		q.Cursor = value
+	case "values":
+		q.Values, err = parseFlag(name, value)
 	case "db":
 		q.Database, err = parseDatabase(name, value)
 	case "limit":

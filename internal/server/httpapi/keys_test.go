@@ -72,7 +72,7 @@ func (b *lister) list(t *testing.T, query url.Values) (int, keysJSON, string) {
 func TestKeysOverHTTP(t *testing.T) {
 	b := newLister(t, 4, "a b+c", "a\xff", "b")
 	status, got, body := b.list(t, url.Values{"prefix": {"a"}, "r": {"1"}, "quorum": {"strict"}, "timeout": {"5s"}, "limit": {" 9 "}})
-	slices.SortFunc(got.Keys, func(x, y keyJSON) int { return strings.Compare(x.Key, y.Key) })
+	slices.SortFunc(got.Keys, func(x, y entryJSON) int { return strings.Compare(x.Key, y.Key) })
 	if status != http.StatusOK || len(got.Keys) != 2 || string(got.Keys[0].KeyBase64) != "a\xff" || got.Keys[1].Key != "a b+c" || got.Cursor != "" {
 		t.Errorf("%d %s", status, body)
 	}

@@ -18,6 +18,13 @@ type keyRequest struct {
 	params
 }
 
+// beginTTL lets the ttl of a write begin. That is after its body, which can take longer than a short ttl.
+func (c *keyRequest) beginTTL() {
+	if c.lifetime.TTL != 0 {
+		c.Options.Expires = time.Now().Add(c.lifetime.TTL).UnixNano()
+	}
+}
+
 // accept parses and checks everything except the body, so that a client that waits for 100 Continue need not send it.
 // adjust, which may be nil, changes or refuses the parsed request. If ok is false, accept has answered.
 func (s *Server) accept(w http.ResponseWriter, r *http.Request, op core.Op, adjust func(*keyRequest) error) (c *keyRequest, ok bool) {
@@ -52,9 +59,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request) {
 	}
 	defer release()
 	c.Value = value
-	if c.lifetime.TTL != 0 { // begins after the body, which can take longer than a short ttl
-		c.Options.Expires = time.Now().Add(c.lifetime.TTL).UnixNano()
-	}
+	c.beginTTL()
 	s.answer(w, r, &c.Request, s.do(w, r, c))
 }
 

@@ -55,7 +55,7 @@ func (s *Server) parseQuery(rawQuery string) (p params, err error) {
 	if rawQuery == "" {
 		return p, nil
 	}
-	names := []string{"r", "w", "timeout", "quorum", "repair", "overwrite", "ttl", "expires"}
+	names := []string{"r", "w", "timeout", "quorum", "repair", "overwrite", "latest", "ttl", "expires"}
 	err = eachParam(rawQuery, names, "", func(name, value string) error { return s.parseParam(&p, name, value) })
 	return p, err
 }
@@ -101,6 +101,8 @@ func (s *Server) parseParam(p *params, name, value string) (err error) {
 		p.options.Repair, err = parseRepair(value)
 	case "overwrite":
 		p.options.Overwrite, err = parseFlag(name, value)
+	case "latest":
+		p.options.Latest, err = parseFlag(name, value)
 	case "ttl":
 		p.lifetime.TTL, err = parseTTL(value)
 	case "expires":

@@ -18,12 +18,14 @@ const (
 
 // getTyped answers with the content of a counter, set or map.
 func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type) {
-	c, ok := s.accept(w, r, core.OpGet, nil)
+	c, ok := s.accept(w, r, core.OpGet, func(c *keyRequest) error {
+		c.Options.Typed = true
+		return nil
+	})
 	if !ok {
 		return
 	}
 	q := &c.Request
-	q.Options.Typed = true
 	result := s.do(w, r, c)
 	var body any
 	if result.Code == core.CodeOK {
@@ -55,17 +57,17 @@ func overwriteWithoutContext(c *keyRequest) error {
 	return nil
 }
 
+// refuseReplacing refuses a change that says what it replaces.
+func refuseReplacing(c *keyRequest) error {
+	if c.HasContext || c.Options.Overwrite {
+		return rules.Invalidf("a change of a counter, set, map or TTL merges with all others, so it needs no context and no overwrite")
+	}
+	return nil
+}
+
 // update changes a counter, set or map.
 func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) {
-	c, ok := s.accept(w, r, core.OpUpdate, func(c *keyRequest) error {
-		switch {
-		case c.HasContext || c.Options.Overwrite:
-			return rules.Invalidf("a change of a counter, set or map merges with all others, so it needs no context and no overwrite")
-		case c.Options.Expires != 0:
-			return rules.Invalidf("ttl and expires are only allowed for PUT %s{key}", keyPrefix)
-		}
-		return nil
-	})
+	c, ok := s.accept(w, r, core.OpUpdate, refuseReplacing)
 	if !ok {
 		return
 	}
@@ -84,6 +86,7 @@ func (s *Server) update(w http.ResponseWriter, r *http.Request, typ types.Type) 
 		s.fail(w, r, refusal(q.Op, err))
 		return
 	}
+	c.beginTTL()
 	result := s.do(w, r, c)
 	h := head{}
 	h.result(q, &result)

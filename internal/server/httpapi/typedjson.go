@@ -137,7 +137,7 @@ func parseBody(body []byte, to any, example string) error {
 	if !utf8.Valid(body) { // the decoder would replace these bytes
 		return rules.Invalidf("the body is not UTF-8; send other bytes in base64, as in add_base64")
 	}
-	d := json.NewDecoder(bytes.NewReader(body))
+	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(body, []byte("\uFEFF")))) // editors may save a byte order mark
 	d.DisallowUnknownFields()
 	err := d.Decode(to)
 	if err == nil {
@@ -145,13 +145,18 @@ func parseBody(body []byte, to any, example string) error {
 			err = errors.New("something follows the JSON object")
 		}
 	}
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text has names of Go types
-		err = fmt.Errorf("%s has a %s in a wrong place", cmp.Or(wrong.Field, "it"), wrong.Value)
-	}
 	if err != nil {
-		return rules.Invalidf("the body is no valid change: %v; it must be JSON such as %s", err, example)
+		return rules.Invalidf("the body is not valid: %.200v; it must be JSON such as %s", plainJSONError(err), example)
 	}
 	return nil
+}
+
+// plainJSONError returns an error of the decoder without names of Go types.
+func plainJSONError(err error) error {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Errorf("%s has a %s in a wrong place", cmp.Or(wrong.Field, "it"), wrong.Value)
+	}
+	return err
 }
 
 // changes collects the changes of an update. Each field may have one, because their order in the JSON has no meaning.

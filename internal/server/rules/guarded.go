@@ -53,8 +53,8 @@ func IsReadable(v *core.GuardedValue) bool { return v.Type == types.None || v.Ty
 
 // AsValue returns the result of a request as clients other than those for Redis get it: a read of a guarded set or map
 // has CodeWrongType.
-func AsValue(op core.Op, r core.Result) core.Result {
-	if op == core.OpGuardedGet && r.Code == core.CodeOK && !IsReadable(r.Guarded) {
+func AsValue(q *core.Request, r core.Result) core.Result {
+	if q.Op == core.OpGuardedGet && !q.Options.OnlyExpiry && r.Code == core.CodeOK && !IsReadable(r.Guarded) {
 		r.Code = core.CodeWrongType
 	}
 	return r
@@ -72,8 +72,8 @@ func checkGuarded(q *core.Request) error {
 		return GuardedTooLarge()
 	case o.R != 0 || o.W != 0 || o.Quorum != core.QuorumDefault || o.Repair != core.RepairBackground:
 		return Invalidf("r, w, quorum and repair do not apply to guarded keys; a majority of the owners decides each request")
-	case o.Overwrite || q.HasContext:
-		return Invalidf("contexts and overwrite do not apply to guarded keys, which have no siblings; use a condition with a version")
+	case o.Overwrite || o.Latest || q.HasContext:
+		return Invalidf("contexts, latest and overwrite do not apply to guarded keys, which have no siblings; use a condition with a version")
 	case !o.WriteID.IsZero():
 		return Invalidf("a write of a guarded key has no idempotency key; if its outcome is unknown, read the key")
 	}

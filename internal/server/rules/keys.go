@@ -2,12 +2,14 @@ package rules
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 const (
@@ -22,6 +24,8 @@ const (
 	// maxAhead limits the partitions that are read at the same time. So a cluster with few keys does not
 	// need a round trip for each partition.
 	maxAhead = 32
+	// maxAheadValues is this limit for a list with values, of which each partition can fill a page.
+	maxAheadValues = 8
 )
 
 // KeysQuery asks for a page of the keys that exist. The caller has checked its Options and its Timeout.
@@ -32,6 +36,7 @@ type KeysQuery struct {
 	Prefix []byte // of the keys; empty: all keys
 	Limit  int    // most keys of the page; 0: the node's limit, which also applies to higher ones
 	Cursor string // of the previous page; empty: the first page
+	Values bool   // the page has the contents of its keys
 	// After is a key behind which the first page begins, and Partition is where it begins without one.
 	After     core.Key
 	Partition ring.Partition
@@ -52,8 +57,17 @@ func (q *KeysQuery) Op() core.Op {
 
 // KeysPage is a page of keys, in no order. It may be empty although there are more.
 type KeysPage struct {
-	Keys   [][]byte
-	Cursor string // for the next page; empty: this is the last one
+	Keys     [][]byte
+	Contents []Content // one for each key, if the query has asked for values
+	Cursor   string    // for the next page; empty: this is the last one
+}
+
+// SizeAt returns the bytes of a key and its content.
+func (p *KeysPage) SizeAt(i int) int {
+	if p.Contents == nil {
+		return len(p.Keys[i])
+	}
+	return len(p.Keys[i]) + p.Contents[i].Size()
 }
 
 // Lister is ListKeys, or a function of a test.
@@ -67,6 +81,8 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; a key has at most %d", len(q.Prefix), id.MaxKeyBytes)
 	case q.Limit < 0:
 		return KeysPage{}, core.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
+	case q.Options.Latest && !q.Values:
+		return KeysPage{}, core.Result{}, Invalidf("latest is only allowed for a list with values")
 	case q.Database > core.MaxDatabase:
 		return KeysPage{}, core.Result{}, invalidDatabase(q.Database)
 	}
@@ -88,7 +104,7 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 	}
 	now := time.Now()
 	w := &walk{
-		backend: b, query: &q, layout: l, now: now.UnixNano(),
+		backend: b, query: &q, layout: l, now: now.UnixNano(), wrongClock: st.Clock == core.ClockWrong,
 		until: now.Add(min(pageTime, q.Timeout/2)), deadline: now.Add(q.Timeout),
 		room: room{keys: maxPageKeys, bytes: MaxPageBytes},
 	}
@@ -127,6 +143,8 @@ type walk struct {
 	deadline time.Time    // of all requests
 	room     room         // for further keys in the page
 	reading  sync.WaitGroup
+
+	wrongClock bool // this node knows that now is wrong
 }
 
 // room is a number of keys, and their size.
@@ -134,15 +152,15 @@ type room struct{ keys, bytes int }
 
 func (r room) isFull() bool { return r.keys <= 0 || r.bytes <= 0 }
 
-// take removes the room of a key.
-func (r *room) take(key []byte) { r.keys, r.bytes = r.keys-1, r.bytes-len(key) }
+// take removes the room of a key that has a size.
+func (r *room) take(size int) { r.keys, r.bytes = r.keys-1, r.bytes-size }
 
 // stretch is what was read of a partition.
 type stretch struct {
-	mark               // the last key that was read, if the partition has more
-	keys   [][]byte    // that exist
-	done   bool        // the partition has no more
-	result core.Result // of the latest request
+	mark                 // the last key that was read, if the partition has more
+	KeysPage             // the keys that exist, without a cursor
+	done     bool        // the partition has no more
+	result   core.Result // of the latest request
 }
 
 // page returns the keys from a place on. If requests fail after others have succeeded, it returns a short
@@ -195,6 +213,9 @@ func (w *walk) ahead(all room, read int) int {
 		return 0
 	}
 	n := maxAhead
+	if w.query.Values {
+		n = maxAheadValues
+	}
 	if keys := all.keys - w.room.keys; keys > 0 {
 		n = min(n, w.room.keys*read/keys)
 	}
@@ -207,16 +228,19 @@ func (w *walk) ahead(all room, read int) int {
 // add adds the keys of a stretch to the page. If they do not all fit, the stretch ends with the last one
 // that does, or at the beginning of its partition.
 func (w *walk) add(out *KeysPage, s *stretch) {
-	for i, key := range s.keys {
-		if w.room.isFull() {
+	for i, key := range s.Keys {
+		size := s.SizeAt(i)
+		if w.room.isFull() || w.query.Values && size > w.room.bytes && len(out.Keys) > 0 {
 			s.done, s.mark = false, mark{}
 			if i > 0 {
-				s.mark = w.markAt(s.keys[i-1])
+				s.mark = w.markAt(s.Keys[i-1])
 			}
 			return
 		}
-		w.room.take(key)
-		out.Keys = append(out.Keys, key)
+		w.room.take(size)
+		if out.Keys = append(out.Keys, key); w.query.Values {
+			out.Contents = append(out.Contents, s.Contents[i])
+		}
 	}
 }
 
@@ -240,16 +264,16 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 	for {
 		q := &core.Request{
 			Op: w.query.Op(), Range: &core.Range{First: first, Last: last},
-			List: &core.ListOptions{Prefix: w.query.Prefix, Limit: w.limit(left)},
+			List: &core.ListOptions{Prefix: w.query.Prefix, Limit: w.limit(left), Data: w.query.Values},
 		}
-		had := len(s.keys)
+		had := len(s.Keys)
 		if w.query.Database == 0 {
 			w.readOrdinary(ctx, q, &s)
 		} else {
 			w.readGuarded(ctx, q, &s)
 		}
-		for _, key := range s.keys[had:] {
-			left.take(key)
+		for i := had; i < len(s.Keys); i++ {
+			left.take(s.SizeAt(i))
 		}
 		if s.result.Code != core.CodeOK || s.done || left.isFull() || !w.query.Private && time.Now().After(w.until) {
 			return s
@@ -264,9 +288,20 @@ func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
 		return
 	}
 	page := s.result.Page
+	// With the context of such a key, the client could replace a value that it was not shown.
+	if w.query.Values && w.wrongClock && slices.ContainsFunc(page.Items, func(it core.Item) bool { return it.Set.DependsOnTime() }) {
+		s.result = core.Result{Code: core.CodeWrongClock}
+		return
+	}
 	for i := range page.Items {
-		if it := &page.Items[i]; it.Set.Exists(w.now) {
-			s.keys = append(s.keys, it.Key.Bytes())
+		switch it := &page.Items[i]; {
+		case !it.Set.Exists(w.now):
+		case !w.query.Values:
+			s.Keys = append(s.Keys, it.Key.Bytes())
+		default:
+			if c := contentOf(it.Set, q.Options.Latest, w.now); c.Type != types.None {
+				s.Keys, s.Contents = append(s.Keys, it.Key.Bytes()), append(s.Contents, c)
+			}
 		}
 	}
 	s.after, s.done = page.Through, page.Done
@@ -283,7 +318,9 @@ func (w *walk) readGuarded(ctx context.Context, q *core.Request, s *stretch) {
 	}
 	page := s.result.GuardedPage
 	for i := range page.Items {
-		s.keys = append(s.keys, page.Items[i].Key.Bytes())
+		if s.Keys = append(s.Keys, page.Items[i].Key.Bytes()); w.query.Values {
+			s.Contents = append(s.Contents, guardedContentOf(&page.Items[i].Value))
+		}
 	}
 	if s.done = page.Done; !page.Through.IsZero() {
 		s.mark = mark{core.NewKey(page.Through.Bytes()), page.Through.Database()}
@@ -296,8 +333,8 @@ func (w *walk) hide(s *stretch, from place) {
 		return
 	}
 	s.mark = from.mark
-	if n := len(s.keys); n > 0 {
-		s.mark = w.markAt(s.keys[n-1])
+	if n := len(s.Keys); n > 0 {
+		s.mark = w.markAt(s.Keys[n-1])
 	}
 }
 

@@ -123,7 +123,9 @@ func checkCausality(q *core.Request) error {
 	case !q.Op.IsWrite() && q.Options.Overwrite:
 		return Invalidf("overwrite is only allowed for writes")
 	case q.Op != core.OpPut && q.Op != core.OpUpdate && q.Options.Expires != 0:
-		return Invalidf("ttl and expires are only allowed for puts")
+		return Invalidf("ttl and expires are only allowed for puts, and for changes of counters, sets and maps")
+	case q.Options.Latest && (q.Op.IsWrite() || q.Options.Typed):
+		return Invalidf("latest is only allowed for reads of values; counters, sets and maps have no siblings")
 	case q.Op == core.OpList && q.Options.Repair == core.RepairBlocking:
 		return Invalidf("repair=blocking is only allowed for reads of a single key")
 	case q.Op != core.OpGet && q.Options.Repair == core.RepairBlocking:

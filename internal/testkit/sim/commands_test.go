@@ -105,6 +105,9 @@ func checkProto(t *testing.T, drawn []*operation) {
 		"blocking_repair": func(o *operation) bool { return o.options.Repair == core.RepairBlocking },
 		"seen":            func(o *operation) bool { return o.seen != nil },
 		"context":         func(o *operation) bool { return o.write != nil && o.write.context != nil },
+		"latest":          func(o *operation) bool { return o.options.Latest },
+		"values":          op(core.OpList),
+		"Expiry.Get":      func(o *operation) bool { return o.op == core.OpGet && o.options.Typed },
 		"overwrite":       func(o *operation) bool { return o.options.Overwrite },
 		"write_id":        func(o *operation) bool { return !o.options.WriteID.IsZero() },
 		"ttl":             func(o *operation) bool { return o.options.Expires != 0 },
@@ -170,6 +173,8 @@ func guardedNames() (names []string) {
 			names = append(names, "Guarded.Get")
 		case c.op == core.OpGuardedList:
 			names = append(names, "Guarded.Keys")
+		case c.onlyExpiry:
+			names = append(names, "Expiry.Set")
 		case c.write.Value.Exists():
 			names = append(names, "Guarded.Put", "condition", dynamov1.ConditionKind(c.write.If).String())
 		default:

@@ -1,0 +1,197 @@
+package httpapi
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// batchPath is the path for many gets, puts and deletes in one request.
+const batchPath = "/v1/batch"
+
+const (
+	// maxBatch limits the requests of a batch. More would not make them cheaper.
+	maxBatch = 1000
+	// maxBatchBytes limits the body of a batch, and the values in its answer.
+	maxBatchBytes = id.MaxValueBytes
+	// batchWorkers is how many keys of a batch are under way at a time. So they share messages and syncs.
+	batchWorkers = 64
+	// batchTime is the time after which a batch begins no further request. The last one can then end before writeTimeout.
+	batchTime = rules.MaxTimeout / 2
+)
+
+// batchRun executes the requests of a batch.
+type batchRun struct {
+	*Server
+	w     http.ResponseWriter // only for its header, until all requests have ended
+	r     *http.Request
+	until time.Time
+
+	// These have an element for each request. Only the worker for its key changes it.
+	requests []*keyRequest
+	results  []batchResultJSON
+	releases []func() // of the memory of results; may be nil
+
+	bytes atomic.Int64 // of the values in results
+}
+
+// batch executes many requests, each with its own outcome. Those for the same key run in order.
+func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
+	var (
+		p  params
+		in batchJSON
+	)
+	err := eachParam(r.URL.RawQuery, []string{"r", "w", "quorum", "repair", "timeout"}, "", func(name, value string) error {
+		return s.parseParam(&p, name, value)
+	})
+	if err = cmp.Or(err, refuseBatchHeaders(r.Header)); err != nil {
+		s.fail(w, r, refusal(core.OpPut, err))
+		return
+	}
+	body, release, err := s.bodies.read(byProgress(w, r), r.ContentLength, rules.Limits{MaxValueBytes: maxBatchBytes})
+	if refused, ok := errors.AsType[*rules.Refused](err); ok {
+		refused.Message = fmt.Sprintf("the batch has more than %d bytes; divide it", maxBatchBytes)
+	}
+	if err == nil {
+		defer release()
+		err = parseBody(body, &in, batchExample)
+	}
+	if err != nil {
+		s.fail(w, r, refusal(core.OpPut, err))
+		return
+	}
+	n := len(in.Requests)
+	b := &batchRun{
+		Server: s, w: w, r: r, until: time.Now().Add(batchTime),
+		requests: make([]*keyRequest, n), results: make([]batchResultJSON, n), releases: make([]func(), n),
+	}
+	defer b.release()
+	b.run(b.accept(in.Requests, p))
+	s.writeJSON(answerByProgress(w, b.bytes.Load()), http.StatusOK, batchResultsJSON{b.results})
+}
+
+// refuseBatchHeaders refuses the headers of single requests, which a client could take for applied.
+func refuseBatchHeaders(h http.Header) error {
+	for _, name := range [...]string{HeaderContext, HeaderSeen, HeaderIdempotencyKey} {
+		if h.Get(name) != "" {
+			return rules.Invalidf("the header %s does not apply to a batch; each of its requests has context, seen and idempotency_key", name)
+		}
+	}
+	return refuseConditions(h)
+}
+
+// accept parses and checks the requests. It returns the indexes of the valid ones, in a list for each key.
+func (b *batchRun) accept(all batchRequests, p params) (byKey [][]int) {
+	var session *users.Session
+	if b.Users != nil {
+		session = b.sessionOf(b.r)
+	}
+	place := make(map[string]int, len(all)) // in byKey
+	for i := range all {
+		c, err := all[i].parse(p)
+		if err == nil && session != nil {
+			need, _, _ := users.NeedOfHTTP(methodOf(c.Op), keyPrefix)
+			err = rules.CheckAccess(b.r.Context(), session, need, c.Key.String())
+		}
+		if err = cmp.Or(err, b.Limits.Check(&c.Request)); err != nil {
+			b.setError(i, refusal(c.Op, err))
+			continue
+		}
+		at, found := place[c.Key.String()]
+		if !found {
+			at, place[c.Key.String()], byKey = len(byKey), len(byKey), append(byKey, nil)
+		}
+		b.requests[i], byKey[at] = c, append(byKey[at], i)
+	}
+	return byKey
+}
+
+// methodOf returns the method of the single request that needs the same rights as an operation.
+func methodOf(op core.Op) string {
+	switch op {
+	case core.OpGet:
+		return http.MethodGet
+	case core.OpDelete:
+		return http.MethodDelete
+	default:
+		return http.MethodPut
+	}
+}
+
+func (b *batchRun) run(byKey [][]int) {
+	var workers errgroup.Group
+	workers.SetLimit(batchWorkers)
+	for _, indexes := range byKey {
+		workers.Go(func() error {
+			for _, i := range indexes {
+				b.execute(i)
+			}
+			return nil
+		})
+	}
+	_ = workers.Wait() // each request has its own error
+}
+
+// execute executes one request, and sets its result.
+func (b *batchRun) execute(i int) {
+	c := b.requests[i]
+	var result core.Result
+	switch {
+	case b.stopped.Load():
+		result = core.NotExecuted(core.CodeStopped)
+	case time.Now().After(b.until) || b.r.Context().Err() != nil:
+		result = core.NotExecuted(core.CodeTimeout)
+	default:
+		c.beginTTL()
+		result = b.do(b.w, b.r, c)
+	}
+	if result.Code == core.CodeOK && c.Op == core.OpGet && !b.setValues(i, rules.Show(nil, result.Set)) {
+		return
+	}
+	if result.Code == core.CodeOK || result.Code == core.CodeNotFound {
+		b.results[i].Context = tokenOf(c.Key.Bytes(), result.Context)
+	}
+	if result.Code != core.CodeOK {
+		b.setError(i, failed(c.Op, result))
+	}
+}
+
+// setValues sets the values of a get. If they do not fit into the answer or the memory, it sets an error and returns false.
+func (b *batchRun) setValues(i int, shown []rules.Shown) (ok bool) {
+	size := sizeOf(shown)
+	if total := b.bytes.Add(size); total > maxBatchBytes && total > size {
+		b.bytes.Add(-size)
+		b.setError(i, newFailure(core.CodeTooLarge, fmt.Sprintf("the values of the batch have more than %d bytes; read this key in another request", maxBatchBytes)))
+		return false
+	}
+	if b.releases[i], ok = b.bodies.hold(size); !ok {
+		b.setError(i, failed(core.OpGet, core.Result{Code: core.CodeOverloaded}))
+		return false
+	}
+	b.results[i].Values = valuesOf(shown)
+	return true
+}
+
+func (b *batchRun) setError(i int, f failure) {
+	f.RequestID = b.w.Header().Get(HeaderRequestID)
+	b.logFailure(b.w, b.r, &f)
+	b.results[i].Error = &f
+}
+
+func (b *batchRun) release() {
+	for _, release := range b.releases {
+		if release != nil {
+			release()
+		}
+	}
+}
