@@ -138,7 +138,7 @@ func TestTypes(t *testing.T) {
 	if !errors.Is(missing, client.ErrKeyNotFound) || !errors.Is(wrong, client.ErrWrongType) || !errors.Is(number, client.ErrNotNumber) {
 		t.Errorf("a missing field: %v; another type: %v; no number: %v", missing, wrong, number)
 	}
-	for name, o := range map[string]client.Option{"a ttl": client.WithTTL(time.Hour), "a blocking repair": client.BlockingRepair()} {
+	for name, o := range map[string]client.Option{"a negative ttl": client.WithTTL(-time.Hour), "a blocking repair": client.BlockingRepair()} {
 		if err := c.Set("nodes", o).Add(ctx, "x"); !errors.Is(err, client.ErrInvalidRequest) {
 			t.Errorf("%s: %v", name, err)
 		}

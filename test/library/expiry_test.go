@@ -2,8 +2,11 @@ package library
 
 import (
 	"errors"
+	"strconv"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo"
 )
@@ -72,4 +75,54 @@ func TestExpiryOptions(t *testing.T) {
 	if _, err := n.Delete(t.Context(), "k", nil, dynamo.Overwrite(), dynamo.WithTTL(time.Hour)); !errors.Is(err, dynamo.ErrInvalidRequest) {
 		t.Errorf("a delete with a ttl: %v", err)
 	}
+}
+
+// A change with a TTL sets the expiry of the whole key, also of what other nodes have added, and one without keeps it.
+func TestVirtualTypesExpire(t *testing.T) {
+	inLab(t, 3, 17, nil, func(t *testing.T, l *lab) {
+		ctx, a, b := t.Context(), l.hosts[0].node, l.hosts[1].node
+		add := func(n *dynamo.Node, want int64, options ...dynamo.Option) {
+			t.Helper()
+			if got := must(n.Counter("c", options...).Add(ctx, 1))(t); got != want {
+				t.Fatalf("the counter has %d; want %d", got, want)
+			}
+		}
+		add(a, 1)
+		add(b, 2, dynamo.WithTTL(time.Minute))
+		l.pass(40 * time.Second)
+		add(a, 3, dynamo.WithTTL(time.Minute))
+		l.pass(40 * time.Second)
+		add(b, 4)
+		if left := must(b.Expiry("c").TTL(ctx))(t); left > 20*time.Second || left < 19*time.Second {
+			t.Errorf("the counter has %v left", left)
+		}
+		l.pass(20 * time.Second)
+		wantError(t, a.Expiry("c").SetTTL(ctx, time.Hour), dynamo.ErrKeyNotFound)
+		add(a, 1)
+		if at := must(b.Expiry("c").Time(ctx))(t); !at.IsZero() {
+			t.Errorf("the new counter expires at %v", at)
+		}
+	})
+}
+
+// A change of the expiry loses no write of a guarded key, and gets its turn among them.
+func TestVirtualGuardedExpiryBesideWrites(t *testing.T) {
+	inLab(t, 3, 17, nil, func(t *testing.T, l *lab) {
+		const each = 20
+		ctx := t.Context()
+		must(l.hosts[0].node.Guarded("g").Put(ctx, []byte("0")))(t)
+		var writers errgroup.Group
+		for _, h := range l.hosts {
+			for range each {
+				writers.Go(func() error { return errorOf(h.node.Guarded("g").Change(ctx, increment, dynamo.KeepExpiry())) })
+			}
+			writers.Go(func() error { return h.node.Guarded("g").Expiry().SetTTL(ctx, time.Hour) })
+		}
+		if err := writers.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		if v := must(l.hosts[1].node.Guarded("g").Get(ctx))(t); string(v.Data) != strconv.Itoa(3*each) || v.Expires.IsZero() {
+			t.Errorf("the key has %s, and expires at %v", v.Data, v.Expires)
+		}
+	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // lister is a backend with some keys. It answers a list with all of them in its range, unless its result is set.
@@ -109,4 +110,44 @@ func TestKeysOverHTTP(t *testing.T) {
 	if w := call(t, &b.fake, http.MethodPost, "/v1/keys", ""); w.Code != http.StatusMethodNotAllowed {
 		t.Errorf("POST: %d", w.Code)
 	}
+}
+
+// A page with values stays within its size, and a key that exceeds it does not stop the list.
+func TestKeysWithValues(t *testing.T) {
+	b := newLister(t, 4, "a", "b", "c", "d", "e", "huge")
+	third := strings.Repeat("x", rules.MaxPageBytes/3)
+	for i := range b.items {
+		if b.items[i].Set = siblings("old", third); b.items[i].Key.String() == "huge" {
+			b.items[i].Set = siblings(third+"1", third+"2", third+"3")
+		}
+	}
+	var listed []string
+	for cursor, more := "", true; more; more = cursor != "" {
+		_, page, body := b.list(t, url.Values{"values": {""}, "cursor": {cursor}})
+		if cursor = page.Cursor; len(body) > rules.MaxPageBytes {
+			t.Errorf("a page has %d bytes", len(body))
+		}
+		for _, e := range page.Keys {
+			listed = append(listed, e.Key)
+			if huge := e.Key == "huge"; e.Type != "value" || e.Omitted != huge || (len(e.Values) == 2) == huge || (e.Context == "") != huge {
+				t.Errorf("%s is a %s with %d values and the context %q; omitted: %v", e.Key, e.Type, len(e.Values), e.Context, e.Omitted)
+			}
+		}
+	}
+	if slices.Sort(listed); strings.Join(listed, " ") != "a b c d e huge" {
+		t.Errorf("the list has %q", listed)
+	}
+	if _, page, _ := b.list(t, url.Values{"values": {""}, "latest": {""}, "prefix": {"huge"}}); *page.Keys[0].Values[0].Value != third+"3" {
+		t.Error("the list has not the latest value")
+	}
+	wantStatus(t, b.ask(t, "/v1/keys?latest"), http.StatusBadRequest)
+}
+
+// By a wrong clock a node would hide a value that has not expired, and return a context that covers it.
+func TestKeysWithValuesNeedTheClock(t *testing.T) {
+	b := newLister(t, 1, "a")
+	b.status.Clock = core.ClockWrong
+	wantStatus(t, b.ask(t, "/v1/keys?values"), http.StatusOK)
+	b.items[0].Set.Versions[0].Expires = time.Now().Add(time.Hour).UnixNano()
+	wantStatus(t, b.ask(t, "/v1/keys?values"), http.StatusServiceUnavailable)
 }

@@ -116,7 +116,7 @@ func TestTypedRequests(t *testing.T) {
 		t.Errorf("the backend got %+v", k.asked)
 	}
 	for query, says := range map[string]string{
-		"ttl=1h": "only allowed for PUT", "overwrite": "needs no context and no overwrite", "w=9": "between 1 and 3", "x=1": "unknown",
+		"latest": "only allowed for reads", "overwrite": "needs no context and no overwrite", "w=9": "between 1 and 3", "x=1": "unknown",
 	} {
 		w := callBackend(t, k, "POST", "/v1/sets/k?"+query, `{"add":["x"]}`)
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), says) {

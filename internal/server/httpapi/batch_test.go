@@ -1,0 +1,158 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+)
+
+// table is a backend that keeps the latest value of each key. Each request takes a delay.
+type table struct {
+	fake
+	values map[string]string
+	delay  time.Duration
+}
+
+func (b *table) Do(_ context.Context, q *core.Request, _ time.Duration) core.Result {
+	<-time.After(b.delay)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	key := q.Key.String()
+	value, exists := b.values[key]
+	switch {
+	case key == "down":
+		return core.Result{Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Required: 2}
+	case q.Op == core.OpPut:
+		b.values[key] = string(q.Value)
+	case q.Op == core.OpDelete:
+		delete(b.values, key)
+	case !exists:
+		return core.Result{Code: core.CodeNotFound}
+	}
+	return found(siblings(value))
+}
+
+func batchOf(requests ...string) string { return `{"requests":[` + strings.Join(requests, ",") + `]}` }
+
+// outcomesOf returns the value, or the code and the outcome, of each result of a batch.
+func outcomesOf(t *testing.T, w *httptest.ResponseRecorder) (all []string) {
+	t.Helper()
+	wantStatus(t, w, http.StatusOK)
+	var got batchResultsJSON
+	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range got.Results {
+		switch {
+		case r.Error != nil:
+			all = append(all, strings.TrimSpace(r.Error.Code+" "+r.Error.Outcome))
+		case len(r.Values) == 0:
+			all = append(all, "ok")
+		case r.Values[0].Value == nil:
+			all = append(all, fmt.Sprintf("%x", r.Values[0].ValueBase64))
+		default:
+			all = append(all, *r.Values[0].Value)
+		}
+	}
+	return all
+}
+
+// Each request has its own outcome, and those for the same key run in order.
+func TestBatch(t *testing.T) {
+	const refused = "invalid_request not_written"
+	var requests, want []string
+	for _, c := range [][2]string{
+		{`{"op":"get","key":"a"}`, "not_found"},
+		{`{"op":"put","key":"a","value":"milk","ttl":"1h"}`, "ok"},
+		{`{"op":"get","key_base64":"YQ=="}`, "milk"},
+		{`{"op":"put","key":"a","value_base64":"/wA=","overwrite":true}`, "ok"},
+		{`{"op":"get","key":"a","latest":true}`, "ff00"},
+		{`{"op":"put","key":"a","value":""}`, "ok"},
+		{`{"op":"get","key":"a"}`, ""},
+		{`{"op":"delete","key":"a","overwrite":true}`, "ok"},
+		{`{"op":"get","key":"a"}`, "not_found"},
+		{`{"op":"put","key":"down","value":"x"}`, "quorum unknown"},
+		{`{"op":"put","key":"a","value":"` + strings.Repeat("x", testLimits.MaxValueBytes+1) + `"}`, "too_large not_written"},
+		{`{"op":"put","key":"a","value":"x","context":"nonsense"}`, "invalid_context not_written"},
+		{`{"op":"put","key":"a"}`, refused},
+		{`{"op":"put","value":"x"}`, refused},
+		{`{"op":"put","key":"a","key_base64":"YQ==","value":"x"}`, refused},
+		{`{"op":"put","key":"a","value":"x","ttl":"90"}`, refused},
+		{`{"op":"put","key":"a","value":"x","latest":true}`, refused},
+		{`{"op":"put","key":"a","value":"x","seen":"x"}`, refused},
+		{`{"op":"delete","key":"a"}`, refused},
+		{`{"op":"delete","key":"a","overwrite":true,"ttl":"1h"}`, refused},
+		{`{"op":"get","key":"a","context":"x"}`, "invalid_request"},
+		{`{"op":"append","key":"a"}`, "invalid_request"},
+	} {
+		requests, want = append(requests, c[0]), append(want, c[1])
+	}
+	got := outcomesOf(t, callBackend(t, &table{values: map[string]string{}}, "POST", batchPath, "\uFEFF"+batchOf(requests...)))
+	if !slices.Equal(got, want) {
+		t.Errorf("the results are\n%q; want\n%q", got, want)
+	}
+}
+
+// A batch that is malformed as a whole executes nothing.
+func TestBatchRefused(t *testing.T) {
+	const put = `{"op":"put","key":"a","value":"x"}`
+	for _, c := range []struct{ query, body, says string }{
+		{"", batchOf(put, `{"op":"get","key":"a","lates":true}`), `request 2: json: unknown field \"lates\"`},
+		{"", batchOf(put, `{"op":"put","key":"a","value":7}`), "value has a number in a wrong place"},
+		{"", batchOf(slices.Repeat([]string{put}, maxBatch+1)...), "more than 1000 requests"},
+		{"", batchOf(put) + strings.Repeat(" ", maxBatchBytes), "divide it"},
+		{"", `{"requests":` + put + `}`, "requests is no list"},
+		{"", "[" + put + "]", "it must be JSON such as"},
+		{"?overwrite", batchOf(put), "is unknown"},
+	} {
+		b := &table{values: map[string]string{}}
+		w := callBackend(t, b, "POST", batchPath+c.query, c.body)
+		if body := w.Body.String(); w.Code < http.StatusBadRequest || !strings.Contains(body, c.says) || !strings.Contains(body, "not_written") || len(b.values) > 0 {
+			t.Errorf("%.80s: %d %s; want %q", c.body, w.Code, body, c.says)
+		}
+	}
+	wantStatus(t, call(t, &fake{}, "POST", batchPath, batchOf(put), HeaderIdempotencyKey, "k"), http.StatusBadRequest)
+}
+
+func TestBatchAnswerIsLimited(t *testing.T) {
+	b := &table{values: map[string]string{"a": strings.Repeat("x", maxBatchBytes+1), "b": "small"}}
+	s, w := newServer(b), httptest.NewRecorder()
+	const get = `{"op":"get","key":"a"}`
+	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, batchPath, strings.NewReader(batchOf(get, get))))
+	if got := outcomesOf(t, w); len(got[0]) != maxBatchBytes+1 || got[1] != "too_large" {
+		t.Errorf("the results are %.20q", got)
+	}
+	if !s.bodies.bytes.TryAcquire(maxBodies) {
+		t.Error("the batch has kept memory")
+	}
+}
+
+func TestBatchTimeIsLimited(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := &table{values: map[string]string{}, delay: batchTime + time.Second}
+		const put = `{"op":"put","key":"a","value":"x"}`
+		if got := outcomesOf(t, callBackend(t, b, "POST", batchPath, batchOf(put, put))); !slices.Equal(got, []string{"ok", "timeout not_written"}) {
+			t.Errorf("the results are %q", got)
+		}
+	})
+}
+
+func TestBatchChecksEachRight(t *testing.T) {
+	body := batchOf(`{"op":"get","key":"cart/1"}`, `{"op":"get","key":"user/1"}`, `{"op":"put","key":"cart/2","value":"x"}`,
+		`{"op":"put","key":"user/1","value":"x"}`, `{"op":"delete","key":"user/1","overwrite":true}`)
+	r, w := httptest.NewRequestWithContext(t.Context(), http.MethodPost, batchPath, strings.NewReader(body)), httptest.NewRecorder()
+	r.SetBasicAuth("ann", "the secret")
+	guarded(t, &fake{result: found(siblings("v"))}).ServeHTTP(w, r)
+	if got := outcomesOf(t, w); !slices.Equal(got, []string{"v", "forbidden", "ok", "forbidden not_written", "forbidden not_written"}) {
+		t.Errorf("the results are %q", got)
+	}
+}
