@@ -183,9 +183,9 @@ func (n *Node) noAnswer(ctx context.Context, r *nodehttp.Request, err error) err
 		hint = "If the nodes use TLS, set --tls-ca to their certificate authority."
 	}
 	e := &cli.Error{Code: cli.ExitUnreachable, Hint: hint, Err: fmt.Errorf("no answer from the node at %s: %w", r.Addr, err)}
-	switch r.Method {
-	case http.MethodGet:
-	case http.MethodPost:
+	switch {
+	case r.Method == http.MethodGet:
+	case changesCluster(r):
 		e.Code = cli.ExitUnknown
 		e.Hint = strings.TrimSpace("Repeat the command, because it may or may not have had an effect.\n" + hint)
 	default:
@@ -194,6 +194,9 @@ func (n *Node) noAnswer(ctx context.Context, r *nodehttp.Request, err error) err
 	}
 	return e
 }
+
+// changesCluster reports whether a request is an operator's change, which can be repeated, unlike the change of a key.
+func changesCluster(r *nodehttp.Request) bool { return r.Method == http.MethodPost && r.Key == "" }
 
 // check returns an error if the response is one.
 func check(r *nodehttp.Request, a nodehttp.Answer) error {
@@ -214,7 +217,7 @@ func check(r *nodehttp.Request, a nodehttp.Answer) error {
 		e.Code, e.Hint = cli.ExitUsage, "Set --credentials-file, or DYNAMO_CREDENTIALS to NAME:SECRET."
 	case a.Status < 500 && a.Status != http.StatusConflict:
 		e.Code = cli.ExitUsage
-	case r.Method != http.MethodGet && f.Outcome == "unknown", r.Method == http.MethodPost && f.Code == "timeout":
+	case r.Method != http.MethodGet && f.Outcome == "unknown", changesCluster(r) && f.Code == "timeout":
 		e.Code = cli.ExitUnknown
 	default:
 		e.Code = cli.ExitNotDone
