@@ -34,7 +34,9 @@ func run() int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	cmd, err := newRoot().ExecuteContextC(ctx)
+	root := newRoot()
+	root.SetArgs(cli.ProtectNumbers(root, os.Args[1:]))
+	cmd, err := root.ExecuteContextC(ctx)
 	code := cli.Report(cmd.ErrOrStderr(), remote.MentionProfile(cmd, err))
 	cli.FlushOutputs(cmd)
 	return code

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 )
 
 // TestManualCommands checks that the program has the commands, arguments and flags that the manual
@@ -83,7 +84,8 @@ func accepts(line string, complete bool) error {
 		}
 		args = append(args, m[1]+m[2])
 	}
-	cmd, rest, err := newRoot().Find(args)
+	root := newRoot()
+	cmd, rest, err := root.Find(cli.ProtectNumbers(root, args))
 	if err != nil {
 		return err
 	}
@@ -122,7 +124,7 @@ echo cat > cat.jpg
 context() { dynamo get cart --json | sed 's/.*"context":"\([^"]*\)".*/\1/'; }
 `
 	here := strings.NewReplacer(`\|`, "|", "127.0.0.1:7173", addr, "CONTEXT", `"$(context)"`, "2030", strconv.Itoa(time.Now().Year()+1))
-	command := regexp.MustCompile("(?m)(?:^\\$ |`)((?:date \\\\\\| )?dynamo (?:put|get|delete|keys)\\b[^`\n]*)")
+	command := regexp.MustCompile("(?m)(?:^\\$ |`)((?:date \\\\\\| )?dynamo (?:put|get|delete|keys|counter|set|map|ttl)\\b[^`\n]*)")
 	for _, part := range []struct{ page, from, to string }{
 		{"start.md", "In another terminal", "```\n\n"},
 		{"cli.md", "| store a value", "\n\n"},

@@ -36,10 +36,14 @@ func TestMain(m *testing.M) {
 // patiently increases the request timeout from two seconds to a minute, because scripts
 // must also pass on a slow machine.
 func patiently(args []string) []string {
-	if len(args) < 2 || !slices.Contains([]string{"put", "get", "delete", "keys", "explain"}, args[1]) || slices.Contains(args, "--timeout") {
-		return args
+	switch {
+	case len(args) < 2 || slices.Contains(args, "--timeout"):
+	case slices.Contains([]string{"put", "get", "delete", "keys", "explain"}, args[1]):
+		return slices.Insert(args, 2, "--timeout", "1m")
+	case len(args) > 2 && slices.Contains([]string{"counter", "set", "map", "ttl"}, args[1]):
+		return slices.Insert(args, 3, "--timeout", "1m")
 	}
-	return slices.Insert(args, 2, "--timeout", "1m")
+	return args
 }
 
 // TestScripts runs testdata/*.txtar with real processes of this program. They can use the

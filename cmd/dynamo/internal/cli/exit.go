@@ -28,8 +28,9 @@ const (
 
 // ExitCodes describes the exit codes to users.
 const ExitCodes = `  0  Success.
-  1  get: the key is not found. doctor: something is damaged. backup --check,
-     restore: a part of the backup is damaged.
+  1  get, counter, set, map, ttl: the key, member or field is not found. doctor:
+     something is damaged. backup --check, restore: a part of the backup is
+     damaged.
   2  The command or the request is invalid: a flag, a configuration, a key, a
      context, or a value that is too large. doctor: the check failed.
   3  get: the key has several siblings. They are on standard output as JSON.
@@ -37,7 +38,7 @@ const ExitCodes = `  0  Success.
      space, a refusal, a timeout, or an interrupt. A write was not stored, and
      you may repeat it. migrate: the data remains in the old engine. backup,
      restore: repeat the command to continue. --wait: the change of the cluster
-     continues.
+     continues. get: the key is a set or a map, which is on standard output.
   5  A write may or may not be stored. Read the key before you repeat the write.
      leave, remove, replace, layout: repeat the command.
   6  No node answers at the addresses.

@@ -22,8 +22,8 @@ func newDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete KEY | --prefix PREFIX",
 		Short: "Delete a key, or all keys with a prefix",
-		Long: `Delete all stored values of a key. With --context, delete only the values that
-the context covers. Values that were written later remain.
+		Long: `Delete a key of any type. With --context, delete only the values that the
+context covers. Values that were written later remain.
 
 It is no error if the key does not exist.
 
@@ -32,7 +32,8 @@ number. It stops at the first failure; repeat the command to delete the rest.
 Keys that are written meanwhile may remain.
 
 With --guarded it prints the version of the delete. If the condition of
---if-version does not hold, the key stays, and the exit code is 9.`,
+--if-version or --if-exists does not hold, nothing is written, and the exit code
+is 9.`,
 		Example: `  dynamo delete greeting
   dynamo delete --prefix session/
   dynamo delete lock --guarded --if-version "$token"`,
@@ -44,7 +45,10 @@ With --guarded it prints the version of the delete. If the condition of
 		},
 	}
 	k.register(cmd, `print the context that covers the delete, or the version, as JSON; with --prefix {"deleted"}`)
-	k.registerWrite(cmd, "delete only the values that this context covers")
+	k.registerGuarded(cmd)
+	cmd.Flags().String("context", "", "delete only the values that this context covers")
+	registerWrite(cmd)
+	k.registerConditions(cmd)
 	cmd.Flags().StringVar(&k.prefix, "prefix", "", "delete all keys that begin with this text, which must not be empty")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -60,7 +64,7 @@ func (k *keyList) deletePrefix(cmd *cobra.Command) error {
 	if k.prefix == "" { // as from a variable that is not set
 		return cli.Usagef(cmd, "the prefix is empty, which would delete all keys; name their beginning")
 	}
-	for _, name := range []string{"context", "if-missing", "if-version"} {
+	for _, name := range []string{"context", "idempotency-key", "if-missing", "if-exists", "if-version"} {
 		if cmd.Flags().Changed(name) {
 			return cli.Usagef(cmd, "--%s is for a single key; leave it out with --prefix", name)
 		}
@@ -76,13 +80,13 @@ func (k *keyList) deletePrefix(cmd *cobra.Command) error {
 func (k *keyList) deleteAll(cmd *cobra.Command, keys []listedKey) error {
 	path, query := nodehttp.GuardedPath, queryOf(cmd)
 	if !k.guarded {
-		path = "/v1/kv/"
+		path = valuesPath
 		query.Set("overwrite", "true")
 	}
 	deletes, ctx := errgroup.WithContext(cmd.Context())
 	deletes.SetLimit(maxDeletes)
 	for i := 0; i < len(keys) && ctx.Err() == nil; i++ {
-		r := &nodehttp.Request{Method: http.MethodDelete, Path: path, Key: keys[i].name(), Query: query.Encode()}
+		r := requestOf(cmd, http.MethodDelete, path, keys[i].name(), query)
 		deletes.Go(func() error {
 			if _, err := k.Do(ctx, r); err != nil {
 				return fmt.Errorf("delete %q: %w", r.Key, err)

@@ -1,2 +1,2 @@
-// Package keys has the commands for keys: put, get, delete, keys and explain.
+// Package keys has the commands for keys: put, get, delete, counter, set, map, ttl, keys and explain.
 package keys

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,12 +30,19 @@ several siblings. They are printed as JSON, as with --json, and the exit code is
 3. To replace them by one value, use 'dynamo put' with the printed context. If
 the key is not found, the exit code is 1.
 
+--latest prints only the sibling with the latest timestamp, as GET of Redis
+does. Its context covers all siblings, so a put with it drops the others.
+
+A set or a map is printed as 'dynamo set get' or 'dynamo map get' prints it. The
+exit code is then 4, so that no script takes it for a value.
+
 With --seen, the answer has at least what an earlier command has printed or
 written. If no node has it within the timeout, the exit code is 4.
 
 With --guarded, the version of the key goes to standard error. --json then
 prints {"version","data","expires"}, or the version "0" if the key is not found.`,
 		Example: `  dynamo get greeting
+  dynamo get session/7 --latest
   seen=$(dynamo put greeting hi --json | jq -r .context)
   dynamo get greeting --seen "$seen"
   dynamo get greeting --json | jq -r '.siblings[].data | @base64d'
@@ -45,9 +50,9 @@ prints {"version","data","expires"}, or the version "0" if the key is not found.
 		Args: cli.Arguments(1, 1),
 	}
 	q.register(cmd, `print {"context","siblings":[{"data","timestamp","expires"}]}, with the data in base64; expires is missing if the value never expires`)
-	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
-	cmd.Flags().StringVar(&q.seen, "seen", "", "context of an earlier get or put of the key, which the answer must cover")
-	cmd.Flags().String("repair", "", "read repair: background (unless set), or blocking, so that later blocking reads never return an older state")
+	q.registerGuarded(cmd)
+	registerRead(cmd)
+	cmd.Flags().Bool("latest", false, "of several siblings, print only the latest one")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return q.get(cmd, args[0]) }
 	return cmd
 }
@@ -57,7 +62,7 @@ func (q *request) get(cmd *cobra.Command, key string) error {
 	if q.guarded {
 		return q.getGuarded(cmd, key)
 	}
-	a, failure := q.send(cmd, http.MethodGet, key, queryOf(cmd), nil)
+	a, failure := q.send(cmd, requestOf(cmd, http.MethodGet, valuesPath, key, queryOf(cmd)))
 	var e *cli.Error
 	missing := errors.As(failure, &e) && e.Code == cli.ExitNotFound
 	if missing {
@@ -66,9 +71,8 @@ func (q *request) get(cmd *cobra.Command, key string) error {
 			e.Hint = "For a lock or another guarded key, add --guarded."
 		}
 	}
-	if a.Status == http.StatusConflict && errors.As(failure, &e) {
-		e.Err = fmt.Errorf("the key %q is a set or a map, and not a value", key)
-		e.Hint = fmt.Sprintf("Read it with curl, at %s or %s.", q.urlOf("/v1/sets/", key), q.urlOf("/v1/maps/", key))
+	if a.Status == http.StatusConflict {
+		return q.getSetOrMap(cmd, key)
 	}
 	if failure != nil && (!missing || !q.JSON) {
 		return failure
@@ -93,13 +97,31 @@ func (q *request) get(cmd *cobra.Command, key string) error {
 	return printValue(cmd, a.Body)
 }
 
-// urlOf returns the URL of a key for a command line. It escapes all characters of the key that mean something to a shell.
-func (q *request) urlOf(path, key string) string {
-	scheme := "http://"
-	if q.Access.HasTLS() {
-		scheme = "https://"
+// getSetOrMap prints a key that is no value. It still fails, and prints no context, so that a script that expects a
+// value neither uses the content nor replaces it.
+func (q *request) getSetOrMap(cmd *cobra.Command, key string) error {
+	query := queryOf(cmd)
+	query.Del("latest") // these types have no siblings
+	typ := "set"
+	a, err := q.send(cmd, requestOf(cmd, http.MethodGet, setsPath, key, query))
+	if a.Status == http.StatusConflict {
+		typ = "map"
+		a, err = q.send(cmd, requestOf(cmd, http.MethodGet, mapsPath, key, query))
 	}
-	return shell.Word(scheme + q.Addr() + path + strings.ReplaceAll(url.QueryEscape(key), "+", "%20"))
+	if err != nil {
+		return err
+	}
+	t := typedJSON{Expires: a.Header.Get("Dynamo-Expires")}
+	if err := q.Decode(a, &t); err != nil {
+		return err
+	}
+	if err := q.printTyped(cmd, &t); err != nil {
+		return err
+	}
+	return &cli.Error{
+		Code: cli.ExitNotDone, Err: fmt.Errorf("the key %q is a %s, and not a value", key, typ),
+		Hint: fmt.Sprintf("To read it with the exit code 0: dynamo %s get %s%s", typ, shell.Argument(key, "KEY"), remote.GivenFlags(cmd)),
+	}
 }
 
 // siblingsError returns the error for a key with several siblings.

@@ -1,7 +1,6 @@
 package keys
 
 import (
-	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -18,25 +17,24 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 )
 
-// registerGuarded adds the flags for guarded keys, and the check that they are not mixed with those for ordinary ones.
+// registerGuarded adds the flags for guarded keys.
 func (q *request) registerGuarded(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&q.guarded, "guarded", false, "use guarded keys, which are linearizable and support compare-and-set; they are separate from ordinary keys")
 	cmd.Flags().IntVar(&q.database, "db", core.DefaultDatabase, fmt.Sprintf("with --guarded: the database, 1 to %d", core.MaxDatabase))
-	before := cmd.PreRunE
-	cmd.PreRunE = func(cmd *cobra.Command, args []string) error { return cmp.Or(before(cmd, args), q.checkKind(cmd)) }
 }
 
 // registerConditions adds the flags for the condition of a write.
 func (q *request) registerConditions(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&q.ifMissing, "if-missing", false, "with --guarded: only if the key does not exist")
+	cmd.Flags().BoolVar(&q.ifExists, "if-exists", false, "with --guarded: only if the key exists")
 	cmd.Flags().StringVar(&q.ifVersion, "if-version", "", "with --guarded: only if the key has this version; 0 means that it does not exist")
 }
 
 // checkKind refuses the flags for the other kind of key. Ignoring one could turn a conditional write into an overwrite.
 func (q *request) checkKind(cmd *cobra.Command) error {
-	others, why := []string{"db", "if-missing", "if-version"}, "needs --guarded"
+	others, why := []string{"db", "if-missing", "if-exists", "if-version"}, "needs --guarded"
 	if q.guarded {
-		others = []string{"context", "seen", "r", "w", "quorum", "repair"}
+		others = []string{"context", "seen", "r", "w", "quorum", "repair", "latest", "idempotency-key"}
 		why = "does not apply to guarded keys, which have no siblings and always need a majority of their owners"
 	}
 	for _, name := range others {
@@ -47,23 +45,17 @@ func (q *request) checkKind(cmd *cobra.Command) error {
 	return nil
 }
 
-// doGuarded sends a request for guarded keys; see remote.Node.Do.
-func (q *request) doGuarded(cmd *cobra.Command, r *nodehttp.Request) (nodehttp.Answer, error) {
-	a, err := q.Do(cmd.Context(), r)
-	if err != nil && a.Failure().Code == "no_such_path" {
-		err = cli.Exitf(cli.ExitNotDone, "the node at %s runs a release without guarded keys; upgrade all nodes", q.Addr())
-	}
-	return a, err
-}
-
 // sendGuarded sends a request for a guarded key, with the condition of the flags. It returns the version in the answer.
 func (q *request) sendGuarded(cmd *cobra.Command, method, key string, value []byte) (a nodehttp.Answer, version uint64, err error) {
-	r := &nodehttp.Request{Method: method, Path: nodehttp.GuardedPath, Key: key, Query: queryOf(cmd).Encode(), Body: value}
+	r := requestOf(cmd, method, nodehttp.GuardedPath, key, queryOf(cmd))
+	r.Body = value
 	switch {
-	case key == "":
-		return a, 0, emptyKey(cmd)
 	case q.ifMissing && cmd.Flags().Changed("if-version"):
 		return a, 0, cli.Usagef(cmd, "--if-missing and --if-version exclude each other")
+	case q.ifExists && (q.ifMissing || cmd.Flags().Changed("if-version")):
+		return a, 0, cli.Usagef(cmd, "--if-exists excludes other conditions; use one of them")
+	case q.ifExists:
+		r.IfExists()
 	case q.ifMissing:
 		r.IfMissing()
 	case cmd.Flags().Changed("if-version"):
@@ -72,7 +64,7 @@ func (q *request) sendGuarded(cmd *cobra.Command, method, key string, value []by
 		}
 		r.IfVersion(version)
 	}
-	if a, err = q.doGuarded(cmd, r); err != nil {
+	if a, err = q.send(cmd, r); err != nil {
 		return a, 0, err
 	}
 	version, err = a.Version()
@@ -109,7 +101,7 @@ func (q *request) getGuarded(cmd *cobra.Command, key string) error {
 	a, version, err := q.sendGuarded(cmd, http.MethodGet, key, nil)
 	missing := cli.CodeOf(err) == cli.ExitNotFound
 	if missing {
-		err = cli.Exitf(cli.ExitNotFound, "the guarded key %q is not found in database %d", key, q.database)
+		err = q.notFound(key)
 	}
 	switch {
 	case missing && q.JSON:

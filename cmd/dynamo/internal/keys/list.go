@@ -2,10 +2,10 @@ package keys
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 	"unicode"
@@ -27,6 +27,7 @@ type keyList struct {
 	limit  int    // of all keys together; 0: none
 	cursor string // of the first page that is not printed yet; empty: the beginning
 	count  bool
+	values bool
 	// deletes means that dynamo delete --prefix lists the keys, and deletes them instead of printing them.
 	deletes bool
 	found   int     // keys so far
@@ -47,25 +48,36 @@ A key that is no plain text, such as one with a line break, is printed in double
 quotes and with escapes, as in Go or JSON. So is one that begins with a quote.
 So scripts should read --json, and delete keys with 'dynamo delete --prefix'.
 
+With --values, tabs separate the key, its type (value, set or map), and its
+siblings, members, or fields as NAME=VALUE. All are quoted like keys. A content
+of more than 2 MiB is left out, and so is that of a guarded set or map. The type
+is then followed by "(omitted)".
+
 If the list is interrupted, the exit code is not 0, and the message says how to
 go on. The list does not slow down other requests, so it may take a while.`,
 		Example: `  dynamo keys cart/
+  dynamo keys cart/ --values
   dynamo keys --count
   dynamo keys --guarded --db 2
   dynamo keys --json | jq -r '.key // (.key_base64 | @base64d)'`,
 		Args: cli.Arguments(0, 1),
 	}
-	k.register(cmd, `print {"key"} or, if a key is not UTF-8, {"key_base64"} on each line; with --count {"count"}`)
+	k.register(cmd, `print {"key"} or, if a key is not UTF-8, {"key_base64"} on each line; with --count {"count"}; --values adds "type", and "values", "members" or "fields"`)
+	k.registerGuarded(cmd)
 	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
 	cmd.Flags().IntVar(&k.limit, "limit", 0, "most keys to print (default: all)")
 	cmd.Flags().StringVar(&k.cursor, "cursor", "", "where to go on, from the message of an earlier list with the same prefix")
 	cmd.Flags().BoolVar(&k.count, "count", false, "print only the number of keys")
+	cmd.Flags().BoolVar(&k.values, "values", false, "also print the type and the content of each key")
+	cmd.Flags().Bool("latest", false, "with --values: of several siblings, print only the latest one")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case k.limit < 0 || k.limit == 0 && cmd.Flags().Changed("limit"):
 			return cli.Usagef(cmd, "limit is %d; it must be at least 1", k.limit)
 		case k.limit > 0 && k.count:
 			return cli.Usagef(cmd, "--limit and --count exclude each other")
+		case k.values && k.count:
+			return cli.Usagef(cmd, "--values and --count exclude each other")
 		}
 		if len(args) > 0 {
 			k.prefix = args[0]
@@ -80,15 +92,6 @@ type keysPage struct {
 	Keys   []listedKey
 	Cursor string
 }
-
-// listedKey is a key. Only one of the fields is set.
-type listedKey struct {
-	Key       string `json:"key,omitempty"`
-	KeyBase64 []byte `json:"key_base64,omitempty"`
-}
-
-// name returns the key.
-func (k *listedKey) name() string { return cmp.Or(k.Key, string(k.KeyBase64)) }
 
 // fetched is an answer with a page, or why there is none.
 type fetched struct {
@@ -172,14 +175,14 @@ func (k *keyList) fetch(cmd *cobra.Command, cursor string) <-chan fetched {
 	if k.limit > 0 {
 		query.Set("limit", strconv.Itoa(k.limit-k.found))
 	}
+	r := requestOf(cmd, http.MethodGet, "/v1/keys", "", query)
+	if k.guarded {
+		r.Path = nodehttp.GuardedKeysPath
+	}
 	out := make(chan fetched, 1)
 	go func() {
 		var f fetched
-		if k.guarded {
-			f.answer, f.err = k.doGuarded(cmd, &nodehttp.Request{Path: nodehttp.GuardedKeysPath, Query: query.Encode()})
-		} else {
-			f.answer, f.err = k.Do(cmd.Context(), &nodehttp.Request{Path: "/v1/keys", Query: query.Encode()})
-		}
+		f.answer, f.err = k.do(cmd.Context(), r)
 		out <- f
 	}()
 	return out
@@ -193,7 +196,7 @@ func (k *keyList) text(keys []listedKey) []byte {
 		if key := &keys[i]; k.JSON {
 			_ = lines.Encode(key) // cannot fail for a plain struct
 		} else {
-			b.WriteString(keyText(key.name()) + "\n")
+			b.WriteString(key.line() + "\n")
 		}
 	}
 	return b.Bytes()
@@ -260,6 +263,12 @@ func (k *keyList) rest(cmd *cobra.Command) string {
 	}
 	if k.count {
 		text += " --count"
+	}
+	if k.values {
+		text += " --values"
+	}
+	if queryOf(cmd).Has("latest") {
+		text += " --latest"
 	}
 	return text + " --cursor " + shell.Word(k.cursor) + remote.GivenFlags(cmd)
 }

@@ -90,6 +90,25 @@ func TestInterruptedKeys(t *testing.T) {
 	}
 }
 
+// With --values, a line has the content of a key, and --json loses nothing of it.
+func TestListedValues(t *testing.T) {
+	for listed, want := range map[string]string{
+		`{"key":"v","type":"value","values":[{"value":"","timestamp":"t"},{"value_base64":"/w==","timestamp":"t","expires":"e"}],"context":"c"}`: `v|value||"\xff"`,
+		`{"key":"g","type":"value","values":[{"value":"a\tb"}],"version":"7"}`:                                                                   `g|value|"a\tb"`,
+		`{"key":"s","type":"set","members":[],"members_base64":["/w=="],"expires":"e"}`:                                                          `s|set|"\xff"`,
+		`{"key":"m","type":"map","fields":{"a=b":"c=d"},"fields_base64":{"YQ==":"/w=="}}`:                                                        `m|map|a="\xff"|"a=b"=c=d`,
+		`{"key":"large","type":"map","omitted":true}`:                                                                                            `large|map (omitted)`,
+	} {
+		pages := map[string]string{"": `{"keys":[` + listed + `]}`}
+		if out, errs, _ := keysOf(t, pages, "--values"); strings.ReplaceAll(out, "\t", "|") != want+"\n" {
+			t.Errorf("%s is printed as %q; want %s\n%s", listed, out, want, errs)
+		}
+		if out, errs, _ := keysOf(t, pages, "--values", "--json"); out != listed+"\n" {
+			t.Errorf("%s is printed as %s%s", listed, out, errs)
+		}
+	}
+}
+
 // A list that breaks off makes dynamo delete --prefix fail, and keys that are no plain text are deleted too.
 func TestDeletePrefix(t *testing.T) {
 	deleted := make(chan string, 3)

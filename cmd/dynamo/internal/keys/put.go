@@ -32,7 +32,7 @@ With --ttl (time to live) or --expires, the value expires, and the key then
 reads as deleted. A later put without them stores a value that never expires.
 
 With --guarded the write is linearizable, and prints the new version of the key,
-which is a fencing token. --if-missing or --if-version makes it a
+which is a fencing token. --if-missing, --if-exists or --if-version makes it a
 compare-and-set: if the condition does not hold, nothing is written, and the
 exit code is 9.`,
 		Example: `  dynamo put greeting hello
@@ -44,12 +44,14 @@ exit code is 9.`,
 		Args: cli.Arguments(1, 2),
 	}
 	q.register(cmd, "print the context that covers the new value, or the version, as JSON")
-	q.registerWrite(cmd, "replace only the values that this context covers")
-	cmd.Flags().String("ttl", "", "time to live: the value expires after this time, such as 90s, 30m, 12h or 7d")
-	cmd.Flags().String("expires", "", "the value expires at this time: RFC 3339, such as 2030-01-31T10:00:00Z, or Unix seconds")
+	q.registerGuarded(cmd)
+	cmd.Flags().String("context", "", "replace only the values that this context covers")
+	registerWrite(cmd)
+	q.registerConditions(cmd)
+	registerLifetime(cmd, "value")
 	cmd.Flags().StringVar(&file, "file", "", "read the value from this file")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		value, err := valueFrom(cmd, args[1:], file)
+		value, err := valueFrom(cmd, "VALUE", args[1:], file)
 		if err != nil {
 			return err
 		}
@@ -58,11 +60,11 @@ exit code is 9.`,
 	return cmd
 }
 
-// valueFrom returns the value from the arguments, a file or standard input.
-func valueFrom(cmd *cobra.Command, args []string, file string) ([]byte, error) {
+// valueFrom returns the value from the arguments, a file or standard input. name is that of the argument.
+func valueFrom(cmd *cobra.Command, name string, args []string, file string) ([]byte, error) {
 	switch {
 	case file != "" && len(args) > 0:
-		return nil, cli.Usagef(cmd, "VALUE and --file exclude each other; use one of them")
+		return nil, cli.Usagef(cmd, "%s and --file exclude each other; use one of them", name)
 	case file != "":
 		return readValueFile(cmd, file)
 	case len(args) > 0 && args[0] != "-":

@@ -1,29 +1,40 @@
 package keys
 
 import (
+	"cmp"
 	"net/url"
+	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+)
+
+// The paths before keys.
+const (
+	valuesPath   = "/v1/kv/"
+	countersPath = "/v1/counters/"
+	setsPath     = "/v1/sets/"
+	mapsPath     = "/v1/maps/"
+	ttlPath      = "/v1/ttl/"
 )
 
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{newPut(), newGet(), newDelete(), newKeys(), newExplain()}
+	return []*cobra.Command{newPut(), newGet(), newDelete(), newCounter(), newSet(), newMap(), newTTL(), newKeys(), newExplain()}
 }
 
-// request has the flags of the commands for keys. Those that only the node uses are not here; see queryOf.
+// request has the flags of the commands for keys. Those that only the node uses are not here; see queryOf and headerOf.
 type request struct {
 	remote.Node
-	context string // of a write
-	seen    string // context that a get must cover
-
 	guarded   bool
 	database  int
 	ifMissing bool
+	ifExists  bool
 	ifVersion string
 }
 
@@ -32,14 +43,33 @@ func (q *request) register(cmd *cobra.Command, jsonUsage string) {
 	q.Register(cmd, jsonUsage)
 	cmd.Flags().String("quorum", "", "quorum: sloppy, strict for owners only, local in this datacentre, or each for all of them (default: the node's setting)")
 	cmd.Flags().Duration("timeout", 0, "timeout of the request, 1ms to 1m (default: the node's setting)")
-	q.registerGuarded(cmd)
+	cmd.Flags().String("request-id", "", "name of the request in the logs of the node (default: a random one)")
+	cmd.Flags().String("traceparent", "", "W3C trace context, which makes the request a part of your trace")
+	cli.AllowNegativeNumbers(cmd)
+	before := cmd.PreRunE
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		return cmp.Or(before(cmd, args), q.checkKind(cmd), cli.Usage(cmd, checkHeaders(cmd)))
+	}
+}
+
+// registerRead adds the flags of the commands that read one key.
+func registerRead(cmd *cobra.Command) {
+	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
+	cmd.Flags().String("seen", "", "context of an earlier read or write of the key, which the answer must cover")
+	cmd.Flags().String("repair", "", "read repair: background (unless set), or blocking, so that later blocking reads never return an older state")
 }
 
 // registerWrite adds the flags of the commands that write.
-func (q *request) registerWrite(cmd *cobra.Command, contextUsage string) {
-	cmd.Flags().StringVar(&q.context, "context", "", contextUsage)
+func registerWrite(cmd *cobra.Command) {
 	cmd.Flags().Int("w", 0, "replicas that must store the write (default: the node's setting)")
-	q.registerConditions(cmd)
+	cmd.Flags().Int("r", 0, "replicas that must answer if the write reads the key first (default: the node's setting)")
+	cmd.Flags().String("idempotency-key", "", "name of this write, of 1 to 255 bytes; if you repeat the command with it, the write is stored once")
+}
+
+// registerLifetime adds the flags that say when the value or the key expires.
+func registerLifetime(cmd *cobra.Command, what string) {
+	cmd.Flags().String("ttl", "", "time to live: the "+what+" expires after this time, such as 90s, 30m, 12h or 7d")
+	cmd.Flags().String("expires", "", "the "+what+" expires at this time: RFC 3339, such as 2030-01-31T10:00:00Z, or Unix seconds")
 }
 
 // queryOf returns the flags that are set and that the node checks. Its parameters have the same names.
@@ -50,7 +80,65 @@ func queryOf(cmd *cobra.Command) url.Values {
 			query.Set(name, cmd.Flag(name).Value.String())
 		}
 	}
+	for _, name := range []string{"latest", "values"} { // older nodes refuse them even if they are false
+		if on, _ := cmd.Flags().GetBool(name); on {
+			query.Set(name, "true")
+		}
+	}
 	return query
+}
+
+// headerFlags returns the names of headers by the flags that set them.
+func headerFlags() map[string]string {
+	return map[string]string{
+		"context": "Dynamo-Context", "seen": "Dynamo-Seen", "idempotency-key": "Idempotency-Key",
+		"request-id": "Dynamo-Request-Id", "traceparent": "Traceparent",
+	}
+}
+
+// textOf returns the value of a flag without the white space around it. It is empty if the command has no such flag.
+func textOf(cmd *cobra.Command, name string) string {
+	text, _ := cmd.Flags().GetString(name)
+	return strings.TrimSpace(text)
+}
+
+// headerOf returns the headers that the flags set. Empty ones are not sent.
+func headerOf(cmd *cobra.Command) map[string]string {
+	header := map[string]string{}
+	for flag, name := range headerFlags() {
+		header[name] = textOf(cmd, flag)
+	}
+	return header
+}
+
+// checkHeaders refuses what no header can carry, and what the node would ignore.
+func checkHeaders(cmd *cobra.Command) error {
+	for flag := range headerFlags() {
+		if err := cli.Require(!strings.ContainsFunc(textOf(cmd, flag), unicode.IsControl),
+			"%s has a line break or another control character; it must be plain text", flag); err != nil {
+			return err
+		}
+	}
+	requestID := textOf(cmd, "request-id")
+	return cmp.Or(
+		cli.Require(!cmd.Flags().Changed("idempotency-key") || textOf(cmd, "idempotency-key") != "",
+			"idempotency-key is empty; it must have 1 to 255 bytes"),
+		cli.Require(requestID == "" || id.ValidRequestID(requestID),
+			"request-id is %q; it must have up to %d of the characters A-Z a-z 0-9 . _ -", requestID, id.MaxRequestIDBytes),
+	)
+}
+
+// requestOf returns a request with the parameters and headers of the flags.
+func requestOf(cmd *cobra.Command, method, path, key string, query url.Values) *nodehttp.Request {
+	return &nodehttp.Request{Method: method, Path: path, Key: key, Query: query.Encode(), Header: headerOf(cmd)}
+}
+
+// send sends a request for a key; see remote.Node.Do.
+func (q *request) send(cmd *cobra.Command, r *nodehttp.Request) (nodehttp.Answer, error) {
+	if r.Key == "" {
+		return nodehttp.Answer{}, emptyKey(cmd)
+	}
+	return q.do(cmd.Context(), r)
 }
 
 // write sends a PUT or DELETE. Without the flag --context it overwrites all stored
@@ -64,22 +152,13 @@ func (q *request) write(cmd *cobra.Command, method, key string, value []byte) er
 	if !cmd.Flags().Changed("context") {
 		query.Set("overwrite", "true")
 	}
-	a, err := q.send(cmd, method, key, query, value)
+	r := requestOf(cmd, method, valuesPath, key, query)
+	r.Body = value
+	a, err := q.send(cmd, r)
 	if err != nil || !q.JSON {
 		return err
 	}
 	return cli.PrintJSON(cmd, map[string]string{"context": a.Header.Get("Dynamo-Context")})
-}
-
-// send sends a request for a key; see remote.Node.Do.
-func (q *request) send(cmd *cobra.Command, method, key string, query url.Values, body []byte) (nodehttp.Answer, error) {
-	if key == "" {
-		return nodehttp.Answer{}, emptyKey(cmd)
-	}
-	return q.Do(cmd.Context(), &nodehttp.Request{
-		Method: method, Path: "/v1/kv/", Key: key, Query: query.Encode(), Body: body,
-		Header: map[string]string{"Dynamo-Context": q.context, "Dynamo-Seen": q.seen},
-	})
 }
 
 func emptyKey(cmd *cobra.Command) error {

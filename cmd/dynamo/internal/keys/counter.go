@@ -1,0 +1,51 @@
+package keys
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+)
+
+// newCounter returns the command dynamo counter.
+func newCounter() *cobra.Command {
+	return group(&cobra.Command{
+		Use:   "counter",
+		Short: "Read a counter, or add to it",
+		Long: `A counter is a number to which many clients can add at the same time. All
+additions count, but two clients can get the same number. It is also a value, so
+'dynamo put' sets it.
+
+` + lifetimeHelp,
+		Example: `  dynamo counter add visits
+  dynamo counter get visits`,
+	}, "To read a counter: dynamo counter get KEY. To change it: dynamo counter add KEY NUMBER.", newCounterGet(), newCounterAdd())
+}
+
+func newCounterGet() *cobra.Command {
+	return reader(&cobra.Command{
+		Use:     "get KEY",
+		Short:   "Print the number of a counter",
+		Long:    "Print the number of a counter. If the key is not found, the exit code is 1.",
+		Example: "  dynamo counter get visits",
+		Args:    cli.Arguments(1, 1),
+	}, countersPath, `print {"context","value","expires"}`, nil)
+}
+
+func newCounterAdd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "add KEY [NUMBER]",
+		Short: "Add to a counter, and print the new number",
+		Long: `Add NUMBER, or 1, to a counter, and print the result. A counter begins at 0.
+
+After the exit code 5 the addition may have counted. You can repeat it safely
+only if both commands have the same --idempotency-key.`,
+		Example: `  dynamo counter add visits
+  dynamo counter add stock -5 --idempotency-key order-1017
+  dynamo counter add "rate/ada/$(date +%H%M)" --ttl 2m`,
+		Args: cli.Arguments(1, 2),
+	}
+	return changer(cmd, countersPath, func(args []string) ([]byte, error) {
+		n, err := amountIn(cmd, args)
+		return encode("add", n), err
+	})
+}

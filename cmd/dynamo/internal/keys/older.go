@@ -1,0 +1,41 @@
+package keys
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+)
+
+// do sends a request like remote.Node.Do. If the node is too old for it, the error says so, because the node itself
+// blames the request.
+func (q *request) do(ctx context.Context, r *nodehttp.Request) (nodehttp.Answer, error) {
+	a, err := q.Do(ctx, r)
+	if err == nil {
+		return a, nil
+	}
+	if feature := missingFeature(r, a.Failure()); feature != "" {
+		err = cli.Exitf(cli.ExitNotDone, "the node at %s runs a release without %s; upgrade all nodes", q.Addr(), feature)
+	}
+	return a, err
+}
+
+// missingFeature returns what a node lacks that has refused a request in the words of an older release, or nothing.
+func missingFeature(r *nodehttp.Request, f nodehttp.Failure) string {
+	switch {
+	case f.Code == "no_such_path":
+		return map[string]string{
+			nodehttp.GuardedPath: "guarded keys", nodehttp.GuardedKeysPath: "guarded keys",
+			countersPath: "counters", setsPath: "sets", mapsPath: "maps", ttlPath: "'dynamo ttl'",
+		}[r.Path]
+	case strings.HasPrefix(f.Message, `the query parameter "latest" is unknown`):
+		return "--latest"
+	case strings.HasPrefix(f.Message, `the query parameter "values" is unknown`):
+		return "--values"
+	case r.Method == http.MethodPost && strings.HasPrefix(f.Message, "ttl and expires are only allowed for PUT"):
+		return "--ttl and --expires for counters, sets and maps"
+	}
+	return ""
+}
