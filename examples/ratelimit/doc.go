@@ -1,0 +1,2 @@
+// Ratelimit limits the requests of each user, with one counter for each user and minute.
+package main
