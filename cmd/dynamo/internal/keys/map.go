@@ -60,7 +60,10 @@ func newMapPut() *cobra.Command {
 		Short: "Store a value in a field of a map",
 		Long: `Store a value in a field. Without VALUE, or with -, read the value from standard
 input. With --file, read it from a file. For several fields in one step, use
-'dynamo map change'.`,
+'dynamo map change'.
+
+The node's limit for values applies to the change as JSON, in which a value that
+is no text is a third larger.`,
 		Example: `  dynamo map put user/7 name Ada
   dynamo map put user/7 photo --file photo.jpg
   dynamo map put session/9f2c theme dark --ttl 30m`,
