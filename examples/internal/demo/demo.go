@@ -18,8 +18,6 @@ type DB interface {
 }
 
 // Run calls an example with a client of the node at addr, or with an embedded node if addr is empty.
-//
-//nolint:contextcheck // Start and Stop have their own time limits
 func Run(addr string, example func(context.Context, DB) error) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
