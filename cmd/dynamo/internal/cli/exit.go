@@ -28,9 +28,9 @@ const (
 
 // ExitCodes describes the exit codes to users.
 const ExitCodes = `  0  Success.
-  1  get, counter, set, map, ttl: the key, member or field is not found. doctor:
-     something is damaged. backup --check, restore: a part of the backup is
-     damaged.
+  1  get: the key is not found. doctor: something is damaged. backup --check,
+     restore: a part of the backup is damaged. counter, set, map, ttl: the key,
+     member or field is not found.
   2  The command or the request is invalid: a flag, a configuration, a key, a
      context, or a value that is too large. doctor: the check failed.
   3  get: the key has several siblings. They are on standard output as JSON.
