@@ -4,5 +4,6 @@
 //
 // From the bottom up: a frame is a header with two compressed sections (frame.go). A block is a frame
 // with the records of a part of a partition (block.go). A file has a head, blocks and an end (file.go,
-// writer.go). A chain is a backup and the later ones that are based on it (chain.go).
+// writer.go). A chain is a backup and the later ones that are based on it (chain.go). Package jsonl
+// reads and writes records without such files (records.go).
 package backup

@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// HasSignature reports whether a file that begins with these bytes is a backup.
+func HasSignature(begin []byte) bool { return strings.HasPrefix(string(begin), signature) }
+
 // describe says why a file that begins with these bytes is no backup. It knows what programs make of the signature,
 // and some other files.
 func describe(begin []byte) string {
@@ -28,6 +31,8 @@ func describe(begin []byte) string {
 		return "it is compressed by another program; decompress it first"
 	case begins("iWR5bmFtbyBiYWNr"):
 		return "it is encoded in base64; decode it first"
+	case begins(`{"key`):
+		return "it has JSON Lines; use dynamo import"
 	case strings.HasPrefix(signature, text):
 		return errCut.Error()
 	case strings.Trim(text, "\x00") == "":

@@ -57,6 +57,8 @@ type batch struct {
 	// unsure is how many of them, at most, an earlier request may have written. They did not exist before, so
 	// they count as written if they exist now.
 	unsure uint64
+	// written and present count the answers for the batch so far.
+	written, present uint64
 }
 
 // restoring is a running restoration.
@@ -201,14 +203,7 @@ func (r *restoring) batches(records iter.Seq[Record]) iter.Seq[batch] {
 
 // write has a node write records. The batch then has those that another node may still write.
 func (r *restoring) write(ctx context.Context, addr string, b *batch) error {
-	query := url.Values{}
-	if r.Replace {
-		query.Set("replace", "true")
-	}
-	if r.DryRun {
-		query.Set("dry_run", "true")
-	}
-	answer, err := r.Nodes.ask(ctx, addr, RestorePath, query, r.codec.AppendBlock(nil, &Block{Records: b.records}))
+	done, err := r.send(ctx, addr, b.records, r.Replace, r.DryRun)
 	if refused, ok := errors.AsType[*answerError](err); ok && len(b.records) == 1 && refused.code == contract.CodeTooLarge.String() {
 		r.count(&Restored{}, []FailedKey{NewFailedKey(b.records[0].Name(), refused.code, refused.message)})
 		return nil
@@ -216,18 +211,35 @@ func (r *restoring) write(ctx context.Context, addr string, b *batch) error {
 	if err != nil {
 		return err
 	}
+	return r.sort(addr, b, done)
+}
+
+// send sends records to a node, and returns its answer.
+func (r *restoring) send(ctx context.Context, addr string, records []Record, replace, dryRun bool) (*Restored, error) {
+	query := url.Values{}
+	if replace {
+		query.Set("replace", "true")
+	}
+	if dryRun {
+		query.Set("dry_run", "true")
+	}
+	answer, err := r.Nodes.ask(ctx, addr, RestorePath, query, r.codec.AppendBlock(nil, &Block{Records: records}))
+	if err != nil {
+		return nil, err
+	}
 	var done Restored
 	err = json.NewDecoder(answer.Body).Decode(&done)
 	if err := errors.Join(err, answer.Body.Close()); err != nil {
-		return fmt.Errorf("%s: the answer cannot be read: %w", addr, noEOF(err))
+		return nil, fmt.Errorf("%s: the answer cannot be read: %w", addr, noEOF(err))
 	}
-	return r.sort(addr, b, &done)
+	return &done, nil
 }
 
 // sort counts an answer, and keeps the records that have failed for a reason that may pass.
 func (r *restoring) sort(addr string, b *batch, done *Restored) error {
 	late := min(b.unsure, done.Present)
 	done.Written, done.Present, b.unsure = done.Written+late, done.Present-late, b.unsure-late
+	b.written, b.present = b.written+done.Written, b.present+done.Present
 	var failed []FailedKey
 	type name struct {
 		database uint8
@@ -255,7 +267,7 @@ func (r *restoring) sort(addr string, b *batch, done *Restored) error {
 	if why == nil {
 		return nil
 	}
-	b.records = slices.DeleteFunc(b.records, func(rec Record) bool { return !again[name{rec.Database, rec.Key.String()}] })
+	b.records = slices.DeleteFunc(slices.Clone(b.records), func(rec Record) bool { return !again[name{rec.Database, rec.Key.String()}] })
 	b.unsure = min(b.unsure, uint64(len(b.records)))
 	return why
 }

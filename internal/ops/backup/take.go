@@ -32,6 +32,8 @@ const (
 	knownBytes    = MaxKnownBytes / 2 // of the keys, so that the rest fits too
 )
 
+var errNoLayout = errors.New("the cluster has no layout yet; try again when 'dynamo status' shows one")
+
 // TakeOptions has the options of Take.
 type TakeOptions struct {
 	Nodes  *Nodes
@@ -51,7 +53,9 @@ type taking struct {
 	*TakeOptions
 	since   chain
 	to      *writer
-	partial atomic.Int64 // partitions with PartialHeader
+	store   func(*frame, *piece) error // takes the next block of a piece, and advances its part
+	name    string                     // of the result, in warnings
+	partial atomic.Int64               // partitions with PartialHeader
 }
 
 // piece is the work for a partition.
@@ -83,9 +87,10 @@ func Take(ctx context.Context, o *TakeOptions) (info Info, err error) {
 		}
 	}
 	if err := head.valid(); err != nil {
-		return Info{}, errors.New("the cluster has no layout yet; try again when 'dynamo status' shows one")
+		return Info{}, errNoLayout
 	}
-	t := &taking{TakeOptions: o, since: since}
+	t := &taking{TakeOptions: o, since: since, name: "backup"}
+	t.store = t.add
 	if o.Path == "" {
 		t.to = newWriter(codec, &head)
 		t.to.out, t.to.stream, t.to.format = o.Out, true, formatTypes
@@ -191,7 +196,7 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 			return answer.Body.Close()
 		}
 		if err == nil {
-			err = t.add(&f, p)
+			err = t.store(&f, p)
 		}
 	}
 	return errors.Join(fmt.Errorf("%s: %w", addr, noEOF(err)), answer.Body.Close())
@@ -201,7 +206,7 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 // interrupted warns too.
 func (t *taking) notePartial(p *piece) {
 	if !p.partial && t.partial.Add(1) == 1 {
-		t.Nodes.tell("warning: the backup may lack keys or have old values, because owners are down or refill their disks; " +
+		t.Nodes.tell("warning: the " + t.name + " may lack keys or have old values, because owners are down or refill their disks; " +
 			"make another one when 'dynamo status' shows neither")
 	}
 	p.partial = true

@@ -11,19 +11,37 @@ import (
 // contentOf returns the set or map that a set of versions is at a time.
 func contentOf(set version.Siblings, at int64) Value {
 	typ, fields := types.Read(set, at)
-	v := Value{Type: typ, Expires: types.Ends(set, at)}
-	for i := range fields {
-		v.Data = appendBytes(appendBytes(v.Data, fields[i].Name), fields[i].Value)
-	}
+	v := Value{Type: typ, Data: appendFields(nil, fields), Expires: types.Ends(set, at)}
 	for i := range set.Versions {
 		v.Timestamp = max(v.Timestamp, set.Versions[i].Timestamp)
 	}
 	return v
 }
 
-// Fields returns the members of a set or the fields of a map.
-func (v *Value) Fields() (fields []types.Field, err error) {
+// guardedFields is the first byte of a guarded set or hash, as package onekey stores it. The rest is as for an ordinary one.
+const guardedFields = 1
+
+// EncodeFields returns the Value.Data of a set or map in a database. The fields must be sorted by name.
+func EncodeFields(database uint8, fields []types.Field) []byte {
+	if database != 0 {
+		return appendFields([]byte{guardedFields}, fields)
+	}
+	return appendFields(nil, fields)
+}
+
+func appendFields(b []byte, fields []types.Field) []byte {
+	for i := range fields {
+		b = appendBytes(appendBytes(b, fields[i].Name), fields[i].Value)
+	}
+	return b
+}
+
+// Fields returns the members of a set or the fields of a map in a database.
+func (v *Value) Fields(database uint8) (fields []types.Field, err error) {
 	d := decoder{decode.NewReader(v.Data)}
+	if database != 0 && d.Byte("format") != guardedFields {
+		return nil, errMalformed
+	}
 	for d.Len() > 0 {
 		fields = append(fields, types.Field{Name: d.bytes(), Value: d.bytes()})
 	}

@@ -250,7 +250,7 @@ func siblingsOf(r *backup.Record, values []backup.Value, context version.Clock) 
 			writes = append(writes, version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Data: v.Data})
 			continue
 		}
-		fields, err := v.Fields()
+		fields, err := v.Fields(r.Database)
 		if err != nil {
 			return set, err
 		}

@@ -1,0 +1,73 @@
+package backup_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+)
+
+// readRecords returns the records of all keys.
+func (c *cluster) readRecords() (all []backup.Record) {
+	c.t.Helper()
+	st := c.nodestatus()
+	_, err := backup.ReadRecords(c.t.Context(), c.nodes, &st, false, func(b *backup.Block) error {
+		all = append(all, b.Records...)
+		return nil
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return all
+}
+
+// Each key is read and counted once, although requests fail and answers are lost.
+func TestRecordsWithFailures(t *testing.T) {
+	t.Parallel()
+	from, to := newCluster(t, 1, 4), newCluster(t, 2, 2)
+	from.fill()
+	from.failed = 3
+	records := from.readRecords()
+	keys := uint64(len(from.values()))
+	if uint64(len(records)) != keys {
+		t.Fatalf("%d records for %d keys", len(records), keys)
+	}
+	to.overwrite("key-1", "value-1")
+	to.overwrite("key-2", "another")
+	to.lost = 3
+	for _, tt := range []struct {
+		dryRun, replace    bool
+		written, different uint64
+	}{
+		{dryRun: true, written: keys - 2, different: 1},
+		{written: keys - 2, different: 1},
+		{different: 1},
+		{replace: true, written: 1},
+		{},
+	} {
+		o := &backup.RestoreOptions{Nodes: to.nodes, DryRun: tt.dryRun, Replace: tt.replace, Progress: func(uint64, int64, int64) {}}
+		r, different, err := backup.WriteRecords(t.Context(), o, slices.Values(records))
+		if err != nil || r.Written != tt.written || r.Present != keys-tt.written || different != tt.different {
+			t.Fatalf("%+v: %+v, %d different, %v", tt, r, different, err)
+		}
+	}
+	want, got := from.values(), to.values()
+	want["key-1"] = got["key-1"] // it has kept its timestamp
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// An error of the output ends the reading at once. Another node would not help.
+func TestReadRecordsIntoFullDisk(t *testing.T) {
+	t.Parallel()
+	c, full := newCluster(t, 1, 4), errors.New("no space")
+	st := c.nodestatus()
+	_, err := backup.ReadRecords(t.Context(), c.nodes, &st, false, func(*backup.Block) error { return full })
+	if !errors.Is(err, full) || len(c.said) > 0 {
+		t.Errorf("%v, after %q", err, c.said)
+	}
+}

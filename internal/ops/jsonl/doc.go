@@ -1,0 +1,13 @@
+// Package jsonl does the work of dynamo export and dynamo import. It translates between JSON Lines and the records of
+// package backup, which reads them from the nodes and writes them there. The help of dynamo import describes the format.
+//
+// An export turns each record into a line (line.go). An import removes compression and UTF-16 (input.go), cuts the text
+// into objects (split.go), turns each into a record (parse.go, json.go), and refuses keys that it has had (seen.go).
+//
+// # Decisions
+//
+// A line has no clock. Dots name the writes of one cluster, so a changed value under an old dot would be taken for a
+// write that the nodes have already. An imported value is a new write, whose context is what the node has just read.
+//
+// A file has no header and no trailer, so that grep, split, sort and cat make valid files of it.
+package jsonl

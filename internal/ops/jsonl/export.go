@@ -1,0 +1,93 @@
+package jsonl
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/osutil/safefile"
+)
+
+// bufferBytes is the size of reads and writes of files.
+const bufferBytes = 64 << 10
+
+// ExportOptions has the options of Export.
+type ExportOptions struct {
+	Nodes       *backup.Nodes
+	Status      *nodestatus.Status // of a node
+	Prefix      []byte             // of the keys to export
+	SkipGuarded bool               // leave out guarded keys
+	Progress    func(backup.Progress)
+}
+
+// Exported is the result of an export.
+type Exported struct {
+	Keys    uint64 `json:"keys"`
+	Guarded uint64 `json:"guarded"` // among Keys
+	Bytes   int64  `json:"bytes"`   // before compression
+	// Partial is the number of partitions that were read from too few filled owners.
+	Partial int `json:"partial_partitions"`
+}
+
+// Export writes a line for each key of a cluster, in no particular order.
+func Export(ctx context.Context, o *ExportOptions, to io.Writer) (e Exported, err error) {
+	out, partitions := bufio.NewWriterSize(to, bufferBytes), 0
+	e.Partial, err = backup.ReadRecords(ctx, o.Nodes, o.Status, o.SkipGuarded, func(b *backup.Block) error {
+		for i := range b.Records {
+			if r := &b.Records[i]; bytes.HasPrefix(r.Key.Bytes(), o.Prefix) {
+				if err := e.add(out, r); err != nil {
+					return err
+				}
+			}
+		}
+		if b.Last() {
+			partitions++
+		}
+		o.Progress(backup.Progress{Partitions: partitions, TotalPartitions: o.Status.Layout.Partitions, Keys: e.Keys, Bytes: e.Bytes})
+		return out.Flush()
+	})
+	return e, err
+}
+
+// add writes and counts a record.
+func (e *Exported) add(out io.Writer, r *backup.Record) error {
+	text, err := encode(r)
+	if err != nil {
+		return err
+	}
+	e.Keys, e.Bytes = e.Keys+1, e.Bytes+int64(len(text))
+	if r.Database != 0 {
+		e.Guarded++
+	}
+	_, err = out.Write(text)
+	return err
+}
+
+// ExportFile is Export into a file that only its owner can read. The file gets its name when it is complete, because its
+// content does not show that. A name that ends in .gz turns on compression.
+func ExportFile(ctx context.Context, o *ExportOptions, path string) (e Exported, err error) {
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.partial")
+	if err != nil {
+		return e, err
+	}
+	if strings.HasSuffix(path, ".gz") {
+		packed := gzip.NewWriter(f)
+		if e, err = Export(ctx, o, packed); err == nil {
+			err = packed.Close()
+		}
+	} else {
+		e, err = Export(ctx, o, f)
+	}
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return e, errors.Join(err, os.Remove(f.Name()))
+	}
+	return e, safefile.Rename(f.Name(), path)
+}

@@ -1,0 +1,130 @@
+package jsonl
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"pgregory.net/rapid"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
+)
+
+// checkRoundTrip checks that a record is imported as it was exported, and that its line is safe for a terminal.
+func checkRoundTrip(t rapid.TB, want *backup.Record) {
+	text, err := encode(want)
+	if err != nil || bytes.IndexFunc(text, unicode.IsControl) != len(text)-1 {
+		t.Fatalf("%q, %v", text, err)
+	}
+	got, err := parse(text, now)
+	if got.Database == 0 {
+		got.Digest = want.Digest // it is not exported
+	}
+	if diff := cmp.Diff(want, &got, cmpopts.EquateEmpty()); diff != "" || err != nil {
+		t.Fatalf("%s%v\n%s", text, err, diff)
+	}
+}
+
+// checkFile reads any bytes as an import does, and returns the number of good objects.
+func checkFile(t *testing.T, file []byte) (good int) {
+	text, err := openText(bytes.NewReader(file))
+	if err != nil {
+		return 0
+	}
+	for s := newSplitter(text); ; {
+		object, err := s.next()
+		if err != nil {
+			return good
+		}
+		r, err := parse(object, now)
+		if err != nil {
+			if strings.ContainsFunc(err.Error(), unicode.IsControl) {
+				t.Fatalf("%q has the error %q", object, err)
+			}
+			continue
+		}
+		var plain struct{ Key, Value any }
+		if err := json.Unmarshal(object, &plain); err != nil {
+			t.Fatalf("%q is accepted: %v", object, err)
+		}
+		if key, ok := plain.Key.(string); ok && key != r.Key.String() {
+			t.Fatalf("%q has the key %q", object, r.Key)
+		}
+		if value, ok := plain.Value.(string); ok && value != string(r.Values[0].Data) {
+			t.Fatalf("%q has the value %q", object, r.Values[0].Data)
+		}
+		checkRoundTrip(t, &r)
+		good++
+	}
+}
+
+func FuzzFile(f *testing.F) {
+	for _, tt := range slices.Concat(goodLines, badLines) {
+		f.Add([]byte(tt[0]))
+	}
+	f.Add([]byte(gzipped("[" + example + "]")))
+	f.Fuzz(func(t *testing.T, file []byte) { checkFile(t, file) })
+}
+
+// TestChangedLines replaces parts of lines with parts of others, in the same way in each run.
+func TestChangedLines(t *testing.T) {
+	const files = 20_000
+	all, random, good := slices.Concat(goodLines, badLines), rand.New(rand.NewPCG(1, 0)), 0
+	part := func(text string) (from, to int) {
+		from = random.IntN(len(text))
+		return from, min(len(text), from+random.IntN(12))
+	}
+	for range files {
+		text, other := goodLines[random.IntN(len(goodLines))][random.IntN(2)], all[random.IntN(len(all))][0]
+		from, to := part(text)
+		begin, end := part(other)
+		good += checkFile(t, []byte(text[:from]+other[begin:end]+text[to:]))
+	}
+	if good < files/50 || good > files/2 {
+		t.Errorf("%d of %d changed lines are good", good, files)
+	}
+}
+
+func TestAnyRecordSurvives(t *testing.T) {
+	data := rapid.OneOf(rapid.String(), rapid.Map(rapid.SliceOf(rapid.Byte()), func(b []byte) string { return string(b) }))
+	times := rapid.Int64Range(1, now.Add(time.Hour).UnixNano())
+	rapid.Check(t, func(t *rapid.T) {
+		r := backup.Record{Key: core.NewKey(data.Draw(t, "key") + "k")}
+		typ, siblings := rapid.SampledFrom([]types.Type{types.None, types.Set, types.Map}).Draw(t, "type"), 1
+		if rapid.Bool().Draw(t, "guarded") {
+			r.Database, r.Digest = rapid.Uint8Range(1, core.MaxDatabase).Draw(t, "db"), rapid.Uint64Max(core.MaxRestoredVersion).Draw(t, "version")
+		} else if typ == types.None {
+			siblings = rapid.IntRange(1, 3).Draw(t, "siblings")
+		}
+		for range siblings {
+			v := backup.Value{Type: typ, Data: []byte(data.Draw(t, "value")), Expires: rapid.OneOf(rapid.Just[int64](0), times).Draw(t, "expires")}
+			if r.Database == 0 {
+				v.Timestamp = times.Draw(t, "timestamp")
+			}
+			if typ != types.None {
+				var fields []types.Field
+				content := rapid.MapOfN(data, data, 1, 5).Draw(t, "fields")
+				for _, name := range slices.Sorted(maps.Keys(content)) {
+					if typ == types.Set {
+						content[name] = ""
+					}
+					fields = append(fields, types.Field{Name: []byte(name), Value: []byte(content[name])})
+				}
+				v.Data = backup.EncodeFields(r.Database, fields)
+			}
+			r.Values = append(r.Values, v)
+		}
+		checkRoundTrip(t, &r)
+	})
+}

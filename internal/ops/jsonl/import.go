@@ -1,0 +1,171 @@
+package jsonl
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+)
+
+// MaxBad is the number of bad lines at which an import stops, because the file is probably not meant for it.
+const MaxBad = 1000
+
+// ErrNotText is wrapped by the error for an input that cannot have JSON Lines. Nothing was written.
+var ErrNotText = errors.New("cannot be imported")
+
+// ImportOptions has the options of Import.
+type ImportOptions struct {
+	Nodes       *backup.Nodes
+	Prefix      []byte // of the keys to import
+	Replace     bool   // also replace the values of keys that differ from their lines
+	DryRun      bool   // only check and count
+	SkipGuarded bool   // leave out guarded keys
+	// Progress is called often, from several goroutines, with the bytes that were read from the input.
+	Progress func(keys uint64, read int64)
+}
+
+// Imported is the result of an import. After a complete one, each line is counted once.
+type Imported struct {
+	Written   uint64    `json:"written"`
+	Same      uint64    `json:"same"`      // keys that had the values of their lines already
+	Different uint64    `json:"different"` // keys that have other values, and have kept them
+	Expired   uint64    `json:"expired"`   // lines whose values have all expired
+	Skipped   uint64    `json:"skipped"`   // because of Prefix or SkipGuarded
+	Bad       []BadLine `json:"bad"`       // in the order of the file
+	MoreBad   int       `json:"more_bad"`  // lines that nodes have refused, and that are not listed
+	// StoppedAt is the bad line behind which nothing was read; 0: there is none.
+	StoppedAt uint64 `json:"stopped_at,omitzero"`
+}
+
+// BadLine is a line that was not imported, and why.
+type BadLine struct {
+	Line    uint64 `json:"line"` // on which its object begins, from 1
+	Message string `json:"message"`
+}
+
+// importing is a running import.
+type importing struct {
+	*ImportOptions
+	objects *splitter
+	seen    *seen
+	result  Imported
+	err     error // of seen
+}
+
+// Import writes the keys of a text into a cluster. It leaves out bad lines, and lists them. The result counts what was
+// done, also after an error. If ctx ends, a read of in may still be running when Import returns.
+func Import(ctx context.Context, o *ImportOptions, in io.Reader) (*Imported, error) {
+	m := &importing{ImportOptions: o, result: Imported{Bad: []BadLine{}}}
+	input := newInterruptible(ctx, in)
+	defer input.close()
+	text, err := openText(input)
+	if err != nil {
+		return &m.result, cmp.Or(ctx.Err(), fmt.Errorf("%w: %w", ErrNotText, err))
+	}
+	if m.seen, err = newSeen(); err != nil {
+		return &m.result, err
+	}
+	m.objects = newSplitter(text)
+	done, different, err := backup.WriteRecords(ctx, &backup.RestoreOptions{
+		Nodes: o.Nodes, Replace: o.Replace, DryRun: o.DryRun,
+		Progress: func(keys uint64, _, _ int64) { o.Progress(keys, input.read.Load()) },
+	}, func(yield func(backup.Record) bool) { m.readAll(ctx, yield) })
+	m.count(done, different)
+	return &m.result, errors.Join(cmp.Or(err, ctx.Err()), m.err, m.seen.close())
+}
+
+// readAll yields the records to write, and notes the other lines.
+func (m *importing) readAll(ctx context.Context, yield func(backup.Record) bool) {
+	for m.err == nil && m.result.StoppedAt == 0 {
+		object, err := m.objects.next()
+		if errors.Is(err, io.EOF) || ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			m.noteBad(backup.Name{}, err)
+			m.result.StoppedAt = m.objects.line
+		} else if r, ok := m.accept(object); ok && !yield(r) {
+			return
+		}
+	}
+}
+
+// accept returns the record of an object, and whether it is to be written.
+func (m *importing) accept(object []byte) (_ backup.Record, ok bool) {
+	r, err := parse(object, time.Now())
+	if err != nil {
+		m.noteBad(r.Name(), err)
+		return r, false
+	}
+	if !bytes.HasPrefix(r.Key.Bytes(), m.Prefix) || m.SkipGuarded && r.Database != 0 {
+		m.result.Skipped++
+		return r, false
+	}
+	var earlier uint64
+	if earlier, m.err = m.seen.first(r.Name(), m.objects.line); earlier != 0 {
+		m.noteBad(r.Name(), fmt.Errorf("line %d has it already; keep one of them, or list the values as siblings", earlier))
+	}
+	return r, earlier == 0 && m.err == nil
+}
+
+// noteBad lists the latest object as bad. The name is zero if it is not known.
+func (m *importing) noteBad(n backup.Name, why error) {
+	message := why.Error()
+	if !n.IsZero() {
+		message = describe(n) + ": " + message
+	}
+	if m.objects.nth > 1 {
+		message = fmt.Sprintf("object %d: %s", m.objects.nth, message)
+	}
+	if m.result.Bad = append(m.result.Bad, BadLine{m.objects.line, message}); len(m.result.Bad) == MaxBad {
+		m.result.StoppedAt = m.objects.line
+	}
+}
+
+// count adds the answers of the nodes to the result.
+func (m *importing) count(done *backup.Restoration, different uint64) {
+	r := &m.result
+	r.Written, r.Same, r.Different, r.Expired, r.MoreBad = done.Written, done.Present-different, different, done.Ended, done.MoreFailed
+	for _, f := range done.Failed {
+		name := backup.Name{Database: f.Database, Key: core.NewKey(f.Name())}
+		line, err := m.seen.first(name, 0)
+		m.err = cmp.Or(m.err, err)
+		r.Bad = append(r.Bad, BadLine{line, describe(name) + ": " + f.Message})
+	}
+	slices.SortStableFunc(r.Bad, func(a, b BadLine) int { return cmp.Compare(a.Line, b.Line) })
+}
+
+// interruptible is an input whose reads end with a context, also while a pipe is silent. It counts the bytes.
+type interruptible struct {
+	pipe *io.PipeReader
+	stop func() bool
+	read atomic.Int64
+}
+
+func newInterruptible(ctx context.Context, in io.Reader) *interruptible {
+	r, w := io.Pipe()
+	go func() {
+		_, err := io.Copy(w, in)
+		w.CloseWithError(err)
+	}()
+	return &interruptible{pipe: r, stop: context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })}
+}
+
+func (i *interruptible) Read(b []byte) (int, error) {
+	n, err := i.pipe.Read(b)
+	i.read.Add(int64(n))
+	return n, err
+}
+
+func (i *interruptible) close() {
+	i.stop()
+	_ = i.pipe.Close() // never fails
+}

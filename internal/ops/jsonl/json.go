@@ -1,0 +1,125 @@
+package jsonl
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// tokens reads valid JSON. Unlike json.Unmarshal it loses nothing: it refuses repeated names, and bytes that would be
+// replaced. It keeps the first error, and reads no further after it.
+type tokens struct {
+	in  *json.Decoder
+	err error
+}
+
+func newTokens(text []byte) *tokens {
+	t := &tokens{in: json.NewDecoder(bytes.NewReader(text))}
+	t.in.UseNumber()
+	switch {
+	case !utf8.Valid(text):
+		t.failf("it is not UTF-8; save the file as UTF-8, and put other bytes into fields such as value_base64")
+	case !json.Valid(text):
+		t.failf("it is not valid JSON: %w", json.Unmarshal(text, new(json.RawMessage)))
+	case hasHalfPair(text):
+		t.failf(`it has half of a surrogate pair, such as \udc80, which is no character; put such bytes into fields such as value_base64`)
+	}
+	return t
+}
+
+// hasHalfPair reports whether valid JSON has an escaped surrogate without its partner.
+func hasHalfPair(text []byte) bool {
+	// escape returns the code of the \u at the start of the text and skips it, or returns 0.
+	escape := func() rune {
+		if !bytes.HasPrefix(text, []byte(`\u`)) {
+			return 0
+		}
+		code, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // valid JSON has four digits
+		text = text[6:]
+		return rune(code)
+	}
+	for at := bytes.IndexByte(text, '\\'); at >= 0; at = bytes.IndexByte(text, '\\') {
+		if text = text[at:]; text[1] != 'u' {
+			text = text[2:]
+		} else if r := escape(); utf16.IsSurrogate(r) && utf16.DecodeRune(r, escape()) == utf8.RuneError {
+			return true
+		}
+	}
+	return false
+}
+
+// failf keeps an error, unless there is one.
+func (t *tokens) failf(format string, args ...any) {
+	if t.err == nil {
+		t.err = fmt.Errorf(format, args...)
+	}
+}
+
+// next returns the next token. It is nil for null, and after an error.
+func (t *tokens) next() (token json.Token) {
+	if t.err == nil {
+		token, t.err = t.in.Token()
+	}
+	return token
+}
+
+// array calls each with the first token of each element of the array that begins with first. what names it in errors.
+func (t *tokens) array(what string, first json.Token, each func(first json.Token)) {
+	if first != json.Delim('[') {
+		t.failf("%s must be an array", what)
+	}
+	for t.err == nil && t.in.More() {
+		each(t.next())
+	}
+	t.next()
+}
+
+// object is like array for the fields of an object.
+func (t *tokens) object(what string, first json.Token, each func(name string, first json.Token)) {
+	if first != json.Delim('{') {
+		t.failf("%s must be an object", what)
+	}
+	for had := map[string]bool{}; t.err == nil && t.in.More(); {
+		name, _ := t.next().(string)
+		if had[name] {
+			t.failf("the field %s occurs twice", quote(name))
+		}
+		had[name] = true
+		each(name, t.next())
+	}
+	t.next()
+}
+
+// text returns a string, or the digits of an integer. Other numbers are refused, because tools rewrite them.
+func (t *tokens) text(what string, token json.Token) string {
+	if s, ok := token.(string); ok {
+		return s
+	}
+	n, ok := token.(json.Number)
+	if !ok || strings.ContainsAny(string(n), ".eE") {
+		t.failf("%s must be a string or an integer; put other JSON into a string, as tojson of jq does", what)
+	}
+	return string(n)
+}
+
+// bytes returns the bytes of a token in a field. They are decoded if the name of the field ends in _base64.
+func (t *tokens) bytes(field string, token json.Token) []byte {
+	if !strings.HasSuffix(field, "_base64") {
+		return []byte(t.text(field, token))
+	}
+	text, ok := token.(string)
+	b, err := base64.StdEncoding.DecodeString(text)
+	if !ok {
+		err = errors.New("it is no string")
+	}
+	if err != nil {
+		t.failf("%s is not base64 with padding: %w", field, err)
+	}
+	return b
+}

@@ -1,0 +1,130 @@
+package jsonl
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+)
+
+// line is a key as it is exported. Bytes that are not UTF-8 are in base64, in the same fields as in the HTTP API.
+type line struct {
+	Key       string `json:"key,omitempty"`
+	KeyBase64 []byte `json:"key_base64,omitempty"`
+	Database  uint8  `json:"db,omitzero"`
+	content
+	Siblings []content `json:"siblings,omitempty"`
+	Version  uint64    `json:"version,omitzero,string"` // a string, because jq and JavaScript round large numbers
+}
+
+// content is a value, a set or a map.
+type content struct {
+	Value         *string           `json:"value,omitempty"`
+	ValueBase64   []byte            `json:"value_base64,omitempty"`
+	Members       []string          `json:"members,omitempty"`
+	MembersBase64 [][]byte          `json:"members_base64,omitempty"`
+	Fields        map[string]string `json:"fields,omitempty"`
+	FieldsBase64  map[string][]byte `json:"fields_base64,omitempty"`
+	Expires       time.Time         `json:"expires,omitzero"`
+	Timestamp     time.Time         `json:"timestamp,omitzero"`
+}
+
+// encode returns the line for a record that has values.
+func encode(r *backup.Record) ([]byte, error) {
+	l := line{Database: r.Database, Siblings: make([]content, len(r.Values))}
+	if key := r.Key.Bytes(); utf8.Valid(key) {
+		l.Key = string(key)
+	} else {
+		l.KeyBase64 = key
+	}
+	if r.Database != 0 {
+		l.Version = r.Digest
+	}
+	for i := range r.Values {
+		if err := l.Siblings[i].fill(r.Database, &r.Values[i]); err != nil {
+			return nil, fmt.Errorf("%s is damaged, or a newer release has written it: %w", describe(r.Name()), err)
+		}
+	}
+	if len(l.Siblings) == 1 {
+		l.content, l.Siblings = l.Siblings[0], nil
+	}
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	err := e.Encode(&l)
+	return escapeControls(b.Bytes()), err
+}
+
+// fill sets c to a value of a key in a database.
+func (c *content) fill(database uint8, v *backup.Value) error {
+	c.Expires, c.Timestamp = timeOf(v.Expires), timeOf(v.Timestamp)
+	if v.Type != types.Set && v.Type != types.Map {
+		if utf8.Valid(v.Data) {
+			c.Value = new(string(v.Data))
+		} else {
+			c.ValueBase64 = v.Data
+		}
+		return nil
+	}
+	fields, err := v.Fields(database)
+	c.Fields, c.FieldsBase64 = map[string]string{}, map[string][]byte{}
+	for _, f := range fields {
+		switch isText := utf8.Valid(f.Name) && utf8.Valid(f.Value); {
+		case v.Type == types.Set && isText:
+			c.Members = append(c.Members, string(f.Name))
+		case v.Type == types.Set:
+			c.MembersBase64 = append(c.MembersBase64, f.Name)
+		case isText:
+			c.Fields[string(f.Name)] = string(f.Value)
+		default:
+			c.FieldsBase64[base64.StdEncoding.EncodeToString(f.Name)] = f.Value
+		}
+	}
+	return err
+}
+
+// timeOf returns the time of Unix nanoseconds, and the zero time for 0.
+func timeOf(nanos int64) time.Time {
+	if nanos == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, nanos).UTC()
+}
+
+// escapeControls escapes the control characters that JSON allows in strings, because terminals obey them.
+func escapeControls(text []byte) []byte {
+	var out []byte
+	for {
+		at := bytes.IndexFunc(text, func(r rune) bool { return r > '~' && unicode.IsControl(r) })
+		if at < 0 {
+			return append(out, text...)
+		}
+		r, size := utf8.DecodeRune(text[at:])
+		out, text = fmt.Appendf(append(out, text[:at]...), `\u%04x`, r), text[at+size:]
+	}
+}
+
+// describe names a key in a message.
+func describe(n backup.Name) string {
+	if n.IsGuarded() {
+		return fmt.Sprintf("the key %s in database %d", quote(n.Key.String()), n.Database)
+	}
+	return "the key " + quote(n.Key.String())
+}
+
+// maxQuoted limits the characters of a file that a message repeats.
+const maxQuoted = 60
+
+// quote returns the start of a text, in quotes and without control characters.
+func quote(text string) string {
+	if utf8.RuneCountInString(text) > maxQuoted {
+		return fmt.Sprintf("%.*q...", maxQuoted, text)
+	}
+	return fmt.Sprintf("%q", text)
+}

@@ -1,0 +1,239 @@
+package jsonl
+
+import (
+	"bytes"
+	"encoding/json"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+)
+
+// parser turns an object into a record.
+type parser struct {
+	*tokens
+	now    time.Time
+	record backup.Record
+	own    backup.Value  // what the object has outside of siblings
+	fields []types.Field // of a set or map
+}
+
+// parse returns the record of an object. A ttl begins now, and so do values without a timestamp. After an error, the record
+// has its name if that is known.
+func parse(object []byte, now time.Time) (backup.Record, error) {
+	p := &parser{tokens: newTokens(object), now: now}
+	p.readObject("a line", p.next(), p.readField)
+	p.complete()
+	if p.record.Database == 0 {
+		// Nodes derive the ID of the write from the digest, and execute an ID only once. So it must be the same when a
+		// line is imported again, and differ when the line has changed.
+		p.record.Digest = max(1, xxhash.Sum64(object))
+	}
+	return p.record, p.err
+}
+
+// readObject reads the fields of a line or sibling. It skips those that are null, and refuses those that exclude each other.
+func (p *parser) readObject(what string, first json.Token, read func(name string, first json.Token)) {
+	given := map[string]string{} // for each subject, the field that has set it
+	p.object(what, first, func(name string, first json.Token) {
+		subject := subjectOf(name)
+		if first == nil && subject != "" {
+			return
+		}
+		before, found := given[subject]
+		stem := strings.TrimSuffix(name, "_base64")
+		if addsUp := stem == "members" || stem == "fields"; found && (!addsUp || stem != strings.TrimSuffix(before, "_base64")) {
+			p.failf("%s has both %s and %s; use one of them", what, before, name)
+		}
+		given[subject] = name
+		read(name, first)
+	})
+}
+
+// subjectOf returns what a field sets, or nothing if it is unknown.
+func subjectOf(field string) string {
+	switch field {
+	case "key", "key_base64":
+		return "key"
+	case "value", "value_base64", "siblings", "members", "members_base64", "fields", "fields_base64":
+		return "content"
+	case "expires", "ttl":
+		return "expiry"
+	case "db", "version", "timestamp":
+		return field
+	}
+	return ""
+}
+
+// readField reads a field of a line.
+func (p *parser) readField(name string, first json.Token) {
+	switch name {
+	case "key", "key_base64":
+		var err error
+		if p.record.Key, err = core.ParseKey(p.bytes(name, first)); err != nil {
+			p.failf("%w", err)
+		}
+	case "db":
+		p.record.Database = uint8(p.number(name, first, core.MaxDatabase))
+	case "version":
+		p.record.Digest = p.number(name, first, core.MaxRestoredVersion)
+	case "siblings":
+		p.array(name, first, p.readSibling)
+	case "members", "members_base64":
+		p.own.Type = types.Set
+		p.array(name, first, func(member json.Token) { p.addField(p.bytes("an element of "+name, member), nil) })
+	case "fields", "fields_base64":
+		p.own.Type = types.Map
+		p.object(name, first, func(field string, value json.Token) {
+			p.addField(p.bytes("a name in "+name, field), p.bytes("a value in "+name, value))
+		})
+	default:
+		if !p.readValueField(&p.own, name, first) {
+			p.failf("the field %s is unknown; use key, value, siblings, members, fields, ttl, expires, timestamp, db and version", quote(name))
+		}
+	}
+}
+
+// readValueField reads a field that lines and siblings have, and reports whether it is one. It gives a value the type
+// types.Value, which shows that there is one.
+func (p *parser) readValueField(v *backup.Value, name string, token json.Token) bool {
+	switch name {
+	case "value", "value_base64":
+		v.Type, v.Data = types.Value, p.bytes(name, token)
+	case "ttl":
+		v.Expires = p.now.Add(p.ttl(token)).UnixNano()
+	case "expires":
+		v.Expires = p.time(name, token)
+	case "timestamp":
+		v.Timestamp = p.time(name, token)
+	default:
+		return false
+	}
+	return true
+}
+
+func (p *parser) readSibling(first json.Token) {
+	// Without timestamps, the last sibling is the latest.
+	v := backup.Value{Timestamp: p.now.UnixNano() + int64(len(p.record.Values))}
+	p.readObject("a sibling", first, func(name string, token json.Token) {
+		if !p.readValueField(&v, name, token) {
+			p.failf("a sibling has the field %s; use value, ttl, expires and timestamp", quote(name))
+		}
+	})
+	switch {
+	case v.Type == types.None:
+		p.failf("a sibling has no value")
+	case len(p.record.Values) == id.MaxSiblings:
+		p.failf("there are more than %d siblings", id.MaxSiblings)
+	}
+	v.Type = types.None
+	p.record.Values = append(p.record.Values, v)
+}
+
+func (p *parser) addField(name, value []byte) {
+	if len(p.fields) == types.MaxFields {
+		p.failf("the %s has more than %d members or fields; use several keys", p.own.Type, types.MaxFields)
+	}
+	p.fields = append(p.fields, types.Field{Name: name, Value: value})
+}
+
+// complete checks the fields against each other, and gives the record its values.
+func (p *parser) complete() {
+	r, v := &p.record, p.own
+	guarded, hasSiblings := r.Database != 0, len(r.Values) > 0
+	switch {
+	case r.Key.IsZero():
+		p.failf("it has no key; write for example %s", example)
+	case !hasSiblings && v.Type == types.None:
+		p.failf("it has no value, siblings, members or fields")
+	case guarded && (hasSiblings || v.Timestamp != 0):
+		p.failf("a guarded key has no siblings and no timestamp; remove them, or db")
+	case !guarded && r.Digest != 0:
+		p.failf("only a guarded key has a version; remove it, or add db")
+	case hasSiblings && (v.Expires != 0 || v.Timestamp != 0):
+		p.failf("each sibling has its own ttl, expires and timestamp; move them there")
+	case v.Type == types.Value:
+		v.Type = types.None
+	case !hasSiblings:
+		v.Data = p.encodeFields()
+	}
+	if !guarded && v.Timestamp == 0 {
+		v.Timestamp = p.now.UnixNano()
+	}
+	if !hasSiblings {
+		r.Values = []backup.Value{v}
+	}
+	if r.Size() > id.MaxSetBytes {
+		p.failf("its values have more than %d bytes", id.MaxSetBytes)
+	}
+}
+
+// encodeFields checks and encodes the set or map.
+func (p *parser) encodeFields() []byte {
+	if len(p.fields) == 0 {
+		p.failf("the %s is empty, and such a key does not exist; remove the line", p.own.Type)
+	}
+	slices.SortFunc(p.fields, func(a, b types.Field) int { return bytes.Compare(a.Name, b.Name) })
+	unique := slices.CompactFunc(p.fields, func(a, b types.Field) bool {
+		same := bytes.Equal(a.Name, b.Name)
+		if same && p.own.Type == types.Map {
+			p.failf("the field %s occurs twice", quote(string(a.Name)))
+		}
+		return same
+	})
+	for _, f := range unique {
+		if p.record.Database == 0 && len(f.Name) > id.MaxKeyBytes {
+			p.failf("a member or the name of a field has %d bytes; at most %d are allowed", len(f.Name), id.MaxKeyBytes)
+		}
+	}
+	return backup.EncodeFields(p.record.Database, unique)
+}
+
+// number returns an integer from 0 to most, which may be in quotes.
+func (p *parser) number(field string, token json.Token, most uint64) uint64 {
+	text := p.text(field, token)
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || n > most {
+		p.failf("%s is %s; it must be between 0 and %d", field, quote(text), most)
+		return 0
+	}
+	return n
+}
+
+// ttl returns a duration such as 90s, 30m or 7d, as in the HTTP API.
+func (p *parser) ttl(token json.Token) time.Duration {
+	text := p.text("ttl", token)
+	d, err := time.ParseDuration(strings.ToLower(text))
+	if days, ok := strings.CutSuffix(strings.ToLower(text), "d"); ok {
+		var n uint64
+		n, err = strconv.ParseUint(days, 10, 16) // 16 bits, so that the duration cannot overflow
+		d = time.Duration(n) * 24 * time.Hour
+	}
+	if err != nil || contract.CheckTTL(d) != nil {
+		p.failf(`ttl is %s; it must be a time with a unit, such as "90s", "30m" or "7d", above 0 and at most 100 years`, quote(text))
+	}
+	return d
+}
+
+// time returns the Unix nanoseconds of a time in RFC 3339 format or in Unix seconds. It refuses 0, which could mean never
+// or long ago.
+func (p *parser) time(field string, token json.Token) int64 {
+	text := p.text(field, token)
+	t, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(text), " ", "T", 1))
+	if seconds, notSeconds := strconv.ParseInt(text, 10, 64); notSeconds == nil {
+		t, err = time.Unix(min(seconds, math.MaxInt64/2), 0), nil // time.Time overflows above that
+	}
+	if err != nil || !t.After(time.Unix(0, 0)) || t.After(p.now.Add(contract.MaxTTL)) {
+		p.failf(`%s is %s; it must be a time such as "2030-01-31T10:00:00Z" or in Unix seconds, after 1970 and within 100 years`, field, quote(text))
+	}
+	return t.UnixNano()
+}

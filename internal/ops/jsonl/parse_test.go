@@ -1,0 +1,139 @@
+package jsonl
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// stamp is the timestamp of a line that has none.
+const stamp = `"timestamp":"2030-01-01T00:00:00Z"`
+
+// goodLines has lines as people write them, and as they are exported afterwards.
+var goodLines = [][2]string{
+	{`{"key":"a","value":"b"}`, `{"key":"a","value":"b",` + stamp + `}`},
+	{`{"value":"","key":17,"ttl":null,"members":null,"db":0}`, `{"key":"17","value":"",` + stamp + `}`},
+	{`{"key":"a","value":-9223372036854775808}`, `{"key":"a","value":"-9223372036854775808",` + stamp + `}`},
+	{`{"key":"<é>","value":"\ud83d\ude00 \ufffd \\ud800 \u001b\u007f\u009b"}`, `{"key":"<é>","value":"😀 � \\ud800 \u001b\u007f\u009b",` + stamp + `}`},
+	{`{"key_base64":"/w==","value_base64":"YQ=="}`, `{"key_base64":"/w==","value":"a",` + stamp + `}`},
+	{`{"key":"a","value":"b","ttl":"7D"}`, `{"key":"a","value":"b","expires":"2030-01-08T00:00:00Z",` + stamp + `}`},
+	{
+		`{"key":"a","value":"b","expires":"2031-01-01 01:00:00.5+01:00","timestamp":86400}`,
+		`{"key":"a","value":"b","expires":"2031-01-01T00:00:00.5Z","timestamp":"1970-01-02T00:00:00Z"}`,
+	},
+	{
+		`{"key":"a","siblings":[{"value":"x","ttl":"1h"},{"value_base64":"/w=="}]}`,
+		`{"key":"a","siblings":[{"value":"x","expires":"2030-01-01T01:00:00Z",` + stamp + `},{"value_base64":"/w==","timestamp":"2030-01-01T00:00:00.000000001Z"}]}`,
+	},
+	{`{"key":"a","members_base64":["/w==","eQ=="],"members":["y",1,""]}`, `{"key":"a","members":["","1","y"],"members_base64":["/w=="],` + stamp + `}`},
+	{`{"key":"a","fields":{"n":1,"key":""},"fields_base64":{"eA==":"/w=="}}`, `{"key":"a","fields":{"key":"","n":"1"},"fields_base64":{"eA==":"/w=="},` + stamp + `}`},
+	{`{"key":"a","members":["x"],"version":4611686018427387903,"db":"15"}`, `{"key":"a","db":15,"members":["x"],"version":"4611686018427387903"}`},
+}
+
+func TestGoodLines(t *testing.T) {
+	for _, tt := range goodLines {
+		r, err := parse([]byte(tt[0]), now)
+		if err != nil {
+			t.Errorf("%s: %v", tt[0], err)
+		} else if got, err := encode(&r); string(got) != tt[1]+"\n" || err != nil {
+			t.Errorf("%s\n got %s, %v\nwant %s", tt[0], got, err, tt[1])
+		}
+	}
+}
+
+// badLines has lines, and a part of their errors.
+var badLines = [][2]string{
+	{`{}`, "it has no key"},
+	{`{"key":"a","value":null}`, "it has no value"},
+	{`{"key":"a","siblings":[]}`, "it has no value"},
+	{`{"key":"","value":"b"}`, "the key has 0 bytes"},
+	{`{"key":"a","Value":"b"}`, `the field "Value" is unknown`},
+	{`{"key":"a","value":"b","tll":null}`, `the field "tll" is unknown`},
+	{`{"key":"a","value":"b","v\u0061lue":"c"}`, `the field "value" occurs twice`},
+	{`{"key":"a","key_base64":"YQ==","value":"b"}`, "both key and key_base64"},
+	{`{"key":"a","value":"b","value_base64":"YQ=="}`, "both value and value_base64"},
+	{`{"key":"a","members":["b"],"fields":{"c":"d"}}`, "both members and fields"},
+	{`{"key":"a","value":"b","ttl":"1s","expires":1}`, "both ttl and expires"},
+	{`{"key":"a","value":{"b":1}}`, "value must be a string or an integer"},
+	{`{"key":"a","value":1.50}`, "value must be a string or an integer"},
+	{`{"key":"a","value":"b",}`, "not valid JSON"},
+	{"{\"key\":\"a\",\"value\":\"caf\xe9\"}", "not UTF-8"},
+	{`{"key":"a","value":"\udce9"}`, "half of a surrogate pair"},
+	{`{"key":"a","value":"\ud83dx"}`, "half of a surrogate pair"},
+	{`{"key":"a","value_base64":"YQ"}`, "value_base64 is not base64 with padding"},
+	{`{"key":"a","value_base64":1234}`, "value_base64 is not base64"},
+	{`{"key":"a","value":"b","ttl":60}`, "a time with a unit"},
+	{`{"key":"a","value":"b","ttl":"-1s"}`, "above 0"},
+	{`{"key":"a","value":"b","expires":0}`, "after 1970"},
+	{`{"key":"a","value":"b","expires":1893456000000}`, "within 100 years"},
+	{`{"key":"a","value":"b","expires":9223372036854775807}`, "within 100 years"},
+	{`{"key":"a","value":"b","expires":"2031-01-01T00:00:00"}`, "a time such as"},
+	{`{"key":"a","value":"b","db":16}`, "between 0 and 15"},
+	{`{"key":"a","value":"b","version":"1"}`, "only a guarded key has a version"},
+	{`{"key":"a","value":"b","db":1,"version":"4611686018427387904"}`, "between 0 and 4611686018427387903"},
+	{`{"key":"a","db":1,"siblings":[{"value":"b"}]}`, "a guarded key has no siblings"},
+	{`{"key":"a","siblings":[{"value":"b"}],"ttl":"1h"}`, "each sibling has its own ttl"},
+	{`{"key":"a","siblings":["b"]}`, "a sibling must be an object"},
+	{`{"key":"a","siblings":[{}]}`, "a sibling has no value"},
+	{`{"key":"a","siblings":[{"members":["b"]}]}`, `a sibling has the field "members"`},
+	{`{"key":"a","members":"b"}`, "members must be an array"},
+	{`{"key":"a","members":[null]}`, "an element of members must be a string"},
+	{`{"key":"a","members":[]}`, "the set is empty"},
+	{`{"key":"a","fields":{"b":"1","b":"2"}}`, `the field "b" occurs twice`},
+	{`{"key":"a","fields":{"b":"1"},"fields_base64":{"Yg==":""}}`, `the field "b" occurs twice`},
+	{`{"key":"a","fields":{"b":null}}`, "a value in fields must be a string"},
+}
+
+func TestBadLines(t *testing.T) {
+	for _, tt := range badLines {
+		if _, err := parse([]byte(tt[0]), now); err == nil || !strings.Contains(err.Error(), tt[1]) {
+			t.Errorf("%s: %v; want %q", tt[0], err, tt[1])
+		}
+	}
+}
+
+func TestLimits(t *testing.T) {
+	list := func(n int, format string) string {
+		items := make([]string, n)
+		for i := range items {
+			items[i] = fmt.Sprintf(format, i)
+		}
+		return strings.Join(items, ",")
+	}
+	for _, tt := range []struct {
+		most int
+		line func(n int) string
+	}{
+		{id.MaxKeyBytes, func(n int) string { return `{"value":1,"key":"` + strings.Repeat("k", n) + `"}` }},
+		{id.MaxKeyBytes, func(n int) string { return `{"key":1,"members":["` + strings.Repeat("m", n) + `"]}` }},
+		{id.MaxSiblings, func(n int) string { return `{"key":1,"siblings":[` + list(n, `{"value":%d}`) + `]}` }},
+		{types.MaxFields, func(n int) string { return `{"key":1,"fields":{` + list(n, `"%d":1`) + `}}` }},
+	} {
+		_, atLimit := parse([]byte(tt.line(tt.most)), now)
+		_, above := parse([]byte(tt.line(tt.most+1)), now)
+		if atLimit != nil || above == nil || !strings.Contains(above.Error(), fmt.Sprint(tt.most)) {
+			t.Errorf("%s: %v at the limit, and %v above it", tt.line(1), atLimit, above)
+		}
+	}
+}
+
+// Nodes would take a changed line with the old digest for a repetition, and ignore it.
+func TestDigestFollowsTheLine(t *testing.T) {
+	digest := func(line string, at time.Time) uint64 {
+		r, _ := parse([]byte(line), at)
+		return r.Digest
+	}
+	const line = `{"key":"a","value":"b","ttl":"1h"}`
+	if digest(line, now) != digest(line, now.Add(time.Minute)) {
+		t.Error("a repeated line has another digest")
+	}
+	if digest(line, now) == digest(strings.Replace(line, `"b"`, `"c"`, 1), now) {
+		t.Error("a changed line has the same digest")
+	}
+}
