@@ -199,7 +199,10 @@ func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 			err = t.store(&f, p)
 		}
 	}
-	return errors.Join(fmt.Errorf("%s: %w", addr, noEOF(err)), answer.Body.Close())
+	if _, local := errors.AsType[*localError](err); !local {
+		err = fmt.Errorf("%s: %w", addr, noEOF(err))
+	}
+	return errors.Join(err, answer.Body.Close())
 }
 
 // notePartial counts a partition that was read from too few filled owners. It warns at the first one, so that a run that is

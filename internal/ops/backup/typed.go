@@ -13,7 +13,9 @@ func contentOf(set version.Siblings, at int64) Value {
 	typ, fields := types.Read(set, at)
 	v := Value{Type: typ, Data: appendFields(nil, fields), Expires: types.Ends(set, at)}
 	for i := range set.Versions {
-		v.Timestamp = max(v.Timestamp, set.Versions[i].Timestamp)
+		if part := &set.Versions[i]; part.IsLive() { // what a replaced key leaves behind is newer than the restored content
+			v.Timestamp = max(v.Timestamp, part.Timestamp)
+		}
 	}
 	return v
 }

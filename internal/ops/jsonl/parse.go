@@ -228,7 +228,11 @@ func (p *parser) ttl(token json.Token) time.Duration {
 // or long ago.
 func (p *parser) time(field string, token json.Token) int64 {
 	text := p.text(field, token)
-	t, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(text), " ", "T", 1))
+	normal := strings.Replace(strings.ToUpper(text), " ", "T", 1)
+	t, err := time.Parse(time.RFC3339, normal)
+	if err != nil {
+		t, err = time.Parse("2006-01-02T15:04:05Z0700", normal) // as strftime writes the zone
+	}
 	if seconds, notSeconds := strconv.ParseInt(text, 10, 64); notSeconds == nil {
 		t, err = time.Unix(min(seconds, math.MaxInt64/2), 0), nil // time.Time overflows above that
 	}

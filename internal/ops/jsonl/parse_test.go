@@ -22,6 +22,7 @@ var goodLines = [][2]string{
 	{`{"key":"a","value":-9223372036854775808}`, `{"key":"a","value":"-9223372036854775808",` + stamp + `}`},
 	{`{"key":"<é>","value":"\ud83d\ude00 \ufffd \\ud800 \u001b\u007f\u009b"}`, `{"key":"<é>","value":"😀 � \\ud800 \u001b\u007f\u009b",` + stamp + `}`},
 	{`{"key_base64":"/w==","value_base64":"YQ=="}`, `{"key_base64":"/w==","value":"a",` + stamp + `}`},
+	{`{"key":"a","value":"b","timestamp":"2030-01-01T01:00:00+0100"}`, `{"key":"a","value":"b",` + stamp + `}`},
 	{`{"key":"a","value":"b","ttl":"7D"}`, `{"key":"a","value":"b","expires":"2030-01-08T00:00:00Z",` + stamp + `}`},
 	{
 		`{"key":"a","value":"b","expires":"2031-01-01 01:00:00.5+01:00","timestamp":86400}`,
