@@ -93,6 +93,10 @@ upgrade: ## upgrade clusters from earlier releases node by node, and downgrade t
 refill: ## measure how fast an empty disk is refilled, against the release b90881a7: make refill KEYS=1000000
 	@$(GO) test -tags upgrade -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestRefillSpeed$$' -refill.keys $(KEYS)
 
+.PHONY: export-check
+export-check: ## export keys and import them into another cluster, with rates and memory, on Linux: make export-check KEYS=1000000
+	@$(GO) test -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestExportVolume$$' -export.keys $(KEYS)
+
 .PHONY: install-test
 install-test: ## test the module's archive, its Go API, go install and go get
 	@cd test/install && $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...

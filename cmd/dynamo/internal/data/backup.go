@@ -21,7 +21,7 @@ import (
 
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{newBackup(), newRestore(), newDoctor(), newMigrate()}
+	return []*cobra.Command{newBackup(), newRestore(), newExport(), newImport(), newDoctor(), newMigrate()}
 }
 
 // stdStream is the name of standard input and output in place of a file.
@@ -124,16 +124,21 @@ func takeBackup(cmd *cobra.Command, q *remote.Node, o *backup.TakeOptions) error
 
 // infoText describes a complete backup.
 func infoText(i *backup.Info) string {
-	keys, id := cli.Plural(i.Keys, "key"), i.ID
-	if i.Guarded > 0 {
-		keys += fmt.Sprintf(" (%d guarded)", i.Guarded)
-	}
+	keys, id := keysText(i.Keys, i.Guarded), i.ID
 	if i.Since != "" {
 		keys = fmt.Sprintf("%s changed, %d gone", keys, i.Gone)
 		id += ", based on " + i.Since
 	}
 	return fmt.Sprintf("%s: %s, %s, read from %s to %s\n  cluster %s, backup %s", i.File, keys, storage.Size(uint64(i.Bytes)),
 		i.Began.Format(time.RFC3339), i.Ended.Format(time.RFC3339), i.Cluster, id)
+}
+
+// keysText returns a number of keys, with that of the guarded ones among them.
+func keysText(keys, guarded uint64) string {
+	if guarded == 0 {
+		return cli.Plural(keys, "key")
+	}
+	return fmt.Sprintf("%s (%d guarded)", cli.Plural(keys, "key"), guarded)
 }
 
 // checkBackups checks files.
@@ -197,7 +202,7 @@ func nodesOf(ctx context.Context, q *remote.Node, p *cli.Progress) (*nodestatus.
 	return &st, backup.NewNodes(&st, q.Addr(), o, p.Say), nil
 }
 
-// transferError returns the error of a backup or a restoration with its exit code.
+// transferError returns the error of a command that copies keys with its exit code.
 func transferError(err error, hint string) error {
 	switch {
 	case errors.Is(err, backup.ErrInvalid):
@@ -208,7 +213,7 @@ func transferError(err error, hint string) error {
 	return cli.Exitf(cli.ExitNotDone, "%w; %s", err, hint)
 }
 
-// ofBackup shows the progress of a backup. It is called often.
+// ofBackup shows the progress of a backup or an export. It is called often.
 func ofBackup(p *cli.Progress, q backup.Progress) {
 	part := "reading"
 	if q.Resuming {

@@ -74,7 +74,7 @@ func (r *restoration) run(cmd *cobra.Command, paths []string) error {
 	defer nodes.Close()
 	o := &backup.RestoreOptions{
 		Nodes: nodes, Paths: paths, Prefix: []byte(r.prefix), Replace: r.replace, DryRun: r.dryRun, SkipGuarded: r.skipGuarded,
-		Progress: ofRestoration(p, r.dryRun),
+		Progress: ofWriting(p, "restoring", r.dryRun),
 	}
 	if paths[0] == stdStream {
 		o.Paths, o.In = nil, cmd.InOrStdin()
@@ -98,9 +98,8 @@ func (r *restoration) run(cmd *cobra.Command, paths []string) error {
 	return nil
 }
 
-// ofRestoration returns the function that shows the progress of a restoration. It is called often.
-func ofRestoration(p *cli.Progress, dryRun bool) func(keys uint64, read, total int64) {
-	part := "restoring"
+// ofWriting returns the function that shows the progress of a restoration or an import. It is called often.
+func ofWriting(p *cli.Progress, part string, dryRun bool) func(keys uint64, read, total int64) {
 	if dryRun {
 		part = "comparing"
 	}
@@ -114,22 +113,13 @@ func ofRestoration(p *cli.Progress, dryRun bool) func(keys uint64, read, total i
 // text returns the result as text.
 func (r *restoration) text(result *backup.Restoration) string {
 	var b cli.Page
-	verb := "written"
-	if r.dryRun {
-		verb = "would be written"
-	}
-	line := func(n uint64, what string) {
-		if n > 0 {
-			b.Linef("%s %s", cli.Plural(n, "key"), what)
-		}
-	}
-	b.Linef("%s %s", cli.Plural(result.Written, "key"), verb)
+	listWritten(&b, result.Written, r.dryRun)
 	if r.replace {
-		line(result.Present, "not changed: same values as in the backup")
+		listCount(&b, result.Present, "not changed: same values as in the backup")
 	} else {
-		line(result.Present, "not changed: exists already; --replace replaces values that differ")
+		listCount(&b, result.Present, "not changed: exists already; --replace replaces values that differ")
 	}
-	line(result.Ended, "left out: all values have expired since the backup")
+	listCount(&b, result.Ended, "left out: all values have expired since the backup")
 	listSome(&b, result.Failed, result.MoreFailed, backup.MaxFailed, func(f *backup.FailedKey) {
 		where := ""
 		if f.Database != 0 {
@@ -139,4 +129,20 @@ func (r *restoration) text(result *backup.Restoration) string {
 	})
 	listDamage(&b, &result.Damages)
 	return b.String()
+}
+
+// listWritten adds the line for the keys that were written.
+func listWritten(b *cli.Page, n uint64, dryRun bool) {
+	verb := "written"
+	if dryRun {
+		verb = "would be written"
+	}
+	b.Linef("%s %s", cli.Plural(n, "key"), verb)
+}
+
+// listCount adds a line that says what became of some keys, unless there are none.
+func listCount(b *cli.Page, n uint64, what string) {
+	if n > 0 {
+		b.Linef("%s %s", cli.Plural(n, "key"), what)
+	}
 }

@@ -1,0 +1,115 @@
+package data
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/ops/jsonl"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+)
+
+// export has the flags of dynamo export.
+type export struct {
+	remote.Node
+	prefix      string
+	skipGuarded bool
+}
+
+// newExport returns the command dynamo export.
+func newExport() *cobra.Command {
+	var e export
+	cmd := &cobra.Command{
+		Use:   "export [FILE|-]",
+		Short: "Write the keys of the cluster as JSON Lines",
+		Long: `Write each key of the cluster as a line of JSON, in no particular order, while
+clients continue. Keys are read as for a backup: from a quorum, with siblings
+and expiry times, and with the guarded keys of all databases. The help of
+'dynamo import' describes the lines.
+
+A file must not exist yet, and gets its name only when it is complete. If the
+name ends in .gz, it is compressed. Without a file, the lines go to standard
+output, and only the exit code says that they are complete.
+
+All keys are read from the nodes, also with --prefix.`,
+		Example: `  dynamo export all.jsonl.gz --addr 10.0.0.1:7171
+  dynamo export --prefix cart/ | jq -r .value
+  dynamo export --addr old:7171 | dynamo import --addr new:7171`,
+		Args: cli.Arguments(0, 1),
+	}
+	e.Register(cmd, "print the numbers of keys and bytes as JSON")
+	cmd.Flags().StringVar(&e.prefix, "prefix", "", "export only keys that begin with this text")
+	cmd.Flags().BoolVar(&e.skipGuarded, "skip-guarded", false, "leave out guarded keys")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path, err := fileOf(cmd, args)
+		if err == nil && path != stdStream {
+			err = cli.Exit(cli.ExitUsage, checkNew(path))
+		}
+		if err != nil {
+			return err
+		}
+		return e.run(cmd, path)
+	}
+	return cmd
+}
+
+// fileOf returns the only argument, or stdStream if there is none.
+func fileOf(cmd *cobra.Command, args []string) (string, error) {
+	switch {
+	case len(args) == 0:
+		return stdStream, nil
+	case args[0] == "":
+		return "", cli.Usagef(cmd, "the name of the file is empty")
+	}
+	return args[0], nil
+}
+
+// checkNew returns an error if a file exists, or its folder does not.
+func checkNew(path string) error {
+	switch _, err := os.Lstat(path); {
+	case err == nil:
+		return fmt.Errorf("%s exists already; remove it, name another file, or use - for standard output", path)
+	case !errors.Is(err, os.ErrNotExist):
+		return err
+	}
+	_, err := os.Stat(filepath.Dir(path))
+	return err
+}
+
+// run exports the keys and prints the result.
+func (e *export) run(cmd *cobra.Command, path string) error {
+	p := cli.NewProgress(cmd.ErrOrStderr())
+	defer p.End()
+	p.Off = path == stdStream && cli.IsTerminal(cmd.OutOrStdout()) // it would stand between the lines
+	st, nodes, err := nodesOf(cmd.Context(), &e.Node, p)
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	o := &jsonl.ExportOptions{
+		Nodes: nodes, Status: st, Prefix: []byte(e.prefix), SkipGuarded: e.skipGuarded,
+		Progress: func(now backup.Progress) { ofBackup(p, now) },
+	}
+	var result jsonl.Exported
+	if path == stdStream {
+		err = cli.PrintSecret(cmd, func() (err error) {
+			result, err = jsonl.Export(cmd.Context(), o, cmd.OutOrStdout())
+			return err
+		})
+		cmd.SetOut(cmd.ErrOrStderr())
+	} else {
+		result, err = jsonl.ExportFile(cmd.Context(), o, path)
+	}
+	p.End()
+	if err != nil {
+		return transferError(err, "the export is not complete")
+	}
+	text := fmt.Sprintf("%s exported, %s\n", keysText(result.Keys, result.Guarded), storage.Size(uint64(result.Bytes)))
+	return cli.PrintResult(cmd, e.JSON, &result, text)
+}

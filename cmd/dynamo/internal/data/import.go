@@ -1,0 +1,161 @@
+package data
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
+	"github.com/dynamo-kv/dynamo/internal/ops/jsonl"
+)
+
+// importHelp is the reference of the format. A test imports its examples.
+const importHelp = `Write keys from JSON Lines into a cluster, while clients continue. Without a
+file, they are read from standard input. Each line has one key:
+
+  {"key":"greeting","value":"hello"}
+  {"key":"visits","value":42,"ttl":"30m"}
+  {"key":"photo","value_base64":"/9j/4A==","expires":"2099-01-31T10:00:00Z"}
+  {"key":"cart","siblings":[{"value":"milk"},{"value":"tea","ttl":"7d"}]}
+  {"key":"tags","members":["new","red"]}
+  {"key":"user","fields":{"name":"Ada","logins":3}}
+  {"key":"seat","db":1,"value":"ann"}
+
+  key        1 to 2048 bytes
+  value      a string or an integer; a counter is a value with its number
+  siblings   concurrent values, each with its own ttl, expires and timestamp
+  members    a set
+  fields     a map, which is a hash in Redis
+  ttl        the time to live, from the import on
+  expires    when the key expires, in RFC 3339 format or in Unix seconds
+  timestamp  when it was written, in the same format; by default now
+  db         1 to 15 for a guarded key
+  version    of a guarded key; the imported key gets a higher one
+
+Bytes that are not UTF-8 go into key_base64, value_base64, members_base64 and
+fields_base64, which has names and values in base64. A field that is null counts
+as missing. The file may be compressed with gzip, be in UTF-16, have a JSON
+array, or spread objects over several lines.
+
+Keys that are missing, deleted or expired are written. Other keys stay as they
+are, and the command counts those that differ from their lines. --replace gives
+them the content of their lines: it neither adds to counters nor merges sets or
+maps, and it also replaces locks. Lines that have expired change nothing. So if
+the command is interrupted, run it again: nothing is doubled.
+
+A bad line, such as one with an unknown field or with the key of an earlier one,
+is listed with its number and cause. The other lines are imported, and the exit
+code is 2. The command stops at the 1000th bad line, and where it cannot tell
+the end of an object. --dry-run finds bad lines before anything is written.
+
+To find repeated keys, it needs up to 100 bytes for each in a temporary file.`
+
+// importation has the flags of dynamo import.
+type importation struct {
+	remote.Node
+	prefix  string
+	options jsonl.ImportOptions
+}
+
+// newImport returns the command dynamo import.
+func newImport() *cobra.Command {
+	var m importation
+	cmd := &cobra.Command{
+		Use:   "import [FILE|-]",
+		Short: "Write keys from JSON Lines into a cluster",
+		Long:  importHelp,
+		Example: `  dynamo import all.jsonl.gz --addr 10.0.0.1:7171
+  dynamo import changed.jsonl --replace --dry-run
+  jq '.[] | {key: "user/\(.id)", value: tojson}' users.json | dynamo import`,
+		Args: cli.Arguments(0, 1),
+	}
+	m.Register(cmd, "print the result as JSON")
+	cmd.Flags().StringVar(&m.prefix, "prefix", "", "import only keys that begin with this text")
+	cmd.Flags().BoolVar(&m.options.Replace, "replace", false, "also replace the values of keys that differ from their lines")
+	cmd.Flags().BoolVar(&m.options.DryRun, "dry-run", false, "only check the lines and count the keys, and change nothing")
+	cmd.Flags().BoolVar(&m.options.SkipGuarded, "skip-guarded", false, "leave out guarded keys")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path, err := fileOf(cmd, args)
+		switch {
+		case err != nil:
+			return err
+		case path == stdStream && cli.IsTerminal(cmd.InOrStdin()):
+			return cli.Usagef(cmd, "standard input is a terminal; name a file, or redirect the input")
+		case path == stdStream:
+			return m.run(cmd, "standard input", cmd.InOrStdin())
+		}
+		f, err := os.Open(path)
+		if err != nil {
+			return cli.Exit(cli.ExitUsage, err)
+		}
+		defer func() { _ = f.Close() }() // it was only read
+		return m.run(cmd, path, f)
+	}
+	return cmd
+}
+
+// run imports an input with a name, and prints the result.
+func (m *importation) run(cmd *cobra.Command, name string, in io.Reader) error {
+	p := cli.NewProgress(cmd.ErrOrStderr())
+	defer p.End()
+	_, nodes, err := nodesOf(cmd.Context(), &m.Node, p)
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	o, size, show := &m.options, sizeOf(in), ofWriting(p, "importing", m.options.DryRun)
+	o.Nodes, o.Prefix, o.Progress = nodes, []byte(m.prefix), func(keys uint64, read int64) { show(keys, read, size) }
+	result, err := jsonl.Import(cmd.Context(), o, in)
+	p.End()
+	if errors.Is(err, jsonl.ErrNotText) {
+		return cli.Exitf(cli.ExitUsage, "%s %w", name, err)
+	}
+	err = errors.Join(err, cli.PrintResult(cmd, m.JSON, result, m.text(result)))
+	switch {
+	case err != nil:
+		return transferError(err, "run the same command again to continue")
+	case len(result.Bad) > 0:
+		return badLinesError(name, result)
+	case result.Written+result.Same+result.Different+result.Expired+result.Skipped == 0:
+		p.Say("warning: " + name + " has no keys") // perhaps the command before the pipe has failed
+	}
+	return nil
+}
+
+// badLinesError names the first bad line of an input, for those who do not see standard output.
+func badLinesError(name string, result *jsonl.Imported) error {
+	hint := cli.Plural(len(result.Bad)+result.MoreBad, "bad line") + " left out"
+	if result.StoppedAt != 0 {
+		hint += fmt.Sprintf(", and nothing read after line %d", result.StoppedAt)
+	}
+	first := result.Bad[0]
+	return &cli.Error{
+		Code: cli.ExitUsage, Err: fmt.Errorf("%s: line %d: %s", name, first.Line, first.Message), Hint: hint + ". Correct the input, and repeat the command.",
+	}
+}
+
+// sizeOf returns the size of an input, or 0 if it is not a regular file.
+func sizeOf(in io.Reader) int64 {
+	if f, ok := in.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return info.Size()
+		}
+	}
+	return 0
+}
+
+// text returns the result as text.
+func (m *importation) text(result *jsonl.Imported) string {
+	var b cli.Page
+	listWritten(&b, result.Written, m.options.DryRun)
+	listCount(&b, result.Same, "not changed: same values as in the file")
+	listCount(&b, result.Different, "not changed: exists with other values or another expiry; --replace replaces them")
+	listCount(&b, result.Expired, "left out: expired")
+	listCount(&b, result.Skipped, "left out by --prefix or --skip-guarded")
+	listSome(&b, result.Bad, result.MoreBad, jsonl.MaxBad, func(l *jsonl.BadLine) { b.Linef("line %d: %s", l.Line, l.Message) })
+	return b.String()
+}
