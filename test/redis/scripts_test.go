@@ -64,15 +64,15 @@ func TestGeneratedScripts(t *testing.T) {
 }
 
 // startRedis starts a Redis, which ends with the test, and returns the path of its socket.
-func startRedis(t *testing.T) string {
+func startRedis(t *testing.T, args ...string) string {
 	t.Helper()
 	server := os.Getenv("REDIS_SERVER") // what the script install-server has printed
 	if server == "" {
 		t.Fatal("REDIS_SERVER is not set: run make redis-scripts")
 	}
 	socket := filepath.Join(t.TempDir(), "s")
-	command := exec.CommandContext(t.Context(), server, "--port", "0", "--unixsocket", socket, "--save", "", "--locale-collate", "C")
-	redis, err := procs.Start("Redis", command, nil)
+	args = append(args, "--port", "0", "--unixsocket", socket, "--save", "", "--locale-collate", "C")
+	redis, err := procs.Start("Redis", exec.CommandContext(t.Context(), server, args...), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
