@@ -36,6 +36,15 @@ func Strict() Option { return store.Strict() }
 // Sloppy lets fallbacks vote in place of owners that cannot be reached. See [store.Sloppy].
 func Sloppy() Option { return store.Sloppy() }
 
+// LocalQuorum makes the request need a quorum only in the datacentre of its node. See [store.LocalQuorum].
+func LocalQuorum() Option { return store.LocalQuorum() }
+
+// EachQuorum makes the request need a strict quorum in each datacentre. See [store.EachQuorum].
+func EachQuorum() Option { return store.EachQuorum() }
+
+// WithRequestID names the request in its error. See [store.WithRequestID].
+func WithRequestID(name string) Option { return store.WithRequestID(name) }
+
 // BlockingRepair makes a read return only when R owners have durably stored its result. See [store.BlockingRepair].
 func BlockingRepair() Option { return store.BlockingRepair() }
 

@@ -61,6 +61,10 @@ func (r *request) setOptions(o *wrap.Options) {
 		r.Options.Quorum = core.QuorumStrict
 	case opaque.QuorumSloppy:
 		r.Options.Quorum = core.QuorumSloppy
+	case opaque.QuorumLocal:
+		r.Options.Quorum = core.QuorumLocal
+	case opaque.QuorumEach:
+		r.Options.Quorum = core.QuorumEach
 	case opaque.QuorumDefault:
 	}
 	if o.Blocking {

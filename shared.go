@@ -65,6 +65,12 @@ const (
 	TypeMap   = store.TypeMap
 )
 
+// The TTL of a [Lock].
+const (
+	DefaultLockTTL = store.DefaultLockTTL // without WithTTL
+	MinLockTTL     = store.MinLockTTL     // the shortest one
+)
+
 // The outcomes of a failed write.
 const (
 	NotWritten = store.NotWritten // no replica has stored the write, and none will

@@ -1,11 +1,8 @@
 package client
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -39,6 +36,15 @@ func Strict() Option { return store.Strict() }
 // Sloppy lets fallbacks vote in place of owners that cannot be reached. See [store.Sloppy].
 func Sloppy() Option { return store.Sloppy() }
 
+// LocalQuorum makes the request need a quorum only in the datacentre of its node. See [store.LocalQuorum].
+func LocalQuorum() Option { return store.LocalQuorum() }
+
+// EachQuorum makes the request need a strict quorum in each datacentre. See [store.EachQuorum].
+func EachQuorum() Option { return store.EachQuorum() }
+
+// WithRequestID names the request in its error, and in logs and traces of the nodes. See [store.WithRequestID].
+func WithRequestID(name string) Option { return store.WithRequestID(name) }
+
 // BlockingRepair makes a read return only when R owners have durably stored its result. See [store.BlockingRepair].
 func BlockingRepair() Option { return store.BlockingRepair() }
 
@@ -68,16 +74,3 @@ func WithDatabase(n int) Option { return store.WithDatabase(n) }
 
 // KeepExpiry makes the change of a guarded key keep the expiry time of the old value. See [store.KeepExpiry].
 func KeepExpiry() Option { return store.KeepExpiry() }
-
-// WithRequestID names the request in logs and traces of the nodes, and in its error. The
-// name has 1 to 64 of the characters A-Z a-z 0-9 . _ -. Without this option the node
-// chooses a name if the request fails. An embedded node uses the name only in the error.
-func WithRequestID(name string) Option {
-	return func(o *wrap.Options) {
-		if !id.ValidRequestID(name) {
-			o.Reject(fmt.Errorf("the request ID is %q; it must have 1 to %d of the characters A-Z a-z 0-9 . _ -", name, id.MaxRequestIDBytes))
-			return
-		}
-		o.RequestID = name
-	}
-}

@@ -142,6 +142,10 @@ func (r *request) quorum() dynamov1.QuorumKind {
 		return dynamov1.QuorumKind_QUORUM_KIND_STRICT
 	case opaque.QuorumSloppy:
 		return dynamov1.QuorumKind_QUORUM_KIND_SLOPPY
+	case opaque.QuorumLocal:
+		return dynamov1.QuorumKind_QUORUM_KIND_LOCAL
+	case opaque.QuorumEach:
+		return dynamov1.QuorumKind_QUORUM_KIND_EACH
 	default:
 		return dynamov1.QuorumKind_QUORUM_KIND_UNSPECIFIED
 	}

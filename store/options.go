@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 )
 
 // Option sets an option of one request, to a node or through a client. The request fails with [ErrInvalidRequest] if
-// the argument of an option is invalid, or if the option does not fit the operation. Package client has two more
-// options.
+// the argument of an option is invalid, or if the option does not fit the operation.
 type Option func(*options)
 
 type options = opaque.Options[Context, QuorumMet, Version]
@@ -89,6 +89,27 @@ func Strict() Option { return func(o *options) { o.Quorum = opaque.QuorumStrict 
 
 // Sloppy lets fallbacks vote in place of owners that cannot be reached, whatever the nodes are configured for.
 func Sloppy() Option { return func(o *options) { o.Quorum = opaque.QuorumSloppy } }
+
+// LocalQuorum makes the request need a quorum only in the datacentre of the node that gets it, even if the nodes are
+// configured for a quorum in each one. Then only owners vote; otherwise the configuration says whether fallbacks do.
+func LocalQuorum() Option { return func(o *options) { o.Quorum = opaque.QuorumLocal } }
+
+// EachQuorum makes the request need a strict quorum in each datacentre, so that a write survives the loss of one. The
+// request takes as long as the link between them, and fails while one is cut off. If datacentres do not have their own
+// copies, it is the same as [Strict].
+func EachQuorum() Option { return func(o *options) { o.Quorum = opaque.QuorumEach } }
+
+// WithRequestID names the request in its error, and for a client also in logs and traces of the nodes. The name has 1 to
+// 64 of the characters A-Z a-z 0-9 . _ -. Without this option a node chooses a name if the request of a client fails.
+func WithRequestID(name string) Option {
+	return func(o *options) {
+		if !id.ValidRequestID(name) {
+			o.Reject(fmt.Errorf("the request ID is %q; it must have 1 to %d of the characters A-Z a-z 0-9 . _ -", name, id.MaxRequestIDBytes))
+			return
+		}
+		o.RequestID = name
+	}
+}
 
 // BlockingRepair makes a read return only when R owners have durably stored its result. So a read that starts after
 // another one has ended finds at least the same state, whichever node coordinates it, if their R add up to more than N

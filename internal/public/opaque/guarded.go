@@ -95,8 +95,8 @@ func (o *Options[_, _, _]) CheckGuarded() error {
 	case o.Err != nil:
 		return o.Err
 	case o.R != 0 || o.W != 0 || o.Quorum != QuorumDefault || o.Blocking || o.Report != nil:
-		return errors.New("WithR, WithW, Strict, Sloppy, BlockingRepair and ReportQuorum do not apply to guarded keys; " +
-			"a majority of the owners decides each request")
+		return errors.New("WithR, WithW, Strict, Sloppy, LocalQuorum, EachQuorum, BlockingRepair and ReportQuorum " +
+			"do not apply to guarded keys; a majority of the owners decides each request")
 	case o.Overwrite || o.Latest || o.Seen != nil || o.Settle != nil:
 		return errors.New("the options Overwrite, Latest, WithSeen and Settle do not apply to guarded keys, which have no siblings")
 	case o.Named:

@@ -16,6 +16,8 @@ const (
 	QuorumDefault Quorum = iota // as the nodes are configured
 	QuorumStrict                // only owners vote
 	QuorumSloppy                // fallbacks vote for owners that cannot be reached
+	QuorumLocal                 // as configured, but only in the datacentre of the coordinator
+	QuorumEach                  // strict, in each datacentre
 )
 
 // Options is what the options of a request have set. A zero field means that its option is missing. Each option checks
@@ -39,7 +41,7 @@ type Options[Context, QuorumMet, Version any] struct {
 	GuardedOptions
 
 	RequestID string
-	Settle    func(siblings []Version) ([]byte, error) // only for the Update of a client
+	Settle    func(siblings []Version) ([]byte, error) // only for Update
 
 	Err error // of the first invalid argument or option
 }
@@ -73,7 +75,7 @@ func (o *Options[_, _, _]) Check(op Op) error {
 	case o.GuardedOptions != GuardedOptions{}:
 		return errors.New("IfMissing, IfExists, IfVersion, KeepExpiry and WithDatabase are only allowed for guarded keys; use Guarded(key)")
 	case o.Settle != nil:
-		return errors.New("the option Settle is only allowed for the Update of a client")
+		return errors.New("the option Settle is only allowed for Update")
 	case o.Overwrite && (reads || lists):
 		return errors.New("the option Overwrite is only allowed for writes")
 	case o.Lifetime != contract.Lifetime{} && op != Write && op != Read: // the options of a counter, set or map are also those of its reads
