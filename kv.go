@@ -62,6 +62,9 @@ func (n *Node) execute(ctx context.Context, r *request) (core.Result, *Error) {
 	if err := r.check(); err != nil {
 		return core.Result{}, refused(r.Op, err)
 	}
+	if errors.Is(ctx.Err(), context.Canceled) { // the node would begin the request before it looks at ctx
+		return core.Result{}, &Error{Op: r.Op.String(), Kind: context.Canceled, Outcome: outcomeOf(r.Op, core.NotWritten)}
+	}
 	r.BeginBy = core.Never // if the node stands still, its caller does too
 	result, err := n.service.Do(ctx, &r.Request, within(ctx, cmp.Or(r.timeout, r.limits.DefaultTimeout(&r.Request))))
 	if err != nil {
