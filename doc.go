@@ -28,6 +28,10 @@
 // Deletes follow the same rules. With [WithTTL] or [WithExpires], a value expires, and the key
 // then reads as deleted. [Node.Keys] lists the keys of the cluster.
 //
+// [Node.Update] reads a key, lets your function merge and change its siblings, and writes the result with the context
+// of the read. A [Session] reads its own writes and never goes back in time. [Node.GetMany], [Node.PutMany] and
+// [Node.DeleteMany] run many requests at a time, and yield a result for each key, in order.
+//
 // # Counters, sets and maps
 //
 // [Node.Counter], [Node.Set] and [Node.Map] return values that many clients can change at the same time. All changes
@@ -42,7 +46,8 @@
 // # Nodes and clients
 //
 // Package client reads and writes the keys of a cluster without a node in your program. A node and a client both
-// implement [Store], and take the same options. Package [store] defines these and the other types that they share.
+// implement [Store], have the same calls for keys, and take the same options. Package [store] defines these and the
+// other types that they share.
 //
 // # Errors
 //

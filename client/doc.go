@@ -54,7 +54,12 @@
 //
 // A [Session] reads its own writes and never goes back in time, whichever node answers.
 //
+// # Many keys
+//
+// [Client.GetMany], [Client.PutMany] and [Client.DeleteMany] run many requests at a time, and yield a result for each
+// key, in order.
+//
 // Options, results and errors have the types of package [store], like those of an embedded
-// node, and both implement [Store]. This package does not link a node or a storage engine
-// into your program.
+// node. Both have the same calls for keys, and implement [Store]. This package does not link a node or a
+// storage engine into your program.
 package client

@@ -2,11 +2,11 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	crand "crypto/rand"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
@@ -33,12 +33,7 @@ func (c *Client) Delete(ctx context.Context, key string, seen *Context, options 
 // Get reads key. If the key does not exist, the error is ErrKeyNotFound and the result is
 // not nil: its context covers the tombstones that were found.
 func (c *Client) Get(ctx context.Context, key string, options ...Option) (*GetResult, error) {
-	return c.get(ctx, key, nil, options)
-}
-
-// get reads a key. The result covers seen, which may be nil.
-func (c *Client) get(ctx context.Context, key string, seen *Context, options []Option) (*GetResult, error) {
-	r := c.newRequest(opGet, key, seen, options)
+	r := c.newRequest(opGet, key, nil, options)
 	defer c.recycle(r)
 	reply, err := c.do(ctx, r)
 	if err != nil {
@@ -88,18 +83,10 @@ func (c *Client) newRequest(o op, key string, seen *Context, options []Option) *
 	if o.writes() && !o.isGuarded() && r.WriteID.IsZero() {
 		r.WriteID = newWriteID()
 	}
-	if seen = r.withSeen(seen); seen != nil {
+	if seen = cmp.Or(seen, r.Seen); seen != nil {
 		r.context = wrap.Inner(seen).AppendBinary(r.context)
 	}
 	return r
-}
-
-// withSeen returns a context that covers seen and what the option WithSeen says.
-func (r *request) withSeen(seen *Context) *Context {
-	if r.Seen != nil && wrap.Inner(r.Seen).For(uint64(ring.Hash(r.key))) != nil {
-		return r.Seen // belongs to another key, so the node refuses it
-	}
-	return join(seen, r.Seen)
 }
 
 // recycle returns the request to the pool, unless an attempt still uses it.

@@ -1,12 +1,9 @@
 package client_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -108,77 +105,6 @@ func TestCountersLoseNothing(t *testing.T) {
 	}
 }
 
-func TestUpdate(t *testing.T) {
-	nodes := startCluster(t, 1, memoryConfig())
-	c := connect(t, nil, nodes...)
-	ctx := t.Context()
-	add := func(s string) func([]client.Version) ([]byte, error) {
-		return client.Modify(client.Union(","), func(v []byte) ([]byte, error) {
-			return client.Union(",")([]client.Version{{Data: v}, {Data: []byte(s)}})
-		})
-	}
-	if _, err := c.Update(ctx, "k", add("b")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Put(ctx, "k", []byte("c"), nil); err != nil { // without a context
-		t.Fatal(err)
-	}
-	seen, err := c.Update(ctx, "k", add("a"), client.WithTimeout(time.Minute), client.BlockingRepair())
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := c.Get(ctx, "k")
-	if err != nil || len(r.Values) != 1 || string(r.Values[0].Data) != "a,b,c" {
-		t.Fatalf("%v, %v", r, err)
-	}
-	if _, err := c.Put(ctx, "k", []byte("d"), seen); err != nil {
-		t.Fatal(err)
-	}
-	if r, err = c.Get(ctx, "k"); err != nil || len(r.Values) != 1 || string(r.Values[0].Data) != "d" {
-		t.Fatalf("the context of an update does not cover its value: %v, %v", r, err)
-	}
-	mine := errors.New("mine")
-	_, err = c.Update(ctx, "k", func([]client.Version) ([]byte, error) { return nil, mine })
-	if e, ok := errors.AsType[*client.Error](err); !ok || !errors.Is(err, mine) || e.Outcome != client.NotWritten {
-		t.Errorf("an error of the change: %v", err)
-	}
-	for name, option := range map[string]client.Option{
-		"overwrite": client.Overwrite(), "an idempotency key": client.WithIdempotencyKey("x"), "w": client.WithW(0),
-	} {
-		if _, err := c.Update(ctx, "k", add("z"), option); !errors.Is(err, client.ErrInvalidRequest) {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-// TestSettle checks that an update merges a value that was written between its read and its
-// write.
-func TestSettle(t *testing.T) {
-	nodes := startCluster(t, 1, memoryConfig())
-	c := connect(t, nil, nodes...)
-	for settle, want := range map[bool]int{false: 2, true: 1} {
-		key := fmt.Sprint(settle)
-		var options []client.Option
-		if settle {
-			options = append(options, client.Settle(client.Union(",")))
-		}
-		_, err := c.Update(t.Context(), key, func([]client.Version) ([]byte, error) {
-			_, err := c.Put(t.Context(), key, []byte("theirs"), nil)
-			return []byte("mine"), err
-		}, options...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, err := c.Get(t.Context(), key)
-		if err != nil || len(r.Values) != want {
-			t.Fatalf("settle %t: %d values, %v", settle, len(r.Values), err)
-		}
-		if settle && string(r.Values[0].Data) != "mine,theirs" {
-			t.Errorf("the merged value is %q", r.Values[0].Data)
-		}
-	}
-}
-
 // TestUpdateRetries checks that an update is repeated if it was not written, and not if its
 // outcome is unknown.
 func TestUpdateRetries(t *testing.T) {
@@ -237,94 +163,6 @@ func TestUpdateEnds(t *testing.T) {
 	}
 }
 
-func TestResolvers(t *testing.T) {
-	at := func(data string, sec int64) client.Version {
-		return client.Version{Data: []byte(data), Timestamp: time.Unix(sec, 0)}
-	}
-	siblings := []client.Version{at("b,a", 2), at("c,b", 3), at("", 1), at("d", 3)}
-	for range len(siblings) {
-		siblings = append(siblings[1:], siblings[0])
-		if v, err := client.LastWriteWins(siblings); err != nil || string(v) != "d" {
-			t.Errorf("the last write is %q, %v", v, err)
-		}
-		if v, err := client.Union(",")(siblings); err != nil || string(v) != "a,b,c,d" {
-			t.Errorf("the union is %q, %v", v, err)
-		}
-	}
-	fail := errors.New("mine")
-	broken := client.Modify(func([]client.Version) ([]byte, error) { return nil, fail }, func(v []byte) ([]byte, error) { return v, nil })
-	if _, err := broken(siblings); !errors.Is(err, fail) {
-		t.Errorf("a resolver that fails: %v", err)
-	}
-	if v, err := broken(nil); err != nil || v != nil {
-		t.Errorf("a key that does not exist: %q, %v", v, err)
-	}
-}
-
-func TestMany(t *testing.T) {
-	nodes := startCluster(t, 3, memoryConfig())
-	c := connect(t, nil, nodes[0])
-	const items, underWay = 500, 128
-	i := 0
-	keys := func(yield func(string) bool) {
-		for n := range items {
-			if n > i+underWay {
-				t.Fatalf("%d requests are running; want at most %d", n-i, underWay)
-			}
-			if !yield(fmt.Sprint("key-", n)) {
-				return
-			}
-		}
-	}
-	for w := range c.PutMany(t.Context(), func(yield func(client.Item) bool) {
-		for k := range keys {
-			if !yield(client.Item{Key: k, Value: []byte(strings.ToUpper(k))}) {
-				return
-			}
-		}
-	}) {
-		if w.Err != nil || w.Key != fmt.Sprint("key-", i) || w.Context == nil {
-			t.Fatalf("item %d: %+v", i, w)
-		}
-		i++
-	}
-	if i != items {
-		t.Errorf("%d of %d items", i, items)
-	}
-	i = 0
-	for g := range c.GetMany(t.Context(), func(yield func(string) bool) {
-		keys(yield)
-		yield("never")
-	}) {
-		switch {
-		case i == items:
-			if g.Key != "never" || !errors.Is(g.Err, client.ErrKeyNotFound) || g.Result == nil {
-				t.Errorf("a key that does not exist: %+v", g)
-			}
-		case g.Err != nil || !bytes.Equal(g.Result.Values[0].Data, []byte(strings.ToUpper(g.Key))):
-			t.Errorf("item %d: %+v", i, g)
-		}
-		i++
-	}
-	if i != items+1 { // "never" comes last
-		t.Errorf("%d of %d items", i, items+1)
-	}
-	begun := 0
-	for range c.GetMany(t.Context(), func(yield func(string) bool) {
-		for k := range keys {
-			begun++
-			if !yield(k) {
-				return
-			}
-		}
-	}) {
-		break
-	}
-	if begun == 0 || begun == items {
-		t.Errorf("a loop that ended early started %d reads", begun)
-	}
-}
-
 // TestManyRetries checks that a batch repeats a request that timed out once, with the same
 // write ID. If the retry fails as well, it does not repeat the following requests.
 func TestManyRetries(t *testing.T) {
@@ -360,22 +198,5 @@ func TestManyRetries(t *testing.T) {
 				t.Errorf("%d failed, %d requests with %d write IDs; want %d, %d and %d", failed, len(asked), len(ids), c.failed, c.asked, requests)
 			}
 		})
-	}
-}
-
-// TestManyReportNoQuorum checks that batches reject ReportQuorum.
-func TestManyReportNoQuorum(t *testing.T) {
-	c := connect(t, nil, startCluster(t, 1, memoryConfig())...)
-	var met client.QuorumMet
-	keys, items := slices.Values([]string{"a", "b"}), slices.Values([]client.Item{{Key: "a"}, {Key: "b"}})
-	for g := range c.GetMany(t.Context(), keys, client.ReportQuorum(&met)) {
-		if !errors.Is(g.Err, client.ErrInvalidRequest) {
-			t.Errorf("a read of %s: %v", g.Key, g.Err)
-		}
-	}
-	for w := range c.PutMany(t.Context(), items, client.ReportQuorum(&met)) {
-		if !errors.Is(w.Err, client.ErrInvalidRequest) {
-			t.Errorf("a write of %s: %v", w.Key, w.Err)
-		}
 	}
 }

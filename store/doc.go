@@ -11,6 +11,9 @@
 //   - With a nil context, it replaces nothing, and its value becomes one more sibling. A key can have 100 of them.
 //   - With [Overwrite], it replaces all values that a quorum has stored.
 //
+// The Update of a node or a client reads a key and replaces its siblings, which a [Resolver] can merge. A [Session] reads
+// its own writes. GetMany, PutMany and DeleteMany take each key or [Item] of a sequence, and yield a [Got] or a [Wrote].
+//
 // Many clients can change a [Counter], a [Set] or a [Map] at the same time. All changes count, and there are no siblings.
 //
 // A [Guarded] key is linearizable and supports compare-and-set. Use it for locks and for names that must be unique.

@@ -170,12 +170,6 @@ func TestCounterChecksWhatWasSeen(t *testing.T) {
 	})
 }
 
-func TestUpdateOfMissingKeyWithLastWriteWins(t *testing.T) {
-	c := connect(t, startNode(t, "n1", memoryConfig(1)))
-	wantError(t, errorOf(c.Update(t.Context(), "missing", client.LastWriteWins)), store.ErrKeyNotFound)
-	wantError(t, errorOf(c.Get(t.Context(), "missing")), store.ErrKeyNotFound)
-}
-
 // The error of the 101st sibling says what to do, and that works.
 func TestTooManySiblings(t *testing.T) {
 	onBoth(t, func(t *testing.T, s store.Store) {

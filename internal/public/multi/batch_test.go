@@ -1,7 +1,8 @@
-package client
+package multi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -10,17 +11,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/store"
 )
 
 // fakeOperation runs requests that are numbers.
 type fakeOperation func(ctx context.Context, i int) int
 
-func (f fakeOperation) do(ctx context.Context, i int, _ version.WriteID) int { return f(ctx, i) }
-func (fakeOperation) load(int) load                                          { return load{bytes: 1} }
-func (fakeOperation) answer(int) (size int, known bool)                      { return 0, false }
-func (fakeOperation) failure(int) error                                      { return nil }
+func (f fakeOperation) request(i int) request[int] {
+	return func(ctx context.Context) int { return f(ctx, i) }
+}
+func (fakeOperation) load(int) load                     { return load{bytes: 1} }
+func (fakeOperation) answer(int) (size int, known bool) { return 0, false }
+func (fakeOperation) failure(int) error                 { return nil }
 
 // TestManyEnds checks that leaving the loop early cancels the running requests and waits
 // for them.
@@ -78,7 +82,7 @@ func (l *line) carry(size int) error {
 	l.inFlight--
 	l.mu.Unlock()
 	if took > l.timeout {
-		return ErrTimeout
+		return store.ErrTimeout
 	}
 	return nil
 }
@@ -89,8 +93,8 @@ type lineWrites struct {
 	*line
 }
 
-func (w lineWrites) do(_ context.Context, i Item, _ version.WriteID) Wrote {
-	return Wrote{Key: i.Key, Err: w.carry(len(i.Value))}
+func (w lineWrites) request(i store.Item) request[store.Wrote] {
+	return func(context.Context) store.Wrote { return store.Wrote{Key: i.Key, Err: w.carry(len(i.Value))} }
 }
 
 // lineReads are the reads of a batch over a line. The keys are the sizes of their values.
@@ -100,13 +104,15 @@ type lineReads struct {
 	data []byte // the longest value
 }
 
-func (r lineReads) do(_ context.Context, key string, _ version.WriteID) Got {
+func (r lineReads) request(key string) request[store.Got] {
 	var size int
 	_, _ = fmt.Sscan(key, &size)
-	if err := r.carry(size); err != nil {
-		return Got{Key: key, Err: err}
+	return func(context.Context) store.Got {
+		if err := r.carry(size); err != nil {
+			return store.Got{Key: key, Err: err}
+		}
+		return store.Got{Key: key, Result: &store.GetResult{Values: []store.Version{{Data: r.data[:size]}}}}
 	}
-	return Got{Key: key, Result: &GetResult{Values: []Version{{Data: r.data[:size]}}}}
 }
 
 // TestBatchesMeetTheirTimeout checks that a batch is not much slower than the line and that
@@ -127,14 +133,14 @@ func TestBatchesMeetTheirTimeout(t *testing.T) {
 	} {
 		const requests, timeout = 600, 2 * time.Second
 		var keys []string
-		var items []Item
+		var items []store.Item
 		data := make([]byte, slices.Max(c.sizes))
 		bytes := 0
 		for i := range requests {
 			size := c.sizes[i%len(c.sizes)]
 			bytes += size
 			keys = append(keys, fmt.Sprint(size))
-			items = append(items, Item{Value: data[:size]})
+			items = append(items, store.Item{Value: data[:size]})
 		}
 		check := func(name string, batch func(ctx context.Context, l *line) iter.Seq[error]) {
 			t.Run(name, func(t *testing.T) {
@@ -173,5 +179,92 @@ func TestBatchesMeetTheirTimeout(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// gate is a node that runs a limited number of requests at a time, and refuses the others.
+type gate struct {
+	store.Store
+	limit            int64
+	running, refused atomic.Int64
+}
+
+func (g *gate) Get(context.Context, string, ...store.Option) (*store.GetResult, error) {
+	defer g.running.Add(-1)
+	if g.running.Add(1) > g.limit {
+		g.refused.Add(1)
+		return nil, &store.Error{Op: "get", Kind: store.ErrOverloaded}
+	}
+	<-time.After(gateTime)
+	return new(store.GetResult), nil
+}
+
+// gateTime is the time of a request that a gate has admitted.
+const gateTime = 10 * time.Millisecond
+
+// failures reads keys in one batch, and returns how many reads have failed.
+func (g *gate) failures(ctx context.Context, keys int) (n int) {
+	for got := range (Target{g, 2 * time.Second, time.Second}).GetMany(ctx, slices.Values(make([]string, keys)), nil) {
+		if got.Err != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// TestBatchesAdaptToOverload checks that no read fails if a node admits fewer requests than batches would run, and that
+// they still use much of its capacity.
+func TestBatchesAdaptToOverload(t *testing.T) {
+	const keys = 5000
+	for _, batches := range []int{1, 4} {
+		bubble.Test(t, func(t *testing.T) {
+			g, started := &gate{limit: 32}, time.Now()
+			var running sync.WaitGroup
+			for range batches {
+				running.Go(func() {
+					if n := g.failures(t.Context(), keys); n > 0 {
+						t.Errorf("%d batches: %d reads of one have failed", batches, n)
+					}
+				})
+			}
+			running.Wait()
+			least := time.Duration(batches*keys) * gateTime / time.Duration(g.limit)
+			if took, refused := time.Since(started), int(g.refused.Load()); took > 3*least || refused == 0 || refused > batches*keys/5 {
+				t.Errorf("%d batches took %v with %d refusals; the node needs %v", batches, took, refused, least)
+			}
+		})
+	}
+}
+
+// TestBatchesGiveUp checks that a batch waits for only one timeout if a node refuses everything.
+func TestBatchesGiveUp(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g, started := new(gate), time.Now()
+		if n, took := g.failures(t.Context(), 1000), time.Since(started); n != 1000 || took != 2*time.Second {
+			t.Errorf("%d reads have failed in %v", n, took)
+		}
+	})
+}
+
+// TestRepeatedWriteStaysUnknown checks that a write that may be stored is repeated as such, and that a later try cannot
+// call it not written.
+func TestRepeatedWriteStaysUnknown(t *testing.T) {
+	var tries []*wrap.Options
+	failures := []error{
+		&store.Error{Kind: store.ErrTimeout, Outcome: store.Unknown},
+		&store.Error{Kind: store.ErrQuorum, Outcome: store.NotWritten, Cause: &store.QuorumError{Outcome: store.NotWritten}},
+	}
+	write := writes{write: func(_ context.Context, _ string, _ []byte, _ *store.Context, options ...store.Option) (*store.Context, error) {
+		tries = append(tries, wrap.Apply(options))
+		return nil, failures[len(tries)-1]
+	}}.request(store.Item{Key: "k"})
+	write(t.Context())
+	err := write(t.Context()).Err
+	e, _ := errors.AsType[*store.Error](err)
+	if q, _ := errors.AsType[*store.QuorumError](err); e.Outcome != store.Unknown || q.Outcome != store.Unknown {
+		t.Errorf("the outcomes are %s and %s", e.Outcome, q.Outcome)
+	}
+	if tries[0].WriteID.IsZero() || tries[0].WriteID != tries[1].WriteID || tries[0].Named || !tries[1].Named {
+		t.Errorf("the tries have the options %+v and %+v", tries[0], tries[1])
 	}
 }

@@ -1,4 +1,4 @@
-package client
+package multi
 
 import (
 	"fmt"
@@ -7,10 +7,11 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/store"
 )
 
 // covering returns a context for a key that covers one write.
-func covering(key string) *Context {
+func covering(key string) *store.Context {
 	d := version.Dot{Actor: version.Actor{Node: "n1", Epoch: version.Epoch{Start: 7, Seq: 1}}, Counter: 1}
 	return wrap.Context(version.NewContext([]byte(key), version.DotClock(d)))
 }
@@ -45,7 +46,7 @@ func TestContextsAreBounded(t *testing.T) {
 
 // TestSeenNothing checks that a context that covers nothing uses no memory.
 func TestSeenNothing(t *testing.T) {
-	c := newContexts(usualSessionBytes)
+	c := newContexts(SessionBytes)
 	nothing := wrap.Context(version.NewContext([]byte("k"), version.Clock{}))
 	c.replace("k", nil, nothing)
 	seen := covering("k")

@@ -1,10 +1,11 @@
-package client
+package multi
 
 import (
 	"container/list"
 	"sync"
 
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/store"
 )
 
 const (
@@ -27,7 +28,7 @@ type contexts struct {
 
 type keyContext struct {
 	key     string
-	context *Context // covers at least one write
+	context *store.Context // covers at least one write
 }
 
 func (k *keyContext) size() int {
@@ -39,7 +40,7 @@ func newContexts(maxBytes int) *contexts {
 }
 
 // of returns the context of a key, or nil if there is none.
-func (c *contexts) of(key string) *Context {
+func (c *contexts) of(key string) *store.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.keys[key]
@@ -55,7 +56,7 @@ func (c *contexts) of(key string) *Context {
 //
 // The result of a read replaces what was known before. It lacks only writes that the whole cluster has
 // forgotten. If the context kept them, each later read would search all nodes for them.
-func (c *contexts) replace(key string, old, seen *Context) {
+func (c *contexts) replace(key string, old, seen *store.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.keys[key]; e != nil {
@@ -92,7 +93,7 @@ func (c *contexts) remove(e *list.Element) {
 }
 
 // join returns a context that covers what either of two contexts of a key covers. Both may be nil.
-func join(a, b *Context) *Context {
+func join(a, b *store.Context) *store.Context {
 	switch {
 	case b == nil:
 		return a

@@ -1,0 +1,70 @@
+package multi
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/store"
+)
+
+// SessionBytes is the usual memory of a session. It is enough for some 2,000 keys.
+const SessionBytes = 1 << 20
+
+// session is the content of a store.Session.
+type session struct {
+	target Target
+	seen   *contexts
+}
+
+// NewSession returns a session that uses up to maxBytes of memory.
+func (t Target) NewSession(maxBytes int) *store.Session {
+	out := new(store.Session)
+	*opaque.Open(out) = &session{t, newContexts(maxBytes)}
+	return out
+}
+
+func (s *session) Get(ctx context.Context, key string, options ...store.Option) (*store.GetResult, error) {
+	seen := s.seen.of(key)
+	result, err := s.target.Store.Get(ctx, key, append(slices.Clip(options), alsoSeen(key, seen))...)
+	if result != nil {
+		s.seen.replace(key, seen, result.Context)
+	}
+	return result, err
+}
+
+// alsoSeen makes a read cover seen, beside the context of an earlier WithSeen. If that one belongs to another key, it
+// stays as it is, so that the read is refused.
+func alsoSeen(key string, seen *store.Context) store.Option {
+	return func(o *wrap.Options) {
+		if o.Seen == nil || wrap.Inner(o.Seen).For(uint64(ring.Hash([]byte(key)))) == nil {
+			o.Seen = join(seen, o.Seen)
+		}
+	}
+}
+
+func (s *session) Put(ctx context.Context, key string, value []byte, seen *store.Context, options ...store.Option) (*store.Context, error) {
+	written, err := s.target.Store.Put(ctx, key, value, seen, options...)
+	if err == nil {
+		s.seen.replace(key, nil, written)
+	}
+	return written, err
+}
+
+func (s *session) Delete(ctx context.Context, key string, seen *store.Context, options ...store.Option) (*store.Context, error) {
+	deleted, err := s.target.Store.Delete(ctx, key, seen, options...)
+	if err == nil {
+		s.seen.replace(key, nil, deleted)
+	}
+	return deleted, err
+}
+
+func (s *session) Update(
+	ctx context.Context, key string, change func([]store.Version) ([]byte, error), options ...store.Option,
+) (*store.Context, error) {
+	return s.target.update(ctx, s, key, change, options)
+}
+
+func (s *session) Forget(key string) { s.seen.forget(key) }

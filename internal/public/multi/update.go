@@ -1,0 +1,129 @@
+package multi
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/store"
+)
+
+const (
+	// maxUpdates limits how often Update reads and writes, if each write fails with the
+	// outcome NotWritten.
+	maxUpdates = 5
+
+	// maxSettles limits how often Update merges siblings after its own write. Other writers
+	// merge them as well.
+	maxSettles = 3
+)
+
+// readWriter is a node, a client or a session.
+type readWriter interface {
+	Get(ctx context.Context, key string, options ...store.Option) (*store.GetResult, error)
+	Put(ctx context.Context, key string, value []byte, seen *store.Context, options ...store.Option) (*store.Context, error)
+}
+
+// Update reads a key, changes it and writes it back.
+func (t Target) Update(
+	ctx context.Context, key string, change func(siblings []store.Version) ([]byte, error), options []store.Option,
+) (*store.Context, error) {
+	return t.update(ctx, t.Store, key, change, options)
+}
+
+// update is Update with the reads and writes of s.
+func (t Target) update(
+	ctx context.Context, s readWriter, key string, change func(siblings []store.Version) ([]byte, error), options []store.Option,
+) (*store.Context, error) {
+	u := wrap.Apply(options) // only for the options that belong to the whole update
+	if u.Overwrite {
+		u.Reject(errors.New("Overwrite is not allowed for Update, which writes with the context of its read"))
+	}
+	if !u.WriteID.IsZero() {
+		u.Reject(errors.New("WithIdempotencyKey is not allowed for Update, which may write several times"))
+	}
+	if u.Err != nil {
+		return nil, &store.Error{
+			Op: "update", Kind: store.ErrInvalidRequest, Outcome: store.NotWritten, Detail: u.Err.Error(), RequestID: u.RequestID,
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.timeout(u))
+	defer cancel()
+	for tries := 1; ; tries++ {
+		seen, err := updateOnce(ctx, s, key, change, options)
+		if err == nil {
+			settle(ctx, s, key, u.Settle, options)
+			return seen, nil
+		}
+		if tries == maxUpdates || !retryable(err) || !pause(ctx, tries) {
+			return nil, err
+		}
+	}
+}
+
+// updateOnce reads the key, calls change and writes the result.
+func updateOnce(
+	ctx context.Context, s readWriter, key string, change func([]store.Version) ([]byte, error), options []store.Option,
+) (*store.Context, error) {
+	r, err := s.Get(ctx, key, forReads(options)...)
+	if err != nil && !errors.Is(err, store.ErrKeyNotFound) {
+		return nil, notWritten(err)
+	}
+	value, err := change(r.Values)
+	if err != nil {
+		return nil, &store.Error{Op: "update", Kind: errChange, Outcome: store.NotWritten, Detail: err.Error(), Cause: err}
+	}
+	return s.Put(ctx, key, value, r.Context, forWrites(options)...)
+}
+
+// errChange is the kind of an error that the change function returned.
+var errChange = errors.New("the change function failed")
+
+// notWritten sets the outcome of a failed read to NotWritten, because no write followed.
+func notWritten(err error) error {
+	if e, ok := errors.AsType[*store.Error](err); ok {
+		e.Outcome = store.NotWritten
+	}
+	return err
+}
+
+// forReads returns the options of an update's reads.
+func forReads(options []store.Option) []store.Option {
+	return append(slices.Clip(options), func(o *wrap.Options) { o.Settle, o.Lifetime = nil, contract.Lifetime{} })
+}
+
+// forWrites returns the options of an update's writes.
+func forWrites(options []store.Option) []store.Option {
+	return append(slices.Clip(options), func(o *wrap.Options) { o.Settle, o.Blocking, o.Seen = nil, false, nil })
+}
+
+// retryable reports whether an update that has failed may succeed if it reads the key
+// again.
+func retryable(err error) bool {
+	e, ok := errors.AsType[*store.Error](err)
+	return ok && e.Outcome == store.NotWritten &&
+		(errors.Is(e, store.ErrTooManySiblings) || errors.Is(e, store.ErrQuorum) || errors.Is(e, store.ErrOverloaded))
+}
+
+// settle merges the siblings that concurrent writers have left. It ignores errors, because
+// the update itself is written and the next one can merge.
+func settle(ctx context.Context, s readWriter, key string, resolve store.Resolver, options []store.Option) {
+	if resolve == nil {
+		return
+	}
+	for range maxSettles {
+		r, err := s.Get(ctx, key, forReads(options)...)
+		if err != nil || len(r.Values) < 2 {
+			return
+		}
+		value, err := resolve(r.Values)
+		if err != nil {
+			return
+		}
+		if _, err := s.Put(ctx, key, value, r.Context, forWrites(options)...); err != nil {
+			return
+		}
+	}
+}

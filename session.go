@@ -1,0 +1,16 @@
+package dynamo
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/public/multi"
+	"github.com/dynamo-kv/dynamo/store"
+)
+
+// Session reads its own writes and never goes back in time, whichever nodes answer. It has the methods Get, Put,
+// Delete, Update and Forget. See [store.Session].
+type Session = store.Session
+
+// NewSession returns a session that uses up to 1 MiB of memory, for some 2,000 keys.
+func (n *Node) NewSession() *Session { return n.NewSessionSize(multi.SessionBytes) }
+
+// NewSessionSize returns a session that uses up to maxBytes of memory. It always remembers the latest key.
+func (n *Node) NewSessionSize(maxBytes int) *Session { return n.target().NewSession(maxBytes) }

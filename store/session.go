@@ -1,0 +1,58 @@
+package store
+
+import (
+	"context"
+
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+)
+
+// Session reads and writes keys like its node or client, and never goes back in time: a read returns at least what
+// the session has read and written before, whichever nodes answer. If the nodes that can be reached miss
+// some of it until the time limit, the read fails with [ErrStale]. The program can then repeat it, or go on
+// with an older state after Forget.
+//
+// A session remembers the context of each key that it has used, and forgets the least recently used keys
+// when their memory reaches its limit. The next read of a forgotten key can return any state, like a read
+// without a session. A write with the outcome Unknown is not remembered.
+//
+// NewSession of a node or a client returns one. It is safe for concurrent use and need not be closed.
+// For an order between programs, pass a context as text and use [WithSeen].
+type Session struct{ sessionBox }
+
+type sessionBox = opaque.Box[session]
+
+// session is the content of a Session. Package multi implements it.
+type session interface {
+	Get(ctx context.Context, key string, options ...Option) (*GetResult, error)
+	Put(ctx context.Context, key string, value []byte, seen *Context, options ...Option) (*Context, error)
+	Delete(ctx context.Context, key string, seen *Context, options ...Option) (*Context, error)
+	Update(ctx context.Context, key string, change func([]Version) ([]byte, error), options ...Option) (*Context, error)
+	Forget(key string)
+}
+
+// Get reads key like the Get of a [Store]. The result covers what the session has seen of the key.
+func (s *Session) Get(ctx context.Context, key string, options ...Option) (*GetResult, error) {
+	return opaque.Content(s.sessionBox).Get(ctx, key, options...)
+}
+
+// Put stores value like the Put of a [Store]. As there, seen says which versions the value replaces, and not what
+// the session has seen.
+func (s *Session) Put(ctx context.Context, key string, value []byte, seen *Context, options ...Option) (*Context, error) {
+	return opaque.Content(s.sessionBox).Put(ctx, key, value, seen, options...)
+}
+
+// Delete deletes the versions that seen covers, like the Delete of a [Store].
+func (s *Session) Delete(ctx context.Context, key string, seen *Context, options ...Option) (*Context, error) {
+	return opaque.Content(s.sessionBox).Delete(ctx, key, seen, options...)
+}
+
+// Update changes a value like the Update of a node or a client. Its reads cover what the session has seen.
+func (s *Session) Update(
+	ctx context.Context, key string, change func(siblings []Version) ([]byte, error), options ...Option,
+) (*Context, error) {
+	return opaque.Content(s.sessionBox).Update(ctx, key, change, options...)
+}
+
+// Forget forgets what the session has seen of key, so that the next read can return an older state. Use it
+// after [ErrStale] to go on without the writes that cannot be reached.
+func (s *Session) Forget(key string) { opaque.Content(s.sessionBox).Forget(key) }
