@@ -20,7 +20,8 @@ import (
 // If change returns an error, Update ends, and its error wraps that one. The returned
 // context covers the written value. Update takes the options of reads and writes, except
 // Overwrite and WithIdempotencyKey. WithR, BlockingRepair and WithSeen apply to the reads,
-// and WithW to the writes. WithTimeout limits the whole update.
+// and WithW to the writes. WithTimeout limits the whole update. With [Latest], change gets only the
+// newest sibling, and the write replaces all of them. Settle still gets all.
 //
 // The new value does not inherit the TTL of the old ones. With [WithTTL] or [WithExpires] it
 // expires, and otherwise it never does.

@@ -3,6 +3,7 @@ package library
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -115,6 +116,27 @@ func TestSession(t *testing.T) {
 		wantError(t, errorOf(s.Get(ctx, "k", store.WithSeen(other))), store.ErrInvalidContext)
 		must(s.Delete(ctx, "k", merged))(t)
 		wantError(t, errorOf(s.Get(ctx, "k")), store.ErrKeyNotFound)
+	})
+}
+
+// With Latest, batches, sessions and updates get only the newest sibling, and their writes replace all.
+func TestVirtualLatestInCallsOfSeveralRequests(t *testing.T) {
+	onBothInLab(t, 3, nil, func(t *testing.T, l *lab, c database) {
+		ctx, s := t.Context(), c.NewSession()
+		for _, value := range []string{"old", "new"} {
+			must(s.Put(ctx, "k", []byte(value), nil))(t)
+			l.pass(time.Second)
+		}
+		got := slices.Collect(c.GetMany(ctx, slices.Values([]string{"k"}), store.Latest()))[0]
+		wantValues(t, must(got.Result, got.Err)(t), "new")
+		wantValues(t, must(s.Get(ctx, "k", store.Latest()))(t), "new")
+		must(s.Update(ctx, "k", store.Union(","), store.Latest()))(t)
+		wantValues(t, must(s.Get(ctx, "k"))(t), "new")
+
+		must(c.Update(ctx, "k", func([]store.Version) ([]byte, error) {
+			return []byte("mine"), errorOf(c.Put(ctx, "k", []byte("theirs"), nil))
+		}, store.Latest(), store.Settle(store.Union(","))))(t)
+		wantValues(t, must(c.Get(ctx, "k"))(t), "mine,theirs")
 	})
 }
 

@@ -96,7 +96,7 @@ func forReads(options []store.Option) []store.Option {
 
 // forWrites returns the options of an update's writes.
 func forWrites(options []store.Option) []store.Option {
-	return append(slices.Clip(options), func(o *wrap.Options) { o.Settle, o.Blocking, o.Seen = nil, false, nil })
+	return append(slices.Clip(options), func(o *wrap.Options) { o.Settle, o.Blocking, o.Latest, o.Seen = nil, false, false, nil })
 }
 
 // retryable reports whether an update that has failed may succeed if it reads the key
@@ -113,8 +113,9 @@ func settle(ctx context.Context, s readWriter, key string, resolve store.Resolve
 	if resolve == nil {
 		return
 	}
+	allSiblings := append(forReads(options), func(o *wrap.Options) { o.Latest = false })
 	for range maxSettles {
-		r, err := s.Get(ctx, key, forReads(options)...)
+		r, err := s.Get(ctx, key, allSiblings...)
 		if err != nil || len(r.Values) < 2 {
 			return
 		}
