@@ -39,7 +39,7 @@ func (t Target) update(
 ) (*store.Context, error) {
 	u := wrap.Apply(options) // only for the options that belong to the whole update
 	if u.Overwrite {
-		u.Reject(errors.New("Overwrite is not allowed for Update, which writes with the context of its read"))
+		u.Reject(errors.New("the option Overwrite is not allowed for Update, which writes with the context of its read"))
 	}
 	if !u.WriteID.IsZero() {
 		u.Reject(errors.New("WithIdempotencyKey is not allowed for Update, which may write several times"))
