@@ -21,7 +21,7 @@ import (
 //
 // The nodes send the keys in pages. The timeout applies to each page, and is 30 seconds unless
 // [WithTimeout] sets it. After an error the sequence ends. [WithCursor] continues a list that has
-// ended early. WithR, Strict and Sloppy are allowed too.
+// ended early. WithR and the kinds of quorum are allowed too.
 //
 //	for key, err := range node.Keys(ctx, "cart/") {
 //		if err != nil {

@@ -17,7 +17,7 @@ import (
 //
 // The nodes send the keys in pages. The time limit applies to each page, and is at least 30 seconds
 // unless [WithTimeout] sets it. After an error the sequence ends. [WithCursor] continues a list that has
-// ended early. WithR, Strict, Sloppy and WithRequestID are allowed too.
+// ended early. WithR, WithRequestID and the kinds of quorum are allowed too.
 //
 //	for key, err := range c.Keys(ctx, "cart/") {
 //		if err != nil {

@@ -144,7 +144,8 @@ func TestStoreAcceptsOptions(t *testing.T) {
 			allowed string
 		}{
 			"WithR": {store.WithR(1), reads + writes + "keys"}, "WithW": {store.WithW(1), reads + writes + "keys"},
-			"Overwrite": {store.Overwrite(), writes}, "WithTTL": {store.WithTTL(time.Hour), "put"},
+			"Overwrite": {store.Overwrite(), writes}, "WithTTL": {store.WithTTL(time.Hour), "put add counter set map"},
+			"Latest":         {store.Latest(), "get"},
 			"BlockingRepair": {store.BlockingRepair(), reads}, "WithSeen": {store.WithSeen(seen), "get counter"},
 			"WithSeen of a missing key": {store.WithSeen(missing.Context), "set map"},
 			"ReportQuorum":              {store.ReportQuorum(new(store.QuorumMet)), reads + writes}, "WithCursor": {store.WithCursor(new(string)), "keys"},
