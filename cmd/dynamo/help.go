@@ -47,16 +47,53 @@ func showUsage(cmd *cobra.Command) error {
 	return err
 }
 
-// helpCommands lists the subcommands of a command.
+// group is a heading in the help, with the names of the commands below it.
+type group struct {
+	title    string
+	commands []string
+}
+
+// groups returns the commands of dynamo by task, in the order of the help. A new command needs its name here.
+func groups() []group {
+	return []group{
+		{"Run nodes", []string{"dev", "serve"}},
+		{"Read and write keys", []string{"get", "put", "delete", "keys", "ttl", "counter", "set", "map", "batch", "lock"}},
+		{"Copy data in and out", []string{"export", "import", "backup", "restore"}},
+		{"Check and change the cluster", []string{"status", "explain", "layout", "leave", "replace", "remove"}},
+		{"Work on a stopped node", []string{"doctor", "migrate"}},
+		{"Set up access", []string{"cert", "user", "profile"}},
+		{"Plan and measure", []string{"size", "bench"}},
+		{"About this program", []string{"help", "exit-codes", "version", "completion"}},
+	}
+}
+
+// helpCommands lists the subcommands of a command. Those of dynamo itself are in groups.
 func helpCommands(b *strings.Builder, cmd *cobra.Command) {
-	shown := slices.DeleteFunc(slices.Clone(cmd.Commands()), func(c *cobra.Command) bool {
+	rest := slices.DeleteFunc(slices.Clone(cmd.Commands()), func(c *cobra.Command) bool {
 		return !c.IsAvailableCommand() && !c.IsAdditionalHelpTopicCommand() && c.Name() != "help"
 	})
-	for i, c := range shown {
-		if i == 0 {
-			b.WriteString("\nCommands:\n")
+	if !cmd.HasParent() {
+		for _, g := range groups() {
+			var listed []*cobra.Command
+			for _, name := range g.commands {
+				if i := slices.IndexFunc(rest, func(c *cobra.Command) bool { return c.Name() == name }); i >= 0 {
+					listed = append(listed, rest[i])
+					rest = slices.Delete(rest, i, i+1)
+				}
+			}
+			listCommands(b, g.title, listed)
 		}
-		fmt.Fprintf(b, "  %-*s  %s\n", cmd.Commands()[0].NamePadding(), c.Name(), c.Short)
+	}
+	listCommands(b, "Commands", rest)
+}
+
+// listCommands lists commands below a title, if there are any.
+func listCommands(b *strings.Builder, title string, commands []*cobra.Command) {
+	if len(commands) > 0 {
+		fmt.Fprintf(b, "\n%s:\n", title)
+	}
+	for _, c := range commands {
+		fmt.Fprintf(b, "  %-*s  %s\n", c.NamePadding(), c.Name(), c.Short)
 	}
 }
 

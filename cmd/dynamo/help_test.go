@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -53,6 +54,25 @@ func TestHelp(t *testing.T) {
 			if cmd.Example == "" {
 				t.Errorf("%s has no example", cmd.CommandPath())
 			}
+		}
+	}
+}
+
+// The help of dynamo lists each command once, below the title of its group.
+func TestEachCommandHasAGroup(t *testing.T) {
+	root := newRoot()
+	root.InitDefaultHelpCmd()
+	help := helpOf(t, root)
+	for _, cmd := range root.Commands() {
+		in := slices.DeleteFunc(groups(), func(g group) bool { return !slices.Contains(g.commands, cmd.Name()) })
+		if len(in) != 1 {
+			t.Errorf("%s is in %d groups; name it once in the function groups", cmd.CommandPath(), len(in))
+			continue
+		}
+		_, section, _ := strings.Cut(help, "\n"+in[0].title+":")
+		section, _, _ = strings.Cut(section, "\n\n")
+		if !strings.Contains(section, "\n  "+cmd.Name()+" ") {
+			t.Errorf("%s is not below %q:\n%s", cmd.CommandPath(), in[0].title, help)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	subcommand = regexp.MustCompile(`^  ([a-z-]+)  +\S`)
+	subcommand = regexp.MustCompile(`^  ([a-z][a-z-]*)  +[A-Z]`)
 	flag       = regexp.MustCompile(`^  (?:-[a-z], |    )?--([a-z0-9-]+)(?: ([a-z0-9]+))?(?:  +(.*))?$`)
 	continued  = regexp.MustCompile(`^ {6,}(\S.*)$`)
 	byDefault  = regexp.MustCompile(`\(default (.*)\)$`)
@@ -41,7 +41,8 @@ func (o Features) command(ctx context.Context, program, path string) error {
 		return err
 	}
 	o.add("commands", path)
-	for _, line := range section(help, "Commands:") {
+	_, lists, _ := strings.Cut(help, "\nUsage:\n") // the commands are in groups, or in one list in older releases
+	for line := range strings.Lines(lists) {
 		if name := subcommand.FindStringSubmatch(line); name != nil && name[1] != "help" {
 			if err := o.command(ctx, program, path+" "+name[1]); err != nil {
 				return err
