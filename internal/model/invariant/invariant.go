@@ -1,13 +1,6 @@
 package invariant
 
-import (
-	"testing"
-
-	"github.com/dynamo-kv/dynamo/internal/model/bug"
-)
-
-// Checking reports whether Check has any effect. Ask it before a condition that is expensive to compute.
-func Checking() bool { return testing.Testing() }
+import "github.com/dynamo-kv/dynamo/internal/model/bug"
 
 // Check panics in tests and in the simulator unless the claim holds. The claim is a sentence that says what is true.
 func Check(holds bool, claim string) {
