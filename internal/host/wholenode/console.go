@@ -6,13 +6,18 @@ import (
 	"os"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/host/metrics"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
 	"github.com/dynamo-kv/dynamo/internal/server/httpapi"
 )
 
-// startConsole returns the figures for the console, and records their history until ctx ends.
+// startConsole returns the figures for the console, and records their history and the events until ctx ends.
 func (p *Parts) startConsole(ctx context.Context) *httpapi.Console {
-	c := &httpapi.Console{History: new(history.History), Keys: func() uint64 { return p.Runtime.Counters().Keys }}
+	c := &httpapi.Console{
+		Release: metrics.ReadBuild().Version, History: new(history.History), Events: new(history.Events),
+		Keys: func() uint64 { return p.Runtime.Counters().Keys },
+	}
+	p.routines.Go(func() { c.Events.Record(ctx, p.Runtime) })
 	p.routines.Go(func() {
 		c.History.Record(ctx, func() *history.Totals {
 			counters, status := p.Runtime.ShardCounters(), p.Runtime.Status()

@@ -23,12 +23,15 @@ const (
 
 // Console has what the console shows besides the status.
 type Console struct {
+	Release string // of this program
 	History *history.History
+	Events  *history.Events
 	// Keys returns an estimate of the keys that this node stores.
 	Keys func() uint64
 }
 
-// overview answers GET /v1/overview with the reports of all members. With ?own=true it has only that of this node.
+// overview answers GET /v1/overview with the reports of all members and the latest events. With ?own=true it has only the
+// report of this node.
 func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 	q, own, err := parseOverview(r.URL.RawQuery)
 	if err != nil {
@@ -47,6 +50,7 @@ func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 	q.requestID = w.Header().Get(HeaderRequestID)
 	out := s.askReports(r.Context(), &st, q)
 	s.overviews.Release(1) // before the answer, which a client may read slowly
+	out.Events = s.Console.Events.Latest()
 	s.writeJSON(w, http.StatusOK, out)
 }
 
@@ -99,5 +103,5 @@ func (s *Server) askReports(ctx context.Context, st *core.ClusterStatus, q nodeQ
 // ownReport returns the report of this node, with so much of its latest history.
 func (s *Server) ownReport(cluster *core.ClusterStatus, last time.Duration) *overview.Report {
 	st, now := s.statusOf(cluster), time.Now()
-	return overview.Own(&st, s.Console.Keys(), s.Console.History.Since(now.Add(-last)), now)
+	return overview.Own(&st, s.Console.Release, s.Console.Keys(), s.Console.History.Since(now.Add(-last)), now)
 }

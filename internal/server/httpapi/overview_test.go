@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -12,15 +13,21 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/server/history"
 	"github.com/dynamo-kv/dynamo/internal/server/overview"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // withConsole returns a server like s that has a console, and stores so many keys.
 func withConsole(s *Server, keys uint64) *Server {
 	o := s.Options
-	o.Console = &Console{History: new(history.History), Keys: func() uint64 { return keys }}
+	o.Console = &Console{Release: "v1.2.3", History: new(history.History), Events: new(history.Events), Keys: func() uint64 { return keys }}
 	o.Peers = nodehttp.New(nodehttp.Options{})
 	return New(o)
 }
+
+// unchanging is a node whose status never changes.
+type unchanging struct{ rules.Backend }
+
+func (unchanging) Changed() <-chan struct{} { return nil }
 
 func TestOverview(t *testing.T) {
 	serverOf := func(self id.Node) *Server {
@@ -41,6 +48,9 @@ func TestOverview(t *testing.T) {
 		member("n4", core.Alive, listen(serverOf("n4"))), member("n5", core.Alive, n2),
 	}}}), 10)
 	defer s.Peers.Close()
+	ended, end := context.WithCancel(t.Context())
+	end()
+	s.Console.Events.Record(ended, unchanging{s.Backend})
 
 	w := send(t, s, http.MethodGet, "/v1/overview?last=1m&timeout=30s")
 	wantStatus(t, w, http.StatusOK)
@@ -52,12 +62,16 @@ func TestOverview(t *testing.T) {
 	if own.Keys != 10 || other.Keys != 20 || len(own.Notes) != 1 || !own.Notes[0].Urgent || !strings.Contains(own.Notes[0].Text, "n3 is dead") {
 		t.Errorf("the reports are wrong: %s", w.Body)
 	}
+	if other.Release != "v1.2.3" || len(got.Events) != 1 || got.Events[0].Text != "has started" {
+		t.Errorf("the release or the events are wrong: %s", w.Body)
+	}
 	for i, want := range map[int]string{2: "not asked", 3: "console is off", 4: "another node"} {
 		if n := got.Nodes[i]; n.Report != nil || !strings.Contains(n.Error, want) {
 			t.Errorf("got %+v, want the error %q", n, want)
 		}
 	}
-	if w := send(t, s, http.MethodGet, "/v1/overview?own=true"); strings.Count(w.Body.String(), `"id"`) != 1 || strings.Contains(w.Body.String(), `"time":null`) {
+	if w := send(t, s, http.MethodGet, "/v1/overview?own=true"); strings.Count(w.Body.String(), `"id"`) != 1 || strings.Contains(w.Body.String(), `"time":null`) ||
+		strings.Contains(w.Body.String(), `"events"`) {
 		t.Errorf("with own: %s", w.Body)
 	}
 	for _, query := range []string{"last=0s", "last=2h", "last=soon", "own=1", "since=1"} {

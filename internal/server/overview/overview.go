@@ -21,6 +21,9 @@ const (
 // Overview is the body of /v1/overview.
 type Overview struct {
 	Nodes []Node `json:"nodes"` // sorted by ID
+	// Events has what the node that was asked has noticed, the oldest first. All members notice nearly the same, so the
+	// answer to another node has none.
+	Events []nodestatus.Event `json:"events,omitempty"`
 }
 
 // Node is the answer of a member, or the reason why there is none.
@@ -33,7 +36,8 @@ type Node struct {
 // Report is what only a node itself knows. It has no list of members, so that an overview grows only in proportion to
 // the cluster.
 type Report struct {
-	Keys        uint64                `json:"keys"` // an estimate
+	Release     string                `json:"release,omitempty"` // of its program; older releases do not say it
+	Keys        uint64                `json:"keys"`              // an estimate
 	Notes       []nodestatus.Note     `json:"notes"`
 	Transition  nodestatus.Transition `json:"transition"`
 	Hints       nodestatus.Hints      `json:"hints"`
@@ -43,9 +47,9 @@ type Report struct {
 }
 
 // Own returns the report of this node. keys is an estimate of the keys that it stores.
-func Own(st *nodestatus.Status, keys uint64, series history.Series, now time.Time) *Report {
+func Own(st *nodestatus.Status, release string, keys uint64, series history.Series, now time.Time) *Report {
 	return &Report{
-		Keys: keys, Notes: st.Notes(now), Transition: st.Transition, Hints: st.Hints, Room: st.Room,
+		Release: release, Keys: keys, Notes: st.Notes(now), Transition: st.Transition, Hints: st.Hints, Room: st.Room,
 		ClockOffset: st.ClockOffset, History: series,
 	}
 }
