@@ -1,9 +1,9 @@
 // The buttons for requests and faults. Each of them executes an action, as a script would.
 
 import { byId, type Child, el } from "../shared/dom.ts";
+import { choose, setText, update } from "../shared/render.ts";
 import type { Player } from "./player.ts";
 import type { NodeState, View } from "./protocol.ts";
-import { choose, setText, update } from "./render.ts";
 
 const clocks = { "0s": "right", "-10m": "10 min behind", "-4h": "4 h behind", "10m": "10 min ahead", "4h": "4 h ahead" };
 

@@ -2,9 +2,9 @@
 
 import { byId, el, plural } from "../shared/dom.ts";
 import { drawKey, type KeyCopy, type KeyVersion } from "../shared/key.ts";
+import { choose, update } from "../shared/render.ts";
 import type { Player } from "./player.ts";
 import type { Copy, NodeState, Version, View } from "./protocol.ts";
-import { choose, update } from "./render.ts";
 import { healthOf } from "./stage.ts";
 
 export class Disks {

@@ -40,7 +40,10 @@ func TestPictures(t *testing.T) {
 		t.Skip("it needs -lab.pictures")
 	}
 	save := func(p page, name string) { p.Screenshot(filepath.Join(*picturesFlag, "lab-"+name+".png")) }
-	p := open(t, browser.Options{Width: 1360, Height: 860})
+	p := visit(t, "", browser.Options{Width: 1360, Height: 860})
+	p.waitEnd()
+	save(p, "first")
+	p.press("#show-all")
 	p.press("#step-6")
 	p.Wait(`document.querySelector("#actions .done")`)
 	p.press("#rewind")
@@ -55,7 +58,10 @@ func TestPictures(t *testing.T) {
 	p.WaitText("#verdict", "is lost")
 	save(p, "lost")
 
-	p = open(t, browser.Options{Width: 390, Height: 844, Dark: true})
+	p = visit(t, "", browser.Options{Width: 390, Height: 844, Dark: true})
+	p.waitEnd()
+	save(p, "phone-first")
+	p.press("#show-all")
 	p.press("#new")
 	p.press("#isolate")
 	p.press("#tab-rules")

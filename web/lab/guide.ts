@@ -1,12 +1,17 @@
 // The tour, the challenges and the switches of the safety rules.
 
 import { byId, type Child, el, fill } from "../shared/dom.ts";
+import { update } from "../shared/render.ts";
 import type { Player } from "./player.ts";
 import type { Content, Rule, View } from "./protocol.ts";
-import { update } from "./render.ts";
 
 const tabs = { tour: "Tour", challenges: "Challenges", rules: "Safety rules" };
 const goals = { lost: "Lose a value that was acknowledged or read.", revived: "Bring a deleted value back." };
+
+/** Shows the controls that the first screen leaves out. */
+export function showAllControls(): void {
+  document.body.classList.remove("tour-only");
+}
 
 export class Guide {
   private readonly player: Player;
@@ -36,6 +41,7 @@ export class Guide {
   }
 
   private show(tab: string): void {
+    showAllControls();
     this.tab = tab;
     this.drawTabs();
   }
@@ -60,13 +66,15 @@ export class Guide {
       button(`step-${i + 1}`, String(i + 1), () => this.playStep(i), { title, "aria-pressed": String(i === this.step) }),
     );
     return [
-      el("div", { class: "steps" }, steps),
+      el("div", { class: "steps extra" }, steps),
+      el("p", { id: "place", class: "muted" }, `A tour of Dynamo, step ${this.step + 1} of ${tour.length}`),
       el("h2", {}, scene?.title),
       el("p", {}, scene?.text),
       el(
         "div",
         { class: "row" },
-        button("again", "Play this step", () => this.playStep(this.step)),
+        this.step > 0 && button("previous", "Previous", () => this.playStep(this.step - 1)),
+        button("again", "Replay", () => this.playStep(this.step)),
         button("next", last ? "Now lose a write" : "Next step", next, { class: "primary" }),
       ),
     ];

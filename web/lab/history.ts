@@ -1,9 +1,9 @@
 // Lists the actions with their results, and takes actions as text.
 
 import { byId, el, fill } from "../shared/dom.ts";
+import { update } from "../shared/render.ts";
 import type { Player } from "./player.ts";
 import type { Action, View } from "./protocol.ts";
-import { update } from "./render.ts";
 
 export class History {
   private readonly player: Player;

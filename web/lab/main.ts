@@ -4,7 +4,7 @@ import "./lab.css";
 import { byId } from "../shared/dom.ts";
 import { Controls } from "./controls.ts";
 import { Disks } from "./disks.ts";
-import { Guide } from "./guide.ts";
+import { Guide, showAllControls } from "./guide.ts";
 import { History } from "./history.ts";
 import { Player } from "./player.ts";
 import type { Content } from "./protocol.ts";
@@ -19,7 +19,10 @@ async function start(): Promise<void> {
 
   const player = new Player();
   const controls = new Controls(player);
-  const stage = new Stage(player, (node) => controls.select(node));
+  const stage = new Stage(player, (node) => {
+    showAllControls();
+    controls.select(node);
+  });
   const guide = new Guide(player, content);
   const parts = [controls, guide, new Disks(player), new History(player, content.usage)];
   player.onFailure = showFailure;
@@ -29,9 +32,17 @@ async function start(): Promise<void> {
     drawVerdict(view, player, content.rules);
   };
   byId("new", HTMLButtonElement).onclick = () => player.begin(Number(byId("size", HTMLSelectElement).value));
+  byId("show-all", HTMLButtonElement).onclick = () => {
+    showAllControls();
+    byId("size", HTMLElement).focus(); // the button that had the focus is gone
+  };
 
   await player.start(content.commit);
-  const openLink = () => (location.hash.length > 1 ? player.play("open", location.hash) : undefined);
+  const openLink = async () => {
+    if (location.hash.length <= 1) return;
+    showAllControls();
+    await player.play("open", location.hash);
+  };
   window.onhashchange = openLink;
   await guide.playStep(0); // it stays if the link is wrong
   await openLink();

@@ -31,8 +31,16 @@ type page struct {
 	t *testing.T
 }
 
-// open serves the laboratory from a folder below the root of a server, and waits until it runs.
+// open opens the laboratory with all its controls.
 func open(t *testing.T, o browser.Options) page {
+	t.Helper()
+	p := visit(t, "", o)
+	p.press("#show-all")
+	return p
+}
+
+// visit serves the laboratory from a folder below the root of a server, loads it with a fragment, and waits until it runs.
+func visit(t *testing.T, fragment string, o browser.Options) page {
 	t.Helper()
 	files, err := built()
 	if err != nil {
@@ -44,7 +52,7 @@ func open(t *testing.T, o browser.Options) page {
 	}
 	server := httptest.NewServer(http.FileServer(http.Dir(root)))
 	t.Cleanup(server.Close)
-	p := page{browser.Open(t, server.URL+"/lab/", o), t}
+	p := page{browser.Open(t, server.URL+"/lab/"+fragment, o), t}
 	p.Wait(`document.getElementById("loading").hidden`)
 	return p
 }

@@ -186,9 +186,38 @@ func (p page) checkLink() {
 	}
 }
 
-// TestGuide follows the tour to its end, and then plays the first challenge.
+// usable counts the controls that the visitor sees.
+const usable = `[...document.querySelectorAll("a, button, input, select, summary, [role=button]")].filter(e => e.checkVisibility()).length`
+
+// The first screen has the tour and few controls. The others come with their button, or with a click on a node.
+func TestFirstScreen(t *testing.T) {
+	p := visit(t, "", browser.Options{})
+	p.WaitText("#tour", "step 1 of")
+	var first, all int
+	p.Eval(usable, &first)
+	p.press("#next")
+	p.WaitText("#tour", lab.Tour()[1].Title)
+	p.press("#previous")
+	p.WaitText("#tour", lab.Tour()[0].Title)
+	p.press(node("n3"))
+	p.WaitText("#node", "Break n3")
+	p.Eval(usable, &all)
+	if t.Logf("the first screen has %d controls of %d", first, all); first > 15 || all < 40 {
+		t.Error("it must have at most 15 of at least 40")
+	}
+}
+
+// A link shows its run with all controls. This one is from a release whose first screen had them all.
+func TestOldLink(t *testing.T) {
+	p := visit(t, "#commit=b90881a7&actions=nodes+3%3B+put+alice+n1+cart+milk%3B+wait+1s", browser.Options{})
+	p.WaitText("#promised", "milk is on 3 disks")
+	p.press("#check")
+	p.WaitText("#verdict", "nothing is lost")
+}
+
+// TestGuide follows the tour from the first screen to its end, and then plays the first challenge.
 func TestGuide(t *testing.T) {
-	p := open(t, browser.Options{Width: 390, Height: 844, Dark: true})
+	p := visit(t, "", browser.Options{Width: 390, Height: 844, Dark: true})
 	p.choose("speed", "1000")
 	for _, scene := range lab.Tour() {
 		p.WaitText("#tour", scene.Title+scene.Text)

@@ -2,9 +2,9 @@
 
 import { ClusterDrawing, type ClusterNode, type Health, type Point } from "../shared/cluster.ts";
 import { byId, el, fill, plural, svg } from "../shared/dom.ts";
+import { setText, update } from "../shared/render.ts";
 import type { Player } from "./player.ts";
 import type { Message, NodeState, View } from "./protocol.ts";
-import { setText, update } from "./render.ts";
 
 /** With more messages under way than this, their names would cover each other. */
 const maxNamedMessages = 6;

@@ -1,9 +1,9 @@
 // Says whether a promise is broken, and which rules were off.
 
 import { byId, type Child, el } from "../shared/dom.ts";
+import { update } from "../shared/render.ts";
 import type { Player } from "./player.ts";
 import type { Finding, Rule, View } from "./protocol.ts";
-import { update } from "./render.ts";
 
 export function drawVerdict(view: View, player: Player, rules: Rule[]): void {
   const { findings = [], off = [], everOff = [], checked, lostWithDisks } = view;

@@ -1,6 +1,6 @@
-// Helps to draw a page many times a second.
+// Helps to draw a page again and again.
 
-import { type Child, fill } from "../shared/dom.ts";
+import { type Child, fill } from "./dom.ts";
 
 const drawn = new WeakMap<Element, string>();
 
