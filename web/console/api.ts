@@ -38,6 +38,8 @@ export interface Progress {
 export type Figure = "requests" | "failures" | "repairs" | "p50_ms" | "p99_ms";
 
 export interface Report {
+  /** Missing in the reports of older releases. */
+  release?: string;
   keys: number;
   notes: { text: string; urgent: boolean }[];
   transition: { pulls: number; left: number };
@@ -47,9 +49,17 @@ export interface Report {
   history: Record<Figure | "time", number[]>;
 }
 
+export interface ClusterEvent {
+  time: string;
+  node?: string;
+  text: string;
+  warning?: boolean;
+}
+
 /** GET /v1/overview */
 export interface Overview {
   nodes: { id: string; error?: string; report?: Report }[];
+  events?: ClusterEvent[];
 }
 
 /** GET /v1/rights/{key} */
@@ -69,6 +79,7 @@ export interface StoredVersion {
 }
 
 export interface StoredSet {
+  content?: { type: string };
   siblings: StoredVersion[];
   omitted?: number;
 }
@@ -126,7 +137,7 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
   if (credentials !== null) {
     headers.set("Authorization", `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(credentials)))}`);
   }
-  const response = await fetch(path, { ...init, headers, signal: AbortSignal.timeout(timeoutMs) });
+  const response = await fetch(path, { ...init, headers, signal: init.signal ?? AbortSignal.timeout(timeoutMs) });
   if (response.status < 400) return response;
   const body: { error?: { code: string; message: string; outcome?: string } } = await response.json().catch(() => ({}));
   const message = body.error?.message ?? `the answer has the status ${response.status}`;
@@ -134,8 +145,8 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
   throw new Refusal(body.error?.code ?? "", message + outcome, response.headers);
 }
 
-export async function getJSON<T>(path: string): Promise<T> {
-  return (await request(path)).json();
+export async function getJSON<T>(path: string, signal?: AbortSignal): Promise<T> {
+  return (await request(path, { signal })).json();
 }
 
 export function isRefusal(error: unknown, code: string): error is Refusal {

@@ -3,6 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"testing"
 	"time"
 
@@ -31,17 +35,23 @@ func startCluster(t *testing.T, size int, adjust func(int, *dynamo.Config)) *clu
 // add starts a further node.
 func (c *cluster) add() {
 	c.t.Helper()
+	c.nodes = append(c.nodes, c.start(len(c.nodes)))
+}
+
+// start starts the node with an index, with an empty disk.
+func (c *cluster) start(i int) *dynamo.Node {
+	c.t.Helper()
 	config := dynamo.DefaultConfig()
 	config.StorageEngine, config.MaxMemoryBytes, config.Partitions = "memory", 1<<30, 64
 	config.GossipInterval, config.LayoutDelay = 200*time.Millisecond, 200*time.Millisecond
 	config.Admission.LatencyThreshold = time.Minute // a busy machine must not cause notes
-	if len(c.nodes) > 0 {
+	if i > 0 {
 		config.Seeds = []string{c.nodes[0].Addr()}
 	}
 	if c.adjust != nil {
-		c.adjust(len(c.nodes), config)
+		c.adjust(i, config)
 	}
-	c.nodes = append(c.nodes, startNode(c.t, fmt.Sprintf("n%d", len(c.nodes)+1), config))
+	return startNode(c.t, fmt.Sprintf("n%d", i+1), config)
 }
 
 func startNode(t *testing.T, id string, config *dynamo.Config) *dynamo.Node {
@@ -65,6 +75,18 @@ func (c *cluster) settle() {
 
 // url returns the address of the console of n1.
 func (c *cluster) url() string { return "http://" + c.nodes[0].Addr() + "/" }
+
+// proxy returns the address of a proxy that has the console of n1 below a prefix. handle answers the requests for one path,
+// and may pass them on to the node.
+func (c *cluster) proxy(path string, handle func(w http.ResponseWriter, r *http.Request, node http.Handler)) string {
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.nodes[0].Addr()})
+	routes := http.NewServeMux()
+	routes.Handle("/", node)
+	routes.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) { handle(w, r, node) })
+	server := httptest.NewServer(http.StripPrefix("/dynamo", routes))
+	c.t.Cleanup(server.Close)
+	return server.URL + "/dynamo/"
+}
 
 // put writes a value without a context, through the node with an index.
 func (c *cluster) put(node int, key, value string, options ...dynamo.Option) {

@@ -80,7 +80,8 @@ func TestCluster(t *testing.T) {
 	p.Wait(`document.querySelector("#shown").value === "n2" && document.querySelectorAll("#chart-p99_ms .legend b").length === 1`)
 	p.Eval(`document.querySelector('#ring [data-node="n2"]').focus()`, nil)
 	p.Press(kb.Tab + kb.Enter)
-	p.Wait(`document.querySelector("#shown").value === "n3"`)
+	p.Wait(`document.querySelector("#shown").value === "n3" && location.hash === "#node=n3"`)
+	p.Click("#home")
 
 	must(t, c.nodes[2].Stop())
 	c.put(0, "k", "w")
@@ -157,8 +158,6 @@ func TestKeys(t *testing.T) {
 	p.Click("#delete")
 	p.WaitText("#content", "does not exist")
 
-	must(t, c.nodes[0].Map("user").Put(t.Context(), "name", []byte("Ada")))
-	showKey(p, "user", "name = Ada")
 	showKey(p, "..", "browsers cannot send")
 }
 
@@ -181,7 +180,7 @@ func TestUsersOverTLS(t *testing.T) {
 	hash, err := users.Hash("the secret")
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "users.txt")
-	must(t, os.WriteFile(file, []byte("ann "+hash+" read write=cart/\njoe "+hash+"\n"), 0o600))
+	must(t, os.WriteFile(file, []byte("ann "+hash+" read write=cart/\njoe "+hash+" read=cart/\n"), 0o600))
 	authority := tlstest.NewAuthority(t)
 	c := startCluster(t, 2, func(i int, c *dynamo.Config) {
 		files := authority.Node(fmt.Sprintf("n%d", i+1))
@@ -190,7 +189,7 @@ func TestUsersOverTLS(t *testing.T) {
 	c.put(0, "cart/1", "milk")
 	c.put(0, "price", "12")
 	p := browser.Open(t, "https://"+c.nodes[0].Addr(), browser.Options{
-		Allow: regexp.MustCompile(`status of 401`), Flags: map[string]any{"ignore-certificate-errors": true},
+		Allow: regexp.MustCompile(`status of 40[13]`), Flags: map[string]any{"ignore-certificate-errors": true},
 	})
 
 	p.Type("#name", "ann"+kb.Tab+"a wrong one"+kb.Enter)
@@ -207,9 +206,15 @@ func TestUsersOverTLS(t *testing.T) {
 	p.WaitText("#outcome", "stored")
 	wantValues(t, c, "cart/1", "tea")
 
+	// The address stays while another user signs in.
+	showKey(p, "price", "12")
 	p.Click("#sign-out")
 	p.Type("#name", "joe"+kb.Tab+"the secret"+kb.Enter)
-	showKey(p, "price", "you need the right read")
+	p.WaitText("#content", "price is hidden: you need the right read")
+	list(p, "", "needs the right read for all keys, and has read=cart/")
+	list(p, "cart/", "1 key in all")
+	p.Click("#keys a")
+	p.WaitText("#content .value", "tea")
 }
 
 // The browser resolves names below example to this machine, as after DNS rebinding.

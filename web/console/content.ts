@@ -1,25 +1,32 @@
 // Reads and writes a key.
 
-import { getJSON, isRefusal, request } from "./api.ts";
-import { fromBase64 } from "./format.ts";
+import { isRefusal, request } from "./api.ts";
+import { type Bytes, encode, fromBase64, percentEncode } from "./format.ts";
 
 export interface Sibling {
-  data: Uint8Array<ArrayBuffer>;
+  data: Bytes;
   timestamp: string;
   expires: string | undefined;
+}
+
+/** A member of a set, or a field of a map. */
+export interface Entry {
+  name: Bytes;
+  value?: Bytes;
 }
 
 /** What a read has found. A key that does not exist has no siblings. */
 export type Content =
   | { type: "values"; siblings: Sibling[]; context: string }
-  | { type: "set" | "map"; entries: { name: Uint8Array; value?: Uint8Array }[] };
+  | { type: "set" | "map"; entries: Entry[]; expires: string | undefined };
 
-export function pathOf(route: string, key: string): string {
-  if (key === "." || key === "..") throw new Error(`browsers cannot send the key ${key}; use dynamo get`);
-  return `v1/${route}/${encodeURIComponent(key)}`;
+export function pathOf(route: string, key: Bytes): string {
+  const name = percentEncode(key);
+  if (name === "." || name === "..") throw new Error(`browsers cannot send the key ${name}; use dynamo get`);
+  return `v1/${route}/${name}`;
 }
 
-export async function read(key: string): Promise<Content> {
+export async function read(key: Bytes): Promise<Content> {
   try {
     const response = await request(pathOf("kv", key));
     return { type: "values", siblings: await siblingsOf(response), context: response.headers.get("Dynamo-Context") ?? "" };
@@ -28,7 +35,9 @@ export async function read(key: string): Promise<Content> {
       return { type: "values", siblings: [], context: error.headers.get("Dynamo-Context") ?? "" };
     if (!isRefusal(error, "wrong_type")) throw error;
   }
-  return readSet(key).catch((error) => (isRefusal(error, "wrong_type") ? readMap(key) : Promise.reject(error)));
+  return readCollection("set", key).catch((error) =>
+    isRefusal(error, "wrong_type") ? readCollection("map", key) : Promise.reject(error),
+  );
 }
 
 async function siblingsOf(response: Response): Promise<Sibling[]> {
@@ -41,36 +50,41 @@ async function siblingsOf(response: Response): Promise<Sibling[]> {
   return [{ data, timestamp: headers.get("Dynamo-Timestamp") ?? "", expires: headers.get("Dynamo-Expires") ?? undefined }];
 }
 
-function encode(text: string): Uint8Array<ArrayBuffer> {
-  return new TextEncoder().encode(text);
+/** GET /v1/sets/{key} and GET /v1/maps/{key} */
+interface Collection {
+  members?: string[];
+  members_base64?: string[];
+  fields?: Record<string, string>;
+  fields_base64?: Record<string, string>;
 }
 
-async function readSet(key: string): Promise<Content> {
-  const set = await getJSON<{ members?: string[]; members_base64?: string[] }>(pathOf("sets", key));
-  const names = [...(set.members ?? []).map(encode), ...(set.members_base64 ?? []).map(fromBase64)];
-  return { type: "set", entries: names.map((name) => ({ name })) };
-}
-
-async function readMap(key: string): Promise<Content> {
-  const map = await getJSON<{ fields?: Record<string, string>; fields_base64?: Record<string, string> }>(pathOf("maps", key));
-  const entriesOf = (fields: Record<string, string> | undefined, bytesOf: (text: string) => Uint8Array) =>
-    Object.entries(fields ?? {}).map(([name, value]) => ({ name: bytesOf(name), value: bytesOf(value) }));
-  return { type: "map", entries: [...entriesOf(map.fields, encode), ...entriesOf(map.fields_base64, fromBase64)] };
+async function readCollection(type: "set" | "map", key: Bytes): Promise<Content> {
+  const response = await request(pathOf(`${type}s`, key));
+  const body: Collection = await response.json();
+  const entriesOf = (bytesOf: (text: string) => Bytes, members: string[] = [], fields: Record<string, string> = {}): Entry[] => [
+    ...members.map((name) => ({ name: bytesOf(name) })),
+    ...Object.entries(fields).map(([name, value]) => ({ name: bytesOf(name), value: bytesOf(value) })),
+  ];
+  const entries = [
+    ...entriesOf(encode, body.members, body.fields),
+    ...entriesOf(fromBase64, body.members_base64, body.fields_base64),
+  ];
+  return { type, entries, expires: response.headers.get("Dynamo-Expires") ?? undefined };
 }
 
 /** Replaces what was read. content is undefined if the user may not read; then the write replaces all that is stored. */
-export function put(key: string, content: Content | undefined, body: BodyInit, end: { ttl?: string; expires?: string }) {
+export function put(key: Bytes, content: Content | undefined, body: BodyInit, end: { ttl?: string; expires?: string }) {
   const query = new URLSearchParams(Object.entries(end).filter(([, value]) => value));
   return write(key, content, query, { method: "PUT", body });
 }
 
 /** Deletes what was read. content is as for put. */
-export function remove(key: string, content: Content | undefined): Promise<Response> {
+export function remove(key: Bytes, content: Content | undefined): Promise<Response> {
   if (content && content.type !== "values") return request(pathOf(`${content.type}s`, key), { method: "DELETE" });
   return write(key, content, new URLSearchParams(), { method: "DELETE" });
 }
 
-function write(key: string, content: Content | undefined, query: URLSearchParams, init: RequestInit): Promise<Response> {
+function write(key: Bytes, content: Content | undefined, query: URLSearchParams, init: RequestInit): Promise<Response> {
   const headers = new Headers();
   if (content?.type !== "values") query.set("overwrite", "true");
   else if (content.context) headers.set("Dynamo-Context", content.context);

@@ -1,5 +1,7 @@
 // Turns numbers, times and bytes into text.
 
+export type Bytes = Uint8Array<ArrayBuffer>;
+
 const plain = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
 const compact = new Intl.NumberFormat("en", { maximumSignificantDigits: 3, notation: "compact" });
 
@@ -33,7 +35,20 @@ export function decode(bytes: Uint8Array): string | undefined {
   }
 }
 
-export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
+export function encode(text: string): Bytes {
+  return new TextEncoder().encode(text);
+}
+
+/** Is like encodeURIComponent, for any bytes. */
+export function percentEncode(bytes: Bytes): string {
+  return String.fromCharCode(...bytes).replace(/[^\w.~-]/g, (c) => `%${hex(c).toUpperCase()}`);
+}
+
+function hex(character: string): string {
+  return (character.codePointAt(0) ?? 0).toString(16).padStart(2, "0");
+}
+
+export function fromBase64(text: string): Bytes {
   return Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
 }
 
@@ -41,11 +56,17 @@ export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
 export const maxShownBytes = 16 * 1024;
 
 /** Returns bytes as text. Invisible characters become escapes, as do all bytes above ASCII if they are not UTF-8. */
-export function visible(bytes: Uint8Array): string {
-  const hex = (c: string) => (c.codePointAt(0) ?? 0).toString(16).padStart(2, "0");
+export function visible(bytes: Uint8Array, limit = maxShownBytes): string {
+  const head = bytes.subarray(0, limit);
   const text =
-    decode(bytes)?.slice(0, maxShownBytes) ??
-    String.fromCharCode(...bytes.subarray(0, maxShownBytes)).replace(/[^ -~\n\t]/g, (c) => `\\x${hex(c)}`);
+    decode(bytes) === undefined
+      ? String.fromCharCode(...head).replace(/[^ -~\n\t]/g, (c) => `\\x${hex(c)}`)
+      : new TextDecoder("utf-8", { ignoreBOM: true }).decode(head, { stream: true }); // without a character that is cut
   const shown = text.replace(/(?![\n\t])[\p{Cc}\p{Cf}]/gu, (c) => (c < "\x80" ? `\\x${hex(c)}` : `\\u{${hex(c)}}`));
-  return bytes.length > maxShownBytes ? `${shown}… (${size(bytes.length)} in all)` : shown;
+  return bytes.length > limit ? `${shown}… (${size(bytes.length)} in all)` : shown;
+}
+
+/** Returns a key as one line of text. */
+export function nameOf(key: Bytes): string {
+  return visible(key).replace(/[\n\t]/g, (c) => `\\x${hex(c)}`);
 }

@@ -4,29 +4,33 @@ import { el } from "../shared/dom.ts";
 import { drawVersion } from "../shared/key.ts";
 import { getJSON, isRefusal, request, type Status } from "./api.ts";
 import { pathOf } from "./content.ts";
-import { moment, size, visible } from "./format.ts";
+import { type Bytes, size, visible } from "./format.ts";
+import { databases } from "./route.ts";
+import { drawDownload, expiryOf } from "./value.ts";
 
 export interface GuardedKey {
   database: number;
   /** Undefined for a set or a hash, which only clients of Redis can read. */
-  value?: { data: Uint8Array; version: string; expires: string | null };
+  value?: { data: Bytes; version: string; expires: string | undefined };
 }
 
-const databases = 15;
+/** Reports whether the cluster has had guarded keys. If not, nobody must ask for one: that would make it choose their owners. */
+export async function hasGuardedKeys(signal?: AbortSignal): Promise<boolean> {
+  return (await getJSON<Status>("v1/status", signal)).guarded !== undefined;
+}
 
 /** Returns the guarded keys with a name, in all databases. */
-export async function readGuarded(key: string): Promise<GuardedKey[]> {
-  // A cluster without guarded keys is not asked, because the first request makes it choose their owners.
-  if (!(await getJSON<Status>("v1/status")).guarded) return [];
-  return (await Promise.all(Array.from({ length: databases }, (_, i) => readOne(key, i + 1)))).flat();
+export async function readGuarded(key: Bytes): Promise<GuardedKey[]> {
+  if (!(await hasGuardedKeys())) return [];
+  return (await Promise.all(databases.map((database) => readOne(key, database)))).flat();
 }
 
-async function readOne(key: string, database: number): Promise<GuardedKey[]> {
+async function readOne(key: Bytes, database: number): Promise<GuardedKey[]> {
   try {
     const response = await request(`${pathOf("guarded", key)}?db=${database}`);
     const version = response.headers.get("ETag")?.replace(/\D/g, "") ?? "";
     const data = new Uint8Array(await response.arrayBuffer());
-    return [{ database, value: { data, version, expires: response.headers.get("Dynamo-Expires") } }];
+    return [{ database, value: { data, version, expires: response.headers.get("Dynamo-Expires") ?? undefined } }];
   } catch (error) {
     if (isRefusal(error, "not_found")) return [];
     if (isRefusal(error, "wrong_type")) return [{ database }];
@@ -37,6 +41,7 @@ async function readOne(key: string, database: number): Promise<GuardedKey[]> {
 export function drawGuarded({ database, value }: GuardedKey): HTMLElement[] {
   const heading = el("h3", {}, `Guarded key in database ${database}`);
   if (!value) return [heading, el("p", { class: "muted" }, "It is a set or a hash. A client of Redis can read it.")];
-  const detail = `${size(value.data.length)}, ${value.expires ? `expires ${moment(value.expires)}` : "never expires"}`;
-  return [heading, drawVersion({ dot: `version ${value.version}`, value: visible(value.data), detail })];
+  const detail = `${size(value.data.length)}, ${expiryOf(value.expires)}`;
+  const version = drawVersion({ dot: `version ${value.version}`, value: visible(value.data), detail });
+  return [heading, el("div", { class: "sibling" }, version, drawDownload(value.data))];
 }

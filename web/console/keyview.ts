@@ -5,28 +5,31 @@ import { drawVersion } from "../shared/key.ts";
 import { type Explanation, getJSON, messageOf, type Rights } from "./api.ts";
 import { type Content, pathOf, put, read, remove, type Sibling } from "./content.ts";
 import { dotOf, drawCopies, isSibling, versionsIn } from "./copies.ts";
-import { decode, maxShownBytes, moment, size, visible } from "./format.ts";
+import { type Bytes, decode, maxShownBytes, moment, nameOf, size, visible } from "./format.ts";
 import { drawGuarded, type GuardedKey, readGuarded } from "./guarded.ts";
+import { drawDownload, drawEntries, expiryOf } from "./value.ts";
 
 /** All that is known about a key. What the user may not see, or what has failed, is undefined. */
 interface Found {
-  key: string;
+  key: Bytes;
   rights: Rights;
   content: Content | undefined;
   explanation: Explanation | undefined;
   guarded: GuardedKey[] | undefined;
 }
 
-const maxEntries = 200;
-
 /** Counts the keys that were asked for, so that a late answer does not replace a newer one. */
 let asked = 0;
 
-export function startKeyView(): void {
-  byId("find", HTMLFormElement).addEventListener("submit", (event) => {
-    event.preventDefault();
-    void show(byId("key", HTMLInputElement).value, []);
-  });
+export function openKey(key: Bytes): void {
+  closeKey();
+  void show(key, []);
+}
+
+/** Removes the key from the page, and drops the answers that are under way. */
+export function closeKey(): void {
+  asked++;
+  for (const id of ["outcome", "content", "copies"]) fill(byId(id, HTMLElement));
 }
 
 function note(level: "good" | "bad", text: string): HTMLElement {
@@ -34,7 +37,7 @@ function note(level: "good" | "bad", text: string): HTMLElement {
 }
 
 /** Reads a key and shows it, below some notes. */
-async function show(key: string, notes: HTMLElement[]): Promise<void> {
+async function show(key: Bytes, notes: HTMLElement[]): Promise<void> {
   const turn = ++asked;
   fill(byId("outcome", HTMLElement), el("p", { class: "muted" }, "Reading…"));
   const attempt = <T>(step: () => Promise<T>) => step().catch((error) => void notes.push(note("bad", messageOf(error))));
@@ -63,22 +66,24 @@ function siblingsOf(content: Content | undefined): Sibling[] {
 
 function drawContent(found: Found): Child {
   const { key, content, rights } = found;
-  const heading = (text: string) => el("h3", {}, el("code", {}, visible(new TextEncoder().encode(key))), ` ${text}`);
+  const heading = (text: string) => el("h2", {}, el("code", {}, nameOf(key)), ` ${text}`);
   if (!content) return heading(rights.read ? "could not be read" : "is hidden: you need the right read");
   if (content.type === "values") {
     const count = content.siblings.length;
-    const summary =
-      [found.guarded?.length === 0 ? "does not exist" : "is no ordinary key", "has one value"][count] ?? `has ${count} siblings`;
+    const none = found.guarded?.length === 0 ? "does not exist" : "is no ordinary key";
+    const summary = [none, isCounter(found) ? "is a counter" : "has one value"][count] ?? `has ${count} siblings`;
     return [heading(summary), content.siblings.map((sibling) => drawSibling(found, sibling))];
   }
-  const lines = content.entries
-    .slice(0, maxEntries)
-    .map(({ name, value }) => visible(name) + (value ? ` = ${visible(value)}` : ""));
-  const detail = content.entries.length > maxEntries ? `the first ${maxEntries}` : undefined;
   return [
     heading(`is a ${content.type} with ${plural(content.entries.length, content.type === "set" ? "member" : "field")}`),
-    drawVersion({ dot: content.type, value: lines.join("\n"), detail }),
+    el("p", { class: "muted" }, `It ${expiryOf(content.expires)}.`),
+    drawEntries(content.entries),
   ];
+}
+
+/** A counter is also a value, and only its copies tell the two apart. */
+function isCounter({ explanation }: Found): boolean {
+  return explanation?.nodes.some(({ held }) => held?.copy.content?.type === "counter") ?? false;
 }
 
 function drawSibling(found: Found, sibling: Sibling): HTMLElement {
@@ -87,8 +92,7 @@ function drawSibling(found: Found, sibling: Sibling): HTMLElement {
   const version = versions.find((version) => isSibling(version, sibling));
   const dot = version ? dotOf(version) : "";
   const origin = version ? ` by ${dot.split(":")[0]}` : "";
-  const end = sibling.expires ? `expires ${moment(sibling.expires)}` : "never expires";
-  const detail = `${size(sibling.data.length)}, written${origin} on ${moment(sibling.timestamp)}, ${end}`;
+  const detail = `${size(sibling.data.length)}, written${origin} on ${moment(sibling.timestamp)}, ${expiryOf(sibling.expires)}`;
   const colour = Math.max(0, [...new Set(versions.map(dotOf))].sort().indexOf(dot)); // as on the cards of the nodes
   const keep = () =>
     change(key, "The other siblings are replaced.", put(key, content, sibling.data, { expires: sibling.expires }));
@@ -96,6 +100,7 @@ function drawSibling(found: Found, sibling: Sibling): HTMLElement {
     "div",
     { class: "sibling" },
     drawVersion({ dot, value: visible(sibling.data), detail }, colour),
+    drawDownload(sibling.data),
     rights.write &&
       siblingsOf(content).length > 1 &&
       el("button", { type: "button", class: "keep", onclick: keep }, "Keep only this"),
@@ -106,7 +111,7 @@ function drawEditor({ key, content, rights, guarded }: Found): Child {
   if (!rights.write) return el("p", { class: "muted" }, "You need the right write to change this key.");
   if (rights.read && !content) return null; // a write would replace values that the user has not seen
   const siblings = siblingsOf(content);
-  const deleteKey = () => confirm(`Delete the key ${key}?`) && change(key, "The key is deleted.", remove(key, content));
+  const deleteKey = () => confirm(`Delete the key ${nameOf(key)}?`) && change(key, "The key is deleted.", remove(key, content));
   const missing = content?.type === "values" && siblings.length === 0;
   const deleteButton = el(
     "button",
@@ -141,15 +146,18 @@ function editable(siblings: Sibling[]): string {
 }
 
 /** Waits for a write, and then shows the key again. If the write fails, the user's input stays. */
-async function change(key: string, done: string, write: Promise<unknown>): Promise<void> {
+async function change(key: Bytes, done: string, write: Promise<unknown>): Promise<void> {
   const form = byId("content", HTMLElement);
+  const turn = asked;
   form.inert = true; // a second click would write a sibling
   try {
     await write;
+    if (turn !== asked) return; // the user has gone to another view
     await show(key, [note("good", done)]);
     byId("key", HTMLElement).focus({ preventScroll: true }); // the button that had the focus is gone
   } catch (error) {
-    fill(byId("outcome", HTMLElement), note("bad", messageOf(error)));
+    const subject = turn === asked ? "" : `${nameOf(key)}: `;
+    fill(byId("outcome", HTMLElement), note("bad", subject + messageOf(error)));
   } finally {
     form.inert = false;
   }

@@ -4,12 +4,14 @@ import "uplot/dist/uPlot.min.css";
 import "./console.css";
 import { ClusterDrawing } from "../shared/cluster.ts";
 import { byId, el, fill } from "../shared/dom.ts";
+import { update } from "../shared/render.ts";
 import * as api from "./api.ts";
 import { Charts } from "./charts.ts";
+import { drawEvents } from "./events.ts";
 import { clock } from "./format.ts";
 import { History } from "./history.ts";
-import { startKeyView } from "./keyview.ts";
-import { drawFigures, drawTable, partitionsBefore, type Row, ringOf, sorted } from "./members.ts";
+import { drawFigures, drawMember, drawTable, partitionsBefore, type Row, ringOf, sorted } from "./members.ts";
+import { Navigation } from "./navigation.ts";
 import { drawAvailability, drawNotes } from "./notes.ts";
 
 const refreshMs = 5000;
@@ -19,8 +21,7 @@ class Console {
   private readonly charts = new Charts();
   private readonly ring = new ClusterDrawing((id) => this.select(id === this.selected ? "" : id));
   private readonly choice = byId("shown", HTMLSelectElement);
-  /** The node that the charts show; empty for all. */
-  private selected = "";
+  private readonly navigation = new Navigation(() => this.draw());
   private latest: { at: Date; status: api.Status; progress: api.Progress | undefined } | undefined;
   private overview: api.Overview | undefined;
   private timer = 0;
@@ -44,7 +45,10 @@ class Console {
       offline.hidden = true;
     } catch (error) {
       offline.hidden = api.isRefusal(error, "unauthenticated");
-      if (offline.hidden) return askForUser(api.messageOf(error));
+      if (offline.hidden) {
+        this.navigation.close();
+        return askForUser(api.messageOf(error));
+      }
       const age = this.latest ? `The view is from ${clock(this.latest.at)}. ` : "";
       fill(offline, `${age}The console keeps trying: ${api.messageOf(error)}`);
     } finally {
@@ -60,6 +64,7 @@ class Console {
     const progress = status.layout.phase === "stable" ? undefined : await api.getJSON<api.Progress>("v1/layout?own=true");
     this.latest = { at: new Date(), status, progress };
     showUser();
+    this.navigation.open();
     drawAvailability(status.availability);
     this.drawCluster();
     const seconds = this.history.missingSeconds();
@@ -69,22 +74,27 @@ class Console {
     this.draw();
   }
 
+  /** The node that the view is about; empty for all. */
+  private get selected(): string {
+    return this.navigation.route.view === "node" ? this.navigation.route.id : "";
+  }
+
   private select(id: string): void {
-    this.selected = id;
-    this.draw();
+    this.navigation.go(id === "" ? { view: "cluster" } : { view: "node", id });
   }
 
   private draw(): void {
     if (!this.latest) return;
     const { status } = this.latest;
     const lines = sorted(status.members).map(({ id }, colour) => ({ id, colour }));
-    if (!lines.some(({ id }) => id === this.selected)) this.selected = "";
     const choices = ["", ...lines.map(({ id }) => id)];
     if (choices.join() !== [...this.choice.options].map((option) => option.value).join()) {
       this.choice.replaceChildren(...choices.map((id) => el("option", { value: id }, id || "all nodes")));
     }
     this.choice.value = this.selected;
     this.drawCluster();
+    if (!this.overview || byId("last-hour", HTMLElement).hidden) return;
+    drawEvents(this.overview.events ?? [], status.node, this.selected);
     const shown = lines.filter(({ id }) => this.selected === "" || id === this.selected);
     this.charts.draw(this.history, this.history.times(status.node), shown);
   }
@@ -93,24 +103,25 @@ class Console {
     if (!this.latest) return;
     const { status, progress } = this.latest;
     const rows = sorted(status.members).map((member): Row => {
-      const report = this.overview?.nodes.find((node) => node.id === member.id)?.report;
+      const { report, error } = this.overview?.nodes.find((node) => node.id === member.id) ?? {};
       const latest = (figure: api.Figure) => this.history.value(member.id, figure, report?.history.time.at(-1) ?? 0);
-      return { ...member, report, latest, before: partitionsBefore(progress, member.id) };
+      return { ...member, report, error, latest, before: partitionsBefore(progress, member.id) };
     });
-    document.title = `${status.node} · Dynamo`;
+    document.title = [this.navigation.title, status.node, "Dynamo"].filter(Boolean).join(" · ");
     fill(byId("identity", HTMLElement), `node ${status.node}, cluster ${status.cluster || "none yet"}`);
     this.ring.draw(ringOf(status, rows, this.selected));
     fill(byId("figures", HTMLElement), drawFigures(status, rows));
-    fill(byId("members", HTMLElement), drawTable(rows));
+    const facts = rows.map((row) => ({ ...row, report: { ...row.report, history: undefined } }));
+    update(byId("members", HTMLElement), facts, () => drawTable(rows));
+    update(byId("member", HTMLElement), [this.selected, facts], () => this.selected !== "" && drawMember(this.selected, rows));
   }
 }
 
-/** Shows the views in place of the form for a user. */
+/** Shows who is signed in, in place of the form for a user. */
 function showUser(): void {
   const name = api.userName();
   byId("sign-in", HTMLFormElement).reset();
   byId("sign-in", HTMLElement).hidden = true;
-  byId("views", HTMLElement).hidden = false;
   byId("sign-out", HTMLElement).hidden = name === undefined;
   fill(byId("sign-out", HTMLElement), `Sign out ${name}`);
 }
@@ -120,8 +131,6 @@ function askForUser(reason: string): void {
   byId("refused", HTMLElement).hidden = api.userName() === undefined;
   fill(byId("refused", HTMLElement), reason);
   api.signOut();
-  for (const id of ["outcome", "content", "copies"]) fill(byId(id, HTMLElement)); // the next user may have other rights
-  byId("views", HTMLElement).hidden = true;
   byId("sign-out", HTMLElement).hidden = true;
   if (byId("sign-in", HTMLElement).hidden) {
     byId("sign-in", HTMLElement).hidden = false;
@@ -139,5 +148,4 @@ byId("sign-out", HTMLElement).addEventListener("click", () => {
   api.signOut();
   location.reload();
 });
-startKeyView();
 void page.refresh();

@@ -1,13 +1,16 @@
-// Shows the cluster at a glance: a ring, the main figures, and a table of the members.
+// Shows the cluster at a glance: a ring, the main figures, and a table of the members, or all about one of them.
 
 import type { ClusterView, Health } from "../shared/cluster.ts";
 import { type Child, colourClass, el, plural } from "../shared/dom.ts";
 import { type Figure, healthOf, type Member, type Progress, type Report, type Status } from "./api.ts";
 import { short, size } from "./format.ts";
+import { addressOf } from "./route.ts";
 
 /** A member with all that is known about it. */
 export interface Row extends Member {
   report: Report | undefined;
+  /** Why there is no report. */
+  error: string | undefined;
   /** Its partitions before the layout change that is under way. */
   before: number | undefined;
   latest: (figure: Figure) => number | null;
@@ -70,7 +73,11 @@ export function drawFigures({ layout }: Status, rows: Row[]): HTMLElement[] {
     "hints that wait": total(rows.flatMap((row) => row.report?.hints.records ?? [])),
     partitions: layout.partitions.toLocaleString("en"),
     "N / R / W": `${layout.replicas} / ${layout.r ?? "–"} / ${layout.w ?? "–"}`,
-  }).map(([name, value]) => el("div", {}, el("dt", {}, name), el("dd", {}, value)));
+  }).map(([name, value]) => drawFact(name, value));
+}
+
+function drawFact(name: string, value: Child): HTMLElement {
+  return el("div", {}, el("dt", {}, name), el("dd", {}, value));
 }
 
 interface Column {
@@ -81,7 +88,7 @@ interface Column {
 }
 
 const columns: Column[] = [
-  { heading: "Node", cell: (row, i) => el("b", { class: `swatch ${colourClass(i)}` }, row.id) },
+  { heading: "Node", cell: (row, i) => el("b", { class: `swatch ${colourClass(i)}` }, drawLink(row.id)) },
   { heading: "Status", cell: drawStatus },
   { heading: "Address", cell: (row) => el("span", { class: "muted" }, row.address) },
   { heading: "Zone", cell: (row) => placeOf(row), needed: (row) => placeOf(row) !== "" },
@@ -93,6 +100,7 @@ const columns: Column[] = [
   },
   { heading: "Disk", cell: drawDisk, needed: (row) => row.report?.room !== undefined },
   { heading: "Clock", cell: drawClock },
+  { heading: "Release", cell: drawRelease },
 ];
 
 export function drawTable(rows: Row[]): HTMLElement {
@@ -101,6 +109,34 @@ export function drawTable(rows: Row[]): HTMLElement {
   const cells = (row: Row, i: number) => shown.map(({ cell }) => el("td", {}, cell(row, i)));
   const body = rows.map((row, i) => el("tr", { "data-node": row.id }, cells(row, i)));
   return el("table", {}, el("thead", {}, el("tr", {}, headings)), el("tbody", {}, body));
+}
+
+/** Draws what the table says about one member. */
+export function drawMember(id: string, rows: Row[]): Child {
+  const index = rows.findIndex((row) => row.id === id);
+  const row = rows[index];
+  if (!row) return el("p", { class: "note warn" }, `${id} is no member of this cluster.`);
+  const facts = columns.slice(1).filter(({ needed }) => !needed || needed(row));
+  return [
+    el("h2", { class: `swatch ${colourClass(index)}` }, `Node ${id}`),
+    row.error !== undefined && el("p", { class: "note warn" }, `There is no report: ${row.error}.`),
+    el(
+      "dl",
+      { class: "facts" },
+      facts.map(({ heading, cell }) => drawFact(heading, cell(row, index))),
+    ),
+  ];
+}
+
+function drawLink(id: string): HTMLElement {
+  return el("a", { id: `member-${id}`, href: addressOf({ view: "node", id }) }, id);
+}
+
+function drawRelease({ report }: Row): Child {
+  if (!report) return "–";
+  const { release } = report;
+  if (release === undefined) return el("span", { class: "muted", title: "Its release is too old to say its name." }, "older");
+  return el("span", { class: "release", title: release }, release);
 }
 
 function drawStatus(row: Row): Child {

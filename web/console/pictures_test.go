@@ -29,7 +29,7 @@ func TestPictures(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("make web-pictures runs it")
 	}
-	p := browser.Open(t, "about:blank", browser.Options{Height: 700}) // first, because its start would slow the nodes down
+	p := browser.Open(t, "about:blank", browser.Options{Height: 540}) // first, because its start would slow the nodes down
 	c := startCluster(t, 5, func(i int, c *dynamo.Config) {
 		c.Partitions, c.Zone, c.MaxMemoryBytes = 256, "rack-"+string("aabbcc"[i]), 8<<30
 		c.GossipInterval, c.AntiEntropyInterval = 500*time.Millisecond, 10*time.Minute
@@ -48,9 +48,10 @@ func TestPictures(t *testing.T) {
 
 	p.Navigate(c.url())
 	p.WaitText("#notes", "Nothing needs attention")
+	p.Screenshot(filepath.Join(*pictures, "console-healthy.png"))
 	showKey(p, "cart/17", "2 siblings")
 	p.Eval(`document.activeElement.blur()`, nil)
-	p.Screenshot(filepath.Join(*pictures, "console-healthy.png"))
+	p.Screenshot(filepath.Join(*pictures, "console-key.png"))
 
 	c.add()
 	p.Navigate(c.url())
@@ -64,7 +65,7 @@ func TestPictures(t *testing.T) {
 	p.WaitText("#notes", "n4 is dead")
 	p.Screenshot(filepath.Join(*pictures, "console-dead-node.png"))
 	p.Run(chromedp.EmulateViewport(390, 800))
-	showKey(p, "cart/17", "2 siblings")
+	list(p, "user/123", "in all")
 	p.Screenshot(filepath.Join(*pictures, "console-phone.png"))
 }
 

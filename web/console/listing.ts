@@ -1,0 +1,66 @@
+// Reads the keys with a prefix: the ordinary ones, and then the guarded ones of each database.
+
+import { getJSON } from "./api.ts";
+import { type Bytes, encode, fromBase64, percentEncode } from "./format.ts";
+import { hasGuardedKeys } from "./guarded.ts";
+import { databases, type Scope } from "./route.ts";
+
+export interface Listed {
+  key: Bytes;
+  /** 0 for an ordinary key. */
+  database: number;
+}
+
+/** GET /v1/keys and GET /v1/guarded */
+interface Page {
+  keys: { key?: string; key_base64?: string }[];
+  cursor?: string;
+}
+
+/** A node answers within 30 s. It needs that long only for a user whose prefix is rare in a large partition. */
+const pageTimeoutMs = 35_000;
+
+export class Listing {
+  /** In the order in which they were found. */
+  readonly keys: Listed[] = [];
+  /** The databases that are not read to their end; the cursor belongs to the first one. */
+  private left: number[];
+  private cursor = "";
+
+  constructor(
+    readonly prefix: Bytes,
+    readonly scope: Scope,
+  ) {
+    this.left = { all: [0, ...databases], ordinary: [0], guarded: [...databases] }[scope] ?? [Number(scope)];
+  }
+
+  /** The database that is being read, and the share of it that is done; undefined at the end. */
+  get place(): { database: number; share: number } | undefined {
+    const [database] = this.left;
+    return database === undefined ? undefined : { database, share: shareBefore(this.cursor) };
+  }
+
+  /** Reads up to so many further keys. It may find none although there are more. After an error it can be called again. */
+  async readMore(limit: number, stop: AbortSignal): Promise<void> {
+    const [database = 0] = this.left;
+    if (database !== 0 && !(await hasGuardedKeys(stop))) {
+      this.left = [];
+      return;
+    }
+    const path = database === 0 ? "v1/keys?" : `v1/guarded?db=${database}&`;
+    const query = `prefix=${percentEncode(this.prefix)}&limit=${limit}${this.cursor && `&cursor=${this.cursor}`}`;
+    const page = await getJSON<Page>(path + query, AbortSignal.any([stop, AbortSignal.timeout(pageTimeoutMs)]));
+    stop.throwIfAborted();
+    for (const { key = "", key_base64 } of page.keys) {
+      this.keys.push({ key: key_base64 ? fromBase64(key_base64) : encode(key), database });
+    }
+    this.cursor = page.cursor ?? "";
+    if (!this.cursor) this.left.shift();
+  }
+}
+
+/** Returns the share of the ring before a cursor. Its position follows the first byte; see internal/server/rules/cursor.go. */
+function shareBefore(cursor: string): number {
+  const [, high = 0, low = 0] = fromBase64(cursor.slice(0, 4).replaceAll("-", "+").replaceAll("_", "/"));
+  return (high * 256 + low) / 65_536;
+}

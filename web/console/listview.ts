@@ -1,0 +1,134 @@
+// Shows the keys with a prefix, page by page. A list reads the whole cluster, so only a click starts it.
+
+import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
+import { update } from "../shared/render.ts";
+import { messageOf } from "./api.ts";
+import { type Bytes, nameOf } from "./format.ts";
+import { type Listed, Listing } from "./listing.ts";
+import { addressOf, type Scope, scopes } from "./route.ts";
+
+const pageKeys = 100;
+
+export class ListView {
+  private readonly choice = byId("scope", HTMLSelectElement);
+  /** The latest list. It stays while the user looks at a key, so that the way back costs nothing. */
+  private listing = new Listing(new Uint8Array(), "all");
+  private started = false;
+  /** From 0. */
+  private page = 0;
+  /** Stops the reading; undefined if there is none. */
+  private running: AbortController | undefined;
+  private problem = "";
+
+  /** ask is called when the user wants another list. */
+  constructor(ask: (prefix: Bytes, scope: Scope) => void) {
+    this.choice.append(...scopes.map(([value, name]) => el("option", { value }, name)));
+    this.choice.addEventListener("change", () => ask(this.listing.prefix, this.choice.value));
+    byId("list-run", HTMLElement).addEventListener("click", () => (this.running ? this.stop() : void this.read()));
+    byId("previous", HTMLElement).addEventListener("click", () => this.turnTo(this.page - 1));
+    byId("next", HTMLElement).addEventListener("click", () => this.turnTo(this.page + 1));
+  }
+
+  /** Shows a list. It reads it anew if the user has asked for that, and otherwise reads nothing. */
+  show(prefix: Bytes, scope: Scope, asked: boolean): void {
+    if (asked || scope !== this.listing.scope || prefix.join() !== this.listing.prefix.join()) this.reset(prefix, scope);
+    this.choice.value = scope;
+    fill(byId("list-title", HTMLElement), prefix.length > 0 ? ["Keys that begin with ", el("code", {}, nameOf(prefix))] : "Keys");
+    if (asked) void this.read();
+    else this.draw();
+  }
+
+  /** Forgets all keys, and prepares another list. */
+  reset(prefix: Bytes = new Uint8Array(), scope: Scope = "all"): void {
+    this.running?.abort();
+    this.running = undefined;
+    this.listing = new Listing(prefix, scope);
+    this.started = false;
+    this.page = 0;
+    this.problem = "";
+    this.draw();
+  }
+
+  stop(): void {
+    this.running?.abort();
+    this.running = undefined;
+    this.draw();
+  }
+
+  private turnTo(page: number): void {
+    this.stop();
+    this.page = page;
+    if (this.lacksKeys()) void this.read();
+    else this.draw();
+  }
+
+  /** Reports whether the page can get more keys, or it is not known yet whether another one follows. */
+  private lacksKeys(): boolean {
+    return this.listing.place !== undefined && !this.hasNextPage();
+  }
+
+  private hasNextPage(): boolean {
+    return this.listing.keys.length > (this.page + 1) * pageKeys;
+  }
+
+  /** Reads until the page is full, the list ends, or the user stops it. */
+  private async read(): Promise<void> {
+    this.running = new AbortController();
+    const { signal } = this.running;
+    this.started = true;
+    this.problem = "";
+    try {
+      while (!signal.aborted && this.lacksKeys()) {
+        this.draw();
+        await this.listing.readMore(pageKeys + 1, signal);
+      }
+    } catch (error) {
+      if (!signal.aborted) this.problem = messageOf(error);
+    }
+    if (!signal.aborted) this.stop();
+  }
+
+  private draw(): void {
+    const { keys, place } = this.listing;
+    const first = this.page * pageKeys;
+    const shown = keys.slice(first, first + pageKeys);
+    const run = byId("list-run", HTMLElement);
+    run.hidden = !this.lacksKeys();
+    run.classList.toggle("primary", !this.running);
+    fill(run, this.running ? "Stop" : this.started ? "Continue" : "List them");
+    fill(byId("list-state", HTMLElement), this.describe());
+    byId("list-progress", HTMLElement).hidden = !this.running;
+    byId("list-progress", HTMLProgressElement).value = place?.share ?? 1;
+    fill(byId("list-problem", HTMLElement), this.problem);
+    byId("list-problem", HTMLElement).hidden = !this.problem;
+    update(byId("keys", HTMLElement), shown, () => drawKeys(shown));
+    byId("pages", HTMLElement).hidden = byId("order", HTMLElement).hidden = keys.length <= pageKeys;
+    byId("previous", HTMLButtonElement).disabled = this.page === 0;
+    byId("next", HTMLButtonElement).disabled = !this.hasNextPage();
+    fill(byId("range", HTMLElement), `${(first + 1).toLocaleString("en")} to ${(first + shown.length).toLocaleString("en")}`);
+  }
+
+  private describe(): string {
+    const { keys, place } = this.listing;
+    if (!this.started) return "A list reads all keys of the cluster, also those without the prefix.";
+    if (!place) return keys.length > 0 ? `${plural(keys.length, "key")} in all` : "There is no such key.";
+    const source = place.database === 0 ? "the ordinary keys" : `the guarded keys in database ${place.database}`;
+    return `${plural(keys.length, "key")} so far, in ${Math.floor(100 * place.share)} % of ${source}`;
+  }
+}
+
+/** Draws links to keys. Nodes list them in the order of their hashes, so only a page can be sorted. */
+function drawKeys(keys: Listed[]): Child {
+  const { compare } = new Intl.Collator("en", { numeric: true });
+  return keys
+    .map((listed) => ({ ...listed, name: nameOf(listed.key) }))
+    .sort((a, b) => compare(a.name, b.name) || a.database - b.database)
+    .map(({ key, name, database }) =>
+      el(
+        "li",
+        {},
+        el("a", { href: addressOf({ view: "key", key }), title: name }, name),
+        database !== 0 && el("span", { class: "pill" }, `guarded, db ${database}`),
+      ),
+    );
+}

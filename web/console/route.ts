@@ -1,0 +1,54 @@
+// The addresses of the views. They are fragments, so they work below any prefix of a proxy, and no key reaches its log.
+
+import { type Bytes, encode, percentEncode } from "./format.ts";
+
+/** The keys of a list: "all", "ordinary", "guarded", or the number of a database of guarded keys. */
+export type Scope = string;
+
+export type Route =
+  | { view: "cluster" }
+  | { view: "node"; id: string }
+  | { view: "key"; key: Bytes }
+  | { view: "list"; prefix: Bytes; scope: Scope }
+  | { view: "unknown" };
+
+/** The numbers of the databases of guarded keys. */
+export const databases = Array.from({ length: 15 }, (_, i) => i + 1);
+
+export const scopes: [Scope, string][] = [
+  ["all", "all keys"],
+  ["ordinary", "ordinary keys"],
+  ["guarded", "guarded keys"],
+  ...databases.map((n): [Scope, string] => [String(n), `guarded keys, database ${n}`]),
+];
+
+export function addressOf(route: Route): string {
+  const readable = (bytes: Bytes) => percentEncode(bytes).replace(/%2F|%3A/g, decodeURIComponent);
+  switch (route.view) {
+    case "node":
+      return `#node=${readable(encode(route.id))}`;
+    case "key":
+      return `#key=${readable(route.key)}`;
+    case "list":
+      return `#list=${readable(route.prefix)}${route.scope === "all" ? "" : `&in=${route.scope}`}`;
+    default:
+      return "#";
+  }
+}
+
+/** Returns the route of a fragment, with its "#". */
+export function routeOf(fragment: string): Route {
+  if (fragment.length <= 1) return { view: "cluster" };
+  const [, name, value = ""] = /^#(\w+)=(.*)$/.exec(fragment) ?? [];
+  if (name === "node" && value) return { view: "node", id: new TextDecoder().decode(percentDecode(value)) };
+  if (name === "key" && value) return { view: "key", key: percentDecode(value) };
+  const [prefix = "", scope = "all"] = value.split("&in=");
+  if (name === "list" && scopes.some(([known]) => known === scope)) return { view: "list", prefix: percentDecode(prefix), scope };
+  return { view: "unknown" };
+}
+
+/** Unlike decodeURIComponent, it accepts bytes that are not UTF-8, and a % that somebody has typed as it is. */
+function percentDecode(text: string): Bytes {
+  const parts = text.split(/%([0-9a-f]{2})/i);
+  return Uint8Array.from(parts.flatMap((part, i) => (i % 2 === 1 ? Number.parseInt(part, 16) : [...encode(part)])));
+}
