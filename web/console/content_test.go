@@ -92,7 +92,7 @@ func (c *cluster) redis(command, want string) {
 	c.t.Helper()
 	conn, err := new(net.Dialer).DialContext(c.t.Context(), "tcp", c.nodes[0].Addr())
 	must(c.t, err)
-	defer conn.Close()
+	defer func() { must(c.t, conn.Close()) }()
 	words := strings.Fields(command)
 	request := fmt.Sprintf("*%d\r\n", len(words))
 	for _, word := range words {

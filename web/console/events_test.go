@@ -25,7 +25,7 @@ func (c *cluster) awaitEvent(text string) {
 		must(c.t, err)
 		response, err := http.DefaultClient.Do(request)
 		must(c.t, err)
-		defer response.Body.Close()
+		defer func() { must(c.t, response.Body.Close()) }()
 		var o overview.Overview
 		must(c.t, json.NewDecoder(response.Body).Decode(&o))
 		if !slices.ContainsFunc(o.Events, func(e nodestatus.Event) bool { return strings.Contains(e.Text, text) }) {

@@ -1,6 +1,6 @@
 // The addresses of the views. They are fragments, so they work below any prefix of a proxy, and no key reaches its log.
 
-import { type Bytes, encode, percentEncode } from "./format.ts";
+import { type Bytes, encode, nameOf, percentEncode } from "./format.ts";
 
 /** The keys of a list: "all", "ordinary", "guarded", or the number of a database of guarded keys. */
 export type Scope = string;
@@ -40,7 +40,7 @@ export function addressOf(route: Route): string {
 export function routeOf(fragment: string): Route {
   if (fragment.length <= 1) return { view: "cluster" };
   const [, name, value = ""] = /^#(\w+)=(.*)$/.exec(fragment) ?? [];
-  if (name === "node" && value) return { view: "node", id: new TextDecoder().decode(percentDecode(value)) };
+  if (name === "node" && value) return { view: "node", id: nameOf(percentDecode(value)) };
   if (name === "key" && value) return { view: "key", key: percentDecode(value) };
   const [prefix = "", scope = "all"] = value.split("&in=");
   if (name === "list" && scopes.some(([known]) => known === scope)) return { view: "list", prefix: percentDecode(prefix), scope };

@@ -54,8 +54,8 @@ func TestPictures(t *testing.T) {
 	save(p, "tour")
 	p.press("#tab-challenges")
 	p.press("#solve")
-	p.press("#finish")
-	p.WaitText("#verdict", "is lost")
+	p.waitEnd()
+	p.WaitText("#verdict", "tea is lost")
 	save(p, "lost")
 
 	p = visit(t, "", browser.Options{Width: 390, Height: 844, Dark: true})
