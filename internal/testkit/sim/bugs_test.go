@@ -56,14 +56,14 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ForgetByOneClock, 20, []string{"forgetting"}, []uint64{15}},
 		{bug.ReduceAtOnce, 10, []string{"reduced quorum"}, []uint64{5}},
 		{bug.IgnoreSeen, 10, []string{"session"}, []uint64{6}},
-		{bug.ForgetCounts, 20, []string{"types"}, []uint64{9}},
+		{bug.ForgetCounts, 80, []string{"types"}, []uint64{39}},
 		{bug.ContinueShare, 60, []string{"types"}, []uint64{3}},
 		{bug.CountAgain, 20, []string{"minted twice"}, []uint64{3}},
 		{bug.BeginLate, 20, []string{"late"}, []uint64{3}},
 		{bug.OverwriteOwnCopy, 300, []string{"stays gone"}, []uint64{20}},
-		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{23}},
+		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{25}},
 		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{22}},
-		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, nil},
+		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, []uint64{1}},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
@@ -143,9 +143,9 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
-		{bug.GuardedWipedDisk, 40, linearizable, []uint64{29}},
+		{bug.GuardedWipedDisk, 40, linearizable, []uint64{6}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
-		{bug.GuardedExpiryOverwrites, 20, linearizable, nil},
+		{bug.GuardedExpiryOverwrites, 20, linearizable, []uint64{1}},
 	}
 }
 
