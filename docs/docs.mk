@@ -1,5 +1,5 @@
 .PHONY: docs
-docs: ## generate the manual's tables of settings, commands, metrics, errors and JSON fields
+docs: ## generate the manual's tables of settings, commands, metrics, errors and JSON fields, and the OpenAPI description
 	@$(GO) test -vet=off ./cmd/dynamo ./cmd/dynamo/internal/sizing ./test/manual -run '^TestDocumented' -update
 
 .PHONY: words

@@ -19,33 +19,59 @@ import (
 func TestDocumentedErrors(t *testing.T) {
 	table := generated.NewTable("code", "HTTP", "gRPC", "Go", "cause, and what to do")
 	sources := codeSources(t)
-	for code := contract.Code(1); code.String() != contract.Code(0).String(); code++ {
+	for _, code := range errorCodes() {
 		info, source := code.Info(), sources[code.String()]
-		status, goError := strconv.Itoa(info.HTTPStatus), generated.Code(source.goError)
+		status, goError := strconv.Itoa(httpStatus(code)), generated.Code(source.goError)
 		grpc := strings.ToUpper(regexp.MustCompile(`\B[A-Z]`).ReplaceAllString(codes.Code(info.GRPCStatus).String(), "_$0"))
 		switch code {
-		case contract.CodeOK:
-			continue
 		case contract.CodeNotFound: // gRPC answers with no values
 			grpc = ""
-		case contract.CodeRefused: // its Info is that of Join; gRPC cannot change the cluster
-			status, grpc, goError = strconv.Itoa(http.StatusConflict), "", "`ErrChangeRefused`, "+goError
+		case contract.CodeRefused: // gRPC cannot change the cluster
+			grpc, goError = "", "`ErrChangeRefused`, "+goError
 		default:
 		}
 		if info.RetryAfter {
 			status += " with `Retry-After`"
 		}
-		_, cause, ok := strings.Cut(source.comment, " means that ")
-		if !ok {
-			t.Fatalf(`the code %s needs a comment of the form "CodeName means that ..."`, code)
-		}
-		table.Add(generated.Code(info.Name), status, generated.Code(grpc), goError, generated.Text(strings.ToUpper(cause[:1])+cause[1:]))
+		table.Add(generated.Code(info.Name), status, generated.Code(grpc), goError, source.cause(t))
 	}
 	generated.Part(t, root+"/docs/errors.md", "errors", table.String(), *update)
 }
 
+// errorCodes returns all codes except that of success.
+func errorCodes() (all []contract.Code) {
+	for code := contract.CodeOK + 1; code.String() != contract.Code(0).String(); code++ {
+		all = append(all, code)
+	}
+	return all
+}
+
+// httpStatus returns the status of an answer with a code.
+func httpStatus(code contract.Code) int {
+	if code == contract.CodeRefused { // its Info is that of Join
+		return http.StatusConflict
+	}
+	return code.Info().HTTPStatus
+}
+
 // codeSource is what only the source of package contract says about a code.
 type codeSource struct{ comment, goError string }
+
+// cause returns what the code means, in Markdown.
+func (s codeSource) cause(t *testing.T) string {
+	t.Helper()
+	_, cause, ok := strings.Cut(s.comment, " means that ")
+	if !ok {
+		t.Fatalf(`the code of %s needs a comment of the form "CodeName means that ..."`, s.goError)
+	}
+	return generated.Text(capital(cause))
+}
+
+// capital returns a text with a capital first letter.
+func capital(text string) string {
+	first := min(1, len(text))
+	return strings.ToUpper(text[:first]) + text[first:]
+}
 
 // codeSources reads the constants of the codes and the table of their CodeInfo. The keys of the result are the
 // names of the codes in the APIs.

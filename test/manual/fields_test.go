@@ -3,6 +3,7 @@ package manual
 import (
 	"cmp"
 	"go/ast"
+	"go/token"
 	"go/types"
 	"path"
 	"reflect"
@@ -16,10 +17,7 @@ import (
 
 // docs/fields.md has the JSON fields of the answers for operators, with their comments.
 func TestDocumentedFields(t *testing.T) {
-	all := map[string]structSource{}
-	for _, folder := range []string{"internal/model/nodestatus", "internal/server/httpapi", "internal/server/explain"} {
-		addStructs(all, path.Base(folder), declarations(t, folder+"/*.go"))
-	}
+	all := jsonStructs(t)
 	for part, name := range map[string]string{
 		"health": "httpapi.healthJSON", "status": "nodestatus.Status", "change": "nodestatus.Change", "layout": "nodestatus.Progress",
 		"explain": "httpapi.explainJSON", "explain-guarded": "httpapi.explainGuardedJSON",
@@ -39,16 +37,27 @@ type structSource struct {
 	fields  []*ast.Field
 }
 
+// jsonStructs returns the struct types of the packages that have the bodies of the HTTP API.
+func jsonStructs(t *testing.T) map[string]structSource {
+	t.Helper()
+	all := map[string]structSource{}
+	for _, folder := range []string{"model/nodestatus", "ops/backup", "server/explain", "server/history", "server/httpapi", "server/overview"} {
+		addStructs(all, path.Base(folder), declarations(t, "internal/"+folder+"/*.go"))
+	}
+	return all
+}
+
 // addStructs adds the struct types among the declarations of a package, by their qualified names.
 func addStructs(structs map[string]structSource, pkg string, declarations []ast.Decl) {
 	for _, declaration := range declarations {
 		d, ok := declaration.(*ast.GenDecl)
-		if !ok || len(d.Specs) != 1 {
+		if !ok || d.Tok != token.TYPE {
 			continue
 		}
-		if spec, ok := d.Specs[0].(*ast.TypeSpec); ok {
+		for _, spec := range d.Specs {
+			spec := spec.(*ast.TypeSpec)
 			if s, ok := spec.Type.(*ast.StructType); ok {
-				structs[pkg+"."+spec.Name.Name] = structSource{oneLine(d.Doc), s.Fields.List}
+				structs[pkg+"."+spec.Name.Name] = structSource{oneLine(cmp.Or(spec.Doc, d.Doc)), s.Fields.List}
 			}
 		}
 	}

@@ -85,6 +85,9 @@ var needs = func() map[string]Need {
 		"GET /live":   open,
 		"GET /health": open,
 
+		// The description is the same for all clusters.
+		"GET /v1/openapi.json": open,
+
 		// Other nodes prove themselves with their certificates.
 		"GET /rpc/":  open,
 		"POST /rpc/": open,

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/server/openapi"
 )
 
 const (
@@ -41,6 +42,7 @@ func (s *Server) newRoutes() map[string]route {
 		keysPath:           read(s.keys),
 		statusPath:         read(s.status),
 		layoutPath:         read(s.layout),
+		openapi.Path:       read(s.describe),
 		backup.Path:        {{http.MethodGet, s.backup}, {http.MethodPost, s.backup}},
 		backup.RestorePath: {{http.MethodPost, s.restore}},
 	}

@@ -1,0 +1,817 @@
+# The source of openapi.json, which `make docs` writes. It is OpenAPI 3.1, with these short forms:
+#
+#   parameters: [r, w]   refers to components.parameters. A list in this list is flattened.
+#   headers: [ETag]      refers to components.headers, likewise.
+#   404: NotFound        refers to components.responses.
+#   json: Status         is a body in JSON with this schema.
+#   codes: 404           is an error, whose description lists the codes that have this status.
+#   go: pkg.Type         is a schema with the fields and comments of a Go struct. Further keywords are merged into it.
+#                        The structs in its fields get schemas too; they need an entry only for another name.
+#                        With additionalProperties: false it is a request, whose optional fields may be null.
+#   head: false          says that the path of a GET has no HEAD. Otherwise that is added.
+#
+# All paths get the parameter Dynamo-Request-Id, all answers that header, and paths that end in {key} the parameter key.
+
+shared: # only for the aliases below
+  - &read [r, quorum, repair, timeout, Dynamo-Seen, traceparent]
+  - &write [r, w, quorum, timeout, Idempotency-Key, traceparent]
+  - &replace [overwrite, Dynamo-Context]
+  - &lifetime [ttl, expires]
+  - &page [prefix, limit, cursor, values]
+  - &guarded [db, timeout, If-Match, If-None-Match, traceparent]
+  - &result [Dynamo-Context, Dynamo-Acknowledged, Dynamo-Required, Dynamo-Quorum]
+  - &bytes {application/octet-stream: {schema: {type: string, format: binary}}}
+  - &nodeId {type: string, pattern: '^[-._0-9A-Za-z]{1,64}$', examples: [n4]}
+  - &errors {400: BadRequest, 401: Unauthenticated, 403: Forbidden, 503: Unavailable}
+  - &clusterErrors {<<: *errors, 500: Unexpected, 501: Unsupported, 504: Timeout}
+  - &readErrors {<<: *clusterErrors, 404: NotFound, 409: Conflict}
+  - &writeErrors {<<: *clusterErrors, 409: Conflict, 413: TooLarge, 507: StorageFull}
+  - &changeErrors {<<: *clusterErrors, 409: Conflict}
+  - &deleted {<<: *writeErrors, 204: {description: 'The key is deleted, or did not exist.', headers: *result}}
+  - &deleteTyped
+    description: Deletes a key of any type. Without a context, it deletes all that the replicas store.
+    parameters: [*replace, *write]
+    responses: *deleted
+  - &changed
+    <<: *changeErrors
+    200: {description: More than half of the nodes have agreed. The data moves from now on., json: ClusterChange}
+
+openapi: 3.1.0
+info:
+  title: Dynamo
+  version: '1'
+  summary: A replicated key-value store without a leader.
+  description: |
+    Any node takes any request. Later releases add operations, JSON fields and error codes, so ignore those that you do not know.
+
+    - A node refuses a query parameter that it does not know, or that is repeated.
+    - It ignores the `Content-Type` of a request, and does not store that of a value.
+    - In JSON, bytes that are not UTF-8 are in base64, in a field whose name ends in `_base64`.
+    - An error has a `code`, and that of a write also an `outcome`. After `unknown` the write may still take effect:
+      read the key, or repeat the write with the same `Idempotency-Key`.
+    - An unknown path gets 404 with the code `no_such_path`, and a wrong method 405 with `method_not_allowed`.
+externalDocs:
+  description: The manual
+  url: https://github.com/dynamo-kv/dynamo/blob/main/docs/http-api.md
+security: [{basic: []}, {bearer: []}, {certificate: []}, {}] # the last one is for nodes without users
+tags:
+  - name: values
+    description: Keys whose values are bytes. Concurrent writes all stay, as siblings, until a write replaces them.
+  - name: counters
+    description: Integers of 64 bits. Concurrent additions all count.
+  - name: sets
+    description: Sets of strings. A member that is added and removed at the same time stays.
+  - name: maps
+    description: Maps of strings, in which each field merges by itself.
+  - name: ttl
+    description: When a key of any type expires. With `db` the key is a guarded one, and the only other parameter is `timeout`.
+  - name: guarded
+    description: Keys for which only one conditional write wins. A majority of the owners decides each request.
+  - name: monitoring
+    description: What a node knows of itself, of the cluster and of a key.
+  - name: cluster
+    description: Changes of the cluster. They need the right `admin` for all keys, and can be repeated.
+  - name: backups
+    description: The requests of `dynamo backup` and `dynamo restore`. Their bodies are the blocks of a backup file.
+  - name: console
+    description: What the console asks beside the status. These paths exist unless the console is off.
+  - name: head
+    description: Reads that return only the status and the headers.
+
+paths:
+  /v1/kv/{key}:
+    get:
+      operationId: getValue
+      tags: [values]
+      summary: Read a value
+      description: >
+        Returns the value, or all siblings if writes were concurrent. To lose no change of another client, merge the siblings, and
+        write the result with the context of this read.
+      parameters: [latest, *read]
+      responses:
+        <<: *readErrors
+        200: {description: The value., headers: [*result, Dynamo-Timestamp, Dynamo-Expires], content: *bytes}
+        300: {description: The key has several values., headers: *result, json: Siblings}
+    put:
+      operationId: putValue
+      tags: [values]
+      summary: Write a value
+      description: >
+        Replaces what `Dynamo-Context` covers, or with `overwrite` all stored values. With neither it adds a sibling, of which a
+        key can have 100. Without `ttl` or `expires` the value never expires.
+      parameters: [*replace, *lifetime, *write]
+      requestBody: {description: 'The value, which may be empty. By default it can have 1 MiB.', content: *bytes}
+      responses:
+        <<: *writeErrors
+        204: {description: The value is stored., headers: *result}
+    delete:
+      operationId: deleteValue
+      tags: [values]
+      summary: Delete a key
+      description: Needs `Dynamo-Context`, which deletes what you have read, or `overwrite`, which deletes all stored values.
+      parameters: [*replace, *write]
+      responses: *deleted
+
+  /v1/keys:
+    get:
+      operationId: listKeys
+      tags: [values]
+      summary: List keys
+      description: >
+        Returns a page of the values, counters, sets and maps, in no order. Repeat the request with the `cursor` of each page until
+        one has none, even if a page is empty. Nodes read all keys to find a prefix, so the default `timeout` is `30s`.
+      parameters: [*page, latest, r, quorum, timeout]
+      responses: &keys
+        <<: *clusterErrors
+        200: {description: A page of keys., json: KeyPage}
+
+  /v1/batch:
+    post:
+      operationId: runBatch
+      tags: [values]
+      summary: Get, put and delete many values
+      description: >
+        Each request has its own result, and needs the rights of the single request. A batch is not a transaction. Requests for the
+        same key run in order, and others at the same time. The parameters apply to each request. Requests that have not begun
+        after 30 s fail with `timeout`, and gets that would take the values of the answer above 16 MiB with `too_large`.
+      parameters: [r, w, quorum, repair, timeout, traceparent]
+      requestBody: {description: At most 16 MiB., required: true, json: Batch}
+      responses:
+        <<: *errors
+        200: {description: 'The results, also if requests have failed.', json: BatchResults}
+        413: TooLarge
+
+  /v1/counters/{key}:
+    get:
+      operationId: getCounter
+      tags: [counters]
+      summary: Read a counter
+      parameters: [*read]
+      responses:
+        <<: *readErrors
+        200: {description: The number., headers: [*result, Dynamo-Expires], json: Counter}
+    post:
+      operationId: addToCounter
+      tags: [counters]
+      summary: Add to a counter
+      description: >
+        Creates the counter if it does not exist. Two clients can get the same number, so do not use it for IDs. After the outcome
+        `unknown`, repeat the request only with the same `Idempotency-Key`.
+      parameters: [*lifetime, *write]
+      requestBody: {description: 'Without a body, 1 is added.', json: CounterChange}
+      responses:
+        <<: *writeErrors
+        200: {description: The new number., headers: *result, json: Counter}
+    delete: {operationId: deleteCounter, tags: [counters], summary: Delete a counter, <<: *deleteTyped}
+
+  /v1/sets/{key}:
+    get:
+      operationId: getSet
+      tags: [sets]
+      summary: Read a set
+      description: A set without members does not exist.
+      parameters: [*read]
+      responses:
+        <<: *readErrors
+        200: {description: The members., headers: [*result, Dynamo-Expires], json: SetMembers}
+    post:
+      operationId: changeSet
+      tags: [sets]
+      summary: Add and remove members
+      description: Makes 1 to 10,000 changes in one step, at most one for each member. A set can have 10,000 members of 2,048 bytes.
+      parameters: [*lifetime, *write]
+      requestBody: {required: true, json: SetChange}
+      responses: &updated
+        <<: *writeErrors
+        200: {description: The changes are stored., headers: *result, json: ChangeResult}
+    delete: {operationId: deleteSet, tags: [sets], summary: Delete a set, <<: *deleteTyped}
+
+  /v1/maps/{key}:
+    get:
+      operationId: getMap
+      tags: [maps]
+      summary: Read a map
+      description: A map without fields does not exist.
+      parameters: [*read]
+      responses:
+        <<: *readErrors
+        200: {description: The fields., headers: [*result, Dynamo-Expires], json: MapFields}
+    post:
+      operationId: changeMap
+      tags: [maps]
+      summary: Put, add to and remove fields
+      description: >
+        Makes 1 to 10,000 changes in one step, at most one for each field. A map can have 10,000 fields. Of two concurrent puts of
+        a field the later one stays, and all additions count.
+      parameters: [*lifetime, *write]
+      requestBody: {required: true, json: MapChange}
+      responses: *updated
+    delete: {operationId: deleteMap, tags: [maps], summary: Delete a map, <<: *deleteTyped}
+
+  /v1/ttl/{key}:
+    parameters:
+      - {name: db, in: query, description: The database of a guarded key. Without it the key is an ordinary one., schema: &database {type: integer, minimum: 1, maximum: 15}}
+    get:
+      operationId: getTtl
+      tags: [ttl]
+      summary: Read when a key expires
+      description: Of several siblings, the newest one counts.
+      parameters: [*read]
+      responses:
+        <<: *readErrors
+        200: {description: 'The expiry, or an empty object if the key never expires.', headers: *result, json: Expiry}
+    put:
+      operationId: setTtl
+      tags: [ttl]
+      summary: Set when a key expires
+      description: Needs `ttl` or `expires`, and no body. The content stays; a guarded key gets a new version.
+      parameters: [*lifetime, *write]
+      responses: &expirySet
+        <<: *writeErrors
+        204: {description: The expiry is changed., headers: *result}
+        404: NotFound
+    delete:
+      operationId: removeTtl
+      tags: [ttl]
+      summary: Let a key never expire
+      parameters: [*write]
+      responses: *expirySet
+
+  /v1/guarded/{key}:
+    get:
+      operationId: getGuarded
+      tags: [guarded]
+      summary: Read a guarded key
+      description: Returns the latest value, and its version in `ETag`. A set or hash of a Redis client is `wrong_type`.
+      parameters: [*guarded]
+      responses:
+        <<: *readErrors
+        200: {description: The value., headers: [ETag, Dynamo-Expires], content: *bytes}
+        304: {description: The key has a version that `If-None-Match` names., headers: [ETag, Dynamo-Expires]}
+        412: ConditionFailed
+    put:
+      operationId: putGuarded
+      tags: [guarded]
+      summary: Write a guarded key
+      description: >
+        Without a condition the write always succeeds. After the outcome `unknown`, read the key, and do not let a proxy repeat
+        the write.
+      parameters: [*lifetime, *guarded]
+      requestBody: {description: 'The value, of at most 1 MiB.', content: *bytes}
+      responses: &guardedWritten
+        <<: *writeErrors
+        204: {description: 'The write has won, and has this version.', headers: [ETag]}
+        412: ConditionFailed
+    delete:
+      operationId: deleteGuarded
+      tags: [guarded]
+      summary: Delete a guarded key
+      description: The conditions are those of a write.
+      parameters: [*guarded]
+      responses: *guardedWritten
+
+  /v1/guarded:
+    get:
+      operationId: listGuardedKeys
+      tags: [guarded]
+      summary: List guarded keys
+      description: Returns a page of the guarded keys of a database, as `listKeys` does for the others.
+      parameters: [db, *page, timeout]
+      responses: *keys
+
+  /health:
+    get:
+      operationId: getHealth
+      tags: [monitoring]
+      summary: Ask whether the node serves
+      description: For load balancers and readiness probes. It ignores unknown parameters.
+      security: []
+      parameters:
+        - {name: peers, in: query, description: The node must also reach so many other members., schema: {type: integer, minimum: 0, maximum: 1023}}
+        - name: filled
+          in: query
+          description: The node must also have refilled its disk, unless no filled node is alive.
+          schema: {type: boolean}
+      responses:
+        200: {description: 'The node serves, even if it is isolated.', json: Health}
+        400: BadRequest
+        403: Forbidden
+        503: {description: 'The node waits, stops, or lacks what the request asks for.', headers: [Retry-After], json: Health}
+
+  /live:
+    get:
+      operationId: getLiveness
+      tags: [monitoring]
+      summary: Ask whether the process works
+      description: For probes that restart the process. The answer does not depend on other nodes.
+      security: []
+      responses:
+        200: {description: The process works., json: Liveness}
+        403: Forbidden
+        503: {description: The process is stuck., json: Liveness}
+
+  /metrics:
+    get:
+      operationId: getMetrics
+      tags: [monitoring]
+      summary: Read the metrics
+      description: The path exists unless metrics are off. The header `Accept` chooses among the formats of Prometheus.
+      responses:
+        <<: *errors
+        200:
+          description: The metrics of this node.
+          content:
+            text/plain: &text {schema: {type: string}}
+            application/openmetrics-text: *text
+            application/vnd.google.protobuf: {}
+        503: {description: Four other scrapes are running., content: {text/plain: *text}}
+
+  /v1/status:
+    get:
+      operationId: getStatus
+      tags: [monitoring]
+      summary: Read the status
+      description: Returns what the node knows of the cluster and of its own work, and whether clients can read and write.
+      responses:
+        <<: *errors
+        200: {description: The status., json: Status}
+
+  /v1/explain/{key}:
+    get:
+      operationId: explainKey
+      tags: [monitoring]
+      summary: Show where a key is stored
+      description: >
+        Returns what the owners and up to 16 fallbacks store, without values. It needs the right `admin` for the key. A node
+        explains four keys at a time.
+      parameters:
+        - {name: db, in: query, description: Explains the guarded key in this database. It excludes `own`., schema: *database}
+        - own
+        - timeout
+      responses:
+        <<: *clusterErrors
+        200: {description: 'The report; with `own` that of one replica, and with `db` that of a guarded key.', json: Explanation}
+
+  /v1/openapi.json:
+    get:
+      operationId: getDescription
+      tags: [monitoring]
+      summary: Read this description
+      security: []
+      responses:
+        200: {description: The description of the release that the node runs., content: {application/json: {schema: {type: object}}}}
+        403: Forbidden
+        503: Unavailable
+
+  /v1/layout:
+    get:
+      operationId: getLayout
+      tags: [monitoring]
+      summary: Read the progress of a change
+      description: >
+        A change is complete when `waits_for` is empty and `phase` is `stable`, also in all `datacentres`. Disks are filled when
+        no node has a `refill`. Other nodes get `timeout` to answer, by default `1s`.
+      parameters:
+        - name: all
+          in: query
+          description: Asks all owners for their health, which also finds a node that has just started with an empty disk.
+          schema: {type: boolean}
+        - own
+        - timeout
+      responses:
+        <<: *errors
+        200: {description: The layout and its progress., json: LayoutProgress}
+    post:
+      operationId: setReplicas
+      tags: [cluster]
+      summary: Set the number of replicas
+      parameters:
+        - name: replicas
+          in: query
+          required: true
+          description: N, from 1 to 16; or the copies in each datacentre, such as `eu=3,us=3`.
+          schema: {type: string, pattern: '[0-9] *$', examples: ['3']}
+        - {name: r, in: query, description: The new default of R. Datacentres have none., schema: &replicas {type: integer, minimum: 1, maximum: 16}}
+        - {name: w, in: query, description: The new default of W. Datacentres have none., schema: *replicas}
+        - &change [dry_run, changeTimeout]
+      responses: *changed
+
+  /v1/layout/cancel:
+    post:
+      operationId: cancelChange
+      tags: [cluster]
+      summary: Cancel the present change
+      parameters: [*change]
+      responses: *changed
+
+  /v1/layout/accept-loss:
+    post:
+      operationId: acceptLoss
+      tags: [cluster]
+      summary: Let guarded keys go on after too many disks were lost
+      description: Acknowledged writes may be lost, so it needs `force`.
+      parameters: [force, *change]
+      responses: *changed
+
+  /v1/leave:
+    post:
+      operationId: leaveCluster
+      tags: [cluster]
+      summary: Let a node give its data to the others
+      parameters: [node, *change]
+      responses: *changed
+
+  /v1/remove:
+    post:
+      operationId: removeNodes
+      tags: [cluster]
+      summary: Remove lost nodes
+      description: Needs either `node` or `datacentre`.
+      parameters:
+        - {name: node, in: query, description: The IDs of the lost nodes., schema: {type: array, items: *nodeId}}
+        - {name: datacentre, in: query, description: The name of a lost datacentre., schema: {type: string}}
+        - force
+        - *change
+      responses: *changed
+
+  /v1/replace:
+    post:
+      operationId: replaceNode
+      tags: [cluster]
+      summary: Give the partitions of a node to a spare one
+      parameters:
+        - node
+        - {name: with, in: query, required: true, description: The ID of the spare node., schema: *nodeId}
+        - force
+        - *change
+      responses: *changed
+
+  /v1/may-stop:
+    post:
+      operationId: askMayStop
+      tags: [cluster]
+      summary: Ask whether a node may stop
+      description: If it may, no other node may stop until it is back. Otherwise the answer is `refused`.
+      parameters: [node, changeTimeout]
+      responses:
+        <<: *changeErrors
+        200: {description: The node may stop before the time in `until`., json: StopPermit}
+
+  /v1/backup:
+    parameters:
+      - {name: partition, in: query, required: true, description: 'The partition, below `layout.partitions` of the status.', schema: {type: integer, minimum: 0, examples: [7]}}
+      - {name: after, in: query, description: The last key of the previous answer., schema: {type: string}}
+      - {name: after_database, in: query, description: 'The database of that key, if it is guarded.', schema: *database}
+      - {name: skip_guarded, in: query, description: Leaves out guarded keys., allowEmptyValue: true, schema: {type: boolean}}
+      - name: Dynamo-Backup-Format
+        in: header
+        description: >
+          The latest version of the format that the client can store, by default 1. Sets and maps need 2, and guarded keys 3;
+          otherwise the answer is `unsupported`.
+        schema: {type: string, examples: ['3']}
+    get:
+      operationId: backUpPartition
+      tags: [backups]
+      summary: Read the keys of a partition
+      description: The answer may end early; then continue with `after`. It needs the right `read` for all keys.
+      head: false
+      responses: &blocks
+        <<: *clusterErrors
+        200: {description: Blocks of a backup., headers: [Dynamo-Backup-Partial], content: *bytes}
+        413: TooLarge
+    post:
+      operationId: backUpDifferences
+      tags: [backups]
+      summary: Read the keys of a partition that have changed
+      description: Like `backUpPartition`, but returns only what differs from the posted keys.
+      requestBody: {description: A block of keys and their digests., required: true, content: *bytes}
+      responses: *blocks
+
+  /v1/restore:
+    post:
+      operationId: restoreKeys
+      tags: [backups]
+      summary: Write the keys of a block
+      description: It needs the rights `read` and `write` for all keys.
+      parameters:
+        - {name: replace, in: query, description: Also writes keys that have values., allowEmptyValue: true, schema: {type: boolean}}
+        - {name: above, in: query, description: All later versions of guarded keys are higher than this one., schema: {type: integer, format: int64, minimum: 0}}
+        - dry_run
+      requestBody: {description: 'A block of a backup, of at most 34 MiB.', required: true, content: *bytes}
+      responses:
+        <<: *writeErrors
+        200: {description: What became of the keys., json: Restored}
+
+  /v1/overview:
+    get:
+      operationId: getOverview
+      tags: [console]
+      summary: Read the reports of all members
+      description: Asks all members that are not dead. They get `timeout` to answer, by default `2s`.
+      parameters:
+        - {name: last, in: query, description: 'How much history the reports have, at most and by default `1h`.', schema: {$ref: '#/components/schemas/Duration'}}
+        - own
+        - timeout
+      responses:
+        <<: *errors
+        200: {description: A report or an error for each member., json: Overview}
+
+  /v1/rights/{key}:
+    get:
+      operationId: getRights
+      tags: [console]
+      summary: Ask what the client may do with a key
+      responses:
+        <<: *errors
+        200: {description: The rights of the client's user., json: Rights}
+
+components:
+  securitySchemes:
+    basic: {type: http, scheme: basic, description: 'The name and the secret of a user, if the nodes have users.'}
+    bearer: {type: http, scheme: bearer, bearerFormat: 'NAME:SECRET', description: 'The same as one token, with a colon between them.'}
+    certificate: {type: mutualTLS, description: 'Without `Authorization`, the common name of a client certificate names the user.'}
+
+  parameters: # The default of name is the key of the entry.
+    key:
+      in: path
+      required: true
+      description: >
+        The key, of 1 to 2,048 bytes. Percent-encode each byte except letters, digits and `-._~`. A slash may stay as it is. Nodes
+        do not clean `..` and `//`, but many clients do.
+      schema: {type: string, minLength: 1, maxLength: 2048, examples: [cart]}
+    r:
+      in: query
+      description: How many replicas must answer a read, or the read before a write, from 1 to N. The default is the cluster's.
+      schema: *replicas
+    w:
+      in: query
+      description: How many replicas must store the write, from 1 to N. The default is the cluster's.
+      schema: *replicas
+    quorum: {in: query, schema: {$ref: '#/components/schemas/Quorum'}, description: Which nodes count. The default is the node's.}
+    repair: {in: query, schema: {$ref: '#/components/schemas/Repair'}, description: When the read repairs owners. The default is the node's.}
+    timeout: {in: query, schema: {$ref: '#/components/schemas/Duration'}, description: 'The time limit, from `1ms` to `60s`.'}
+    changeTimeout:
+      name: timeout
+      in: query
+      description: >
+        How long the nodes have to agree, from `1ms` to `60s`, by default `10s`. Then the answer is `quorum`. The change may still
+        follow, so repeat the request.
+      schema: {$ref: '#/components/schemas/Duration'}
+    overwrite:
+      in: query
+      description: Replaces all that the replicas store, so that the last write wins. It excludes `Dynamo-Context`. Alone it means `true`.
+      allowEmptyValue: true
+      schema: {type: boolean}
+    latest:
+      in: query
+      description: Returns only the newest of several siblings, with a context that covers all. A list also needs `values`.
+      allowEmptyValue: true
+      schema: {type: boolean}
+    ttl:
+      in: query
+      description: >
+        The time to live, such as `90s`, `12h` or `7d`, of at most 100 years. It excludes `expires`. A change of a counter, set or
+        map sets it for the whole key in the same step, and keeps the expiry without these two.
+      schema: {$ref: '#/components/schemas/Duration'}
+    expires:
+      in: query
+      description: The time of expiry, in RFC 3339 such as `2030-01-31T10:00:00Z`, or in Unix seconds.
+      schema: {type: string, pattern: '^ *[-+]?[0-9][-+:.,0-9TtZz ]*$'}
+    prefix: {in: query, description: Lists only the keys that begin with these bytes., schema: {type: string, examples: [user/]}}
+    limit:
+      in: query
+      description: The most keys of the page. A page never has more than 32,768 keys and 2 MiB.
+      schema: {type: integer, minimum: 1, examples: [100]}
+    cursor: {in: query, description: 'The cursor of the previous page. It is valid for ever, at any node.', schema: {type: string}}
+    values: {in: query, description: Adds the content of each key., allowEmptyValue: true, schema: {type: boolean}}
+    db: {in: query, description: 'The database of guarded keys, by default 1.', schema: *database}
+    own: {in: query, description: Asks no other node., schema: {type: boolean}}
+    node: {in: query, required: true, description: The ID of the node., schema: *nodeId}
+    force:
+      in: query
+      description: Goes on although acknowledged writes may be lost, or although half of the nodes or more are lost.
+      allowEmptyValue: true
+      schema: {type: boolean}
+    dry_run: {in: query, description: 'Changes nothing, and answers as if it had.', allowEmptyValue: true, schema: {type: boolean}}
+    Dynamo-Context:
+      in: header
+      description: The context of an earlier read or write of this key. The write replaces what that covers. An empty one means none.
+      schema: {$ref: '#/components/schemas/Context'}
+    Dynamo-Seen:
+      in: header
+      description: >
+        The context of an earlier read or write of this key. The read returns at least that state, whichever node answers, or
+        fails with `stale`.
+      schema: {$ref: '#/components/schemas/Context'}
+    Idempotency-Key:
+      in: header
+      description: A new name for each write. A write that is repeated with the same name is stored once.
+      schema: {type: string, minLength: 1, maxLength: 255}
+    If-Match:
+      in: header
+      description: >
+        The request succeeds only if the key has one of up to 100 versions, such as `"42"` or `"42", "43"`; with `*`, if it
+        exists. It excludes `If-None-Match`.
+      schema: {type: string, minLength: 1}
+    If-None-Match:
+      in: header
+      description: With `*`, a write succeeds only if the key does not exist. A read gets 304 while the key has one of these versions.
+      schema: {type: string, minLength: 1}
+    Dynamo-Request-Id:
+      in: header
+      description: Names the request in logs. The node makes up an ID unless this has 1 to 64 letters, digits and `._-`.
+      schema: {type: string}
+    traceparent: {in: header, description: 'The trace that the request belongs to, as in W3C Trace Context.', schema: {type: string}}
+
+  headers:
+    Dynamo-Context: {description: 'Covers what the request has read or written, also for a deleted key.', schema: {$ref: '#/components/schemas/Context'}}
+    Dynamo-Acknowledged: {description: How many replicas have answered., schema: {type: integer}}
+    Dynamo-Required: {description: How many replicas had to answer. It is above `Dynamo-Acknowledged` with a reduced quorum., schema: {type: integer}}
+    Dynamo-Quorum:
+      description: How many replicas have answered, how many of them are fallbacks (`hinted` in a write), and how many had to.
+      schema: {type: string, examples: [replicas=2; fallbacks=0; required=2]}
+    Dynamo-Timestamp: {description: When the value was written. It decides nothing., schema: &time {type: string, format: date-time}}
+    Dynamo-Expires: {description: When it expires; absent if it never does., schema: *time}
+    Dynamo-Request-Id: {description: The ID of the request in the logs of the node., schema: {type: string}}
+    Dynamo-Backup-Partial: {description: Present if fewer than R filled owners were read., schema: {type: boolean}}
+    ETag: {description: 'The version of the guarded key, in quotes.', schema: {type: string, pattern: '^"[0-9]+"$', examples: ['"8796093022209"']}}
+    Retry-After: {description: Seconds to wait before the next attempt., schema: {type: integer}}
+    WWW-Authenticate: {description: The schemes that the node accepts., schema: {type: string}}
+
+  responses:
+    BadRequest: {codes: 400, headers: [Dynamo-Quorum]}
+    Unauthenticated: {codes: 401, headers: [WWW-Authenticate]}
+    Forbidden: {codes: 403}
+    NotFound: {codes: 404, headers: *result}
+    Conflict: {codes: 409, headers: [Dynamo-Quorum]}
+    ConditionFailed: {codes: 412, headers: [ETag, Dynamo-Expires]}
+    TooLarge: {codes: 413}
+    Unexpected:
+      description: |
+        The node has a bug.
+
+        - `unknown`: The request has ended without a result.
+        - `refused`: It has ended with a result that only changes of the cluster have.
+      json: ErrorResponse
+    Unsupported: {codes: 501, headers: [Dynamo-Quorum]}
+    Unavailable: {codes: 503, headers: [Retry-After, Dynamo-Quorum]}
+    Timeout: {codes: 504, headers: [Dynamo-Quorum]}
+    StorageFull: {codes: 507, headers: [Dynamo-Quorum]}
+
+  schemas:
+    Context:
+      description: An opaque token that says which writes of one key a client has seen.
+      type: string
+      pattern: '^[-_0-9A-Za-z]*$'
+    Duration:
+      description: Numbers with the units `ms`, `s`, `m` or `h`, such as `500ms` or `1h30m`. A TTL can also be in days, such as `7d`.
+      type: string
+      pattern: '^ *\+?([0-9.]+([nuµμmNUM]?[sS]|[mhdMHD]))+ *$'
+      examples: [30s]
+    Quorum:
+      description: |
+        - `sloppy`: fallbacks count in place of unreachable owners, so a read may miss a recent write.
+        - `strict`: only owners count. If R + W > N, a read sees each strict write that was acknowledged before it.
+        - `local`: the node's datacentre needs a quorum.
+        - `each`: each datacentre needs a strict quorum.
+      type: string
+      enum: [sloppy, strict, local, each]
+    Repair:
+      description: |
+        - `background`: the read answers first.
+        - `blocking`: it answers when R owners store its result, so that a later such read never returns an older state. It
+          cannot be `sloppy`.
+      type: string
+      enum: [background, blocking]
+
+    ErrorResponse:
+      go: httpapi.failureJSON
+      examples: [{error: {code: not_found, message: the key is not found, request_id: f18cc3a8b116749e}}]
+    Error:
+      go: httpapi.failure
+      description: Why a request has failed.
+      properties:
+        code:
+          description: What programs compare. Later releases may add codes.
+          anyOf: [{$ref: '#/components/schemas/ErrorCode'}, {type: string}]
+        message: {description: 'The cause and what to do, for people.'}
+        acknowledged: {description: With `quorum` and `timeout`; how many replicas have answered.}
+        required: {description: With `quorum` and `timeout`; how many replicas had to answer.}
+        outcome:
+          description: >
+            Only for writes. After `not_written` no node has stored the write, and none will. After `unknown` it may still take effect.
+          enum: [not_written, unknown]
+        version: {description: 'With `condition_failed`; the present version of the guarded key, or `"0"` if it does not exist.'}
+        request_id: {description: The ID of the request in the logs of the node.}
+    ErrorCode: # The codes of package contract are added.
+      description: The cause of an error. Each response describes its codes.
+      type: string
+      enum: [no_such_path, method_not_allowed, unknown]
+
+    Siblings:
+      description: The values of concurrent writes.
+      type: object
+      required: [context, siblings]
+      properties:
+        context: {$ref: '#/components/schemas/Context'}
+        siblings: {type: array, minItems: 2, items: {$ref: '#/components/schemas/Sibling'}}
+    Sibling:
+      description: One of several values of a key.
+      type: object
+      required: [data, timestamp]
+      properties:
+        data: {description: 'The value, in base64.', type: string, format: byte, contentEncoding: base64}
+        timestamp: {description: When it was written., <<: *time}
+        expires: {description: When it expires; absent if it never does., <<: *time}
+      examples: [{data: bWlsaw==, timestamp: '2026-11-27T01:47:30.269505014Z'}]
+    KeyPage:
+      go: httpapi.keysJSON
+      description: A page of a list of keys.
+      examples: [{keys: [{key: user/2}], cursor: AcRAAAAAAAAAMaQbxg}]
+    Entry: {go: httpapi.entryJSON, properties: {expires: *time}}
+    Value: {go: httpapi.valueJSON, properties: {timestamp: *time, expires: *time}}
+    Expiry:
+      go: httpapi.ttlJSON
+      properties: {expires: *time}
+      examples: [{expires: '2030-01-31T10:00:00Z', ttl_ms: 1800000}]
+
+    Batch:
+      go: httpapi.batchJSON
+      required: []
+      additionalProperties: false
+      properties: {requests: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/BatchRequest'}}}
+      examples: [{requests: [{op: put, key: a, value: text, overwrite: true, ttl: 1h}, {op: get, key: a}, {op: delete, key: b, overwrite: true}]}]
+    BatchRequest:
+      go: httpapi.batchRequestJSON
+      additionalProperties: false
+      properties:
+        op: {enum: [get, put, delete]}
+        value: {description: A put needs this or `value_base64`.}
+        context: {description: 'For a write, as the header `Dynamo-Context`.'}
+        seen: {description: 'For a get, as the header `Dynamo-Seen`.'}
+    BatchResults:
+      go: httpapi.batchResultsJSON
+      examples: [{results: [{values: [{value: text, timestamp: '2026-11-27T01:47:30.269505014Z'}], context: ATLG13}]}]
+
+    Counter: {go: httpapi.counterJSON, description: The number of a counter., examples: [{value: 42}]}
+    CounterChange:
+      go: httpapi.counterChangeJSON
+      description: A change of a counter.
+      required: [add]
+      additionalProperties: false
+      properties: {add: {description: The number to add; a negative one subtracts.}}
+      examples: [{add: 41}]
+    SetMembers: {go: httpapi.setMembersJSON, examples: [{members: [bread, tea]}]}
+    SetChange:
+      go: httpapi.setChangeJSON
+      description: The members to add to a set, and those to remove.
+      required: []
+      additionalProperties: false
+      minProperties: 1
+      examples: [{add: [bread], remove: [milk]}]
+    MapFields: {go: httpapi.mapFieldsJSON, examples: [{fields: {name: Ada, visits: '1'}}]}
+    MapChange:
+      go: httpapi.mapChangeJSON
+      description: The changes of the fields of a map.
+      required: []
+      additionalProperties: false
+      minProperties: 1
+      properties:
+        put: {description: The new values of fields.}
+        add: {description: The numbers to add to fields.}
+        remove: {description: The names of fields to remove.}
+        put_base64: {description: 'Like `put`, with names and values in base64.'}
+        add_base64: {description: 'Like `add`, with names in base64.'}
+      examples: [{put: {name: Ada}, add: {visits: 1}, remove: [old]}]
+    ChangeResult:
+      description: What a change of a set or map has done. It is empty if the change has added to a number, and done more than that.
+      type: object
+      properties:
+        changed: {description: 'The members or fields that it has created or removed, if it has added to no number.', type: integer, format: int64}
+        value: {description: 'The new number, if it has only added to one.', type: integer, format: int64}
+      examples: [{changed: 2}]
+
+    Health: {go: httpapi.healthJSON, examples: [{status: serving, node: n1}]}
+    Liveness: {go: httpapi.liveJSON, examples: [{status: working, node: n1}]}
+    Status: {go: nodestatus.Status}
+    LayoutProgress: {go: nodestatus.Progress}
+    LayoutNode: {go: nodestatus.Node}
+    GuardedStatus: {go: nodestatus.Guarded}
+    ClusterChange: {go: nodestatus.Change}
+    StopPermit: {go: nodestatus.Stop}
+    Explanation:
+      oneOf:
+        - $ref: '#/components/schemas/ExplainedKey'
+        - $ref: '#/components/schemas/ExplainedReplica'
+        - $ref: '#/components/schemas/ExplainedGuardedKey'
+    ExplainedKey: {go: httpapi.explainJSON}
+    ExplainedReplica: {go: explain.Replica}
+    ExplainedGuardedKey: {go: httpapi.explainGuardedJSON}
+    ExplainedLayout: {go: explain.Layout}
+    ExplainedNode: {go: explain.Node}
+    ExplainedSet: {go: explain.Set}
+    ExplainedSibling: {go: explain.Sibling}
+    Restored: {go: backup.Restored}
+    Overview: {go: overview.Overview}
+    OverviewNode: {go: overview.Node}
+    Rights: {go: httpapi.rightsJSON}
