@@ -25,6 +25,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/conform"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	compiled "github.com/dynamo-kv/dynamo/test/internal/program"
 )
@@ -78,7 +79,7 @@ func runTests(m *testing.M) (code int, err error) {
 	if err := os.Setenv("DYNAMO_PROFILE", "off"); err != nil { // commands must not use the profile of this user
 		return 0, err
 	}
-	code = m.Run()
+	code = checker.Tests(m).Run()
 	return code, os.RemoveAll(programs)
 }
 
@@ -121,6 +122,7 @@ func serve(t *testing.T, id, listen, data string, args ...string) *process {
 		}
 	}
 	p := newProcess(t, id, data, args...)
+	p.http = checkedClient
 	p.start(listen)
 	return p
 }
@@ -256,6 +258,11 @@ func (p *process) awaitMembers(n int) {
 }
 
 var client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}, Timeout: 2 * patientRequest}
+
+// checker compares the requests of checkedClient, and their answers, with the OpenAPI description of the working tree.
+var checker conform.Checker
+
+var checkedClient = &http.Client{Transport: checker.Transport(client.Transport.(*http.Transport)), Timeout: client.Timeout}
 
 // answer is the response to an HTTP request.
 type answer nodehttp.Answer

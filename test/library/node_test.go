@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
@@ -16,9 +17,15 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/testkit/conform"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// TestMain also compares all requests of http.DefaultClient, and their answers, with the OpenAPI description.
+func TestMain(m *testing.M) {
+	var checker conform.Checker
+	http.DefaultClient.Transport = checker.Transport(http.DefaultTransport.(*http.Transport))
+	goleak.VerifyTestMain(checker.Tests(m))
+}
 
 // patience limits all waiting in tests. It is much longer than necessary, because a machine can be
 // slow or suspended.

@@ -9,17 +9,18 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/conform"
 )
 
 // TestRoutes checks that a node serves each route that the manual names, and that the manual
-// names each route that a node lists.
+// and the OpenAPI description name each route that a node lists.
 func TestRoutes(t *testing.T) {
 	node := startNode(t)
 	message := node.ask(t, http.MethodGet, "/unknown")
 	if !strings.Contains(message, unknownPath) {
 		t.Fatalf("a node answers an unknown path with %s", message)
 	}
-	route := regexp.MustCompile("`(GET|PUT|POST|DELETE|HEAD) (/[a-z0-9/{}_-]+)")
+	route := regexp.MustCompile("`(GET|PUT|POST|DELETE|HEAD) (/[a-z0-9/{}._-]+)")
 	named := map[string]bool{}
 	for _, p := range pages(t) {
 		_, prose := p.split()
@@ -32,15 +33,18 @@ func TestRoutes(t *testing.T) {
 			}
 		}
 	}
-	for _, path := range regexp.MustCompile(`/[a-z0-9/-]+(\{key\})?`).FindAllString(message, -1) {
+	for _, path := range regexp.MustCompile(`/[a-z0-9/.-]+(\{key\})?`).FindAllString(message, -1) {
 		if !named[path] {
 			t.Errorf("no page names the route %s", path)
+		}
+		if conform.Operations()[path] == nil && !strings.HasPrefix(path, "/rpc/") {
+			t.Errorf("the OpenAPI description lacks the route %s", path)
 		}
 	}
 }
 
 // unknownPath is in the answer to a request with an unknown path, which lists the routes.
-const unknownPath = `"no_such_path"`
+const unknownPath = `"code":"no_such_path"`
 
 // server is the address of a node.
 type server string

@@ -37,7 +37,7 @@ func TestEachRouteHasItsNeed(t *testing.T) {
 
 // guarded returns a server with the users ann, who may read and write cart/, op, who may do everything, and
 // joe, who has no rights.
-func guarded(t *testing.T, f *fake) *Server {
+func guarded(t *testing.T, f *fake) *checkedServer {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "users.txt")
 	hash, err := users.Hash("the secret")
@@ -53,9 +53,9 @@ func guarded(t *testing.T, f *fake) *Server {
 		t.Fatal(err)
 	}
 	t.Cleanup(guard.Close)
-	return New(Options{
+	return newChecked(Options{
 		Backend: f, Limits: testLimits, Users: guard, Logger: slog.New(slog.DiscardHandler),
-		Others: map[string]http.Handler{"/metrics": http.NotFoundHandler(), "/rpc/put": http.NotFoundHandler()},
+		Others: map[string]http.Handler{"/metrics": noMetrics, "/rpc/put": http.NotFoundHandler()},
 	})
 }
 

@@ -40,7 +40,7 @@ func served(tb testing.TB, op core.Op) (once func()) {
 		method, target = http.MethodPut, target+"?overwrite"
 		result = core.Result{Code: core.CodeOK, Outcome: core.Written, Context: set.Clock, Acknowledged: 2, Required: 2}
 	}
-	s := newServer(instant{result})
+	s := newServer(instant{result}).Server // the checker would be measured too
 	body := bytes.NewReader(value)
 	r, err := http.NewRequestWithContext(context.Background(), method, "http://node"+target, body)
 	if err != nil {

@@ -17,7 +17,7 @@ const (
 )
 
 // send sends a request without a body to a server. headers has names and values.
-func send(t *testing.T, s *Server, method, url string, headers ...string) *httptest.ResponseRecorder {
+func send(t *testing.T, s *checkedServer, method, url string, headers ...string) *httptest.ResponseRecorder {
 	t.Helper()
 	r, w := httptest.NewRequestWithContext(t.Context(), method, url, http.NoBody), httptest.NewRecorder()
 	for i := 0; i < len(headers); i += 2 {

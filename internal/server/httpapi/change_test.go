@@ -35,7 +35,7 @@ func (o *changer) do(_ context.Context, c *core.Change, dryRun bool, timeout tim
 // ask sends a request without a body to a server with this operator.
 func (o *changer) ask(t *testing.T, st core.ClusterStatus, method, target string, headers ...string) *httptest.ResponseRecorder {
 	t.Helper()
-	s := New(Options{Backend: &fake{status: st}, Change: o.do, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
+	s := newChecked(Options{Backend: &fake{status: st}, Change: o.do, Limits: testLimits, Logger: slog.New(slog.DiscardHandler)})
 	r := httptest.NewRequestWithContext(t.Context(), method, target, http.NoBody)
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])

@@ -12,7 +12,7 @@ import (
 const shop = "https://shop.example"
 
 // fromPage sends a request of a page with this origin to the host example.com.
-func fromPage(t *testing.T, s *Server, origin, method, target string, headers ...string) *httptest.ResponseRecorder {
+func fromPage(t *testing.T, s *checkedServer, origin, method, target string, headers ...string) *httptest.ResponseRecorder {
 	t.Helper()
 	return send(t, s, method, target, append(headers, "Origin", origin)...)
 }

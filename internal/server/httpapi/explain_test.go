@@ -42,7 +42,7 @@ func (h *holder) Do(_ context.Context, q *core.Request, _ time.Duration) core.Re
 
 // explainCluster returns the server of n1 in a cluster of n1 to n4. n3 does not answer, and
 // each partition has three of the nodes as owners.
-func explainCluster(t *testing.T, n1, n2, n4 *holder) *Server {
+func explainCluster(t *testing.T, n1, n2, n4 *holder) *checkedServer {
 	t.Helper()
 	serve := func(h *holder) string {
 		s := httptest.NewServer(explainServer(h))
@@ -75,8 +75,8 @@ func explainCluster(t *testing.T, n1, n2, n4 *holder) *Server {
 	return explainServer(n1)
 }
 
-func explainServer(h *holder) *Server {
-	return New(Options{Backend: h, Limits: testLimits, Peers: nodehttp.New(nodehttp.Options{}), Logger: slog.New(slog.DiscardHandler)})
+func explainServer(h *holder) *checkedServer {
+	return newChecked(Options{Backend: h, Limits: testLimits, Peers: nodehttp.New(nodehttp.Options{}), Logger: slog.New(slog.DiscardHandler)})
 }
 
 // keyWithoutOwner returns a key that n does not own.
@@ -91,7 +91,7 @@ func keyWithoutOwner(t *testing.T, l *ring.Layout, n id.Node) string {
 	return ""
 }
 
-func explainIt(t *testing.T, s *Server, target string) (int, explainJSON) {
+func explainIt(t *testing.T, s *checkedServer, target string) (int, explainJSON) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, http.NoBody))

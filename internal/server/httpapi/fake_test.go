@@ -42,8 +42,11 @@ func (f *fake) Status() core.ClusterStatus { return f.status }
 
 var testLimits = rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 10, Timeout: 2 * time.Second}
 
-func newServer(b rules.Backend) *Server {
-	return New(Options{Backend: b, Limits: testLimits, IdleTimeout: time.Hour, Logger: slog.New(slog.DiscardHandler)})
+// noMetrics is a handler of /metrics.
+var noMetrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Type", "text/plain") })
+
+func newServer(b rules.Backend) *checkedServer {
+	return newChecked(Options{Backend: b, Limits: testLimits, IdleTimeout: time.Hour, Logger: slog.New(slog.DiscardHandler)})
 }
 
 // call sends one request to a server with the backend f.

@@ -32,7 +32,7 @@ func TestStopServesNodesWhileClientsWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := &blocking{release: make(chan struct{})}
 		b.result = core.Result{Code: core.CodeNotFound}
-		s := New(Options{
+		s := newChecked(Options{
 			Backend: b, Limits: testLimits, Logger: slog.New(slog.DiscardHandler),
 			Others: map[string]http.Handler{"/rpc/x": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) })},
 		})
@@ -87,9 +87,9 @@ func TestStopTimeout(t *testing.T) {
 func TestConnContext(t *testing.T) {
 	type key struct{}
 	seen := make(chan any, 10)
-	s := New(Options{
+	s := newChecked(Options{
 		Backend: &fake{}, Limits: testLimits, Logger: slog.New(slog.DiscardHandler),
-		Others: map[string]http.Handler{"/x": http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		Others: map[string]http.Handler{"/rpc/x": http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			seen <- r.Context().Value(key{})
 		})},
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
@@ -101,7 +101,7 @@ func TestConnContext(t *testing.T) {
 	server.Start()
 	defer server.Close()
 	for range 2 {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+"/x", http.NoBody)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+"/rpc/x", http.NoBody)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -44,7 +44,7 @@ func changing(t *testing.T, self id.Node) core.ClusterStatus {
 
 func askLayout(t *testing.T, st core.ClusterStatus, target string) nodestatus.Progress {
 	t.Helper()
-	s := New(Options{Backend: &fake{status: st}, Limits: testLimits, Peers: nodehttp.New(nodehttp.Options{}), Logger: slog.New(slog.DiscardHandler)})
+	s := newChecked(Options{Backend: &fake{status: st}, Limits: testLimits, Peers: nodehttp.New(nodehttp.Options{}), Logger: slog.New(slog.DiscardHandler)})
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, http.NoBody))
 	wantStatus(t, w, http.StatusOK)

@@ -54,7 +54,7 @@ func TestStopIsAnnounced(t *testing.T) {
 func TestNoResponseIsCached(t *testing.T) {
 	f := &fake{result: found(siblings("v")), status: core.ClusterStatus{Self: "n1", Serving: true}}
 	s := newServer(f)
-	s.Others = map[string]http.Handler{"/metrics": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })}
+	s.Others = map[string]http.Handler{"/metrics": noMetrics}
 	for _, request := range []string{
 		"GET /v1/kv/k", "PUT /v1/kv/k", "DELETE /v1/kv/k", "GET /v1/kv/k?r=9", "GET /v1/status", "GET /v1/explain/k", "GET /health", "GET /metrics", "GET /nothing", "POST /health",
 	} {

@@ -30,7 +30,7 @@ func TestLive(t *testing.T) {
 			},
 		} {
 			w, began := httptest.NewRecorder(), time.Now()
-			Live("n1", c.working).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/live", http.NoBody))
+			checker.Handler(Live("n1", c.working)).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/live", http.NoBody))
 			if w.Code != c.status || w.Body.String() != c.body+"\n" || time.Since(began) > 2*time.Second {
 				t.Errorf("after %v: %d %s; want %d %s", time.Since(began), w.Code, w.Body, c.status, c.body)
 			}

@@ -17,11 +17,11 @@ import (
 )
 
 // withConsole returns a server like s that has a console, and stores so many keys.
-func withConsole(s *Server, keys uint64) *Server {
+func withConsole(s *checkedServer, keys uint64) *checkedServer {
 	o := s.Options
 	o.Console = &Console{Release: "v1.2.3", History: new(history.History), Events: new(history.Events), Keys: func() uint64 { return keys }}
 	o.Peers = nodehttp.New(nodehttp.Options{})
-	return New(o)
+	return newChecked(o)
 }
 
 // unchanging is a node whose status never changes.
@@ -30,10 +30,10 @@ type unchanging struct{ rules.Backend }
 func (unchanging) Changed() <-chan struct{} { return nil }
 
 func TestOverview(t *testing.T) {
-	serverOf := func(self id.Node) *Server {
+	serverOf := func(self id.Node) *checkedServer {
 		return newServer(&fake{status: core.ClusterStatus{Self: self, Serving: true}})
 	}
-	listen := func(s *Server) string {
+	listen := func(s *checkedServer) string {
 		s.Others = map[string]http.Handler{peerPrefix + overviewPath: http.HandlerFunc(s.ServePeer)}
 		peer := httptest.NewServer(s)
 		t.Cleanup(peer.Close)

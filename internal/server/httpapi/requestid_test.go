@@ -36,7 +36,7 @@ func TestRequestIDs(t *testing.T) {
 func logged(t *testing.T, level slog.Level, b rules.Backend, method, target string) ([]map[string]any, *httptest.ResponseRecorder) {
 	t.Helper()
 	var out bytes.Buffer
-	s := New(Options{Backend: b, Limits: testLimits, Logger: slog.New(slog.NewJSONHandler(&out, &slog.HandlerOptions{Level: level}))})
+	s := newChecked(Options{Backend: b, Limits: testLimits, Logger: slog.New(slog.NewJSONHandler(&out, &slog.HandlerOptions{Level: level}))})
 	r := httptest.NewRequestWithContext(t.Context(), method, target, http.NoBody)
 	r.Header.Set(HeaderRequestID, "r7")
 	w := httptest.NewRecorder()
@@ -98,7 +98,7 @@ func TestRequestsAreTraced(t *testing.T) {
 	f, tracer := &fake{result: core.Result{Code: core.CodeTimeout}}, &beginner{}
 	var out bytes.Buffer
 	logger := slog.New(slog.NewJSONHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	s := New(Options{Backend: f, Limits: testLimits, Tracer: tracer, Logger: logger})
+	s := newChecked(Options{Backend: f, Limits: testLimits, Tracer: tracer, Logger: logger})
 	r := httptest.NewRequestWithContext(t.Context(), "GET", "/v1/kv/k", http.NoBody)
 	r.Header.Set("Traceparent", parent)
 	r.Header.Set(HeaderRequestID, "r7")

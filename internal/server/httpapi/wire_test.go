@@ -330,7 +330,7 @@ func (*panicking) Status() core.ClusterStatus { panic("test panic") }
 // A panic in a request closes its connection and is logged as an error.
 func TestPanicsAreLogged(t *testing.T) {
 	var log bytes.Buffer
-	s := New(Options{
+	s := newChecked(Options{
 		Backend: &panicking{}, Limits: testLimits,
 		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError})),
 	})
