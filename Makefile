@@ -115,6 +115,14 @@ redis-scripts: build ## compare generated scripts of Lua with Redis 7.2: make re
 	@cd test/redis && server=$$(./install-server) && REDIS_SERVER=$$server \
 		$(GO) test -count=1 -v -timeout 24h -run '^TestGeneratedScripts$$' -scripts.count=$(SCRIPTS) -scripts.seed=$(SEED)
 
+.PHONY: openapi-check
+openapi-check: build test/openapi/.tools/installed ## test the OpenAPI description with schemathesis and a generated client: make openapi-check SEED=1
+	@$(GO) test -tags openapi -vet=off -count=1 -v ./test/openapi -openapi.seed=$(SEED)
+
+test/openapi/.tools/installed: test/openapi/requirements.txt examples/python/requirements-dev.txt
+	@echo "== install schemathesis and the generator of clients in $(@D)"
+	@rm -rf $(@D) && $(EXAMPLES_PIP) --target $(@D) --requirement $< && touch $@
+
 .PHONY: peers-check
 peers-check: ## test and lint bench/peers, which needs the modules of other stores
 	@cd bench/peers && $(GO) test . && $(RARE_GC) $(LINT) run ./...

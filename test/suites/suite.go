@@ -46,6 +46,10 @@ func suites() []suite {
 		{"web-check", []string{"web/", "internal/server/", "internal/model/nodestatus/", "internal/host/metrics/", "internal/host/wholenode/"}},
 		{"lab-check", append(machines(), "web/", "internal/testkit/lab/", "internal/testkit/sim/", "internal/testkit/audit/")},
 		{"examples-check", []string{"examples/", "internal/server/", "internal/model/types/", "store/", "internal/ops/procs/", "cmd/dynamo/internal/serve/"}},
+		{"openapi-check", []string{
+			"internal/server/httpapi/", "internal/server/openapi/", "internal/server/rules/", "internal/model/nodestatus/", "internal/ops/procs/",
+			"examples/openapi/", "examples/python/", "examples/testdata/", "test/openapi/",
+		}},
 		{"balancers-check", []string{"deploy/", "test/deploy/balancers/", "internal/server/"}},
 		{"release-check", []string{"release/", "deploy/systemd/", "deploy/docker/", "cmd/dynamo/", "internal/host/settings/"}},
 	}
