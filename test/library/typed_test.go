@@ -92,7 +92,7 @@ func TestMap(t *testing.T) {
 
 func TestRefusedTypedRequests(t *testing.T) {
 	n, ctx := startNode(t, "n1", memoryConfig(1)), t.Context()
-	for name, s := range map[string]*dynamo.Set{"an empty key": n.Set(""), "a ttl": n.Set("k", dynamo.WithTTL(time.Hour)), "w": n.Set("k", dynamo.WithW(9))} {
+	for name, s := range map[string]*dynamo.Set{"an empty key": n.Set(""), "a negative ttl": n.Set("k", dynamo.WithTTL(-time.Hour)), "w": n.Set("k", dynamo.WithW(9))} {
 		if err := s.Add(ctx, "x"); !errors.Is(err, dynamo.ErrInvalidRequest) {
 			t.Errorf("%s: %v", name, err)
 		}

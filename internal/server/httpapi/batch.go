@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -76,7 +77,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 		requests: make([]*keyRequest, n), results: make([]batchResultJSON, n), releases: make([]func(), n),
 	}
 	defer b.release()
-	b.run(b.accept(in.Requests, p))
+	b.run(b.accept(r.Context(), in.Requests, p))
 	s.writeJSON(answerByProgress(w, b.bytes.Load()), http.StatusOK, batchResultsJSON{b.results})
 }
 
@@ -91,7 +92,7 @@ func refuseBatchHeaders(h http.Header) error {
 }
 
 // accept parses and checks the requests. It returns the indexes of the valid ones, in a list for each key.
-func (b *batchRun) accept(all batchRequests, p params) (byKey [][]int) {
+func (b *batchRun) accept(ctx context.Context, all batchRequests, p params) (byKey [][]int) {
 	var session *users.Session
 	if b.Users != nil {
 		session = b.sessionOf(b.r)
@@ -101,7 +102,7 @@ func (b *batchRun) accept(all batchRequests, p params) (byKey [][]int) {
 		c, err := all[i].parse(p)
 		if err == nil && session != nil {
 			need, _, _ := users.NeedOfHTTP(methodOf(c.Op), keyPrefix)
-			err = rules.CheckAccess(b.r.Context(), session, need, c.Key.String())
+			err = rules.CheckAccess(ctx, session, need, c.Key.String())
 		}
 		if err = cmp.Or(err, b.Limits.Check(&c.Request)); err != nil {
 			b.setError(i, refusal(c.Op, err))
