@@ -26,7 +26,7 @@ func (k *typedKey) Expiry(ctx context.Context) (at int64, left time.Duration, er
 
 // SetExpiry implements opaque.Expiry.
 func (k *typedKey) SetExpiry(ctx context.Context, l contract.Lifetime) error {
-	r := k.node.request(core.OpUpdate, opaque.Write, k.key, nil, k.options)
+	r := k.node.request(core.OpUpdate, opaque.SetExpiry, k.key, nil, k.options)
 	r.setErr(rules.SetExpiry(&r.Request, 0, l, time.Now()))
 	_, err := k.node.doExpiry(ctx, r)
 	return err

@@ -26,7 +26,7 @@ func (k *typedKey) Expiry(ctx context.Context) (at int64, left time.Duration, er
 func (k *typedKey) SetExpiry(ctx context.Context, l contract.Lifetime) error {
 	r := k.client.newRequest(opSetExpiry, k.key, nil, k.options)
 	defer k.client.recycle(r)
-	r.Lifetime, r.Overwrite = l, true // it gets the same coordinator as other changes of the key
+	r.Lifetime = l
 	_, _, err := k.client.doExpiry(ctx, r)
 	return err
 }

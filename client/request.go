@@ -214,8 +214,10 @@ func (r *request) checkOptions() error {
 		return r.Check(opaque.Get)
 	case opFields, opGetExpiry:
 		return r.Check(opaque.Read)
-	case opPut, opUpdate, opSetExpiry:
+	case opPut, opUpdate:
 		return r.Check(opaque.Write)
+	case opSetExpiry:
+		return r.Check(opaque.SetExpiry)
 	case opDelete:
 		return r.Check(opaque.Delete)
 	case opList:

@@ -120,8 +120,8 @@ func (t *topology) pickGiven(r *request, here bool, most health) *node {
 }
 
 // pickOwner returns the first of the healthiest owners that is not clearly slower than
-// another one. For an Overwrite or a guarded key it ignores the latency. It returns nil if
-// all owners are dead.
+// another one. For an Overwrite, a change of an expiry or a guarded key it ignores the latency.
+// It returns nil if all owners are dead.
 func (c *Client) pickOwner(t *topology, owners []uint16, r *request) *node {
 	best, fastest := suspected, int64(math.MaxInt64)
 	for _, i := range owners {
@@ -138,7 +138,7 @@ func (c *Client) pickOwner(t *topology, owners []uint16, r *request) *node {
 	}
 	for _, i := range owners {
 		m := &t.nodes[i]
-		if !m.usable(r) || m.currentHealth() > best || !r.Overwrite && !r.op.isGuarded() && clearlySlower(m.p99.Load(), fastest) {
+		if !m.usable(r) || m.currentHealth() > best || !r.Overwrite && r.op != opSetExpiry && !r.op.isGuarded() && clearlySlower(m.p99.Load(), fastest) {
 			continue
 		}
 		c.probeOthers(t, owners, m, r)

@@ -60,7 +60,8 @@ type Op uint8
 const (
 	Get        Op = iota // of a value
 	Read                 // of a counter, set or map, or of an expiry
-	Write                // a put, or a change of a counter, set, map or expiry
+	Write                // a put, or a change of a counter, set or map
+	SetExpiry            // of a key
 	Delete               // of a key
 	List                 // of keys
 	ListValues           // of keys with their contents
@@ -78,7 +79,9 @@ func (o *Options[_, _, _]) Check(op Op) error {
 		return errors.New("the option Settle is only allowed for Update")
 	case o.Overwrite && (reads || lists):
 		return errors.New("the option Overwrite is only allowed for writes")
-	case o.Lifetime != contract.Lifetime{} && op != Write && op != Read: // the options of a counter, set or map are also those of its reads
+	case o.Overwrite && op == SetExpiry:
+		return errors.New("the option Overwrite is not allowed for an expiry, whose change keeps all siblings")
+	case o.Lifetime != contract.Lifetime{} && op != Write && op != SetExpiry && op != Read: // the options of a counter, set or map are also those of its reads
 		return errors.New("WithTTL and WithExpires are only allowed for puts, and for counters, sets and maps")
 	case o.Latest && op != Get && op != ListValues:
 		return errors.New("the option Latest is only allowed for Get and Entries")
