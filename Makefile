@@ -52,6 +52,10 @@ test: ## the tests that need only Go and git
 slowest: ## run these tests again, and list the ten slowest packages and tests
 	@$(GO) test -json -count=1 ./... | $(GO) run ./test/slowest
 
+.PHONY: interfaces
+interfaces: ## run all operations on keys through all interfaces, and print their table
+	@$(GO) test -count=1 -v ./test/interfaces -run Table
+
 .PHONY: lint
 lint: ## run the linters of .golangci.yml, which also check the formatting; the first run builds them for minutes
 	@$(RARE_GC) $(LINT) run ./...
