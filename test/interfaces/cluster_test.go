@@ -120,6 +120,8 @@ func (c *cluster) settle(ctx context.Context) error {
 }
 
 // stopLast stops the last node, and waits until the others know it. That decides the outcomes of failed writes.
+//
+//nolint:contextcheck // Stop has its own time limit
 func (c *cluster) stopLast(ctx context.Context) error {
 	last := c.nodes[len(c.nodes)-1]
 	c.nodes = c.nodes[:len(c.nodes)-1]
