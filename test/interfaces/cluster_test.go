@@ -69,6 +69,7 @@ func (c *cluster) start(t *testing.T, datacentres []string) error {
 	cfg.StorageEngine, cfg.Partitions = "memory", 16
 	cfg.RequestTimeout, cfg.PeerTimeout = time.Minute, 20*time.Second // a busy machine is no failure
 	cfg.GossipInterval, cfg.LayoutDelay, cfg.Admission.Enabled = 100*time.Millisecond, 0, false
+	cfg.Retry.InitialDelay = time.Millisecond // a request that needs a stopped node fails after its retries
 	if c.name == datacentreDown {
 		cfg.N, cfg.R, cfg.W, cfg.Quorum = 1, 1, 1, "each"
 	}
@@ -142,7 +143,7 @@ func (c *cluster) connect(t *testing.T, program string) {
 	t.Helper()
 	addr := func(i int) string { return c.nodes[i%len(c.nodes)].Addr() }
 	cfg := client.DefaultConfig()
-	cfg.Timeout = time.Minute
+	cfg.Timeout, cfg.AttemptTimeout = time.Minute, 4*time.Second
 	goClient, err := client.New(t.Context(), []string{addr(0)}, cfg)
 	if err != nil {
 		t.Fatal(err)
