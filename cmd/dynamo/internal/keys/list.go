@@ -241,7 +241,7 @@ func (k *keyList) finish(cmd *cobra.Command) error {
 // stopped returns the error of a list that has not come to its end, with the command for the rest.
 func (k *keyList) stopped(cmd *cobra.Command, err error) error {
 	e, ok := errors.AsType[*cli.Error](err)
-	if !ok || k.cursor == "" || k.deletes {
+	if !ok || k.cursor == "" || k.deletes || e.Code == cli.ExitUsage {
 		return err
 	}
 	done := "printed"
