@@ -206,7 +206,7 @@ func undecided(c *guardedCall) effect {
 	for _, other := range c.key.calls {
 		switch seen := other.result.Guarded; {
 		case seen == nil:
-		case seen.Exists() && string(seen.Data) == string(c.write.Value.Data) && slices.Contains(c.versions, seen.Version):
+		case seen.Exists() && (c.onlyExpiry || string(seen.Data) == string(c.write.Value.Data)) && slices.Contains(c.versions, seen.Version):
 			e.versions = []uint64{seen.Version}
 		case other.op != core.OpGuardedWrite || c.key.retiredAt != 0 && other.ended >= c.key.retiredAt:
 		case other.result.Outcome == core.Written && seen.Version > highest, other.began > c.proposed:

@@ -14,7 +14,7 @@ import (
 
 var (
 	// knownPath matches the paths in a node's answer to an unknown one.
-	knownPath = regexp.MustCompile(`/[a-z0-9/-]+(\{key\})?`)
+	knownPath = regexp.MustCompile(`/[a-z0-9/-]+(\.json)?(\{key\})?`)
 	// knownParameters matches the list of parameters in a node's answer to an unknown one.
 	knownParameters = regexp.MustCompile(`(?:it must be|; use) ([a-z_]+(?:(?:, | or | and )[a-z_]+)+)`)
 	parameter       = regexp.MustCompile(`[a-z_]+`)

@@ -56,6 +56,8 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 		requireNoZero(t, reflect.ValueOf(e), "Envelope", "Envelope.Addr", "Envelope.CanWait", "Envelope.Reply",
 			"Envelope.Msg.Options.Repair", // an option of reads, which are not forwarded
 			"Envelope.Msg.Options.Typed",
+			"Envelope.Msg.Options.Latest",
+			"Envelope.Msg.Options.OnlyExpiry", // only the first node uses it
 			"Envelope.Msg.Update", // in place of the value, like the next one; see TestForwardedArguments
 			"Envelope.Msg.Restore",
 			"Envelope.Msg.Options.ByClock",
