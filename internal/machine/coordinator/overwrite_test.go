@@ -212,6 +212,23 @@ func TestGetWaitsForTheSecondVersion(t *testing.T) {
 	}
 }
 
+// C is suspected, but has just said that its overwrite is not finished.
+func TestGetWaitsForASuspectedNodeThatAnswers(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.believe(core.Suspected, "b", "c")
+	both, r := b.mintedAtC(setOf("old"), version.Clock{}), b.getOwned()
+	r.Options.R, r.Options.Quorum = 3, core.QuorumStrict
+	b.submit(r)
+	b.answer(b.take("b"), &core.ReadReply{Set: both})
+	b.answer(b.take("c"), &core.ReadReply{Set: both, Comparing: true})
+	b.pass(firstPause)
+	second := b.mintedAtC(both, both.Clock)
+	b.answer(b.take("c"), &core.ReadReply{Set: second})
+	if got := b.result(); !got.Set.Equal(second) {
+		t.Errorf("the get shows %+v", got.Set)
+	}
+}
+
 func TestGetShowsSiblingsThatStay(t *testing.T) {
 	for name, then := range map[string]func(b *bench, both version.Siblings){
 		"their node has finished":    func(b *bench, both version.Siblings) { b.answer(b.take("c"), &core.ReadReply{Set: both}) },
