@@ -58,7 +58,7 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Options.Typed",
 			"Envelope.Msg.Options.Latest",
 			"Envelope.Msg.Options.OnlyExpiry", // only the first node uses it
-			"Envelope.Msg.Update", // in place of the value, like the next one; see TestForwardedArguments
+			"Envelope.Msg.Update",             // in place of the value, like the next one; see TestForwardedArguments
 			"Envelope.Msg.Restore",
 			"Envelope.Msg.Options.ByClock",
 			"Envelope.Msg.Result.Hint", // only used within a node, like the next one
