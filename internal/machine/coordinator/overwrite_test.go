@@ -212,6 +212,21 @@ func TestGetWaitsForTheSecondVersion(t *testing.T) {
 	}
 }
 
+// A value that has expired is no third sibling, because the get does not show it.
+func TestGetWaitsBesideAnExpiredValue(t *testing.T) {
+	b := newBench(t, "a", 3)
+	actor := version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	old, _ := setOf("old").Put(version.Clock{}, actor, version.Write{Expires: int64(b.now.Wall) - 1, Data: []byte("expired")})
+	all := b.mintedAtC(old.Drop(int64(b.now.Wall)), version.Clock{})
+	b.submit(b.getOwned())
+	b.answer(b.take("b"), &core.ReadReply{Set: all})
+	second := b.mintedAtC(all, all.Clock)
+	b.answer(b.take("c"), &core.ReadReply{Set: second})
+	if got := b.result(); !got.Set.Equal(second) {
+		t.Errorf("the get shows %+v", got.Set)
+	}
+}
+
 // C is suspected, but has just said that its overwrite is not finished.
 func TestGetWaitsForASuspectedNodeThatAnswers(t *testing.T) {
 	b := newBench(t, "a", 3)

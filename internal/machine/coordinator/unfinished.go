@@ -105,7 +105,7 @@ func (t *reading) findUnfinished(now core.Now) (version.Dot, bool) {
 	r := t.r
 	// Of several whole values, a typed get shows only the newest.
 	if r.Op != core.OpGet || len(r.found.merged.Versions) < 2 || r.Options.Typed && !r.found.merged.HasCounts() ||
-		!hasTwoLives(r.found.merged) || bug.On(bug.ShowFirstVersion) {
+		!showsTwoLives(r.found.merged, now) || bug.On(bug.ShowFirstVersion) {
 		return version.Dot{}, false
 	}
 	for i := range r.found.merged.Versions {
@@ -117,7 +117,12 @@ func (t *reading) findUnfinished(now core.Now) (version.Dot, bool) {
 	return version.Dot{}, false
 }
 
-// hasTwoLives reports whether the values of a set belong to exactly two lives. With more, writes were concurrent.
+// showsTwoLives reports whether a set has two lives, with or without its expired values. With more, writes were concurrent.
+func showsTwoLives(set version.Siblings, now core.Now) bool {
+	return hasTwoLives(set) || hasTwoLives(set.ReadAt(int64(now.Wall)))
+}
+
+// hasTwoLives reports whether the values of a set belong to exactly two lives.
 func hasTwoLives(set version.Siblings) bool {
 	lives := make([]version.Life, 0, 3)
 	for i := 0; i < len(set.Versions) && len(lives) < 3; i++ {
