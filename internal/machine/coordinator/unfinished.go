@@ -142,7 +142,7 @@ func (t *reading) mayBeUnfinished(d version.Dot) bool {
 		return r.ownsRead() && (r.own.State == quorum.Asked || r.found.ownComparing || !r.found.own.Clock.Covers(d))
 	}
 	p := r.calls.owner(minter)
-	if p == nil || p.Missed || r.c.status(minter) != core.Alive && !p.comparing { // its answer counts more than the view
+	if p == nil || p.Missed || r.c.status(minter) != core.Alive && !p.comparing { // a suspected node that has answered is alive
 		return false
 	}
 	return p.State == quorum.Idle || p.State == quorum.Asked || p.State == quorum.Done && (p.comparing || !p.answer.Clock.Covers(d))

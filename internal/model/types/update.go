@@ -141,10 +141,11 @@ func (u *Update) Check() error {
 
 // Stamp is what the versions of an update have in common.
 type Stamp struct {
-	ID      version.WriteID
-	Actor   version.Actor
-	Wall    int64 // Unix nanoseconds
-	Expires int64 // when the key ends; 0: never in an update with End, and as before in the others
+	ID    version.WriteID
+	Actor version.Actor
+	Wall  int64 // Unix nanoseconds
+	// Expires is when the key ends. If it is 0, an update with End removes the end, and other updates keep it.
+	Expires int64
 	// Lives says that all members read named lives, and ends that are versions of their own.
 	Lives bool
 	// Unsure says that the clock was not compared with others. What has ended by it is not replaced.

@@ -144,7 +144,7 @@ type walk struct {
 	room     room         // for further keys in the page
 	reading  sync.WaitGroup
 
-	wrongClock bool // this node knows that now is wrong
+	wrongClock bool // this node knows that its wall clock is wrong
 }
 
 // room is a number of keys, and their size.
