@@ -3,6 +3,8 @@ package contract
 import (
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -22,6 +24,18 @@ func CheckTTL(d time.Duration) error {
 		return fmt.Errorf("the ttl is %v; it must be above 0 and at most 100 years (%v)", d, MaxTTL)
 	}
 	return nil
+}
+
+// ParseTTL parses a time to live in any letter case, such as 90s, 30m or 7d. ok is false if it is malformed or not allowed.
+func ParseTTL(text string) (d time.Duration, ok bool) {
+	text = strings.ToLower(text)
+	d, err := time.ParseDuration(text)
+	if days, found := strings.CutSuffix(text, "d"); found {
+		var n uint64
+		n, err = strconv.ParseUint(days, 10, 16) // 16 bits, so that the duration cannot overflow
+		d = time.Duration(n) * 24 * time.Hour
+	}
+	return d, err == nil && CheckTTL(d) == nil
 }
 
 // Check returns an error if l has both fields.

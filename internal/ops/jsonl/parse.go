@@ -212,13 +212,8 @@ func (p *parser) number(field string, token json.Token, most uint64) uint64 {
 // ttl returns a duration such as 90s, 30m or 7d, as in the HTTP API.
 func (p *parser) ttl(token json.Token) time.Duration {
 	text := p.text("ttl", token)
-	d, err := time.ParseDuration(strings.ToLower(text))
-	if days, ok := strings.CutSuffix(strings.ToLower(text), "d"); ok {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16) // 16 bits, so that the duration cannot overflow
-		d = time.Duration(n) * 24 * time.Hour
-	}
-	if err != nil || contract.CheckTTL(d) != nil {
+	d, ok := contract.ParseTTL(text)
+	if !ok {
 		p.failf(`ttl is %s; it must be a time with a unit, such as "90s", "30m" or "7d", above 0 and at most 100 years`, quote(text))
 	}
 	return d

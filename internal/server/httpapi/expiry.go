@@ -11,17 +11,8 @@ import (
 
 // parseTTL parses a duration in any letter case, such as 90s, 30m or 7d.
 func parseTTL(value string) (time.Duration, error) {
-	text := strings.ToLower(strings.TrimSpace(value))
-	d, err := time.ParseDuration(text)
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16) // 16 bits, so that the duration cannot overflow
-		d = time.Duration(n) * 24 * time.Hour
-	}
-	if err == nil {
-		err = contract.CheckTTL(d)
-	}
-	if err != nil {
+	d, ok := contract.ParseTTL(strings.TrimSpace(value))
+	if !ok {
 		return 0, rules.Invalidf("ttl is %q; it must be a time with a unit, such as 90s, 30m, 12h or 7d, above 0 and at most 100 years (36500d)", value)
 	}
 	return d, nil
