@@ -34,14 +34,13 @@ func (k *typedKey) SetExpiry(ctx context.Context, l contract.Lifetime) error {
 
 // doExpiry executes a request that reads or sets an expiry.
 func (n *Node) doExpiry(ctx context.Context, r *request) (rules.Expiry, error) {
-	op := r.Op
 	result, err := n.do(ctx, r)
 	if err != nil {
 		return rules.Expiry{}, err
 	}
-	e := rules.ExpiryOf(op, &result, time.Now())
+	e := rules.ExpiryOf(r.Op, &result, time.Now())
 	if !e.Exists {
-		return e, named(failed(ctx, op, core.NotExecuted(core.CodeNotFound)), r.name)
+		return e, named(failed(ctx, r.Op, core.NotExecuted(core.CodeNotFound)), r.name)
 	}
 	return e, nil
 }

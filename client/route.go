@@ -119,8 +119,14 @@ func (t *topology) pickGiven(r *request, here bool, most health) *node {
 	return nil
 }
 
+// keepsCoordinator reports whether all such requests for a key should go to the same owner. Different owners would leave
+// siblings after overwrites, store one share of a counter each, or outbid each other for a guarded key.
+func (r *request) keepsCoordinator() bool {
+	return r.Overwrite || r.op == opUpdate || r.op == opSetExpiry || r.op.isGuarded()
+}
+
 // pickOwner returns the first of the healthiest owners that is not clearly slower than
-// another one. For an Overwrite, a change of an expiry or a guarded key it ignores the latency.
+// another one. It ignores the latency if the request keeps its coordinator.
 // It returns nil if all owners are dead.
 func (c *Client) pickOwner(t *topology, owners []uint16, r *request) *node {
 	best, fastest := suspected, int64(math.MaxInt64)
@@ -138,7 +144,7 @@ func (c *Client) pickOwner(t *topology, owners []uint16, r *request) *node {
 	}
 	for _, i := range owners {
 		m := &t.nodes[i]
-		if !m.usable(r) || m.currentHealth() > best || !r.Overwrite && r.op != opSetExpiry && !r.op.isGuarded() && clearlySlower(m.p99.Load(), fastest) {
+		if !m.usable(r) || m.currentHealth() > best || !r.keepsCoordinator() && clearlySlower(m.p99.Load(), fastest) {
 			continue
 		}
 		c.probeOthers(t, owners, m, r)

@@ -66,7 +66,6 @@ func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 	defer k.client.recycle(r)
 	r.Reject(u.Check())
 	r.once = u.Counts()
-	r.Overwrite = true // the next change gets the same coordinator, and each of them has a part of a counter
 	// The types and actions have the same numbers in both packages.
 	r.update = &dynamov1.UpdateRequest{
 		Key: []byte(k.key), Type: dynamov1.KeyType(u.Type), Changes: make([]*dynamov1.Change, len(u.Changes)),
