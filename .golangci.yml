@@ -3,7 +3,7 @@ version: "2"
 run:
   timeout: 15m
   allow-parallel-runners: true # two checkouts on one machine
-  build-tags: [upgrade, tier3, openapi] # long suites
+  build-tags: [upgrade, tier3, openapi, export, curl] # long suites
 
 linters:
   default: none

@@ -99,7 +99,7 @@ refill: ## measure how fast an empty disk is refilled, against the release b9088
 
 .PHONY: export-check
 export-check: ## export keys and import them into another cluster, with rates and memory, on Linux: make export-check KEYS=1000000
-	@$(GO) test -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestExportVolume$$' -export.keys $(KEYS)
+	@$(GO) test -tags export -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestExportVolume$$' -export.keys $(KEYS)
 
 .PHONY: install-test
 install-test: ## test the module's archive, its Go API, go install and go get

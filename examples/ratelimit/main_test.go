@@ -32,13 +32,6 @@ func TestLimiter(t *testing.T) {
 	t.Run("client", func(t *testing.T) {
 		checkLimiter(t, nodes[0], Limiter{demotest.Client(t, nodes[1]), 3, time.Hour}.Allow)
 	})
-	t.Run("http", func(t *testing.T) {
-		script := demotest.Shell(t, "limiter.sh", nodes[2], "LIMIT=3", "WINDOW=3600")
-		checkLimiter(t, nodes[0], func(ctx context.Context, user string, now time.Time) (bool, error) {
-			_, code, err := script(ctx, "allow", user, fmt.Sprint(now.Unix()))
-			return code == 0, err
-		})
-	})
 }
 
 // checkLimiter checks a limiter that allows three requests in each hour.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -35,57 +34,25 @@ type sessionStore interface {
 	Destroy(ctx context.Context, id string) error
 }
 
-// overHTTP calls the functions of sessions.sh.
-type overHTTP demotest.Script
-
-func (s overHTTP) Create(ctx context.Context, user string) (string, error) {
-	id, _, err := s(ctx, "session_create", user)
-	return id, err
-}
-
-func (s overHTTP) Load(ctx context.Context, id string) (map[string][]byte, error) {
-	out, code, err := s(ctx, "session_load", id)
-	if code == 1 {
-		return nil, ErrNoSession
-	}
-	var texts map[string]string
-	err = errors.Join(err, json.Unmarshal([]byte(out), &texts))
-	fields := map[string][]byte{}
-	for name, text := range texts {
-		fields[name] = []byte(text)
-	}
-	return fields, err
-}
-
-func (s overHTTP) Set(ctx context.Context, id, field, value string) error {
-	_, _, err := s(ctx, "session_set", id, field, value)
-	return err
-}
-
-func (s overHTTP) Destroy(ctx context.Context, id string) error {
-	_, _, err := s(ctx, "session_destroy", id)
-	return err
-}
-
 // opener returns a session store that uses a node.
 type opener func(t *testing.T, node *dynamo.Node, idle time.Duration) sessionStore
 
 func TestSessions(t *testing.T) {
 	nodes := demotest.Cluster(t)
-	for name, open := range map[string]opener{
-		"node": func(_ *testing.T, node *dynamo.Node, idle time.Duration) sessionStore { return Sessions{node, idle} },
-		"client": func(t *testing.T, node *dynamo.Node, idle time.Duration) sessionStore {
-			return Sessions{demotest.Client(t, node), idle}
-		},
-		"http": func(t *testing.T, node *dynamo.Node, idle time.Duration) sessionStore {
-			return overHTTP(demotest.Shell(t, "sessions.sh", node, "IDLE="+idle.String()))
-		},
-	} {
-		t.Run(name+"/expires", func(t *testing.T) { testExpires(t, nodes[0], open) })
-		t.Run(name+"/extended", func(t *testing.T) { testExtended(t, nodes[1], open) })
-		t.Run(name+"/logout", func(t *testing.T) { testLogout(t, open(t, nodes[2], time.Hour)) })
-		t.Run(name+"/concurrent", func(t *testing.T) { testConcurrent(t, nodes, open) })
-	}
+	testAll(t, "node", nodes, func(_ *testing.T, node *dynamo.Node, idle time.Duration) sessionStore { return Sessions{node, idle} })
+	testAll(t, "client", nodes, func(t *testing.T, node *dynamo.Node, idle time.Duration) sessionStore {
+		t.Helper()
+		return Sessions{demotest.Client(t, node), idle}
+	})
+}
+
+// testAll runs all cases with one kind of session store.
+func testAll(t *testing.T, name string, nodes []*dynamo.Node, open opener) {
+	t.Helper()
+	t.Run(name+"/expires", func(t *testing.T) { testExpires(t, nodes[0], open) })
+	t.Run(name+"/extended", func(t *testing.T) { testExtended(t, nodes[1], open) })
+	t.Run(name+"/logout", func(t *testing.T) { testLogout(t, open(t, nodes[2], time.Hour)) })
+	t.Run(name+"/concurrent", func(t *testing.T) { testConcurrent(t, nodes, open) })
 }
 
 func check(t *testing.T, err error) {

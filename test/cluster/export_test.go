@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net"
@@ -8,9 +9,11 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
@@ -132,4 +135,31 @@ func TestImportHelp(t *testing.T) {
 			t.Errorf("%s: %q", source, out)
 		}
 	}
+}
+
+// lineOfKind returns a line as dynamo export writes it, without a version. Twenty lines in a row have all kinds of keys.
+func lineOfKind(i int) string {
+	const written, expires = `"timestamp":"2026-01-02T03:04:05.000000006Z"`, `"expires":"2099-01-02T03:04:05Z"`
+	text := fmt.Sprintf("%016x é \\\"%080d\\\"", xxhash.Sum64String(strconv.Itoa(i)), i)
+	binary := base64.StdEncoding.EncodeToString(fmt.Append([]byte{0xff}, i))
+	key, rest := fmt.Sprintf(`"key":"key/%d"`, i), `"value":"`+text+`",`+written
+	set := fmt.Sprintf(`"members":["a","b%d"],"members_base64":[%q]`, i, binary)
+	hash := fmt.Sprintf(`"fields":{"logins":"%d","name":"%s"},"fields_base64":{"/w==":%q}`, i, text, binary)
+	switch i % 20 {
+	case 0:
+		key, rest = fmt.Sprintf(`"key_base64":%q`, binary), fmt.Sprintf(`"value_base64":%q,%s`, binary, written)
+	case 1, 2:
+		rest = `"value":"` + text + `",` + expires + "," + written
+	case 3, 4:
+		rest = fmt.Sprintf(`"siblings":[{%s},{"value":"",%s,%s}]`, rest, expires, written)
+	case 5, 6:
+		rest = fmt.Sprintf(`"value":"%d",%s`, i, written) // a counter
+	case 7, 8:
+		rest = set + "," + expires + "," + written
+	case 9, 10:
+		rest = hash + "," + written
+	case 11:
+		rest = fmt.Sprintf(`"db":%d,%s`, 1+i/60%15, []string{`"value":"` + text + `",` + expires, set, hash}[i/20%3])
+	}
+	return "{" + key + "," + rest + "}\n"
 }

@@ -1,8 +1,9 @@
+//go:build export
+
 package cluster
 
 import (
 	"bufio"
-	"encoding/base64"
 	"errors"
 	"flag"
 	"fmt"
@@ -19,44 +20,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
 
-var exportKeys = flag.Int("export.keys", 0, "number of keys of TestExportVolume; 0 skips it")
+var exportKeys = flag.Int("export.keys", 100_000, "number of keys of TestExportVolume")
 
 // maxGrowth is how much more memory a command may need for ten times the keys. Its buffers are not full with few keys.
 const maxGrowth = 24 << 20
 
-// lineOfKind returns a line as dynamo export writes it, without a version. Twenty lines in a row have all kinds of keys.
-func lineOfKind(i int) string {
-	const written, expires = `"timestamp":"2026-01-02T03:04:05.000000006Z"`, `"expires":"2099-01-02T03:04:05Z"`
-	text := fmt.Sprintf("%016x é \\\"%080d\\\"", xxhash.Sum64String(strconv.Itoa(i)), i)
-	binary := base64.StdEncoding.EncodeToString(fmt.Append([]byte{0xff}, i))
-	key, rest := fmt.Sprintf(`"key":"key/%d"`, i), `"value":"`+text+`",`+written
-	set := fmt.Sprintf(`"members":["a","b%d"],"members_base64":[%q]`, i, binary)
-	hash := fmt.Sprintf(`"fields":{"logins":"%d","name":"%s"},"fields_base64":{"/w==":%q}`, i, text, binary)
-	switch i % 20 {
-	case 0:
-		key, rest = fmt.Sprintf(`"key_base64":%q`, binary), fmt.Sprintf(`"value_base64":%q,%s`, binary, written)
-	case 1, 2:
-		rest = `"value":"` + text + `",` + expires + "," + written
-	case 3, 4:
-		rest = fmt.Sprintf(`"siblings":[{%s},{"value":"",%s,%s}]`, rest, expires, written)
-	case 5, 6:
-		rest = fmt.Sprintf(`"value":"%d",%s`, i, written) // a counter
-	case 7, 8:
-		rest = set + "," + expires + "," + written
-	case 9, 10:
-		rest = hash + "," + written
-	case 11:
-		rest = fmt.Sprintf(`"db":%d,%s`, 1+i/60%15, []string{`"value":"` + text + `",` + expires, set, hash}[i/20%3])
-	}
-	return "{" + key + "," + rest + "}\n"
-}
-
 // TestExportVolume fills a cluster, exports it, and imports the file into another one. It does so with a tenth of the
 // keys and with all, and compares the memory of the commands.
 func TestExportVolume(t *testing.T) {
-	if *exportKeys == 0 {
-		t.Skip("run make export-check")
-	}
 	var peaks [][2]int
 	for _, keys := range []int{*exportKeys / 10, *exportKeys} {
 		t.Run(fmt.Sprint(keys), func(t *testing.T) { peaks = append(peaks, copyKeys(t, keys)) })

@@ -47,7 +47,7 @@ func Shell(t *testing.T, path string, node *dynamo.Node, env ...string) Script {
 	t.Helper()
 	for _, program := range []string{"sh", "curl", "jq"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("%s needs %s: %v", path, program, err)
+			t.Fatalf("%s needs %s: %v", path, program, err)
 		}
 	}
 	return func(ctx context.Context, function string, args ...string) (string, int, error) {
