@@ -64,7 +64,8 @@ type Disk struct {
 
 	stamps
 	votes
-	peers map[*roster.Peer]peer // a member that was removed and joins again is a new peer
+	peerStamps numbers                 // the newest ones that this node has received
+	answeredBy map[*roster.Peer]uint64 // the peer's process that has last said which stamp of this node it remembers
 
 	// confirmedBy has the members that have confirmed the disk, and so get the newest stamp. One that is removed
 	// stays in it: it may join again, and remember a stamp that it got before this node heard of the removal.
@@ -100,22 +101,15 @@ type stamps struct {
 	heardStored, heardPending bool
 }
 
-// peer has the stamps of a peer.
-type peer struct {
-	stamp uint64 // newest one of its disk that this node has received, over all its instances
-	start uint64 // its process that has last said which stamp of this node it remembers
-}
-
 // New returns the Disk with the stamps that a store has.
 func New(cfg Config, s *stored.State, r *roster.Roster, h *health.Monitor, counters *core.GossipCounters) *Disk {
-	d := &Disk{cfg: cfg, roster: r, health: h, counters: counters, peers: map[*roster.Peer]peer{}, confirmedBy: map[id.Node]bool{}}
+	d := &Disk{cfg: cfg, roster: r, health: h, counters: counters, confirmedBy: map[id.Node]bool{}}
+	d.peerStamps, d.answeredBy = numbers{}, map[*roster.Peer]uint64{}
+	maps.Copy(d.peerStamps, s.Remembers)
 	d.stamps = stamps{stamp: s.Stamp, pending: s.Stamp, heard: s.Stamp, heardStored: s.HasHeard}
 	d.votes = newVotes(s)
 	if s.HasHeard {
 		d.heard = s.Heard
-	}
-	for _, p := range r.Peers {
-		d.peers[p] = peer{stamp: s.Remembers[p.Record.ID]}
 	}
 	return d
 }
@@ -142,6 +136,8 @@ func (d *Disk) Begin(now core.Now) {
 func (d *Disk) StartEmpty(remembers uint64) {
 	d.startedEmpty, d.Confirmed, d.Serving = true, true, true
 	d.remembered = max(d.remembered, min(remembers, maxStamp))
+	clear(d.peerStamps) // the new cluster may use the same names
+	clear(d.voted)
 	d.Revision++
 }
 
@@ -247,12 +243,9 @@ func (d *Disk) WriteStamp(now core.Now, out *core.Out) bool {
 	}
 	d.pending = max(d.stamp+max(1, uint64(now.Mono-d.madeAt)), d.remembered+1, uint64(max(now.Wall, 0)))
 	d.madeAt, d.due, d.heardPending = now.Mono, now.Mono+stampInterval, !d.Confirmed
-	maps.DeleteFunc(d.peers, func(p *roster.Peer, _ peer) bool { return p.Health.Status == core.NoStatus })
-	s := stored.Stamps{Own: d.pending, Peers: make(map[id.Node]uint64, len(d.roster.Peers))}
-	for _, p := range d.roster.Peers {
-		s.Peers[p.Record.ID] = d.peers[p].stamp
-	}
-	stored.Write(out, stored.StampsRecord, stored.EncodeStamps(s))
+	maps.DeleteFunc(d.answeredBy, func(p *roster.Peer, _ uint64) bool { return p.Health.Status == core.NoStatus })
+	d.peerStamps.trim(d.roster)
+	stored.Write(out, stored.StampsRecord, stored.EncodeStamps(stored.Stamps{Own: d.pending, Peers: d.peerStamps}))
 	switch {
 	case d.heardPending && !d.heardStored:
 		stored.Write(out, stored.HeardRecord, stored.EncodeHeard(d.heard))
@@ -269,11 +262,10 @@ func (d *Disk) StampDurable() { d.stamp, d.heardStored = d.pending, d.heardPendi
 // newest known one of the member's disk. This node's newest stamp goes only to members that have
 // confirmed the disk. While stored.HeardRecord exists, all members get the one in it.
 func (d *Disk) StampsFor(n id.Node) (own, remembers uint64) {
-	p, _ := d.roster.Peer(n)
 	if d.confirmedBy[n] && d.Confirmed && !d.heardStored {
-		return d.stamp, d.peers[p].stamp
+		return d.stamp, d.peerStamps[n]
 	}
-	return d.heard, d.peers[p].stamp
+	return d.heard, d.peerStamps[n]
 }
 
 // HandleStamps handles the two stamps in a member's message: that of the member's
@@ -285,8 +277,7 @@ func (d *Disk) HandleStamps(now core.Now, p *roster.Peer, e *core.Envelope, stat
 		d.counters.Invalid++
 		return
 	}
-	stamp := max(d.peers[p].stamp, state.DiskStamp)
-	d.peers[p] = peer{stamp, d.peers[p].start}
+	d.peerStamps[p.Record.ID] = max(d.peerStamps[p.Record.ID], state.DiskStamp)
 	if e.To != d.roster.Self.ID || d.roster.Duplicate != nil {
 		return
 	}
@@ -303,7 +294,7 @@ func (d *Disk) HandleStamps(now core.Now, p *roster.Peer, e *core.Envelope, stat
 		}
 		d.remembered, d.due = state.Remembers, now.Mono // otherwise the next start would seem to use an old copy
 	}
-	d.lastConfirmation, d.peers[p] = now.Mono, peer{stamp, p.Record.Start}
+	d.lastConfirmation, d.answeredBy[p] = now.Mono, p.Record.Start
 	d.confirmDisk(now, p)
 }
 
@@ -314,7 +305,7 @@ func (d *Disk) checkRemembered(p *roster.Peer, remembers, known uint64) error {
 	tooOld := remembers-known > uint64(id.MaxDiskAge)
 	kind := core.ErrOldDisk
 	switch {
-	case d.startedEmpty && d.peers[p].start != p.Record.Start:
+	case d.startedEmpty && d.answeredBy[p] != p.Record.Start:
 		return nil // the stamp belongs to an earlier disk; a peer that restarts may find it on its own disk again
 	case !d.confirmedBy[p.Record.ID] && d.cfg.ForceServe:
 		return nil // the user has chosen to ignore it

@@ -2,6 +2,7 @@ package diskage_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/roster"
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/membertest"
 )
@@ -88,5 +90,38 @@ func TestWhoGetsTheNewestStamp(t *testing.T) {
 	confirmed, _ := d.StampsFor("b")
 	if silent, _ := d.StampsFor("e"); confirmed <= stamp || silent != stamp {
 		t.Errorf("when it is durable, b gets %d and e gets %d", confirmed, silent)
+	}
+}
+
+// Seed 93000865: a node with a clock that was ahead is removed, and joins again. Its new disk must get higher numbers than
+// the earlier ones, so that a copy of these is noticed.
+func TestNumbersOutlastARemoval(t *testing.T) {
+	d, n := start(t, 0)
+	for _, p := range n.Roster.Peers[:2] {
+		if err := answer(d, p, stamp); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d.NoteVoted("b", 9)
+	n.Roster.Obey(core.Now{}, &decision.State{Removed: []decision.Removal{{Disk: n.Roster.Peers[0].Record.Disk()}}}, nil)
+	if _, member := n.Roster.Peer("b"); member {
+		t.Fatal("b is still a member")
+	}
+	d.WriteStamp(core.Now{}, new(core.Out))
+	d.WriteVoted(core.Now{}, new(core.Out))
+	if _, remembers := d.StampsFor("b"); remembers != 7 || d.VotedBy("b") != 9 {
+		t.Errorf("b is told the stamp %d and the vote %d; want 7 and 9", remembers, d.VotedBy("b"))
+	}
+}
+
+func TestOnlyTheHighestNumbersOfRemovedNodesAreKept(t *testing.T) {
+	d, _ := start(t, 0)
+	d.NoteVoted("b", 1)
+	for i := range uint64(100) {
+		d.NoteVoted(id.Node(fmt.Sprint("gone", i)), 10+i)
+	}
+	d.WriteVoted(core.Now{}, new(core.Out))
+	if b, lowest, highest := d.VotedBy("b"), d.VotedBy("gone0"), d.VotedBy("gone99"); b != 1 || lowest != 0 || highest != 109 {
+		t.Errorf("a member has %d, and removed nodes have %d and %d; want 1, 0 and 109", b, lowest, highest)
 	}
 }

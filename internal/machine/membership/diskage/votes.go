@@ -31,13 +31,13 @@ type votes struct {
 	// all for dead, until they have answered.
 	deadAt time.Duration
 
-	voted          map[id.Node]uint64 // the highest number of each peer
-	votedChanged   bool               // since it was written
-	votedNotBefore time.Duration      // when it may be written again
+	voted          numbers
+	votedChanged   bool          // since it was written
+	votedNotBefore time.Duration // when it may be written again
 }
 
 func newVotes(s *stored.State) votes {
-	v := votes{Clock: s.Clock, lastNumber: s.Clock.Number, answered: map[id.Node]bool{}, voted: map[id.Node]uint64{}}
+	v := votes{Clock: s.Clock, lastNumber: s.Clock.Number, answered: map[id.Node]bool{}, voted: numbers{}}
 	maps.Copy(v.voted, s.Voted)
 	return v
 }
@@ -103,7 +103,7 @@ func (d *Disk) WriteVoted(now core.Now, out *core.Out) {
 	if now.Mono < d.nextVoted() {
 		return
 	}
-	maps.DeleteFunc(d.voted, func(n id.Node, _ uint64) bool { _, member := d.roster.Peer(n); return !member })
+	d.voted.trim(d.roster)
 	d.votedChanged, d.votedNotBefore = false, now.Mono+votedInterval
 	stored.Write(out, stored.VotedRecord, stored.EncodeStamps(stored.Stamps{Peers: d.voted}))
 }

@@ -43,11 +43,11 @@ type State struct {
 	Guard     Guard
 	Fill      Fill
 	Stamp     uint64             // newest disk stamp in Unix nanoseconds; 0: none
-	Remembers map[id.Node]uint64 // newest known disk stamps of the other members
+	Remembers map[id.Node]uint64 // newest known disk stamps of other nodes, also of removed ones
 	Heard     uint64             // newest disk stamp that peers may have received, if HasHeard
 	HasHeard  bool
 	Clock     core.VoteClock     // only Load sets it
-	Voted     map[id.Node]uint64 // highest known numbers of the other members' votes
+	Voted     map[id.Node]uint64 // highest known numbers of their votes
 	Site      string             // this node's own
 	Sites     []topology.Site    // the other ones of a divided cluster
 
