@@ -181,7 +181,8 @@ func newLayoutCancel() *cobra.Command {
 replicas is the one from before. While the phase is 'copying', this takes effect
 at once. Later the partitions are copied back.
 
-A removal cannot be cancelled.`,
+A removal, a node's new weight or zone, and the copies of a datacentre cannot be
+cancelled.`,
 		Example: `  dynamo layout cancel
   dynamo layout cancel --wait`,
 		Args: cli.Arguments(0, 0),

@@ -384,7 +384,11 @@ func (a *applier) cancel() {
 	if a.state.Replicas != 0 {
 		a.state.Replicas, a.state.Quorums = stable.Replicas(), stable.Quorums()
 	}
-	if a.state.Equal(&before) {
+	switch {
+	case a.state.Equal(&before):
 		a.note("there is nothing to cancel: no node leaves, and the layout does not change")
+	case a.state.Cancelled != before.Cancelled && layouts.IsWanted(a.layout, layouts.WantedByStatus(a.st, &a.state, stable), &a.state):
+		a.refuse("the same change would begin again, because cancelling does not undo a removal, a node's weight or zone, or the copies of a datacentre; " +
+			"'dynamo layout' shows what the change waits for")
 	}
 }
