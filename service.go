@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 )
 
 // serviceOptions returns the options of the service that runs a node with this configuration.
@@ -49,6 +50,9 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	n.Partitions, n.N = c.Partitions, c.N
 	n.MaxHintBytes = uint64(c.MaxHintBytes)
 	n.RecordCacheBytes, n.PackedCacheBytes = divideRecordCache(int(c.RecordCacheBytes))
+	if c.StorageEngine != memory.Name {
+		n.JournalBytes = journalBytes
+	}
 	n.GossipInterval = c.GossipInterval
 	n.SuspectPhi, n.DeadPhi = c.SuspectPhi, c.DeadPhi
 	n.AntiEntropyInterval = c.AntiEntropyInterval
@@ -101,3 +105,6 @@ func divideRecordCache(bytes int) (decoded, packed int) {
 	decoded = max(min(bytes, small), bytes/decodedShare)
 	return decoded, bytes - decoded
 }
+
+// journalBytes is the smallest lap in a shard's journal of hash trees. It is small beside the space that an engine needs anyway.
+const journalBytes = 256 << 10

@@ -45,6 +45,6 @@
 //
 // # Saved trees
 //
-// A clean shutdown saves the hash trees, and the first write to a partition removes its saved tree.
-// So after a crash a node builds only the trees of changed partitions again.
+// Package replica keeps the hash trees in the store, with a journal of their changes. So a start loads them, also after
+// a crash. Until the members have agreed on core.FormatJournal, a crash loses the trees of changed partitions.
 package antientropy

@@ -38,7 +38,7 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 	r := replica.New(replica.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, MaxHintBytes: o.MaxHintBytes / uint64(o.Shards),
 		CacheBytes: o.RecordCacheBytes / o.Shards, PackedBytes: o.PackedCacheBytes / o.Shards,
-		Watch: tokens,
+		JournalBytes: o.JournalBytes, Watch: tokens,
 	}, store)
 	s := &Shard{start: o.Start, view: &core.View{Self: o.Self}, replica: r, load: load{shard: index, reportedAt: -loadInterval}}
 	pool := &s.load.pool

@@ -19,7 +19,10 @@ func (r *Replica) Damaged(d core.Damage, out *core.Out) {
 		if r.rewriteCached(key, out) {
 			continue
 		}
-		switch {
+		switch journal, isJournal := core.ParseJournalKey(key); {
+		case isJournal && journal.Shards == r.config.Shards && journal.Shard == r.config.Shard:
+			r.distrustTrees(out)
+			out.Writes = append(out.Writes, core.Write{Key: key, Delete: true}) // or the engine would report it again
 		case core.IsDataKey(key) && r.trees.find(r.trees.partitionAt(core.DataPosition(key))) != nil,
 			core.IsHintKey(key) && r.hints.inShard(r.hints.partitionAt(core.DataPosition(key)), r.config):
 			r.load(key, out)
@@ -58,15 +61,21 @@ func (r *Replica) checkEverything(out *core.Out) {
 	for _, key := range r.store.cache.keys() {
 		r.rewriteCached(key, out)
 	}
-	for i := range r.trees.partitions {
-		p := ring.Partition(i*r.trees.shards + r.trees.shard)
-		r.rebuildTree(p)
-	}
+	r.distrustTrees(out)
 	r.rebuildDue(out)
 	for p := r.config.Shard; p < r.hints.partitions() && out.Failed == nil; p += r.config.Shards {
 		if _, hinted := r.hints.find(ring.Partition(p)); hinted {
 			r.recount(ring.Partition(p), out)
 		}
+	}
+}
+
+// distrustTrees removes all saved trees, and builds all trees again. They may count lost records, or lack a part of the journal.
+func (r *Replica) distrustTrees(out *core.Out) {
+	for i := range r.trees.partitions {
+		p, pt := r.trees.at(i)
+		pt.removeSaved(p, out)
+		r.rebuildTree(p)
 	}
 }
 

@@ -53,8 +53,8 @@
 //
 //   - A saved hash tree is valid if it exists. So code outside this package that writes data
 //     records must remove it too (core.TreeKey). With one mark for all trees, the first write would
-//     wait for a sync, and a crash would invalidate all. Storing trees with each write would double
-//     the writes.
+//     wait for a sync, and a crash would invalidate all. The journal has one record for each batch, because one
+//     for each partition or leaf would double the writes.
 //   - The tally costs 50 bytes for each change of a hint. A node that counted its hints at the
 //     start would meanwhile exceed the limit or refuse too much.
 //   - Each shard caches the records of keys in use, which saves a third of the CPU time of a get

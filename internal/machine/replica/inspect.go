@@ -1,10 +1,7 @@
 package replica
 
 import (
-	"fmt"
-
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -13,19 +10,6 @@ import (
 func StoredSet(value []byte) (version.Siblings, error) {
 	r, err := decodeRecord(value)
 	return r.set, err
-}
-
-// SavedRoot decodes a saved hash tree. It returns the root, and how many bits of a
-// position name its partition.
-func SavedRoot(value []byte) (root merkle.Hash, bits uint8, err error) {
-	if len(value) < 2 {
-		return merkle.Hash{}, 0, fmt.Errorf("saved hash tree has %d bytes; at least 2 are needed", len(value))
-	}
-	tree, err := decodeSavedTree(value, value[1])
-	if err != nil {
-		return merkle.Hash{}, 0, err
-	}
-	return tree.Root(), value[1], nil
 }
 
 // StoredHint decodes a stored hint record. It returns the owners, and the siblings that

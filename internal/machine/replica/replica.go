@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,7 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// Config configures a Replica. CacheBytes, PackedBytes and Watch are optional.
+// Config configures a Replica. CacheBytes, PackedBytes, JournalBytes and Watch are optional.
 type Config struct {
 	Self  id.Node
 	Start uint64 // the random number of this start of the process
@@ -29,6 +30,9 @@ type Config struct {
 	CacheBytes int
 	// PackedBytes limits the memory for the records that this cache has evicted. They are kept encoded.
 	PackedBytes int
+	// JournalBytes is the smallest size of a lap in the journal of hash trees. With 0 there is none, and a crash loses the
+	// trees that have changed.
+	JournalBytes int
 	// Watch is notified of each change. It may be nil.
 	Watch Watcher
 }
@@ -52,6 +56,7 @@ type Replica struct {
 	epochs   uint64 // number of epochs used since the start
 	alarms   core.Alarms
 	trees    trees
+	journal  journal
 	space    space
 	replaced replacedWrites
 	lostKeys map[string]bool // data keys whose records the disk has lost; see maxLost
@@ -60,7 +65,7 @@ type Replica struct {
 
 // New returns a Replica for the content of base.
 func New(c Config, base core.Store) *Replica {
-	r := &Replica{config: c, store: newOverlay(base, c), trees: trees{shard: c.Shard, shards: c.Shards}}
+	r := &Replica{config: c, store: newOverlay(base, c), trees: trees{shard: c.Shard, shards: c.Shards}, journal: journal{lap: 1}}
 	r.SetSpace(nil)
 	return r
 }
@@ -79,6 +84,7 @@ func (r *Replica) Conflict() { r.alarms.Conflicts++ }
 // since the previous call.
 func (r *Replica) EndBatch() uint64 {
 	clear(r.due.written)
+	r.journal.write = core.Write{}
 	n := r.store.batch
 	r.store.batch++
 	return n
@@ -119,27 +125,59 @@ func (r *Replica) Apply(key core.Key, set version.Siblings, out *core.Out) (batc
 
 // Merge is Apply, and also returns the set that the replica had.
 func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had version.Siblings, batch uint64, why core.Refusal) {
-	set = set.Without(r.dropped(key))
-	dataKey := key.Data()
-	rec, _, batch, ok := r.load(dataKey, out)
+	rec, _, batch, ok := r.load(key.Data(), out)
 	if !ok {
 		return had, 0, 0
 	}
-	had = rec.set
+	batch, why = r.merge(key, rec, batch, set, out)
+	return rec.set, batch, why
+}
+
+// ApplyAll is Apply for items in the order of the store. It returns how many it has merged before the first refusal. One
+// scan finds the keys that the replica lacks, which is much cheaper than a read of each.
+func (r *Replica) ApplyAll(items []core.Item, out *core.Out) (merged int, batch uint64) {
+	if len(items) == 0 {
+		return 0, 0
+	}
+	r.buildBefore(items[0].Key, out)
+	end := append(slices.Clip(items[len(items)-1].Key.Data()), 0)
+	stored, unknown, removals, ok := r.scan(items[0].Key.Data(), end, core.Limit{Keys: len(items), Bytes: id.LargeBytes}, out)
+	for i := 0; ok && i < len(items); i++ {
+		key, set := items[i].Key, items[i].Set
+		invariant.Check(i == 0 || items[i-1].Key.Compare(key) < 0, "the items of a chunk are sorted")
+		_, exists := slices.BinarySearchFunc(stored, key.Data(), func(e keyedRecord, k []byte) int { return bytes.Compare(e.key, k) })
+		f, why := uint64(0), core.Refusal(0)
+		if exists || unknown != nil && bytes.Compare(key.Data(), unknown) >= 0 {
+			f, why = r.Apply(key, set, out)
+		} else {
+			f, why = r.merge(key, record{}, removals, set, out)
+		}
+		if why != 0 {
+			return i, batch
+		}
+		batch = max(batch, f)
+	}
+	return len(items), batch
+}
+
+// merge merges a set into the record that a key has. batch makes that record durable.
+func (r *Replica) merge(key core.Key, rec record, batch uint64, set version.Siblings, out *core.Out) (uint64, core.Refusal) {
+	set = set.Without(r.dropped(key))
+	dataKey, had := key.Data(), rec.set
 	merged, err := version.Merge(had, set)
 	if err != nil {
 		r.Conflict()
-		return had, 0, core.RefusedInvalid
+		return 0, core.RefusedInvalid
 	}
 	lost := r.detectLostData(rec, set.Clock)
 	if !lost && rec.set.Covers(set) {
 		if bug.On(bug.NoopAtOnce) {
-			return had, 0, 0
+			return 0, 0
 		}
-		return had, batch, 0
+		return batch, 0
 	}
 	if !r.space.reserve(key, rec.set, merged) {
-		return had, 0, core.RefusedStorageFull
+		return 0, core.RefusedStorageFull
 	}
 	invariant.Require(merged.Clock.Dominates(had.Clock), "a merge never lowers the clock of a replica")
 	if invariant.Checking() {
@@ -159,7 +197,7 @@ func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had 
 	} else {
 		r.put(dataKey, before, rec, out)
 	}
-	return had, r.pendingBatch(), 0
+	return r.pendingBatch(), 0
 }
 
 // epochIn returns an epoch of this start from a clock. Only bug.EpochFromMerge uses it.
@@ -317,7 +355,6 @@ func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool
 	}
 	r.updateTree(dataKey, rec, record{}, out)
 	r.updateDue(dataKey, rec.set, version.Siblings{}, out)
-	invariant.Check(!r.trees.mayBeSaved(dataKey), "a removal also removes the saved tree of its partition")
 	r.store.remove(dataKey, out)
 	return true
 }

@@ -2,8 +2,6 @@ package replica
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"math/bits"
 	"slices"
 
@@ -18,21 +16,15 @@ import (
 // trees has the hash trees of this shard's partitions that the node owns. A tree is
 // updated in the same step as the data, and covers all records that the overlay shows.
 // It may include writes that are not durable. A crash loses these writes and the tree
-// together.
-//
-// # Saved trees
-//
-// A clean shutdown saves the trees, and the next start loads them. A saved tree always
-// matches the stored data records, also after a crash. It is written after all writes
-// to its partition, and the next write removes it in the same batch. Batches are
-// atomic, and after a crash the store has a prefix of them. So a saved tree is valid if
-// it exists, and the first write needs no mark and no fsync of its own.
+// together. saved.go has the trees in the store.
 type trees struct {
 	partitionsKnown bool  // SetView has set partitionBits
 	partitionBits   uint8 // there are 1<<partitionBits partitions
 	shard, shards   int
 	partitions      []partitionTree  // partition p is at index p/shards
 	buildQueue      []ring.Partition // trees to build, the current one first
+	nextLoad        int              // the index at which loadTrees continues
+	previous        *Journals        // of the previous start, while loadTrees needs it
 	nextSave        int              // the index at which SaveTrees continues
 	scratch         []byte           // for the input of hashes
 	counts          core.TreeReport
@@ -45,29 +37,19 @@ type partitionTree struct {
 	tree       *merkle.Tree // the complete tree, or nil
 	unfinished *merkle.Tree // the tree that is being built; covers the data keys before cursor
 	cursor     []byte
+	changedIn  uint32 // the first lap of the journal with a change that the saved tree needs; 0: none
 }
 
-// savedTree is the state of a partition's saved tree.
-type savedTree uint8
+// isComplete reports whether there is a tree that is not in doubt.
+func (pt *partitionTree) isComplete() bool { return pt.tree != nil && pt.unfinished == nil }
 
-const (
-	savedUnknown savedTree = iota // not read yet
-	savedNone
-	savedValid
-	// savedInvalid: the tree may exist, but does not match the data, or the disk has
-	// lost it, perhaps only for now. It is removed when the tree has been rebuilt, or
-	// with the next write to the partition. The next saved tree overwrites it.
-	savedInvalid
-)
-
-// treeFormat is the first byte of a saved tree. The number of partition bits and the
-// encoding of package merkle follow.
-const treeFormat = 1
+// isWorthSaving reports whether the tree is complete and has keys.
+func (pt *partitionTree) isWorthSaving() bool { return pt.isComplete() && !pt.tree.Root().IsZero() }
 
 // SetView installs a view. It creates a hash tree for each partition of this shard that the node owns in a
 // live layout, and removes the other trees. BuildTrees builds them.
 func (r *Replica) SetView(v *core.View) {
-	r.due.since = v.Indexed
+	r.due.since, r.journal.allowed = v.Indexed, v.Agreed >= core.FormatJournal
 	l := v.ReadLayout()
 	if l == nil {
 		return
@@ -76,20 +58,24 @@ func (r *Replica) SetView(v *core.View) {
 	if b := uint8(bits.Len(uint(l.Partitions())) - 1); !t.partitionsKnown || b != t.partitionBits {
 		// The number of partitions only changes when a node without keys joins another
 		// cluster.
-		t.partitionsKnown, t.partitionBits, t.buildQueue = true, b, nil
+		t.partitionsKnown, t.partitionBits, t.buildQueue, t.nextLoad, r.journal.refreshed = true, b, nil, 0, 0
 		t.partitions = make([]partitionTree, (l.Partitions()-t.shard+t.shards-1)/t.shards)
 	}
 	for i := range t.partitions {
-		p := ring.Partition(i*t.shards + t.shard)
-		owned := v.Layouts.Owns(r.config.Self, p)
-		switch pt := &t.partitions[i]; {
+		p, pt := t.at(i)
+		switch owned := v.Layouts.Owns(r.config.Self, p); {
 		case owned && !pt.owned:
 			pt.owned = true
 			t.buildQueue = append(t.buildQueue, p)
 		case !owned && pt.owned:
-			*pt = partitionTree{saved: pt.saved}
+			*pt = partitionTree{saved: pt.saved, changedIn: pt.changedIn}
 		}
 	}
+}
+
+// at returns the partition at an index of partitions, and its tree.
+func (t *trees) at(i int) (ring.Partition, *partitionTree) {
+	return ring.Partition(i*t.shards + t.shard), &t.partitions[i]
 }
 
 // find returns the tree of a partition, or nil if the partition belongs to another
@@ -150,7 +136,6 @@ func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte,
 		invariant.Check(coversVersions(after.set), "the clock of a replica covers its versions")
 	}
 	after.hash = r.updateTree(dataKey, before, after, out)
-	invariant.Check(!r.trees.mayBeSaved(dataKey), "a write removes the saved tree of its partition")
 	r.updateDue(dataKey, before.set, after.set, out)
 	r.replaced.add(dataKey, before.set.Versions, after.set.Versions)
 	r.store.putEncoded(dataKey, after, value, out)
@@ -158,7 +143,7 @@ func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte,
 	out.Writes[len(out.Writes)-1].Frees = max(0, before.set.Size()-after.set.Size())
 }
 
-// updateTree updates the hash tree for a change of a key, and removes the saved tree in
+// updateTree updates the hash tree for a change of a key, and the saved tree in
 // the same batch. It returns the hash of the new state, or zero if no tree needs it.
 func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out) (newHash merkle.Hash) {
 	if len(r.lostKeys) > 0 {
@@ -176,7 +161,8 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 	if pt.owned && pt.saved == savedUnknown {
 		r.loadTree(p, pt, out) // it still matches the data before this write
 	}
-	if pt.saved != savedNone && !bug.On(bug.TreeOutlivesWrite) {
+	journaled := r.mayJournal(pt)
+	if !journaled && !bug.On(bug.TreeOutlivesWrite) {
 		pt.removeSaved(p, out)
 	}
 	invariant.Check((pt.unfinished == nil) == (pt.cursor == nil), "a tree has a cursor exactly while it is being built")
@@ -190,6 +176,9 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 		oldHash = t.hash(key, before.set)
 	}
 	newHash = t.hash(key, after.set)
+	if journaled && newHash != oldHash && !bug.On(bug.TreeOutlivesWrite) {
+		r.logChange(p, pt, leaf, newHash.Minus(oldHash), out)
+	}
 	if pt.tree != nil {
 		pt.tree.Change(leaf, oldHash, newHash)
 	}
@@ -197,47 +186,6 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 		pt.unfinished.Change(leaf, oldHash, newHash)
 	}
 	return newHash
-}
-
-// mayBeSaved reports whether the store may have a saved tree for the partition of a data key.
-func (t *trees) mayBeSaved(dataKey []byte) bool {
-	pt := t.find(t.partitionAt(core.DataPosition(dataKey)))
-	return pt != nil && pt.saved != savedNone
-}
-
-// removeSaved removes the saved tree.
-func (pt *partitionTree) removeSaved(p ring.Partition, out *core.Out) {
-	out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Delete: true})
-	pt.saved = savedNone
-}
-
-// loadTree loads the saved tree of a partition that was not written to since the start.
-func (r *Replica) loadTree(p ring.Partition, pt *partitionTree, out *core.Out) {
-	b, err := r.store.base.Get(core.TreeKey(p))
-	if err == core.ErrNotFound { //nolint:errorlint // the port's contract: engines return it as it is
-		pt.saved = savedNone
-		return
-	}
-	if errors.Is(err, core.ErrDamaged) {
-		pt.saved = savedInvalid
-		return
-	}
-	if err != nil {
-		r.fail(core.TreeKey(p), err, out)
-		return
-	}
-	pt.saved = savedValid
-	if tree, err := decodeSavedTree(b, r.trees.partitionBits); err == nil {
-		pt.tree = tree
-		r.trees.counts.Loaded++
-	} // otherwise it has another format: the tree is built, and the next write removes this one
-}
-
-func decodeSavedTree(b []byte, bits uint8) (*merkle.Tree, error) {
-	if len(b) < 2 || b[0] != treeFormat || b[1] != bits {
-		return nil, fmt.Errorf("saved hash tree of %d bytes does not have format %d for %d partitions", len(b), treeFormat, uint64(1)<<bits)
-	}
-	return merkle.Decode(b[2:])
 }
 
 // Tree returns the hash tree of a partition, or nil if it is not complete. The tree
@@ -264,18 +212,33 @@ const maxTreesPerCall = 16
 // The old tree of a partition is used until the new one is complete.
 func (r *Replica) BuildTrees(limit core.Limit, out *core.Out) (left int) {
 	t := &r.trees
+	if !r.loadTrees(out) {
+		return len(t.buildQueue)
+	}
 	for n := 0; n < maxTreesPerCall && len(t.buildQueue) > 0 && limit.Keys > 0 && limit.Bytes > 0 && out.Failed == nil; n++ {
 		p := t.buildQueue[0]
 		pt := t.find(p)
-		if pt.owned && pt.saved == savedUnknown {
-			r.loadTree(p, pt, out)
-		}
-		ready := pt.tree != nil && pt.unfinished == nil
-		if !pt.owned || ready || r.buildTree(p, pt, &limit, out) {
+		if !pt.owned || pt.isComplete() || r.buildTree(p, pt, &limit, out) {
 			t.buildQueue = t.buildQueue[1:]
 		}
 	}
 	return len(t.buildQueue)
+}
+
+// buildBefore begins the tree of a partition into which a copy starts. It is nearly empty, so the tree is complete at once,
+// and grows with the copy. Otherwise it would have to read all keys again, and so would the copy from the second owner.
+func (r *Replica) buildBefore(key core.Key, out *core.Out) {
+	p := r.trees.partitionAt(key.Position())
+	pt := r.trees.find(p)
+	if pt == nil || !pt.owned {
+		return
+	}
+	if pt.saved == savedUnknown {
+		r.loadTree(p, pt, out)
+	}
+	if pt.tree == nil && pt.unfinished == nil {
+		r.buildTree(p, pt, &core.Limit{Keys: 256, Bytes: 256 << 10}, out)
+	}
 }
 
 // buildTree scans the next records of a partition and reports whether its tree is
@@ -306,7 +269,9 @@ func (r *Replica) buildTree(p ring.Partition, pt *partitionTree, limit *core.Lim
 		t.counts.Wrong++
 	}
 	pt.tree, pt.unfinished, pt.cursor = pt.unfinished, nil, nil
-	if pt.saved == savedInvalid {
+	if r.mayJournal(pt) && pt.isWorthSaving() {
+		r.writeCheckpoint(p, pt, out)
+	} else if pt.saved == savedInvalid {
 		pt.removeSaved(p, out)
 	}
 	t.counts.Built++
@@ -385,36 +350,4 @@ func (r *Replica) rebuildTree(p ring.Partition) {
 	if invariant.Checking() {
 		invariant.Check(slices.Contains(t.buildQueue, p), "an unfinished tree is in the queue")
 	}
-}
-
-// maxSaveBytes limits what one call of SaveTrees writes.
-const maxSaveBytes = 4 << 20
-
-// SaveTrees saves the complete trees for the next start. more is true if it must be
-// called again after a batch. It is meant for a clean shutdown, but has no effect on
-// later operation. It does not save empty trees, and removes saved trees that are
-// invalid.
-func (r *Replica) SaveTrees(out *core.Out) (more bool) {
-	t := &r.trees
-	size := 0
-	for ; t.nextSave < len(t.partitions); t.nextSave++ {
-		if size >= maxSaveBytes {
-			return true
-		}
-		pt := &t.partitions[t.nextSave]
-		p := ring.Partition(t.nextSave*t.shards + t.shard)
-		complete := pt.tree != nil && pt.unfinished == nil && !pt.tree.Root().IsZero()
-		switch {
-		case complete && pt.saved != savedValid:
-			invariant.Check(pt.owned, "only the trees of owned partitions are saved")
-			b := pt.tree.AppendBinary([]byte{treeFormat, t.partitionBits})
-			out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Value: b})
-			pt.saved = savedValid
-			size += len(b)
-		case !complete && pt.saved == savedInvalid:
-			pt.removeSaved(p, out)
-		}
-	}
-	t.nextSave = 0
-	return false
 }

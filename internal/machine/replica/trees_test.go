@@ -72,12 +72,13 @@ func (l *logStore) Scan(from, to []byte, limit core.Limit, f func(key, value []b
 // treeHarness is a replica with hash trees, and its store.
 type treeHarness struct {
 	*Replica
-	log    *logStore
-	out    core.Out
-	starts uint64
-	layout *ring.Layout
-	shard  int
-	shards int
+	log          *logStore
+	out          core.Out
+	starts       uint64
+	layout       *ring.Layout
+	shard        int
+	shards       int
+	journalBytes int // 0: it behaves like an older program
 }
 
 // newTreeHarness returns a replica for shard 1 of 2 of node a, which owns some of 8
@@ -96,12 +97,12 @@ func newTreeHarness(tb rapid.TB) *treeHarness {
 func (h *treeHarness) restart() {
 	h.starts++
 	h.out.Reset()
-	h.Replica = New(Config{Self: "a", Start: h.starts, Shard: h.shard, Shards: h.shards}, h.log)
+	h.Replica = New(Config{Self: "a", Start: h.starts, Shard: h.shard, Shards: h.shards, JournalBytes: h.journalBytes}, h.log)
 	h.setLayouts(h.layout)
 }
 
 func (h *treeHarness) setLayouts(live ...*ring.Layout) {
-	h.SetView(&core.View{Self: "a", Layouts: core.LayoutState{Live: live, Phase: core.PhaseCopy}})
+	h.SetView(&core.View{Self: "a", Agreed: core.FormatJournal, Layouts: core.LayoutState{Live: live, Phase: core.PhaseCopy}})
 }
 
 // batch commits the writes. They stay pending unless durable is true.
@@ -167,13 +168,19 @@ func (h *treeHarness) requireCorrect(tb rapid.TB) {
 // requireSavedCorrect compares the saved trees with the stored data.
 func requireSavedCorrect(tb rapid.TB, l *logStore, layout *ring.Layout) (saved int) {
 	tb.Helper()
+	var journals Journals
+	for k, v := range l.pairs {
+		if key, ok := core.ParseJournalKey([]byte(k)); ok && journals.Add(key, v) != nil {
+			tb.Fatalf("the record %+v of the journal is invalid", key)
+		}
+	}
 	for k, v := range l.pairs {
 		p, ok := core.TreePartition([]byte(k))
 		if !ok {
 			continue
 		}
 		saved++
-		root, _, err := SavedRoot(v)
+		tree, _, err := journals.Tree(p, v)
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -188,7 +195,7 @@ func requireSavedCorrect(tb rapid.TB, l *logStore, layout *ring.Layout) (saved i
 			}
 			want = want.Plus(merkle.HashOf(HashInput(nil, core.ClientKey([]byte(k)), set)))
 		}
-		if root != want {
+		if tree.Root() != want {
 			tb.Fatalf("the saved tree of partition %d does not match the data", p)
 		}
 	}
@@ -234,6 +241,8 @@ func TestTreesMatchTheData(t *testing.T) {
 		h := newTreeHarness(t)
 		keys := h.keys()
 		for range rapid.IntRange(1, 4).Draw(t, "starts") {
+			h.journalBytes = rapid.SampledFrom([]int{1, 1, 300, 0}).Draw(t, "lap")
+			h.restart()
 			for range rapid.IntRange(0, 60).Draw(t, "steps") {
 				h.randomStep(t, keys)
 				h.requireCorrect(t)
@@ -528,4 +537,55 @@ func BenchmarkTreeUpdate(b *testing.B) {
 			}
 		})
 	}
+}
+
+// chunk returns sets of a peer for the keys of one partition, in the order of the store.
+func (h *treeHarness) chunk() (items []core.Item) {
+	keys := h.keys()
+	for _, k := range keys {
+		if h.layout.Partition([]byte(k)) == h.layout.Partition([]byte(keys[0])) {
+			set, _ := version.Siblings{}.Put(version.Clock{}, peerActor("b", 1), version.Write{Data: []byte(k)})
+			items = append(items, core.Item{Key: core.NewKey(k), Set: set})
+		}
+	}
+	slices.SortFunc(items, func(a, b core.Item) int { return a.Key.Compare(b.Key) })
+	return items
+}
+
+func TestCopiedPartitionHasItsTreeAtOnce(t *testing.T) {
+	h := newTreeHarness(t)
+	items := h.chunk()
+	if merged, batch := h.ApplyAll(items, &h.out); merged != len(items) || batch == 0 {
+		t.Fatalf("%d of %d items are merged, with batch %d", merged, len(items), batch)
+	}
+	if h.Tree(h.layout.At(items[0].Key.Position())) == nil {
+		t.Fatal("the partition has no tree")
+	}
+	h.requireCorrect(t)
+}
+
+// ApplyAll must not take a key for missing that is stored, pending, or behind the end of its scan.
+func TestApplyAllIsApplyForEachItem(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := newTreeHarness(t)
+		keys := h.keys()
+		for range rapid.IntRange(0, 60).Draw(t, "steps") {
+			h.randomStep(t, keys)
+		}
+		items := slices.DeleteFunc(h.chunk(), func(core.Item) bool { return rapid.Bool().Draw(t, "left out") })
+		var want []version.Siblings
+		for i := range items {
+			items[i].Set, _ = version.Siblings{}.Put(version.Clock{}, peerActor("c", 1), version.Write{Data: []byte("y")})
+			had, _ := h.Read(items[i].Key, &h.out)
+			merged, _ := version.Merge(had, items[i].Set)
+			want = append(want, merged)
+		}
+		h.ApplyAll(items, &h.out)
+		for i := range items {
+			if got, _ := h.Read(items[i].Key, &h.out); !got.Equal(want[i]) {
+				t.Fatalf("%v has %v; want %v", items[i].Key, got, want[i])
+			}
+		}
+		h.requireCorrect(t)
+	})
 }

@@ -21,8 +21,12 @@ const (
 	NeverSuspect Bug = "never-suspect"
 	// TreeSkipsApply: sets from peers do not change the hash tree.
 	TreeSkipsApply Bug = "tree-skips-apply"
-	// TreeOutlivesWrite: a write to a partition does not remove its saved hash tree.
+	// TreeOutlivesWrite: a write to a partition neither removes its saved hash tree, nor goes to the journal.
 	TreeOutlivesWrite Bug = "tree-outlives-write"
+	// JournalOverwritten: the journal of hash trees overwrites changes that a checkpoint still needs.
+	JournalOverwritten Bug = "journal-overwritten"
+	// ReplayWholeLap: after a crash, a checkpoint also gets the changes of its lap that it has already.
+	ReplayWholeLap Bug = "replay-whole-lap"
 	// RepairOneWay: anti-entropy sends what the peer lacks, but does not take what the peer
 	// has.
 	RepairOneWay Bug = "repair-one-way"

@@ -37,6 +37,9 @@ const (
 	// FormatChangeTTL adds changes of counters, sets and maps that also set when the key expires.
 	FormatChangeTTL Format = 11
 
+	// FormatJournal adds checkpoints and a journal of hash trees to the store. It changes no message.
+	FormatJournal = FormatChangeTTL
+
 	// FormatNewest is the newest format that this node reads.
 	FormatNewest = FormatChangeTTL
 )

@@ -14,6 +14,7 @@ const (
 	prefixData      = 'd' // data key: the siblings of one key
 	prefixControl   = 'm' // a record of Control
 	prefixTree      = 't' // the saved hash tree of one partition
+	prefixJournal   = 'j' // the changes of hash trees in one batch
 	prefixHint      = 'h' // hint key: the hint record of one key
 	prefixHintTally = 'n' // the number and size of one partition's hints
 	prefixDue       = 'e' // an entry of the due index
@@ -44,7 +45,7 @@ func HeaderLen(storeKey []byte) int {
 		n = dueHeaderBytes + KeyHeaderBytes
 	case prefixGuarded:
 		n = guardedHeaderBytes
-	case prefixControl, prefixTree, prefixHintTally, prefixTenure:
+	case prefixControl, prefixTree, prefixJournal, prefixHintTally, prefixTenure:
 		n = len(storeKey)
 	}
 	return min(n, len(storeKey))

@@ -103,7 +103,7 @@ func (t *Tree) decodeBlock(body []byte, next int) (rest []byte, after int, err e
 		return nil, 0, fmt.Errorf("%w: it ends within block %d", ErrMalformed, i)
 	}
 	for ; used != 0; used &= used - 1 {
-		h := decodeHash(body)
+		h := DecodeHash(body)
 		if h.IsZero() {
 			return nil, 0, fmt.Errorf("%w: a leaf of block %d is zero", ErrMalformed, i)
 		}

@@ -49,7 +49,7 @@ func (h Hash) AppendBinary(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, h[1])
 }
 
-// decodeHash decodes the first HashBytes bytes of b.
-func decodeHash(b []byte) Hash {
+// DecodeHash decodes the first HashBytes bytes of b.
+func DecodeHash(b []byte) Hash {
 	return Hash{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
@@ -86,17 +88,23 @@ func (c *checker) sumSlots(p ring.Partition, b uint8) (sum slot, intact bool) {
 	return sum, intact
 }
 
-// compareTrees compares the saved hash trees with the data. The first write to a
-// partition removes its saved tree, so each existing tree must match.
+// compareTrees compares the saved hash trees with the data. Each must match, with its changes in the journal.
 func (c *checker) compareTrees() {
 	for _, p := range slices.Sorted(maps.Keys(c.trees)) {
-		t := c.trees[p]
-		if t.bits > slotBits || int(p) >= 1<<t.bits {
-			c.addTreeDamage(p, fmt.Sprintf("it is for %d bits of partitions; the limit is %d", t.bits, slotBits))
+		tree, bits, err := c.journals.Tree(p, c.trees[p])
+		if err != nil && !errors.Is(err, replica.ErrJournalGap) {
+			c.addRecordDamage(core.TreeKey(p), Damage{What: err.Error()})
 			continue
 		}
-		switch sum, intact := c.sumSlots(p, t.bits); {
-		case sum.sum == t.root:
+		if c.report.Trees.Saved++; err != nil {
+			continue // the node builds the tree again
+		}
+		if bits > slotBits || int(p) >= 1<<bits {
+			c.addTreeDamage(p, fmt.Sprintf("it is for %d bits of partitions; the limit is %d", bits, slotBits))
+			continue
+		}
+		switch sum, intact := c.sumSlots(p, bits); {
+		case sum.sum == tree.Root():
 			c.report.Trees.Equal++
 		case !intact:
 			c.note("%s still includes lost keys; the node rebuilds it when it finds the damage", recordName(core.TreeKey(p)))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage"
@@ -57,8 +58,9 @@ type checker struct {
 	stored         stored.State
 	controlRecords map[string]bool // names of the control records that exist
 	slots          [slots]slot
-	lostSlots      map[uint16]bool // slots with lost keys, whose saved trees cannot match
-	trees          map[ring.Partition]savedTree
+	lostSlots      map[uint16]bool           // slots with lost keys, whose saved trees cannot match
+	trees          map[ring.Partition][]byte // as they are saved
+	journals       replica.Journals
 	tallies        map[ring.Partition]savedTally
 	pending        map[string]*Pending
 	siblingCounts  [len(siblingSizes)]uint64
@@ -78,13 +80,6 @@ type slot struct {
 	hintBytes uint64
 }
 
-// savedTree is the root of a saved hash tree. The layout of the tree has 1<<bits
-// partitions.
-type savedTree struct {
-	root merkle.Hash
-	bits uint8
-}
-
 // savedTally is the stored count of a partition's hints.
 type savedTally struct{ records, bytes uint64 }
 
@@ -94,7 +89,7 @@ func newChecker(o Options) *checker {
 		progress:       o.Progress,
 		controlRecords: make(map[string]bool),
 		lostSlots:      make(map[uint16]bool),
-		trees:          make(map[ring.Partition]savedTree),
+		trees:          make(map[ring.Partition][]byte),
 		tallies:        make(map[ring.Partition]savedTally),
 		pending:        make(map[string]*Pending),
 	}

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"strconv"
@@ -35,6 +36,7 @@ func (c *checker) Pair(key, value []byte) {
 // checkRecord checks the record of a key.
 func (c *checker) checkRecord(key, value []byte) error {
 	partition, isTree := core.TreePartition(key)
+	journal, isJournal := core.ParseJournalKey(key)
 	switch name, isControl := core.ControlName(key); {
 	case core.IsDataKey(key):
 		return c.checkData(key, value)
@@ -49,7 +51,10 @@ func (c *checker) checkRecord(key, value []byte) error {
 	case core.IsTenureKey(key):
 		return guarded.CheckTenure(value)
 	case isTree:
-		return c.checkTree(partition, value)
+		c.trees[partition] = bytes.Clone(value)
+		return nil
+	case isJournal:
+		return c.journals.Add(journal, bytes.Clone(value))
 	case core.IsPullKey(key):
 		return handoff.CheckProgress(value)
 	case core.IsVoteClockKey(key):
@@ -182,16 +187,6 @@ func (c *checker) checkTally(key, value []byte) error {
 	return nil
 }
 
-func (c *checker) checkTree(p ring.Partition, value []byte) error {
-	root, bits, err := replica.SavedRoot(value)
-	if err != nil {
-		return err
-	}
-	c.report.Trees.Saved++
-	c.trees[p] = savedTree{root, bits}
-	return nil
-}
-
 // checkDue checks an entry of the due index. One that does not belong to its record any more is no
 // damage, because the node removes it when its time comes.
 func checkDue(key []byte) error {
@@ -223,7 +218,9 @@ func (c *checker) addRecordDamage(key []byte, d Damage) {
 	if data && len(key) > core.KeyHeaderBytes {
 		c.lostSlots[slotOf(key)] = true
 	}
-	if isTree || core.IsDueKey(key) || core.IsPullKey(key) || core.IsVoteClockKey(key) {
+	_, isJournal := core.ParseJournalKey(key)
+	c.journals.Damaged = c.journals.Damaged || isJournal
+	if isTree || isJournal || core.IsDueKey(key) || core.IsPullKey(key) || core.IsVoteClockKey(key) {
 		d.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data && !core.IsGuardedKey(key) && !core.IsTenureKey(key) {
 		d.Cost = CostStore
@@ -240,6 +237,7 @@ const maxNameBytes = 64
 // recordName returns a description of a record for people.
 func recordName(key []byte) string {
 	partition, isTree := core.TreePartition(key)
+	_, isJournal := core.ParseJournalKey(key)
 	control, isControl := core.ControlName(key)
 	switch {
 	case core.IsDataKey(key) && len(key) > core.KeyHeaderBytes:
@@ -256,6 +254,8 @@ func recordName(key []byte) string {
 		return fmt.Sprintf("the record of the guarded keys of partition %d", binary.BigEndian.Uint32(key[1:]))
 	case isTree:
 		return fmt.Sprintf("the hash tree of partition %d", partition)
+	case isJournal:
+		return "a record in the journal of hash trees"
 	case isControl:
 		return fmt.Sprintf("the control record %q", control)
 	}

@@ -35,6 +35,8 @@ func TestSeededBugs(t *testing.T) {
 		{bug.NeverSuspect, 5, []string{"failure detection"}, []uint64{2}},
 		{bug.TreeSkipsApply, 5, []string{"trees"}, nil},
 		{bug.TreeOutlivesWrite, 5, []string{"trees"}, nil},
+		{bug.JournalOverwritten, 5, []string{"trees"}, nil},
+		{bug.ReplayWholeLap, 5, []string{"trees"}, nil},
 		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{13}},
 		{bug.StaleHintAck, 20, []string{"hints"}, nil},
 		{bug.CountFallbackTwice, 40, []string{"durable"}, []uint64{5}},

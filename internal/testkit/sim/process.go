@@ -186,6 +186,9 @@ func (w *world) start(p *process) {
 // runs have, so that some reads miss both.
 const recordCache, packedCache = 8 << 10, 2 << 10
 
+// journalBytes is so small that the journal of hash trees has many laps.
+const journalBytes = 256
+
 func (w *world) options(p *process) node.Options {
 	rng := core.Stream(w.plan.Seed, "sim/start/"+strconv.Itoa(p.index)+"/"+strconv.Itoa(p.starts))
 	o := node.Options{
@@ -195,6 +198,7 @@ func (w *world) options(p *process) node.Options {
 		MaxHintBytes:     w.plan.HintBytes,
 		RecordCacheBytes: recordCache * w.plan.Shards,
 		PackedCacheBytes: packedCache * w.plan.Shards,
+		JournalBytes:     journalBytes,
 		GossipInterval:   w.plan.Gossip,
 		LayoutDelay:      w.plan.LayoutDelay, LayoutAuto: true,
 		AntiEntropyInterval: w.plan.AntiEntropy,

@@ -75,11 +75,18 @@ func (w *world) checkSaved(p *process) {
 	if len(saved) == 0 {
 		return
 	}
+	var journals replica.Journals
+	for _, row := range p.disk.data.between(core.AllJournals()) {
+		key, _ := core.ParseJournalKey(row.key)
+		if err := journals.Add(key, row.value); err != nil {
+			w.fail("trees", "%v starts with an invalid record of a journal: %v", p.id, err)
+		}
+	}
 	sums := w.hashData(p)
 	for _, row := range saved {
 		partition, _ := core.TreePartition(row.key)
-		root, _, err := replica.SavedRoot(row.value)
-		if err != nil || root != sums[partition] {
+		tree, _, err := journals.Tree(partition, row.value)
+		if err != nil || tree.Root() != sums[partition] {
 			w.fail("trees", "%v starts with a saved hash tree of partition %d that does not match its data: %v", p.id, partition, err)
 		}
 	}

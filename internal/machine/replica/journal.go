@@ -1,0 +1,121 @@
+package replica
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// journal lets hash trees survive a crash. The store has a checkpoint of each tree, and each batch has one record with the
+// changes of its trees. Batches are atomic, so checkpoint and journal together match the data after any crash.
+//
+// The journal is written in laps, which use two ranges of keys in turn. So a lap overwrites the one before the last, and
+// nothing is deleted. During each lap, the trees that have changed in the previous one get new checkpoints, one with each
+// record. A lap ends when that is done, and its records are as large as these checkpoints. So checkpoints at most double the
+// bytes of the journal, and its size does not depend on the amount of data.
+//
+// All integers are big-endian:
+//
+//	record = format (1 byte), lap, {change}
+//	lap    = the start of the process (8 bytes), the number of the lap (4 bytes)
+//	change = partition (2 bytes), leaf (2 bytes), the hash that is added to the leaf
+type journal struct {
+	allowed bool   // the cluster refuses older programs, whose doctor would take the records for damage
+	lap     uint32 // from 1
+	records uint32 // in this lap
+	changes uint32 // in this lap
+	// bytes is the size of this lap's records, and checkpointBytes that of its checkpoints.
+	bytes, checkpointBytes int
+	refreshed              int // the trees before this index need no change of the previous lap
+
+	write core.Write // the record of the current batch; zero: it has none yet
+	index int        // of write in the batch
+}
+
+const (
+	journalFormat = 1
+	lapBytes      = 8 + 4
+	changeBytes   = 2 + 2 + merkle.HashBytes
+	// recordBytes is about what a record costs an engine beside its changes.
+	recordBytes = 64
+)
+
+// mayJournal reports whether the changes of a tree go to the journal. That of the previous start must have been read before it is
+// overwritten.
+func (r *Replica) mayJournal(pt *partitionTree) bool {
+	t := &r.trees
+	return r.config.JournalBytes > 0 && r.journal.allowed && t.nextLoad == len(t.partitions) && pt.isComplete()
+}
+
+// appendLap appends the name of the current lap.
+func (r *Replica) appendLap(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, r.config.Start), r.journal.lap)
+}
+
+// logChange adds a change to the record of this batch. It must be called before the tree is changed.
+func (r *Replica) logChange(p ring.Partition, pt *partitionTree, leaf int, by merkle.Hash, out *core.Out) {
+	j := &r.journal
+	if j.write.Key == nil {
+		r.beginRecord(out)
+	}
+	if pt.saved != savedCheckpoint {
+		r.writeCheckpoint(p, pt, out)
+	}
+	if pt.changedIn == 0 {
+		pt.changedIn = j.lap
+	}
+	j.write.Value = by.AppendBinary(binary.BigEndian.AppendUint32(j.write.Value, uint32(p)<<16|uint32(leaf)))
+	j.changes++
+	j.bytes += changeBytes
+	if j.index >= len(out.Writes) || !bytes.Equal(out.Writes[j.index].Key, j.write.Key) {
+		j.index, out.Writes = len(out.Writes), append(out.Writes, core.Write{})
+	}
+	out.Writes[j.index] = j.write
+}
+
+// beginRecord begins the record of a batch, and a new lap if that is due.
+func (r *Replica) beginRecord(out *core.Out) {
+	j := &r.journal
+	refreshed := j.refreshed == len(r.trees.partitions) || bug.On(bug.JournalOverwritten)
+	if refreshed && j.bytes >= max(r.config.JournalBytes, j.checkpointBytes) {
+		*j = journal{allowed: j.allowed, lap: j.lap + 1}
+	}
+	key := core.JournalKey{Shards: r.config.Shards, Shard: r.config.Shard, Half: int(j.lap % 2), Record: j.records}
+	j.write = core.Write{Key: key.Bytes(), Value: r.appendLap(append(make([]byte, 0, 1+lapBytes+4*changeBytes), journalFormat))}
+	j.records++
+	j.bytes += recordBytes
+	if !bug.On(bug.JournalOverwritten) {
+		r.refreshNext(out)
+	}
+}
+
+// refreshNext gives a checkpoint to the next tree that has none, or that needs the previous lap.
+func (r *Replica) refreshNext(out *core.Out) {
+	j, t := &r.journal, &r.trees
+	for j.refreshed < len(t.partitions) {
+		p, pt := t.at(j.refreshed)
+		j.refreshed++
+		switch old := pt.changedIn != 0 && pt.changedIn != j.lap; {
+		case old && !pt.isComplete():
+			pt.removeSaved(p, out)
+		case old, pt.saved == savedNone && pt.isWorthSaving():
+			r.writeCheckpoint(p, pt, out)
+			return
+		}
+	}
+}
+
+// writeCheckpoint saves a tree with the place in the journal from which its changes follow.
+func (r *Replica) writeCheckpoint(p ring.Partition, pt *partitionTree, out *core.Out) {
+	invariant.Check(r.mayJournal(pt), "only a complete tree has a checkpoint")
+	b := binary.BigEndian.AppendUint16([]byte{checkpointFormat, r.trees.partitionBits}, uint16(r.config.Shards))
+	b = pt.tree.AppendBinary(binary.BigEndian.AppendUint32(r.appendLap(b), r.journal.changes))
+	out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Value: b})
+	pt.saved, pt.changedIn = savedCheckpoint, 0
+	r.journal.checkpointBytes += len(b)
+}
