@@ -272,8 +272,8 @@ type Config struct {
 
 // AdmissionConfig limits background work: delivering hints, comparing and repairing replicas,
 // moving partitions, removing tombstones and, in the engines lss and badger, compaction. Each
-// piece of work needs a slot. While requests are slow there are fewer slots and so fewer bytes
-// a second, but always MinSlots, so that the work goes on.
+// piece of work needs a slot. Its rate rises until requests become slower than at rest. While they
+// are above LatencyThreshold there are also fewer slots, but always MinSlots, so that the work goes on.
 type AdmissionConfig struct {
 	// Reduce background work while client requests are slow (default true).
 	Enabled bool
@@ -288,8 +288,8 @@ type AdmissionConfig struct {
 	MaxSlots int
 	// Number of latest requests for the p99 latency, between 10 and 100000 (default 1000).
 	Window int
-	// Limit for background work with all slots, in bytes a second, at least 65536 for each slot
-	// (default 33554432).
+	// Limit for background work, in bytes a second: for each slot at least 65536, or 0 (the
+	// latency of requests sets the rate).
 	//
 	// A small key counts as 2 KiB, because moving it costs as much.
 	BytesPerSecond int64

@@ -108,7 +108,7 @@ func (c *Config) checkPairs(f *faults) {
 	f.check(c.SuspectPhi > 0 && c.SuspectPhi < c.DeadPhi, "SuspectPhi is %v; it must be above 0 and below DeadPhi, which is %v", c.SuspectPhi, c.DeadPhi)
 	f.check(c.Room.LowShare < 1, "Room.LowShare is %v; it must be below 1", c.Room.LowShare)
 	a := &c.Admission
-	f.check(a.BytesPerSecond/settings.MinSlotBytes >= int64(a.MaxSlots),
+	f.check(a.BytesPerSecond == 0 || a.BytesPerSecond/settings.MinSlotBytes >= int64(a.MaxSlots),
 		"Admission.BytesPerSecond is %d; it must be at least %d for each of Admission.MaxSlots, which is %d", a.BytesPerSecond, settings.MinSlotBytes, a.MaxSlots)
 }
 

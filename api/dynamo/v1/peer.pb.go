@@ -2587,7 +2587,9 @@ type PullReply struct {
 	// the chunk.
 	Through []byte `protobuf:"bytes,3,opt,name=through,proto3" json:"through,omitempty"`
 	// Unfilled is the same as in ReadReply.
-	Unfilled      bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
+	Unfilled bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
+	// Pause is how long the receiver should wait before its next request, in nanoseconds.
+	Pause         int64 `protobuf:"varint,5,opt,name=pause,proto3" json:"pause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2648,6 +2650,13 @@ func (x *PullReply) GetUnfilled() bool {
 		return x.Unfilled
 	}
 	return false
+}
+
+func (x *PullReply) GetPause() int64 {
+	if x != nil {
+		return x.Pause
+	}
+	return 0
 }
 
 // Item is one key with its sibling set.
@@ -5731,12 +5740,13 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05known\x18\x04 \x03(\x06R\x05known\x12\x14\n" +
 	"\x05until\x18\x05 \x01(\fR\x05until\x12\x14\n" +
 	"\x05hints\x18\x06 \x01(\bR\x05hints\x12\x12\n" +
-	"\x04root\x18\a \x01(\fR\x04root\"|\n" +
+	"\x04root\x18\a \x01(\fR\x04root\"\x92\x01\n" +
 	"\tPullReply\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x18\n" +
 	"\athrough\x18\x03 \x01(\fR\athrough\x12\x1a\n" +
-	"\bunfilled\x18\x04 \x01(\bR\bunfilled\"*\n" +
+	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x14\n" +
+	"\x05pause\x18\x05 \x01(\x03R\x05pause\"*\n" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\"\x9c\x01\n" +

@@ -2,16 +2,20 @@
 // work a node does beside them. All types are calculators: they take the time as an argument.
 //
 //	RequestLimiter  decides for each client request of a shard: run it, let it wait or refuse it
-//	SlotLimiter     sets the number of a node's background slots by the p99 of its requests
+//	SlotLimiter     sets the number of a node's background slots and their rate by the p99 of its requests
 //	SlotPool        gives a shard's background slots to its machines in turn
 //
 // # Background slots
 //
 // A piece of background work holds a slot from its start until the data that it moved is
-// durable or acknowledged, and until the rate of one slot covers the cost. So the byte rate of
-// a node shrinks and grows with the number of its slots.
+// durable or acknowledged, and until the rate of one slot covers the cost.
 //
-// While the p99 is above the target, the number is halved again and again, down to MinSlots.
+// The rate has no fixed value, unless an operator has set a limit. It falls while the p99 is more than
+// half above that at rest, and grows while work waits for it (pacer.go). A node that serves a copy
+// keeps its own rate too: each answer says how long the peer must pause.
+//
+// While the p99 is above the target, the number is halved again and again, down to MinSlots, and the
+// highest rate with it.
 // While it is well below the target, one slot after the other comes back. Fewer than
 // MinSamples samples limit nothing.
 //

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -35,14 +36,18 @@ type SlotLimits struct {
 	MinSlots       int           // at least 1
 	MaxSlots       int           // at least MinSlots
 	Window         int           // number of latest requests in the p99, at least MinSamples
-	BytesPerSecond int64         // of all MaxSlots slots together
+	BytesPerSecond int64         // of all MaxSlots slots together; 0: no fixed limit
 }
 
-// SlotLimiter sets the number of a node's background slots by the latencies of its client
-// requests. Use NewSlotLimiter.
+// base returns the rate of which a node with fewer than MaxSlots slots gets their share.
+func (l *SlotLimits) base() int64 { return cmp.Or(l.BytesPerSecond, startRate) }
+
+// SlotLimiter sets the number of a node's background slots, and their rate, by the latencies of its
+// client requests. Use NewSlotLimiter.
 type SlotLimiter struct {
 	limits     SlotLimits
 	window     window
+	pacer      pacer
 	slots      int
 	newSamples int           // samples since changedAt
 	changedAt  time.Duration // when the number of slots last changed
@@ -51,18 +56,20 @@ type SlotLimiter struct {
 
 // NewSlotLimiter returns a limiter that starts with MaxSlots slots.
 func NewSlotLimiter(l SlotLimits) *SlotLimiter {
-	return &SlotLimiter{limits: l, window: newWindow(l.Window), slots: l.MaxSlots, changedAt: -growInterval, nextCheck: never}
+	return &SlotLimiter{limits: l, window: newWindow(l.Window), pacer: newPacer(l), slots: l.MaxSlots, changedAt: -growInterval, nextCheck: never}
 }
 
-// Add records the latencies of requests that have ended.
-func (l *SlotLimiter) Add(now time.Duration, latencies []time.Duration) {
+// Add records the latencies of requests that have ended, and the background work beside them.
+func (l *SlotLimiter) Add(now time.Duration, latencies []time.Duration, w Work) {
 	for _, d := range latencies {
 		l.window.add(now, d)
+		l.pacer.latencies.add(now, d)
 	}
+	l.pacer.work.Add(w)
 	l.newSamples += len(latencies)
 }
 
-// Adjust changes the number of slots if that is due, and reports whether it did.
+// Adjust changes the number of slots and the rate if that is due. It reports whether the number has changed.
 func (l *SlotLimiter) Adjust(now time.Duration) (changed bool) {
 	l.window.expire(now - maxAge)
 	p99, known := l.P99()
@@ -80,24 +87,30 @@ func (l *SlotLimiter) Adjust(now time.Duration) (changed bool) {
 	if changed {
 		l.slots, l.changedAt, l.newSamples = slots, now, 0
 	}
-	l.nextCheck = never
+	l.pacer.adjust(now, l.limit())
+	l.nextCheck = l.pacer.next()
 	if slots < l.limits.MaxSlots {
 		l.nextCheck = now + shrinkInterval
 	}
 	return changed
 }
 
-// Next returns when Adjust is due without a new latency. It is never while there are MaxSlots
-// slots.
+// Next returns when Adjust is due without a new latency. It is never on a node without work and with
+// MaxSlots slots.
 func (l *SlotLimiter) Next() time.Duration { return l.nextCheck }
 
 // Slots returns the current number of slots.
 func (l *SlotLimiter) Slots() int { return l.slots }
 
-// BytesPerSlot returns the rate of one slot in bytes per second. MaxSlots slots together have
-// the whole rate.
-func (l *SlotLimiter) BytesPerSlot() int64 {
-	return max(1, l.limits.BytesPerSecond/int64(l.limits.MaxSlots))
+// BytesPerSecond returns the current rate of all slots together.
+func (l *SlotLimiter) BytesPerSecond() int64 { return min(l.pacer.current(), l.limit()) }
+
+// limit returns the highest rate for the current number of slots.
+func (l *SlotLimiter) limit() int64 {
+	if l.slots == l.limits.MaxSlots {
+		return cmp.Or(l.limits.BytesPerSecond, topRate)
+	}
+	return l.limits.base() / int64(l.limits.MaxSlots) * int64(l.slots)
 }
 
 // P99 returns the p99 of the latest requests. ok is false if fewer than MinSamples are known.
@@ -105,8 +118,7 @@ func (l *SlotLimiter) P99() (p99 time.Duration, ok bool) {
 	return l.window.percentile(percentile), l.window.count >= MinSamples
 }
 
-// DefaultLimits returns the limits of a node without configuration. The rate is about a third
-// of what one disk and one core can move: 120 GB an hour, for a whole node.
+// DefaultLimits returns the limits of a node without configuration.
 func DefaultLimits() SlotLimits {
-	return SlotLimits{Target: 100 * time.Millisecond, MinSlots: 1, MaxSlots: 10, Window: 1000, BytesPerSecond: 32 << 20}
+	return SlotLimits{Target: 100 * time.Millisecond, MinSlots: 1, MaxSlots: 10, Window: 1000}
 }

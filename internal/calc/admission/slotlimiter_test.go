@@ -16,7 +16,7 @@ func feed(l *SlotLimiter, from time.Duration, latency time.Duration) (slots []in
 	const steps, requests = 8, 8000
 	for i := range steps {
 		now := from + time.Duration(i)*time.Second/steps
-		l.Add(now, slices.Repeat([]time.Duration{latency}, requests/steps))
+		l.Add(now, slices.Repeat([]time.Duration{latency}, requests/steps), Work{})
 		l.Adjust(now)
 		slots = append(slots, l.Slots())
 	}
@@ -49,11 +49,11 @@ func TestSlotsShrinkAndGrow(t *testing.T) {
 func TestFewSamplesLimitNothing(t *testing.T) {
 	l := NewSlotLimiter(limits())
 	slow := slices.Repeat([]time.Duration{time.Minute}, MinSamples-1)
-	l.Add(time.Second, slow)
+	l.Add(time.Second, slow, Work{})
 	if _, known := l.P99(); known || l.Adjust(time.Second) {
 		t.Errorf("%d slots after %d requests", l.Slots(), len(slow))
 	}
-	l.Add(time.Second, slow[:1])
+	l.Add(time.Second, slow[:1], Work{})
 	if p99, known := l.P99(); !known || p99 < time.Minute || !l.Adjust(time.Second) || l.Slots() != 5 {
 		t.Errorf("%d slots with a p99 of %v, known %v; want 5", l.Slots(), p99, known)
 	}
@@ -65,11 +65,11 @@ func TestOneSlowRequestInAHundred(t *testing.T) {
 	l := NewSlotLimiter(limits())
 	latencies := slices.Repeat([]time.Duration{time.Millisecond}, 990)
 	latencies = append(latencies, slices.Repeat([]time.Duration{time.Second}, 10)...)
-	l.Add(time.Second, latencies)
+	l.Add(time.Second, latencies, Work{})
 	if l.Adjust(time.Second) {
 		t.Errorf("%d slots with 10 slow requests of 1000", l.Slots())
 	}
-	l.Add(time.Second, []time.Duration{time.Second}) // it replaces a fast one
+	l.Add(time.Second, []time.Duration{time.Second}, Work{}) // it replaces a fast one
 	if !l.Adjust(time.Second) {
 		t.Errorf("%d slots with 11 slow requests of 1000", l.Slots())
 	}

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -18,6 +19,9 @@ const (
 // maxDebt is the unpaid cost at which a slot pauses, as time at the rate of the slot. It is
 // the time of many keys, because a pause after each key would cost more than the key.
 const maxDebt = 5 * time.Millisecond
+
+// MaxPause is the longest pause that a node asks of a peer that copies from it. It is the floor of such a copy.
+const MaxPause = time.Second
 
 // Slot is the permission for one kind of background work of one machine. The zero value holds
 // nothing. The machine keeps its Slot when the work ends, because the Slot remembers the cost
@@ -50,6 +54,9 @@ type SlotPool struct {
 	taken   []*Slot // offered, held and unpaid
 	round   uint64  // the number of EndRound calls
 	waits   uint64
+	work    Work // since TakeWork
+
+	servedUntil time.Duration // when the rate has covered what Serve has added
 }
 
 // Limit sets the number of slots and the rate of each in bytes per second. If there are fewer
@@ -128,8 +135,46 @@ func (p *SlotPool) Charge(now time.Duration, s *Slot, cost int) {
 	if !p.hasRate() {
 		return
 	}
-	s.paidAt = max(s.paidAt, now) + time.Duration(float64(cost)/float64(p.rate)*float64(time.Second))
+	s.paidAt = max(s.paidAt, now) + p.timeFor(cost)
 	s.paused = s.paused || s.paidAt-now >= maxDebt
+	p.work.Add(Work{Cost: int64(cost), Paused: s.paused})
+}
+
+// Serve adds the cost of an answer to a peer's background work, which needs no slot here. It returns how long the peer
+// should wait before its next request, so that all answers together keep the rate of this shard's slots.
+func (p *SlotPool) Serve(now time.Duration, cost int) (pause time.Duration) {
+	if !p.hasRate() {
+		return 0
+	}
+	pause = min(max(p.servedUntil-now, 0)+p.timeFor(cost)/time.Duration(p.slots), MaxPause)
+	p.servedUntil = now + pause
+	if pause < maxDebt {
+		pause = 0
+	}
+	p.work.Add(Work{Cost: int64(cost), Paused: pause > 0})
+	return pause
+}
+
+// timeFor returns how long one slot needs for a cost.
+func (p *SlotPool) timeFor(cost int) time.Duration {
+	return time.Duration(float64(cost) / float64(p.rate) * float64(time.Second))
+}
+
+// BytesIn returns what one slot may move in some time, or 0 without a rate.
+func (p *SlotPool) BytesIn(d time.Duration) int {
+	if !p.hasRate() {
+		return 0
+	}
+	return int(min(float64(p.rate)*d.Seconds(), math.MaxInt32))
+}
+
+// HasWorked reports whether TakeWork would return any work.
+func (p *SlotPool) HasWorked() bool { return p.work.Cost > 0 }
+
+// TakeWork returns the work since its last call.
+func (p *SlotPool) TakeWork() (w Work) {
+	w, p.work = p.work, Work{}
+	return w
 }
 
 // RetryAt returns when MayStep can succeed for s. It is never while s waits: then Next wakes

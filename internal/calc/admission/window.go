@@ -38,15 +38,24 @@ type sample struct {
 func newWindow(size int) window { return window{ring: make([]sample, size)} }
 
 // add adds a sample. In a full window it replaces the oldest one.
-func (w *window) add(now, latency time.Duration) {
+func (w *window) add(now, latency time.Duration) { w.put(sample{at: now, bucket: bucketOf(latency)}) }
+
+// addSpread adds up to n samples of another window, at equal distances.
+func (w *window) addSpread(from *window, n int) {
+	n = min(n, from.count)
+	for i := range n {
+		w.put(from.ring[(from.oldest()+i*from.count/n)%len(from.ring)])
+	}
+}
+
+func (w *window) put(s sample) {
 	if w.count == len(w.ring) {
 		w.dropOldest()
 	}
-	b := bucketOf(latency)
-	w.ring[w.next] = sample{at: now, bucket: b}
+	w.ring[w.next] = s
 	w.next = (w.next + 1) % len(w.ring)
 	w.count++
-	w.addToBucket(b, 1)
+	w.addToBucket(s.bucket, 1)
 }
 
 // expire drops the samples from before since.

@@ -21,6 +21,9 @@ type EngineWork struct {
 	shard  int                   // the shard number that Control uses for the engine
 	active bool                  // the engine has background work
 	report func(core.LoadReport) // nil until the node runs
+	cost   int64                 // bytes since the last report
+
+	reportedAt time.Time
 }
 
 // NewEngineWork returns an EngineWork whose work waits for a node.
@@ -50,7 +53,7 @@ func (w *EngineWork) limit(b *core.Budget) {
 // if quit is closed. It waits before the step and not after it, so that the shards have already
 // reduced their own rate when the engine moves its first bytes.
 func (w *EngineWork) Step(bytes int, quit <-chan struct{}) bool {
-	w.setActive(true)
+	w.add(true, bytes)
 	select {
 	case <-quit:
 		return false
@@ -61,7 +64,7 @@ func (w *EngineWork) Step(bytes int, quit <-chan struct{}) bool {
 		return false
 	case <-w.runs:
 	}
-	timer := time.NewTimer(time.Duration(float64(bytes) / float64(w.rate.Load()) * float64(time.Second)))
+	timer := time.NewTimer(w.timeFor(int64(bytes)))
 	defer timer.Stop()
 	select {
 	case <-quit:
@@ -71,26 +74,40 @@ func (w *EngineWork) Step(bytes int, quit <-chan struct{}) bool {
 	}
 }
 
-// Done says that there is no work for now.
-func (w *EngineWork) Done() { w.setActive(false) }
+// timeFor returns how long some bytes take at the engine's rate, or 0 if that is not known yet.
+func (w *EngineWork) timeFor(bytes int64) time.Duration {
+	rate := w.rate.Load()
+	if rate == 0 {
+		return 0
+	}
+	return time.Duration(float64(bytes) / float64(rate) * float64(time.Second))
+}
 
-// setActive reports to Control when work begins and ends.
-func (w *EngineWork) setActive(active bool) {
+// Done says that there is no work for now.
+func (w *EngineWork) Done() { w.add(false, 0) }
+
+// reportInterval is the time between two reports of work that goes on.
+const reportInterval = 100 * time.Millisecond
+
+// add reports to Control when work begins and ends, and how much it moves.
+func (w *EngineWork) add(active bool, bytes int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if active != w.active {
+	if w.cost += int64(bytes); active != w.active || active && time.Since(w.reportedAt) >= reportInterval {
 		w.active = active
 		w.reportSlots()
 	}
 }
 
-// reportSlots reports one slot while there is work. The caller holds the lock, so that reports
+// reportSlots reports one slot while there is work. The work has paused if it has waited for a quarter of the time. The caller holds the lock, so that reports
 // arrive in order.
 func (w *EngineWork) reportSlots() {
 	if w.report == nil {
 		return
 	}
-	r := core.LoadReport{Shard: w.shard}
+	waited := w.timeFor(w.cost)
+	r := core.LoadReport{Shard: w.shard, Cost: w.cost, Paused: 4*waited > time.Since(w.reportedAt)}
+	w.cost, w.reportedAt = 0, time.Now()
 	if w.active {
 		r.Held, r.Wanted = 1, 1
 	}

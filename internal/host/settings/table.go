@@ -173,8 +173,8 @@ func background() []Setting {
 			"highest number of background slots, %s"),
 		setting("Admission.Window", "admission-window", slots.Window, between(admission.MinSamples, 100_000),
 			"number of latest requests for the p99 latency, %s"),
-		setting("Admission.BytesPerSecond", "admission-bytes-per-second", slots.BytesPerSecond, atLeast(int64(MinSlotBytes)),
-			"limit for background work with all slots, in bytes a second, %s for each slot"),
+		setting("Admission.BytesPerSecond", "admission-bytes-per-second", slots.BytesPerSecond, orZero("the latency of requests sets the rate", atLeast(int64(MinSlotBytes))),
+			"limit for background work, in bytes a second: for each slot %s"),
 
 		setting("Room.Enabled", "room-enabled", true, nil,
 			"measure the free space of the disk or memory, and refuse writes if it is full"),

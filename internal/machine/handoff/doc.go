@@ -41,6 +41,7 @@
 // (scenarios read-gap-pull and read-gap-stamp).
 //
 // A chunk is durable before the next one is requested, and its batch has the cursors of the pull.
+// The source may ask for a pause first, to keep its own rate. While that is high, it sends larger chunks.
 // A pull whose sources are all down waits for the next view, and does not delay the others.
 //
 // Each request names the hashes of what this node has of the next keys, and the source omits

@@ -21,6 +21,9 @@ const (
 	// smaller ones would not be worth their round trips.
 	chunkKeys  = 256
 	chunkBytes = 64 << 10
+	// While the rate is high, a chunk of replicas has what a slot moves in chunkRateTime, up to maxChunkBytes.
+	chunkRateTime = 20 * time.Millisecond
+	maxChunkBytes = 512 << 10
 
 	// maxPulls is the maximum number of partitions that are pulled at once, and pushWindow the
 	// maximum number of keys that are pushed at once, with up to pushBytes. Usually the owners only
@@ -50,6 +53,8 @@ const (
 type Local interface {
 	// Apply merges a set into this node's replica, or returns why it refuses it.
 	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
+	// ApplyAll is Apply for sorted items. It returns how many it has merged before the first refusal.
+	ApplyAll(items []core.Item, out *core.Out) (merged int, batch uint64)
 	// HasSpace reports whether this node accepts data that needs disk space.
 	HasSpace() bool
 	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)

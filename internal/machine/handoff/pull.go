@@ -281,28 +281,43 @@ func lastCovered(m *core.PullReply) core.Key {
 	return m.Through
 }
 
+// chunkCost returns what a chunk costs each of the two nodes.
+func chunkCost(m *core.PullReply) int {
+	cost := admission.MessageCost
+	for i := range m.Items {
+		cost += admission.ItemCost + m.Items[i].Key.Len() + m.Items[i].Set.Size()
+	}
+	return cost
+}
+
+// isChunkOf reports whether items are sorted, and belong to a partition. Only the shard of a key may write it.
+func (h *Handoff) isChunkOf(p ring.Partition, items []core.Item) bool {
+	for i := range items {
+		if h.view.ReadLayout().At(items[i].Key.Position()) != p || i > 0 && items[i-1].Key.Compare(items[i].Key) >= 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // storeChunk merges a chunk into the local replicas. Its source becomes the current one.
 func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply, out *core.Out) {
-	batch := uint64(0)
-	cost := admission.MessageCost
-	for _, item := range m.Items {
-		cost += admission.ItemCost + item.Key.Len() + item.Set.Size()
-		if h.view.ReadLayout().At(item.Key.Position()) != p.partition {
-			h.tryNextSource(now, p) // only the shard of a key may write it
-			return
-		}
-		f, why := h.local.Apply(item.Key, item.Set, out)
-		if why != 0 {
-			h.tryNextSource(now, p)
-			return
-		}
-		batch = max(batch, f)
+	merged, batch := 0, uint64(0)
+	if h.isChunkOf(p.partition, m.Items) {
+		merged, batch = h.local.ApplyAll(m.Items, out)
+	}
+	for _, item := range m.Items[:merged] {
 		size := uint64(item.Key.Len() + item.Set.Size())
 		h.moved += size
 		if p.refill {
 			h.fill.bytes += size
 		}
 	}
+	if merged < len(m.Items) {
+		h.tryNextSource(now, p)
+		return
+	}
+	cost := chunkCost(m)
 	if p.slot != nil {
 		h.pool.Charge(p.askedAt, p.slot, cost) // the slot has been paying since the request
 	} else {
@@ -324,7 +339,7 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 	invariant.Require(s.after.Compare(cursor) >= 0, "the cursor of a source never moves back")
 	h.saveCursors(p, out)
 	p.sources[0], p.sources[from] = p.sources[from], p.sources[0]
-	p.state, p.batch = syncing, max(p.batch, batch)
+	p.state, p.batch, p.due = syncing, max(p.batch, batch), now.Mono+min(m.Pause, admission.MaxPause)
 	if p.batch == 0 {
 		h.chunkDurable(now, p, out)
 	}
@@ -341,11 +356,13 @@ func (h *Handoff) Durable(now core.Now, n uint64, out *core.Out) {
 }
 
 // chunkDurable continues a pull whose chunk is durable: with the next chunk, with the next
-// source, or not at all, if it is complete.
+// source, or not at all, if it is complete. A pause of the source also delays the end, and so the next pull.
 func (h *Handoff) chunkDurable(now core.Now, p *pull, out *core.Out) {
 	invariant.Check(p.state == syncing, "only a pull that has stored a chunk waits for the disk")
-	p.state, p.due, p.batch = waiting, now.Mono, 0
+	p.state, p.due, p.batch = waiting, max(p.due, now.Mono), 0
 	switch {
+	case p.due > now.Mono: // the source has asked for a pause
+		h.releaseSlot(now, p)
 	case h.advance(p):
 		h.endPulls(now, out)
 		h.tickPulls(now, out) // the next pull may begin

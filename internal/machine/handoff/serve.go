@@ -28,6 +28,9 @@ func (h *Handoff) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 		return
 	}
 	invariant.Check(m.Hints || len(chunk.Items) <= chunkKeys, "a chunk has at most chunkKeys replicas")
+	if len(chunk.Items) > 0 {
+		chunk.Pause = h.pool.Serve(now.Mono, chunkCost(chunk))
+	}
 	reply.Msg = chunk
 	out.SendAfter(batch, &reply)
 }
@@ -61,6 +64,9 @@ func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk
 		return chunk, 0
 	}
 	left := core.Limit{Keys: chunkKeys, Bytes: chunkBytes}
+	if m.Until.IsZero() { // otherwise most of a larger read would be behind it
+		left.Bytes = min(max(chunkBytes, h.pool.BytesIn(chunkRateTime)), maxChunkBytes)
+	}
 	for range 1 << maxEqual {
 		items, done, f := h.local.Chunk(first, last, chunk.Through, left, out)
 		batch = max(batch, f)

@@ -66,6 +66,24 @@ func TestPullsHoldASlotEach(t *testing.T) {
 	}
 }
 
+// A source can ask for any pause. It gets at most admission.MaxPause, in which the pull holds no slot.
+func TestPullPausesForItsSource(t *testing.T) {
+	old, next := layouts(t)
+	b := newBench(t, "d")
+	b.slots(maxPulls)
+	b.view(core.PhaseCopy, old, next)
+	b.tick(0)
+	if len(b.sent) == 0 {
+		t.Fatal("no chunk is requested")
+	}
+	b.answerAll(func(core.Envelope) core.Message { return &core.PullReply{Done: true, Pause: time.Hour} })
+	b.tick(admission.MaxPause - 1)
+	b.expect("during the pause", 0, 0)
+	if b.tick(1); len(b.sent) == 0 {
+		t.Error("no chunk is requested after the pause")
+	}
+}
+
 // TestTimedOutPullsHoldNoSlot checks that fewer partitions are pulled at once while sources do
 // not answer, and that paused pulls leave the only slot to the others.
 func TestTimedOutPullsHoldNoSlot(t *testing.T) {

@@ -31,7 +31,7 @@ func (l *load) limit(now core.Now, v *core.View) {
 // loadChanged reports whether there is something to report to Control.
 func (s *Shard) loadChanged() bool {
 	l := &s.load
-	return l.lastReport.Held != l.pool.InUse() || l.lastReport.Wanted != l.pool.Demand() || s.coordinator.Answered()
+	return l.lastReport.Held != l.pool.InUse() || l.lastReport.Wanted != l.pool.Demand() || l.pool.HasWorked() || s.coordinator.Answered()
 }
 
 // reportLoad sends a load report to Control, if something has changed and loadInterval has passed.
@@ -43,7 +43,8 @@ func (s *Shard) reportLoad(now core.Now, out *core.Out) {
 	l.reportedAt = now.Mono
 	l.lastReport = core.LoadReport{Shard: l.shard, Held: l.pool.InUse(), Wanted: l.pool.Demand(), Waits: l.pool.WaitCount()}
 	r := l.lastReport
-	r.Latencies = s.coordinator.TakeLatencies()
+	work := l.pool.TakeWork()
+	r.Latencies, r.Cost, r.Paused = s.coordinator.TakeLatencies(), work.Cost, work.Paused
 	out.Loads = append(out.Loads, r)
 }
 
@@ -81,13 +82,13 @@ func newBackground(o *Options) background {
 
 // report handles a load report of a shard or of the storage engine.
 func (b *background) report(now core.Now, r core.LoadReport) {
-	b.limiter.Add(now.Mono, r.Latencies)
+	b.limiter.Add(now.Mono, r.Latencies, admission.Work{Cost: r.Cost, Paused: r.Paused})
 	r.Latencies = nil
 	b.loads[r.Shard] = r
 	b.tick(now)
 }
 
-// tick adjusts the number of slots.
+// tick adjusts the number of slots and their rate.
 func (b *background) tick(now core.Now) {
 	if b.budget == nil {
 		return
@@ -104,7 +105,7 @@ func (b *background) tick(now core.Now) {
 // store that merges too slowly fills its disk.
 func (b *background) divide() {
 	shards := len(b.loads) - 1
-	rate := b.limiter.BytesPerSlot() * int64(b.limiter.Slots())
+	rate := b.limiter.BytesPerSecond()
 	budget := core.Budget{Shards: shards, Slots: max(b.limiter.Slots(), shards), EngineBytes: rate / 2}
 	if b.loads[shards].Held > 0 {
 		rate -= budget.EngineBytes
@@ -127,7 +128,7 @@ func (b *background) status() core.Background {
 		s.Waits += l.Waits
 	}
 	if s.Limited {
-		s.BytesPerSecond = b.limiter.BytesPerSlot() * int64(s.Slots)
+		s.BytesPerSecond = b.limiter.BytesPerSecond()
 		s.Held = min(s.Held, s.Slots) // shards that share a slot report one each
 	}
 	return s

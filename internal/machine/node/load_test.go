@@ -38,7 +38,7 @@ func reportLatency(c *node.Control, at, latency time.Duration, requests int) {
 func TestSlowRequestsTakeSlotsAway(t *testing.T) {
 	const slot = 32 << 20 / 10 // bytes per second
 	c, v := newServingControl(t, func(*node.Options) {})
-	if want := (core.Budget{Shards: 2, Slots: 10, BytesPerSlot: slot, EngineBytes: 5 * slot}); *v.Budget != want {
+	if want := (core.Budget{Shards: 2, Slots: 10, BytesPerSlot: slot, EngineBytes: 16 << 20}); *v.Budget != want {
 		t.Fatalf("budget %+v; want %+v", *v.Budget, want)
 	}
 	reportLatency(c, time.Second, 200*time.Millisecond, 50)

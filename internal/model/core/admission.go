@@ -26,6 +26,8 @@ type LoadReport struct {
 	// Held is the number of slots in use, and Wanted the number that there is work for.
 	Held, Wanted int
 	Waits        uint64 // times that work had to wait for a slot, since the start of the process
+	Cost         int64  // of the work since the previous report, in bytes
+	Paused       bool   // this work has waited for its rate
 	// Latencies are those of the latest requests that have ended since the previous report,
 	// both from clients and from nodes that coordinate a client's request. The slice is
 	// immutable.

@@ -167,6 +167,8 @@ type (
 		// Through is the last key that the reply covers, if the request had Known.
 		Through  Key
 		Unfilled bool // as in ReadReply
+		// Pause is how long the receiver should wait before its next request, for the sake of the sender's clients.
+		Pause time.Duration
 	}
 
 	// Refused says that a request was not executed, and why.

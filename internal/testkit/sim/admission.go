@@ -18,7 +18,7 @@ func (p *Plan) drawAdmission(rng *rand.Rand) {
 		MinSlots:       pick(rng, 1, 1, 1, 2),
 		MaxSlots:       pick(rng, 10, 10, 4, 2),
 		Window:         pick(rng, 1000, 100, admission.MinSamples),
-		BytesPerSecond: pick[int64](rng, 32<<20, 1<<20, 256<<10),
+		BytesPerSecond: pick[int64](rng, 0, 1<<20, 256<<10),
 	}
 }
 
@@ -30,10 +30,10 @@ func (w *world) noteSlots(v *core.View) {
 	}
 	limits := &w.plan.Admission
 	rate := int64(v.Budget.Slots) * v.Budget.BytesPerSlot
-	if rate > limits.BytesPerSecond {
+	if rate > limits.BytesPerSecond && limits.BytesPerSecond != 0 {
 		w.fail("slots", "%v: the shards may move %d bytes a second together; the limit is %d", v.Self, rate, limits.BytesPerSecond)
 	}
-	if rate <= limits.BytesPerSecond-limits.BytesPerSecond/int64(limits.MaxSlots) {
+	if v.Budget.Slots < limits.MaxSlots {
 		w.report.Stats.Throttled++
 	}
 }

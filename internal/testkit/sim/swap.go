@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -152,7 +153,7 @@ func (w *world) fillTimeout() time.Duration {
 		return 0
 	}
 	cost := p.Partitions * (2*p.Nodes + 2*p.N) * admission.MessageCost
-	return time.Duration(cost) * time.Second / time.Duration(p.Admission.BytesPerSecond/int64(p.Admission.MaxSlots))
+	return time.Duration(cost) * time.Second / time.Duration(cmp.Or(p.Admission.BytesPerSecond, 32<<20)/int64(p.Admission.MaxSlots))
 }
 
 // noteFill handles a shard's report of its refills.

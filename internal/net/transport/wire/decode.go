@@ -355,7 +355,7 @@ func pull(in *dynamov1.Pull) (core.Message, error) {
 func pullReply(in *dynamov1.PullReply) (core.Message, error) {
 	through, throughErr := after(in.Through)
 	all, itemsErr := items(in.Items)
-	return &core.PullReply{Items: all, Done: in.Done, Through: through, Unfilled: in.Unfilled}, cmp.Or(throughErr, itemsErr)
+	return &core.PullReply{Items: all, Done: in.Done, Through: through, Unfilled: in.Unfilled, Pause: time.Duration(in.Pause)}, cmp.Or(throughErr, itemsErr)
 }
 
 // each converts the elements of a list, and stops at the first error. It returns nil for an empty

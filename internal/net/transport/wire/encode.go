@@ -253,7 +253,7 @@ func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
 }
 
 func (c *Encoder) pullReply(m *core.PullReply) *dynamov1.PullReply {
-	return &dynamov1.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items), Unfilled: m.Unfilled}
+	return &dynamov1.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items), Unfilled: m.Unfilled, Pause: int64(m.Pause)}
 }
 
 func (c *Encoder) items(items []core.Item) []*dynamov1.Item {
