@@ -408,6 +408,8 @@ func (h *history) mustBeRead(k *keyHistory, site, r int) audit.Set {
 	excuses := &h.w.report.Stats.Excuses
 	if !p.Swaps {
 		must = must.Minus(k.lost)
+	} else if p.W > 1 { // a new cluster with one node acknowledges with one vote, and this disk may be lost (seed 95000595)
+		must = excuse(must, k.lost.Minus(k.lost.Minus(k.acked[1])), &excuses.BelowW)
 	}
 	must.AddAll(excuse(belowW.Minus(k.lost), k.notAtAllOwners, &excuses.BelowW))
 	return excuse(must.Minus(k.ended(h.w.endedBy())), k.reverted, &excuses.Reverted)
