@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ type diagnosed struct {
 	Healthy bool     `json:"healthy"`
 	Worst   string   `json:"worst"`
 	Notes   []string `json:"notes"`
+	Trees   struct{ Saved, Equal int }
 	Damage  []struct {
 		Key  string `json:"key"`
 		Cost string `json:"cost"`
@@ -80,8 +82,8 @@ func (p *process) repaired() uint64 {
 
 // TestDamageIsFoundAndRepaired damages a value on the disk of a node, first after a kill and then
 // after a clean shutdown. The doctor must report the damaged key, anti-entropy must restore it,
-// and the doctor must then report a healthy directory. After a clean shutdown the node trusts its
-// saved hash trees and only notices the damage when the key is read, so the test reads it.
+// and the doctor must then report a healthy directory. After a clean shutdown the node
+// reads no log, and only notices the damage when the key is read, so the test reads it.
 func TestDamageIsFoundAndRepaired(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, "--engine", "lss", "--anti-entropy-interval", "200ms")
@@ -128,5 +130,28 @@ func TestDamageIsFoundAndRepaired(t *testing.T) {
 		if err := c.lacks(round.key, round.value); err != nil {
 			t.Errorf("%s: %v", round.name, err)
 		}
+	}
+}
+
+// The doctor and the next start both add the journal to the checkpoints of a killed node.
+func TestHashTreesSurviveAKill(t *testing.T) {
+	t.Parallel()
+	for _, engine := range []string{"pebble", "lss", "bolt", "badger"} {
+		p := startNodes(t, 1, "--engine", engine, "--partitions", "16", "--n", "1", "--r", "1", "--w", "1")[0]
+		until(t, "the hash trees", func() error {
+			return unless(p.metric(`dynamo_hash_trees_total{source="built"}`) == 16, "some are missing")
+		})
+		through := &balanced{nodes: []*process{p}}
+		each(t, 300, func(i int) error { return through.put(fmt.Sprint("key-", i), "a value") })
+		p.kill()
+		if r, code := doctor(t, p.data); code != 0 || r.Trees.Saved != 16 || r.Trees.Equal != 16 {
+			t.Fatalf("%s: exit code %d, %+v; want 16 trees that match", engine, code, r)
+		}
+		p.restart()
+		until(t, engine+" to load all trees", func() error {
+			loaded := p.metric(`dynamo_hash_trees_total{source="loaded"}`)
+			return unless(loaded == 16, "it has loaded %v", loaded)
+		})
+		p.stop()
 	}
 }
