@@ -131,12 +131,13 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	if !found || p.Record.Start != sender.Start {
 		return nil
 	}
-	m.disk.HandleStamps(now, p, e, state, out)
-	if e.Reply && m.gossip.IsOwn(e) {
+	answers := e.Reply && m.gossip.IsOwn(e)
+	m.disk.HandleStamps(now, p, e, answers, state, out)
+	if answers {
 		m.disk.HandleVoted(p, state.Voted)
 	}
 	m.health.ReadsFormat(now, p.Health, state.Format)
-	if trip := now.Mono - time.Duration(e.Start); e.Reply && m.gossip.IsOwn(e) && trip >= 0 {
+	if trip := now.Mono - time.Duration(e.Start); answers && trip >= 0 {
 		m.health.RoundTrip(now, p.Health, trip, state.Wall)
 	}
 	if foreign {

@@ -65,7 +65,7 @@ type Disk struct {
 	stamps
 	votes
 	peerStamps numbers                 // the newest ones that this node has received
-	answeredBy map[*roster.Peer]uint64 // the peer's process that has last said which stamp of this node it remembers
+	answeredBy map[*roster.Peer]uint64 // the peer's process that has last answered a request of this process
 
 	// confirmedBy has the members that have confirmed the disk, and so get the newest stamp. One that is removed
 	// stays in it: it may join again, and remember a stamp that it got before this node heard of the removal.
@@ -271,8 +271,9 @@ func (d *Disk) StampsFor(n id.Node) (own, remembers uint64) {
 // HandleStamps handles the two stamps in a member's message: that of the member's
 // disk, and the one that it remembers of this node's disk. The second one counts only if
 // the message was sent to this node's ID. The sender of a message to a seed's address
-// does not know which node gets it.
-func (d *Disk) HandleStamps(now core.Now, p *roster.Peer, e *core.Envelope, state *core.GossipState, out *core.Out) {
+// does not know which node gets it. answers says that it is the reply to a request of this process. Any other
+// message may be older than the last stamp of an earlier disk.
+func (d *Disk) HandleStamps(now core.Now, p *roster.Peer, e *core.Envelope, answers bool, state *core.GossipState, out *core.Out) {
 	if state.DiskStamp > maxStamp || state.Remembers > maxStamp {
 		d.counters.Invalid++
 		return
@@ -294,7 +295,9 @@ func (d *Disk) HandleStamps(now core.Now, p *roster.Peer, e *core.Envelope, stat
 		}
 		d.remembered, d.due = state.Remembers, now.Mono // otherwise the next start would seem to use an old copy
 	}
-	d.lastConfirmation, d.answeredBy[p] = now.Mono, p.Record.Start
+	if d.lastConfirmation = now.Mono; answers {
+		d.answeredBy[p] = p.Record.Start
+	}
 	d.confirmDisk(now, p)
 }
 

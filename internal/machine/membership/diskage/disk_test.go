@@ -30,7 +30,7 @@ func start(t *testing.T, age time.Duration) (*diskage.Disk, membertest.Node) {
 // answer gives the disk the answer of a peer that remembers a stamp.
 func answer(d *diskage.Disk, p *roster.Peer, remembers uint64) error {
 	var out core.Out
-	d.HandleStamps(core.Now{}, p, &core.Envelope{To: "a", Reply: true}, &core.GossipState{DiskStamp: 7, Remembers: remembers}, &out)
+	d.HandleStamps(core.Now{}, p, &core.Envelope{To: "a", Reply: true}, true, &core.GossipState{DiskStamp: 7, Remembers: remembers}, &out)
 	return out.Failed
 }
 
@@ -123,5 +123,19 @@ func TestOnlyTheHighestNumbersOfRemovedNodesAreKept(t *testing.T) {
 	d.WriteVoted(core.Now{}, new(core.Out))
 	if b, lowest, highest := d.VotedBy("b"), d.VotedBy("gone0"), d.VotedBy("gone99"); b != 1 || lowest != 0 || highest != 109 {
 		t.Errorf("a member has %d, and removed nodes have %d and %d; want 1, 0 and 109", b, lowest, highest)
+	}
+}
+
+// Seed 95000949: a delayed request has an older stamp of the replaced disk than its sender remembers by now.
+func TestADelayedRequestDoesNotStopANewDisk(t *testing.T) {
+	d, n := start(t, 0)
+	d.StartEmpty(0)
+	p := n.Roster.Peers[0]
+	d.HandleStamps(core.Now{}, p, &core.Envelope{To: "a"}, false, &core.GossipState{Remembers: 2 * stamp}, new(core.Out))
+	if err := answer(d, p, 3*stamp); err != nil {
+		t.Fatal(err)
+	}
+	if err := answer(d, p, 4*stamp); !errors.Is(err, core.ErrReverted) {
+		t.Errorf("a stamp that the peer has got after its answer: %v; want %v", err, core.ErrReverted)
 	}
 }

@@ -96,7 +96,7 @@ func youngDisk(t *testing.T) string {
 	f.Guarding = guarding.New(stored.Guard{}, f.Topology, f.Roster, f.disk)
 	f.decide(1)
 	for i, p := range f.Roster.Peers {
-		f.disk.HandleStamps(core.Now{}, p, &core.Envelope{To: "a", Reply: true}, new(core.GossipState), new(core.Out))
+		f.disk.HandleStamps(core.Now{}, p, &core.Envelope{To: "a", Reply: true}, true, new(core.GossipState), new(core.Out))
 		f.disk.HandleVoted(p, uint64(100+i))
 		f.Advance(make([]core.ShardReport, 1))
 		f.Publish()
