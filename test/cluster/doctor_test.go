@@ -144,8 +144,10 @@ func TestHashTreesSurviveAKill(t *testing.T) {
 		through := &balanced{nodes: []*process{p}}
 		each(t, 300, func(i int) error { return through.put(fmt.Sprint("key-", i), "a value") })
 		p.kill()
-		if r, code := doctor(t, p.data); code != 0 || r.Trees.Saved != 16 || r.Trees.Equal != 16 {
-			t.Fatalf("%s: exit code %d, %+v; want 16 trees that match", engine, code, r)
+		if engine != "badger" { // it cannot be read before it has recovered
+			if r, code := doctor(t, p.data); code != 0 || r.Trees.Saved != 16 || r.Trees.Equal != 16 {
+				t.Fatalf("%s: exit code %d, %+v; want 16 trees that match", engine, code, r)
+			}
 		}
 		p.restart()
 		until(t, engine+" to load all trees", func() error {

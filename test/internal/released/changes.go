@@ -16,6 +16,8 @@ func IntendedChanges() map[string]string {
 
 		"dynamo serve --tombstone-interval duration = 1h0m0s": "a search reads only the keys that are due, and costs less than one an hour did",
 
+		"dynamo serve --admission-bytes-per-second int = 33554432": "the rate begins there, and rises only while requests stay fast",
+
 		"INCR most: -ERR value is not an integer or out of range":           "the text was wrong: Redis says that the increment would overflow",
 		"HINCRBY hash name 1: -ERR value is not an integer or out of range": "the text was wrong: Redis says that the hash value is not an integer",
 

@@ -160,6 +160,7 @@ func genResult(t *rapid.T) core.Result {
 
 func genPullReply(t *rapid.T) *core.PullReply {
 	m := &core.PullReply{Done: rapid.Bool().Draw(t, "done"), Through: genAfter(t), Unfilled: rapid.Bool().Draw(t, "unfilled")}
+	m.Pause = time.Duration(rapid.IntRange(0, 1000).Draw(t, "pause")) * time.Millisecond
 	for range rapid.IntRange(0, 3).Draw(t, "items") {
 		m.Items = append(m.Items, core.Item{Key: genKey(t), Set: genSet(t)})
 	}
@@ -513,7 +514,7 @@ func samples(tb testing.TB) []core.Message {
 			Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
 		}, Clock: time.Minute},
 		&core.Pull{Layout: name, After: core.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: core.NewKey("kez"), Hints: true, Root: core.TreeHash{1, 2}},
-		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez"), Unfilled: true},
+		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez"), Unfilled: true, Pause: time.Second},
 		&core.List{After: core.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
 		&core.Listed{Same: true, Unfilled: true, Page: core.Page{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Through: core.NewKey("kez"), Done: true}},
 		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute},
