@@ -12,7 +12,8 @@
 //
 // The rate has no fixed value, unless an operator has set a limit. It falls while the p99 is more than
 // half above that at rest, and grows while work waits for it (pacer.go). A node that serves a copy
-// keeps its own rate too: each answer says how long the peer must pause.
+// keeps its own rate too: each answer says how long the peer must pause. Work that sends single keys to
+// peers, such as repairs and hints, gets no such answers. So its rate does not grow.
 //
 // While the p99 is above the target, the number is halved again and again, down to MinSlots, and the
 // highest rate with it.

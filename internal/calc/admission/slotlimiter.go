@@ -105,12 +105,15 @@ func (l *SlotLimiter) Slots() int { return l.slots }
 // BytesPerSecond returns the current rate of all slots together.
 func (l *SlotLimiter) BytesPerSecond() int64 { return min(l.pacer.current(), l.limit()) }
 
+// RemoteBytesPerSlot returns the highest rate of one slot for work that makes peers write.
+func (l *SlotLimiter) RemoteBytesPerSlot() int64 { return l.limits.base() / int64(l.limits.MaxSlots) }
+
 // limit returns the highest rate for the current number of slots.
 func (l *SlotLimiter) limit() int64 {
 	if l.slots == l.limits.MaxSlots {
 		return cmp.Or(l.limits.BytesPerSecond, topRate)
 	}
-	return l.limits.base() / int64(l.limits.MaxSlots) * int64(l.slots)
+	return l.RemoteBytesPerSlot() * int64(l.slots)
 }
 
 // P99 returns the p99 of the latest requests. ok is false if fewer than MinSamples are known.

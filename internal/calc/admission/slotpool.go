@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -50,6 +51,7 @@ type SlotPool struct {
 	limited bool
 	slots   int
 	rate    int64   // of one slot, in bytes per second
+	remote  int64   // the highest rate of a slot for ChargeRemote; 0: rate
 	queue   []*Slot // waiting, the first one first
 	taken   []*Slot // offered, held and unpaid
 	round   uint64  // the number of EndRound calls
@@ -71,6 +73,9 @@ func (p *SlotPool) Limit(now time.Duration, slots int, rate int64) {
 	p.limited, p.slots, p.rate = true, slots, rate
 	p.update(now)
 }
+
+// LimitRemote sets the highest rate of a slot for ChargeRemote.
+func (p *SlotPool) LimitRemote(rate int64) { p.remote = rate }
 
 // Unlimit removes all limits.
 func (p *SlotPool) Unlimit(now time.Duration) {
@@ -131,13 +136,21 @@ func (p *SlotPool) Release(now time.Duration, s *Slot) {
 }
 
 // Charge adds a cost in bytes to the slot of s.
-func (p *SlotPool) Charge(now time.Duration, s *Slot, cost int) {
+func (p *SlotPool) Charge(now time.Duration, s *Slot, cost int) { p.charge(now, s, cost, p.rate) }
+
+// ChargeRemote is Charge for work that makes peers write. It keeps a lower rate, because this node does not see how it
+// slows the clients of other nodes.
+func (p *SlotPool) ChargeRemote(now time.Duration, s *Slot, cost int) {
+	p.charge(now, s, cost, min(p.rate, cmp.Or(p.remote, p.rate)))
+}
+
+func (p *SlotPool) charge(now time.Duration, s *Slot, cost int, rate int64) {
 	if !p.hasRate() {
 		return
 	}
-	s.paidAt = max(s.paidAt, now) + p.timeFor(cost)
+	s.paidAt = max(s.paidAt, now) + timeFor(cost, rate)
 	s.paused = s.paused || s.paidAt-now >= maxDebt
-	p.work.Add(Work{Cost: int64(cost), Paused: s.paused})
+	p.work.Add(Work{Cost: int64(cost), Paused: s.paused && rate == p.rate})
 }
 
 // Serve adds the cost of an answer to a peer's background work, which needs no slot here. It returns how long the peer
@@ -146,7 +159,7 @@ func (p *SlotPool) Serve(now time.Duration, cost int) (pause time.Duration) {
 	if !p.hasRate() {
 		return 0
 	}
-	pause = min(max(p.servedUntil-now, 0)+p.timeFor(cost)/time.Duration(p.slots), MaxPause)
+	pause = min(max(p.servedUntil-now, 0)+timeFor(cost, p.rate)/time.Duration(p.slots), MaxPause)
 	p.servedUntil = now + pause
 	if pause < maxDebt {
 		pause = 0
@@ -155,9 +168,9 @@ func (p *SlotPool) Serve(now time.Duration, cost int) (pause time.Duration) {
 	return pause
 }
 
-// timeFor returns how long one slot needs for a cost.
-func (p *SlotPool) timeFor(cost int) time.Duration {
-	return time.Duration(float64(cost) / float64(p.rate) * float64(time.Second))
+// timeFor returns how long a cost takes at a rate.
+func timeFor(cost int, rate int64) time.Duration {
+	return time.Duration(float64(cost) / float64(rate) * float64(time.Second))
 }
 
 // BytesIn returns what one slot may move in some time, or 0 without a rate.

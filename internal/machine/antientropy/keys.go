@@ -34,7 +34,7 @@ func (a *AntiEntropy) startKeys(now core.Now, out *core.Out) {
 			}
 			d := (*from)[0]
 			*from = (*from)[1:]
-			a.pool.Charge(now.Mono, &a.slot, admission.MessageCost)
+			a.pool.ChargeRemote(now.Mono, &a.slot, admission.MessageCost)
 			x.keys[i] = keyExchange{key: d.key}
 			switch {
 			case d.push:
@@ -96,7 +96,7 @@ func (a *AntiEntropy) push(now core.Now, n int, out *core.Out) {
 		a.endKey(n)
 		return
 	}
-	a.pool.Charge(now.Mono, &a.slot, set.Size())
+	a.pool.ChargeRemote(now.Mono, &a.slot, set.Size())
 	it.pushing = true
 	a.sendKey(now, n, &core.Apply{Key: it.key, Set: set}, out)
 }
@@ -105,7 +105,7 @@ func (a *AntiEntropy) push(now core.Now, n int, out *core.Out) {
 // lacks a part of it.
 func (a *AntiEntropy) fetched(now core.Now, n int, m *core.ReadReply, out *core.Out) {
 	it := &a.exchange.keys[n]
-	a.pool.Charge(now.Mono, &a.slot, m.Set.Size())
+	a.pool.ChargeRemote(now.Mono, &a.slot, m.Set.Size())
 	a.exchange.maxFetches = min(a.exchange.maxFetches+1, windowKeys)
 	if m.Set.Size() > id.LargeBytes {
 		a.exchange.maxFetches = minFetches

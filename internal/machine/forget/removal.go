@@ -203,7 +203,7 @@ func (f *Forget) send(now core.Now, r *removal, a *participant, out *core.Out) {
 	}
 	f.caller.Try(&a.call, a.node)
 	a.awaited, a.due = true, now.Mono+answerTimeout
-	f.pool.Charge(now.Mono, &f.slot, admission.MessageCost+admission.ItemCost*len(r.keys))
+	f.pool.ChargeRemote(now.Mono, &f.slot, admission.MessageCost+admission.ItemCost*len(r.keys))
 	var m core.Message
 	switch r.step {
 	case confirming, reconfirming:

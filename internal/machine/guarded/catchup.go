@@ -218,7 +218,7 @@ func (c *catchUp) setLacks(n int) {
 // repaired is called at the end of a round.
 func (c *catchUp) repaired(now core.Now, v *core.GuardedValue) {
 	invariant.Check(c.running > 0, "each repair ends once")
-	c.m.pool.Charge(now.Mono, &c.slot, admission.MessageCost+len(v.Data))
+	c.m.pool.ChargeRemote(now.Mono, &c.slot, admission.MessageCost+len(v.Data))
 	if c.running--; c.running == 0 {
 		c.m.pool.Release(now.Mono, &c.slot)
 	}

@@ -367,7 +367,7 @@ func (h *Handoff) sendHint(now core.Now, slot uint32, hint *delivery, t *target,
 	invariant.Check(!hint.passedOn || t.node != hint.owner, "a hint is not passed on to its own owner")
 	h.caller.Try(&t.call, t.node)
 	t.due = now.Mono + h.answerTimeout(t.node)
-	h.pool.Charge(now.Mono, &h.hintSlot, admission.MessageCost+hint.set.Size())
+	h.pool.ChargeRemote(now.Mono, &h.hintSlot, admission.MessageCost+hint.set.Size())
 	invariant.Check(hintReqSlot+slot < largeReqSlot, "no small hint has the request ID of a large set")
 	out.Sends = append(out.Sends, h.envelope(t.node, hint.partition, hintReqSlot+slot, h.hints.generation, t.due, h.request(hint.key, hint.set, hint.owner, hint.passedOn)))
 	if bug.On(bug.HintWithoutAck) {

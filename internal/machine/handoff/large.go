@@ -283,7 +283,7 @@ func (h *Handoff) sendLarge(now core.Now, k *largeKey, t *target, out *core.Out)
 	}
 	h.caller.Try(&t.call, t.node)
 	t.due = now.Mono + peercall.Wait(k.size, t.tries)
-	h.pool.Charge(now.Mono, &h.large.slot, admission.MessageCost+k.size)
+	h.pool.ChargeRemote(now.Mono, &h.large.slot, admission.MessageCost+k.size)
 	if !k.isHint() {
 		h.moved += uint64(k.size)
 	}

@@ -233,7 +233,7 @@ func (h *Handoff) callOwner(now core.Now, slot uint32, t *target, cost int, m co
 	}
 	h.caller.Try(&t.call, t.node)
 	t.due = now.Mono + h.answerTimeout(t.node)<<min(t.tries, maxDoublings)
-	h.pool.Charge(now.Mono, &h.pushSlot, admission.MessageCost+cost)
+	h.pool.ChargeRemote(now.Mono, &h.pushSlot, admission.MessageCost+cost)
 	out.Sends = append(out.Sends, h.envelope(t.node, h.pushes.partitions[0], slot, h.pushes.generation, t.due, m))
 	return true
 }

@@ -23,6 +23,7 @@ type load struct {
 func (l *load) limit(now core.Now, v *core.View) {
 	if b := v.Budget; b != nil {
 		l.pool.Limit(now.Mono, b.SlotsOf(l.shard), b.BytesPerSlot)
+		l.pool.LimitRemote(b.RemoteBytes)
 	} else {
 		l.pool.Unlimit(now.Mono)
 	}
@@ -106,7 +107,7 @@ func (b *background) tick(now core.Now) {
 func (b *background) divide() {
 	shards := len(b.loads) - 1
 	rate := b.limiter.BytesPerSecond()
-	budget := core.Budget{Shards: shards, Slots: max(b.limiter.Slots(), shards), EngineBytes: rate / 2}
+	budget := core.Budget{Shards: shards, Slots: max(b.limiter.Slots(), shards), RemoteBytes: b.limiter.RemoteBytesPerSlot(), EngineBytes: rate / 2}
 	if b.loads[shards].Held > 0 {
 		rate -= budget.EngineBytes
 	}

@@ -38,7 +38,7 @@ func reportLatency(c *node.Control, at, latency time.Duration, requests int) {
 func TestSlowRequestsTakeSlotsAway(t *testing.T) {
 	const slot = 32 << 20 / 10 // bytes per second
 	c, v := newServingControl(t, func(*node.Options) {})
-	if want := (core.Budget{Shards: 2, Slots: 10, BytesPerSlot: slot, EngineBytes: 16 << 20}); *v.Budget != want {
+	if want := (core.Budget{Shards: 2, Slots: 10, BytesPerSlot: slot, RemoteBytes: slot, EngineBytes: 16 << 20}); *v.Budget != want {
 		t.Fatalf("budget %+v; want %+v", *v.Budget, want)
 	}
 	reportLatency(c, time.Second, 200*time.Millisecond, 50)
@@ -46,7 +46,7 @@ func TestSlowRequestsTakeSlotsAway(t *testing.T) {
 	if fewer == nil || fewer.Revision != v.Revision || c.View() != nil {
 		t.Fatalf("view %+v after slow requests; want the same revision with another budget", fewer)
 	}
-	if want := (core.Budget{Shards: 2, Slots: 5, BytesPerSlot: slot, EngineBytes: 5 * slot / 2}); *fewer.Budget != want {
+	if want := (core.Budget{Shards: 2, Slots: 5, BytesPerSlot: slot, RemoteBytes: slot, EngineBytes: 5 * slot / 2}); *fewer.Budget != want {
 		t.Errorf("budget %+v after slow requests; want %+v", *fewer.Budget, want)
 	}
 	b := c.Status().Background

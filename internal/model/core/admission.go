@@ -8,6 +8,7 @@ type Budget struct {
 	Shards       int
 	Slots        int   // background slots of all shards; each shard has at least one
 	BytesPerSlot int64 // bytes a second that the work in one slot may move
+	RemoteBytes  int64 // the same at most, for work that makes peers write
 	EngineBytes  int64 // bytes a second that the storage engine's background work may move
 }
 
