@@ -55,12 +55,12 @@ type Options struct {
 	// other engines fail when they find damage.
 	OnDamage func(key []byte)
 	// ScrubInterval is the time in which the engine reads and verifies all its sealed
-	// data once. 0 turns this off. Only lss does it; other engines verify data when
-	// they read it.
+	// data once. 0 turns this off. Only lss and pebble do it; other engines verify data
+	// when they read it.
 	ScrubInterval time.Duration
 	// Background admits the engine's background work. nil means DefaultBackgroundBytes
 	// a second. bolt has no such work. pebble compacts without it, because commits wait
-	// for that, and uses it only to give back the space of replaced data.
+	// for that, and uses it only to scrub and to give back the space of replaced data.
 	Background Background
 	// Throttled, if not nil, reports whether requests are so slow that background work
 	// should use less of the machine. It is called often and from any goroutine. It

@@ -138,9 +138,9 @@ func TestOnFailure(t *testing.T) {
 	}
 }
 
-// TestOnlyLSSScrubs checks that the other engines accept the options for scrubbing, but
+// TestWhichEnginesScrub checks that engines other than lss and pebble accept the options for scrubbing, but
 // do not scrub. All engines must reject a negative interval.
-func TestOnlyLSSScrubs(t *testing.T) {
+func TestWhichEnginesScrub(t *testing.T) {
 	for _, driver := range engines.Drivers() {
 		o := storage.Options{
 			Engine: driver.Name, Dir: t.TempDir(), Node: "n1", ScrubInterval: time.Nanosecond,
@@ -151,7 +151,7 @@ func TestOnlyLSSScrubs(t *testing.T) {
 			t.Fatal(err)
 		}
 		put(t, e, "key", "value")
-		if s := e.Stats().Scrub; driver.Name != "lss" && s != (storage.Scrub{}) {
+		if s := e.Stats().Scrub; driver.Name != "lss" && driver.Name != "pebble" && s != (storage.Scrub{}) {
 			t.Errorf("%s scrubs: %+v", driver.Name, s)
 		}
 		if err := e.Close(); err != nil {

@@ -40,7 +40,7 @@ func Check(dir string, o storage.CheckOptions, x storage.Examiner) error {
 	}
 	library := c.pebbleOptions()
 	defer library.Cache.Unref()
-	c.checkTables(names, library)
+	c.checkTables(names)
 	if err := c.checkLogs(names); err != nil {
 		return fmt.Errorf("pebble: %w", err)
 	}
@@ -88,12 +88,17 @@ func (c *checker) files() ([]string, error) {
 }
 
 // checkTables verifies all blocks of all tables.
-func (c *checker) checkTables(names []string, o *pebble.Options) {
+func (c *checker) checkTables(names []string) {
+	readers := readerOptions()
 	for _, name := range names {
 		if !strings.HasSuffix(name, ".sst") {
 			continue
 		}
-		if err := c.checkTable(name, o); err != nil {
+		f, err := c.fs.Open(c.fs.PathJoin(c.dir, name))
+		if err == nil {
+			err = verifyTable(f, readers)
+		}
+		if err != nil {
 			c.x.Fault(storage.Fault{File: name, Offset: -1, What: err.Error(), Cost: storage.CostStore})
 		}
 		if info, err := c.fs.Stat(c.fs.PathJoin(c.dir, name)); err == nil {
@@ -103,16 +108,16 @@ func (c *checker) checkTables(names []string, o *pebble.Options) {
 	}
 }
 
-func (c *checker) checkTable(name string, o *pebble.Options) error {
-	f, err := c.fs.Open(c.fs.PathJoin(c.dir, name))
-	if err != nil {
-		return err
-	}
+// readerOptions returns the options for reading a table without a cache.
+func readerOptions() sstable.ReaderOptions { return pebble.DefaultOptions().MakeReaderOptions() }
+
+// verifyTable verifies all blocks of a table, and closes it.
+func verifyTable(f vfs.File, o sstable.ReaderOptions) error {
 	readable, err := sstable.NewSimpleReadable(f)
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
-	r, err := sstable.NewReader(context.Background(), readable, o.MakeReaderOptions())
+	r, err := sstable.NewReader(context.Background(), readable, o)
 	if err != nil {
 		return errors.Join(err, readable.Close())
 	}

@@ -22,6 +22,7 @@
 //
 // Everything else that pebble reports as fatal or as a background error, such as damage
 // that a compaction finds, stops the engine in the same way.
+// Scrubbing (scrub.go) only reports the damage that it finds.
 //
 // # Decisions
 //
@@ -32,6 +33,8 @@
 //     caller takes 1,560 µs instead of 405, and many callers gain nothing clear.
 //   - While requests are slow, one compaction runs at a time. Without any, level 0 would grow until
 //     commits wait. CompactionScheduler is experimental, and would limit nothing else.
+//   - Memtables and levels do not grow with the data. With memtables of 32 MiB and a first level of 512 MiB, two million
+//     new keys of 1 KiB write 7.4 bytes for each byte instead of 7.7.
 //   - Values stay in the tables, because ValueSeparationPolicy is experimental, and older programs
 //     cannot read its files.
 //   - The last level has no filters, because Get does not use them. UseL6Filters needs an iterator

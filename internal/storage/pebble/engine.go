@@ -3,6 +3,7 @@ package pebble
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ type Engine struct {
 	calls     storage.CallTracker
 	completer *completer
 	reclaimer *reclaimer
+	scrubber  *scrubber
 	commits   atomic.Uint64
 	close     func() error
 }
@@ -47,8 +49,35 @@ func Open(o Options) (*Engine, error) {
 	e := &Engine{db: db, disk: disk, stalls: stalls}
 	e.completer = newCompleter(e.failed)
 	e.reclaimer = newReclaimer(db, o.Background, cmp.Or(o.MinGarbage, minGarbage), reclaims)
-	e.close = sync.OnceValue(e.shutDown)
+	e.scrubber = newScrubber(db, o)
+	stopWork := e.startWork()
+	e.close = sync.OnceValue(func() error { return e.shutDown(stopWork) })
 	return e, nil
+}
+
+// startWork starts the background work, and returns a function that ends it. Reclaiming and scrubbing share one goroutine,
+// as storage.Background demands.
+func (e *Engine) startWork() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var work sync.WaitGroup
+	work.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-e.scrubber.due():
+				e.scrubber.scrubPart(ctx)
+			case <-e.reclaimer.due:
+				if !e.reclaimer.reclaim(ctx) {
+					return
+				}
+			}
+		}
+	})
+	return func() {
+		cancel()
+		work.Wait()
+	}
 }
 
 // create creates an empty store if o.Create is set, and closes it again. Pebble creates
@@ -234,10 +263,10 @@ const (
 // Close implements storage.Engine.
 func (e *Engine) Close() error { return e.close() }
 
-func (e *Engine) shutDown() error {
+func (e *Engine) shutDown(stopWork func()) error {
 	e.calls.Close()
 	e.completer.close()
-	e.reclaimer.close()
+	stopWork()
 	if err := diskError(e.disk, e.db.Close()); err != nil {
 		return fmt.Errorf("pebble: %w", err)
 	}

@@ -29,17 +29,13 @@ type reclaimer struct {
 	active     *atomic.Bool // a compaction of the reclaimer runs; see gentleFS
 	garbage    atomic.Int64 // the estimated bytes of replaced data in the tables
 	enough     atomic.Int64 // the garbage at which the reclaimer looks again
-	wake       chan struct{}
-	ctx        context.Context //nolint:containedctx // ends with the reclaimer
-	cancel     context.CancelFunc
-	exited     chan struct{}
+	minimum    int64
+	due        chan struct{} // says when to call reclaim
 }
 
 func newReclaimer(db *pebble.DB, b storage.Background, minimum int64, active *atomic.Bool) *reclaimer {
-	r := &reclaimer{db: db, background: b, active: active, wake: make(chan struct{}, 1), exited: make(chan struct{})}
+	r := &reclaimer{db: db, background: b, active: active, minimum: minimum, due: make(chan struct{}, 1)}
 	r.enough.Store(minimum)
-	r.ctx, r.cancel = context.WithCancel(context.Background())
-	go r.run(minimum)
 	return r
 }
 
@@ -55,58 +51,43 @@ func (r *reclaimer) count(batch []core.Write) {
 		r.garbage.CompareAndSwap(sum, 0)
 	case sum >= r.enough.Load():
 		select {
-		case r.wake <- struct{}{}:
+		case r.due <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// close stops the reclaimer and waits for it.
-func (r *reclaimer) close() {
-	r.cancel()
-	<-r.exited
-}
-
-func (r *reclaimer) run(minimum int64) {
-	defer close(r.exited)
-	for {
-		select {
-		case <-r.ctx.Done():
-			return
-		case <-r.wake:
-		}
-		ordinary, err := r.db.EstimateDiskUsage(core.AllData())
-		if err != nil {
-			return
-		}
-		guarded, err := r.db.EstimateDiskUsage(core.GuardedRange(0, ^ring.Position(0)))
-		if err != nil {
-			return
-		}
-		if least := int64((ordinary + guarded) / garbageShare); r.garbage.Load() < least {
-			r.enough.Store(least)
-			continue
-		}
-		r.garbage.Store(0)
-		r.enough.Store(minimum)
-		if !r.compact(core.DataRange, ordinary) || !r.compact(core.GuardedRange, guarded) {
-			return
-		}
+// reclaim compacts all records if there is enough garbage. It returns false if ctx has ended, or the engine has failed.
+func (r *reclaimer) reclaim(ctx context.Context) bool {
+	ordinary, err := r.db.EstimateDiskUsage(core.AllData())
+	if err != nil {
+		return false
 	}
+	guarded, err := r.db.EstimateDiskUsage(core.GuardedRange(0, ^ring.Position(0)))
+	if err != nil {
+		return false
+	}
+	if least := int64((ordinary + guarded) / garbageShare); r.garbage.Load() < least {
+		r.enough.Store(least)
+		return true
+	}
+	r.garbage.Store(0)
+	r.enough.Store(r.minimum)
+	return r.compact(ctx, core.DataRange, ordinary) && r.compact(ctx, core.GuardedRange, guarded)
 }
 
 // compact compacts the records of one kind of keys, which use so many bytes. It returns false if it was stopped.
-func (r *reclaimer) compact(rangeOf func(first, last ring.Position) (from, to []byte), used uint64) bool {
+func (r *reclaimer) compact(ctx context.Context, rangeOf func(first, last ring.Position) (from, to []byte), used uint64) bool {
 	defer r.background.Done()
 	pieces := 1 + used/pieceBytes
 	for i := range pieces {
 		start, end := rangeOf(pieceRange(i, pieces))
 		bytes, err := r.db.EstimateDiskUsage(start, end)
-		if err != nil || !r.background.Step(int(bytes), r.ctx.Done()) {
+		if err != nil || !r.background.Step(int(bytes), ctx.Done()) {
 			return false
 		}
 		r.active.Store(true)
-		err = r.db.Compact(r.ctx, start, end, false)
+		err = r.db.Compact(ctx, start, end, false)
 		r.active.Store(false)
 		if err != nil { // Pebble reports it to its listener too, which stops the engine.
 			return false

@@ -78,6 +78,7 @@ func (e *Engine) Stats() storage.Stats {
 		CompactionDebt: int64(m.Compact.EstimatedDebt),
 		Levels:         int64(m.ReadAmp()),
 		Level0:         m.Levels[0].TablesCount,
+		Scrub:          e.scrubber.progress(),
 	}
 	e.stalls.addTo(&stats)
 	return stats
