@@ -96,7 +96,7 @@ func (c *checker) checkTables(names []string) {
 		}
 		f, err := c.fs.Open(c.fs.PathJoin(c.dir, name))
 		if err == nil {
-			err = verifyTable(f, readers)
+			err = verifyTable(context.Background(), f, readers)
 		}
 		if err != nil {
 			c.x.Fault(storage.Fault{File: name, Offset: -1, What: err.Error(), Cost: storage.CostStore})
@@ -112,12 +112,12 @@ func (c *checker) checkTables(names []string) {
 func readerOptions() sstable.ReaderOptions { return pebble.DefaultOptions().MakeReaderOptions() }
 
 // verifyTable verifies all blocks of a table, and closes it.
-func verifyTable(f vfs.File, o sstable.ReaderOptions) error {
+func verifyTable(ctx context.Context, f vfs.File, o sstable.ReaderOptions) error {
 	readable, err := sstable.NewSimpleReadable(f)
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
-	r, err := sstable.NewReader(context.Background(), readable, o)
+	r, err := sstable.NewReader(ctx, readable, o)
 	if err != nil {
 		return errors.Join(err, readable.Close())
 	}

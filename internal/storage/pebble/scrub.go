@@ -124,7 +124,7 @@ func (s *scrubber) verify(ctx context.Context, f vfs.File) error {
 	vfs.DropCache(f, 0, info.Size())
 	admit := func() bool { return s.o.Background.Step(int(min(info.Size(), scrubStepBytes)), ctx.Done()) }
 	paced := &pacedFile{File: f, admit: admit}
-	err = verifyTable(paced, s.readers)
+	err = verifyTable(ctx, paced, s.readers)
 	s.count(func(c *storage.Scrub) { c.Bytes += uint64(paced.read) })
 	return err
 }
