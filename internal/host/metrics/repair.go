@@ -10,7 +10,7 @@ func repairFamilies(r *Reading) []family {
 		gauge("antientropy_pairs", r.Status.Trees.Pairs, "Pairs of a partition and another owner that this node compares; 0 means that anti-entropy is off. Only the owner that starts the comparison counts a pair."),
 		gauge("antientropy_pairs_compared", r.Status.Trees.Compared, "Pairs that were compared since the start or the latest layout change."),
 		gauge("hash_trees_building", r.Status.Trees.Building, "Hash trees that are being built."),
-		countersBy("hash_trees_total", "Hash trees since the start: built from the data, loaded as saved at the last clean shutdown, or found to be wrong.",
+		countersBy("hash_trees_total", "Hash trees since the start: built from the data, loaded from the disk, or found to be wrong.",
 			"source", map[string]uint64{
 				"built":  r.Status.Trees.Built,
 				"loaded": r.Status.Trees.Loaded,
