@@ -53,6 +53,9 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	if c.StorageEngine != memory.Name {
 		n.JournalBytes = journalBytes
 	}
+	if engines.Ingests(o.Storage.Engine) {
+		n.SliceBytes = sliceBytes(o.Storage.WithDefaults().CacheBytes)
+	}
 	n.GossipInterval = c.GossipInterval
 	n.SuspectPhi, n.DeadPhi = c.SuspectPhi, c.DeadPhi
 	n.AntiEntropyInterval = c.AntiEntropyInterval
@@ -108,3 +111,7 @@ func divideRecordCache(bytes int) (decoded, packed int) {
 
 // journalBytes is the smallest lap in a shard's journal of hash trees. It is small beside the space that an engine needs anyway.
 const journalBytes = 256 << 10
+
+// sliceBytes returns the size of a slice, which becomes one table. The slices of a node need less memory than its block
+// cache. Smaller tables would be too many, and a larger one would let requests for its keys wait too long.
+func sliceBytes(cacheBytes int64) int { return int(min(max(1<<20, cacheBytes/16), 16<<20)) }

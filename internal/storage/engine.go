@@ -65,6 +65,10 @@ type Engine interface {
 	// If one goroutine commits several batches, their done functions are called in the same
 	// order. done must not block, and must not use the engine.
 	//
+	// Only engines whose Driver has Ingests accept core.Bulk, for batches that are not empty and delete nothing. Such a batch
+	// becomes durable after all earlier ones, and completes in any order with later ones. Until it is durable, each call that
+	// touches a key between its first and its last one waits. No other goroutine may commit such keys during the call.
+	//
 	// Commit does not wait for an fsync. It waits if the engine has reached a limit of
 	// unfinished work, which slows the callers down.
 	//

@@ -83,6 +83,8 @@ type Driver struct {
 	Durable bool
 	// Compresses reports whether the engine compresses records if Options.Compress is set.
 	Compresses bool
+	// Ingests reports whether the engine accepts core.Bulk.
+	Ingests bool
 	// Need estimates how many bytes of disk space the engine needs for itself: for its
 	// logs, and to reclaim the space of replaced data.
 	Need uint64

@@ -290,6 +290,9 @@ func (l *loop) carryOut(out *core.Out) error {
 		}
 		l.runtime.engine.Commit(out.Writes, durability, func(err error) { l.durable(n, err) })
 	}
+	if out.Ingest != nil {
+		l.ingest(n, out.Ingest)
+	}
 	for _, addr := range out.Reached {
 		l.runtime.transport.Reach(addr)
 	}
@@ -321,6 +324,19 @@ func (l *loop) carryOut(out *core.Out) error {
 	l.runtime.reportStatusChanges(out.Statuses)
 	l.runtime.reportOlder(out.Older)
 	return nil
+}
+
+// ingest passes the records of an ingest to the engine, after batch n.
+func (l *loop) ingest(n uint64, records []core.Write) {
+	l.store.committing(n, records)
+	l.runtime.meter.count(records)
+	l.runtime.engine.Commit(records, core.Bulk, func(err error) {
+		if err != nil {
+			l.durable(n, err)
+			return
+		}
+		l.do(l.shard.Ingested)
+	})
 }
 
 // save commits the state that the machine saves for the next start. It does not wait for

@@ -32,6 +32,9 @@ const (
 	pushWindow = 192
 	pushBytes  = 256 << 10
 
+	// nodePulls is about how many partitions all shards pull at once. Each pull needs memory for a slice.
+	nodePulls = 10
+
 	// chunkTimeout is how long a peer has for a chunk or a window if no large set is being
 	// sent to it.
 	chunkTimeout = peercall.AnswerTime
@@ -53,8 +56,10 @@ const (
 type Local interface {
 	// Apply merges a set into this node's replica, or returns why it refuses it.
 	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
-	// ApplyAll is Apply for sorted items. It returns how many it has merged before the first refusal.
-	ApplyAll(items []core.Item, out *core.Out) (merged int, batch uint64)
+	// StoreCopies is Apply for the first of some sorted items that Prepare has converted. It returns how many it has stored: at
+	// least one, unless it has refused that one. It may set out.Ingest, but not with less than ingestBytes.
+	StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out) (stored int, batch uint64, refused bool)
+	Prepare(item core.Item) core.Copy
 	// HasSpace reports whether this node accepts data that needs disk space.
 	HasSpace() bool
 	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
@@ -82,13 +87,17 @@ type Local interface {
 	Hints
 }
 
-// Config of a Handoff. Every field is needed.
+// Config of a Handoff. SliceBytes and ChunkKeys are optional.
 type Config struct {
 	Self          id.Node
 	Start         uint64 // the random number of this start of the process
 	Shard, Shards int
 	R, W          int // as configured; at most the number of owners is used
 	Seed          uint64
+	// SliceBytes is the memory in which a pull collects chunks for an ingest. With 0 each chunk goes to a batch.
+	SliceBytes int
+	// ChunkKeys is a lower limit than chunkKeys for the replicas that this node sends at once. The simulator has few keys.
+	ChunkKeys int
 }
 
 // Handoff moves the data of one shard's partitions.
@@ -101,12 +110,15 @@ type Handoff struct {
 	view           *core.View
 	pullGeneration uint32 // of the latest source
 	pulls          []*pull
+	toStore        []*pull                     // their slices wait for Ingest, the first one first
+	ingesting      *pull                       // its slice is being ingested; nil: none is
+	durable        uint64                      // the latest batch that is durable
 	blocked        []*pull                     // wait for nodes that cannot be reached
 	progress       map[ring.Partition]progress // as stored; never iterated
 	oldVotesEnd    time.Duration               // Mono until which a member may count a vote of this node's earlier disk; 0: that is over
 	fill           refills
 	pullSlots      [maxPulls]admission.Slot // background slots of pulls
-	pullLimit      int                      // maximum number of pulls at once, from 1 to maxPulls
+	pullLimit      int                      // maximum number of pulls at once, from 1 to mostPulls
 	plannedPulls   int                      // number of partitions that this layout change must copy
 	synced         ring.Name                // the layout for which all pulls are complete
 	pushes         pushes
@@ -169,7 +181,7 @@ func (h *Handoff) Tick(now core.Now, out *core.Out) {
 
 // Next returns when Tick is due, or false if there is nothing to do.
 func (h *Handoff) Next() (time.Duration, bool) {
-	at := min(h.nextPull(), h.nextPush(), h.nextHint(), h.nextLarge())
+	at := min(h.nextPull(), h.nextIngest(), h.nextPush(), h.nextHint(), h.nextLarge())
 	switch {
 	case h.reportDue():
 		at = min(at, h.reportedAt+reportInterval)

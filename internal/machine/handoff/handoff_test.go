@@ -26,6 +26,7 @@ type bench struct {
 	out     core.Out
 	sent    []core.Envelope
 	reports []core.ShardReport
+	ingest  []core.Write // is not in the store until endIngest
 }
 
 func newBench(t *testing.T, self id.Node) *bench {
@@ -64,7 +65,8 @@ func (b *bench) view(phase core.Phase, live ...*ring.Layout) {
 
 // collect applies all effects. Writes are durable at once.
 func (b *bench) collect() {
-	for len(b.out.Writes)+len(b.out.Sends)+len(b.out.SendsHeld)+len(b.out.Shards) > 0 {
+	for len(b.out.Writes)+len(b.out.Sends)+len(b.out.SendsHeld)+len(b.out.Shards)+len(b.out.Ingest) > 0 {
+		b.ingest = append(b.ingest, b.out.Ingest...)
 		b.reports = append(b.reports, b.out.Shards...)
 		n := b.replica.EndBatch()
 		sends, _ := b.store.Execute(&b.out)
@@ -78,6 +80,7 @@ func (b *bench) collect() {
 func (b *bench) tick(d time.Duration) {
 	b.now.Mono += d
 	b.Tick(b.now, &b.out)
+	b.Ingest(b.now, &b.out)
 	b.collect()
 }
 
@@ -90,6 +93,13 @@ func (b *bench) answerAll(f func(e core.Envelope) core.Message) {
 			b.reply(e, m)
 		}
 	}
+}
+
+// Deliver delivers a message that has just been sent.
+func (b *bench) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
+	fresh := *e
+	fresh.Deadline = now.Mono + id.MaxMessageAge
+	b.Handoff.Deliver(now, &fresh, out)
 }
 
 // reply delivers a peer's reply to e.

@@ -17,7 +17,7 @@ func (h *Handoff) planPulls(now core.Now, out *core.Out) {
 		before[p.partition] = p
 	}
 	started := h.startedPulls()
-	h.pulls, h.blocked, h.plannedPulls, h.pullLimit = nil, nil, 0, maxPulls
+	h.pulls, h.blocked, h.plannedPulls, h.pullLimit = nil, nil, 0, h.mostPulls()
 	for p := ring.Partition(h.config.Shard); int(p) < h.view.ReadLayout().Partitions(); p += ring.Partition(h.config.Shards) {
 		switch wanted, old := h.wantedPull(p, out), before[p]; {
 		case wanted == nil:

@@ -23,9 +23,10 @@ type pull struct {
 	sources   []source // of the stage; the first one is asked
 	share     float64  // of the partition that was copied at least once, from 0 to 1
 	state     pullState
+	slice     *slice          // the chunks that are not stored yet; nil: there are none
 	call      peercall.Call   // for the requested chunk
 	timeouts  int             // chunks without an answer in time, minus later answers
-	batch     uint64          // after which the latest chunk is durable
+	batch     uint64          // after which the latest slice is durable
 	askedAt   time.Duration   // when the latest chunk was requested
 	due       time.Duration   // when to request the next chunk, or to give up the requested one
 	slot      *admission.Slot // background slot; nil: none is held or requested
@@ -36,8 +37,12 @@ type pullState uint8
 const (
 	waiting   pullState = iota // the next chunk is requested at due
 	requested                  // a chunk is requested, and given up at due
-	syncing                    // the chunk becomes durable
+	storing                    // the slice is in Handoff.toStore, or is being ingested
+	syncing                    // the slice becomes durable
 )
+
+// mostPulls returns how many partitions this shard pulls at once while nothing times out.
+func (h *Handoff) mostPulls() int { return min(max(2, nodePulls/h.config.Shards), maxPulls) }
 
 // allowedPulls returns the pulls that may run now. Those beyond pullLimit wait.
 func (h *Handoff) allowedPulls() []*pull { return h.pulls[:min(len(h.pulls), h.pullLimit)] }
@@ -79,6 +84,9 @@ func (h *Handoff) tickPulls(now core.Now, out *core.Out) {
 			h.caller.Failed(&p.call, peercall.NoReply, out)
 			h.pullTimedOut(now, p)
 			h.pullLimit = max(1, limit/2)
+			if p.slice != nil { // other pulls need the memory
+				h.storeSlice(now, p, out)
+			}
 		}
 	}
 	for _, p := range h.startedPulls()[len(h.allowedPulls()):] {
@@ -108,7 +116,7 @@ func (h *Handoff) pullTimedOut(now core.Now, p *pull) {
 }
 
 // requestChunk requests the next chunk if there is disk space and a background slot. The slot
-// is held until the chunk is durable here.
+// is held until the chunk is in a slice that may grow, or is stored.
 func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 	invariant.Check(p.state == waiting && !p.call.Pending(), "a pull requests one chunk at a time")
 	invariant.Check(p.batch == 0, "a pull goes on only when its chunks are durable")
@@ -123,6 +131,10 @@ func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 		return
 	}
 	i := h.nextSource(p)
+	if p.slice != nil && (i < 0 || p.sources[i].generation != p.slice.source || !h.mayGrow(now, p)) {
+		h.storeSlice(now, p, out)
+		return
+	}
 	if i < 0 {
 		h.block(now, p)
 		return
@@ -137,7 +149,7 @@ func (h *Handoff) requestChunk(now core.Now, p *pull, out *core.Out) {
 	from := &p.sources[0]
 	invariant.Check(!from.done && from.node != h.config.Self, "a pull asks only peers that it has not read to their end")
 	invariant.Check(from.kind != hintsOfMember || p.stage != replicas, "hints are copied before the replicas that count")
-	m := &core.Pull{Layout: h.view.Stamp().Layout, After: from.after, Hints: from.kind == hintsOfMember}
+	m := &core.Pull{Layout: h.view.Stamp().Layout, After: p.received(from), Hints: from.kind == hintsOfMember}
 	batch := uint64(0)
 	if !m.Hints {
 		batch = h.addKnown(p.partition, from.equal, m, out)
@@ -223,7 +235,7 @@ func (h *Handoff) releaseSlot(now core.Now, p *pull) {
 func (h *Handoff) tryNextSource(now core.Now, p *pull) {
 	h.releaseSlot(now, p)
 	p.sources = append(p.sources[1:], p.sources[0])
-	if p.state != syncing {
+	if p.state != storing && p.state != syncing {
 		p.state, p.due = waiting, now.Mono+retryPause
 	}
 }
@@ -244,7 +256,7 @@ func (h *Handoff) findSource(req core.ReqID, n id.Node) (*pull, int) {
 
 // pullAnswered processes a chunk, or the refusal of one. A chunk counts however late it
 // arrives, and from each source. It was requested only after all earlier ones of its source
-// were durable here, so all keys up to its end have been pulled.
+// were durable here or in the slice, so all keys up to its end have been pulled.
 func (h *Handoff) pullAnswered(now core.Now, e *core.Envelope, out *core.Out) {
 	p, i := h.findSource(e.Req, e.From)
 	if p == nil || p.sources[i].done {
@@ -253,17 +265,20 @@ func (h *Handoff) pullAnswered(now core.Now, e *core.Envelope, out *core.Out) {
 	current := p.state == requested && i == 0
 	switch m := e.Msg.(type) {
 	case *core.PullReply:
-		if !m.Done && p.sources[i].after.Compare(lastCovered(m)) >= 0 {
+		if p.slice != nil && (p.state == storing || p.slice.source != p.sources[i].generation) {
+			return // a slice has one source; this one is asked again if it is needed
+		}
+		if !m.Done && p.received(&p.sources[i]).Compare(lastCovered(m)) >= 0 {
 			return // a duplicate of an earlier chunk
 		}
 		if current {
 			h.caller.Answered(now.Mono, &p.call, 0, out)
 			p.timeouts = max(0, p.timeouts-1)
-			h.pullLimit = min(maxPulls, h.pullLimit+1)
+			h.pullLimit = min(h.mostPulls(), h.pullLimit+1)
 		} else {
 			h.caller.Dropped(&p.call, out) // the requested chunk may arrive as late as this one
 		}
-		h.storeChunk(now, p, i, m, out)
+		h.takeChunk(now, p, i, e, current, out)
 	case *core.Refused:
 		if current {
 			h.caller.RefusedBy(&p.call, e, out)
@@ -290,30 +305,21 @@ func chunkCost(m *core.PullReply) int {
 	return cost
 }
 
-// isChunkOf reports whether items are sorted, and belong to a partition. Only the shard of a key may write it.
-func (h *Handoff) isChunkOf(p ring.Partition, items []core.Item) bool {
+// isChunkOf reports whether items are sorted, and belong to the partition of a pull. Only the shard of a key may write it.
+func (h *Handoff) isChunkOf(p *pull, items []core.Item) bool {
 	for i := range items {
-		if h.view.ReadLayout().At(items[i].Key.Position()) != p || i > 0 && items[i-1].Key.Compare(items[i].Key) >= 0 {
+		if h.view.ReadLayout().At(items[i].Key.Position()) != p.partition || i > 0 && items[i-1].Key.Compare(items[i].Key) >= 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// storeChunk merges a chunk into the local replicas. Its source becomes the current one.
-func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply, out *core.Out) {
-	merged, batch := 0, uint64(0)
-	if h.isChunkOf(p.partition, m.Items) {
-		merged, batch = h.local.ApplyAll(m.Items, out)
-	}
-	for _, item := range m.Items[:merged] {
-		size := uint64(item.Key.Len() + item.Set.Size())
-		h.moved += size
-		if p.refill {
-			h.fill.bytes += size
-		}
-	}
-	if merged < len(m.Items) {
+// takeChunk adds a chunk to the slice of a pull. Its source becomes the current one. mayGrow says that the pull may ask for more
+// before it stores the slice.
+func (h *Handoff) takeChunk(now core.Now, p *pull, from int, e *core.Envelope, mayGrow bool, out *core.Out) {
+	m := e.Msg.(*core.PullReply)
+	if !h.isChunkOf(p, m.Items) {
 		h.tryNextSource(now, p)
 		return
 	}
@@ -323,42 +329,39 @@ func (h *Handoff) storeChunk(now core.Now, p *pull, from int, m *core.PullReply,
 	} else {
 		h.pool.Charge(now.Mono, &h.pullSlots[0], cost) // a late chunk; the next pull with this slot pauses for it
 	}
-	s := &p.sources[from]
+	p.sources[0], p.sources[from] = p.sources[from], p.sources[0]
+	s := &p.sources[0]
 	invariant.Check(!s.done, "a source that was read to its end adds no chunk")
-	cursor := s.after
-	s.done, s.unfilled = m.Done, s.unfilled || m.Unfilled
-	if end := lastCovered(m); s.after.Compare(end) < 0 {
-		s.after = end
-	}
+	s.unfilled = s.unfilled || m.Unfilled
 	if cost < chunkBytes/4 {
 		s.equal = min(s.equal+1, maxEqual)
 	} else {
 		s.equal = 0
 	}
-	h.noteShare(p, s)
-	invariant.Require(s.after.Compare(cursor) >= 0, "the cursor of a source never moves back")
-	h.saveCursors(p, out)
-	p.sources[0], p.sources[from] = p.sources[from], p.sources[0]
-	p.state, p.batch, p.due = syncing, max(p.batch, batch), now.Mono+min(m.Pause, admission.MaxPause)
-	if p.batch == 0 {
-		h.chunkDurable(now, p, out)
+	h.addToSlice(p, m, e.Deadline)
+	p.state, p.due = waiting, now.Mono+min(m.Pause, admission.MaxPause)
+	if mayGrow && h.mayGrow(now, p) {
+		h.continuePull(now, p, out)
+	} else {
+		h.storeSlice(now, p, out)
 	}
 }
 
 // Durable is called when batch n of this shard and all earlier ones are durable. It continues the
 // pulls that waited for them.
 func (h *Handoff) Durable(now core.Now, n uint64, out *core.Out) {
+	h.durable = n
 	durable := func(p *pull) bool { return p.state == syncing && p.batch <= n }
 	for i := slices.IndexFunc(h.pulls, durable); i >= 0; i = slices.IndexFunc(h.pulls, durable) {
-		h.chunkDurable(now, h.pulls[i], out)
+		h.continuePull(now, h.pulls[i], out)
 	}
 	h.sendReport(now, out)
 }
 
-// chunkDurable continues a pull whose chunk is durable: with the next chunk, with the next
+// continuePull continues a pull whose chunks are durable or in its slice: with the next chunk, with the next
 // source, or not at all, if it is complete. A pause of the source also delays the end, and so the next pull.
-func (h *Handoff) chunkDurable(now core.Now, p *pull, out *core.Out) {
-	invariant.Check(p.state == syncing, "only a pull that has stored a chunk waits for the disk")
+func (h *Handoff) continuePull(now core.Now, p *pull, out *core.Out) {
+	invariant.Check(p.batch <= h.durable && p != h.ingesting, "a pull goes on only when what it has stored is durable")
 	p.state, p.due, p.batch = waiting, max(p.due, now.Mono), 0
 	switch {
 	case p.due > now.Mono: // the source has asked for a pause

@@ -24,6 +24,10 @@ func refillScenarios() []coretest.Scenario {
 		{Name: "refill-other-site", Bug: bug.SkipOtherSite, Run: refillOtherSite},
 		{Name: "refill-while-growing", Bug: bug.SkipNextOwners, Run: refillWhileGrowing},
 		{Name: "refill-restart", Bug: bug.CursorAhead, Run: refillRestart},
+		{Name: "crash-in-ingest", Bug: bug.CursorBeforeIngest, Run: crashInIngest},
+		{Name: "tree-of-lost-ingest", Bug: bug.TreeBeforeIngest, Run: treeOfLostIngest},
+		{Name: "write-beside-slice", Bug: bug.IngestOverLocal, Run: writeBesideSlice},
+		{Name: "paused-with-slice", Bug: bug.OldSlice, Run: pausedWithSlice},
 		{Name: "shrink-then-refill", Bug: bug.ShrinkWithoutCopy, Run: shrinkThenRefill},
 	}
 }

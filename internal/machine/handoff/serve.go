@@ -1,6 +1,7 @@
 package handoff
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -63,12 +64,13 @@ func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk
 		chunk.Done = true
 		return chunk, 0
 	}
-	left := core.Limit{Keys: chunkKeys, Bytes: chunkBytes}
-	if m.Until.IsZero() { // otherwise most of a larger read would be behind it
-		left.Bytes = min(max(chunkBytes, h.pool.BytesIn(chunkRateTime)), maxChunkBytes)
-	}
+	left := core.Limit{Keys: cmp.Or(h.config.ChunkKeys, chunkKeys), Bytes: min(max(chunkBytes, h.pool.BytesIn(chunkRateTime)), maxChunkBytes)}
 	for range 1 << maxEqual {
-		items, done, f := h.local.Chunk(first, last, chunk.Through, left, out)
+		limit := left
+		if !m.Until.IsZero() { // most of a larger read may be behind it
+			limit.Bytes = min(limit.Bytes, chunkBytes)
+		}
+		items, done, f := h.local.Chunk(first, last, chunk.Through, limit, out)
 		batch = max(batch, f)
 		for _, item := range items {
 			if !m.Until.IsZero() && m.Until.Compare(item.Key) < 0 {

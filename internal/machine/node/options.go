@@ -36,6 +36,8 @@ type Options struct {
 	RecordCacheBytes int    // size of the record cache, for all shards together; 0: no cache
 	PackedCacheBytes int    // the same for the records that it has evicted, which are kept encoded
 	JournalBytes     int    // see replica.Config
+	SliceBytes       int    // see handoff.Config; 0 unless the engine has core.Bulk
+	ChunkKeys        int    // see handoff.Config
 
 	GossipInterval time.Duration
 	SuspectPhi     float64       // 0: the default

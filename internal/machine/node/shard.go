@@ -47,6 +47,7 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 	}, r)
 	s.handoff = handoff.New(handoff.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, R: o.Coordinator.R, W: o.Coordinator.W, Seed: o.Seed,
+		SliceBytes: o.SliceBytes, ChunkKeys: o.ChunkKeys,
 	}, r, pool)
 	s.antientropy = antientropy.New(antientropy.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Interval: o.AntiEntropyInterval,
@@ -269,6 +270,13 @@ func (s *Shard) Durable(now core.Now, n uint64, out *core.Out) {
 	s.report(now, out)
 }
 
+// Ingested notes that the latest core.Out.Ingest is durable.
+func (s *Shard) Ingested(now core.Now, out *core.Out) {
+	s.replica.Ingested(out)
+	s.handoff.Ingested(now, out)
+	s.report(now, out)
+}
+
 // Damaged handles records that the disk has lost. It must be called after the first view with a layout.
 func (s *Shard) Damaged(now core.Now, d core.Damage, out *core.Out) {
 	s.replica.Damaged(d, out)
@@ -300,7 +308,7 @@ func (s *Shard) SetView(now core.Now, v *core.View, out *core.Out) {
 	s.report(now, out)
 }
 
-// Tick does the work that is due. Each kind of background work does at most one step.
+// Tick does the work that is due. Each kind of background work does at most one step. It must be the last step of a drain.
 func (s *Shard) Tick(now core.Now, out *core.Out) {
 	s.coordinator.Tick(now, out)
 	s.replica.ForgetReplaced(now)
@@ -312,6 +320,7 @@ func (s *Shard) Tick(now core.Now, out *core.Out) {
 	s.forget.Tick(now, out)
 	s.expiry.Tick(now, out)
 	s.guarded.Tick(now, out)
+	s.handoff.Ingest(now, out)
 	s.load.pool.EndRound(now.Mono)
 	s.report(now, out)
 }

@@ -6,6 +6,7 @@
 //
 //	file                    content
 //	replica.go              reads, writes and removals of replicas
+//	copies.go               the replicas that a node pulls
 //	repeat.go, replaced.go  writes that were executed before
 //	hints.go                hints and markers
 //	tally.go, recount.go    the totals of each partition's hints

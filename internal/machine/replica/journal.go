@@ -49,7 +49,7 @@ const (
 // overwritten.
 func (r *Replica) mayJournal(pt *partitionTree) bool {
 	t := &r.trees
-	return r.config.JournalBytes > 0 && r.journal.allowed && t.nextLoad == len(t.partitions) && pt.isComplete()
+	return r.config.JournalBytes > 0 && r.journal.allowed && t.nextLoad == len(t.partitions) && pt.isComplete() && !pt.ingesting
 }
 
 // appendLap appends the name of the current lap.

@@ -50,9 +50,9 @@ func listed(found []keyedRecord, o *core.ListOptions) []core.Item {
 // Content identifies the replicas of a partition. Nodes with equal roots store the same ones, except that the
 // disk may have lost some: then the hash tree is built again as soon as a read finds the loss. So the replicas
 // that were read are complete if both results are still the same later. The root is zero if there is no tree,
-// or if it is being built.
+// if it is being built, or if it has keys that no batch makes durable.
 func (r *Replica) Content(p ring.Partition) (root core.TreeHash, built uint64) {
-	if pt := r.trees.find(p); pt != nil && pt.tree != nil && pt.unfinished == nil {
+	if pt := r.trees.find(p); pt != nil && pt.tree != nil && pt.unfinished == nil && !pt.ingesting {
 		root = core.TreeHash(pt.tree.Root())
 	}
 	return root, r.trees.counts.Built

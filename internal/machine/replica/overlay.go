@@ -17,6 +17,7 @@ type overlay struct {
 	batch   uint64
 	cache   cache
 	pending []pendingWrite // writes, in the order of their batches
+	sealed  bool           // this batch has an ingest, whose records neither the cache nor the engine has yet
 }
 
 // pendingWrite is a write to the record at an index of the cache.
@@ -34,6 +35,7 @@ func newOverlay(base core.Store, c Config) overlay {
 // get returns the record of a store key, and the batch that makes this state durable,
 // or 0 if it is. found is false if the key has no record.
 func (o *overlay) get(key []byte) (r record, found bool, batch uint64, err error) {
+	invariant.Require(!o.sealed, "no record is read between an ingest and the end of its batch")
 	if e := o.cache.get(key); e != nil {
 		return e.record, !e.deleted, e.batch, nil
 	}
@@ -115,6 +117,7 @@ type keyedRecord struct {
 // is the key at which to continue, or nil at the end. batch is the batch that makes all
 // of this durable.
 func (o *overlay) scan(from, to []byte, limit core.Limit) (found []keyedRecord, next []byte, batch uint64, err error) {
+	invariant.Require(!o.sealed, "no records are scanned between an ingest and the end of its batch")
 	var stored []core.Write
 	next, err = o.base.Scan(from, to, limit, func(k, v []byte) bool {
 		stored = append(stored, core.Write{Key: k, Value: v})

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -61,6 +60,7 @@ type Replica struct {
 	replaced replacedWrites
 	lostKeys map[string]bool // data keys whose records the disk has lost; see maxLost
 	unfilled []bool          // by partition; see IsFilled
+	ingested ring.Partition  // of the latest ingest
 }
 
 // New returns a Replica for the content of base.
@@ -84,7 +84,7 @@ func (r *Replica) Conflict() { r.alarms.Conflicts++ }
 // since the previous call.
 func (r *Replica) EndBatch() uint64 {
 	clear(r.due.written)
-	r.journal.write = core.Write{}
+	r.journal.write, r.store.sealed = core.Write{}, false
 	n := r.store.batch
 	r.store.batch++
 	return n
@@ -131,33 +131,6 @@ func (r *Replica) Merge(key core.Key, set version.Siblings, out *core.Out) (had 
 	}
 	batch, why = r.merge(key, rec, batch, set, out)
 	return rec.set, batch, why
-}
-
-// ApplyAll is Apply for items in the order of the store. It returns how many it has merged before the first refusal. One
-// scan finds the keys that the replica lacks, which is much cheaper than a read of each.
-func (r *Replica) ApplyAll(items []core.Item, out *core.Out) (merged int, batch uint64) {
-	if len(items) == 0 {
-		return 0, 0
-	}
-	r.buildBefore(items[0].Key, out)
-	end := append(slices.Clip(items[len(items)-1].Key.Data()), 0)
-	stored, unknown, removals, ok := r.scan(items[0].Key.Data(), end, core.Limit{Keys: len(items), Bytes: id.LargeBytes}, out)
-	for i := 0; ok && i < len(items); i++ {
-		key, set := items[i].Key, items[i].Set
-		invariant.Check(i == 0 || items[i-1].Key.Compare(key) < 0, "the items of a chunk are sorted")
-		_, exists := slices.BinarySearchFunc(stored, key.Data(), func(e keyedRecord, k []byte) int { return bytes.Compare(e.key, k) })
-		f, why := uint64(0), core.Refusal(0)
-		if exists || unknown != nil && bytes.Compare(key.Data(), unknown) >= 0 {
-			f, why = r.Apply(key, set, out)
-		} else {
-			f, why = r.merge(key, record{}, removals, set, out)
-		}
-		if why != 0 {
-			return i, batch
-		}
-		batch = max(batch, f)
-	}
-	return len(items), batch
 }
 
 // merge merges a set into the record that a key has. batch makes that record durable.

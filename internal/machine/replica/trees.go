@@ -37,6 +37,7 @@ type partitionTree struct {
 	tree       *merkle.Tree // the complete tree, or nil
 	unfinished *merkle.Tree // the tree that is being built; covers the data keys before cursor
 	cursor     []byte
+	ingesting  bool   // the tree has the keys of an ingest, which a crash may lose; it must not be saved
 	changedIn  uint32 // the first lap of the journal with a change that the saved tree needs; 0: none
 }
 
@@ -44,7 +45,9 @@ type partitionTree struct {
 func (pt *partitionTree) isComplete() bool { return pt.tree != nil && pt.unfinished == nil }
 
 // isWorthSaving reports whether the tree is complete and has keys.
-func (pt *partitionTree) isWorthSaving() bool { return pt.isComplete() && !pt.tree.Root().IsZero() }
+func (pt *partitionTree) isWorthSaving() bool {
+	return pt.isComplete() && !pt.ingesting && !pt.tree.Root().IsZero()
+}
 
 // SetView installs a view. It creates a hash tree for each partition of this shard that the node owns in a
 // live layout, and removes the other trees. BuildTrees builds them.

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"testing"
 
@@ -552,11 +553,29 @@ func (h *treeHarness) chunk() (items []core.Item) {
 	return items
 }
 
+// storeCopies stores all items, and completes their ingests.
+func (h *treeHarness) storeCopies(items []core.Item, ingestBytes int) (batch uint64) {
+	var copies []core.Copy
+	for _, item := range items {
+		copies = append(copies, h.Prepare(item))
+	}
+	for len(copies) > 0 {
+		stored, pending, _ := h.StoreCopies(copies, ingestBytes, &h.out)
+		copies, batch = copies[stored:], max(batch, pending)
+		if records := h.out.Ingest; records != nil {
+			h.commit(true)
+			h.log.commit(records)
+			h.Ingested(&h.out)
+		}
+	}
+	return batch
+}
+
 func TestCopiedPartitionHasItsTreeAtOnce(t *testing.T) {
 	h := newTreeHarness(t)
 	items := h.chunk()
-	if merged, batch := h.ApplyAll(items, &h.out); merged != len(items) || batch == 0 {
-		t.Fatalf("%d of %d items are merged, with batch %d", merged, len(items), batch)
+	if batch := h.storeCopies(items, math.MaxInt); batch == 0 {
+		t.Fatal("the items need no batch")
 	}
 	if h.Tree(h.layout.At(items[0].Key.Position())) == nil {
 		t.Fatal("the partition has no tree")
@@ -564,8 +583,8 @@ func TestCopiedPartitionHasItsTreeAtOnce(t *testing.T) {
 	h.requireCorrect(t)
 }
 
-// ApplyAll must not take a key for missing that is stored, pending, or behind the end of its scan.
-func TestApplyAllIsApplyForEachItem(t *testing.T) {
+// StoreCopies must not take a key for missing that is stored, pending, or behind the end of its scan.
+func TestStoreCopiesIsApplyForEachItem(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newTreeHarness(t)
 		keys := h.keys()
@@ -580,7 +599,7 @@ func TestApplyAllIsApplyForEachItem(t *testing.T) {
 			merged, _ := version.Merge(had, items[i].Set)
 			want = append(want, merged)
 		}
-		h.ApplyAll(items, &h.out)
+		h.storeCopies(items, rapid.SampledFrom([]int{1, math.MaxInt}).Draw(t, "ingest bytes"))
 		for i := range items {
 			if got, _ := h.Read(items[i].Key, &h.out); !got.Equal(want[i]) {
 				t.Fatalf("%v has %v; want %v", items[i].Key, got, want[i])

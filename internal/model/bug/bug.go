@@ -256,6 +256,14 @@ const (
 	PullBesideOldVote Bug = "pull-beside-old-vote"
 	// CursorAhead: the cursor of a pull is stored for a chunk that is not.
 	CursorAhead Bug = "cursor-ahead"
+	// IngestOverLocal: an ingest replaces the records that the node has.
+	IngestOverLocal Bug = "ingest-over-local"
+	// CursorBeforeIngest: a pull goes on before its ingest is durable.
+	CursorBeforeIngest Bug = "cursor-before-ingest"
+	// TreeBeforeIngest: a hash tree is saved with the keys of an ingest that is not durable.
+	TreeBeforeIngest Bug = "tree-before-ingest"
+	// OldSlice: a slice is stored although its first chunk is older than a message may be.
+	OldSlice Bug = "old-slice"
 	// ReapUnfilled: an owner that is not filled confirms the removal of a tombstone.
 	ReapUnfilled Bug = "reap-unfilled"
 	// StopBesideUnfilled: a node may stop although another owner is not filled.

@@ -67,6 +67,8 @@ const (
 	Sync Durability = iota
 	// NoSync: the commit completes at once. A crash of the machine may lose the latest batches.
 	NoSync
+	// Bulk is for Out.Ingest. Only some engines have it.
+	Bulk
 )
 
 // Write is one change of the store.
@@ -86,6 +88,10 @@ type Write struct {
 // all earlier ones are durable.
 type Out struct {
 	Writes []Write
+	// Ingest has records of keys that the store lacks, in its order. The engine writes them as a whole, after this batch is
+	// durable and beside later ones. Until they are durable, each read or write between their first and last key waits. Then
+	// the shard is told. It has one ingest at a time, as the last effect of a drain.
+	Ingest []Write
 	// Sync says that the batch must be committed with Sync, whatever the settings say.
 	Sync        bool
 	Sends       []Envelope
@@ -141,7 +147,7 @@ func (o *Out) Reset() {
 	clear(o.Spans)
 	clear(o.SpansHeld)
 	o.Spans, o.SpansHeld = o.Spans[:0], o.SpansHeld[:0]
-	o.Failed, o.Sync = nil, false
+	o.Ingest, o.Failed, o.Sync = nil, nil, false
 }
 
 // SendAfter sends a message when a batch is durable, or at once if batch is 0.

@@ -75,3 +75,10 @@ func DisksDigest(l *ring.Layout, instance func(id.Node) uint64) uint64 {
 	}
 	return max(NeverCompared+1, xxhash.Sum64(b))
 }
+
+// Copy is an item that a node has pulled, and prepared for its store.
+type Copy struct {
+	Item
+	// Record is what the store gets if it lacks the key, and the set shares its memory. It is nil if the set is not valid.
+	Record []byte
+}

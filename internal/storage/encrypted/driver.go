@@ -15,6 +15,7 @@ func Add(d storage.Driver) storage.Driver {
 	d.Encrypted = &storage.Driver{
 		Name:    storage.EncryptedName(plain.Name),
 		Durable: true,
+		Ingests: plain.Ingests,
 		Need:    plain.Need,
 		Open: func(dir string, create bool, o storage.Options) (storage.Engine, error) {
 			return open(plain, dir, create, o, defaultLimits())

@@ -62,3 +62,9 @@ func Room(o storage.Options, e storage.Engine) (core.SpaceReport, error) {
 func Open(o storage.Options) (storage.Engine, storage.Identity, error) {
 	return storage.Open(o, Drivers()...)
 }
+
+// Ingests reports whether the engine with this name accepts core.Bulk.
+func Ingests(name string) bool {
+	d, err := storage.FindDriver(name, Drivers())
+	return err == nil && d.Ingests
+}

@@ -22,6 +22,7 @@ type Engine struct {
 	stalls    *stallCounter
 	calls     storage.CallTracker
 	completer *completer
+	ingester  *ingester
 	reclaimer *reclaimer
 	scrubber  *scrubber
 	commits   atomic.Uint64
@@ -48,6 +49,7 @@ func Open(o Options) (*Engine, error) {
 	}
 	e := &Engine{db: db, disk: disk, stalls: stalls}
 	e.completer = newCompleter(e.failed)
+	e.ingester = newIngester(db, o, disk)
 	e.reclaimer = newReclaimer(db, o.Background, cmp.Or(o.MinGarbage, minGarbage), reclaims)
 	e.scrubber = newScrubber(db, o)
 	stopWork := e.startWork()
@@ -128,6 +130,7 @@ func (e *Engine) stopEngine(err error) error {
 
 // Get implements core.Store.
 func (e *Engine) Get(key []byte) ([]byte, error) {
+	e.ingester.awaitKey(key) // before the check for a failure, which may be that of the ingest
 	if err := e.calls.BeginRead(e.failed); err != nil {
 		return nil, err
 	}
@@ -151,6 +154,7 @@ func clone(b []byte) []byte { return append(make([]byte, 0, len(b)), b...) }
 
 // Scan implements core.Store.
 func (e *Engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
+	e.ingester.awaitRange(from, to)
 	if err := e.calls.BeginRead(e.failed); err != nil {
 		return nil, err
 	}
@@ -201,6 +205,13 @@ func (e *Engine) Commit(batch []core.Write, d core.Durability, done func(error))
 	}
 	defer e.calls.End()
 	e.commits.Add(1)
+	if d == core.Bulk {
+		e.ingester.begin(batch, done)
+		return
+	}
+	for i := range batch {
+		e.ingester.awaitKey(batch[i].Key)
+	}
 	x := completion{done: done}
 	if x.err = e.failed(); x.err == nil {
 		x.batch, x.err = e.apply(batch, d)
@@ -265,6 +276,7 @@ func (e *Engine) Close() error { return e.close() }
 
 func (e *Engine) shutDown(stopWork func()) error {
 	e.calls.Close()
+	e.ingester.close()
 	e.completer.close()
 	stopWork()
 	if err := diskError(e.disk, e.db.Close()); err != nil {

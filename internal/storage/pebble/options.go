@@ -88,6 +88,7 @@ func Driver() storage.Driver {
 	return storage.Driver{
 		Name:     Name,
 		Durable:  true,
+		Ingests:  true,
 		CopyRoom: copyRoom,
 		Check:    Check,
 		Need:     diskNeed,
@@ -106,7 +107,7 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 		o.Compression = sstable.BalancedCompression
 	}
 	p := &pebble.Options{
-		FS:                          gentleFS{markerFS{listFS{disk}}, reclaims},
+		FS:                          gentleFS{markerFS{moveFS{listFS{disk}}}, reclaims},
 		Cache:                       cache,
 		ErrorIfExists:               o.Create,
 		ErrorIfNotExists:            !o.Create,
@@ -121,7 +122,7 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 		CompactionConcurrencyRange:  o.compactions,
 		Logger:                      pebbleLogger{o.Logger, disk},
 		EventListener: &pebble.EventListener{
-			BackgroundError: func(err error) { disk.Fail(err) },
+			BackgroundError: func(err error) { failUnlessCancelled(disk, err) },
 			WriteStallBegin: stalls.begin,
 			WriteStallEnd:   stalls.end,
 			DataCorruption:  func(i pebble.DataCorruptionInfo) { disk.Fail(fmt.Errorf("%s: %w", i.Path, i.Details)) },

@@ -49,7 +49,8 @@ type loop struct {
 
 	// pending has the batches that are not yet durable, oldest first.
 	pending   []pendingBatch
-	diskBatch uint64 // the disk's number of the newest batch of this loop
+	diskBatch uint64  // the disk's number of the newest batch of this loop
+	ingest    *ingest // nil: none runs
 
 	filling         bool   // the shard has reported partitions that are not filled
 	cancelledRounds uint64 // of forgetting, in the latest report
@@ -155,6 +156,8 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 	case batchDurable:
 		w.releaseBatches(p, l, uint64(in))
 		l.machine.Durable(now, uint64(in), out)
+	case ingested:
+		l.shard.Ingested(now, out)
 	case tick:
 		l.machine.Tick(now, out)
 	case *core.View:
@@ -259,6 +262,9 @@ func (w *world) carryOut(p *process, l *loop) {
 		return
 	}
 	w.commit(p, l, n)
+	if out.Ingest != nil {
+		w.beginIngest(p, l)
+	}
 	w.sendAll(p, l, out.Sends, out.Replies)
 	for _, r := range out.Reports {
 		w.input(p, controlLoop, r)
@@ -296,6 +302,9 @@ func (w *world) carryOut(p *process, l *loop) {
 func (w *world) commit(p *process, l *loop, n uint64) {
 	out := &l.out
 	if len(out.Writes) > 0 {
+		for _, wr := range out.Writes {
+			shardStore{w, p, l}.awaitKey(wr.Key)
+		}
 		batch, err := p.disk.Append(out.Writes)
 		if err != nil {
 			panic(fmt.Sprintf("sim: cannot write to the disk of a running process: %v", err))
@@ -355,9 +364,15 @@ func (w *world) fsyncTime(p *process) time.Duration {
 	return d
 }
 
-// fsyncDone completes an fsync, and tells the loops which of their batches are durable.
+// fsyncDone completes an fsync.
 func (w *world) fsyncDone(p *process, number uint64) {
 	p.syncing = false
+	w.syncUpTo(p, number)
+	w.startFsync(p)
+}
+
+// syncUpTo makes a batch of the disk durable with all earlier ones, and tells the loops which of their batches are.
+func (w *world) syncUpTo(p *process, number uint64) {
 	p.disk.Sync(number)
 	w.noteSynced(p)
 	for index := controlLoop; index < len(p.shards); index++ {
@@ -372,5 +387,4 @@ func (w *world) fsyncDone(p *process, number uint64) {
 			w.input(p, index, batchDurable(latest))
 		}
 	}
-	w.startFsync(p)
 }

@@ -44,6 +44,7 @@ type Plan struct {
 
 	ClusterPlan
 	ClientPlan
+	SlicePlan
 	Guarded *GuardedPlan // nil: there are no guarded keys; see WithGuarded
 
 	// The network and the disks without faults. Latency is the typical time of a message.
@@ -167,6 +168,7 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 		p.drawLink(sites)
 	}
 	p.drawSwaps(core.Stream(seed, "sim/swaps"))
+	p.drawSlices(core.Stream(seed, "sim/slices"))
 	p.sortFaults()
 	slices.SortStableFunc(p.Bursts, func(a, b Burst) int { return cmp.Compare(a.At, b.At) })
 	return p

@@ -167,8 +167,9 @@ func (w *world) start(p *process) {
 	p.start = o.Start
 	p.shards = p.shards[:0]
 	for i := range o.Shards {
-		s := node.NewShard(o, i, p.disk)
-		p.shards = append(p.shards, &loop{index: i, machine: s, shard: s, timerAt: core.Never})
+		l := &loop{index: i, timerAt: core.Never}
+		l.shard = node.NewShard(o, i, shardStore{w, p, l})
+		l.machine, p.shards = l.shard, append(p.shards, l)
 	}
 	c, err := node.NewControl(o, p.disk)
 	if err != nil {
@@ -199,6 +200,8 @@ func (w *world) options(p *process) node.Options {
 		RecordCacheBytes: recordCache * w.plan.Shards,
 		PackedCacheBytes: packedCache * w.plan.Shards,
 		JournalBytes:     journalBytes,
+		SliceBytes:       w.plan.SliceBytes,
+		ChunkKeys:        w.plan.ChunkKeys,
 		GossipInterval:   w.plan.Gossip,
 		LayoutDelay:      w.plan.LayoutDelay, LayoutAuto: true,
 		AntiEntropyInterval: w.plan.AntiEntropy,
@@ -250,6 +253,11 @@ func (w *world) stop(p *process) {
 // deadlines.
 func (w *world) endProcess(p *process) {
 	w.addShardStats(p)
+	for _, l := range p.shards {
+		if l.ingest != nil {
+			w.report.Stats.Ingests.Lost++
+		}
+	}
 	p.up, p.downSince = false, w.now
 	p.gen++
 	p.view = nil

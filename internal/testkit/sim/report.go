@@ -88,6 +88,7 @@ type Stats struct {
 	Space     SpaceStats
 	Network   NetworkStats
 	Disk      DiskStats
+	Ingests   IngestStats
 	Trees     TreeStats
 	Repairs   RepairStats
 }
@@ -287,6 +288,7 @@ func (s *Stats) String() string {
 	}
 	line("lost disks", "%v", &s.LostDisks)
 	line("excuses", "%v", &s.Excuses)
+	line("ingests", "%d with %d records; a shard waited for %d, and crashes lost %d", s.Ingests.Begun, s.Ingests.Records, s.Ingests.Awaited, s.Ingests.Lost)
 	line("operators", "%v", &s.Operators)
 	line("datacentres", "%v", &s.Sites)
 	line("trees", "%d exchanges, %d partitions differed, %d keys repaired; %d trees built, %d saved, %d loaded; %d clusters settled with different owners, which were equal within %v",

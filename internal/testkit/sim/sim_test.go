@@ -306,6 +306,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"peers that were alive again": s.AliveAgain, "detected long failures": s.Detected,
 		"exchanges of anti-entropy": s.Trees.Exchanges, "partitions that differed": s.Trees.Differing, "keys repaired": s.Trees.Repaired,
 		"trees built": s.Trees.Built, "trees saved": s.Trees.Saved, "trees loaded": s.Trees.Loaded,
+		"ingests": s.Ingests.Begun, "ingests that a shard waited for": s.Ingests.Awaited,
 		"refused messages": s.Network.Refused, "messages to stopped nodes": s.Network.ToStopped,
 		"hints stored": s.Hints.Stored, "markers": s.Hints.Marked, "hints removed": s.Hints.Removed,
 		"hints refused at the limit": s.Hints.Refused, "versions minted into hints": s.Hints.Minted,

@@ -94,6 +94,7 @@ func (w *world) checkSaved(p *process) {
 
 // checkTrees checks that all hash trees in memory match the data.
 func (w *world) checkTrees(p *process) {
+	w.endIngests(p)
 	sums := w.hashData(p)
 	for partition := range ring.Partition(w.plan.Partitions) {
 		root, ok := p.shards[int(partition)%len(p.shards)].shard.Root(partition)

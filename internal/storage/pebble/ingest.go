@@ -1,0 +1,226 @@
+package pebble
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+)
+
+const (
+	// tempSuffix ends the name of a table that is being written. Pebble removes such files when it opens a store.
+	tempSuffix = ".dbtmp"
+	// metricsPause is the time between two looks at pebble's metrics while an ingest waits for a flush or a compaction.
+	metricsPause = 2 * time.Millisecond
+)
+
+// ingester writes each batch with core.Bulk as one table of the last level, without the log and without compactions.
+//
+// A table can only go there if no level above has keys of its range. So it also gets the pairs that the store has in
+// this range, and pebble removes these from all levels in the same step. Nobody may use the range meanwhile.
+type ingester struct {
+	db      *pebble.DB
+	disk    *vfs.FailStop
+	folder  string
+	writers sstable.WriterOptions
+	files   atomic.Uint64 // the number of the latest one
+	work    sync.WaitGroup
+	turn    chan struct{} // has an element while a table is installed
+	closing chan struct{}
+
+	mu      sync.Mutex                // is held to replace running
+	running atomic.Pointer[[]*ingest] // immutable
+}
+
+// ingest is a batch that is not durable yet.
+type ingest struct {
+	pebble.KeyRange
+	ended chan struct{}
+}
+
+func newIngester(db *pebble.DB, o Options, disk *vfs.FailStop) *ingester {
+	library := o.pebbleOptions(disk, nil, new(stallCounter), new(atomic.Bool))
+	library.EnsureDefaults()
+	g := &ingester{
+		db: db, disk: disk, folder: o.Folder, turn: make(chan struct{}, 1), closing: make(chan struct{}),
+		writers: library.MakeWriterOptions(len(library.Levels)-1, db.TableFormat()),
+	}
+	g.running.Store(new([]*ingest))
+	return g
+}
+
+// awaitKey waits for the ingest whose range has a key.
+func (g *ingester) awaitKey(key []byte) {
+	for _, i := range *g.running.Load() {
+		if key := toPebbleKey(key); bytes.Compare(i.Start, key) <= 0 && bytes.Compare(key, i.End) < 0 {
+			<-i.ended
+		}
+	}
+}
+
+// awaitRange waits for the ingests that overlap [from, to). A nil to is the end of the store.
+func (g *ingester) awaitRange(from, to []byte) {
+	for _, i := range *g.running.Load() {
+		if bytes.Compare(toPebbleKey(from), i.End) < 0 && (to == nil || bytes.Compare(i.Start, toPebbleKey(to)) < 0) {
+			<-i.ended
+		}
+	}
+}
+
+// changeRunning replaces the list of running ingests by a changed copy.
+func (g *ingester) changeRunning(change func([]*ingest) []*ingest) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	running := change(slices.Clone(*g.running.Load()))
+	g.running.Store(&running)
+}
+
+// begin starts to ingest a batch.
+func (g *ingester) begin(batch []core.Write, done func(error)) {
+	batch = slices.Clone(batch)
+	slices.SortFunc(batch, func(a, b core.Write) int { return bytes.Compare(a.Key, b.Key) }) // encryption may change the order
+	first, end := batch[0].Key, append(slices.Clip(batch[len(batch)-1].Key), 0)
+	g.awaitRange(first, end)
+	i := &ingest{pebble.KeyRange{Start: toPebbleKey(first), End: toPebbleKey(end)}, make(chan struct{})}
+	g.changeRunning(func(all []*ingest) []*ingest { return append(all, i) })
+	g.work.Go(func() {
+		if g.disk.Err() == nil {
+			if err := g.ingest(batch, i.KeyRange); err != nil {
+				g.disk.Fail(err)
+			}
+		}
+		g.changeRunning(func(all []*ingest) []*ingest { return slices.DeleteFunc(all, func(o *ingest) bool { return o == i }) })
+		close(i.ended)
+		g.awaitLevel0()
+		done(storage.AsFailure(g.disk.Err()))
+	})
+}
+
+// ingest replaces a range of the store by a table with its pairs and those of a sorted batch.
+func (g *ingester) ingest(batch []core.Write, span pebble.KeyRange) error {
+	path := g.disk.PathJoin(g.folder, fmt.Sprintf("temporary.%06d%s", g.files.Add(1), tempSuffix))
+	f, err := g.disk.Create(path, pebblefs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	f = pebblefs.NewSyncingFile(f, pebblefs.SyncingFileOptions{BytesPerSync: bytesPerSync})
+	table := sstable.NewWriter(objstorageprovider.NewFileWritable(f), g.writers)
+	if err := cmp.Or(g.fill(table, batch, span), table.Close()); err != nil {
+		return err
+	}
+	// The table has the effects of earlier batches in its range. A crash must not lose their other writes.
+	if err := g.db.LogData(nil, pebble.Sync); err != nil {
+		return err
+	}
+	return g.install(path, span)
+}
+
+// install replaces a range of the store by a table. It waits for a flush that runs, which it would cancel. Also, if several
+// tables queued behind a flush, pebble would let all commits wait for it.
+func (g *ingester) install(path string, span pebble.KeyRange) error {
+	g.turn <- struct{}{}
+	defer func() { <-g.turn }()
+	g.await(nil, func(m *pebble.Metrics) bool { return m.Flush.NumInProgress == 0 })
+	if err := g.disk.Err(); err != nil {
+		return err
+	}
+	_, err := g.db.IngestAndExcise(context.Background(), []string{path}, nil, nil, span)
+	return err
+}
+
+// fill writes a sorted batch to a table, and the other pairs that the store has in its range.
+func (g *ingester) fill(table *sstable.Writer, batch []core.Write, span pebble.KeyRange) (err error) {
+	stored, err := g.db.NewIter(&pebble.IterOptions{LowerBound: span.Start, UpperBound: span.End})
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, stored.Close()) }()
+	stored.First()
+	for _, w := range batch {
+		key := toPebbleKey(w.Key)
+		for ; stored.Valid() && bytes.Compare(stored.Key(), key) <= 0; stored.Next() {
+			value, err := stored.ValueAndErr()
+			if err == nil && !bytes.Equal(stored.Key(), key) {
+				err = table.Set(stored.Key(), value)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if err := table.Set(key, w.Value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitLevel0 waits for a compaction of level 0 that is due. It covers all keys, so each ingest cancels it. Without this
+// pause, level 0 would grow until commits wait.
+func (g *ingester) awaitLevel0() {
+	before := int32(0)
+	g.await(g.closing, func(m *pebble.Metrics) bool {
+		depth := m.Levels[0].Sublevels
+		over := depth < max(before, l0CompactionTables/2) || before > 0 && m.Compact.NumInProgress == 0
+		before = depth
+		return over
+	})
+}
+
+// await waits until a condition is met, the engine has failed, or stop is closed.
+func (g *ingester) await(stop <-chan struct{}, met func(*pebble.Metrics) bool) {
+	for g.disk.Err() == nil && !met(g.db.Metrics()) {
+		select {
+		case <-stop:
+			return
+		case <-time.After(metricsPause):
+		}
+	}
+}
+
+// close waits for the running ingests. begin must not be called any more.
+func (g *ingester) close() {
+	close(g.closing)
+	g.work.Wait()
+}
+
+// moveFS lets pebble take a new table by renaming it. Pebble asks for a hard link, which some file systems lack, and then
+// removes the old name.
+type moveFS struct{ vfs.FS }
+
+// Link implements vfs.FS.
+func (m moveFS) Link(oldname, newname string) error { return m.Rename(oldname, newname) }
+
+// Remove implements vfs.FS.
+func (m moveFS) Remove(name string) error {
+	if err := m.FS.Remove(name); !errors.Is(err, fs.ErrNotExist) || !strings.HasSuffix(name, tempSuffix) {
+		return err
+	}
+	return nil
+}
+
+// Unwrap returns the underlying file system.
+func (m moveFS) Unwrap() vfs.FS { return m.FS }
+
+// failUnlessCancelled stops the engine for an error of pebble's background work. A flush that an ingest has cancelled is
+// repeated.
+func failUnlessCancelled(disk *vfs.FailStop, err error) {
+	if !errors.Is(err, pebble.ErrCancelledCompaction) {
+		disk.Fail(err)
+	}
+}

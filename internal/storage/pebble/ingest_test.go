@@ -1,0 +1,197 @@
+package pebble_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+)
+
+// pairsOf returns all pairs of an engine.
+func pairsOf(e storage.Engine) (map[string]string, error) {
+	pairs := map[string]string{}
+	_, err := e.Scan(nil, nil, core.Limit{Keys: 1 << 20, Bytes: 1 << 30}, func(k, v []byte) bool {
+		pairs[string(k)] = string(v)
+		return true
+	})
+	return pairs, err
+}
+
+// ingestScript commits batches and ingests in turn, each in the range of the one before. So a crash must leave the state
+// after one of them.
+type ingestScript struct {
+	mu           sync.Mutex // guards the fields
+	states       []map[string]string
+	acknowledged int // index of a state
+}
+
+// commit commits a batch, and waits for it only if it is synced.
+func (s *ingestScript) commit(e storage.Engine, d core.Durability, batch []core.Write) error {
+	s.mu.Lock()
+	state := maps.Clone(s.states[len(s.states)-1])
+	for _, w := range batch {
+		if state[string(w.Key)] = string(w.Value); w.Delete {
+			delete(state, string(w.Key))
+		}
+	}
+	s.states = append(s.states, state)
+	number := len(s.states) - 1
+	s.mu.Unlock()
+	done := make(chan error, 1)
+	e.Commit(batch, d, func(err error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if done <- err; err == nil && d != core.NoSync {
+			s.acknowledged = max(s.acknowledged, number)
+		}
+	})
+	if d == core.Sync {
+		return <-done
+	}
+	return nil
+}
+
+func (s *ingestScript) run(e storage.Engine, rng *rand.Rand) error {
+	key := func(n int) []byte { return fmt.Appendf(nil, "d%03d", n) }
+	for round := range 6 {
+		value := bytes.Repeat([]byte{byte('a' + round)}, 700)
+		batch := []core.Write{{Key: []byte("outside"), Value: value}, {Key: key(50), Value: value}}
+		for range 12 {
+			batch = append(batch, core.Write{Key: key(rng.IntN(100)), Value: value, Delete: rng.IntN(3) == 0})
+		}
+		var bulk []core.Write
+		for _, n := range append(rng.Perm(49)[:8], 51+round, 99) {
+			bulk = append(bulk, core.Write{Key: key(n), Value: bytes.ToUpper(value)})
+		}
+		if err := errors.Join(s.commit(e, core.Durability(round%2), batch), s.commit(e, core.Bulk, bulk)); err != nil {
+			return err
+		}
+	}
+	got, err := pairsOf(e)
+	if err == nil && !maps.Equal(got, s.states[len(s.states)-1]) {
+		return errors.New("a scan does not show all batches")
+	}
+	return err
+}
+
+// check cuts the power of a disk. The store must then have a state that is acknowledged or later, and no temporary file.
+func (s *ingestScript) check(disk *faultfs.Disk, rng *rand.Rand) error {
+	s.mu.Lock()
+	oldest := s.acknowledged
+	s.mu.Unlock()
+	fs := disk.PowerCut(rng, 50*rng.IntN(3)).FS()
+	e, err := pebble.Open(options(fs, false))
+	if err != nil {
+		return err
+	}
+	got, err := pairsOf(e)
+	names, listErr := fs.List("data")
+	if err := errors.Join(err, listErr, e.Close()); err != nil || strings.Contains(fmt.Sprint(names), ".dbtmp") {
+		return fmt.Errorf("the files are %v: %w", names, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, state := range s.states[oldest:] {
+		if maps.Equal(got, state) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the store has none of the states from %d on", oldest)
+}
+
+// TestIngestWithCrashes cuts the power at each change of the disk.
+func TestIngestWithCrashes(t *testing.T) {
+	var (
+		mu     sync.Mutex // guards cuts and tables
+		cuts   = rand.New(rand.NewPCG(1, 2))
+		tables int
+	)
+	disk, s := faultfs.NewDisk(), &ingestScript{states: []map[string]string{{}}}
+	if err := mustOpen(t, options(disk.FS(), true)).Close(); err != nil {
+		t.Fatal(err)
+	}
+	e := mustOpen(t, options(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+		if !faultfs.Mutates(op) {
+			return nil
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if faultfs.Syncs(op) && path.Ext(op.Path) == ".dbtmp" {
+			tables++
+		}
+		if err := s.check(disk, cuts); err != nil {
+			t.Errorf("after a crash before %v: %v", op, err)
+		}
+		return nil
+	}), false))
+	if err := errors.Join(s.run(e, rand.New(rand.NewPCG(3, 4))), e.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if tables < 6 {
+		t.Errorf("only %d tables were synced", tables)
+	}
+}
+
+// TestIngestWithFailures lets one change of the disk after the other fail.
+func TestIngestWithFailures(t *testing.T) {
+	for failing := int64(1); ; failing++ {
+		disk, s := faultfs.NewDisk(), &ingestScript{states: []map[string]string{{}}}
+		var left atomic.Int64
+		e := mustOpen(t, options(faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+			if faultfs.Fills(op) && left.Add(-1) == 0 {
+				return faultfs.ErrInjected
+			}
+			return nil
+		}), true))
+		left.Store(failing)
+		rng := rand.New(rand.NewPCG(3, 4))
+		if err := errors.Join(s.run(e, rng), e.Close()); err != nil && !errors.Is(err, storage.ErrFailed) {
+			t.Fatalf("failure %d: %v", failing, err)
+		}
+		if err := s.check(disk, rng); err != nil {
+			t.Fatalf("failure %d: %v", failing, err)
+		}
+		if left.Load() > 0 {
+			return
+		}
+	}
+}
+
+// TestIngestHoldsOnlyItsRange stops an ingest while it creates its table.
+func TestIngestHoldsOnlyItsRange(t *testing.T) {
+	var open atomic.Bool
+	goOn := make(chan struct{})
+	e := mustOpen(t, options(faultfs.Watch(faultfs.NewDisk().FS(), func(op faultfs.Op) error {
+		if open.Load() && path.Ext(op.Path) == ".dbtmp" {
+			<-goOn
+		}
+		return nil
+	}), true))
+	open.Store(true)
+	ingested, read := make(chan error, 1), make(chan string, 1)
+	e.Commit([]core.Write{{Key: []byte("b"), Value: []byte("1")}, {Key: []byte("d"), Value: []byte("2")}}, core.Bulk, func(err error) { ingested <- err })
+	go func() {
+		value, err := e.Get([]byte("d"))
+		read <- fmt.Sprint(string(value), " ", err)
+	}()
+	err := storage.Commit(e, core.Sync, core.Write{Key: []byte("a")}, core.Write{Key: []byte("d0")})
+	_, scanErr := e.Scan(nil, []byte("b"), core.Limit{}, func(_, _ []byte) bool { return true })
+	close(goOn)
+	if got := <-read; got != "2 <nil>" {
+		t.Errorf("a get in the range returns %s; want 2", got)
+	}
+	if err := errors.Join(err, scanErr, <-ingested, e.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
