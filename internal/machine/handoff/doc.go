@@ -1,5 +1,5 @@
 // Package handoff moves data between nodes. A new owner, or the new disk of an old one, pulls whole
-// partitions (plan.go, sources.go, pull.go, progress.go, serve.go). A node sends the keys that it does not own to their owners (push.go,
+// partitions (plan.go, sources.go, pull.go, slice.go, progress.go, serve.go). A node sends the keys that it does not own to their owners (push.go,
 // compare.go), and delivers hints when their owners return (hint.go, sweep.go). If fewer than W
 // nodes have a key, fallbacks get copies meanwhile (copies.go). A node that leaves the cluster gets
 // rid of its keys and hints (leave.go). README.md has the safety rules.
@@ -40,7 +40,9 @@
 // the old stamp. So a new owner has every write that was acknowledged under the old layout alone
 // (scenarios read-gap-pull and read-gap-stamp).
 //
-// A chunk is durable before the next one is requested, and its batch has the cursors of the pull.
+// A pull collects the chunks of a source in a slice, and stores them together. If the engine ingests, a slice has several MiB,
+// and the keys that this node lacks become one table. Other keys are merged in batches. With other engines a slice is one
+// chunk. It is durable before the next chunk is requested, and the cursors of the pull are stored with it or after it.
 // The source may ask for a pause first, to keep its own rate. While that is high, it sends larger chunks.
 // A pull whose sources are all down waits for the next view, and does not delay the others.
 //
@@ -74,6 +76,10 @@
 //
 // A pull copies the hints, and does not wait until they are delivered. Their owner may be down or full
 // for long, and a cluster with full nodes must be able to grow.
+//
+// An ingest only adds keys, and the engine lets the shard wait if it needs one of their range. If the machines held back
+// the requests for a slice instead, each of their writes would need a queue. So the whole shard waits, but seldom: a slice of
+// 16 MiB is 1/60,000 of a terabyte.
 //
 // Large sets have their own queue, because each window of small hints waits for all answers. With
 // one longer timeout for all, a dead owner would delay small hints as long as the largest value may

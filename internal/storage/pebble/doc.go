@@ -9,6 +9,11 @@
 // synced, and calls its done function. So all shards of a node share the fsyncs, and
 // none of them waits for one.
 //
+// # Ingests
+//
+// A batch with core.Bulk is written once, as a table of the last level (ingest.go). Through the log, a refill writes each byte
+// four times.
+//
 // # Failures
 //
 // After an error of its log, pebble panics. After an error of its manifest, it calls

@@ -90,17 +90,21 @@ const (
 	onCommit          // one of the fault's nodes commits a batch; the fault begins around the fsync
 	onCopy            // a layout change begins
 	onMoved           // reads begin to use the newer layout
+	onIngest          // one of the fault's nodes begins an ingest; the fault begins before it ends
 )
 
 // String returns the name of the trigger.
 func (t trigger) String() string {
-	return [...]string{noTrigger: "nothing", onCommit: "commit", onCopy: "copy", onMoved: "moved"}[t]
+	return [...]string{noTrigger: "nothing", onCommit: "commit", onCopy: "copy", onMoved: "moved", onIngest: "ingest"}[t]
 }
 
 // maxWait returns how long a fault waits for the trigger.
 func (t trigger) maxWait() time.Duration {
 	if t == onCommit {
 		return 3 * time.Second
+	}
+	if t == onIngest {
+		return 20 * time.Minute
 	}
 	return 30 * time.Second
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
+const ingestCrashesPerHour = 8
+
 // SlicePlan says how nodes pull partitions. With the zero value, one chunk has all keys of a partition, and goes to a batch.
 type SlicePlan struct {
 	SliceBytes int // not 0: the engines ingest
@@ -22,10 +24,16 @@ type IngestStats struct {
 	Lost           uint64 // by crashes
 }
 
-// drawSlices gives half of the runs engines that ingest. A slice has between one key and all.
+// drawSlices gives half of the runs engines that ingest, and crashes that wait for that. A slice has between one key and all.
 func (p *Plan) drawSlices(rng *rand.Rand) {
 	if rng.IntN(2) == 0 {
-		p.SlicePlan = SlicePlan{SliceBytes: pick(rng, 1<<10, 2<<10, 4<<10), ChunkKeys: pick(rng, 1, 2, 0)}
+		return
+	}
+	p.SlicePlan = SlicePlan{SliceBytes: pick(rng, 1<<10, 2<<10, 4<<10), ChunkKeys: pick(rng, 1, 2, 0)}
+	for range p.times(ingestCrashesPerHour) {
+		f := Fault{At: drawTime(rng, p.Length), For: drawTime(rng, 5*time.Second), Kind: Crash, Nodes: 1 << rng.IntN(p.Nodes), On: onIngest}
+		f.For = min(f.For, p.Length-f.At)
+		p.Faults = append(p.Faults, f)
 	}
 }
 
@@ -85,7 +93,7 @@ func (w *world) beginIngest(p *process, l *loop) {
 			w.endIngest(p, l)
 		}
 	})
-	w.fireTrigger(onCommit, p, takes)
+	w.fireTrigger(onIngest, p, takes)
 }
 
 // endIngest makes the ingest of a shard durable, if it has one.

@@ -18,12 +18,12 @@ func (w *world) scheduleFault(i int) {
 	w.queue.push(w.now+f.On.maxWait(), func() { w.startFault(i) })
 }
 
-// fireTrigger starts the faults that wait for t, after a random delay up to within. A commit
+// fireTrigger starts the faults that wait for t, after a random delay up to within. A commit or an ingest
 // triggers only faults of its own node.
 func (w *world) fireTrigger(t trigger, p *process, within time.Duration) {
 	w.waitingFaults = slices.DeleteFunc(w.waitingFaults, func(i int) bool {
 		f := &w.plan.Faults[i]
-		if f.On != t || t == onCommit && !p.isIn(f.Nodes) {
+		if f.On != t || (t == onCommit || t == onIngest) && !p.isIn(f.Nodes) {
 			return false
 		}
 		if f.Kind == Away { // before the node can send its unowned keys to their owners
