@@ -162,7 +162,7 @@ sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with gua
 .PHONY: sim-bugs
 sim-bugs: ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
-	@$(GO) test -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/forget ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+	@$(GO) test -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/forget ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
 
 .PHONY: test-engines
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss

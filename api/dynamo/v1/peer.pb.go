@@ -890,6 +890,8 @@ type Envelope struct {
 	//	*Envelope_Erase
 	//	*Envelope_Scan
 	//	*Envelope_Scanned
+	//	*Envelope_CellsAsk
+	//	*Envelope_CellsReply
 	Message       isEnvelope_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1319,6 +1321,24 @@ func (x *Envelope) GetScanned() *Scanned {
 	return nil
 }
 
+func (x *Envelope) GetCellsAsk() *CellsAsk {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_CellsAsk); ok {
+			return x.CellsAsk
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetCellsReply() *CellsReply {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_CellsReply); ok {
+			return x.CellsReply
+		}
+	}
+	return nil
+}
+
 type isEnvelope_Message interface {
 	isEnvelope_Message()
 }
@@ -1467,6 +1487,14 @@ type Envelope_Scanned struct {
 	Scanned *Scanned `protobuf:"bytes,55,opt,name=scanned,proto3,oneof"`
 }
 
+type Envelope_CellsAsk struct {
+	CellsAsk *CellsAsk `protobuf:"bytes,57,opt,name=cells_ask,json=cellsAsk,proto3,oneof"`
+}
+
+type Envelope_CellsReply struct {
+	CellsReply *CellsReply `protobuf:"bytes,58,opt,name=cells_reply,json=cellsReply,proto3,oneof"`
+}
+
 func (*Envelope_Apply) isEnvelope_Message() {}
 
 func (*Envelope_Applied) isEnvelope_Message() {}
@@ -1538,6 +1566,10 @@ func (*Envelope_Erase) isEnvelope_Message() {}
 func (*Envelope_Scan) isEnvelope_Message() {}
 
 func (*Envelope_Scanned) isEnvelope_Message() {}
+
+func (*Envelope_CellsAsk) isEnvelope_Message() {}
+
+func (*Envelope_CellsReply) isEnvelope_Message() {}
 
 // Relay gives a sibling set to an owner in another site, which passes it on to the other owners there.
 type Relay struct {
@@ -1767,19 +1799,131 @@ func (x *TreeDiffer) GetElsewhere() []uint32 {
 	return nil
 }
 
-// Bucket is the digest of the members whose ID hashes start with the same bits.
+// CellsAsk asks for the cells of some leaves of the partition's hash tree. It needs format 12.
+type CellsAsk struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Leaves []uint32               `protobuf:"varint,1,rep,packed,name=leaves,proto3" json:"leaves,omitempty"`
+	// Depth is that of the sender's tree, which has 2^depth cells in each leaf.
+	Depth         uint32 `protobuf:"varint,2,opt,name=depth,proto3" json:"depth,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CellsAsk) Reset() {
+	*x = CellsAsk{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CellsAsk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CellsAsk) ProtoMessage() {}
+
+func (x *CellsAsk) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CellsAsk.ProtoReflect.Descriptor instead.
+func (*CellsAsk) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CellsAsk) GetLeaves() []uint32 {
+	if x != nil {
+		return x.Leaves
+	}
+	return nil
+}
+
+func (x *CellsAsk) GetDepth() uint32 {
+	if x != nil {
+		return x.Depth
+	}
+	return 0
+}
+
+// CellsReply has the cells of all these leaves.
+type CellsReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Depth is the smaller one of the two trees. With 0 there are no cells.
+	Depth uint32 `protobuf:"varint,1,opt,name=depth,proto3" json:"depth,omitempty"`
+	// Cells has 16 bytes for each cell: the sum and the weighted sum, little-endian.
+	Cells         []byte `protobuf:"bytes,2,opt,name=cells,proto3" json:"cells,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CellsReply) Reset() {
+	*x = CellsReply{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CellsReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CellsReply) ProtoMessage() {}
+
+func (x *CellsReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CellsReply.ProtoReflect.Descriptor instead.
+func (*CellsReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CellsReply) GetDepth() uint32 {
+	if x != nil {
+		return x.Depth
+	}
+	return 0
+}
+
+func (x *CellsReply) GetCells() []byte {
+	if x != nil {
+		return x.Cells
+	}
+	return nil
+}
+
+// BucketAsk asks for the keys in some leaves of the partition's hash tree, or in some spans.
 type BucketAsk struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Leaves []uint32               `protobuf:"varint,1,rep,packed,name=leaves,proto3" json:"leaves,omitempty"`
 	// After is the key after which to continue, or empty for the first keys.
-	After         []byte `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	After []byte `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	// Spans has the first and the last offset of each span. An offset is the first 32 bits of a position
+	// within the partition. It needs format 12.
+	Spans         []uint32 `protobuf:"varint,3,rep,packed,name=spans,proto3" json:"spans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BucketAsk) Reset() {
 	*x = BucketAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +1935,7 @@ func (x *BucketAsk) String() string {
 func (*BucketAsk) ProtoMessage() {}
 
 func (x *BucketAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +1948,7 @@ func (x *BucketAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAsk.ProtoReflect.Descriptor instead.
 func (*BucketAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BucketAsk) GetLeaves() []uint32 {
@@ -1821,6 +1965,13 @@ func (x *BucketAsk) GetAfter() []byte {
 	return nil
 }
 
+func (x *BucketAsk) GetSpans() []uint32 {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
 // BucketReply has keys in the order of the store, as many as fit into a message.
 type BucketReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1833,7 +1984,7 @@ type BucketReply struct {
 
 func (x *BucketReply) Reset() {
 	*x = BucketReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1996,7 @@ func (x *BucketReply) String() string {
 func (*BucketReply) ProtoMessage() {}
 
 func (x *BucketReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +2009,7 @@ func (x *BucketReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketReply.ProtoReflect.Descriptor instead.
 func (*BucketReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BucketReply) GetKeys() []*KeyHash {
@@ -1886,7 +2037,7 @@ type KeyHash struct {
 
 func (x *KeyHash) Reset() {
 	*x = KeyHash{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +2049,7 @@ func (x *KeyHash) String() string {
 func (*KeyHash) ProtoMessage() {}
 
 func (x *KeyHash) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +2062,7 @@ func (x *KeyHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHash.ProtoReflect.Descriptor instead.
 func (*KeyHash) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeyHash) GetKey() []byte {
@@ -1942,7 +2093,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2105,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2118,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Apply) GetKey() []byte {
@@ -2002,7 +2153,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2165,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2178,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Applied) GetUnfilled() bool {
@@ -2049,7 +2200,7 @@ type Hint struct {
 
 func (x *Hint) Reset() {
 	*x = Hint{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2212,7 @@ func (x *Hint) String() string {
 func (*Hint) ProtoMessage() {}
 
 func (x *Hint) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2225,7 @@ func (x *Hint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hint.ProtoReflect.Descriptor instead.
 func (*Hint) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Hint) GetKey() []byte {
@@ -2107,7 +2258,7 @@ type Hinted struct {
 
 func (x *Hinted) Reset() {
 	*x = Hinted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2270,7 @@ func (x *Hinted) String() string {
 func (*Hinted) ProtoMessage() {}
 
 func (x *Hinted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2283,7 @@ func (x *Hinted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hinted.ProtoReflect.Descriptor instead.
 func (*Hinted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 // Read asks a replica for its own sibling set of a key.
@@ -2149,7 +2300,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2312,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2325,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Read) GetKey() []byte {
@@ -2216,7 +2367,7 @@ type ReadReply struct {
 
 func (x *ReadReply) Reset() {
 	*x = ReadReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2379,7 @@ func (x *ReadReply) String() string {
 func (*ReadReply) ProtoMessage() {}
 
 func (x *ReadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2392,7 @@ func (x *ReadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReply.ProtoReflect.Descriptor instead.
 func (*ReadReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReadReply) GetSet() []byte {
@@ -2310,7 +2461,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2473,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2486,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Forward) GetStart() uint64 {
@@ -2429,7 +2580,7 @@ type Forwarded struct {
 
 func (x *Forwarded) Reset() {
 	*x = Forwarded{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2592,7 @@ func (x *Forwarded) String() string {
 func (*Forwarded) ProtoMessage() {}
 
 func (x *Forwarded) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2605,7 @@ func (x *Forwarded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forwarded.ProtoReflect.Descriptor instead.
 func (*Forwarded) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Forwarded) GetResult() *Result {
@@ -2500,7 +2651,7 @@ type Pull struct {
 
 func (x *Pull) Reset() {
 	*x = Pull{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2663,7 @@ func (x *Pull) String() string {
 func (*Pull) ProtoMessage() {}
 
 func (x *Pull) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2676,7 @@ func (x *Pull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pull.ProtoReflect.Descriptor instead.
 func (*Pull) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Pull) GetLayoutNumber() uint64 {
@@ -2596,7 +2747,7 @@ type PullReply struct {
 
 func (x *PullReply) Reset() {
 	*x = PullReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2759,7 @@ func (x *PullReply) String() string {
 func (*PullReply) ProtoMessage() {}
 
 func (x *PullReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2772,7 @@ func (x *PullReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullReply.ProtoReflect.Descriptor instead.
 func (*PullReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PullReply) GetItems() []*Item {
@@ -2670,7 +2821,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2682,7 +2833,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2695,7 +2846,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Item) GetKey() []byte {
@@ -2734,7 +2885,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +2897,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2910,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *List) GetAfter() []byte {
@@ -2830,7 +2981,7 @@ type Listed struct {
 
 func (x *Listed) Reset() {
 	*x = Listed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +2993,7 @@ func (x *Listed) String() string {
 func (*Listed) ProtoMessage() {}
 
 func (x *Listed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +3006,7 @@ func (x *Listed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listed.ProtoReflect.Descriptor instead.
 func (*Listed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Listed) GetItems() []*Item {
@@ -2911,7 +3062,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2923,7 +3074,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2936,7 +3087,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Confirm) GetRound() uint64 {
@@ -2978,7 +3129,7 @@ type KeyDigest struct {
 
 func (x *KeyDigest) Reset() {
 	*x = KeyDigest{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3141,7 @@ func (x *KeyDigest) String() string {
 func (*KeyDigest) ProtoMessage() {}
 
 func (x *KeyDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3154,7 @@ func (x *KeyDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDigest.ProtoReflect.Descriptor instead.
 func (*KeyDigest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *KeyDigest) GetKey() []byte {
@@ -3031,7 +3182,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3043,7 +3194,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3056,7 +3207,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Confirmed) GetExcept() []uint32 {
@@ -3078,7 +3229,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3090,7 +3241,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3103,7 +3254,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Forget) GetRound() uint64 {
@@ -3138,7 +3289,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3150,7 +3301,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3163,7 +3314,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Forgotten) GetExcept() []uint32 {
@@ -3195,7 +3346,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3207,7 +3358,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3220,7 +3371,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Propose) GetDatabase() uint32 {
@@ -3290,7 +3441,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3302,7 +3453,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3315,7 +3466,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -3372,7 +3523,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3384,7 +3535,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3397,7 +3548,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -3458,7 +3609,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3470,7 +3621,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3483,7 +3634,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -3533,7 +3684,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3545,7 +3696,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3558,7 +3709,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -3593,7 +3744,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3605,7 +3756,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3618,7 +3769,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -3685,7 +3836,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3697,7 +3848,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3710,7 +3861,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -3778,7 +3929,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3790,7 +3941,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3803,7 +3954,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -3862,7 +4013,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3874,7 +4025,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3887,7 +4038,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -3932,7 +4083,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3944,7 +4095,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3957,7 +4108,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -4008,7 +4159,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4020,7 +4171,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4033,7 +4184,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -4107,7 +4258,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4119,7 +4270,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4132,7 +4283,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -4185,7 +4336,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4197,7 +4348,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4210,7 +4361,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -4262,7 +4413,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4274,7 +4425,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4287,7 +4438,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -4331,7 +4482,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4343,7 +4494,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4356,7 +4507,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -4419,7 +4570,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4431,7 +4582,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4444,7 +4595,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -4475,7 +4626,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4487,7 +4638,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4500,7 +4651,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -4534,7 +4685,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4546,7 +4697,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4559,7 +4710,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -4579,7 +4730,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4591,7 +4742,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4604,7 +4755,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -4663,7 +4814,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4826,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +4839,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -4840,7 +4991,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4852,7 +5003,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4865,7 +5016,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -4921,7 +5072,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +5084,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +5097,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -4991,7 +5142,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5003,7 +5154,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5016,7 +5167,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -5095,7 +5246,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5107,7 +5258,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5120,7 +5271,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Member) GetId() string {
@@ -5318,7 +5469,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5330,7 +5481,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5343,7 +5494,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -5415,7 +5566,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5427,7 +5578,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5440,7 +5591,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Options) GetR() uint32 {
@@ -5517,7 +5668,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5529,7 +5680,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5542,7 +5693,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Result) GetCode() Code {
@@ -5616,7 +5767,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\xe6\x0f\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\xd4\x10\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -5668,7 +5819,10 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\baccepted\x184 \x01(\v2\x13.dynamo.v1.AcceptedH\x00R\baccepted\x12(\n" +
 	"\x05erase\x185 \x01(\v2\x10.dynamo.v1.EraseH\x00R\x05erase\x12%\n" +
 	"\x04scan\x186 \x01(\v2\x0f.dynamo.v1.ScanH\x00R\x04scan\x12.\n" +
-	"\ascanned\x187 \x01(\v2\x12.dynamo.v1.ScannedH\x00R\ascannedB\t\n" +
+	"\ascanned\x187 \x01(\v2\x12.dynamo.v1.ScannedH\x00R\ascanned\x122\n" +
+	"\tcells_ask\x189 \x01(\v2\x13.dynamo.v1.CellsAskH\x00R\bcellsAsk\x128\n" +
+	"\vcells_reply\x18: \x01(\v2\x15.dynamo.v1.CellsReplyH\x00R\n" +
+	"cellsReplyB\t\n" +
 	"\amessage\"+\n" +
 	"\x05Relay\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
@@ -5683,10 +5837,18 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"TreeDiffer\x12\x16\n" +
 	"\x06differ\x18\x01 \x03(\rR\x06differ\x12\x18\n" +
 	"\aunknown\x18\x02 \x03(\rR\aunknown\x12\x1c\n" +
-	"\telsewhere\x18\x03 \x03(\rR\telsewhere\"9\n" +
+	"\telsewhere\x18\x03 \x03(\rR\telsewhere\"8\n" +
+	"\bCellsAsk\x12\x16\n" +
+	"\x06leaves\x18\x01 \x03(\rR\x06leaves\x12\x14\n" +
+	"\x05depth\x18\x02 \x01(\rR\x05depth\"8\n" +
+	"\n" +
+	"CellsReply\x12\x14\n" +
+	"\x05depth\x18\x01 \x01(\rR\x05depth\x12\x14\n" +
+	"\x05cells\x18\x02 \x01(\fR\x05cells\"O\n" +
 	"\tBucketAsk\x12\x16\n" +
 	"\x06leaves\x18\x01 \x03(\rR\x06leaves\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\fR\x05after\"I\n" +
+	"\x05after\x18\x02 \x01(\fR\x05after\x12\x14\n" +
+	"\x05spans\x18\x03 \x03(\rR\x05spans\"I\n" +
 	"\vBucketReply\x12&\n" +
 	"\x04keys\x18\x01 \x03(\v2\x12.dynamo.v1.KeyHashR\x04keys\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"/\n" +
@@ -6080,7 +6242,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -6099,141 +6261,145 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Relayed)(nil),       // 14: dynamo.v1.Relayed
 	(*TreeCompare)(nil),   // 15: dynamo.v1.TreeCompare
 	(*TreeDiffer)(nil),    // 16: dynamo.v1.TreeDiffer
-	(*BucketAsk)(nil),     // 17: dynamo.v1.BucketAsk
-	(*BucketReply)(nil),   // 18: dynamo.v1.BucketReply
-	(*KeyHash)(nil),       // 19: dynamo.v1.KeyHash
-	(*Apply)(nil),         // 20: dynamo.v1.Apply
-	(*Applied)(nil),       // 21: dynamo.v1.Applied
-	(*Hint)(nil),          // 22: dynamo.v1.Hint
-	(*Hinted)(nil),        // 23: dynamo.v1.Hinted
-	(*Read)(nil),          // 24: dynamo.v1.Read
-	(*ReadReply)(nil),     // 25: dynamo.v1.ReadReply
-	(*Forward)(nil),       // 26: dynamo.v1.Forward
-	(*Forwarded)(nil),     // 27: dynamo.v1.Forwarded
-	(*Pull)(nil),          // 28: dynamo.v1.Pull
-	(*PullReply)(nil),     // 29: dynamo.v1.PullReply
-	(*Item)(nil),          // 30: dynamo.v1.Item
-	(*List)(nil),          // 31: dynamo.v1.List
-	(*Listed)(nil),        // 32: dynamo.v1.Listed
-	(*Confirm)(nil),       // 33: dynamo.v1.Confirm
-	(*KeyDigest)(nil),     // 34: dynamo.v1.KeyDigest
-	(*Confirmed)(nil),     // 35: dynamo.v1.Confirmed
-	(*Forget)(nil),        // 36: dynamo.v1.Forget
-	(*Forgotten)(nil),     // 37: dynamo.v1.Forgotten
-	(*Propose)(nil),       // 38: dynamo.v1.Propose
-	(*ProposedWrite)(nil), // 39: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 40: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 41: dynamo.v1.Proposed
-	(*GuardName)(nil),     // 42: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 43: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 44: dynamo.v1.Prepared
-	(*Accept)(nil),        // 45: dynamo.v1.Accept
-	(*Accepted)(nil),      // 46: dynamo.v1.Accepted
-	(*Erase)(nil),         // 47: dynamo.v1.Erase
-	(*Scan)(nil),          // 48: dynamo.v1.Scan
-	(*Scanned)(nil),       // 49: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 50: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 51: dynamo.v1.Vote
-	(*Voted)(nil),         // 52: dynamo.v1.Voted
-	(*Ballot)(nil),        // 53: dynamo.v1.Ballot
-	(*Refused)(nil),       // 54: dynamo.v1.Refused
-	(*Gossip)(nil),        // 55: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 56: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 57: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 58: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 59: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 60: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 61: dynamo.v1.Member
-	(*Fill)(nil),          // 62: dynamo.v1.Fill
-	(*Options)(nil),       // 63: dynamo.v1.Options
-	(*Result)(nil),        // 64: dynamo.v1.Result
+	(*CellsAsk)(nil),      // 17: dynamo.v1.CellsAsk
+	(*CellsReply)(nil),    // 18: dynamo.v1.CellsReply
+	(*BucketAsk)(nil),     // 19: dynamo.v1.BucketAsk
+	(*BucketReply)(nil),   // 20: dynamo.v1.BucketReply
+	(*KeyHash)(nil),       // 21: dynamo.v1.KeyHash
+	(*Apply)(nil),         // 22: dynamo.v1.Apply
+	(*Applied)(nil),       // 23: dynamo.v1.Applied
+	(*Hint)(nil),          // 24: dynamo.v1.Hint
+	(*Hinted)(nil),        // 25: dynamo.v1.Hinted
+	(*Read)(nil),          // 26: dynamo.v1.Read
+	(*ReadReply)(nil),     // 27: dynamo.v1.ReadReply
+	(*Forward)(nil),       // 28: dynamo.v1.Forward
+	(*Forwarded)(nil),     // 29: dynamo.v1.Forwarded
+	(*Pull)(nil),          // 30: dynamo.v1.Pull
+	(*PullReply)(nil),     // 31: dynamo.v1.PullReply
+	(*Item)(nil),          // 32: dynamo.v1.Item
+	(*List)(nil),          // 33: dynamo.v1.List
+	(*Listed)(nil),        // 34: dynamo.v1.Listed
+	(*Confirm)(nil),       // 35: dynamo.v1.Confirm
+	(*KeyDigest)(nil),     // 36: dynamo.v1.KeyDigest
+	(*Confirmed)(nil),     // 37: dynamo.v1.Confirmed
+	(*Forget)(nil),        // 38: dynamo.v1.Forget
+	(*Forgotten)(nil),     // 39: dynamo.v1.Forgotten
+	(*Propose)(nil),       // 40: dynamo.v1.Propose
+	(*ProposedWrite)(nil), // 41: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil), // 42: dynamo.v1.ProposedValue
+	(*Proposed)(nil),      // 43: dynamo.v1.Proposed
+	(*GuardName)(nil),     // 44: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 45: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 46: dynamo.v1.Prepared
+	(*Accept)(nil),        // 47: dynamo.v1.Accept
+	(*Accepted)(nil),      // 48: dynamo.v1.Accepted
+	(*Erase)(nil),         // 49: dynamo.v1.Erase
+	(*Scan)(nil),          // 50: dynamo.v1.Scan
+	(*Scanned)(nil),       // 51: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 52: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 53: dynamo.v1.Vote
+	(*Voted)(nil),         // 54: dynamo.v1.Voted
+	(*Ballot)(nil),        // 55: dynamo.v1.Ballot
+	(*Refused)(nil),       // 56: dynamo.v1.Refused
+	(*Gossip)(nil),        // 57: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 58: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 59: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 60: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 61: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 62: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 63: dynamo.v1.Member
+	(*Fill)(nil),          // 64: dynamo.v1.Fill
+	(*Options)(nil),       // 65: dynamo.v1.Options
+	(*Result)(nil),        // 66: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
 	10, // 1: dynamo.v1.Batch.part:type_name -> dynamo.v1.Part
 	11, // 2: dynamo.v1.Batch.answer:type_name -> dynamo.v1.PartAnswer
 	0,  // 3: dynamo.v1.Envelope.phase:type_name -> dynamo.v1.Phase
-	20, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
-	21, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
-	24, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
-	25, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	54, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
-	26, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
-	27, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	55, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	56, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
-	28, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
-	29, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
+	22, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
+	23, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
+	26, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
+	27, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
+	56, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	28, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
+	29, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
+	57, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	58, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	30, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
+	31, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	15, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
 	16, // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
-	17, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
-	18, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
-	22, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
-	23, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
-	33, // 21: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
-	35, // 22: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
-	36, // 23: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
-	37, // 24: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	51, // 25: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	52, // 26: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	31, // 27: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	32, // 28: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	19, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
+	20, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
+	24, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
+	25, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
+	35, // 21: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
+	37, // 22: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
+	38, // 23: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
+	39, // 24: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
+	53, // 25: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	54, // 26: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	33, // 27: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	34, // 28: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
 	13, // 29: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
 	14, // 30: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	38, // 31: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	41, // 32: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	43, // 33: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	44, // 34: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	45, // 35: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	46, // 36: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	47, // 37: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	48, // 38: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	49, // 39: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	19, // 40: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,  // 41: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	63, // 42: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	64, // 43: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	30, // 44: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	30, // 45: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	34, // 46: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	34, // 47: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	39, // 48: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	8,  // 49: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	40, // 50: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,  // 51: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	40, // 52: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	42, // 53: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	42, // 54: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	42, // 55: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	42, // 56: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	50, // 57: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	53, // 58: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	53, // 59: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	53, // 60: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	53, // 61: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,  // 62: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	57, // 63: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	57, // 64: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	61, // 65: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,  // 66: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	59, // 67: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	60, // 68: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	58, // 69: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,  // 70: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,  // 71: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,  // 72: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	62, // 73: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,  // 74: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 75: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 76: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 77: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 78: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 79: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	79, // [79:80] is the sub-list for method output_type
-	78, // [78:79] is the sub-list for method input_type
-	78, // [78:78] is the sub-list for extension type_name
-	78, // [78:78] is the sub-list for extension extendee
-	0,  // [0:78] is the sub-list for field type_name
+	40, // 31: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
+	43, // 32: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	45, // 33: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	46, // 34: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	47, // 35: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	48, // 36: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	49, // 37: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	50, // 38: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	51, // 39: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	17, // 40: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	18, // 41: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	21, // 42: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,  // 43: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	65, // 44: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	66, // 45: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	32, // 46: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	32, // 47: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	36, // 48: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	36, // 49: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	41, // 50: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	8,  // 51: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	42, // 52: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,  // 53: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	42, // 54: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	44, // 55: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	44, // 56: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	44, // 57: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	44, // 58: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	52, // 59: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	55, // 60: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	55, // 61: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	55, // 62: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	55, // 63: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,  // 64: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	59, // 65: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	59, // 66: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	63, // 67: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,  // 68: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	61, // 69: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	62, // 70: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	60, // 71: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,  // 72: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,  // 73: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,  // 74: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	64, // 75: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,  // 76: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,  // 77: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 78: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 79: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,  // 80: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,  // 81: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	81, // [81:82] is the sub-list for method output_type
+	80, // [80:81] is the sub-list for method input_type
+	80, // [80:80] is the sub-list for extension type_name
+	80, // [80:80] is the sub-list for extension extendee
+	0,  // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -6278,15 +6444,17 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Erase)(nil),
 		(*Envelope_Scan)(nil),
 		(*Envelope_Scanned)(nil),
+		(*Envelope_CellsAsk)(nil),
+		(*Envelope_CellsReply)(nil),
 	}
-	file_dynamo_v1_peer_proto_msgTypes[17].OneofWrappers = []any{}
+	file_dynamo_v1_peer_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   56,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -44,7 +44,7 @@ func (r *Runtime) deliver(e *core.Envelope, add func(*core.Envelope) bool) {
 // that. It also drops gossip, which is repeated anyway.
 func (r *Runtime) refuse(e *core.Envelope) {
 	switch e.Msg.(type) {
-	case *core.Apply, *core.Hint, *core.Read, *core.List, *core.Pull, *core.TreeCompare, *core.BucketAsk,
+	case *core.Apply, *core.Hint, *core.Read, *core.List, *core.Pull, *core.TreeCompare, *core.CellsAsk, *core.BucketAsk,
 		*core.Propose, *core.Prepare, *core.Accept, *core.Scan:
 	default:
 		return

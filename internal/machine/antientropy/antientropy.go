@@ -55,9 +55,9 @@ type Local interface {
 	Tree(p ring.Partition) *merkle.Tree
 	// IsFilled reports whether this disk has copied a partition.
 	IsFilled(p ring.Partition) bool
-	// Bucket lists the keys of a leaf that follow after, and subtracts what it reads from the
+	// Bucket lists the keys of a span that follow after, and subtracts what it reads from the
 	// limit.
-	Bucket(p ring.Partition, leaf int, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool)
+	Bucket(p ring.Partition, span merkle.Span, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool)
 	// BuildTrees does the next step of building trees. It returns how many trees are not ready.
 	BuildTrees(limit core.Limit, out *core.Out) (left int)
 	Trees() core.TreeReport

@@ -21,8 +21,11 @@
 //  1. The node sends the root hashes of all partitions. The peer answers which ones differ.
 //  2. For each of these partitions the nodes compare the branches of the trees, then the
 //     leaves.
-//  3. Both nodes list the keys of the leaves that differ, with their hashes.
-//  4. If only this node has a key, it sends its sibling set. Otherwise it reads the peer's
+//  3. If both trees have cells, the node gets those of the leaves that differ. A cell in which one
+//     key differs gives the offset of that key.
+//  4. Both nodes list the keys at these offsets, with their hashes. Where the cells give no offset,
+//     they list the cell, and without cells the leaf.
+//  5. If only this node has a key, it sends its sibling set. Otherwise it reads the peer's
 //     set, merges it, and sends the result if the peer lacks a part of it.
 //
 // Then both nodes have the same set, and the next exchange does not find a difference. When
@@ -46,5 +49,6 @@
 // # Saved trees
 //
 // Package replica keeps the hash trees in the store, with a journal of their changes. So a start loads them, also after
-// a crash. Until the members have agreed on core.FormatJournal, a crash loses the trees of changed partitions.
+// a crash. Until the members have agreed on core.FormatCells, a crash loses the trees of changed partitions, and
+// no tree has cells. A tree that has too many keys for its depth is built again, and is used meanwhile.
 package antientropy

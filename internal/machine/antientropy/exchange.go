@@ -280,6 +280,14 @@ func (a *AntiEntropy) answered(now core.Now, r *request, e *core.Envelope, out *
 			a.completed(now, r, out)
 			a.nodesDiffer(asked, m)
 		}
+	case *core.CellsReply:
+		if asked, ok := r.envelope.Msg.(*core.CellsAsk); ok {
+			if !a.receiveCells(asked, m) {
+				a.failed(now, r, peercall.NoReply, out)
+				return
+			}
+			a.completed(now, r, out)
+		}
 	case *core.BucketReply:
 		if asked, ok := r.envelope.Msg.(*core.BucketAsk); ok {
 			if !a.receiveKeys(asked, m) {

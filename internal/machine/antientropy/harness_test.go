@@ -44,6 +44,19 @@ type host struct {
 	store  *memory.Engine
 	shards []*shard
 	starts uint64
+	// smallTreeKeys and agreed apply from the next start. Trees have no cells unless agreed allows them.
+	smallTreeKeys int
+	agreed        core.Format
+	scanned       int // records
+}
+
+func (h *host) Get(key []byte) ([]byte, error) { return h.store.Get(key) }
+
+func (h *host) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) ([]byte, error) {
+	return h.store.Scan(from, to, limit, func(key, value []byte) bool {
+		h.scanned++
+		return f(key, value)
+	})
 }
 
 type shard struct {
@@ -89,7 +102,7 @@ func (c *cluster) start(h *host, shards int) {
 	h.starts++
 	h.shards = nil
 	for i := range shards {
-		r := replica.New(replica.Config{Self: h.id, Start: h.starts, Shard: i, Shards: shards}, h.store)
+		r := replica.New(replica.Config{Self: h.id, Start: h.starts, Shard: i, Shards: shards, SmallTreeKeys: h.smallTreeKeys}, h)
 		pool := new(admission.SlotPool)
 		pool.Limit(c.Now, slots, slotRate)
 		h.shards = append(h.shards, &shard{
@@ -104,7 +117,7 @@ func (c *cluster) start(h *host, shards int) {
 }
 
 func (c *cluster) setView(h *host) {
-	v := &core.View{Self: h.id, Cluster: 1, Layouts: core.LayoutState{Live: c.live, Phase: c.phase}}
+	v := &core.View{Self: h.id, Cluster: 1, Agreed: h.agreed, Layouts: core.LayoutState{Live: c.live, Phase: c.phase}}
 	for _, m := range c.layout.Members() {
 		if m.ID != h.id {
 			status := core.Alive

@@ -7,13 +7,15 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// Serve answers a peer's TreeCompare or BucketAsk. The caller has already checked the cluster, the
+// Serve answers a peer's TreeCompare, CellsAsk or BucketAsk. The caller has already checked the cluster, the
 // deadline and the stamp.
 func (a *AntiEntropy) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	var answer core.Message
 	switch m := e.Msg.(type) {
 	case *core.TreeCompare:
 		answer = a.serveCompare(e.Partition, m)
+	case *core.CellsAsk:
+		answer = a.serveCells(e.Partition, m)
 	case *core.BucketAsk:
 		answer = a.serveBucket(e.Partition, m, out)
 	}
@@ -94,15 +96,34 @@ func (a *AntiEntropy) serveRoots(m *core.TreeCompare) *core.TreeDiffer {
 // hash tree need not be ready: a new owner builds it after it has copied the partition, and former
 // owners ask before that.
 func (a *AntiEntropy) serveBucket(p ring.Partition, m *core.BucketAsk, out *core.Out) core.Message {
-	n := len(m.Leaves)
-	if n == 0 || n > core.MaxBucketLeaves || !ascending(m.Leaves) || m.Leaves[n-1] >= merkle.Leaves {
+	spans := askedSpans(m)
+	if len(spans) == 0 {
 		return nil
 	}
 	if !a.view.ReadLayout().Owns(a.config.Self, p) {
 		return &core.Refused{Why: core.RefusedBehind}
 	}
-	keys, more := listLeaves(a.local, p, m.Leaves, m.After, out)
+	keys, more := listSpans(a.local, p, spans, m.After, out)
 	return &core.BucketReply{Keys: keys, More: more}
+}
+
+// askedSpans returns the spans that a BucketAsk is about, or none if it is invalid.
+func askedSpans(m *core.BucketAsk) (spans []merkle.Span) {
+	switch {
+	case len(m.Spans) == 0 && areLeaves(m.Leaves, core.MaxBucketLeaves):
+		return leafSpans(m.Leaves)
+	case len(m.Leaves) == 0 && len(m.Spans) <= core.MaxBucketLeaves && core.SpansAscend(m.Spans):
+		for _, s := range m.Spans {
+			spans = append(spans, merkle.Span(s))
+		}
+	}
+	return spans
+}
+
+// areLeaves reports whether a list has from one up to a limit of leaves, in ascending order.
+func areLeaves(leaves []uint32, limit int) bool {
+	n := len(leaves)
+	return n > 0 && n <= limit && ascending(leaves) && leaves[n-1] < merkle.Leaves
 }
 
 // ascending reports whether each number is greater than the one before.

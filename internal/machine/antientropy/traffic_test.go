@@ -47,7 +47,7 @@ func (f *traffic) add(now time.Duration, e *core.Envelope) {
 		f.treeBytes += n
 	case *core.TreeDiffer:
 		f.treeBytes += n
-	case *core.BucketAsk, *core.BucketReply:
+	case *core.CellsAsk, *core.CellsReply, *core.BucketAsk, *core.BucketReply:
 		f.treeBytes += n
 	default:
 		f.setBytes += n

@@ -1,6 +1,9 @@
 package antientropy
 
 import (
+	"math/bits"
+	"slices"
+
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -11,13 +14,18 @@ import (
 type walk struct {
 	partition ring.Partition
 	level     merkle.Level // of nodes
-	nodes     []uint32     // that differ; at the level of leaves, those not listed yet
+	nodes     []uint32     // that differ; at the level of leaves, those not searched yet
 
-	leaves        []uint32 // whose keys are being listed
-	local, remote listing  // their keys at this node and at the peer
+	// The parts of the leaves that are being searched. All lists ascend.
+	spans   []merkle.Span // whose keys are not listed yet
+	depth   uint8         // of the cells that were compared; 0: the spans are whole leaves
+	located []uint32      // offsets at which the cells show a difference, and no list has shown one yet
+
+	listed        []merkle.Span // whose keys are being listed
+	local, remote listing       // their keys at this node and at the peer
 }
 
-// listing is one node's list of the keys in some leaves, in the order of the store. It is read in
+// listing is one node's list of the keys in some spans, in the order of the store. It is read in
 // parts.
 type listing struct {
 	keys  []core.KeyHash // not compared yet
@@ -45,13 +53,18 @@ func (a *AntiEntropy) stepWalk(now core.Now, out *core.Out) bool {
 	case w.level < merkle.Leaf && len(w.nodes) > 0:
 		a.compareNodes(now, out)
 		return false
-	case w.leaves != nil:
+	case w.listed != nil:
 		return a.listKeys(now, out)
-	case len(w.nodes) > 0:
-		n := min(len(w.nodes), core.OldBucketLeaves)
-		w.leaves, w.nodes = w.nodes[:n:n], w.nodes[n:]
+	case len(w.spans) > 0:
+		n := min(len(w.spans), core.OldBucketLeaves)
+		w.listed, w.spans = w.spans[:n:n], w.spans[n:]
 		w.local, w.remote = listing{more: true}, listing{more: true}
 		return true
+	case len(w.located) > 0:
+		w.widenLocated()
+		return true
+	case len(w.nodes) > 0:
+		return a.searchLeaves(now, out)
 	case x.keysDone():
 		x.walk, x.differing = nil, x.differing[1:]
 		return true
@@ -79,18 +92,17 @@ func (a *AntiEntropy) compareNodes(now core.Now, out *core.Out) {
 func (a *AntiEntropy) listKeys(now core.Now, out *core.Out) bool {
 	w := a.exchange.walk
 	if w.local.needsMore() {
-		w.local.add(listLeaves(a.local, w.partition, w.leaves, w.local.after, out))
+		w.local.add(listSpans(a.local, w.partition, w.listed, w.local.after, out))
 		a.pool.Charge(now.Mono, &a.slot, admission.ItemCost*len(w.local.keys))
 	}
 	if w.remote.needsMore() {
-		m := &core.BucketAsk{Leaves: w.leaves, After: w.remote.after}
 		a.pool.Charge(now.Mono, &a.slot, admission.MessageCost)
-		a.send(now, treeSlot, &a.exchange.treeRequest, w.partition, m, out)
+		a.send(now, treeSlot, &a.exchange.treeRequest, w.partition, w.listRequest(), out)
 		return false
 	}
 	for !w.local.needsMore() && !w.remote.needsMore() {
 		if len(w.local.keys)+len(w.remote.keys) == 0 {
-			w.leaves = nil
+			w.listed = nil
 			return true
 		}
 		a.compareKeys(&w.local, &w.remote)
@@ -98,10 +110,22 @@ func (a *AntiEntropy) listKeys(now core.Now, out *core.Out) bool {
 	return true
 }
 
+// listRequest returns the request for the peer's next keys. It names whole leaves by their numbers, which all releases read.
+func (w *walk) listRequest() *core.BucketAsk {
+	m := &core.BucketAsk{After: w.remote.after}
+	for _, s := range w.listed {
+		if w.depth == 0 {
+			m.Leaves = append(m.Leaves, s.Leaf())
+		} else {
+			m.Spans = append(m.Spans, core.TreeSpan(s))
+		}
+	}
+	return m
+}
+
 // compareKeys compares the first keys of two lists and removes the lower one, or both if they are
 // equal. It queues a key that only one node has or whose hashes differ.
 func (a *AntiEntropy) compareKeys(local, remote *listing) {
-	x := a.exchange
 	order := 0
 	switch {
 	case len(remote.keys) == 0:
@@ -113,11 +137,11 @@ func (a *AntiEntropy) compareKeys(local, remote *listing) {
 	}
 	switch {
 	case order < 0:
-		x.queue = append(x.queue, difference{key: local.keys[0].Key, push: true})
+		a.queueKey(difference{key: local.keys[0].Key, push: true})
 	case order > 0:
-		x.queue = append(x.queue, difference{key: remote.keys[0].Key, missing: true})
+		a.queueKey(difference{key: remote.keys[0].Key, missing: true})
 	case local.keys[0].Hash != remote.keys[0].Hash:
-		x.queue = append(x.queue, difference{key: remote.keys[0].Key})
+		a.queueKey(difference{key: remote.keys[0].Key})
 	}
 	if order <= 0 {
 		local.keys = local.keys[1:]
@@ -127,24 +151,38 @@ func (a *AntiEntropy) compareKeys(local, remote *listing) {
 	}
 }
 
+// queueKey queues a key that differs.
+func (a *AntiEntropy) queueKey(d difference) {
+	x, w := a.exchange, a.exchange.walk
+	x.queue = append(x.queue, d)
+	if i, ok := slices.BinarySearch(w.located, a.offset(d.key)); ok {
+		w.located = slices.Delete(w.located, i, i+1)
+	}
+}
+
+// offset returns the offset of a key in its partition.
+func (a *AntiEntropy) offset(key core.Key) uint32 {
+	return merkle.Offset(uint64(key.Position()), uint8(bits.Len(uint(a.view.ReadLayout().Partitions()))-1))
+}
+
 // receiveKeys adds the keys that the peer has listed. It returns false if the answer is invalid:
-// keys of other leaves, in the wrong order, or none though more follow.
+// keys of other spans, in the wrong order, or none though more follow.
 func (a *AntiEntropy) receiveKeys(asked *core.BucketAsk, m *core.BucketReply) bool {
 	w := a.exchange.walk
 	l := a.view.ReadLayout()
 	first, last := l.Range(w.partition)
 	before := asked.After
-	leaves := asked.Leaves
+	spans := w.listed
 	for i := range m.Keys {
 		key := m.Keys[i].Key
 		position := key.Position()
 		if position < first || position > last || key.Compare(before) <= 0 {
 			return false
 		}
-		for len(leaves) > 0 && !inLeaf(first, last, leaves[0], position) {
-			leaves = leaves[1:]
+		for len(spans) > 0 && !spans[0].Contains(a.offset(key)) {
+			spans = spans[1:]
 		}
-		if len(leaves) == 0 {
+		if len(spans) == 0 {
 			return false
 		}
 		before = key
@@ -156,23 +194,17 @@ func (a *AntiEntropy) receiveKeys(asked *core.BucketAsk, m *core.BucketReply) bo
 	return true
 }
 
-// inLeaf reports whether a position belongs to a leaf of the partition from first to last.
-func inLeaf(first, last ring.Position, leaf uint32, position ring.Position) bool {
-	from, to := merkle.LeafRange(uint64(first), uint64(last), int(leaf))
-	return uint64(position) >= from && uint64(position) <= to
-}
-
 // scanBytes limits the bytes that are read for one list of keys. Values are read with their keys.
 const scanBytes = 1 << 20
 
-// listLeaves lists the keys of some leaves that follow after, up to the limits of one message.
-func listLeaves(local Local, p ring.Partition, leaves []uint32, after core.Key, out *core.Out) (keys []core.KeyHash, more bool) {
+// listSpans lists the keys of some spans that follow after, up to the limits of one message.
+func listSpans(local Local, p ring.Partition, spans []merkle.Span, after core.Key, out *core.Out) (keys []core.KeyHash, more bool) {
 	limit := core.Limit{Keys: core.MaxBucketKeys, Bytes: scanBytes}
-	for i, leaf := range leaves {
-		found, more := local.Bucket(p, int(leaf), after, &limit, out)
+	for i, span := range spans {
+		found, more := local.Bucket(p, span, after, &limit, out)
 		keys = append(keys, found...)
 		if spent := limit.Keys <= 0 || limit.Bytes <= 0; more || spent && len(keys) > 0 {
-			return keys, more || i+1 < len(leaves)
+			return keys, more || i+1 < len(spans)
 		}
 	}
 	return keys, false

@@ -393,6 +393,7 @@ func (c *chaos) forgeAnswer(request core.Message) core.Message {
 		&core.Accepted{Disk: 1, Granted: c.chance(70), Promised: c.ballot(), Lived: oneOf(c, 0, time.Hour)},
 		&core.Scanned{Disk: 1, States: []core.AcceptedState{{Key: c.guardedKey(), Ballot: c.ballot(), State: c.state()}}, Through: c.guardedKey()},
 		&core.Proposed{Code: oneOf(c, core.CodeOK, core.CodeNotReady, core.CodeOverloaded), Again: c.chance(50)},
+		&core.CellsReply{Depth: uint8(c.IntN(3)), Cells: make([]core.TreeCell, c.IntN(5))},
 		&core.BucketReply{Keys: []core.KeyHash{{Key: key}}},
 		&core.Applied{},
 		&core.Hinted{},

@@ -36,6 +36,7 @@ type Options struct {
 	RecordCacheBytes int    // size of the record cache, for all shards together; 0: no cache
 	PackedCacheBytes int    // the same for the records that it has evicted, which are kept encoded
 	JournalBytes     int    // see replica.Config
+	SmallTreeKeys    int    // see replica.Config
 
 	GossipInterval time.Duration
 	SuspectPhi     float64       // 0: the default

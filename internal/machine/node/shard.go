@@ -38,7 +38,7 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 	r := replica.New(replica.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, MaxHintBytes: o.MaxHintBytes / uint64(o.Shards),
 		CacheBytes: o.RecordCacheBytes / o.Shards, PackedBytes: o.PackedCacheBytes / o.Shards,
-		JournalBytes: o.JournalBytes, Watch: tokens,
+		JournalBytes: o.JournalBytes, SmallTreeKeys: o.SmallTreeKeys, Watch: tokens,
 	}, store)
 	s := &Shard{start: o.Start, view: &core.View{Self: o.Self}, replica: r, load: load{shard: index, reportedAt: -loadInterval}}
 	pool := &s.load.pool
@@ -161,7 +161,7 @@ func (s *Shard) deliverRequest(now core.Now, e *core.Envelope, out *core.Out) {
 		s.list(now, e, m, out)
 	case *core.Pull:
 		s.pull(now, e, m, out)
-	case *core.TreeCompare, *core.BucketAsk:
+	case *core.TreeCompare, *core.CellsAsk, *core.BucketAsk:
 		s.antientropy.Serve(now, e, out)
 	case *core.Confirm, *core.Forget:
 		s.forget.Serve(now, e, out)

@@ -17,13 +17,13 @@ import (
 // The journal is written in laps, which use two ranges of keys in turn. So a lap overwrites the one before the last, and
 // nothing is deleted. During each lap, the trees that have changed in the previous one get new checkpoints, one with each
 // record. A lap ends when that is done, and its records are as large as these checkpoints. So checkpoints at most double the
-// bytes of the journal, and its size does not depend on the amount of data.
+// bytes of the journal, and a lap is about as large as the trees, for any amount of data.
 //
 // All integers are big-endian:
 //
 //	record = format (1 byte), lap, {change}
 //	lap    = the start of the process (8 bytes), the number of the lap (4 bytes)
-//	change = partition (2 bytes), leaf (2 bytes), the hash that is added to the leaf
+//	change = partition (2 bytes), offset (4 bytes), the keys that are added (1 byte, signed), the hash that is added
 type journal struct {
 	allowed bool   // the cluster refuses older programs, whose doctor would take the records for damage
 	lap     uint32 // from 1
@@ -38,9 +38,9 @@ type journal struct {
 }
 
 const (
-	journalFormat = 1
+	journalFormat = 2
 	lapBytes      = 8 + 4
-	changeBytes   = 2 + 2 + merkle.HashBytes
+	changeBytes   = 2 + 4 + 1 + merkle.HashBytes
 	// recordBytes is about what a record costs an engine beside its changes.
 	recordBytes = 64
 )
@@ -58,7 +58,7 @@ func (r *Replica) appendLap(b []byte) []byte {
 }
 
 // logChange adds a change to the record of this batch. It must be called before the tree is changed.
-func (r *Replica) logChange(p ring.Partition, pt *partitionTree, leaf int, by merkle.Hash, out *core.Out) {
+func (r *Replica) logChange(p ring.Partition, pt *partitionTree, c merkle.Change, out *core.Out) {
 	j := &r.journal
 	if j.write.Key == nil {
 		r.beginRecord(out)
@@ -69,7 +69,11 @@ func (r *Replica) logChange(p ring.Partition, pt *partitionTree, leaf int, by me
 	if pt.changedIn == 0 {
 		pt.changedIn = j.lap
 	}
-	j.write.Value = by.AppendBinary(binary.BigEndian.AppendUint32(j.write.Value, uint32(p)<<16|uint32(leaf)))
+	if bug.On(bug.JournalOnlyLeaves) {
+		c.Offset = merkle.SpanAt(c.Offset, 0).First
+	}
+	b := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(j.write.Value, uint16(p)), c.Offset)
+	j.write.Value = c.By.AppendBinary(append(b, byte(c.Keys)))
 	j.changes++
 	j.bytes += changeBytes
 	if j.index >= len(out.Writes) || !bytes.Equal(out.Writes[j.index].Key, j.write.Key) {

@@ -16,10 +16,13 @@ import (
 // ErrJournalGap means that a checkpoint cannot be used, because the journal lacks a record. The tree is built again.
 var ErrJournalGap = errors.New("the journal of hash trees lacks a record")
 
+// Development versions wrote a journal without offsets. Its records and checkpoints are not used, and are not damage.
+const obsoleteJournalFormat, obsoleteCheckpointFormat = 1, 2
+
 // Journals decodes the saved hash trees of a store. It needs the records of the journals first, in any order. The zero value has none.
 type Journals struct {
 	records []journalRecord
-	changes map[journalName]map[ring.Partition][]change // nil until a checkpoint is decoded
+	changes map[journalName]map[ring.Partition][]changeRef // nil until a checkpoint is decoded
 	gaps    map[journalName]bool
 	// Damaged says that a record could not be read, so that no checkpoint can be used.
 	Damaged bool
@@ -30,7 +33,7 @@ type journalName struct{ shards, shard int }
 
 type journalRecord struct {
 	key     core.JournalKey
-	lap     lap
+	at      journalPlace // of its first change; index sets the number
 	changes []byte
 }
 
@@ -52,25 +55,33 @@ func (p journalPlace) isFrom(o journalPlace) bool {
 	return p.start == o.start && cmp.Or(cmp.Compare(p.number, o.number), cmp.Compare(p.change, o.change)) >= 0
 }
 
-type change struct {
-	at   journalPlace
-	leaf uint16
-	by   merkle.Hash
+// changeRef names a change by the index of its record, and its index there. It is small, because there may be millions.
+type changeRef struct{ record, change uint32 }
+
+// change returns a change and its place.
+func (j *Journals) change(ref changeRef) (merkle.Change, journalPlace) {
+	r := &j.records[ref.record]
+	b := r.changes[ref.change*changeBytes:]
+	c := merkle.Change{Offset: binary.BigEndian.Uint32(b[2:]), Keys: int8(b[6]), By: merkle.DecodeHash(b[7:])}
+	return c, journalPlace{r.at.lap, r.at.change + ref.change}
 }
 
 // Add adds a record of a journal, and keeps its value.
 func (j *Journals) Add(key core.JournalKey, value []byte) error {
+	if len(value) > 0 && value[0] == obsoleteJournalFormat {
+		return nil
+	}
 	if n := len(value) - 1 - lapBytes; n < 0 || n%changeBytes != 0 || value[0] != journalFormat {
 		j.Damaged = true
 		return fmt.Errorf("its %d bytes do not have format %d", len(value), journalFormat)
 	}
-	j.records, j.changes = append(j.records, journalRecord{key, decodeLap(value[1:]), value[1+lapBytes:]}), nil
+	j.records, j.changes = append(j.records, journalRecord{key, journalPlace{lap: decodeLap(value[1:])}, value[1+lapBytes:]}), nil
 	return nil
 }
 
 // index finds the changes of each partition. Each half has the lap of its first record, and behind it the rest of older laps.
 func (j *Journals) index() {
-	j.changes, j.gaps = map[journalName]map[ring.Partition][]change{}, map[journalName]bool{}
+	j.changes, j.gaps = map[journalName]map[ring.Partition][]changeRef{}, map[journalName]bool{}
 	slices.SortFunc(j.records, func(a, b journalRecord) int { return a.key.Compare(b.key) })
 	var (
 		next core.JournalKey
@@ -79,19 +90,20 @@ func (j *Journals) index() {
 	for i, r := range j.records {
 		name := journalName{r.key.Shards, r.key.Shard}
 		if i == 0 || name != (journalName{next.Shards, next.Shard}) || r.key.Half != next.Half {
-			next, at = r.key, journalPlace{lap: r.lap}
+			next, at = r.key, journalPlace{lap: r.at.lap}
 			next.Record = 0
 		}
-		if r.lap != at.lap {
+		if r.at.lap != at.lap {
 			continue
 		}
 		if j.changes[name] == nil {
-			j.changes[name] = map[ring.Partition][]change{}
+			j.changes[name] = map[ring.Partition][]changeRef{}
 		}
 		j.gaps[name] = j.gaps[name] || r.key != next
-		for c := range slices.Chunk(r.changes, changeBytes) {
-			p := ring.Partition(binary.BigEndian.Uint16(c))
-			j.changes[name][p] = append(j.changes[name][p], change{at, binary.BigEndian.Uint16(c[2:]) % merkle.Leaves, merkle.DecodeHash(c[4:])})
+		j.records[i].at = at
+		for c := range uint32(len(r.changes) / changeBytes) {
+			p := ring.Partition(binary.BigEndian.Uint16(r.changes[c*changeBytes:]))
+			j.changes[name][p] = append(j.changes[name][p], changeRef{uint32(i), c})
 			at.change++
 		}
 		next.Record++
@@ -103,6 +115,9 @@ func (j *Journals) Tree(p ring.Partition, saved []byte) (tree *merkle.Tree, bits
 	if len(saved) >= 2 && saved[0] == exactFormat {
 		tree, err = merkle.Decode(saved[2:])
 		return tree, saved[1], err
+	}
+	if len(saved) > 0 && saved[0] == obsoleteCheckpointFormat {
+		return nil, 0, ErrJournalGap
 	}
 	shards := checkpointShards(saved)
 	if shards == 0 {
@@ -122,9 +137,9 @@ func (j *Journals) Tree(p ring.Partition, saved []byte) (tree *merkle.Tree, bits
 	if bug.On(bug.ReplayWholeLap) {
 		from.change = 0
 	}
-	for _, c := range j.changes[name][p] {
-		if c.at.isFrom(from) {
-			tree.Change(int(c.leaf), merkle.Hash{}, c.by)
+	for _, ref := range j.changes[name][p] {
+		if c, at := j.change(ref); at.isFrom(from) {
+			tree.Apply(c)
 		}
 	}
 	return tree, saved[1], nil

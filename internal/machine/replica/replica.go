@@ -15,7 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// Config configures a Replica. CacheBytes, PackedBytes, JournalBytes and Watch are optional.
+// Config configures a Replica. CacheBytes, PackedBytes, JournalBytes, SmallTreeKeys and Watch are optional.
 type Config struct {
 	Self  id.Node
 	Start uint64 // the random number of this start of the process
@@ -33,6 +33,8 @@ type Config struct {
 	// JournalBytes is the smallest size of a lap in the journal of hash trees. With 0 there is none, and a crash loses the
 	// trees that have changed.
 	JournalBytes int
+	// SmallTreeKeys is the most keys in a hash tree without cells. 0 means the default; tests set it lower.
+	SmallTreeKeys int
 	// Watch is notified of each change. It may be nil.
 	Watch Watcher
 }
@@ -139,7 +141,7 @@ func (r *Replica) ApplyAll(items []core.Item, out *core.Out) (merged int, batch 
 	if len(items) == 0 {
 		return 0, 0
 	}
-	r.buildBefore(items[0].Key, out)
+	r.buildBefore(items, out)
 	end := append(slices.Clip(items[len(items)-1].Key.Data()), 0)
 	stored, unknown, removals, ok := r.scan(items[0].Key.Data(), end, core.Limit{Keys: len(items), Bytes: id.LargeBytes}, out)
 	for i := 0; ok && i < len(items); i++ {

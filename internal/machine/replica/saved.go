@@ -30,7 +30,7 @@ const (
 // Between them a checkpoint has the number of shards (2 bytes), the lap, and the number of its earlier changes (4 bytes).
 const (
 	exactFormat      = 1
-	checkpointFormat = 2
+	checkpointFormat = 3
 	checkpointHead   = 2 + 2 + lapBytes + 4
 )
 
@@ -45,24 +45,28 @@ func (pt *partitionTree) removeSaved(p ring.Partition, out *core.Out) {
 // saveExact saves a complete tree as it is, and returns the number of bytes.
 func (r *Replica) saveExact(p ring.Partition, pt *partitionTree, out *core.Out) int {
 	invariant.Check(pt.owned, "only the trees of owned partitions are saved")
-	b := pt.tree.AppendBinary([]byte{exactFormat, r.trees.partitionBits})
+	encode := pt.tree.AppendLeaves // for older programs
+	if r.journal.allowed {
+		encode = pt.tree.AppendBinary
+	}
+	b := encode([]byte{exactFormat, r.trees.partitionBits})
 	out.Writes = append(out.Writes, core.Write{Key: core.TreeKey(p), Value: b})
 	pt.saved, pt.changedIn = savedExact, 0
 	return len(b)
 }
 
-// One call of loadTrees looks for up to maxLookups saved trees, and loads up to maxLoads, which are about 1 MiB.
-const maxLookups, maxLoads = 1024, 64
+// One call of loadTrees looks for up to maxLookups saved trees, and stops when it has loaded maxLoadBytes.
+const maxLookups, maxLoadBytes = 1024, 1 << 20
 
 // loadTrees reads the next saved trees of the previous start, and reports whether all are read. It also reads those of
 // partitions that the node does not own, because no checkpoint may outlast its journal.
 func (r *Replica) loadTrees(out *core.Out) (done bool) {
 	t := &r.trees
-	end, loaded := min(t.nextLoad+maxLookups, len(t.partitions)), t.counts.Loaded
-	for ; t.nextLoad < end && t.counts.Loaded < loaded+maxLoads && out.Failed == nil; t.nextLoad++ {
+	end, loaded := min(t.nextLoad+maxLookups, len(t.partitions)), 0
+	for ; t.nextLoad < end && loaded < maxLoadBytes && out.Failed == nil; t.nextLoad++ {
 		switch p, pt := t.at(t.nextLoad); pt.saved {
 		case savedUnknown:
-			r.loadTree(p, pt, out)
+			loaded += r.loadTree(p, pt, out)
 		case savedInvalid:
 			pt.removeSaved(p, out)
 		case savedNone, savedExact, savedCheckpoint:
@@ -76,16 +80,16 @@ func (r *Replica) loadTrees(out *core.Out) (done bool) {
 }
 
 // loadTree loads the saved tree of a partition that was not written to since the start. It replaces a checkpoint by the exact
-// tree.
-func (r *Replica) loadTree(p ring.Partition, pt *partitionTree, out *core.Out) {
+// tree. It returns the bytes that it has read.
+func (r *Replica) loadTree(p ring.Partition, pt *partitionTree, out *core.Out) int {
 	b, err := r.store.base.Get(core.TreeKey(p))
 	switch {
 	case errors.Is(err, core.ErrNotFound):
 		pt.saved = savedNone
-		return
+		return 0
 	case err != nil && !errors.Is(err, core.ErrDamaged):
 		r.fail(core.TreeKey(p), err, out)
-		return
+		return 0
 	}
 	pt.saved = savedExact
 	shards, journals := checkpointShards(b), new(Journals)
@@ -95,13 +99,15 @@ func (r *Replica) loadTree(p ring.Partition, pt *partitionTree, out *core.Out) {
 	tree, bits, err := journals.Tree(p, b)
 	if err != nil || bits != r.trees.partitionBits || !pt.owned || shards != 0 && shards != r.config.Shards {
 		pt.removeSaved(p, out)
-		return
+		return len(b)
 	}
 	pt.tree = tree
 	r.trees.counts.Loaded++
 	if shards != 0 {
 		r.saveExact(p, pt, out)
 	}
+	r.fitDepth(p, pt)
+	return len(b)
 }
 
 // previousJournal returns this shard's journal of the previous start.

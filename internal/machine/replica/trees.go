@@ -20,6 +20,7 @@ import (
 type trees struct {
 	partitionsKnown bool  // SetView has set partitionBits
 	partitionBits   uint8 // there are 1<<partitionBits partitions
+	maxDepth        uint8 // of the trees
 	shard, shards   int
 	partitions      []partitionTree  // partition p is at index p/shards
 	buildQueue      []ring.Partition // trees to build, the current one first
@@ -37,11 +38,14 @@ type partitionTree struct {
 	tree       *merkle.Tree // the complete tree, or nil
 	unfinished *merkle.Tree // the tree that is being built; covers the data keys before cursor
 	cursor     []byte
+	growing    bool   // unfinished is built only because tree is too small
 	changedIn  uint32 // the first lap of the journal with a change that the saved tree needs; 0: none
 }
 
 // isComplete reports whether there is a tree that is not in doubt.
-func (pt *partitionTree) isComplete() bool { return pt.tree != nil && pt.unfinished == nil }
+func (pt *partitionTree) isComplete() bool {
+	return pt.tree != nil && (pt.unfinished == nil || pt.growing)
+}
 
 // isWorthSaving reports whether the tree is complete and has keys.
 func (pt *partitionTree) isWorthSaving() bool { return pt.isComplete() && !pt.tree.Root().IsZero() }
@@ -49,7 +53,7 @@ func (pt *partitionTree) isWorthSaving() bool { return pt.isComplete() && !pt.tr
 // SetView installs a view. It creates a hash tree for each partition of this shard that the node owns in a
 // live layout, and removes the other trees. BuildTrees builds them.
 func (r *Replica) SetView(v *core.View) {
-	r.due.since, r.journal.allowed = v.Indexed, v.Agreed >= core.FormatJournal
+	r.due.since, r.journal.allowed = v.Indexed, v.Agreed >= core.FormatCells
 	l := v.ReadLayout()
 	if l == nil {
 		return
@@ -61,6 +65,7 @@ func (r *Replica) SetView(v *core.View) {
 		t.partitionsKnown, t.partitionBits, t.buildQueue, t.nextLoad, r.journal.refreshed = true, b, nil, 0, 0
 		t.partitions = make([]partitionTree, (l.Partitions()-t.shard+t.shards-1)/t.shards)
 	}
+	count := 1 // of the trees; one more is being built
 	for i := range t.partitions {
 		p, pt := t.at(i)
 		switch owned := v.Layouts.Owns(r.config.Self, p); {
@@ -70,6 +75,16 @@ func (r *Replica) SetView(v *core.View) {
 		case !owned && pt.owned:
 			*pt = partitionTree{saved: pt.saved, changedIn: pt.changedIn}
 		}
+		if pt.owned {
+			count++
+		}
+	}
+	t.maxDepth = 0
+	if v.Agreed >= core.FormatCells {
+		t.maxDepth = maxDepthOf(count, maxTreeBytes/t.shards)
+	}
+	for i := range t.partitions {
+		r.fitDepth(t.at(i))
 	}
 }
 
@@ -98,9 +113,9 @@ func (t *trees) span(p ring.Partition) (first, last ring.Position) {
 	return first, first + ^ring.Position(0)>>t.partitionBits
 }
 
-// leaf returns the leaf of a data key.
-func (t *trees) leaf(dataKey []byte) int {
-	return merkle.LeafAt(uint64(core.DataPosition(dataKey)), t.partitionBits)
+// offset returns the offset of a data key in its partition.
+func (t *trees) offset(dataKey []byte) uint32 {
+	return merkle.Offset(uint64(core.DataPosition(dataKey)), t.partitionBits)
 }
 
 // hash returns the hash of a key and its set, or zero if the set is empty.
@@ -170,20 +185,24 @@ func (r *Replica) updateTree(dataKey []byte, before, after record, out *core.Out
 	if pt.tree == nil && !covered {
 		return newHash // the scan that builds the tree will include the key
 	}
-	key, leaf := core.ClientKey(dataKey), t.leaf(dataKey)
+	key := core.ClientKey(dataKey)
 	oldHash := before.hash
 	if oldHash.IsZero() {
 		oldHash = t.hash(key, before.set)
 	}
 	newHash = t.hash(key, after.set)
+	c := merkle.ChangeOf(t.offset(dataKey), oldHash, newHash)
 	if journaled && newHash != oldHash && !bug.On(bug.TreeOutlivesWrite) {
-		r.logChange(p, pt, leaf, newHash.Minus(oldHash), out)
+		r.logChange(p, pt, c, out)
 	}
 	if pt.tree != nil {
-		pt.tree.Change(leaf, oldHash, newHash)
+		pt.tree.Apply(c)
 	}
 	if covered {
-		pt.unfinished.Change(leaf, oldHash, newHash)
+		pt.unfinished.Apply(c)
+	}
+	if c.Keys > 0 {
+		r.fitDepth(p, pt)
 	}
 	return newHash
 }
@@ -218,27 +237,17 @@ func (r *Replica) BuildTrees(limit core.Limit, out *core.Out) (left int) {
 	for n := 0; n < maxTreesPerCall && len(t.buildQueue) > 0 && limit.Keys > 0 && limit.Bytes > 0 && out.Failed == nil; n++ {
 		p := t.buildQueue[0]
 		pt := t.find(p)
-		if !pt.owned || pt.isComplete() || r.buildTree(p, pt, &limit, out) {
+		if !pt.owned || pt.tree != nil && pt.unfinished == nil || r.buildTree(p, pt, &limit, out) {
 			t.buildQueue = t.buildQueue[1:]
 		}
 	}
 	return len(t.buildQueue)
 }
 
-// buildBefore begins the tree of a partition into which a copy starts. It is nearly empty, so the tree is complete at once,
-// and grows with the copy. Otherwise it would have to read all keys again, and so would the copy from the second owner.
-func (r *Replica) buildBefore(key core.Key, out *core.Out) {
-	p := r.trees.partitionAt(key.Position())
-	pt := r.trees.find(p)
-	if pt == nil || !pt.owned {
-		return
-	}
-	if pt.saved == savedUnknown {
-		r.loadTree(p, pt, out)
-	}
-	if pt.tree == nil && pt.unfinished == nil {
-		r.buildTree(p, pt, &core.Limit{Keys: 256, Bytes: 256 << 10}, out)
-	}
+// beginTree begins to build a tree of at least the given depth.
+func (t *trees) beginTree(p ring.Partition, pt *partitionTree, depth uint8) {
+	pt.unfinished, pt.growing = merkle.New(depth), false
+	pt.cursor, _ = core.DataRange(t.span(p))
 }
 
 // buildTree scans the next records of a partition and reports whether its tree is
@@ -248,16 +257,23 @@ func (r *Replica) buildTree(p ring.Partition, pt *partitionTree, limit *core.Lim
 	t := &r.trees
 	from, to := core.DataRange(t.span(p))
 	if pt.unfinished == nil {
-		pt.unfinished, pt.cursor = new(merkle.Tree), from
+		t.beginTree(p, pt, 0)
 	}
 	found, next, _, ok := r.scan(pt.cursor, to, *limit, out)
 	if !ok {
 		return false
 	}
+	if bytes.Equal(pt.cursor, from) { // the first keys show how many there are
+		keys := int64(len(found))
+		if next != nil {
+			keys = t.estimateKeys(len(found), next)
+		}
+		pt.unfinished = merkle.New(max(pt.unfinished.Depth(), r.depthFor(keys)))
+	}
 	for i := range found {
 		e := &found[i]
 		key := core.ClientKey(e.key)
-		pt.unfinished.Change(t.leaf(e.key), merkle.Hash{}, t.hash(key, e.record.set))
+		pt.unfinished.Add(t.offset(e.key), t.hash(key, e.record.set))
 		limit.Keys--
 		limit.Bytes -= len(e.key) + e.record.set.Size()
 	}
@@ -265,27 +281,28 @@ func (r *Replica) buildTree(p ring.Partition, pt *partitionTree, limit *core.Lim
 		pt.cursor = next
 		return false
 	}
-	if pt.tree != nil && pt.tree.Root() != pt.unfinished.Root() {
+	if pt.tree != nil && !pt.tree.Agrees(pt.unfinished) {
 		t.counts.Wrong++
 	}
 	pt.tree, pt.unfinished, pt.cursor = pt.unfinished, nil, nil
 	if r.mayJournal(pt) && pt.isWorthSaving() {
 		r.writeCheckpoint(p, pt, out)
-	} else if pt.saved == savedInvalid {
+	} else {
 		pt.removeSaved(p, out)
 	}
 	t.counts.Built++
+	r.fitDepth(p, pt)
 	return true
 }
 
-// Bucket returns the keys of a leaf with their hashes. It starts behind the key after,
+// Bucket returns the keys of a span with their hashes. It starts behind the key after,
 // or at the first one if after is zero. It reduces limit by what it reads. more is true
-// if the leaf has further keys. If the hashes do not add up to that of the leaf, the
+// if the span has further keys. If the hashes do not add up to those of its leaf or cell, the
 // tree is wrong. Then it is rebuilt, but used until the new one is complete.
-func (r *Replica) Bucket(p ring.Partition, leaf int, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool) {
+func (r *Replica) Bucket(p ring.Partition, span merkle.Span, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool) {
 	t := &r.trees
 	first, last := t.span(p)
-	a, b := merkle.LeafRange(uint64(first), uint64(last), leaf)
+	a, b := span.Positions(uint64(first), uint64(last))
 	from, to := core.DataRange(ring.Position(a), ring.Position(b))
 	fromStart := bytes.Compare(after.Data(), from) < 0
 	if !fromStart {
@@ -298,7 +315,10 @@ func (r *Replica) Bucket(p ring.Partition, leaf int, after core.Key, limit *core
 	if !ok {
 		return nil, false
 	}
-	var sum merkle.Hash
+	var (
+		sum  merkle.Hash
+		cell merkle.Cell
+	)
 	for i := range found {
 		key := core.KeyAt(found[i].key)
 		limit.Keys--
@@ -308,24 +328,13 @@ func (r *Replica) Bucket(p ring.Partition, leaf int, after core.Key, limit *core
 		if h.IsZero() {
 			continue
 		}
-		sum = sum.Plus(h)
+		sum, cell = sum.Plus(h), cell.Plus(merkle.CellOf(t.offset(found[i].key), h))
 		keys = append(keys, core.KeyHash{Key: key, Hash: core.TreeHash(h)})
 	}
-	if fromStart && next == nil {
-		r.checkLeaf(p, leaf, sum)
+	if pt := t.find(p); fromStart && next == nil && pt != nil && pt.isComplete() && pt.tree.Contradicts(span, sum, cell) {
+		r.rebuildTree(p)
 	}
 	return keys, next != nil
-}
-
-// checkLeaf rebuilds the partition's tree if the hash of a leaf is not the sum of its
-// keys.
-func (r *Replica) checkLeaf(p ring.Partition, leaf int, sum merkle.Hash) {
-	t := &r.trees
-	pt := t.find(p)
-	if pt == nil || pt.tree == nil || pt.unfinished != nil || pt.tree.Node(merkle.Leaf, leaf) == sum {
-		return
-	}
-	r.rebuildTree(p)
 }
 
 // rebuildTree builds a partition's tree again from the start. Until it is complete, a
@@ -342,11 +351,10 @@ func (r *Replica) rebuildTree(p ring.Partition) {
 	if pt.tree == nil && pt.unfinished == nil {
 		return // building has not begun yet
 	}
-	pt.cursor, _ = core.DataRange(t.span(p))
 	if pt.unfinished == nil {
 		t.buildQueue = append(t.buildQueue, p)
 	}
-	pt.unfinished = new(merkle.Tree)
+	t.beginTree(p, pt, 0)
 	if invariant.Checking() {
 		invariant.Check(slices.Contains(t.buildQueue, p), "an unfinished tree is in the queue")
 	}

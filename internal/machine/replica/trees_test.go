@@ -72,13 +72,15 @@ func (l *logStore) Scan(from, to []byte, limit core.Limit, f func(key, value []b
 // treeHarness is a replica with hash trees, and its store.
 type treeHarness struct {
 	*Replica
-	log          *logStore
-	out          core.Out
-	starts       uint64
-	layout       *ring.Layout
-	shard        int
-	shards       int
-	journalBytes int // 0: it behaves like an older program
+	log           *logStore
+	out           core.Out
+	starts        uint64
+	layout        *ring.Layout
+	shard         int
+	shards        int
+	journalBytes  int // 0: it behaves like an older program
+	smallTreeKeys int
+	agreed        core.Format
 }
 
 // newTreeHarness returns a replica for shard 1 of 2 of node a, which owns some of 8
@@ -89,7 +91,7 @@ func newTreeHarness(tb rapid.TB) *treeHarness {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	h := &treeHarness{log: newLogStore(), layout: l, shard: 1, shards: 2}
+	h := &treeHarness{log: newLogStore(), layout: l, shard: 1, shards: 2, agreed: core.FormatCells}
 	h.restart()
 	return h
 }
@@ -97,12 +99,14 @@ func newTreeHarness(tb rapid.TB) *treeHarness {
 func (h *treeHarness) restart() {
 	h.starts++
 	h.out.Reset()
-	h.Replica = New(Config{Self: "a", Start: h.starts, Shard: h.shard, Shards: h.shards, JournalBytes: h.journalBytes}, h.log)
+	h.Replica = New(Config{
+		Self: "a", Start: h.starts, Shard: h.shard, Shards: h.shards, JournalBytes: h.journalBytes, SmallTreeKeys: h.smallTreeKeys,
+	}, h.log)
 	h.setLayouts(h.layout)
 }
 
 func (h *treeHarness) setLayouts(live ...*ring.Layout) {
-	h.SetView(&core.View{Self: "a", Agreed: core.FormatJournal, Layouts: core.LayoutState{Live: live, Phase: core.PhaseCopy}})
+	h.SetView(&core.View{Self: "a", Agreed: h.agreed, Layouts: core.LayoutState{Live: live, Phase: core.PhaseCopy}})
 }
 
 // batch commits the writes. They stay pending unless durable is true.
@@ -129,15 +133,14 @@ func (h *treeHarness) keys() (keys []string) {
 
 // expectedTree computes the tree of a partition from its replicas.
 func (h *treeHarness) expectedTree(tb rapid.TB, p ring.Partition) *merkle.Tree {
-	tree := new(merkle.Tree)
+	tree := merkle.New(h.Tree(p).Depth())
 	first, last := h.layout.Range(p)
 	items, done, _ := h.Chunk(first, last, core.Key{}, core.Limit{Keys: 1000, Bytes: 1 << 20}, &h.out)
 	if !done {
 		tb.Fatal("a partition has more than 1000 keys")
 	}
 	for _, item := range items {
-		leaf := merkle.LeafAt(uint64(item.Key.Position()), 3)
-		tree.Change(leaf, merkle.Hash{}, merkle.HashOf(append(item.Set.AppendIdentity(nil), item.Key.Bytes()...)))
+		tree.Add(merkle.Offset(uint64(item.Key.Position()), 3), merkle.HashOf(append(item.Set.AppendIdentity(nil), item.Key.Bytes()...)))
 	}
 	return tree
 }
@@ -151,10 +154,8 @@ func (h *treeHarness) requireCorrect(tb rapid.TB) {
 			continue
 		}
 		want := h.expectedTree(tb, p)
-		for i := range merkle.Leaves {
-			if tree.Node(merkle.Leaf, i) != want.Node(merkle.Leaf, i) {
-				tb.Fatalf("leaf %d of partition %d does not match the data", i, p)
-			}
+		if !tree.Agrees(want) || h.agreed == core.FormatCells && tree.Keys() != want.Keys() {
+			tb.Fatalf("the leaves, cells or keys of partition %d do not match the data", p)
 		}
 		if tree.Root() != want.Root() {
 			tb.Fatalf("the root of partition %d does not match the data", p)
@@ -184,7 +185,7 @@ func requireSavedCorrect(tb rapid.TB, l *logStore, layout *ring.Layout) (saved i
 		if err != nil {
 			tb.Fatal(err)
 		}
-		var want merkle.Hash
+		want := merkle.New(tree.Depth())
 		for k, v := range l.pairs {
 			if !core.IsDataKey([]byte(k)) || layout.At(core.DataPosition([]byte(k))) != p {
 				continue
@@ -193,9 +194,9 @@ func requireSavedCorrect(tb rapid.TB, l *logStore, layout *ring.Layout) (saved i
 			if err != nil {
 				tb.Fatal(err)
 			}
-			want = want.Plus(merkle.HashOf(HashInput(nil, core.ClientKey([]byte(k)), set)))
+			want.Add(merkle.Offset(uint64(core.DataPosition([]byte(k))), 3), merkle.HashOf(HashInput(nil, core.ClientKey([]byte(k)), set)))
 		}
-		if tree.Root() != want {
+		if !tree.Agrees(want) {
 			tb.Fatalf("the saved tree of partition %d does not match the data", p)
 		}
 	}
@@ -242,6 +243,7 @@ func TestTreesMatchTheData(t *testing.T) {
 		keys := h.keys()
 		for range rapid.IntRange(1, 4).Draw(t, "starts") {
 			h.journalBytes = rapid.SampledFrom([]int{1, 1, 300, 0}).Draw(t, "lap")
+			h.smallTreeKeys = rapid.IntRange(0, 2).Draw(t, "keys without cells")
 			h.restart()
 			for range rapid.IntRange(0, 60).Draw(t, "steps") {
 				h.randomStep(t, keys)
@@ -399,8 +401,8 @@ func TestWrongTreeIsRebuilt(t *testing.T) {
 	keys := h.keys()
 	h.putAndBuild(t, keys...)
 	p := h.layout.Partition([]byte(keys[0]))
-	leaf := h.trees.leaf(core.NewKey(keys[0]).Data())
-	h.trees.find(p).tree.Change(leaf, merkle.Hash{}, merkle.Hash{7, 7})
+	leaf := merkle.SpanAt(h.trees.offset(core.NewKey(keys[0]).Data()), 0)
+	h.trees.find(p).tree.Add(leaf.First, merkle.Hash{7, 7})
 
 	limit := core.Limit{Keys: 100, Bytes: 1 << 20}
 	if found, more := h.Bucket(p, leaf, core.Key{}, &limit, &h.out); len(found) != 1 || more || limit.Keys != 99 {
@@ -471,11 +473,11 @@ func TestBucketContinues(t *testing.T) {
 	h.putAndBuild(t, keys...)
 	p := h.layout.Partition([]byte(keys[0]))
 	listed := 0
-	for leaf := range merkle.Leaves {
+	for leaf := range uint32(merkle.Leaves) {
 		var after core.Key
 		for {
 			limit := core.Limit{Keys: 1, Bytes: 1}
-			found, more := h.Bucket(p, leaf, after, &limit, &h.out)
+			found, more := h.Bucket(p, merkle.LeafSpan(leaf), after, &limit, &h.out)
 			listed += len(found)
 			if !more {
 				break
@@ -493,7 +495,7 @@ func TestBucketContinues(t *testing.T) {
 		t.Errorf("%d keys are listed, want %d", listed, want)
 	}
 	limit := core.Limit{Keys: 1, Bytes: 1}
-	if found, more := h.Bucket(p, 0, core.NewKey("\xff"), &limit, &h.out); len(found) > 1 || more && len(found) == 0 {
+	if found, more := h.Bucket(p, merkle.LeafSpan(0), core.NewKey("\xff"), &limit, &h.out); len(found) > 1 || more && len(found) == 0 {
 		t.Errorf("%d keys after a key behind the leaf", len(found))
 	}
 }
@@ -511,7 +513,7 @@ func TestTreesStopTheNodeWhenTheStoreFails(t *testing.T) {
 	}
 	h.out.Reset()
 	limit := core.Limit{Keys: 1, Bytes: 1}
-	if h.Bucket(0, 0, core.Key{}, &limit, &h.out); h.out.Failed == nil {
+	if h.Bucket(0, merkle.LeafSpan(0), core.Key{}, &limit, &h.out); h.out.Failed == nil {
 		t.Error("Bucket ignores the error of the store")
 	}
 }

@@ -27,6 +27,10 @@ const (
 	JournalOverwritten Bug = "journal-overwritten"
 	// ReplayWholeLap: after a crash, a checkpoint also gets the changes of its lap that it has already.
 	ReplayWholeLap Bug = "replay-whole-lap"
+	// JournalOnlyLeaves: the journal has the leaf of a change, and not its offset.
+	JournalOnlyLeaves Bug = "journal-only-leaves"
+	// LocateUnchecked: anti-entropy takes several differing keys of a cell for one.
+	LocateUnchecked Bug = "locate-unchecked"
 	// RepairOneWay: anti-entropy sends what the peer lacks, but does not take what the peer
 	// has.
 	RepairOneWay Bug = "repair-one-way"

@@ -37,9 +37,9 @@ const (
 	// FormatChangeTTL adds changes of counters, sets and maps that also set when the key expires.
 	FormatChangeTTL Format = 11
 
-	// FormatJournal adds checkpoints and a journal of hash trees to the store. It changes no message.
-	FormatJournal = FormatChangeTTL
+	// FormatCells adds the cells of hash trees to messages and to the store, with checkpoints and a journal.
+	FormatCells Format = 12
 
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatChangeTTL
+	FormatNewest = FormatCells
 )

@@ -10,6 +10,22 @@ import (
 // TreeHash is a hash of package merkle in a message.
 type TreeHash [2]uint64
 
+// TreeCell is a cell of package merkle in a message.
+type TreeCell struct{ Sum, Weighted uint64 }
+
+// TreeSpan is a span of package merkle in a message.
+type TreeSpan struct{ First, Last uint32 }
+
+// SpansAscend reports whether each span is valid, and begins behind the previous one.
+func SpansAscend(spans []TreeSpan) bool {
+	for i, s := range spans {
+		if s.First > s.Last || i > 0 && s.First <= spans[i-1].Last {
+			return false
+		}
+	}
+	return true
+}
+
 // The messages of anti-entropy between two owners of a partition. All requests may be repeated.
 // The reply is the named type or Refused.
 type (
@@ -30,21 +46,34 @@ type (
 		Unknown   []uint32
 		Elsewhere []uint32
 	}
-	// BucketAsk asks for the keys in some leaves of the partition's tree, in the order of the
+	// CellsAsk asks for the cells of some leaves of the partition's tree. It needs FormatCells. Reply: CellsReply.
+	CellsAsk struct {
+		Leaves []uint32 // ascending
+		Depth  uint8    // of the sender's tree
+	}
+	// CellsReply has the cells of these leaves, at the smaller depth of the two trees.
+	CellsReply struct {
+		Depth uint8 // 0: the receiver has no cells
+		Cells []TreeCell
+	}
+	// BucketAsk asks for the keys in some leaves of the partition's tree, or in some spans, in the order of the
 	// store. Reply: BucketReply.
 	BucketAsk struct {
-		Leaves []uint32 // ascending
-		After  Key      // continue after this key; none: from the beginning
+		Leaves []uint32   // ascending
+		Spans  []TreeSpan // ascending, and without overlaps; they need FormatCells
+		After  Key        // continue after this key; none: from the beginning
 	}
 	// BucketReply has keys with the hashes of their sibling sets.
 	BucketReply struct {
 		Keys []KeyHash
-		More bool // the leaves have more keys after the last of these
+		More bool // more keys follow the last of these
 	}
 )
 
 func (*TreeCompare) message() {}
 func (*TreeDiffer) message()  {}
+func (*CellsAsk) message()    {}
+func (*CellsReply) message()  {}
 func (*BucketAsk) message()   {}
 func (*BucketReply) message() {}
 
@@ -59,7 +88,9 @@ const (
 	// MaxTreeNodes limits the nodes of a comparison: all leaves of a tree, or the roots of as
 	// many partitions. That is 18 KiB.
 	MaxTreeNodes = 1024
-	// MaxBucketLeaves limits the leaves in a BucketAsk. Each needs a scan. Nodes that do not read
+	// MaxTreeCells limits the cells in a CellsReply, to 64 KiB.
+	MaxTreeCells = 4096
+	// MaxBucketLeaves limits the leaves or spans in a BucketAsk. Each needs a scan. Nodes that do not read
 	// FormatDecisions accept only OldBucketLeaves.
 	MaxBucketLeaves = 128
 	OldBucketLeaves = 32
@@ -108,7 +139,7 @@ type TreeReport struct {
 	Differing uint64 // partitions with different hashes
 	Repaired  uint64 // keys that were changed, here or at the peer
 	Built     uint64 // trees that were computed from the data
-	Loaded    uint64 // trees that were loaded after a clean shutdown
+	Loaded    uint64 // trees that were loaded from the store
 	Wrong     uint64 // trees that did not match their data; only bugs and damaged disks cause them
 }
 

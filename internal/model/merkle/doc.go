@@ -8,7 +8,7 @@
 // branch. A leaf covers an equal slice of the partition's ring positions. Its keys are
 // therefore one range of the store, and the tree does not contain them. A block of
 // leaves is allocated with its first key. An empty tree takes about 300 bytes, and a
-// tree that uses all leaves takes 17 KiB, for any number of keys.
+// tree that uses all leaves takes 18 KiB without its cells.
 //
 // # Hashes
 //
@@ -19,12 +19,24 @@
 // with three additions, from the old and the new hash of its key, and nothing else is
 // computed again.
 //
+// # Cells
+//
+// In a large partition, a leaf has too many keys to read them all for one that differs. A tree
+// with a depth therefore divides each leaf into 1<<depth cells. A cell has the sum of its keys'
+// hashes, and the sum of the hashes multiplied by the keys' offsets in the partition. If only one
+// key differs between two cells, the quotient of the two differences is its offset (see Locate).
+// Otherwise the owners read the keys of the cell.
+//
+// Neighbouring cells add up to the cell of the next smaller depth. So two trees compare at the
+// smaller of their depths, and a tree can shrink. To grow, it must be built again from the keys.
+//
 // The package has no IO, and does not depend on keys, sibling sets or layouts.
 //
 // # Decisions
 //
-//   - The depth of a tree does not depend on the number of keys, or two owners with different
-//     numbers could not compare their trees.
+//   - The levels down to the leaves do not depend on the number of keys, so all releases can compare them.
+//   - A cell locates a key, and is not just a smaller leaf. Those would need several times the memory
+//     for the same reads, or would have to stay on the disk and be read for each write.
 //   - The trees use sums and not XOR, because a key that is counted twice by mistake would
 //     disappear from an XOR. A client could choose keys whose hashes cancel out, but this only
 //     hides that an owner lacks that client's writes. LtHash would prevent it, with 2 KiB for each

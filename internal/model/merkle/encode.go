@@ -5,27 +5,29 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 )
 
 // The encoding of a tree. Integers are little-endian.
 //
-//	tree  = format version (1 byte), {block}, checksum (8 bytes)
+//	tree  = format version (1 byte), depth (1 byte), keys (8 bytes), {block}, checksum (8 bytes)
 //	block = index (1 byte), bitmap of the nonzero leaves (4 bytes, the first leaf
-//	        in the lowest bit), their hashes (16 bytes each)
+//	        in the lowest bit), {leaf}
+//	leaf  = hash (16 bytes), {cell}
+//	cell  = sum (8 bytes), weighted sum (8 bytes)
 //
 // Blocks are sorted by index, and blocks without a nonzero leaf are omitted. So a tree
 // has only one encoding. Branches and the root are sums, and are not stored. The
 // checksum is the xxhash64 of everything before it. The format version also covers the
-// hash functions.
+// hash functions. Version 1 has no depth, no number of keys and no cells.
 const (
-	formatVersion = 1
+	leavesVersion = 1
+	cellsVersion  = 2
+	cellsHeader   = 1 + 8
 	checksumBytes = 8
 	blockHeader   = 1 + 4
-
-	// MaxEncodedBytes is the length of an encoded tree that uses all leaves.
-	MaxEncodedBytes = 1 + Fanout*(blockHeader+Fanout*HashBytes) + checksumBytes
 )
 
 // ErrMalformed is wrapped by all errors of Decode.
@@ -34,7 +36,18 @@ var ErrMalformed = errors.New("malformed hash tree")
 // AppendBinary appends the encoding of t to b.
 func (t *Tree) AppendBinary(b []byte) []byte {
 	from := len(b)
-	b = append(b, formatVersion)
+	b = binary.LittleEndian.AppendUint64(append(b, cellsVersion, t.depth), uint64(t.keys))
+	return t.appendBlocks(b, from, t.depth)
+}
+
+// AppendLeaves appends the encoding of version 1, which all releases read.
+func (t *Tree) AppendLeaves(b []byte) []byte {
+	return t.appendBlocks(append(b, leavesVersion), len(b), 0)
+}
+
+// appendBlocks appends the blocks, and the checksum of the encoding that begins at b[from]. depth is 0 or that of the tree.
+func (t *Tree) appendBlocks(b []byte, from int, depth uint8) []byte {
+	b = slices.Grow(b, Fanout*blockHeader+t.usedLeaves()*leafBytes(depth)+checksumBytes)
 	for i, block := range t.blocks {
 		used := block.used()
 		if used == 0 {
@@ -43,10 +56,50 @@ func (t *Tree) AppendBinary(b []byte) []byte {
 		b = append(b, byte(i))
 		b = binary.LittleEndian.AppendUint32(b, used)
 		for ; used != 0; used &= used - 1 {
-			b = block.leaves[bits.TrailingZeros32(used)].AppendBinary(b)
+			leaf := bits.TrailingZeros32(used)
+			b = block.leaves[leaf].AppendBinary(b)
+			if depth == 0 {
+				continue
+			}
+			for _, c := range block.cellsOf(leaf, depth) {
+				b = Hash{c.Sum, c.Weighted}.AppendBinary(b)
+			}
 		}
 	}
 	return binary.LittleEndian.AppendUint64(b, xxhash.Sum64(b[from:]))
+}
+
+// leafBytes returns the length of an encoded leaf.
+func leafBytes(depth uint8) int {
+	if depth == 0 {
+		return HashBytes
+	}
+	return HashBytes + CellBytes<<depth
+}
+
+// usedLeaves returns the number of nonzero leaves.
+func (t *Tree) usedLeaves() (n int) {
+	for _, b := range t.blocks {
+		n += bits.OnesCount32(b.used())
+	}
+	return n
+}
+
+// manyKeys is more than any partition has.
+const manyKeys = 1 << 40
+
+// estimateKeys returns how many random keys it takes to use as many leaves as the tree does. If it uses all, they may be any number.
+func (t *Tree) estimateKeys() int64 {
+	used := t.usedLeaves()
+	if used == Leaves {
+		return manyKeys
+	}
+	const scale = 1 << 10
+	var sum int64
+	for i := range used {
+		sum += scale * Leaves / int64(Leaves-i)
+	}
+	return sum / scale
 }
 
 // used returns a bitmap of the nonzero leaves.
@@ -62,25 +115,37 @@ func (b *block) used() (used uint32) {
 	return used
 }
 
-// Decode decodes a tree that AppendBinary has encoded. It accepts no other encoding.
+// Decode decodes a tree that AppendBinary or AppendLeaves has encoded. It accepts no other encoding.
 func Decode(b []byte) (*Tree, error) {
 	if len(b) < 1+checksumBytes {
 		return nil, fmt.Errorf("%w: %d bytes; at least %d are needed", ErrMalformed, len(b), 1+checksumBytes)
 	}
-	if b[0] != formatVersion {
-		return nil, fmt.Errorf("%w: format %d; this program reads format %d", ErrMalformed, b[0], formatVersion)
+	if b[0] != leavesVersion && b[0] != cellsVersion {
+		return nil, fmt.Errorf("%w: format %d; this program reads formats %d and %d", ErrMalformed, b[0], leavesVersion, cellsVersion)
 	}
 	body, sum := b[:len(b)-checksumBytes], binary.LittleEndian.Uint64(b[len(b)-checksumBytes:])
 	if xxhash.Sum64(body) != sum {
 		return nil, fmt.Errorf("%w: the checksum does not match", ErrMalformed)
 	}
 	t := new(Tree)
+	if body = body[1:]; b[0] == cellsVersion {
+		if len(body) < cellsHeader {
+			return nil, fmt.Errorf("%w: it ends within its header", ErrMalformed)
+		}
+		t.depth, t.keys, body = body[0], int64(binary.LittleEndian.Uint64(body[1:])), body[cellsHeader:]
+	}
+	if t.depth > MaxDepth {
+		return nil, fmt.Errorf("%w: depth %d; the limit is %d", ErrMalformed, t.depth, MaxDepth)
+	}
 	next := 0 // the lowest index that is allowed for the next block
-	for body = body[1:]; len(body) > 0; {
+	for len(body) > 0 {
 		var err error
 		if body, next, err = t.decodeBlock(body, next); err != nil {
 			return nil, err
 		}
+	}
+	if b[0] == leavesVersion {
+		t.keys = t.estimateKeys()
 	}
 	return t, nil
 }
@@ -99,7 +164,7 @@ func (t *Tree) decodeBlock(body []byte, next int) (rest []byte, after int, err e
 		return nil, 0, fmt.Errorf("%w: block %d where %d to %d may stand", ErrMalformed, i, next, Fanout-1)
 	case used == 0:
 		return nil, 0, fmt.Errorf("%w: block %d is empty", ErrMalformed, i)
-	case len(body) < bits.OnesCount32(used)*HashBytes:
+	case len(body) < bits.OnesCount32(used)*leafBytes(t.depth):
 		return nil, 0, fmt.Errorf("%w: it ends within block %d", ErrMalformed, i)
 	}
 	for ; used != 0; used &= used - 1 {
@@ -107,8 +172,21 @@ func (t *Tree) decodeBlock(body []byte, next int) (rest []byte, after int, err e
 		if h.IsZero() {
 			return nil, 0, fmt.Errorf("%w: a leaf of block %d is zero", ErrMalformed, i)
 		}
-		t.Change(i*Fanout+bits.TrailingZeros32(used), Hash{}, h)
-		body = body[HashBytes:]
+		leaf := bits.TrailingZeros32(used)
+		b := t.addToLeaf(i*Fanout+leaf, h)
+		if t.depth > 0 && decodeCells(b.cellsOf(leaf, t.depth), body[HashBytes:]) != h[0] {
+			return nil, 0, fmt.Errorf("%w: the cells of a leaf of block %d do not add up to it", ErrMalformed, i)
+		}
+		body = body[leafBytes(t.depth):]
 	}
 	return body, i + 1, nil
+}
+
+// decodeCells fills cells from b, and returns the sum of Cell.Sum.
+func decodeCells(cells []Cell, b []byte) uint64 {
+	for i := range cells {
+		h := DecodeHash(b[i*CellBytes:])
+		cells[i] = Cell{h[0], h[1]}
+	}
+	return sumOf(cells).Sum
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,11 +19,15 @@ import (
 func TestDecodedTreeIsEqual(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := &treeAndModel{model: model{}}
+		p.tree.depth = rapid.Uint8Range(0, 3).Draw(t, "depth")
 		genChanges(t, p)
 		b := p.tree.AppendBinary([]byte("before"))
 		again, err := Decode(b[len("before"):])
 		if err != nil {
 			t.Fatal(err)
+		}
+		if !again.Agrees(&p.tree) || again.Depth() != p.tree.Depth() || again.Keys() != p.tree.Keys() {
+			t.Fatal("the cells or the number of keys differ after decoding")
 		}
 		for _, l := range []Level{Root, Branches, Leaf} {
 			for i := range l.Width() {
@@ -41,17 +46,37 @@ func TestDecodedTreeIsEqual(t *testing.T) {
 func fullTree() *Tree {
 	t := new(Tree)
 	for i := range Leaves {
-		t.Change(i, Hash{}, HashOf([]byte{byte(i), byte(i >> 8)}))
+		t.Add(uint32(i)<<leafShift, HashOf([]byte{byte(i), byte(i >> 8)}))
 	}
 	return t
 }
 
 func TestEncodedSizes(t *testing.T) {
-	if n := len(fullTree().AppendBinary(nil)); n != MaxEncodedBytes {
-		t.Errorf("a full tree takes %d bytes, want %d", n, MaxEncodedBytes)
+	if n := len(fullTree().AppendLeaves(nil)); n != 16553 {
+		t.Errorf("a full tree takes %d bytes", n)
 	}
-	if n := len(new(Tree).AppendBinary(nil)); n != 1+checksumBytes {
+	if n := len(new(Tree).AppendLeaves(nil)); n != 1+checksumBytes {
 		t.Errorf("an empty tree takes %d bytes", n)
+	}
+}
+
+func TestKeysOfVersion1AreEstimated(t *testing.T) {
+	for _, keys := range []int64{0, 1, 100, 3000, 20_000} {
+		tree := New(2)
+		for i := range keys {
+			h := HashOf(fmt.Append(nil, i))
+			tree.Add(uint32(h[1]), h)
+		}
+		again, err := Decode(tree.AppendLeaves(nil))
+		if err != nil || again.Depth() != 0 || !again.Agrees(tree) {
+			t.Fatalf("%d keys: the leaves differ, or %v", keys, err)
+		}
+		if keys == 20_000 {
+			keys = manyKeys
+		}
+		if got := again.Keys(); got < keys*9/10 || got > keys*11/10 {
+			t.Errorf("%d keys are estimated, want %d", got, keys)
+		}
 	}
 }
 
@@ -71,7 +96,10 @@ func encodeBlock(index byte, used uint32, hashes ...Hash) []byte {
 func malformedTrees() map[string][]byte {
 	one := Hash{1, 2}
 	tree := func(blocks ...[]byte) []byte {
-		return withChecksum(append([]byte{formatVersion}, bytes.Join(blocks, nil)...)...)
+		return withChecksum(append([]byte{leavesVersion}, bytes.Join(blocks, nil)...)...)
+	}
+	withCells := func(depth byte, block []byte) []byte {
+		return withChecksum(append([]byte{cellsVersion, depth, 1, 0, 0, 0, 0, 0, 0, 0}, block...)...)
 	}
 	broken := tree(encodeBlock(1, 1, one))
 	broken[7]++
@@ -85,6 +113,10 @@ func malformedTrees() map[string][]byte {
 		"block 3 is empty":                tree(encodeBlock(3, 0)),
 		"it ends within block 3":          tree(encodeBlock(3, 3, one)),
 		"a leaf of block 3 is zero":       tree(encodeBlock(3, 3, one, Hash{})),
+		"it ends within its header":       withChecksum(cellsVersion, 1),
+		"depth 10":                        withCells(10, nil),
+		"it ends within block 4":          withCells(1, encodeBlock(4, 1, one, one)),
+		"do not add up":                   withCells(1, encodeBlock(4, 1, one, one, one)),
 	}
 }
 
@@ -105,12 +137,16 @@ func FuzzDecode(f *testing.F) {
 				t.Fatalf("%v, %v", tree, err)
 			}
 			// Fuzzing does not find checksums, so also try b with a correct one.
-			if tree, err = Decode(withChecksum(append([]byte{formatVersion}, b...)...)); err != nil {
+			b = withChecksum(append([]byte{leavesVersion + byte(len(b)%2)}, b...)...)
+			if tree, err = Decode(b); err != nil {
 				return
 			}
-			b = withChecksum(append([]byte{formatVersion}, b...)...)
 		}
-		if got := tree.AppendBinary(nil); !bytes.Equal(got, b) {
+		encode := tree.AppendBinary
+		if b[0] == leavesVersion {
+			encode = tree.AppendLeaves
+		}
+		if got := encode(nil); !bytes.Equal(got, b) {
 			t.Fatalf("%x\nis encoded again as\n%x", b, got)
 		}
 	})
@@ -126,7 +162,7 @@ func TestFuzzCorpusIsCommitted(t *testing.T) {
 
 func BenchmarkEncode(b *testing.B) {
 	t := fullTree()
-	buf := make([]byte, 0, MaxEncodedBytes)
+	buf := t.AppendBinary(nil)
 	b.ReportAllocs()
 	for b.Loop() {
 		buf = t.AppendBinary(buf[:0])

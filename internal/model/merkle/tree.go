@@ -1,15 +1,13 @@
 package merkle
 
-import "math/bits"
-
-// The shape of all trees. With 1,024 leaves, a partition of a thousand keys has about
-// one key in each leaf. A partition of a hundred thousand keys has about a hundred,
-// whose hashes still fit into a few KiB.
+// The shape of all trees above their cells. With 1,024 leaves, a partition of a thousand keys has about
+// one key in each leaf.
 const (
 	Fanout = 32
 	Leaves = Fanout * Fanout
 
-	leafBits = 10 // Leaves is 1<<leafBits
+	leafBits  = 10            // Leaves is 1<<leafBits
+	leafShift = 32 - leafBits // a leaf has 1<<leafShift offsets
 )
 
 // Level is a level of a tree.
@@ -35,48 +33,91 @@ func (l Level) Width() int {
 	return 0
 }
 
-// Tree is the hash tree of one partition. The zero Tree is empty.
+// Tree is the hash tree of one partition. The zero Tree is empty, and has no cells.
 type Tree struct {
 	root   Hash
+	keys   int64
+	depth  uint8          // each leaf has 1<<depth cells; 0: none
 	blocks [Fanout]*block // nil if no key was ever in the block
 }
 
-// block has the hash of a branch and those of its leaves.
+// block has the hash of a branch, and the hashes and cells of its leaves.
 type block struct {
 	sum    Hash
 	leaves [Fanout]Hash
+	cells  []Cell
 }
 
-// LeafAt returns the leaf of a ring position, if the ring has 1<<partitionBits
-// partitions.
+// New returns an empty tree with a depth of up to MaxDepth.
+func New(depth uint8) *Tree { return &Tree{depth: depth} }
+
+// Depth returns the depth of the tree. Each leaf has 1<<depth cells, but none at depth 0.
+func (t *Tree) Depth() uint8 { return t.depth }
+
+// Keys returns the number of keys. It is an estimate if the tree was once encoded by AppendLeaves.
+func (t *Tree) Keys() int64 { return t.keys }
+
+// Offset returns the first 32 bits of a ring position within its partition, if the ring has
+// 1<<partitionBits partitions.
+func Offset(position uint64, partitionBits uint8) uint32 {
+	return uint32(position << partitionBits >> 32)
+}
+
+// LeafAt returns the leaf of a ring position.
 func LeafAt(position uint64, partitionBits uint8) int {
-	return int(position << partitionBits >> (64 - leafBits))
+	return int(Offset(position, partitionBits) >> leafShift)
 }
 
-// LeafRange returns the first and the last position of a leaf. first and last are those
-// of the partition, which must have at least Leaves positions. This is so with up to
-// 1<<54 partitions.
-func LeafRange(first, last uint64, leaf int) (from, to uint64) {
-	shift := bits.Len64(last-first) - leafBits
-	from = first + uint64(leaf)<<shift
-	return from, from + (uint64(1)<<shift - 1)
+// Change is what a write of one key does to a tree.
+type Change struct {
+	Offset uint32
+	Keys   int8 // 1 if the key is added, -1 if it is removed
+	By     Hash // is added to the sums
 }
 
-// Change replaces the hash of a key in O(1). The zero Hash stands for a missing key.
-func (t *Tree) Change(leaf int, before, after Hash) {
-	if before == after {
+// ChangeOf returns the change that replaces the hash of a key. The zero Hash stands for a missing key.
+func ChangeOf(offset uint32, before, after Hash) Change {
+	c := Change{Offset: offset, By: after.Minus(before)}
+	if before.IsZero() {
+		c.Keys++
+	}
+	if after.IsZero() {
+		c.Keys--
+	}
+	return c
+}
+
+// Add adds a key that the tree does not have.
+func (t *Tree) Add(offset uint32, h Hash) { t.Apply(ChangeOf(offset, Hash{}, h)) }
+
+// Apply applies a change in O(1).
+func (t *Tree) Apply(c Change) {
+	if c.By.IsZero() {
 		return
 	}
+	t.keys += int64(c.Keys)
+	b := t.addToLeaf(int(c.Offset>>leafShift), c.By)
+	if t.depth > 0 {
+		cell := &b.cells[c.Offset>>(leafShift-t.depth)&(Fanout<<t.depth-1)]
+		*cell = cell.Plus(CellOf(c.Offset, c.By))
+	}
+}
+
+// addToLeaf adds a hash to a leaf and to the nodes above it, and returns its block.
+func (t *Tree) addToLeaf(leaf int, by Hash) *block {
 	b := t.blocks[leaf/Fanout]
 	if b == nil {
 		b = new(block)
+		if t.depth > 0 {
+			b.cells = make([]Cell, Fanout<<t.depth)
+		}
 		t.blocks[leaf/Fanout] = b
 	}
-	by := after.Minus(before)
 	l := &b.leaves[leaf%Fanout]
 	*l = l.Plus(by)
 	b.sum = b.sum.Plus(by)
 	t.root = t.root.Plus(by)
+	return b
 }
 
 // Root returns the hash of the root: the sum of all keys' hashes.

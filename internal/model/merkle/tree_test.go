@@ -35,6 +35,8 @@ func (m model) node(l Level, i int) (sum Hash) {
 
 func leafOf(key string) int { return LeafAt(xxhash.Sum64String(key), 0) }
 
+func offsetOf(key string) uint32 { return Offset(xxhash.Sum64String(key), 0) }
+
 // treeAndModel applies each change to a tree and to its model.
 type treeAndModel struct {
 	tree  Tree
@@ -42,7 +44,7 @@ type treeAndModel struct {
 }
 
 func (p *treeAndModel) set(key string, h Hash) {
-	p.tree.Change(leafOf(key), p.model[key], h)
+	p.tree.Apply(ChangeOf(offsetOf(key), p.model[key], h))
 	if h.IsZero() {
 		delete(p.model, key)
 	} else {
@@ -72,6 +74,9 @@ func TestTreeEqualsModel(t *testing.T) {
 					t.Fatalf("level %d, node %d: %x, want %x", l, i, got, want)
 				}
 			}
+		}
+		if p.tree.Keys() != int64(len(p.model)) {
+			t.Fatalf("the tree counts %d of %d keys", p.tree.Keys(), len(p.model))
 		}
 		if p.tree.Root() != p.tree.Node(Root, 0) {
 			t.Fatal("Root and Node return different roots")
@@ -143,9 +148,9 @@ func TestHashesCanBeAddedAndSubtracted(t *testing.T) {
 func TestKeyCountedTwiceIsVisible(t *testing.T) {
 	h := HashOf([]byte("key"))
 	var once, thrice Tree
-	once.Change(7, Hash{}, h)
+	once.Add(7, h)
 	for range 3 {
-		thrice.Change(7, Hash{}, h)
+		thrice.Add(7, h)
 	}
 	if once.Root() == thrice.Root() || h.Plus(h).IsZero() {
 		t.Error("a key that is counted three times has the same root as one that is counted once")
@@ -174,7 +179,7 @@ func TestLeafRanges(t *testing.T) {
 		size := ^uint64(0) >> partitionBits
 		first := position &^ size
 		leaf := LeafAt(position, partitionBits)
-		from, to := LeafRange(first, first+size, leaf)
+		from, to := LeafSpan(uint32(leaf)).Positions(first, first+size)
 		if position < from || position > to {
 			t.Fatalf("position %x belongs to leaf %d, whose range is %x to %x", position, leaf, from, to)
 		}
@@ -201,13 +206,14 @@ func TestLevels(t *testing.T) {
 }
 
 func BenchmarkChange(b *testing.B) {
-	var t Tree
-	h := HashOf([]byte("key"))
-	b.ReportAllocs()
-	leaf := 0
-	for b.Loop() {
-		t.Change(leaf, Hash{}, h)
-		leaf = (leaf + 37) % Leaves
+	for _, depth := range []uint8{0, 6, MaxDepth} {
+		b.Run(fmt.Sprintf("depth=%d", depth), func(b *testing.B) {
+			t, h := New(depth), HashOf([]byte("key"))
+			b.ReportAllocs()
+			for offset := uint32(0); b.Loop(); offset += 0x9e3779b1 {
+				t.Add(offset, h)
+			}
+		})
 	}
 }
 
@@ -231,7 +237,7 @@ func TestMemoryOfATree(t *testing.T) {
 		return
 	}
 	empty, leaves := reflect.TypeFor[Tree]().Size(), reflect.TypeFor[block]().Size()
-	if empty != 272 || empty+Fanout*leaves != 17168 {
+	if empty != 288 || empty+Fanout*leaves != 17952 {
 		t.Errorf("an empty tree takes %d bytes, a full one %d", empty, empty+Fanout*leaves)
 	}
 }

@@ -104,7 +104,7 @@ func (c *checker) compareTrees() {
 			continue
 		}
 		switch sum, intact := c.sumSlots(p, bits); {
-		case sum.sum == tree.Root():
+		case sum.sum == tree.Root() && (tree.Depth() == 0 || tree.Weighted() == c.weighted[1<<bits+p]):
 			c.report.Trees.Equal++
 		case !intact:
 			c.note("%s still includes lost keys; the node rebuilds it when it finds the damage", recordName(core.TreeKey(p)))

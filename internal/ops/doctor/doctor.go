@@ -58,13 +58,16 @@ type checker struct {
 	stored         stored.State
 	controlRecords map[string]bool // names of the control records that exist
 	slots          [slots]slot
-	lostSlots      map[uint16]bool           // slots with lost keys, whose saved trees cannot match
-	trees          map[ring.Partition][]byte // as they are saved
-	journals       replica.Journals
-	tallies        map[ring.Partition]savedTally
-	pending        map[string]*Pending
-	siblingCounts  [len(siblingSizes)]uint64
-	scratch        []byte
+	// weighted has merkle.Tree.Weighted of partition p at index 1<<bits + p, for each number of bits, because the layout may
+	// be read after the data.
+	weighted      [2 * slots]uint64
+	lostSlots     map[uint16]bool           // slots with lost keys, whose saved trees cannot match
+	trees         map[ring.Partition][]byte // as they are saved
+	journals      replica.Journals
+	tallies       map[ring.Partition]savedTally
+	pending       map[string]*Pending
+	siblingCounts [len(siblingSizes)]uint64
+	scratch       []byte
 }
 
 // slots is the number of the finest partitions that a layout can have.

@@ -102,14 +102,14 @@ func (s store) addDerived() {
 		case core.IsDataKey(key):
 			p := partitionOf(string(core.ClientKey(key)))
 			if trees[p] == nil {
-				trees[p] = new(merkle.Tree)
+				trees[p] = merkle.New(uint8(p % 3))
 			}
 			set, err := replica.StoredSet(s[k])
 			if err != nil {
 				panic(err)
 			}
 			h := merkle.HashOf(replica.HashInput(nil, core.ClientKey(key), set))
-			trees[p].Change(merkle.LeafAt(uint64(core.DataPosition(key)), partitionBits), merkle.Hash{}, h)
+			trees[p].Add(merkle.Offset(uint64(core.DataPosition(key)), partitionBits), h)
 		case core.IsHintKey(key):
 			p := partitionOf(string(core.ClientKey(key)))
 			t := tallies[p]

@@ -103,7 +103,11 @@ func (c *checker) checkData(key, value []byte) error {
 	s.keys++
 	if !set.IsEmpty() {
 		c.scratch = replica.HashInput(c.scratch[:0], core.ClientKey(key), set)
-		s.sum = s.sum.Plus(merkle.HashOf(c.scratch))
+		h, position := merkle.HashOf(c.scratch), uint64(core.DataPosition(key))
+		s.sum = s.sum.Plus(h)
+		for bits := range uint8(slotBits + 1) {
+			c.weighted[1<<bits+position>>(64-bits)] += merkle.CellOf(merkle.Offset(position, bits), h).Weighted
+		}
 	}
 	return nil
 }

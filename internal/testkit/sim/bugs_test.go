@@ -37,6 +37,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.TreeOutlivesWrite, 5, []string{"trees"}, nil},
 		{bug.JournalOverwritten, 5, []string{"trees"}, nil},
 		{bug.ReplayWholeLap, 5, []string{"trees"}, nil},
+		{bug.JournalOnlyLeaves, 5, []string{"trees"}, nil},
 		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{13}},
 		{bug.StaleHintAck, 20, []string{"hints"}, nil},
 		{bug.CountFallbackTwice, 40, []string{"durable"}, []uint64{5}},
@@ -73,7 +74,7 @@ func TestSeededBugs(t *testing.T) {
 	// Random runs seldom find these bugs. They have scenarios instead, which
 	// its safety rule names.
 	scenarios := []bug.Bug{
-		bug.EpochFromMerge, bug.PruneKeepsActor, bug.OverwriteOwnDot,
+		bug.EpochFromMerge, bug.PruneKeepsActor, bug.OverwriteOwnDot, bug.LocateUnchecked,
 		bug.PullFromOne, bug.IgnoreStamp, bug.RetireAtOnce, bug.SyncedByNumber,
 		bug.ReapWithoutOthers, bug.ReapWithoutSilent, // found only at seeds 122 and 153
 		bug.ReapVolatile, bug.SecondRoundAtOnce, bug.TokensOutliveChanges, bug.OldMessages,

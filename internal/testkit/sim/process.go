@@ -189,6 +189,9 @@ const recordCache, packedCache = 8 << 10, 2 << 10
 // journalBytes is so small that the journal of hash trees has many laps.
 const journalBytes = 256
 
+// smallTreeKeys is so small that hash trees get cells, and have different depths.
+const smallTreeKeys = 1
+
 func (w *world) options(p *process) node.Options {
 	rng := core.Stream(w.plan.Seed, "sim/start/"+strconv.Itoa(p.index)+"/"+strconv.Itoa(p.starts))
 	o := node.Options{
@@ -199,6 +202,7 @@ func (w *world) options(p *process) node.Options {
 		RecordCacheBytes: recordCache * w.plan.Shards,
 		PackedCacheBytes: packedCache * w.plan.Shards,
 		JournalBytes:     journalBytes,
+		SmallTreeKeys:    smallTreeKeys,
 		GossipInterval:   w.plan.Gossip,
 		LayoutDelay:      w.plan.LayoutDelay, LayoutAuto: true,
 		AntiEntropyInterval: w.plan.AntiEntropy,

@@ -54,16 +54,29 @@ func (w *world) saveTrees(p *process) {
 	}
 }
 
-// hashData returns the root hash of each partition, computed from the data on p's disk.
-func (w *world) hashData(p *process) map[ring.Partition]merkle.Hash {
-	sums := make(map[ring.Partition]merkle.Hash) // never iterated
+// treeSums has the sums over all keys of a partition.
+type treeSums struct {
+	root merkle.Hash
+	cell merkle.Cell
+	keys int64
+}
+
+// match reports whether a tree has these sums.
+func (s treeSums) match(t *merkle.Tree) bool {
+	return t.Root() == s.root && t.Keys() == s.keys && (t.Depth() == 0 || t.Weighted() == s.cell.Weighted)
+}
+
+// hashData returns the sums of each partition, computed from the data on p's disk.
+func (w *world) hashData(p *process) map[ring.Partition]treeSums {
+	sums := make(map[ring.Partition]treeSums) // never iterated
 	for _, row := range w.dataRows(p) {
 		set, err := replica.StoredSet(row.value)
 		if err != nil || set.IsEmpty() {
 			continue // other checks report invalid records
 		}
-		at := w.partitionOf(core.DataPosition(row.key))
-		sums[at] = sums[at].Plus(merkle.HashOf(replica.HashInput(nil, core.ClientKey(row.key), set)))
+		position, h := core.DataPosition(row.key), merkle.HashOf(replica.HashInput(nil, core.ClientKey(row.key), set))
+		at, offset := w.partitionOf(position), merkle.Offset(uint64(position), uint8(partitionBits(w.plan.Partitions)))
+		sums[at] = treeSums{sums[at].root.Plus(h), sums[at].cell.Plus(merkle.CellOf(offset, h)), sums[at].keys + 1}
 	}
 	return sums
 }
@@ -86,7 +99,7 @@ func (w *world) checkSaved(p *process) {
 	for _, row := range saved {
 		partition, _ := core.TreePartition(row.key)
 		tree, _, err := journals.Tree(partition, row.value)
-		if err != nil || tree.Root() != sums[partition] {
+		if err != nil || !sums[partition].match(tree) {
 			w.fail("trees", "%v starts with a saved hash tree of partition %d that does not match its data: %v", p.id, partition, err)
 		}
 	}
@@ -97,7 +110,7 @@ func (w *world) checkTrees(p *process) {
 	sums := w.hashData(p)
 	for partition := range ring.Partition(w.plan.Partitions) {
 		root, ok := p.shards[int(partition)%len(p.shards)].shard.Root(partition)
-		if ok && merkle.Hash(root) != sums[partition] {
+		if ok && merkle.Hash(root) != sums[partition].root {
 			w.fail("trees", "the hash tree of partition %d at %v does not match its data", partition, p.id)
 		}
 	}

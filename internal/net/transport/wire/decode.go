@@ -102,6 +102,10 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 		return asRequest(treeCompare(in.TreeCompare))
 	case *dynamov1.Envelope_TreeDiffer:
 		return asReply(treeDiffer(in.TreeDiffer))
+	case *dynamov1.Envelope_CellsAsk:
+		return asRequest(cellsAsk(in.CellsAsk))
+	case *dynamov1.Envelope_CellsReply:
+		return asReply(cellsReply(in.CellsReply))
 	case *dynamov1.Envelope_BucketAsk:
 		return asRequest(bucketAsk(in.BucketAsk))
 	case *dynamov1.Envelope_BucketReply:

@@ -146,6 +146,10 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		out.Message = encodeTreeCompare(m)
 	case *core.TreeDiffer:
 		out.Message = encodeTreeDiffer(m)
+	case *core.CellsAsk:
+		out.Message = encodeCellsAsk(m)
+	case *core.CellsReply:
+		out.Message = encodeCellsReply(m)
 	case *core.BucketAsk:
 		out.Message = encodeBucketAsk(m)
 	case *core.BucketReply:

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
@@ -319,6 +320,29 @@ func genExcept(t *rapid.T) (except []uint32) {
 	return except
 }
 
+// genSearch draws a message that searches the leaves of a hash tree.
+func genSearch(t *rapid.T) core.Message {
+	depth := rapid.Uint8Range(1, merkle.MaxDepth).Draw(t, "depth")
+	switch rapid.IntRange(0, 3).Draw(t, "search") {
+	case 0:
+		return &core.CellsAsk{Leaves: genNumbers(t, 1, 8), Depth: depth}
+	case 1:
+		m := &core.CellsReply{Depth: depth}
+		for range rapid.IntRange(0, 4).Draw(t, "cells") {
+			h := genHash(t)
+			m.Cells = append(m.Cells, core.TreeCell{Sum: h[0], Weighted: h[1]})
+		}
+		return m
+	case 2:
+		m := &core.BucketAsk{After: genAfter(t)}
+		for _, offset := range genNumbers(t, 1, core.MaxBucketLeaves) {
+			m.Spans = append(m.Spans, core.TreeSpan{First: offset, Last: offset})
+		}
+		return m
+	}
+	return &core.BucketAsk{Leaves: genNumbers(t, 1, core.MaxBucketLeaves), After: genAfter(t)}
+}
+
 func genMessage(t *rapid.T) core.Message {
 	switch rapid.IntRange(0, 24).Draw(t, "kind") {
 	case 0:
@@ -356,7 +380,7 @@ func genMessage(t *rapid.T) core.Message {
 	case 11:
 		return &core.TreeDiffer{Differ: genNumbers(t, 0, 10), Unknown: genNumbers(t, 0, 10), Elsewhere: genNumbers(t, 0, 10)}
 	case 12:
-		return &core.BucketAsk{Leaves: genNumbers(t, 1, core.MaxBucketLeaves), After: genAfter(t)}
+		return genSearch(t)
 	case 13:
 		m := &core.BucketReply{More: rapid.Bool().Draw(t, "more")}
 		for range rapid.IntRange(0, 3).Draw(t, "keys") {
@@ -451,10 +475,10 @@ func isReply(t rapid.TB, m core.Message) bool {
 	t.Helper()
 	switch m.(type) {
 	case *core.Apply, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
-		*core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan:
+		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan:
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
-		*core.TreeDiffer, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
+		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
 		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned:
 		return true
 	}
@@ -530,7 +554,9 @@ func samples(tb testing.TB) []core.Message {
 		}},
 		&core.TreeCompare{Level: 2, Nodes: []uint32{3, 1000}, Hashes: []core.TreeHash{{1, 2}, {3, 4}}},
 		&core.TreeDiffer{Differ: []uint32{1, 2}, Unknown: []uint32{3}, Elsewhere: []uint32{4, 5}},
-		&core.BucketAsk{Leaves: []uint32{1, 1023}, After: core.NewKey("key")},
+		&core.CellsAsk{Leaves: []uint32{1, 1023}, Depth: 9},
+		&core.CellsReply{Depth: 1, Cells: []core.TreeCell{{Sum: 1, Weighted: 2}, {Sum: 3, Weighted: 4}}},
+		&core.BucketAsk{Leaves: []uint32{1, 1023}, Spans: []core.TreeSpan{{First: 1, Last: 1}, {First: 4, Last: 7}}, After: core.NewKey("key")},
 		&core.BucketReply{Keys: []core.KeyHash{{Key: core.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true},
 		&core.Confirm{Round: 1, Again: true, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},
 		&core.Confirmed{Except: []uint32{4, 1023}},

@@ -26,6 +26,7 @@ const (
 	envelopeTreeDiffer  = 26
 	envelopeBucketAsk   = 27
 	envelopeBucketReply = 28
+	envelopeCellsAsk    = 57
 	bucketReplyKeys     = 1
 	confirmKeys         = 4
 	forgetKeys          = 3
@@ -61,7 +62,7 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 			return s.gossip(v)
 		case envelopeBucketReply:
 			return s.count(v, bucketReplyKeys, bucketReplyKeys)
-		case envelopeTreeCompare, envelopeTreeDiffer, envelopeBucketAsk:
+		case envelopeTreeCompare, envelopeTreeDiffer, envelopeCellsAsk, envelopeBucketAsk:
 			if len(v) > maxTreeMessage {
 				return fmt.Errorf("a hash tree has %d bytes; the limit is %d", len(v), maxTreeMessage)
 			}

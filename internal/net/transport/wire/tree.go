@@ -2,11 +2,14 @@ package wire
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"slices"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 )
 
 // treeFormat is the version of the structure and the hash functions of hash trees. A
@@ -18,7 +21,7 @@ const (
 	treeHashBytes = 16
 	nodeBytes     = 5 // a node number as a varint
 
-	// maxTreeMessage limits a TreeCompare, a TreeDiffer and a BucketAsk. Their numbers need
+	// maxTreeMessage limits a TreeCompare, a TreeDiffer, a CellsAsk and a BucketAsk. Their numbers need
 	// one byte each in a message and four in memory.
 	maxTreeMessage = 2*varintBytes + 3*fieldBytes + core.MaxTreeNodes*(nodeBytes+treeHashBytes) + id.MaxKeyBytes
 )
@@ -29,8 +32,12 @@ func treeSize(m core.Message) int {
 		return 2*varintBytes + 2*fieldBytes + len(m.Nodes)*nodeBytes + len(m.Hashes)*treeHashBytes
 	case *core.TreeDiffer:
 		return 3*fieldBytes + (len(m.Differ)+len(m.Unknown)+len(m.Elsewhere))*nodeBytes
+	case *core.CellsAsk:
+		return varintBytes + fieldBytes + len(m.Leaves)*nodeBytes
+	case *core.CellsReply:
+		return varintBytes + fieldBytes + len(m.Cells)*merkle.CellBytes
 	case *core.BucketAsk:
-		return 2*fieldBytes + len(m.Leaves)*nodeBytes + m.After.Len()
+		return 3*fieldBytes + (len(m.Leaves)+2*len(m.Spans))*nodeBytes + m.After.Len()
 	case *core.BucketReply:
 		size := varintBytes
 		for i := range m.Keys {
@@ -66,8 +73,24 @@ func encodeTreeDiffer(m *core.TreeDiffer) *dynamov1.Envelope_TreeDiffer {
 	}}
 }
 
+func encodeCellsAsk(m *core.CellsAsk) *dynamov1.Envelope_CellsAsk {
+	return &dynamov1.Envelope_CellsAsk{CellsAsk: &dynamov1.CellsAsk{Leaves: m.Leaves, Depth: uint32(m.Depth)}}
+}
+
+func encodeCellsReply(m *core.CellsReply) *dynamov1.Envelope_CellsReply {
+	cells := make([]byte, 0, len(m.Cells)*merkle.CellBytes)
+	for _, c := range m.Cells {
+		cells = appendHash(cells, core.TreeHash{c.Sum, c.Weighted})
+	}
+	return &dynamov1.Envelope_CellsReply{CellsReply: &dynamov1.CellsReply{Depth: uint32(m.Depth), Cells: cells}}
+}
+
 func encodeBucketAsk(m *core.BucketAsk) *dynamov1.Envelope_BucketAsk {
-	return &dynamov1.Envelope_BucketAsk{BucketAsk: &dynamov1.BucketAsk{Leaves: m.Leaves, After: m.After.Bytes()}}
+	out := &dynamov1.BucketAsk{Leaves: m.Leaves, After: m.After.Bytes()}
+	for _, s := range m.Spans {
+		out.Spans = append(out.Spans, s.First, s.Last)
+	}
+	return &dynamov1.Envelope_BucketAsk{BucketAsk: out}
 }
 
 func encodeBucketReply(m *core.BucketReply) *dynamov1.Envelope_BucketReply {
@@ -125,12 +148,53 @@ func treeDiffer(in *dynamov1.TreeDiffer) (core.Message, error) {
 	return &core.TreeDiffer{Differ: in.Differ, Unknown: in.Unknown, Elsewhere: in.Elsewhere}, nil
 }
 
+func cellsAsk(in *dynamov1.CellsAsk) (core.Message, error) {
+	if in.Depth == 0 || in.Depth > merkle.MaxDepth {
+		return nil, fmt.Errorf("the depth of a hash tree is %d; it must be between 1 and %d", in.Depth, merkle.MaxDepth)
+	}
+	return &core.CellsAsk{Leaves: in.Leaves, Depth: uint8(in.Depth)}, checkAscending("leaves", in.Leaves, core.MaxTreeCells>>in.Depth)
+}
+
+func cellsReply(in *dynamov1.CellsReply) (core.Message, error) {
+	if in.Depth > merkle.MaxDepth {
+		return nil, fmt.Errorf("the depth of cells is %d; the limit is %d", in.Depth, merkle.MaxDepth)
+	}
+	if n := len(in.Cells); n%merkle.CellBytes != 0 || n > core.MaxTreeCells*merkle.CellBytes {
+		return nil, fmt.Errorf("there are %d bytes of cells; up to %d cells of %d bytes are allowed", n, core.MaxTreeCells, merkle.CellBytes)
+	}
+	out := &core.CellsReply{Depth: uint8(in.Depth)}
+	out.Cells = slices.Grow(out.Cells, len(in.Cells)/merkle.CellBytes)
+	for b := range slices.Chunk(in.Cells, merkle.CellBytes) {
+		h := hashOf(b)
+		out.Cells = append(out.Cells, core.TreeCell{Sum: h[0], Weighted: h[1]})
+	}
+	return out, nil
+}
+
+// treeSpans decodes the first and last offsets of spans.
+func treeSpans(in []uint32) (spans []core.TreeSpan, err error) {
+	if len(in)%2 != 0 || len(in) > 2*core.MaxBucketLeaves {
+		return nil, fmt.Errorf("there are %d offsets; up to %d pairs are allowed", len(in), core.MaxBucketLeaves)
+	}
+	for pair := range slices.Chunk(in, 2) {
+		spans = append(spans, core.TreeSpan{First: pair[0], Last: pair[1]})
+	}
+	if !core.SpansAscend(spans) {
+		return nil, errors.New("the spans do not ascend")
+	}
+	return spans, nil
+}
+
 func bucketAsk(in *dynamov1.BucketAsk) (core.Message, error) {
 	if err := checkAscending("leaves", in.Leaves, core.MaxBucketLeaves); err != nil {
 		return nil, err
 	}
+	spans, err := treeSpans(in.Spans)
+	if err != nil {
+		return nil, err
+	}
 	key, err := after(in.After)
-	return &core.BucketAsk{Leaves: in.Leaves, After: key}, err
+	return &core.BucketAsk{Leaves: in.Leaves, Spans: spans, After: key}, err
 }
 
 func bucketReply(in *dynamov1.BucketReply) (core.Message, error) {

@@ -12,6 +12,8 @@ import (
 type (
 	treeCompareOf = *dynamov1.Envelope_TreeCompare
 	treeDifferOf  = *dynamov1.Envelope_TreeDiffer
+	cellsAskOf    = *dynamov1.Envelope_CellsAsk
+	cellsReplyOf  = *dynamov1.Envelope_CellsReply
 	bucketAskOf   = *dynamov1.Envelope_BucketAsk
 	bucketReplyOf = *dynamov1.Envelope_BucketReply
 )
@@ -43,6 +45,38 @@ func breakTrees() map[string]breaks {
 		"nodes 2 and 1 do not ascend": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[treeDifferOf](t, b)
 			m.TreeDiffer.Unknown = []uint32{2, 1}
+		},
+		"the depth of a hash tree is 256": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[cellsAskOf](t, b)
+			m.CellsAsk.Depth = 256
+		},
+		"9 leaves; the limit is 8": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[cellsAskOf](t, b)
+			m.CellsAsk.Leaves = make([]uint32, 9)
+		},
+		"the depth of cells is 10": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[cellsReplyOf](t, b)
+			m.CellsReply.Depth = 10
+		},
+		"31 bytes of cells": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[cellsReplyOf](t, b)
+			m.CellsReply.Cells = m.CellsReply.Cells[1:]
+		},
+		"65552 bytes of cells": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[cellsReplyOf](t, b)
+			m.CellsReply.Cells = make([]byte, 16*(core.MaxTreeCells+1))
+		},
+		"3 offsets": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[bucketAskOf](t, b)
+			m.BucketAsk.Spans = m.BucketAsk.Spans[1:]
+		},
+		"258 offsets": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[bucketAskOf](t, b)
+			m.BucketAsk.Spans = make([]uint32, 2*(core.MaxBucketLeaves+1))
+		},
+		"the spans do not ascend": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[bucketAskOf](t, b)
+			m.BucketAsk.Spans[2] = 1
 		},
 		"129 leaves": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[bucketAskOf](t, b)
@@ -85,6 +119,7 @@ func TestTreeMessagesAreBoundedBeforeTheyAreDecoded(t *testing.T) {
 	for name, m := range map[string]*dynamov1.Envelope{
 		"compare": {Message: &dynamov1.Envelope_TreeCompare{TreeCompare: &dynamov1.TreeCompare{Hashes: make([]byte, maxTreeMessage)}}},
 		"differ":  {Message: &dynamov1.Envelope_TreeDiffer{TreeDiffer: &dynamov1.TreeDiffer{Differ: make([]uint32, maxTreeMessage)}}},
+		"cells":   {Message: &dynamov1.Envelope_CellsAsk{CellsAsk: &dynamov1.CellsAsk{Leaves: make([]uint32, maxTreeMessage)}}},
 		"ask":     {Message: &dynamov1.Envelope_BucketAsk{BucketAsk: &dynamov1.BucketAsk{Leaves: make([]uint32, maxTreeMessage)}}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -120,8 +155,10 @@ func TestTheLargestTreeMessagesPass(t *testing.T) {
 	ask := &core.BucketAsk{After: core.NewKey(longKey()[1:])}
 	for i := range uint32(core.MaxBucketLeaves) {
 		ask.Leaves = append(ask.Leaves, i)
+		ask.Spans = append(ask.Spans, core.TreeSpan{First: 1<<31 + i, Last: 1<<31 + i})
 	}
-	for _, m := range []core.Message{compare, differ, ask, reply} {
+	cells := &core.CellsReply{Depth: 1, Cells: make([]core.TreeCell, core.MaxTreeCells)}
+	for _, m := range []core.Message{compare, differ, &core.CellsAsk{Leaves: compare.Nodes, Depth: 1}, cells, ask, reply} {
 		e := sampleEnvelope(t, m)
 		got, _, err := decode(0, encode(0, e))
 		if err != nil || len(got) != 1 {

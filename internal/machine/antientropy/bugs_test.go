@@ -1,0 +1,17 @@
+//go:build simbugs
+
+package antientropy
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+)
+
+func TestCellsNeedTheirCheck(t *testing.T) {
+	t.Cleanup(func() { bug.Set(bug.None) })
+	bug.Set(bug.LocateUnchecked)
+	if repairsCrowdedCells(t) {
+		t.Error("all keys were repaired in spite of the bug")
+	}
+}
