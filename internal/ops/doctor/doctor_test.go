@@ -272,6 +272,14 @@ func TestDamage(t *testing.T) {
 		{"a missing tally", func(s store) { delete(s, string(core.HintTallyKey(partitionOf("kept")))) }, "the tally of hints", "it counts 0 hints", doctor.CostStore},
 		{"a missing key", func(s store) { delete(s, key0) }, fmt.Sprintf("the hash tree of partition %d", partitionOf("key 0")), "does not match the data", doctor.CostRecord},
 		{"a changed key", func(s store) { s[key0] = record(newSiblings("a", "b")) }, fmt.Sprintf("the hash tree of partition %d", partitionOf("key 0")), "does not match the data", doctor.CostRecord},
+		{"a wrong cell", func(s store) {
+			tree, _ := merkle.Decode(s[string(core.TreeKey(1))][2:])
+			for leaf := range uint32(merkle.Leaves) {
+				tree.Apply(merkle.ChangeOf(merkle.LeafSpan(leaf).First, merkle.Hash{}, merkle.Hash{1}))
+				tree.Apply(merkle.ChangeOf(merkle.LeafSpan(leaf).Last, merkle.Hash{1}, merkle.Hash{}))
+			}
+			s[string(core.TreeKey(1))] = tree.AppendBinary([]byte{1, partitionBits})
+		}, "the hash tree of partition 1", "does not match the data", doctor.CostRecord},
 		{"a broken tree", func(s store) { s[string(core.TreeKey(3))][9] ^= 1 }, "the hash tree of partition 3", "checksum", doctor.CostNothing},
 		{"a tree of no partition", func(s store) { s[string(core.TreeKey(9))] = s[string(core.TreeKey(3))] }, "the hash tree of partition 9", "bits", doctor.CostRecord},
 		{"no layouts", func(s store) { delete(s, string(core.ControlKey("layouts"))) }, `the control record "layouts"`, "missing", doctor.CostStore},
