@@ -305,6 +305,11 @@ func (m *moves) restore() error {
 
 // repair measures how much the nodes read to repair a few keys of the third one.
 func (m *moves) repair() error {
+	for _, n := range m.cluster { // a tree that grows reads its partition, and may be too slow for settle to notice
+		if err := m.await(n, "has built its trees", func(s *nodestatus.Status) bool { return s.AntiEntropy.TreesBuilding == 0 }); err != nil {
+			return err
+		}
+	}
 	keys := max(m.keys/keysPerDifference, 1)
 	if err := m.loseWrites(keys); err != nil {
 		return err
