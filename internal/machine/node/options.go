@@ -38,6 +38,7 @@ type Options struct {
 	JournalBytes     int    // see replica.Config
 	SliceBytes       int    // see handoff.Config; 0 unless the engine has core.Bulk
 	ChunkKeys        int    // see handoff.Config
+	SmallTreeKeys    int    // see replica.Config
 
 	GossipInterval time.Duration
 	SuspectPhi     float64       // 0: the default

@@ -29,7 +29,7 @@ func (*Replica) Prepare(item core.Item) core.Copy {
 // If the records of these keys have ingestBytes or more, they go to out.Ingest. The step must then be the last one of its
 // batch, and they are durable when Ingested is called. So an ingest only adds keys, and hides no write.
 func (r *Replica) StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out) (stored int, batch uint64, refused bool) {
-	r.buildBefore(copies[0].Key, out)
+	r.buildBefore(copies, out)
 	end := append(slices.Clip(copies[len(copies)-1].Key.Data()), 0)
 	own, next, _, ok := r.scan(copies[0].Key.Data(), end, core.Limit{Keys: maxOwnKeys, Bytes: maxOwnBytes}, out)
 	if !ok {

@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// Config configures a Replica. CacheBytes, PackedBytes, JournalBytes and Watch are optional.
+// Config configures a Replica. CacheBytes, PackedBytes, JournalBytes, SmallTreeKeys and Watch are optional.
 type Config struct {
 	Self  id.Node
 	Start uint64 // the random number of this start of the process
@@ -32,6 +32,8 @@ type Config struct {
 	// JournalBytes is the smallest size of a lap in the journal of hash trees. With 0 there is none, and a crash loses the
 	// trees that have changed.
 	JournalBytes int
+	// SmallTreeKeys is the most keys in a hash tree without cells. 0 means the default; tests set it lower.
+	SmallTreeKeys int
 	// Watch is notified of each change. It may be nil.
 	Watch Watcher
 }

@@ -102,14 +102,14 @@ func (s store) addDerived() {
 		case core.IsDataKey(key):
 			p := partitionOf(string(core.ClientKey(key)))
 			if trees[p] == nil {
-				trees[p] = new(merkle.Tree)
+				trees[p] = merkle.New(uint8(p % 3))
 			}
 			set, err := replica.StoredSet(s[k])
 			if err != nil {
 				panic(err)
 			}
 			h := merkle.HashOf(replica.HashInput(nil, core.ClientKey(key), set))
-			trees[p].Change(merkle.LeafAt(uint64(core.DataPosition(key)), partitionBits), merkle.Hash{}, h)
+			trees[p].Add(merkle.Offset(uint64(core.DataPosition(key)), partitionBits), h)
 		case core.IsHintKey(key):
 			p := partitionOf(string(core.ClientKey(key)))
 			t := tallies[p]
@@ -272,6 +272,14 @@ func TestDamage(t *testing.T) {
 		{"a missing tally", func(s store) { delete(s, string(core.HintTallyKey(partitionOf("kept")))) }, "the tally of hints", "it counts 0 hints", doctor.CostStore},
 		{"a missing key", func(s store) { delete(s, key0) }, fmt.Sprintf("the hash tree of partition %d", partitionOf("key 0")), "does not match the data", doctor.CostRecord},
 		{"a changed key", func(s store) { s[key0] = record(newSiblings("a", "b")) }, fmt.Sprintf("the hash tree of partition %d", partitionOf("key 0")), "does not match the data", doctor.CostRecord},
+		{"a wrong cell", func(s store) {
+			tree, _ := merkle.Decode(s[string(core.TreeKey(1))][2:])
+			for leaf := range uint32(merkle.Leaves) {
+				tree.Apply(merkle.ChangeOf(merkle.LeafSpan(leaf).First, merkle.Hash{}, merkle.Hash{1}))
+				tree.Apply(merkle.ChangeOf(merkle.LeafSpan(leaf).Last, merkle.Hash{1}, merkle.Hash{}))
+			}
+			s[string(core.TreeKey(1))] = tree.AppendBinary([]byte{1, partitionBits})
+		}, "the hash tree of partition 1", "does not match the data", doctor.CostRecord},
 		{"a broken tree", func(s store) { s[string(core.TreeKey(3))][9] ^= 1 }, "the hash tree of partition 3", "checksum", doctor.CostNothing},
 		{"a tree of no partition", func(s store) { s[string(core.TreeKey(9))] = s[string(core.TreeKey(3))] }, "the hash tree of partition 9", "bits", doctor.CostRecord},
 		{"no layouts", func(s store) { delete(s, string(core.ControlKey("layouts"))) }, `the control record "layouts"`, "missing", doctor.CostStore},
