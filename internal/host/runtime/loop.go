@@ -276,6 +276,9 @@ func (l *loop) step(now core.Now, out *core.Out) (n inputs) {
 func (l *loop) carryOut(out *core.Out) error {
 	n := l.machine.EndBatch()
 	if out.Failed != nil {
+		for _, r := range slices.Concat(out.Replies, out.RepliesHeld) { // the machine has forgotten them, so end must answer
+			l.held = append(l.held, heldEffect{batch: l.committed + 1, reply: r})
+		}
 		return out.Failed
 	}
 	if len(out.Writes) > 0 {
