@@ -43,6 +43,13 @@ func CheckProgress(value []byte) error {
 	return err
 }
 
+func (p progress) encode() []byte {
+	p.Format = progressFormat
+	value, err := json.Marshal(p)
+	invariant.Require(err == nil, "the progress of a partition can be encoded")
+	return value
+}
+
 func decodeProgress(value []byte) (p progress, err error) {
 	if err := json.Unmarshal(value, &p); err != nil {
 		return progress{}, fmt.Errorf("the progress of a partition cannot be read: %w", err)
@@ -114,13 +121,11 @@ func (h *Handoff) saveFilled(p *pull, out *core.Out) {
 }
 
 func (h *Handoff) saveProgress(p *pull, stored progress, out *core.Out) {
-	stored.Format, stored.Cluster, stored.From, stored.Gain = progressFormat, h.view.Cluster, p.from.Name(), p.gain
-	value, err := json.Marshal(stored)
-	invariant.Require(err == nil, "the progress of a partition can be encoded")
+	stored.Cluster, stored.From, stored.Gain = h.view.Cluster, p.from.Name(), p.gain
 	h.progress[p.partition] = stored
 	// While the cluster can go back to an older release, only a disk that needs the record gets it.
 	if h.view.Joined || h.view.Agreed >= core.FormatFill {
-		out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p.partition), Value: value})
+		out.Writes = append(out.Writes, core.Write{Key: core.PullKey(p.partition), Value: stored.encode()})
 	}
 }
 

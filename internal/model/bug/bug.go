@@ -236,6 +236,10 @@ const (
 	TrimVolatile Bug = "trim-volatile"
 	// JoinFilled: a disk that joins a cluster counts as filled.
 	JoinFilled Bug = "join-filled"
+	// DiscardFilled: a partition stays filled although the node has discarded damaged records of it.
+	DiscardFilled Bug = "discard-filled"
+	// DiscardKeepsVote: a disk keeps its vote although the node has discarded damaged records of guarded keys.
+	DiscardKeepsVote Bug = "discard-keeps-vote"
 	// CountUnfilled: the answer of an owner that is not filled counts for a read like any other.
 	CountUnfilled Bug = "count-unfilled"
 	// CompareUnfilled: an overwrite is complete when owners that are not filled have answered.

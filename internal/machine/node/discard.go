@@ -1,0 +1,109 @@
+package node
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/handoff"
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/stored"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// The reasons why PlanDiscard refuses. The node then keeps all its records.
+var (
+	ErrControlLost = errors.New("the damage is among the node's records of its cluster; replace its disk")
+	ErrOnlyCopy    = errors.New("no other node has a copy, and discarding would also remove intact keys beside the damage; restore a backup")
+)
+
+// Discard says how a node that does not run gives up the damaged ranges of its store. Writes must be durable before any key of
+// Lost is removed. After a crash in between, both steps can be planned and done again.
+type Discard struct {
+	Writes []core.Write // one batch
+	Lost   core.Lost    // the damaged ranges, and what is useless without them
+
+	Data, Hints []ring.Partition // the partitions that lose such records, sorted
+	Vote        bool             // the disk loses its vote on guarded keys, until it has copied them again
+}
+
+// PlanDiscard decides what follows from the loss of some keys of a store. It reads only control records, and only if none
+// of them is lost. name is a random number that is not 0.
+func PlanDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (Discard, error) {
+	if lost.Overlaps(core.AllControl()) {
+		return Discard{}, ErrControlLost
+	}
+	s, err := stored.Load(withoutScans{store})
+	if err != nil {
+		return Discard{}, err
+	}
+	l := s.Layouts.Reading()
+	if l == nil {
+		return Discard{}, ErrOnlyCopy
+	}
+	d := Discard{Lost: lost, Vote: s.Guard.Guard != nil && lost.Overlaps(core.AllGuarded())}
+	if lost.Overlaps(core.AllJournals()) { // the rest would be a journal with a gap
+		d.Lost = lost.With(core.AllJournals())
+	}
+	for p := range ring.Partition(l.Partitions()) {
+		d.planPartition(l, p)
+	}
+	if l.OwnerCount() == 1 && (len(d.Data) > 0 || len(d.Hints) > 0 || d.Vote) {
+		return Discard{}, ErrOnlyCopy
+	}
+	return d, d.planControl(store, s, self, name)
+}
+
+// planPartition notes what a partition loses, and removes what was derived from that. A node builds these records again if
+// they are missing.
+func (d *Discard) planPartition(l *ring.Layout, p ring.Partition) {
+	remove := func(key []byte) { d.Writes = append(d.Writes, core.Write{Key: key, Delete: true}) }
+	data := d.Lost.Overlaps(core.DataRange(l.Range(p)))
+	if data {
+		d.Data = append(d.Data, p)
+	}
+	if data || d.Lost.Overlaps(core.AllJournals()) {
+		remove(core.TreeKey(p))
+	}
+	if d.Lost.Overlaps(core.HintRange(l.Range(p))) {
+		d.Hints = append(d.Hints, p)
+		remove(core.HintTallyKey(p))
+	}
+	if mark := core.DueKey(p, core.DueMark, 0, nil); d.Lost.Overlaps(mark, core.DueKey(p+1, core.DueMark, 0, nil)) {
+		remove(mark)
+	}
+}
+
+// planControl adds the writes that make the node get its data and its vote back.
+func (d *Discard) planControl(store core.Store, s *stored.State, self id.Node, name uint64) (err error) {
+	var out core.Out
+	fill := s.Fill
+	if len(d.Data) > 0 && !bug.On(bug.DiscardFilled) {
+		disk := handoff.Disk{Store: store, Self: self, Cluster: s.Cluster, Layouts: s.Layouts, Joined: fill.Joined}
+		if out.Writes, err = disk.Unfill(d.Data); err != nil {
+			return err
+		}
+		fill.Joined = true
+		fill.Filling = fill.Filling || slices.ContainsFunc(d.Data, func(p ring.Partition) bool { return s.Layouts.Reading().Owns(self, p) })
+	}
+	if len(d.Hints) > 0 { // other owners may lack what the lost markers stood for
+		fill.Compared = 0
+	}
+	if fill != s.Fill {
+		stored.Write(&out, stored.FillRecord, stored.EncodeFill(fill))
+	}
+	if d.Vote && !bug.On(bug.DiscardKeepsVote) {
+		stored.WriteGuard(&out, stored.Guard{Guard: s.Guard.Guard, Renewed: name})
+	}
+	d.Writes = append(d.Writes, out.Writes...)
+	return nil
+}
+
+// withoutScans is a store whose scans find nothing, so that they cannot meet the damage.
+type withoutScans struct{ core.Store }
+
+// Scan implements core.Store.
+func (withoutScans) Scan(_, _ []byte, _ core.Limit, _ func(key, value []byte) bool) (next []byte, err error) {
+	return nil, nil
+}

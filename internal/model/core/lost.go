@@ -1,0 +1,49 @@
+package core
+
+import (
+	"bytes"
+	"slices"
+)
+
+// Lost has the store keys that a damaged disk has lost, as sorted ranges with gaps between them.
+type Lost []LostRange
+
+// LostRange has the store keys from From up to, but not including, To. The bounds need not be valid keys.
+type LostRange struct{ From, To []byte }
+
+// With returns l with a further range, which may be empty.
+func (l Lost) With(from, to []byte) Lost {
+	if bytes.Compare(from, to) >= 0 {
+		return l
+	}
+	first, end := 0, 0 // the ranges that touch the new one
+	for _, r := range l {
+		if bytes.Compare(r.To, from) < 0 {
+			first++
+		}
+		if bytes.Compare(r.From, to) <= 0 {
+			end++
+		}
+	}
+	if first < end && bytes.Compare(l[first].From, from) < 0 {
+		from = l[first].From
+	}
+	if first < end && bytes.Compare(l[end-1].To, to) > 0 {
+		to = l[end-1].To
+	}
+	return slices.Replace(slices.Clone(l), first, end, LostRange{from, to})
+}
+
+// Overlaps reports whether a key of [from, to) is lost.
+func (l Lost) Overlaps(from, to []byte) bool {
+	return slices.ContainsFunc(l, func(r LostRange) bool { return bytes.Compare(r.From, to) < 0 && bytes.Compare(from, r.To) < 0 })
+}
+
+// Has reports whether a key is lost.
+func (l Lost) Has(key []byte) bool { return l.Overlaps(key, append(slices.Clip(key), 0)) }
+
+// AllControl returns the range [from, to) of all records of Control.
+func AllControl() (from, to []byte) { return []byte{prefixControl}, []byte{prefixControl + 1} }
+
+// AllGuarded returns the range [from, to) of the records of guarded keys and of their partitions.
+func AllGuarded() (from, to []byte) { return []byte{prefixTenure}, []byte{prefixGuarded + 1} }
