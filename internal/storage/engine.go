@@ -16,6 +16,9 @@ var (
 	// found data that it cannot read. The node stops. The next start recovers
 	// everything that was durable.
 	ErrFailed = errors.New("storage engine has failed")
+	// ErrReopen comes with ErrFailed if the engine has found damage that the next Open can
+	// discard; see Options.Discard.
+	ErrReopen = errors.New("a part of the store cannot be read")
 	// ErrFull is passed to the done function of a batch that needs more memory than the
 	// engine may use. The batch is not applied, and the engine continues to work.
 	ErrFull = errors.New("storage engine is full")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/storage/keyfile"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -54,6 +55,11 @@ type Options struct {
 	// engine held. It must not block and must not use the engine. Only lss calls it;
 	// other engines fail when they find damage.
 	OnDamage func(key []byte)
+	// Discard, if not nil, lets pebble give up damaged ranges of keys. Open calls it with
+	// an engine that still has them, and it must not read them. It makes the consequences
+	// durable, and returns the ranges to remove, which include the damaged ones. After a
+	// crash it is called again. If it returns an error, the engine opens with the damage.
+	Discard func(e Engine, damaged core.Lost) (core.Lost, error)
 	// ScrubInterval is the time in which the engine reads and verifies all its sealed
 	// data once. 0 turns this off. Only lss and pebble do it; other engines verify data
 	// when they read it.

@@ -54,7 +54,7 @@ func damageFamilies(r *Reading) []family {
 		counter("storage_damaged_records_total", r.Storage.Damaged, "Damaged records that the engine lss has found since it was opened. The other owners replace them."),
 		counter("storage_scrubbed_bytes_total", r.Storage.Scrub.Bytes, "Bytes that scrubbing has checked (engines pebble and lss, --scrub-interval)."),
 		counter("storage_scrub_passes_total", r.Storage.Scrub.Passes, "Times that scrubbing has read the whole store."),
-		counter("storage_scrub_damage_total", r.Storage.Scrub.Found, "Damaged places that scrubbing has found. Lost records also count in dynamo_storage_damaged_records_total."),
+		counter("storage_scrub_damage_total", r.Storage.Scrub.Found, "Damaged places that scrubbing or a start of pebble has found. Lost records also count in dynamo_storage_damaged_records_total."),
 		gauge("storage_scrub_progress_ratio", r.Storage.Scrub.Done, "Progress of the current scrub, 0 to 1."),
 	}
 }

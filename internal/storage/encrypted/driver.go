@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -53,6 +54,11 @@ func open(plain storage.Driver, dir string, create bool, o storage.Options, l li
 			if key, err := e.keys.open(stored); err == nil { // otherwise a scan finds it, and the node stops
 				report(key)
 			}
+		}
+	}
+	if discard := o.Discard; discard != nil { // the bounds are stored keys, whose headers are plain
+		o.Discard = func(base storage.Engine, damaged core.Lost) (core.Lost, error) {
+			return discard(&Engine{ciphers: e.ciphers, base: base}, damaged)
 		}
 	}
 	if e.base, err = plain.Open(o.FS.PathJoin(dir, plain.Name), create, o); err != nil {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/record"
-	"github.com/cockroachdb/pebble/v2/sstable"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -22,6 +22,9 @@ import (
 // checkCacheBytes is the block cache of a check. A check reads each block once, so a
 // larger one would not help.
 const checkCacheBytes = 8 << 20
+
+// progressSteps is about how often a check reports its progress while it reads the pairs.
+const progressSteps = 500
 
 // Check verifies a store that is not open: the checksums of all blocks, the manifest,
 // the logs and all pairs. It changes nothing. It has the log data in memory that is in
@@ -40,13 +43,15 @@ func Check(dir string, o storage.CheckOptions, x storage.Examiner) error {
 	}
 	library := c.pebbleOptions()
 	defer library.Cache.Unref()
-	c.checkTables(names)
 	if err := c.checkLogs(names); err != nil {
 		return fmt.Errorf("pebble: %w", err)
 	}
 	db, err := pebble.Open(dir, library)
 	if err == nil {
+		c.checkTables(names, usedKeys(db))
 		err = errors.Join(c.reportPairs(db), db.Close())
+	} else {
+		c.checkTables(names, nil)
 	}
 	if err = diskError(c.disk, err); err != nil {
 		x.Fault(storage.Fault{File: ".", Offset: -1, What: "cannot read the whole store: " + err.Error(), Cost: storage.CostStore})
@@ -87,41 +92,28 @@ func (c *checker) files() ([]string, error) {
 	return names, nil
 }
 
-// checkTables verifies all blocks of all tables.
-func (c *checker) checkTables(names []string) {
-	readers := readerOptions()
+// checkTables verifies the blocks that the store uses, and all blocks of the tables that it does not list.
+func (c *checker) checkTables(names []string, used map[string]core.Lost) {
 	for _, name := range names {
-		if !strings.HasSuffix(name, ".sst") {
+		if !strings.HasSuffix(name, tableSuffix) {
 			continue
+		}
+		keys := used[name]
+		if keys == nil {
+			keys = allKeys()
 		}
 		f, err := c.fs.Open(c.fs.PathJoin(c.dir, name))
 		if err == nil {
-			err = verifyTable(context.Background(), f, readers)
+			_, err = verifyTable(context.Background(), f, keys)
 		}
 		if err != nil {
 			c.x.Fault(storage.Fault{File: name, Offset: -1, What: err.Error(), Cost: storage.CostStore})
 		}
 		if info, err := c.fs.Stat(c.fs.PathJoin(c.dir, name)); err == nil {
-			c.done += info.Size()
+			c.done += info.Size() / 2 // reportPairs reads it again
 			c.x.Progress(c.done, c.total)
 		}
 	}
-}
-
-// readerOptions returns the options for reading a table without a cache.
-func readerOptions() sstable.ReaderOptions { return pebble.DefaultOptions().MakeReaderOptions() }
-
-// verifyTable verifies all blocks of a table, and closes it.
-func verifyTable(ctx context.Context, f vfs.File, o sstable.ReaderOptions) error {
-	readable, err := sstable.NewSimpleReadable(f)
-	if err != nil {
-		return errors.Join(err, f.Close())
-	}
-	r, err := sstable.NewReader(ctx, readable, o)
-	if err != nil {
-		return errors.Join(err, readable.Close())
-	}
-	return errors.Join(r.ValidateBlockChecksums(), r.Close())
 }
 
 // checkLogs verifies the records of the logs and manifests.
@@ -216,12 +208,18 @@ func (c *checker) reportPairs(db *pebble.DB) error {
 	if err != nil {
 		return err
 	}
+	unreported := int64(0)
 	for ok := iter.First(); ok; ok = iter.Next() {
 		value, err := iter.ValueAndErr()
 		if err != nil {
 			return errors.Join(err, iter.Close())
 		}
 		c.x.Pair(iter.Key(), value)
+		if unreported += int64(len(iter.Key()) + len(value)); unreported > c.total/progressSteps {
+			read, _ := db.EstimateDiskUsage([]byte{}, iter.Key()) // the iterator meets the same errors
+			c.x.Progress(min(c.total, c.done+int64(read/2)), c.total)
+			unreported = 0
+		}
 	}
 	if err := iter.Close(); err != nil {
 		return err

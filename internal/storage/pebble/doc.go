@@ -22,7 +22,15 @@
 //
 // Everything else that pebble reports as fatal or as a background error, such as damage
 // that a compaction finds, stops the engine in the same way.
-// Scrubbing (scrub.go) only reports the damage that it finds.
+//
+// # Damaged tables
+//
+// If a read, a compaction or scrubbing cannot read a table, the engine writes a note and fails
+// with storage.ErrReopen. The next Open verifies the table, lets Options.Discard store the
+// consequences, and excises the keys of each damaged block and its two neighbours from all
+// levels. If the index, a filter or the footer is damaged, it excises all keys of the table.
+// The file stays until compactions have rewritten its other parts, so scrubbing and Check
+// read only the blocks that are in use.
 //
 // # Decisions
 //

@@ -33,6 +33,9 @@ var _ storage.Engine = (*Engine)(nil)
 // Open opens the engine in its folder.
 func Open(o Options) (*Engine, error) {
 	o.Options = o.WithDefaults()
+	if err := o.discardDamage(); err != nil {
+		return nil, err
+	}
 	disk := vfs.NewFailStop(o.FS, o.ReportFailure, o.Buckets...)
 	// Both calls of open share one cache. Pebble also reserves the memory of memtables in it.
 	cache := pebble.NewCache(o.CacheBytes)
@@ -49,7 +52,7 @@ func Open(o Options) (*Engine, error) {
 	e := &Engine{db: db, disk: disk, stalls: stalls}
 	e.completer = newCompleter(e.failed)
 	e.reclaimer = newReclaimer(db, o.Background, cmp.Or(o.MinGarbage, minGarbage), reclaims)
-	e.scrubber = newScrubber(db, o)
+	e.scrubber = newScrubber(db, disk, o)
 	stopWork := e.startWork()
 	e.close = sync.OnceValue(func() error { return e.shutDown(stopWork) })
 	return e, nil

@@ -81,6 +81,8 @@ type Options struct {
 	MemTableBytes uint64
 	// Compression is for benchmarks. nil means the default.
 	Compression *sstable.CompressionProfile
+
+	damage damageState
 }
 
 // Driver describes this engine for storage.Open.
@@ -124,7 +126,6 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 			BackgroundError: func(err error) { disk.Fail(err) },
 			WriteStallBegin: stalls.begin,
 			WriteStallEnd:   stalls.end,
-			DataCorruption:  func(i pebble.DataCorruptionInfo) { disk.Fail(fmt.Errorf("%s: %w", i.Path, i.Details)) },
 		},
 	}
 	for i := range p.Levels {
@@ -136,6 +137,7 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 		}
 	}
 	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy
+	o.watchTables(p, disk)
 	return p
 }
 

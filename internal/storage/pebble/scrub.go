@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
@@ -22,15 +22,15 @@ const (
 	scrubStepBytes = 1 << 20
 )
 
-// scrubber verifies the checksums of each table once in an interval. So an operator learns of damage while the other
-// owners have the data, and not when a refill needs this copy. The engine goes on until a read meets the damage.
+// scrubber verifies the checksums of each table once in an interval. So damage is found while the other owners have the
+// data, and not when a refill needs this copy. If the damage cannot be discarded, the engine goes on until a read meets it.
 //
 // The number of a table says in which part of the interval it is read, and the wall clock at the start says which part is
 // the first. So no progress must be stored.
 type scrubber struct {
-	db      *pebble.DB
-	o       Options
-	readers sstable.ReaderOptions
+	db   *pebble.DB
+	disk *vfs.FailStop
+	o    Options
 
 	part  int64       // the next one
 	ends  time.Time   // when it is due
@@ -40,8 +40,8 @@ type scrubber struct {
 	stats storage.Scrub
 }
 
-func newScrubber(db *pebble.DB, o Options) *scrubber {
-	s := &scrubber{db: db, o: o, readers: readerOptions()}
+func newScrubber(db *pebble.DB, disk *vfs.FailStop, o Options) *scrubber {
+	s := &scrubber{db: db, disk: disk, o: o, stats: storage.Scrub{Found: o.damage.found}} // so that the alert outlasts the restart
 	if length := o.ScrubInterval / scrubParts; length > 0 {
 		now := time.Now()
 		left := length - time.Duration(now.UnixNano())%length
@@ -81,11 +81,12 @@ func (s *scrubber) tables() (names []string) {
 	for _, level := range levels {
 		for i := range level {
 			if n := level[i].BackingSSTNum; int64(n%scrubParts) == s.part {
-				names = append(names, n.String()+".sst")
+				names = append(names, n.String()+tableSuffix)
 			}
 		}
 	}
-	return names
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // scrubTable verifies a table, unless a compaction has replaced it meanwhile.
@@ -95,28 +96,37 @@ func (s *scrubber) scrubTable(ctx context.Context, name string) {
 		return
 	}
 	defer func() { _ = pin.Close() }() // it has read nothing
-	if !slices.Contains(s.tables(), name) {
+	used, path := usedKeys(s.db)[name], s.o.FS.PathJoin(s.o.Folder, name)
+	if used == nil {
 		return
 	}
-	path := s.o.FS.PathJoin(s.o.Folder, name)
-	f, err := s.o.FS.Open(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // such as too many open files
-		s.o.Logger.Warn("scrubbing skips a table that it cannot open", "table", path, "error", err)
+	err = s.verify(ctx, path, used)
+	if err != nil && ctx.Err() == nil { // an error that does not repeat is not worth a restart
+		err = s.verify(ctx, path, used)
+	}
+	if err == nil || ctx.Err() != nil {
 		return
 	}
-	if err == nil {
-		err = s.verify(ctx, f)
+	s.count(func(c *storage.Scrub) { c.Found++ })
+	if s.o.Discard != nil && !slices.Contains(s.o.damage.kept, name) && !errors.Is(err, fs.ErrNotExist) {
+		s.o.failTable(s.disk, path, err)
+		return
 	}
-	if err != nil && ctx.Err() == nil {
-		s.o.Logger.Error("scrubbing found damage, and the node will stop when it reads it; replace the disk when dynamo status --may-stop allows it",
-			"table", path, "error", err)
-		s.count(func(c *storage.Scrub) { c.Found++ })
-	}
+	s.o.Logger.Error("scrubbing found damage, and the node will stop when it reads it; replace the disk when dynamo status --may-stop allows it",
+		"table", path, "error", err)
 }
 
-// verify reads a table from the disk, and closes it. The page cache may have the correct data long after the disk has
+// verify reads a table from the disk, and returns its damage. The page cache may have the correct data long after the disk has
 // damaged it.
-func (s *scrubber) verify(ctx context.Context, f vfs.File) error {
+func (s *scrubber) verify(ctx context.Context, path string, used core.Lost) error {
+	f, err := s.o.FS.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err != nil { // such as too many open files
+		s.o.Logger.Warn("scrubbing skips a table that it cannot open", "table", path, "error", err)
+		return nil
+	}
 	info, err := f.Stat()
 	if err != nil {
 		return errors.Join(err, f.Close())
@@ -124,7 +134,7 @@ func (s *scrubber) verify(ctx context.Context, f vfs.File) error {
 	vfs.DropCache(f, 0, info.Size())
 	admit := func() bool { return s.o.Background.Step(int(min(info.Size(), scrubStepBytes)), ctx.Done()) }
 	paced := &pacedFile{File: f, admit: admit}
-	err = verifyTable(ctx, paced, s.readers)
+	_, err = verifyTable(ctx, paced, used)
 	s.count(func(c *storage.Scrub) { c.Bytes += uint64(paced.read) })
 	return err
 }
