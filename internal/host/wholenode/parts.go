@@ -157,6 +157,7 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 	o := s.options.Storage
 	o.OnFailure, o.OnDamage, o.Background, o.Throttled = p.Fail, r.Damage.Found, r.EngineWork, s.Throttled
+	o.Discard = s.discard
 	return o
 }
 

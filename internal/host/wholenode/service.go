@@ -23,6 +23,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 )
 
@@ -49,6 +50,7 @@ type Service struct {
 	mu      sync.Mutex   // held while the node starts, restarts or stops
 	stopped bool         // guarded by mu
 	monitor *monitor     // guarded by mu; nil if there is none
+	reopens reopens      // guarded by mu
 	users   *users.Guard // set by Start; nil if there is no file of users
 
 	failure   atomic.Pointer[error]  // why the node has stopped by itself
@@ -99,7 +101,7 @@ func (s *Service) Start() error {
 		s.users.Close()
 		return err
 	}
-	p, err := s.startParts(s.options.Addr, s.options.RedisAddr, s.options.Seeds)
+	p, err := s.startPartsDespiteDamage(s.options.Addr, s.options.RedisAddr, s.options.Seeds)
 	if err != nil {
 		s.users.Close()
 		return errors.Join(err, m.stop())
@@ -127,7 +129,7 @@ func (s *Service) supervise(p *Parts) {
 	if err == nil {
 		return
 	}
-	if errors.Is(err, core.ErrOldDisk) || errors.Is(err, core.ErrReverted) || errors.Is(err, core.ErrRemoved) {
+	if errors.Is(err, core.ErrOldDisk) || errors.Is(err, core.ErrReverted) || errors.Is(err, core.ErrRemoved) || errors.Is(err, storage.ErrReopen) {
 		if err = s.restart(p, err); err == nil {
 			return
 		}
@@ -145,12 +147,18 @@ func (s *Service) supervise(p *Parts) {
 // that: the node has used the names of versions twice, so its own writes cannot be distinguished.
 // After core.ErrReverted alone the data is recent enough, and the node keeps all of it. If its disk
 // was removed from the cluster (core.ErrRemoved), it keeps nothing, because what the others have
-// deleted since could return.
+// deleted since could return. After storage.ErrReopen, the start discards the damaged records.
 func (s *Service) restart(p *Parts, reason error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped {
 		return nil
+	}
+	damaged := errors.Is(reason, storage.ErrReopen)
+	if damaged {
+		if err := s.reopens.allow(time.Now(), reason); err != nil {
+			return err
+		}
 	}
 	s.logger.Error("the node restarts", "reason", reason)
 	seeds, status := slices.Clone(s.options.Seeds), p.Runtime.Status()
@@ -159,7 +167,7 @@ func (s *Service) restart(p *Parts, reason error) error {
 			seeds = append(seeds, m.Addr)
 		}
 	}
-	if err := p.stop(); err != nil {
+	if err := p.stop(); err != nil && !damaged { // a failed engine returns its failure
 		return fmt.Errorf("stop the node to restart it: %w", err)
 	}
 	if errors.Is(reason, core.ErrOldDisk) || errors.Is(reason, core.ErrRemoved) {
@@ -174,7 +182,7 @@ func (s *Service) restart(p *Parts, reason error) error {
 			}
 		}
 	}
-	next, err := s.startParts(p.bound, p.forRedis, seeds[:min(len(seeds), membership.MaxSeeds)])
+	next, err := s.startPartsDespiteDamage(p.bound, p.forRedis, seeds[:min(len(seeds), membership.MaxSeeds)])
 	if err != nil {
 		return fmt.Errorf("restart the node: %w", err)
 	}
