@@ -70,6 +70,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
 	guarded, swaps := guardedBugs(), swapBugs()
+	damage := []seeded{{bug.DiscardKeepsVote, 10, []string{"damaged disk"}, nil}}
 	// Random runs seldom find these bugs. They have scenarios instead, which
 	// its safety rule names.
 	scenarios := []bug.Bug{
@@ -93,7 +94,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.RemoveKnownDisks, bug.ReuseSites, bug.RemovalsEnd, bug.ServeStrangers,
 		bug.CompareUnfilled, bug.UnfilledSource, bug.SkipUnfilled, bug.SkipOtherSite, bug.SkipHints, bug.SkipDeadHints,
 		bug.PullBesideOldVote, bug.CursorAhead, bug.ReapUnfilled, bug.StopUncompared, bug.RemoveBesideUnfilled,
-		bug.LeaveBesideUnfilled, bug.ShrinkWithoutCopy, bug.SkipNextOwners,
+		bug.LeaveBesideUnfilled, bug.ShrinkWithoutCopy, bug.SkipNextOwners, bug.DiscardFilled,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,
 		bug.GuardedOneSource, bug.GuardedCopyRefused, bug.GuardedStayUncopied, bug.GuardedOldRecords, bug.GuardedOldDisk,
 		bug.GuardedErasePromise, bug.GuardedEraseEarly, bug.GuardedLossUnstored, bug.GuardedReadUndecided,
@@ -106,7 +107,7 @@ func TestSeededBugs(t *testing.T) {
 	}
 	for _, declared := range regexp.MustCompile(`= "(.+)"`).FindAllSubmatch(source, -1) {
 		b := bug.Bug(declared[1])
-		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps), func(s seeded) bool { return s.bug == b }) {
+		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage), func(s seeded) bool { return s.bug == b }) {
 			t.Errorf("the bug %v is in neither list", b)
 		}
 	}
@@ -120,6 +121,12 @@ func TestSeededBugs(t *testing.T) {
 		t.Run(string(s.bug), func(t *testing.T) {
 			bug.Set(s.bug)
 			s.mustBeFound(t, (*sim.Plan).WithGuarded)
+		})
+	}
+	for _, s := range damage {
+		t.Run(string(s.bug), func(t *testing.T) {
+			bug.Set(s.bug)
+			s.mustBeFound(t, func(p *sim.Plan) *sim.Plan { return p.WithDamage().WithGuarded() })
 		})
 	}
 	for _, s := range swaps {

@@ -67,6 +67,8 @@ const (
 	Pause
 	// Swap stops a node as soon as the cluster allows it, and mostly starts it with an empty disk.
 	Swap
+	// Damage ends a node, which discards a range of its store because of a damaged block.
+	Damage
 
 	faultKinds
 )
@@ -77,7 +79,7 @@ func (k FaultKind) String() string {
 		Crash: "crash", Restart: "restart", Blackout: "blackout", Halves: "halves", Isolate: "isolate", OneWay: "one-way", Loss: "loss",
 		Duplicate: "duplicate", Reorder: "reorder", SlowDisk: "slow-disk", Skew: "skew", Stall: "stall", Misjudge: "misjudge", Reweigh: "reweigh",
 		Grow: "grow", Away: "away", Wipe: "wipe", Restore: "restore", Full: "full", Leave: "leave", Remove: "remove",
-		Cancel: "cancel", Divide: "divide", Cut: "cut", Lose: "lose", Pause: "pause", Swap: "swap",
+		Cancel: "cancel", Divide: "divide", Cut: "cut", Lose: "lose", Pause: "pause", Swap: "swap", Damage: "damage",
 	}[k]
 }
 

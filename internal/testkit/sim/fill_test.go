@@ -22,6 +22,7 @@ func fillScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "empty-disk-read", Bug: bug.JoinFilled, Run: emptyDiskRead},
 		{Name: "empty-disk-read", Bug: bug.CountUnfilled, Run: emptyDiskRead},
+		{Name: "damaged-block-read", Bug: bug.DiscardFilled, Run: damagedBlockRead},
 		{Name: "empty-disk-overwrite", Bug: bug.CompareUnfilled, Run: emptyDiskOverwrite},
 		{Name: "slow-disk-overwrite", Bug: bug.CompareUnfilled, Run: slowDiskOverwrite},
 		{Name: "refill-two-sources", Bug: bug.PullFromOne, Run: refillTwoSources},

@@ -151,6 +151,7 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 	if v.Acceptor == 0 {
 		return
 	}
+	w.checkDiscardedVotes(p, v, d.names[p.index])
 	d.copies[p.index] = restoredCopy{}
 	if !slices.Contains(d.names[p.index], v.Acceptor) {
 		if d.names[p.index] = append(d.names[p.index], v.Acceptor); v.Acceptor != p.instance {

@@ -115,6 +115,8 @@ func (w *world) applyToNode(i int, f *Fault, p *process) bool {
 		p.downBy = i
 	case Wipe, Restore:
 		return w.loseDisk(i, f, p)
+	case Damage:
+		return w.damageDisk(i, p)
 	case SlowDisk:
 		p.slowDisk += f.By
 		p.changedBy = append(p.changedBy, i)
@@ -192,7 +194,7 @@ func (w *world) healFault(i int) {
 	}
 	for p := range w.membersIn(f.Nodes) {
 		switch f.Kind {
-		case Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore:
+		case Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore, Damage:
 			if !p.up && p.downBy == i && !w.isAway(p) {
 				w.restart(p)
 			}

@@ -29,6 +29,7 @@ type lostDiskState struct {
 	undivided   bool            // the disk is from before the node joined the site of its datacentre
 	planned     bool            // an operator has replaced the latest lost disk, when the node was allowed to stop
 	notRestored bool            // some lost data is not restored
+	discard     discardState
 	// provablyOld is set if the process runs on an old copy that other nodes can certainly
 	// recognize. wrongClock is set if the wall clock was wrong at its start, so that it may not
 	// show the age of the disk.
@@ -46,6 +47,7 @@ type diskCopy struct {
 type LostDiskStats struct {
 	Wiped           uint64 // disks replaced by empty ones
 	Swapped         uint64 // disks that operators have replaced when their nodes were allowed to stop
+	Damaged         uint64 // ranges that nodes have discarded
 	YoungCopies     uint64 // restored copies up to id.MaxDiskAge old
 	OldCopies       uint64 // restored copies that were older
 	EarlierInstance uint64 // restored copies from before the disk was last empty
@@ -481,6 +483,6 @@ func (p *process) waitsForDiskCheck() bool {
 
 // String lists the counts.
 func (s *LostDiskStats) String() string {
-	return fmt.Sprintf("%d wiped, %d replaced by operators, %d young copies restored, %d old ones, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept; %d versions were on lost disks, %d acknowledged ones are lost",
-		s.Wiped, s.Swapped, s.YoungCopies, s.OldCopies, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.Versions, s.VersionsGone)
+	return fmt.Sprintf("%d wiped, %d replaced by operators, %d damaged, %d young copies restored, %d old ones, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept; %d versions were on lost disks, %d acknowledged ones are lost",
+		s.Wiped, s.Swapped, s.Damaged, s.YoungCopies, s.OldCopies, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.Versions, s.VersionsGone)
 }

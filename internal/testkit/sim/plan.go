@@ -167,6 +167,7 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 		p.drawLink(sites)
 	}
 	p.drawSwaps(core.Stream(seed, "sim/swaps"))
+	p.drawDamage(core.Stream(seed, "sim/damage"))
 	p.sortFaults()
 	slices.SortStableFunc(p.Bursts, func(a, b Burst) int { return cmp.Compare(a.At, b.At) })
 	return p

@@ -32,6 +32,7 @@ var (
 	dividedFlag = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
 	guardedFlag = flag.Bool("sim.guarded", false, "whether the clusters of TestSeed and TestHours have guarded keys")
 	swapsFlag   = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
+	damageFlag  = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
 )
 
 const (
@@ -150,6 +151,9 @@ func newPlan(seed uint64) *sim.Plan {
 	}
 	if *swapsFlag {
 		plan.WithSwaps()
+	}
+	if *damageFlag {
+		plan.WithDamage()
 	}
 	if *guardedFlag {
 		plan.WithGuarded()
@@ -279,11 +283,11 @@ func check(t *testing.T, r *sim.Report) {
 		fmt.Fprintf(&b, "    %v\n", f)
 		numbers = append(numbers, strconv.Itoa(f.Number))
 	}
-	if r.Plan.Length == time.Hour && r.Plan.Guarded == nil && !*swapsFlag {
+	if r.Plan.Length == time.Hour && r.Plan.Guarded == nil && !*swapsFlag && !*damageFlag {
 		fmt.Fprintf(&b, "  replay: make sim SEED=%d\n", r.Plan.Seed)
 	}
-	fmt.Fprintf(&b, "  with only these faults: go test ./internal/testkit/sim -run TestSeed -v -sim.seed=%d -sim.divided=%v -sim.guarded=%v -sim.swaps=%v -sim.length=%v -sim.only=%s -sim.trace=trace.txt\n",
-		r.Plan.Seed, r.Plan.Datacentres != nil, r.Plan.Guarded != nil, *swapsFlag, r.Plan.Length, cmp.Or(strings.Join(numbers, ","), "-1"))
+	fmt.Fprintf(&b, "  with only these faults: go test ./internal/testkit/sim -run TestSeed -v -sim.seed=%d -sim.divided=%v -sim.guarded=%v -sim.swaps=%v -sim.damage=%v -sim.length=%v -sim.only=%s -sim.trace=trace.txt\n",
+		r.Plan.Seed, r.Plan.Datacentres != nil, r.Plan.Guarded != nil, *swapsFlag, *damageFlag, r.Plan.Length, cmp.Or(strings.Join(numbers, ","), "-1"))
 	t.Error(b.String())
 }
 

@@ -129,7 +129,7 @@ func (w *world) overlooksLoss(by *process) bool {
 	st := by.ctl.control.Status()
 	return slices.ContainsFunc(w.nodes, func(q *process) bool {
 		m := st.Member(q.id)
-		return m != nil && m.Status == core.Alive && (w.awaitsRemoval(q) || m.Instance != q.instance && !q.lostDisk.planned)
+		return w.overlooksDiscard(q, m) || m != nil && m.Status == core.Alive && (w.awaitsRemoval(q) || m.Instance != q.instance && !q.lostDisk.planned)
 	})
 }
 

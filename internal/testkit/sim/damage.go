@@ -1,0 +1,151 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// A node with a damaged block discards a range of its store. The checkers treat the keys in this range like those of a wiped
+// disk, and excuse nothing for other keys.
+
+// discardState is what the simulator knows about the latest range that a node has discarded.
+type discardState struct {
+	start uint64 // of the process that has found the damage
+	hints bool   // it had hints, which are not all replaced yet
+	// votelessStart is the number of the node's next start, if the range had guarded keys.
+	votelessStart int
+}
+
+// drawDamage adds damaged blocks to a fifth of the runs that have anti-entropy and more than one replica. It has random
+// numbers of its own, so that the other runs do not change.
+func (p *Plan) drawDamage(rng *rand.Rand) {
+	if rng.IntN(5) == 0 {
+		p.addDamage(rng)
+	}
+}
+
+// WithDamage adds damaged blocks to a plan, if its settings allow that.
+func (p *Plan) WithDamage() *Plan {
+	p.addDamage(core.Stream(p.Seed, "sim/more-damage"))
+	p.sortFaults()
+	return p
+}
+
+func (p *Plan) addDamage(rng *rand.Rand) {
+	if p.HintsOnly || p.AntiEntropy == 0 || p.N == 1 {
+		return
+	}
+	for range p.times(pick(rng, 12, 24)) {
+		f := Fault{At: drawTime(rng, p.Length), For: pick(rng, 0, time.Second, drawDuration(rng)), Kind: Damage, Nodes: 1 << rng.IntN(p.Nodes)}
+		if len(p.Faults) > 0 && rng.IntN(2) == 0 { // it meets another fault, or the layout change that follows
+			f.At = min(p.Length, p.Faults[rng.IntN(len(p.Faults))].At+drawTime(rng, 20*time.Second))
+		}
+		f.For = min(f.For, p.Length-f.At)
+		p.Faults = append(p.Faults, f)
+		for _, at := range []time.Duration{f.At - drawTime(rng, 2*time.Second), f.At + f.For} {
+			p.Bursts = append(p.Bursts, p.drawBurst(rng, max(0, at), time.Second+drawTime(rng, 4*time.Second)))
+		}
+	}
+}
+
+// damageDisk ends a node, and lets it discard a range of its store. It returns false if the node may not lose data now.
+func (w *world) damageDisk(i int, p *process) bool {
+	if !p.up || !p.joined || !w.mayLoseDisk(p) {
+		return false
+	}
+	w.crash(p)
+	p.downBy = i
+	p.disk.Recover()
+	w.loadDisk(p)
+	w.discard(p, w.drawRange(p.disk.data))
+	return true
+}
+
+// drawRange draws some neighbouring records. Each kind of record is equally likely to be the first.
+func (w *world) drawRange(data table) core.Lost {
+	var kinds []int // the index of the first record of each kind
+	for i := range data {
+		if i == 0 || data[i].key[0] != data[i-1].key[0] {
+			kinds = append(kinds, i)
+		}
+	}
+	kind := w.rng.IntN(len(kinds))
+	first := kinds[kind] + w.rng.IntN(append(kinds, len(data))[kind+1]-kinds[kind])
+	last := min(len(data)-1, first+w.rng.IntN(pick(w.rng, 1, 8, 64)))
+	return core.Lost{{From: data[first].key, To: append(slices.Clip(data[last].key), 0)}}
+}
+
+// discard removes some ranges from the disk of a process that has ended, unless the node refuses that.
+func (w *world) discard(p *process, lost core.Lost) {
+	data := slices.Clone(p.disk.data)
+	var d node.Discard
+	for range 1 + w.rng.IntN(2) { // a crash before the keys are removed repeats it
+		var err error
+		if d, err = node.PlanDiscard(&Disk{data: data}, p.id, lost, w.rng.Uint64()|1); err != nil {
+			w.trace.printf(w.now, "%v discards nothing: %v", p.id, err)
+			return
+		}
+		for _, write := range d.Writes {
+			data.apply(write)
+		}
+	}
+	w.trace.printf(w.now, "%v discards %x: data of %v, hints of %v, its vote: %v", p.id, d.Lost, d.Data, d.Hints, d.Vote)
+	w.report.Stats.LostDisks.Damaged++
+	own, hinted := p.durable, p.hints.durable
+	guarded := slices.ContainsFunc(data, func(r row) bool { return core.IsGuardedKey(r.key) && d.Lost.Has(r.key) })
+	p.disk.replace(slices.DeleteFunc(data, func(r row) bool { return d.Lost.Has(r.key) }))
+	w.loadDisk(p)
+	p.lostDisk.discard = discardState{start: p.start, hints: p.lostDisk.discard.hints && p.lostDisk.notRestored || len(d.Hints) > 0}
+	if guarded {
+		p.lostDisk.discard.votelessStart = p.starts + 1
+	}
+	for _, k := range w.history.keys {
+		var replica, hint version.Clock
+		key := core.NewKey(k.key)
+		if d.Lost.Has(key.Data()) {
+			replica = own[k.index].Clock
+		}
+		if d.Lost.Has(key.Hint()) {
+			hint = hinted[k.index].Clock
+		}
+		if d.Lost.Has(key.Data()) || d.Lost.Has(key.Hint()) {
+			w.noteDiscarded(p, k, replica, replica.Join(hint))
+		}
+	}
+}
+
+// noteDiscarded records that a node has lost the replica or the hint of a key. all is the clock of both.
+func (w *world) noteDiscarded(p *process, k *keyHistory, replica, all version.Clock) {
+	if p.lostDisk.covered == nil {
+		p.lostDisk.covered = make([]version.Clock, len(w.history.keys))
+	}
+	k.blockingReads = blockingReads{}
+	p.lostDisk.covered[k.index] = p.lostDisk.covered[k.index].Join(all)
+	w.history.noteDiskLoss(k, replica, all, p.durable[k.index].Clock, false)
+	p.lostDisk.notRestored, p.lostDisk.at = true, w.now
+	w.lossEvents++
+}
+
+// checkDiscardedVotes reports a node that has discarded guarded keys, and votes again under one of its earlier names.
+func (w *world) checkDiscardedVotes(p *process, v *core.View, names []uint64) {
+	if d := &p.lostDisk.discard; d.votelessStart == p.starts {
+		if d.votelessStart = 0; slices.Contains(names, v.Acceptor) {
+			w.fail("damaged disk", "%v votes on guarded keys with the disk that has lost some", p.id)
+		}
+	}
+}
+
+// overlooksDiscard reports whether a node that knows p as m cannot know what p lacks. It still takes the process that has
+// found the damage for alive, or p has lost hints, for which the runbook demands a round of anti-entropy.
+func (w *world) overlooksDiscard(p *process, m *core.MemberStatus) bool {
+	d := p.lostDisk.discard
+	if d.hints {
+		w.updateRestored()
+	}
+	return d.hints && p.lostDisk.notRestored || d.start != 0 && m != nil && m.Status == core.Alive && m.Start == d.start
+}
