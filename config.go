@@ -49,7 +49,8 @@ type Config struct {
 	// QuorumMet of the request says how many have it. Requests with a W of their own or Strict are not
 	// affected.
 	MinW int
-	// Limit for hints, in bytes, at least 1048576 (default 1073741824).
+	// Limit for hints, in bytes, at least 1048576; if it is not set, dynamo serve uses a 50th of
+	// the disk if that is more (default 1073741824).
 	//
 	// At the limit, this node refuses new hints, and coordinators ask other fallbacks.
 	MaxHintBytes int64

@@ -26,6 +26,9 @@ const (
 	// DefaultIdleTimeout is longer than the 10 minutes of Google's load balancers, which
 	// cannot be changed. Those of others have shorter ones.
 	DefaultIdleTimeout = 11 * time.Minute
+	// HintShare says that dynamo serve lets hints use a 50th of a large disk. Those of a terabyte are delivered in ten minutes
+	// at the first rate of background work.
+	HintShare = 50
 	// DefaultStopDelay is long enough for requests that are under way from any place in the
 	// world.
 	DefaultStopDelay = 200 * time.Millisecond
@@ -60,7 +63,7 @@ func replication() []Setting {
 			"fewest replicas with which a write succeeds if no more can be reached, %s and at most W; 0 means W"),
 		// The least is a value of the default size for each of a few shards.
 		setting("MaxHintBytes", "max-hint-bytes", int64(1<<30), atLeast[int64](1<<20),
-			"limit for hints, in bytes, %s"),
+			"limit for hints, in bytes, %s; if it is not set, dynamo serve uses a 50th of the disk if that is more"),
 		setting("Partitions", "partitions", 1024, powerOfTwo(id.MaxPartitions),
 			"number of partitions, %s; cannot change after a cluster is formed"),
 	}

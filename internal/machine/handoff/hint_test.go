@@ -491,3 +491,18 @@ func TestRefusedHintIsRetried(t *testing.T) {
 	f.answerAll(applied)
 	f.expectNoHints()
 }
+
+// TestLongSweepsPause checks that a node with many gigabytes of hints for a dead owner does not read them all the time.
+func TestLongSweepsPause(t *testing.T) {
+	f := newFallback(t)
+	f.setStatus("b", core.Dead)
+	f.storeHint(f.key(1), setOf("a", "1"), "b")
+	f.advance(time.Minute)
+	f.now.Mono += sweepInterval
+	f.beginSweep(f.now)
+	f.now.Mono += sweepInterval
+	f.endSweep(f.now)
+	if at := f.nextHint(); at != f.now.Mono+sweepRest*sweepInterval {
+		t.Errorf("after a sweep of %v the next one begins in %v", sweepInterval, at-f.now.Mono)
+	}
+}

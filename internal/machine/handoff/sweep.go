@@ -16,6 +16,8 @@ const (
 	// sweepInterval is the time between two full sweeps. They find markers that have expired,
 	// even if no owner has returned.
 	sweepInterval = 10 * time.Minute
+	// sweepRest is how many times as long as a full sweep the pause after it is, at least.
+	sweepRest = 4
 
 	// sweepPause is the time between the end of a sweep and the next one for new hints. So a
 	// stream of hints costs one sweep per second.
@@ -44,7 +46,7 @@ type deliveries struct {
 	revision    uint64            // HintRevision at the beginning of the sweep
 	retryAt     time.Duration     // when the hints that this sweep has skipped can be sent
 	fullSweep   bool              // the sweep also reads partitions whose owners cannot take hints
-	fullSweepAt time.Duration     // when the last full sweep began
+	fullSweepAt time.Duration     // sweepInterval before the next full sweep; during one, when it began
 	copySweep   bool              // the sweep also reads partitions that may have keys with too few copies
 	copySweepAt time.Duration     // when the last such sweep began
 	pauses      map[id.Node]pause // of owners that do not answer; never iterated
@@ -145,6 +147,9 @@ func (h *Handoff) beginSweep(now core.Now) {
 func (h *Handoff) endSweep(now core.Now) {
 	d := &h.hints
 	d.sweeping, d.endedAt = false, now.Mono
+	if d.fullSweep {
+		d.fullSweepAt = max(d.fullSweepAt, now.Mono+sweepRest*(now.Mono-d.fullSweepAt)-sweepInterval)
+	}
 	if h.isLeaving() {
 		d.retryAt = min(d.retryAt, now.Mono+maxHintPause) // until no hints are left
 	}
