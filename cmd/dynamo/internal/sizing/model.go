@@ -1,6 +1,10 @@
 package sizing
 
-import "math"
+import (
+	"math"
+
+	"github.com/dynamo-kv/dynamo/internal/host/settings"
+)
 
 const (
 	kib = 1 << 10
@@ -9,8 +13,10 @@ const (
 
 	// recordOverhead is what a key with one sibling takes beside the key and the value, as dynamo doctor counts it.
 	recordOverhead = 70
-	// hintBytes is the default of max-hint-bytes.
+	// hintBytes is the default of max-hint-bytes on a small disk.
 	hintBytes = gib
+	// refillRate is the bytes a second with which an empty disk was refilled (docs/performance.md).
+	refillRate = 43e6
 	// usableShare is the share of a disk that can be used before a node warns, by default.
 	usableShare = 0.85
 	// reserve is the factor for memory and CPU. The garbage collector needs it, and so do peaks and the requests of
@@ -106,6 +112,7 @@ type estimate struct {
 	Uses              resources `json:"uses"`
 	Provide           resources `json:"provide"`
 	CachedMemoryBytes int64     `json:"cached_memory_bytes"` // with which the system can cache all files
+	RefillSeconds     int64     `json:"refill_seconds"`      // in which a node copies its data to an empty disk
 	Extrapolated      bool      `json:"extrapolated"`        // a node has more keys than were measured
 }
 
@@ -121,7 +128,8 @@ func (l load) estimate() *estimate {
 	}
 	disk, grownDisk := 0.0, 0.0
 	if e.dataOnDisk > 0 {
-		disk, grownDisk = e.disk+data*e.dataOnDisk, (e.disk+data*e.grownData+hintBytes)/usableShare
+		grown := e.disk + data*e.grownData
+		disk, grownDisk = e.disk+data*e.dataOnDisk, max((grown+hintBytes)/usableShare, grown/(usableShare-1.0/settings.HintShare))
 	}
 
 	// The measured get asked two owners, and the put three.
@@ -134,6 +142,7 @@ func (l load) estimate() *estimate {
 		Uses:              resources{int64(memory), int64(disk), math.Ceil(cores*100) / 100},
 		Provide:           resources{wholeGiB(reserve * memory), wholeGiB(grownDisk), max(leastCores, math.Ceil(reserve*cores))},
 		CachedMemoryBytes: wholeGiB(reserve*memory + disk),
+		RefillSeconds:     int64(math.Ceil(data / refillRate)),
 	}
 }
 

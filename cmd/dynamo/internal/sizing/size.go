@@ -110,6 +110,9 @@ func (e *estimate) text() string {
 	if e.Uses.DiskBytes > 0 {
 		b.Linef("With about %s of memory, reads do not wait for the disk.", size(e.CachedMemoryBytes))
 	}
+	if hours := float64(e.RefillSeconds) / 3600; hours >= 1 && e.Copies > 1 {
+		b.Linef("A lost disk is refilled in about %.0f h, with one copy less meanwhile. More nodes shorten that.", hours)
+	}
 	if e.Extrapolated {
 		b.Linef("Only up to %s keys on a node were measured. Test this size with 'dynamo bench'.", grouped(measuredKeys))
 	}

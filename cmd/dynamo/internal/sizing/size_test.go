@@ -52,12 +52,24 @@ func TestDocumentedSizes(t *testing.T) {
 		keys, value string
 		nodes       int
 		rate        string
-	}{{"1M", "100", 3, "1k"}, {"1M", "10KiB", 3, "1k"}, {"10M", "100", 3, "10k"}, {"10M", "1KiB", 3, "10k"}, {"30M", "1KiB", 9, "30k"}, {"100M", "1KiB", 30, "100k"}} {
+	}{{"1M", "100", 3, "1k"}, {"1M", "10KiB", 3, "1k"}, {"10M", "100", 3, "10k"}, {"10M", "1KiB", 3, "10k"}, {"30M", "1KiB", 9, "30k"}, {"100M", "1KiB", 30, "100k"}, {"100M", "10KiB", 3, "1k"}} {
 		e := estimateOf(t, fmt.Sprintf("--keys %s --value %s --nodes %d --gets %s --puts %[4]s", r.keys, r.value, r.nodes, r.rate))
 		table.Add(grouped(e.Keys), size(e.ValueBytes), fmt.Sprint(e.Nodes), grouped(e.Gets),
 			size(e.Provide.MemoryBytes), size(e.CachedMemoryBytes), size(e.Provide.DiskBytes), fmt.Sprint(e.Provide.Cores))
 	}
 	generated.Part(t, page, "sizes", table.String(), *update)
+}
+
+// A node with a terabyte needs disk space for more hints, and its operator must know how long a refill takes.
+func TestTerabyte(t *testing.T) {
+	const line = "--keys 1e9 --value 1000"
+	e := estimateOf(t, line)
+	if disk := float64(e.Provide.DiskBytes); disk*usableShare < 2*1102e9+disk/50 {
+		t.Errorf("%s leave no space for the hints", size(e.Provide.DiskBytes))
+	}
+	if out, _ := run(strings.Fields(line)...); !strings.Contains(out, "A lost disk is refilled in about") {
+		t.Errorf("the output lacks the time of a refill:\n%s", out)
+	}
 }
 
 // TestMeasurements checks that the model is within a quarter of the memory and the disk space that nodes have used.
