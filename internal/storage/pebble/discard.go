@@ -39,7 +39,7 @@ type damageState struct {
 // take them for the end of the table.
 func (o Options) watchTables(p *pebble.Options, disk *vfs.FailStop) {
 	failed := func(path string, cause error) { o.failTable(disk, path, cause) }
-	p.FS = watchedFS{p.FS, failed}
+	p.FS = &watchedFS{p.FS, failed} // a pointer, because an ingest compares file systems
 	p.EventListener.DataCorruption = func(i pebble.DataCorruptionInfo) { failed(i.Path, i.Details) }
 	if o.damage.discarding { // background work would read the damage
 		p.DisableAutomaticCompactions, p.DisableTableStats, p.L0StopWritesThreshold = true, true, math.MaxInt32
@@ -66,7 +66,7 @@ type watchedFS struct {
 }
 
 // Open implements vfs.FS.
-func (w watchedFS) Open(path string, options ...pebblevfs.OpenOption) (vfs.File, error) {
+func (w *watchedFS) Open(path string, options ...pebblevfs.OpenOption) (vfs.File, error) {
 	f, err := w.FS.Open(path, options...)
 	if err != nil || !strings.HasSuffix(path, tableSuffix) {
 		return f, err
@@ -75,7 +75,7 @@ func (w watchedFS) Open(path string, options ...pebblevfs.OpenOption) (vfs.File,
 }
 
 // Unwrap returns the underlying file system.
-func (w watchedFS) Unwrap() vfs.FS { return w.FS }
+func (w *watchedFS) Unwrap() vfs.FS { return w.FS }
 
 type watchedFile struct {
 	vfs.File
