@@ -265,15 +265,16 @@ groups:
           runbook_url: docs/runbook.md#dynamoguardedcopieslacking
       - alert: DynamoLayoutStuck
         expr: >-
-          dynamo_layouts_live > 1 or dynamo_guarded_changing == 1
+          (dynamo_layouts_live > 1 or dynamo_guarded_changing == 1)
+          unless on (job) delta(dynamo_transfer_partitions_pending[30m]) < 0
         for: 2h
         labels: {severity: warning}
         annotations:
-          summary: "A layout change has been running for hours."
+          summary: "A layout change has made no progress for hours."
           runbook_url: docs/runbook.md#dynamolayoutstuck
       - alert: DynamoLeftovers
         expr: >-
-          dynamo_leftover_partitions > 0
+          dynamo_leftover_partitions > 0 unless delta(dynamo_leftover_partitions[30m]) < 0
         for: 2h
         labels: {severity: warning}
         annotations:

@@ -218,6 +218,16 @@ tests:
       - {expr: 'count(ALERTS{alertname="DynamoLayoutStuck",alertstate="firing"})', eval_time: 1h, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="DynamoLayoutStuck",alertstate="firing"})', eval_time: 125m, exp_samples: [{labels: "{}", value: 1}]}
 
+  - name: a move of many hours fires only when it stands still
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_layouts_live{job="dynamo",instance="n1"}', values: "2x460"}
+      - {series: 'dynamo_transfer_partitions_pending{job="dynamo",instance="n4"}', values: "768-1x300 468x160"}
+      - {series: 'dynamo_leftover_partitions{job="dynamo",instance="n1"}', values: "768-1x300 468x160"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"DynamoLayoutStuck|DynamoLeftovers",alertstate="firing"})', eval_time: 5h, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname=~"DynamoLayoutStuck|DynamoLeftovers",alertstate="firing"})', eval_time: 455m, exp_samples: [{labels: "{}", value: 2}]}
+
   - name: a long refill fires, and a short one does not
     interval: 1m
     input_series:
