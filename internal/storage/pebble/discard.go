@@ -175,7 +175,7 @@ func (o *Options) confirmDamage(ctx context.Context, db *pebble.DB, tables []str
 			continue
 		}
 		o.damage.found++
-		o.Logger.Error("a table is damaged; check the disk", "table", path, "error", cause)
+		o.Logger.Error("a table is damaged; check the disk", "table", path, "error", cause.Error()) // without its stack trace
 		for _, r := range ranges {
 			lost = lost.With(r.From, r.To)
 		}
