@@ -81,6 +81,8 @@ type Options struct {
 	MemTableBytes uint64
 	// Compression is for benchmarks. nil means the default.
 	Compression *sstable.CompressionProfile
+
+	damage damageState
 }
 
 // Driver describes this engine for storage.Open.
@@ -125,7 +127,6 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 			BackgroundError: func(err error) { failUnlessCancelled(disk, err) },
 			WriteStallBegin: stalls.begin,
 			WriteStallEnd:   stalls.end,
-			DataCorruption:  func(i pebble.DataCorruptionInfo) { disk.Fail(fmt.Errorf("%s: %w", i.Path, i.Details)) },
 		},
 	}
 	for i := range p.Levels {
@@ -137,6 +138,7 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 		}
 	}
 	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy
+	o.watchTables(p, disk)
 	return p
 }
 
