@@ -2293,7 +2293,9 @@ type Read struct {
 	// Hints asks a fallback for its hints for the key instead.
 	Hints bool `protobuf:"varint,2,opt,name=hints,proto3" json:"hints,omitempty"`
 	// Write_id asks whether a version of this write was replaced lately. It has 16 bytes or is empty.
-	WriteId       []byte `protobuf:"bytes,3,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
+	WriteId []byte `protobuf:"bytes,3,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
+	// Known is the digest of a large set that the sender has, or 0. It needs format 12.
+	Known         uint64 `protobuf:"fixed64,4,opt,name=known,proto3" json:"known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2349,6 +2351,13 @@ func (x *Read) GetWriteId() []byte {
 	return nil
 }
 
+func (x *Read) GetKnown() uint64 {
+	if x != nil {
+		return x.Known
+	}
+	return 0
+}
+
 // ReadReply has the sibling set. It is empty if there is none.
 type ReadReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2360,7 +2369,9 @@ type ReadReply struct {
 	// Unfilled says that the sender's disk has not copied the partition yet. Older releases do not send it.
 	Unfilled bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
 	// Comparing says that the sender coordinates an overwrite of the key that may get a second version. Older releases do not send it.
-	Comparing     bool `protobuf:"varint,5,opt,name=comparing,proto3" json:"comparing,omitempty"`
+	Comparing bool `protobuf:"varint,5,opt,name=comparing,proto3" json:"comparing,omitempty"`
+	// Same is the known digest of the Read, if the set has it too. The set is then left out.
+	Same          uint64 `protobuf:"fixed64,6,opt,name=same,proto3" json:"same,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2428,6 +2439,13 @@ func (x *ReadReply) GetComparing() bool {
 		return x.Comparing
 	}
 	return false
+}
+
+func (x *ReadReply) GetSame() uint64 {
+	if x != nil {
+		return x.Same
+	}
+	return 0
 }
 
 // Forward asks an owner to coordinate a write.
@@ -5865,17 +5883,19 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\"\b\n" +
-	"\x06Hinted\"I\n" +
+	"\x06Hinted\"_\n" +
 	"\x04Read\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05hints\x18\x02 \x01(\bR\x05hints\x12\x19\n" +
-	"\bwrite_id\x18\x03 \x01(\fR\awriteId\"\x98\x01\n" +
+	"\bwrite_id\x18\x03 \x01(\fR\awriteId\x12\x14\n" +
+	"\x05known\x18\x04 \x01(\x06R\x05known\"\xac\x01\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
 	"\rreplaced_dots\x18\x03 \x01(\fR\freplacedDots\x12\x1a\n" +
 	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x1c\n" +
-	"\tcomparing\x18\x05 \x01(\bR\tcomparing\"\xc0\x02\n" +
+	"\tcomparing\x18\x05 \x01(\bR\tcomparing\x12\x12\n" +
+	"\x04same\x18\x06 \x01(\x06R\x04same\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +

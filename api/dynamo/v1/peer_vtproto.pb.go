@@ -2054,6 +2054,12 @@ func (m *Read) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Known != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Known))
+		i--
+		dAtA[i] = 0x21
+	}
 	if len(m.WriteId) > 0 {
 		i -= len(m.WriteId)
 		copy(dAtA[i:], m.WriteId)
@@ -2110,6 +2116,12 @@ func (m *ReadReply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Same != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Same))
+		i--
+		dAtA[i] = 0x31
 	}
 	if m.Comparing {
 		i--
@@ -5908,6 +5920,9 @@ func (m *Read) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Known != 0 {
+		n += 9
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -5934,6 +5949,9 @@ func (m *ReadReply) SizeVT() (n int) {
 	}
 	if m.Comparing {
 		n += 2
+	}
+	if m.Same != 0 {
+		n += 9
 	}
 	n += len(m.unknownFields)
 	return n
@@ -11199,6 +11217,16 @@ func (m *Read) UnmarshalVT(dAtA []byte) error {
 				m.WriteId = []byte{}
 			}
 			iNdEx = postIndex
+		case 4:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Known", wireType)
+			}
+			m.Known = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Known = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -11378,6 +11406,16 @@ func (m *ReadReply) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Comparing = bool(v != 0)
+		case 6:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Same", wireType)
+			}
+			m.Same = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Same = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

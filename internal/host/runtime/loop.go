@@ -293,7 +293,7 @@ func (l *loop) carryOut(out *core.Out) error {
 		}
 		l.runtime.engine.Commit(out.Writes, durability, func(err error) { l.durable(n, err) })
 	}
-	if out.Ingest != nil {
+	if len(out.Ingest) > 0 {
 		l.ingest(n, out.Ingest)
 	}
 	for _, addr := range out.Reached {

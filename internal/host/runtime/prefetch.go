@@ -16,6 +16,10 @@ const (
 	// few microseconds.
 	slowRead = 100 * time.Microsecond
 
+	// copyTime is what a read may need for each byte without being slow. A large record would be read twice, and the loop
+	// would still have to copy it.
+	copyTime = 2 * time.Nanosecond
+
 	// maxPrefetches is the maximum number of concurrent reads. It is more than a disk can do at
 	// once.
 	maxPrefetches = 64
@@ -48,7 +52,8 @@ func (p *prefetcher) read(key []byte) ([]byte, error) {
 	began := time.Now()
 	value, err := p.engine.Get(key)
 	before := p.average.Load()
-	p.average.Store(before + (int64(time.Since(began))-before)/memory) // a concurrent update may be lost, which does not matter
+	took := max(0, time.Since(began)-time.Duration(len(value))*copyTime)
+	p.average.Store(before + (int64(took)-before)/memory) // a concurrent update may be lost, which does not matter
 	return value, err
 }
 

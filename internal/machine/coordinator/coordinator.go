@@ -96,6 +96,8 @@ type Config struct {
 	ProbeShare float64
 	// RepairBytes is the memory that read repair may use after the answers, in all shards together; 0: there is none.
 	RepairBytes uint64
+	// DigestBytes is the size of this node's set from which a read asks the others only for a set that differs; 0: the default.
+	DigestBytes int
 }
 
 // Shard says which shard a Coordinator belongs to.

@@ -58,6 +58,18 @@ func (r *request) mergeOwn() {
 	r.c.merge(&r.found.merged, r.found.own)
 }
 
+// withKnownSet returns an answer with the set that its sender has left out, because this node has it too. ok is false if this
+// node has read another one since it asked. The peer is then asked again, like one that has not answered.
+func (r *request) withKnownSet(m core.Message) (whole core.Message, ok bool) {
+	reply, isRead := m.(*core.ReadReply)
+	if !isRead || reply.Same == 0 {
+		return m, true
+	}
+	filled := *reply
+	filled.Set = r.found.own
+	return &filled, reply.Same == core.DigestOf(r.found.own)
+}
+
 // mergeAnswer takes a peer's answer to a read.
 func (r *request) mergeAnswer(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
 	reply, ok := m.(*core.ReadReply)

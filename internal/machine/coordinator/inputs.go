@@ -36,13 +36,17 @@ func (r *request) deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	if p == nil || p.State == quorum.Done || p.State == quorum.Idle {
 		return
 	}
-	r.trace.replied(now, p, e.Msg, out)
+	answer, ok := r.withKnownSet(e.Msg)
+	if !ok {
+		return
+	}
+	r.trace.replied(now, p, answer, out)
 	m, refused := e.Msg.(*core.Refused)
 	if !refused && r.isStaleVote(e) {
 		m, refused = &core.Refused{Why: core.RefusedStale}, true
 	}
 	if !refused {
-		r.run(now, r.task.answered(now, p, e.Msg, out), out)
+		r.run(now, r.task.answered(now, p, answer, out), out)
 		return
 	}
 	if p.State == quorum.Asked && r.task.refused(now, p, m) {

@@ -18,6 +18,9 @@ const (
 	minHedge   = time.Millisecond
 )
 
+// digestBytes is the default of Config.DigestBytes. Smaller sets cost hardly more to send than to hash.
+const digestBytes = 512
+
 // reading asks owners for their siblings until R have answered. It is the task of gets, and of writes
 // that must cover all that was acknowledged.
 type reading struct {
@@ -65,7 +68,11 @@ func (t *reading) message(_ core.Now, p *peer) (core.Message, int) {
 	if r.repeat() != core.NoRepeat {
 		m.Write = r.Options.WriteID
 	}
-	return m, r.found.own.Size()
+	size := r.found.own.Size()
+	if size >= cmp.Or(r.c.config.DigestBytes, digestBytes) && r.c.view.Format >= core.FormatCells {
+		m.Known = core.DigestOf(r.found.own)
+	}
+	return m, size
 }
 
 func (t *reading) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {

@@ -71,3 +71,25 @@ func TestReadEndsWithOwnHints(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+// TestReadOfALargeValueNeedsOneCopy checks that the other owner need not send the value, and counts only with the right digest.
+func TestReadOfALargeValueNeedsOneCopy(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.setView(&core.View{Self: "a", Cluster: 1, Layouts: b.Coordinator.view.Layouts, Format: core.FormatNewest})
+	key, actor := b.key(true), version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{ID: version.WriteID{1}, Data: make([]byte, digestBytes)})
+	b.replica.Apply(core.NewKey(key), set, &b.out)
+	b.commit()
+	b.get(key, core.Options{})
+	asked := b.take(b.targets()[0])
+	known := asked.Msg.(*core.Read).Known
+	if known != core.DigestOf(set) || known == 0 {
+		t.Fatalf("the read has the digest %x; want %x", known, core.DigestOf(set))
+	}
+	b.answer(asked, &core.ReadReply{Same: known + 1})
+	b.silent()
+	b.answer(asked, &core.ReadReply{Same: known})
+	if r := b.result(); r.Code != core.CodeOK || !r.Set.Equal(set) {
+		t.Errorf("the result is %+v", r)
+	}
+}

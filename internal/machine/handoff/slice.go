@@ -103,7 +103,7 @@ func (h *Handoff) Ingest(now core.Now, out *core.Out) {
 	if slices.Contains(h.pulls, p) { // otherwise the layouts have changed
 		h.storeSome(now, p, out)
 	}
-	if out.Ingest == nil {
+	if len(out.Ingest) == 0 {
 		h.afterStoring(now, p, out)
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // Shard has all state of its partitions: the replicas, the requests of clients, and the background
@@ -176,12 +177,17 @@ func (s *Shard) read(now core.Now, e *core.Envelope, m *core.Read, out *core.Out
 		read = s.replica.ReadHint
 	}
 	set, batch := read(m.Key, out)
-	if out.Failed == nil {
-		s.reply(now, e, &core.ReadReply{
-			Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock),
-			Unfilled: !m.Hints && !s.replica.IsFilled(e.Partition), Comparing: s.coordinator.IsComparing(m.Key),
-		}, batch, out)
+	if out.Failed != nil {
+		return
 	}
+	answer := &core.ReadReply{
+		Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock),
+		Unfilled: !m.Hints && !s.replica.IsFilled(e.Partition), Comparing: s.coordinator.IsComparing(m.Key),
+	}
+	if m.Known != 0 && (m.Known == core.DigestOf(set) || bug.On(bug.DigestUnchecked)) {
+		answer.Set, answer.Same = version.Siblings{}, m.Known
+	}
+	s.reply(now, e, answer, batch, out)
 }
 
 // pull answers with a chunk. The sender may have a new disk, and a request here may still count the vote of

@@ -71,15 +71,14 @@ func (r *Replica) isNew(c *core.Copy, own []keyedRecord) bool {
 // ingest adds records to out.Ingest. The batch removes the saved tree, and has their entries of the due index. An entry whose
 // record a crash has lost is removed when it is due.
 func (r *Replica) ingest(copies []*core.Copy, out *core.Out) {
-	invariant.Require(out.Ingest == nil, "a batch has one ingest")
+	invariant.Require(len(out.Ingest) == 0, "a batch has one ingest")
 	r.ingested = r.trees.partitionAt(copies[0].Key.Position())
 	if pt := r.trees.find(r.ingested); pt != nil {
 		pt.ingesting = !bug.On(bug.TreeBeforeIngest)
 	}
-	out.Ingest = make([]core.Write, len(copies))
-	for i, c := range copies {
+	for _, c := range copies {
 		dataKey := c.Key.Data()
-		out.Ingest[i] = core.Write{Key: dataKey, Value: c.Record}
+		out.Ingest = append(out.Ingest, core.Write{Key: dataKey, Value: c.Record})
 		r.updateTree(dataKey, record{}, record{set: c.Set}, out)
 		r.updateDue(dataKey, version.Siblings{}, c.Set, out)
 		if r.config.Watch != nil {

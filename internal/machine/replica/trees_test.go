@@ -564,7 +564,7 @@ func (h *treeHarness) storeCopies(items []core.Item, ingestBytes int) (batch uin
 	for len(copies) > 0 {
 		stored, pending, _ := h.StoreCopies(copies, ingestBytes, &h.out)
 		copies, batch = copies[stored:], max(batch, pending)
-		if records := h.out.Ingest; records != nil {
+		if records := slices.Clone(h.out.Ingest); len(records) > 0 {
 			h.commit(true)
 			h.log.commit(records)
 			h.Ingested(&h.out)

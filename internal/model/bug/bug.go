@@ -264,6 +264,8 @@ const (
 	PullBesideOldVote Bug = "pull-beside-old-vote"
 	// CursorAhead: the cursor of a pull is stored for a chunk that is not.
 	CursorAhead Bug = "cursor-ahead"
+	// DigestUnchecked: an owner answers that it has the same set as the coordinator of a read, whatever it has.
+	DigestUnchecked Bug = "digest-unchecked"
 	// IngestOverLocal: an ingest replaces the records that the node has.
 	IngestOverLocal Bug = "ingest-over-local"
 	// CursorBeforeIngest: a pull goes on before its ingest is durable.

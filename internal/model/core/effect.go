@@ -147,7 +147,8 @@ func (o *Out) Reset() {
 	clear(o.Spans)
 	clear(o.SpansHeld)
 	o.Spans, o.SpansHeld = o.Spans[:0], o.SpansHeld[:0]
-	o.Ingest, o.Failed, o.Sync = nil, nil, false
+	clear(o.Ingest)
+	o.Ingest, o.Failed, o.Sync = o.Ingest[:0], nil, false
 }
 
 // SendAfter sends a message when a batch is durable, or at once if batch is 0.

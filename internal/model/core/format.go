@@ -37,7 +37,8 @@ const (
 	// FormatChangeTTL adds changes of counters, sets and maps that also set when the key expires.
 	FormatChangeTTL Format = 11
 
-	// FormatCells adds the cells of hash trees to messages and to the store, with checkpoints and a journal.
+	// FormatCells adds the cells of hash trees to messages and to the store, with checkpoints and a journal. It also adds
+	// the digests of reads.
 	FormatCells Format = 12
 
 	// FormatNewest is the newest format that this node reads.

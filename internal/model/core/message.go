@@ -106,6 +106,8 @@ type (
 		Hints bool
 		// Write asks whether a version of this write was replaced lately. It is zero except for repeated writes.
 		Write version.WriteID
+		// Known is the DigestOf a set that the sender has, or 0.
+		Known uint64
 	}
 	// ReadReply has the durable sibling set, which is empty if there is none.
 	ReadReply struct {
@@ -117,6 +119,8 @@ type (
 		Unfilled bool
 		// Comparing says that the sender coordinates an overwrite of the key that may get a second version.
 		Comparing bool
+		// Same is Read.Known if the sender has that set, which it then leaves out. Otherwise it is 0.
+		Same uint64
 	}
 
 	// Forward asks an owner to coordinate a write. It must not be executed twice: the receiver

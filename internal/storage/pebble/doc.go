@@ -48,6 +48,7 @@
 //     commits wait. CompactionScheduler is experimental, and would limit nothing else.
 //   - Memtables and levels do not grow with the data. With memtables of 32 MiB and a first level of 512 MiB, two million
 //     new keys of 1 KiB write 7.4 bytes for each byte instead of 7.7.
+//   - The first levels keep pebble's small tables. With 8 MiB, puts of 256 KiB are no faster.
 //   - Values stay in the tables, because ValueSeparationPolicy is experimental, and older programs
 //     cannot read its files.
 //   - The last level has no filters, because Get does not use them. UseL6Filters needs an iterator

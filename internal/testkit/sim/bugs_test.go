@@ -37,6 +37,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.TreeOutlivesWrite, 5, []string{"trees"}, nil},
 		{bug.JournalOverwritten, 5, []string{"trees"}, nil},
 		{bug.ReplayWholeLap, 5, []string{"trees"}, nil},
+		{bug.DigestUnchecked, 20, []string{"strict quorum", "session", "blocking reads"}, nil},
 		{bug.IngestOverLocal, 20, []string{"ingest"}, nil},
 		{bug.JournalOnlyLeaves, 5, []string{"trees"}, nil},
 		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{13}},

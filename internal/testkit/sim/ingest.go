@@ -82,7 +82,7 @@ func (w *world) beginIngest(p *process, l *loop) {
 	if l.ingest != nil {
 		w.fail("ingest", "%v begins an ingest beside another one", p.id)
 	}
-	g := &ingest{records: l.out.Ingest, after: p.disk.Last()}
+	g := &ingest{records: slices.Clone(l.out.Ingest), after: p.disk.Last()}
 	l.ingest = g
 	w.report.Stats.Ingests.Begun++
 	w.report.Stats.Ingests.Records += uint64(len(g.records))

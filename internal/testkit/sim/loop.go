@@ -262,7 +262,7 @@ func (w *world) carryOut(p *process, l *loop) {
 		return
 	}
 	w.commit(p, l, n)
-	if out.Ingest != nil {
+	if len(out.Ingest) > 0 {
 		w.beginIngest(p, l)
 	}
 	w.sendAll(p, l, out.Sends, out.Replies)

@@ -216,6 +216,7 @@ func (w *world) options(p *process) node.Options {
 	c := &o.Coordinator
 	c.R, c.W, c.MinR, c.MinW, c.Strict = w.plan.R, w.plan.W, w.plan.MinR, w.plan.MinW, w.plan.Strict
 	c.RepairBytes, c.PeerTimeout = w.plan.RepairBytes, w.plan.PeerTimeout
+	c.DigestBytes = int(w.plan.Seed % 2) // in half of the runs all reads use digests
 	if p.index > 0 && w.plan.Seeds[p.index] == joinBySeeds {
 		o.Seeds = w.seedsOf(p)
 	}

@@ -148,7 +148,7 @@ func after(b []byte) (core.Key, error) {
 
 func read(in *dynamov1.Read) (core.Message, error) {
 	key, err := core.ParseKey(in.Key)
-	out := &core.Read{Key: key, Hints: in.Hints}
+	out := &core.Read{Key: key, Hints: in.Hints, Known: in.Known}
 	if n := len(in.WriteId); n != 0 && n != len(out.Write) {
 		return nil, fmt.Errorf("the write ID of a read has %d bytes; it must have %d or none", n, len(out.Write))
 	}
@@ -221,7 +221,7 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	s, err := set(in.Set)
-	m := &core.ReadReply{Set: s, Unfilled: in.Unfilled, Comparing: in.Comparing}
+	m := &core.ReadReply{Set: s, Unfilled: in.Unfilled, Comparing: in.Comparing, Same: in.Same}
 	if err != nil || !in.Replaced {
 		return m, err
 	}

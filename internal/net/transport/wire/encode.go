@@ -114,7 +114,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	case *core.Hinted:
 		out.Message = &dynamov1.Envelope_Hinted{Hinted: &dynamov1.Hinted{}}
 	case *core.Read:
-		s.read.Key, s.read.Hints, s.read.WriteId = m.Key.Bytes(), m.Hints, writeID(&m.Write)
+		s.read.Key, s.read.Hints, s.read.WriteId, s.read.Known = m.Key.Bytes(), m.Hints, writeID(&m.Write), m.Known
 		out.Message = &s.readOf
 	case *core.ReadReply:
 		c.readReply(&s.reply, m)
@@ -191,7 +191,7 @@ func (c *Encoder) set(s version.Siblings) []byte {
 // readReply sets all fields of out, which an earlier message may have used.
 func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
 	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
-	out.Comparing = m.Comparing
+	out.Comparing, out.Same = m.Comparing, m.Same
 	if m.Replaced != nil {
 		out.ReplacedDots = c.clock(*m.Replaced)
 	}

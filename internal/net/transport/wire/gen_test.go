@@ -350,11 +350,14 @@ func genMessage(t *rapid.T) core.Message {
 	case 1:
 		return &core.Applied{Unfilled: rapid.Bool().Draw(t, "unfilled")}
 	case 2:
-		return &core.Read{Key: genKey(t), Hints: rapid.Bool().Draw(t, "hints"), Write: version.WriteID{rapid.Byte().Draw(t, "write")}}
+		return &core.Read{
+			Key: genKey(t), Hints: rapid.Bool().Draw(t, "hints"), Write: version.WriteID{rapid.Byte().Draw(t, "write")},
+			Known: rapid.Uint64().Draw(t, "known"),
+		}
 	case 3:
 		return &core.ReadReply{
 			Set: genSet(t), Replaced: rapid.Ptr(rapid.Custom(genClock), true).Draw(t, "replaced"),
-			Unfilled: rapid.Bool().Draw(t, "unfilled"), Comparing: rapid.Bool().Draw(t, "comparing"),
+			Unfilled: rapid.Bool().Draw(t, "unfilled"), Comparing: rapid.Bool().Draw(t, "comparing"), Same: rapid.Uint64().Draw(t, "same"),
 		}
 	case 4:
 		return genForward(t)
@@ -527,8 +530,8 @@ func samples(tb testing.TB) []core.Message {
 	return append([]core.Message{
 		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true},
 		&core.Applied{Unfilled: true},
-		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID},
-		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true},
+		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID, Known: 7},
+		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Same: 7},
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Limit: time.Hour, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),

@@ -85,12 +85,12 @@ func messageSize(m core.Message) int {
 	case *core.Hint:
 		return 3*fieldBytes + m.Key.Len() + m.Set.Size() + len(m.Owner)
 	case *core.Read:
-		return 2*fieldBytes + m.Key.Len() + flagBytes + len(m.Write)
+		return 2*fieldBytes + m.Key.Len() + flagBytes + len(m.Write) + varintBytes
 	case *core.ReadReply:
 		if m.Replaced != nil {
-			return 2*fieldBytes + m.Set.Size() + flagBytes + clockSize(*m.Replaced)
+			return 2*fieldBytes + m.Set.Size() + flagBytes + clockSize(*m.Replaced) + varintBytes
 		}
-		return fieldBytes + m.Set.Size()
+		return fieldBytes + m.Set.Size() + varintBytes
 	case *core.Forward:
 		return forwardBytes + m.Key.Len() + m.Size() + clockSize(m.Context)
 	case *core.Forwarded:
