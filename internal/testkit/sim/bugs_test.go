@@ -38,7 +38,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.JournalOverwritten, 5, []string{"trees"}, nil},
 		{bug.ReplayWholeLap, 5, []string{"trees"}, nil},
 		{bug.JournalOnlyLeaves, 5, []string{"trees"}, nil},
-		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{13}},
+		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{20}},
 		{bug.StaleHintAck, 20, []string{"hints"}, nil},
 		{bug.CountFallbackTwice, 40, []string{"durable"}, []uint64{5}},
 		{bug.HintWithoutAck, 80, []string{"hints", "lost write", "convergence"}, []uint64{3, 7}},

@@ -142,18 +142,8 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		out.Message = &dynamov1.Envelope_Relayed{Relayed: &dynamov1.Relayed{}}
 	case *core.List, *core.Listed:
 		c.list(out, m)
-	case *core.TreeCompare:
-		out.Message = encodeTreeCompare(m)
-	case *core.TreeDiffer:
-		out.Message = encodeTreeDiffer(m)
-	case *core.CellsAsk:
-		out.Message = encodeCellsAsk(m)
-	case *core.CellsReply:
-		out.Message = encodeCellsReply(m)
-	case *core.BucketAsk:
-		out.Message = encodeBucketAsk(m)
-	case *core.BucketReply:
-		out.Message = encodeBucketReply(m)
+	case *core.TreeCompare, *core.TreeDiffer, *core.CellsAsk, *core.CellsReply, *core.BucketAsk, *core.BucketReply:
+		encodeTree(out, m)
 	case *core.Confirm:
 		out.Message = &dynamov1.Envelope_Confirm{Confirm: &dynamov1.Confirm{Round: m.Round, Again: m.Again, Members: m.Members, Keys: keyDigests(m.Keys)}}
 	case *core.Confirmed:

@@ -57,6 +57,24 @@ func hashOf(b []byte) core.TreeHash {
 	return core.TreeHash{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }
 
+// encodeTree encodes a message of anti-entropy.
+func encodeTree(out *dynamov1.Envelope, m core.Message) {
+	switch m := m.(type) {
+	case *core.TreeCompare:
+		out.Message = encodeTreeCompare(m)
+	case *core.TreeDiffer:
+		out.Message = encodeTreeDiffer(m)
+	case *core.CellsAsk:
+		out.Message = encodeCellsAsk(m)
+	case *core.CellsReply:
+		out.Message = encodeCellsReply(m)
+	case *core.BucketAsk:
+		out.Message = encodeBucketAsk(m)
+	case *core.BucketReply:
+		out.Message = encodeBucketReply(m)
+	}
+}
+
 func encodeTreeCompare(m *core.TreeCompare) *dynamov1.Envelope_TreeCompare {
 	hashes := make([]byte, 0, len(m.Hashes)*treeHashBytes)
 	for _, h := range m.Hashes {
