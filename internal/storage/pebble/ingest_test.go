@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
+	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -85,17 +86,32 @@ func (s *ingestScript) run(e storage.Engine, rng *rand.Rand) error {
 	return err
 }
 
+// examined has what a check has found.
+type examined struct {
+	faults
+	pairs map[string]string
+}
+
+func (x *examined) Pair(key, value []byte) { x.pairs[string(key)] = string(value) }
+
 // check cuts the power of a disk. The store must then have a state that is acknowledged or later, and no temporary file.
 func (s *ingestScript) check(disk *faultfs.Disk, rng *rand.Rand) error {
 	s.mu.Lock()
 	oldest := s.acknowledged
 	s.mu.Unlock()
 	fs := disk.PowerCut(rng, 50*rng.IntN(3)).FS()
+	checked := examined{pairs: map[string]string{}}
+	if err := pebble.Check("data", storage.CheckOptions{FS: vfs.ReadOnly(fs)}, &checked); err != nil {
+		return err
+	}
 	e, err := pebble.Open(options(fs, false))
 	if err != nil {
 		return err
 	}
 	got, err := pairsOf(e)
+	if !maps.Equal(got, checked.pairs) {
+		err = errors.Join(err, fmt.Errorf("a check finds %d of %d pairs, and %v", len(checked.pairs), len(got), checked.faults))
+	}
 	names, listErr := fs.List("data")
 	if err := errors.Join(err, listErr, e.Close()); err != nil || strings.Contains(fmt.Sprint(names), ".dbtmp") {
 		return fmt.Errorf("the files are %v: %w", names, err)

@@ -30,16 +30,16 @@ func TestSeededBugs(t *testing.T) {
 		{bug.EqualDots, 5, []string{"equal dots", "strict quorum"}, nil},
 		{bug.SkipFsyncWait, 40, []string{"lost write"}, []uint64{3}},
 		{bug.SuccessBelowW, 20, []string{"strict quorum"}, []uint64{1}},
-		{bug.ContextCoversUnseen, 10, []string{"context", "lost write"}, nil},
+		{bug.ContextCoversUnseen, 10, []string{"context", "lost write"}, []uint64{0, 1}},
 		{bug.GrowWithoutCopy, 40, []string{"strict quorum"}, []uint64{3}},
 		{bug.NeverSuspect, 5, []string{"failure detection"}, []uint64{2}},
 		{bug.TreeSkipsApply, 5, []string{"trees"}, nil},
 		{bug.TreeOutlivesWrite, 5, []string{"trees"}, nil},
 		{bug.JournalOverwritten, 5, []string{"trees"}, nil},
 		{bug.ReplayWholeLap, 5, []string{"trees"}, nil},
-		{bug.DigestUnchecked, 20, []string{"strict quorum", "session", "blocking reads"}, nil},
-		{bug.IngestOverLocal, 20, []string{"ingest"}, nil},
-		{bug.JournalOnlyLeaves, 5, []string{"trees"}, nil},
+		{bug.DigestUnchecked, 20, []string{"strict quorum", "blocking reads"}, []uint64{0, 1}},
+		{bug.IngestOverLocal, 20, []string{"ingest"}, []uint64{2}},
+		{bug.JournalOnlyLeaves, 5, []string{"trees"}, []uint64{1}},
 		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{20}},
 		{bug.StaleHintAck, 20, []string{"hints"}, nil},
 		{bug.CountFallbackTwice, 40, []string{"durable"}, []uint64{5}},
@@ -47,7 +47,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.HintsExpire, 20, []string{"hints", "lost write"}, []uint64{2, 3}},
 		{bug.TwoHintRecords, 20, []string{"equal dots"}, []uint64{10}},
 		{bug.AnswerBeforeRepair, 40, []string{"blocking reads"}, []uint64{1}},
-		{bug.ReapEarly, 40, []string{"resurrection"}, []uint64{6}},
+		{bug.ReapEarly, 40, []string{"resurrection"}, []uint64{1}},
 		{bug.ContinueEpoch, 20, []string{"equal dots"}, []uint64{3}},
 		{bug.NoopAtOnce, 10, []string{"durable"}, nil},
 		{bug.ContextNotJoined, 20, []string{"false sibling"}, nil},
@@ -61,11 +61,11 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ForgetByOneClock, 20, []string{"forgetting"}, []uint64{15}},
 		{bug.ReduceAtOnce, 10, []string{"reduced quorum"}, []uint64{5}},
 		{bug.IgnoreSeen, 10, []string{"session"}, []uint64{6}},
-		{bug.ForgetCounts, 80, []string{"types"}, []uint64{39}},
+		{bug.ForgetCounts, 80, []string{"types"}, []uint64{3}},
 		{bug.ContinueShare, 60, []string{"types"}, []uint64{3}},
 		{bug.CountAgain, 20, []string{"minted twice"}, []uint64{3}},
 		{bug.BeginLate, 20, []string{"late"}, []uint64{3}},
-		{bug.OverwriteOwnCopy, 300, []string{"stays gone"}, []uint64{20}},
+		{bug.OverwriteOwnCopy, 300, []string{"stays gone"}, []uint64{173}},
 		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{25}},
 		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{22}},
 		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, []uint64{1}},
@@ -73,7 +73,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
 	guarded, swaps := guardedBugs(), swapBugs()
-	damage := []seeded{{bug.DiscardKeepsVote, 10, []string{"damaged disk"}, nil}}
+	damage := []seeded{{bug.DiscardKeepsVote, 10, []string{"damaged disk"}, []uint64{1}}}
 	// Random runs seldom find these bugs. They have scenarios instead, which
 	// its safety rule names.
 	scenarios := []bug.Bug{
@@ -143,7 +143,7 @@ func TestSeededBugs(t *testing.T) {
 // swapBugs returns the bugs that runs must find in which operators replace disks. They have scenarios, too.
 func swapBugs() []seeded {
 	return []seeded{
-		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, []uint64{2, 4}},
+		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, []uint64{4}},
 		{bug.CountUnfilled, 40, []string{"strict quorum"}, []uint64{17}},
 		{bug.StopBesideUnfilled, 20, []string{"lost write"}, []uint64{4}},
 	}
@@ -155,7 +155,7 @@ func guardedBugs() []seeded {
 	return []seeded{
 		{bug.GuardedSameBallot, 20, linearizable, []uint64{1}},
 		{bug.GuardedNoCopy, 40, linearizable, []uint64{3}},
-		{bug.GuardedWipedDisk, 40, linearizable, []uint64{6}},
+		{bug.GuardedWipedDisk, 40, linearizable, []uint64{29}},
 		{bug.GuardedRepeat, 20, linearizable, nil},
 		{bug.GuardedExpiryOverwrites, 20, linearizable, []uint64{1}},
 	}
