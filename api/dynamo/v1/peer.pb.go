@@ -1977,7 +1977,9 @@ type BucketReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Keys  []*KeyHash             `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	// More says that there are keys after the last one.
-	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	// Pause is how long a former owner should wait before its next request, in nanoseconds. Senders of format 12 set it.
+	Pause         int64 `protobuf:"varint,3,opt,name=pause,proto3" json:"pause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2024,6 +2026,13 @@ func (x *BucketReply) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *BucketReply) GetPause() int64 {
+	if x != nil {
+		return x.Pause
+	}
+	return 0
 }
 
 // KeyHash is a key with the hash of its state, which has 16 bytes.
@@ -5866,10 +5875,11 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\tBucketAsk\x12\x16\n" +
 	"\x06leaves\x18\x01 \x03(\rR\x06leaves\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\fR\x05after\x12\x14\n" +
-	"\x05spans\x18\x03 \x03(\rR\x05spans\"I\n" +
+	"\x05spans\x18\x03 \x03(\rR\x05spans\"_\n" +
 	"\vBucketReply\x12&\n" +
 	"\x04keys\x18\x01 \x03(\v2\x12.dynamo.v1.KeyHashR\x04keys\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"/\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x14\n" +
+	"\x05pause\x18\x03 \x01(\x03R\x05pause\"/\n" +
 	"\aKeyHash\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"E\n" +

@@ -119,14 +119,14 @@ func newCrowdedPair(t *testing.T) (c *measurement, keys []string) {
 	return c, keys
 }
 
-// repairsCrowdedCells reports whether one exchange repairs cells in which several keys differ.
+// repairsCrowdedCells reports whether anti-entropy repairs cells in which several keys differ.
 func repairsCrowdedCells(t *testing.T) bool {
 	t.Helper()
 	c, keys := newCrowdedPair(t)
 	for _, key := range keys {
 		c.put(0, key, "new")
 	}
-	c.round()
+	c.run(2 * interval) // a round would never end if the exchanges fail
 	return c.counts().Repaired == uint64(len(keys))
 }
 

@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
@@ -17,7 +18,7 @@ func (a *AntiEntropy) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	case *core.CellsAsk:
 		answer = a.serveCells(e.Partition, m)
 	case *core.BucketAsk:
-		answer = a.serveBucket(e.Partition, m, out)
+		answer = a.serveBucket(now, e, m, out)
 	}
 	if out.Failed != nil {
 		return
@@ -95,16 +96,20 @@ func (a *AntiEntropy) serveRoots(m *core.TreeCompare) *core.TreeDiffer {
 // serveBucket answers a BucketAsk with a list of keys. It returns nil if the request is invalid. The
 // hash tree need not be ready: a new owner builds it after it has copied the partition, and former
 // owners ask before that.
-func (a *AntiEntropy) serveBucket(p ring.Partition, m *core.BucketAsk, out *core.Out) core.Message {
-	spans := askedSpans(m)
+func (a *AntiEntropy) serveBucket(now core.Now, e *core.Envelope, m *core.BucketAsk, out *core.Out) core.Message {
+	p, spans := e.Partition, askedSpans(m)
 	if len(spans) == 0 {
 		return nil
 	}
 	if !a.view.ReadLayout().Owns(a.config.Self, p) {
 		return &core.Refused{Why: core.RefusedBehind}
 	}
-	keys, more := listSpans(a.local, p, spans, m.After, out)
-	return &core.BucketReply{Keys: keys, More: more}
+	keys, more, bytes := listSpans(a.local, p, spans, m.After, out)
+	answer := &core.BucketReply{Keys: keys, More: more}
+	if a.mayRemove(e) { // it asks for all its keys, as fast as it may
+		answer.Pause = a.pool.Serve(now.Mono, bytes+admission.ItemCost*len(keys))
+	}
+	return answer
 }
 
 // askedSpans returns the spans that a BucketAsk is about, or none if it is invalid.

@@ -92,7 +92,8 @@ func (a *AntiEntropy) compareNodes(now core.Now, out *core.Out) {
 func (a *AntiEntropy) listKeys(now core.Now, out *core.Out) bool {
 	w := a.exchange.walk
 	if w.local.needsMore() {
-		w.local.add(listSpans(a.local, w.partition, w.listed, w.local.after, out))
+		keys, more, _ := listSpans(a.local, w.partition, w.listed, w.local.after, out)
+		w.local.add(keys, more)
 		a.pool.Charge(now.Mono, &a.slot, admission.ItemCost*len(w.local.keys))
 	}
 	if w.remote.needsMore() {
@@ -197,15 +198,16 @@ func (a *AntiEntropy) receiveKeys(asked *core.BucketAsk, m *core.BucketReply) bo
 // scanBytes limits the bytes that are read for one list of keys. Values are read with their keys.
 const scanBytes = 1 << 20
 
-// listSpans lists the keys of some spans that follow after, up to the limits of one message.
-func listSpans(local Local, p ring.Partition, spans []merkle.Span, after core.Key, out *core.Out) (keys []core.KeyHash, more bool) {
+// listSpans lists the keys of some spans that follow after, up to the limits of one message. It also returns the bytes that
+// it has read.
+func listSpans(local Local, p ring.Partition, spans []merkle.Span, after core.Key, out *core.Out) (keys []core.KeyHash, more bool, bytes int) {
 	limit := core.Limit{Keys: core.MaxBucketKeys, Bytes: scanBytes}
 	for i, span := range spans {
 		found, more := local.Bucket(p, span, after, &limit, out)
 		keys = append(keys, found...)
 		if spent := limit.Keys <= 0 || limit.Bytes <= 0; more || spent && len(keys) > 0 {
-			return keys, more || i+1 < len(spans)
+			return keys, more || i+1 < len(spans), scanBytes - limit.Bytes
 		}
 	}
-	return keys, false
+	return keys, false, scanBytes - limit.Bytes
 }

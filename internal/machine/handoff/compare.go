@@ -81,6 +81,7 @@ func (h *Handoff) listAnswered(now core.Now, e *core.Envelope, out *core.Out) {
 	switch m := e.Msg.(type) {
 	case *core.BucketReply:
 		h.caller.Answered(now.Mono, &t.call, 0, out)
+		h.pushes.due = max(h.pushes.due, now.Mono+min(m.Pause, admission.MaxPause))
 		for _, p := range h.pushes.window {
 			if p != nil && slices.ContainsFunc(m.Keys, func(k core.KeyHash) bool { return k.Hash == p.hash && k.Key.Equal(p.key) }) {
 				findTarget(p.peers, e.From).acked = true

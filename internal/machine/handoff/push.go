@@ -233,7 +233,11 @@ func (h *Handoff) callOwner(now core.Now, slot uint32, t *target, cost int, m co
 	}
 	h.caller.Try(&t.call, t.node)
 	t.due = now.Mono + h.answerTimeout(t.node)<<min(t.tries, maxDoublings)
-	h.pool.ChargeRemote(now.Mono, &h.pushSlot, admission.MessageCost+cost)
+	if slot == listReqSlot && h.view.Format >= core.FormatCells { // the owner keeps its own rate
+		h.pool.Charge(now.Mono, &h.pushSlot, admission.MessageCost+cost)
+	} else {
+		h.pool.ChargeRemote(now.Mono, &h.pushSlot, admission.MessageCost+cost)
+	}
 	out.Sends = append(out.Sends, h.envelope(t.node, h.pushes.partitions[0], slot, h.pushes.generation, t.due, m))
 	return true
 }
@@ -363,7 +367,7 @@ func (h *Handoff) completePushes(now core.Now, out *core.Out) bool {
 	}
 	q.window, q.list, q.lists = q.window[:0], nil, nil
 	q.generation++
-	q.due = now.Mono
+	q.due = max(q.due, now.Mono) // an owner may have asked for a pause
 	return true
 }
 

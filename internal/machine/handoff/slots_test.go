@@ -2,11 +2,14 @@ package handoff
 
 import (
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -142,5 +145,33 @@ func TestPushesHoldASlot(t *testing.T) {
 	b.expect("at the end", 0, 0)
 	if b.store.Len() != 0 {
 		t.Errorf("%d keys remain", b.store.Len())
+	}
+}
+
+// TestPushPausesForItsOwners checks that a node that leaves asks for the next list only after the pause that an owner wants.
+func TestPushPausesForItsOwners(t *testing.T) {
+	old := onePartition(t, 2, "a", "b", "c")
+	leaver := old.Owners(0)[0]
+	next, err := old.Plan(2, members(slices.DeleteFunc([]id.Node{"a", "b", "c"}, func(n id.Node) bool { return n == leaver })...), 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := newCluster(t, "a", "b", "c")
+	c.view(core.PhaseDone, "", old)
+	for _, key := range keysIn(old, 0, 3*pushWindow) {
+		c.apply(key, setOf("a", strings.Repeat("x", 200)), "a", "b", "c")
+	}
+	lists := 0
+	c.OnDeliver = func(e *core.Envelope) {
+		if m, ok := e.Msg.(*core.BucketReply); ok {
+			lists, m.Pause = lists+1, admission.MaxPause
+		}
+	}
+	c.view(core.PhaseDone, leaver, next)
+	if c.runFor(admission.MaxPause - 100*time.Millisecond); lists != 2 {
+		t.Errorf("the two owners have sent %d lists before their pause is over", lists)
+	}
+	if c.run(); c.nodes[leaver].countKeys() != 0 {
+		t.Errorf("%s still has %d keys", leaver, c.nodes[leaver].countKeys())
 	}
 }

@@ -67,6 +67,8 @@ type (
 	BucketReply struct {
 		Keys []KeyHash
 		More bool // more keys follow the last of these
+		// Pause is how long a former owner should wait before its next request, for the sake of the sender's clients.
+		Pause time.Duration
 	}
 )
 

@@ -385,7 +385,7 @@ func genMessage(t *rapid.T) core.Message {
 	case 12:
 		return genSearch(t)
 	case 13:
-		m := &core.BucketReply{More: rapid.Bool().Draw(t, "more")}
+		m := &core.BucketReply{More: rapid.Bool().Draw(t, "more"), Pause: time.Duration(rapid.Int64().Draw(t, "pause"))}
 		for range rapid.IntRange(0, 3).Draw(t, "keys") {
 			m.Keys = append(m.Keys, core.KeyHash{Key: genKey(t), Hash: genHash(t)})
 		}
@@ -560,7 +560,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.CellsAsk{Leaves: []uint32{1, 1023}, Depth: 9},
 		&core.CellsReply{Depth: 1, Cells: []core.TreeCell{{Sum: 1, Weighted: 2}, {Sum: 3, Weighted: 4}}},
 		&core.BucketAsk{Leaves: []uint32{1, 1023}, Spans: []core.TreeSpan{{First: 1, Last: 1}, {First: 4, Last: 7}}, After: core.NewKey("key")},
-		&core.BucketReply{Keys: []core.KeyHash{{Key: core.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true},
+		&core.BucketReply{Keys: []core.KeyHash{{Key: core.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true, Pause: time.Second},
 		&core.Confirm{Round: 1, Again: true, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},
 		&core.Confirmed{Except: []uint32{4, 1023}},
 		&core.Forget{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -39,7 +40,7 @@ func treeSize(m core.Message) int {
 	case *core.BucketAsk:
 		return 3*fieldBytes + (len(m.Leaves)+2*len(m.Spans))*nodeBytes + m.After.Len()
 	case *core.BucketReply:
-		size := varintBytes
+		size := 2 * varintBytes
 		for i := range m.Keys {
 			size += 3*fieldBytes + m.Keys[i].Key.Len() + treeHashBytes
 		}
@@ -112,7 +113,7 @@ func encodeBucketAsk(m *core.BucketAsk) *dynamov1.Envelope_BucketAsk {
 }
 
 func encodeBucketReply(m *core.BucketReply) *dynamov1.Envelope_BucketReply {
-	out := &dynamov1.BucketReply{More: m.More, Keys: make([]*dynamov1.KeyHash, len(m.Keys))}
+	out := &dynamov1.BucketReply{More: m.More, Pause: int64(m.Pause), Keys: make([]*dynamov1.KeyHash, len(m.Keys))}
 	hashes := make([]byte, 0, len(m.Keys)*treeHashBytes)
 	for i := range m.Keys {
 		from := len(hashes)
@@ -229,5 +230,5 @@ func bucketReply(in *dynamov1.BucketReply) (core.Message, error) {
 		}
 		return core.KeyHash{Key: key, Hash: hashOf(k.Hash)}, nil
 	})
-	return &core.BucketReply{Keys: keys, More: in.More}, err
+	return &core.BucketReply{Keys: keys, More: in.More, Pause: time.Duration(in.Pause)}, err
 }
