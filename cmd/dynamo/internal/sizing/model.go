@@ -15,8 +15,8 @@ const (
 	recordOverhead = 70
 	// hintBytes is the default of max-hint-bytes on a small disk.
 	hintBytes = gib
-	// refillRate is the bytes a second with which an empty disk was refilled (docs/performance.md).
-	refillRate = 43e6
+	// refillRate is about the bytes a second with which an empty disk is refilled (docs/performance.md).
+	refillRate = 50e6
 	// usableShare is the share of a disk that can be used before a node warns, by default.
 	usableShare = 0.85
 	// reserve is the factor for memory and CPU. The garbage collector needs it, and so do peaks and the requests of
