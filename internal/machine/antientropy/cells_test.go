@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // newPair returns two owners of two partitions, whose trees get cells above the given numbers of keys.
