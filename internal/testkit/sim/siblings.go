@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -36,7 +37,8 @@ func (w *world) noteSiblings(p *process, a *attempt, r *core.Result) {
 func (w *world) canAskMinter(p *process, a *attempt, v *version.Version) bool {
 	minter, l := w.nodes[peerIndex(v.Dot.Actor.Node)], p.view.ReadLayout()
 	peer, _ := p.view.Peer(minter.id)
-	asked := minter == p || peer.Status == core.Alive && peer.Circuit.State == core.CircuitClosed && peer.Addr == minter.addr
+	alive := cmp.Or(p.falseStatuses[minter.index], peer.Status) == core.Alive // as the shards see it
+	asked := minter == p || alive && peer.Status == core.Alive && peer.Circuit.State == core.CircuitClosed && peer.Addr == minter.addr
 	return asked && minter.up && minter.start == v.Dot.Actor.Epoch.Start && minter.stamp == p.stamp &&
 		l.Owns(minter.id, l.Partition(a.operation.key.key)) && (w.wall(p)-time.Duration(v.Timestamp)).Abs() < core.MaxClockError-time.Second
 }
