@@ -591,3 +591,15 @@ func TestMachineDoesNothingBeforeBegin(t *testing.T) {
 		t.Errorf("status %+v before Begin", s)
 	}
 }
+
+// When three nodes have got each other's addresses, each of them gets only answers that are meant for another one.
+func TestAnswerForAnotherNodeReplacesConnections(t *testing.T) {
+	_, n := formCluster(t)
+	peer := record("n2")
+	n.deliver(n.gossip(peer, core.LayoutState{}))
+	e := n.gossip(peer, core.LayoutState{})
+	e.To, e.Reply, e.Msg = "n3", true, &core.GossipReply{State: e.Msg.(*core.Gossip).State}
+	if n.deliver(e); !slices.Equal(n.redials, []string{peer.Addr}) {
+		t.Errorf("the node reconnects to %v; want %s, which has never answered", n.redials, peer.Addr)
+	}
+}

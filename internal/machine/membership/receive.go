@@ -21,10 +21,22 @@ func (m *Machine) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		m.counters.Expired++
 	case e.Reply && e.To != "" && e.To != m.roster.Self.ID:
 		m.counters.Invalid++ // the answer is for the node that had this address before
+		m.redialUnanswered(out)
 	default:
 		m.receive(now, e, out)
 	}
 	m.finishStep(now, out)
+}
+
+// redialUnanswered asks for new connections to the peers that have never answered. An answer for another node shows that
+// names have led to old addresses. If three nodes have got each other's, every answer reaches the third one, and none of
+// them would learn that its own connections are wrong.
+func (m *Machine) redialUnanswered(out *core.Out) {
+	for _, p := range m.roster.Peers {
+		if p.Health.LastAnswer == 0 {
+			out.Redial = append(out.Redial, p.Record.Addr)
+		}
+	}
 }
 
 func (m *Machine) receive(now core.Now, e *core.Envelope, out *core.Out) {
