@@ -112,6 +112,6 @@ func divideRecordCache(bytes int) (decoded, packed int) {
 // journalBytes is the smallest lap in a shard's journal of hash trees. It is small beside the space that an engine needs anyway.
 const journalBytes = 256 << 10
 
-// sliceBytes returns the size of a slice, which becomes one table. The slices of a node need less memory than its block
-// cache. Smaller tables would be too many, and a larger one would let requests for its keys wait too long.
+// sliceBytes returns the size of a slice, which becomes one table. A node has about ten slices at once, or two for each shard if that
+// is more. Smaller slices would make too many tables, and larger ones would let requests for their keys wait too long.
 func sliceBytes(cacheBytes int64) int { return int(min(max(1<<20, cacheBytes/16), 16<<20)) }

@@ -16,8 +16,8 @@ const (
 	// few microseconds.
 	slowRead = 100 * time.Microsecond
 
-	// copyTime is what a read may need for each byte without being slow. A large record would be read twice, and the loop
-	// would still have to copy it.
+	// copyTime is subtracted from the duration of a read for each byte, so that large records do not count as a slow disk.
+	// Prefetching would only read them twice.
 	copyTime = 2 * time.Nanosecond
 
 	// maxPrefetches is the maximum number of concurrent reads. It is more than a disk can do at

@@ -96,7 +96,7 @@ type Config struct {
 	ProbeShare float64
 	// RepairBytes is the memory that read repair may use after the answers, in all shards together; 0: there is none.
 	RepairBytes uint64
-	// DigestBytes is the size of this node's set from which a read asks the others only for a set that differs; 0: the default.
+	// DigestBytes is the size from which a read sends the digest of this node's set, so that owners need not send an equal one; 0: the default.
 	DigestBytes int
 }
 

@@ -61,7 +61,7 @@
 // durable, and the key has not changed since. It does not matter which layout brought the keys
 // here. So nothing is lost when the two sides of a network partition each made a layout
 // (scenario two-layouts-six). Usually the owners have the keys already, so each one first lists
-// its hashes, and gets only what it lacks. It may ask for a pause, to keep its own rate.
+// its hashes, and gets only what it lacks. An owner may ask for a pause, to keep its own rate.
 //
 // # Leaving
 //

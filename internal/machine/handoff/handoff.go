@@ -96,7 +96,7 @@ type Config struct {
 	Seed          uint64
 	// SliceBytes is the memory in which a pull collects chunks for an ingest. With 0 each chunk goes to a batch.
 	SliceBytes int
-	// ChunkKeys is a lower limit than chunkKeys for the replicas that this node sends at once. The simulator has few keys.
+	// ChunkKeys, if not 0, replaces chunkKeys in the chunks that this node sends. The simulator lowers it, because it has few keys.
 	ChunkKeys int
 }
 

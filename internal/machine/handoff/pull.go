@@ -305,21 +305,21 @@ func chunkCost(m *core.PullReply) int {
 	return cost
 }
 
-// isChunkOf reports whether items are sorted, and belong to the partition of a pull. Only the shard of a key may write it.
-func (h *Handoff) isChunkOf(p *pull, items []core.Item) bool {
+// isChunkOf reports whether items are sorted, and belong to a partition. Only the shard of a key may write it.
+func (h *Handoff) isChunkOf(p ring.Partition, items []core.Item) bool {
 	for i := range items {
-		if h.view.ReadLayout().At(items[i].Key.Position()) != p.partition || i > 0 && items[i-1].Key.Compare(items[i].Key) >= 0 {
+		if h.view.ReadLayout().At(items[i].Key.Position()) != p || i > 0 && items[i-1].Key.Compare(items[i].Key) >= 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// takeChunk adds a chunk to the slice of a pull. Its source becomes the current one. mayGrow says that the pull may ask for more
-// before it stores the slice.
-func (h *Handoff) takeChunk(now core.Now, p *pull, from int, e *core.Envelope, mayGrow bool, out *core.Out) {
+// takeChunk adds a chunk to the slice of a pull. Its source becomes the current one. Unless the chunk has arrived in time, the
+// slice is stored at once.
+func (h *Handoff) takeChunk(now core.Now, p *pull, from int, e *core.Envelope, inTime bool, out *core.Out) {
 	m := e.Msg.(*core.PullReply)
-	if !h.isChunkOf(p, m.Items) {
+	if !h.isChunkOf(p.partition, m.Items) {
 		h.tryNextSource(now, p)
 		return
 	}
@@ -340,7 +340,7 @@ func (h *Handoff) takeChunk(now core.Now, p *pull, from int, e *core.Envelope, m
 	}
 	h.addToSlice(p, m, e.Deadline)
 	p.state, p.due = waiting, now.Mono+min(m.Pause, admission.MaxPause)
-	if mayGrow && h.mayGrow(now, p) {
+	if inTime && h.mayGrow(now, p) {
 		h.continuePull(now, p, out)
 	} else {
 		h.storeSlice(now, p, out)

@@ -8,7 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// DigestOf returns a digest of a set that does not read its data, because a dot names one version. It returns 0 if the
+// DigestOf returns a digest of a set. It hashes the clock and the dots, which identify the data. It returns 0 if the
 // data of a version was dropped, because another node may still have it.
 func DigestOf(set version.Siblings) uint64 {
 	if slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Dropped }) {

@@ -95,7 +95,7 @@ func (g *ingester) changeRunning(change func([]*ingest) []*ingest) {
 func (g *ingester) begin(batch []core.Write, done func(error)) {
 	batch = slices.Clone(batch)
 	slices.SortFunc(batch, func(a, b core.Write) int { return bytes.Compare(a.Key, b.Key) }) // encryption may change the order
-	first, end := batch[0].Key, append(slices.Clip(batch[len(batch)-1].Key), 0)
+	first, end := batch[0].Key, keyAfter(batch[len(batch)-1].Key)
 	g.awaitRange(first, end)
 	i := &ingest{pebble.KeyRange{Start: toPebbleKey(first), End: toPebbleKey(end)}, make(chan struct{})}
 	g.changeRunning(func(all []*ingest) []*ingest { return append(all, i) })
