@@ -46,11 +46,12 @@
 //     caller takes 1,560 µs instead of 405, and many callers gain nothing clear.
 //   - While requests are slow, one compaction runs at a time. Without any, level 0 would grow until
 //     commits wait. CompactionScheduler is experimental, and would limit nothing else.
-//   - Memtables and levels do not grow with the data. With memtables of 32 MiB and a first level of 512 MiB, two million
-//     new keys of 1 KiB write 7.4 bytes for each byte instead of 7.7.
+//   - Memtables and levels do not grow with the data. With 2.4 million keys of 1 KiB and a cache of 128 MiB, memtables of
+//     32 MiB, a deeper level 0 and a first level of 256 MiB make a new key cost 84 µs instead of 99, but a get 96 instead of 43.
 //   - The first levels keep pebble's small tables. With 8 MiB, puts of 256 KiB are no faster.
-//   - Values stay in the tables, because ValueSeparationPolicy is experimental, and older programs
-//     cannot read its files.
-//   - The last level has no filters, because Get does not use them. UseL6Filters needs an iterator
-//     for each get, which costs existing keys what it saves for missing ones.
+//   - Values stay in the tables. With ValueSeparationPolicy and 600,000 keys of 1 KiB, a new key writes 3.4 to 3.7 bytes for each
+//     byte instead of 5.6, but a get takes 33 to 48 µs instead of 25. It is experimental, and older programs cannot read its
+//     files. A damaged block of values would belong to keys of all partitions.
+//   - Gets use the filters of the last level only while many keys are missing (get.go). With them a missing key takes 6 µs
+//     instead of 24, but an existing one 38 instead of 25.
 package pebble

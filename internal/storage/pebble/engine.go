@@ -26,6 +26,7 @@ type Engine struct {
 	reclaimer *reclaimer
 	scrubber  *scrubber
 	commits   atomic.Uint64
+	misses    missRate
 	close     func() error
 }
 
@@ -131,27 +132,6 @@ func (e *Engine) stopEngine(err error) error {
 	return e.failed()
 }
 
-// Get implements core.Store.
-func (e *Engine) Get(key []byte) ([]byte, error) {
-	e.ingester.awaitKey(key) // before the check for a failure, which may be that of the ingest
-	if err := e.calls.BeginRead(e.failed); err != nil {
-		return nil, err
-	}
-	defer e.calls.End()
-	value, closer, err := e.db.Get(toPebbleKey(key))
-	if err == pebble.ErrNotFound { //nolint:errorlint // pebble never wraps it, and this code must be fast
-		return nil, core.ErrNotFound
-	}
-	if err != nil {
-		return nil, e.stopEngine(err)
-	}
-	value = clone(value)
-	if err := closer.Close(); err != nil {
-		return nil, e.stopEngine(err)
-	}
-	return value, nil
-}
-
 // clone copies data that pebble may overwrite later. It never returns nil.
 func clone(b []byte) []byte { return append(make([]byte, 0, len(b)), b...) }
 
@@ -229,7 +209,7 @@ func (e *Engine) apply(batch []core.Write, d core.Durability) (*pebble.Batch, er
 	if err != nil {
 		return nil, e.stopEngine(err)
 	}
-	e.reclaimer.count(batch)
+	defer e.reclaimer.count(batch) // a compaction that it starts must find the batch
 	if d == core.Sync {
 		if err := e.db.ApplyNoSyncWait(b, pebble.Sync); err != nil {
 			return nil, e.stopEngine(err)

@@ -7,15 +7,13 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
-// TestFiltersOfLevels checks that filters exclude missing keys in all levels except the
-// last, which has none.
+// TestFiltersOfLevels checks that filters exclude missing keys in all levels. In the
+// last one they do so only while many keys are missing.
 func TestFiltersOfLevels(t *testing.T) {
 	e, err := Open(Options{
 		Options: storage.Options{FS: faultfs.NewDisk().FS(), CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)},
@@ -46,13 +44,17 @@ func TestFiltersOfLevels(t *testing.T) {
 	if last := m.Levels[len(m.Levels)-1]; last.TablesCount == 0 || m.ReadAmp() != 1 {
 		t.Errorf("the last level has %d tables, and a read checks %d", last.TablesCount, m.ReadAmp())
 	}
-	tables, err := e.db.SSTables(pebble.WithProperties())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, table := range tables[len(tables)-1] {
-		if table.Properties.FilterPolicyName != "" || table.Properties.FilterSize != 0 {
-			t.Errorf("a table of the last level has a filter of %d bytes", table.Properties.FilterSize)
+	for range 2 { // the first round begins after missing keys, the second one after existing keys
+		if hits, _ := readMissing(t, e, keys); hits < keys*9/10 {
+			t.Errorf("the filter of the last level excluded %d of %d missing keys", hits, keys)
+		}
+		for i := range keys {
+			if value, err := e.Get(fmt.Appendf(nil, "key-%04d", i)); len(value) != 100 || err != nil {
+				t.Fatalf("key %d has %d bytes: %v", i, len(value), err)
+			}
+		}
+		if hits, misses := readMissing(t, e, 1); hits+misses > 0 {
+			t.Error("a get uses the filter of the last level, although few keys are missing")
 		}
 	}
 	if err := e.Close(); err != nil {

@@ -44,13 +44,11 @@ const (
 	// a million values of 100 bytes and a small cache, 8 KiB are a seventh cheaper than
 	// 16 KiB, and 4 KiB are not cheaper still.
 	blockBytes = 8 << 10
-	// indexBlockBytes is so large that tables of up to ten thousand blocks have an
-	// index of one level.
-	indexBlockBytes = 256 << 10
+	// indexBlockBytes gives tables of up to about 8 MiB an index of one level. With much
+	// data the cache lacks most indexes, and each get reads such a block.
+	indexBlockBytes = 32 << 10
 	// filterBits is the number of bits for each key in the filters. 10 bits give one
-	// percent of false positives. The last level has no filters, because pebble does
-	// not use them there: a key that is in no other level is most likely in the last
-	// one.
+	// percent of false positives.
 	filterBits = 10
 	// bytesPerSync is how much data is written to a table, or to a log that nobody
 	// waits for, before a sync starts in the background. It keeps the final sync short.
@@ -137,7 +135,6 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 			Compression:    func() *sstable.CompressionProfile { return o.Compression },
 		}
 	}
-	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy
 	o.watchTables(p, disk)
 	return p
 }

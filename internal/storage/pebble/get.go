@@ -1,0 +1,81 @@
+package pebble
+
+import (
+	"cmp"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// Get implements core.Store.
+func (e *Engine) Get(key []byte) ([]byte, error) {
+	e.ingester.awaitKey(key) // before the check for a failure, which may be that of the ingest
+	if err := e.calls.BeginRead(e.failed); err != nil {
+		return nil, err
+	}
+	defer e.calls.End()
+	read := getExisting
+	if e.misses.isHigh() {
+		read = getFiltered
+	}
+	value, err := read(e.db, toPebbleKey(key))
+	if err != nil {
+		return nil, e.stopEngine(err)
+	}
+	if e.misses.count(value == nil); value == nil {
+		return nil, core.ErrNotFound
+	}
+	return value, nil
+}
+
+// getExisting returns the value of a key, or nil. It stops at the first level that has the key. It ignores the filters of the
+// last level, so a missing key costs the read of a block.
+func getExisting(db *pebble.DB, key []byte) ([]byte, error) {
+	value, closer, err := db.Get(key)
+	if err == pebble.ErrNotFound { //nolint:errorlint // pebble never wraps it, and this code must be fast
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	value = clone(value)
+	return value, closer.Close()
+}
+
+// getFiltered returns the same as getExisting. It uses all filters, but always visits all levels.
+func getFiltered(db *pebble.DB, key []byte) (value []byte, err error) {
+	iter, err := db.NewIter(&pebble.IterOptions{UseL6Filters: true})
+	if err != nil {
+		return nil, err
+	}
+	if iter.SeekPrefixGE(key) {
+		value, err = iter.ValueAndErr()
+		value = clone(value)
+	}
+	return value, cmp.Or(err, iter.Close())
+}
+
+const (
+	// missWeight is how many gets of existing keys balance one of a missing key. So missRate is high if more than a quarter
+	// of the keys are missing.
+	missWeight = 3
+	// maxMissScore limits the memory of missRate to some dozen gets.
+	maxMissScore = 64
+)
+
+// missRate says whether many recent gets were for missing keys, as those before the puts of new keys are.
+type missRate struct{ score atomic.Int32 }
+
+func (m *missRate) isHigh() bool { return m.score.Load() > maxMissScore/2 }
+
+// count counts a get. A concurrent call may be lost, which does not matter.
+func (m *missRate) count(missing bool) {
+	switch score := m.score.Load(); {
+	case missing && score < maxMissScore:
+		m.score.Store(score + missWeight)
+	case !missing && score > 0:
+		m.score.Store(score - 1)
+	}
+}
