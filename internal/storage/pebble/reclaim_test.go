@@ -3,6 +3,7 @@ package pebble_test
 import (
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -62,5 +63,47 @@ func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Posit
 	}
 	if admitted := background.bytes.Load(); admitted < keys*size/8 {
 		t.Errorf("only %d bytes of the work were admitted", admitted)
+	}
+}
+
+// A node that gives an eighth of its partitions away gets their space back, although it writes nothing else, and does
+// not rewrite the others.
+func TestSpaceOfRemovedPartitions(t *testing.T) {
+	const keys, size = 16 << 10, 1 << 10
+	background := new(admitted)
+	o := options(faultfs.NewDisk().FS(), true)
+	o.Background, o.MinGarbage = background, keys*size/32
+	e := mustOpen(t, o)
+	defer func() {
+		if err := e.Close(); err != nil {
+			t.Error(err)
+		}
+	}()
+	random, writes := rand.NewChaCha8([32]byte{}), make([]core.Write, keys)
+	for n := range writes {
+		writes[n].Key, _ = core.DataRange(ring.Position(n)*(^ring.Position(0)/keys+1), 0)
+		writes[n].Value = make([]byte, size)
+		_, _ = random.Read(writes[n].Value)
+	}
+	commit := func(batch []core.Write, d core.Durability) {
+		done := make(chan error, 1)
+		e.Commit(batch, d, func(err error) { done <- err })
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+	for table := range slices.Chunk(writes, keys/32) {
+		commit(table, core.Bulk)
+	}
+	before, removed := e.Stats().DiskBytes, []core.Write{}
+	for _, w := range writes[keys/8 : keys/4] {
+		removed = append(removed, core.Write{Key: w.Key, Delete: true, Frees: size})
+	}
+	commit(removed, core.Sync)
+	for e.Stats().DiskBytes > before-keys*size/10 { // until the test times out
+		runtime.Gosched()
+	}
+	if admitted := background.bytes.Load(); admitted > keys*size/3 {
+		t.Errorf("%d bytes were compacted, to remove %d", admitted, keys*size/8)
 	}
 }
