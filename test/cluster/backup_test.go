@@ -96,10 +96,11 @@ func timeText(at int64) string {
 	return time.Unix(0, at).UTC().Format(time.RFC3339Nano)
 }
 
-// TestRestoredRecords writes keys of all kinds as a restoration does, and reads them through other nodes.
+// TestRestoredRecords writes keys of all kinds as a restoration does, and reads them through other nodes. The
+// partitions are so few that most keys are written in slices.
 func TestRestoredRecords(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3)
+	nodes := startNodes(t, 3, "--partitions", "16")
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	all := backupRecords()
 	large := all[4:5]

@@ -3,6 +3,7 @@ package library
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"net/http"
@@ -147,4 +148,42 @@ func keysOf(list iter.Seq2[string, error]) (keys []string, err error) {
 		keys = append(keys, key)
 	}
 	return keys, nil
+}
+
+// With few partitions, counters, sets and maps are restored in slices. They can be changed afterwards.
+func TestTypesInSlices(t *testing.T) {
+	const keys = 50
+	config := memoryConfig(1)
+	config.Partitions = 16
+	from, to, ctx := startNode(t, "n1", config), startNode(t, "n2", config), t.Context()
+	fill := func(n *dynamo.Node, i int, member string) (sum int64) {
+		sum, err := n.Counter(fmt.Sprint("counter", i)).Add(ctx, 7)
+		if err := errors.Join(err, n.Set(fmt.Sprint("set", i)).Add(ctx, member), n.Map(fmt.Sprint("map", i)).Put(ctx, member, nil)); err != nil {
+			t.Fatal(err)
+		}
+		return sum
+	}
+	for i := range keys * config.Partitions / 3 {
+		fill(from, i, "a")
+	}
+	path := filepath.Join(t.TempDir(), "full.bak")
+	nodes, st := nodesOf(t, from)
+	info, err := backup.Take(ctx, &backup.TakeOptions{Nodes: nodes, Status: st, Path: path, Progress: func(backup.Progress) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	into, _ := nodesOf(t, to)
+	for round, written := range []uint64{info.Keys, 0} {
+		r, err := backup.Restore(ctx, &backup.RestoreOptions{Nodes: into, Paths: []string{path}, Replace: true, Progress: func(uint64, int64, int64) {}})
+		if err != nil || r.Written != written || r.Present != info.Keys-written {
+			t.Fatalf("restore %d: %+v, %v", round, r, err)
+		}
+	}
+	for i := range keys {
+		sum := fill(to, i, "b")
+		members, err := to.Set(fmt.Sprint("set", i)).Members(ctx)
+		if err != nil || sum != 14 || !slices.Equal(members, []string{"a", "b"}) {
+			t.Fatalf("counter %d is %d, and its set has %q: %v", i, sum, members, err)
+		}
+	}
 }

@@ -892,6 +892,7 @@ type Envelope struct {
 	//	*Envelope_Scanned
 	//	*Envelope_CellsAsk
 	//	*Envelope_CellsReply
+	//	*Envelope_Slice
 	Message       isEnvelope_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1339,6 +1340,15 @@ func (x *Envelope) GetCellsReply() *CellsReply {
 	return nil
 }
 
+func (x *Envelope) GetSlice() *Slice {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Slice); ok {
+			return x.Slice
+		}
+	}
+	return nil
+}
+
 type isEnvelope_Message interface {
 	isEnvelope_Message()
 }
@@ -1495,6 +1505,10 @@ type Envelope_CellsReply struct {
 	CellsReply *CellsReply `protobuf:"bytes,58,opt,name=cells_reply,json=cellsReply,proto3,oneof"`
 }
 
+type Envelope_Slice struct {
+	Slice *Slice `protobuf:"bytes,59,opt,name=slice,proto3,oneof"`
+}
+
 func (*Envelope_Apply) isEnvelope_Message() {}
 
 func (*Envelope_Applied) isEnvelope_Message() {}
@@ -1570,6 +1584,8 @@ func (*Envelope_Scanned) isEnvelope_Message() {}
 func (*Envelope_CellsAsk) isEnvelope_Message() {}
 
 func (*Envelope_CellsReply) isEnvelope_Message() {}
+
+func (*Envelope_Slice) isEnvelope_Message() {}
 
 // Relay gives a sibling set to an owner in another site, which passes it on to the other owners there.
 type Relay struct {
@@ -2837,6 +2853,51 @@ func (x *PullReply) GetPause() int64 {
 	return 0
 }
 
+// Slice asks an owner to store restored keys of a partition, in the order of the store. It needs format 13. Reply: Applied.
+type Slice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Items         []*Item                `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Slice) Reset() {
+	*x = Slice{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Slice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Slice) ProtoMessage() {}
+
+func (x *Slice) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Slice.ProtoReflect.Descriptor instead.
+func (*Slice) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Slice) GetItems() []*Item {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
 // Item is one key with its sibling set.
 type Item struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2848,7 +2909,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2860,7 +2921,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2873,7 +2934,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Item) GetKey() []byte {
@@ -2912,7 +2973,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +2985,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +2998,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *List) GetAfter() []byte {
@@ -3008,7 +3069,7 @@ type Listed struct {
 
 func (x *Listed) Reset() {
 	*x = Listed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3020,7 +3081,7 @@ func (x *Listed) String() string {
 func (*Listed) ProtoMessage() {}
 
 func (x *Listed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3033,7 +3094,7 @@ func (x *Listed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listed.ProtoReflect.Descriptor instead.
 func (*Listed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Listed) GetItems() []*Item {
@@ -3089,7 +3150,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3101,7 +3162,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3114,7 +3175,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Confirm) GetRound() uint64 {
@@ -3156,7 +3217,7 @@ type KeyDigest struct {
 
 func (x *KeyDigest) Reset() {
 	*x = KeyDigest{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3229,7 @@ func (x *KeyDigest) String() string {
 func (*KeyDigest) ProtoMessage() {}
 
 func (x *KeyDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3242,7 @@ func (x *KeyDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDigest.ProtoReflect.Descriptor instead.
 func (*KeyDigest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *KeyDigest) GetKey() []byte {
@@ -3209,7 +3270,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3221,7 +3282,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3234,7 +3295,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Confirmed) GetExcept() []uint32 {
@@ -3256,7 +3317,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3268,7 +3329,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3281,7 +3342,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Forget) GetRound() uint64 {
@@ -3316,7 +3377,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3328,7 +3389,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3341,7 +3402,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Forgotten) GetExcept() []uint32 {
@@ -3373,7 +3434,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3385,7 +3446,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3398,7 +3459,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Propose) GetDatabase() uint32 {
@@ -3468,7 +3529,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3480,7 +3541,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3493,7 +3554,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -3550,7 +3611,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3562,7 +3623,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3575,7 +3636,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -3636,7 +3697,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3648,7 +3709,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3661,7 +3722,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -3711,7 +3772,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3723,7 +3784,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3736,7 +3797,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -3771,7 +3832,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3783,7 +3844,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3796,7 +3857,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -3863,7 +3924,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3875,7 +3936,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3888,7 +3949,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -3956,7 +4017,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3968,7 +4029,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3981,7 +4042,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -4040,7 +4101,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4052,7 +4113,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4065,7 +4126,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -4110,7 +4171,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4122,7 +4183,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4135,7 +4196,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -4186,7 +4247,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4198,7 +4259,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4211,7 +4272,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -4285,7 +4346,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4297,7 +4358,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4310,7 +4371,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -4363,7 +4424,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4375,7 +4436,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4388,7 +4449,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -4440,7 +4501,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4452,7 +4513,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4465,7 +4526,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -4509,7 +4570,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4521,7 +4582,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4534,7 +4595,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -4597,7 +4658,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4609,7 +4670,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4622,7 +4683,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -4653,7 +4714,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4665,7 +4726,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4678,7 +4739,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -4712,7 +4773,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4724,7 +4785,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4737,7 +4798,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -4757,7 +4818,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4769,7 +4830,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4782,7 +4843,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -4841,7 +4902,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4853,7 +4914,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4866,7 +4927,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -5018,7 +5079,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5091,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5104,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -5099,7 +5160,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5111,7 +5172,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5124,7 +5185,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -5169,7 +5230,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5181,7 +5242,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5255,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -5273,7 +5334,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5285,7 +5346,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5298,7 +5359,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Member) GetId() string {
@@ -5496,7 +5557,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5508,7 +5569,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5521,7 +5582,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -5593,7 +5654,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5605,7 +5666,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5618,7 +5679,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Options) GetR() uint32 {
@@ -5695,7 +5756,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5707,7 +5768,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5720,7 +5781,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Result) GetCode() Code {
@@ -5794,7 +5855,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\xd4\x10\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\xfe\x10\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -5849,7 +5910,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\ascanned\x187 \x01(\v2\x12.dynamo.v1.ScannedH\x00R\ascanned\x122\n" +
 	"\tcells_ask\x189 \x01(\v2\x13.dynamo.v1.CellsAskH\x00R\bcellsAsk\x128\n" +
 	"\vcells_reply\x18: \x01(\v2\x15.dynamo.v1.CellsReplyH\x00R\n" +
-	"cellsReplyB\t\n" +
+	"cellsReply\x12(\n" +
+	"\x05slice\x18; \x01(\v2\x10.dynamo.v1.SliceH\x00R\x05sliceB\t\n" +
 	"\amessage\"+\n" +
 	"\x05Relay\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
@@ -5938,7 +6000,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x18\n" +
 	"\athrough\x18\x03 \x01(\fR\athrough\x12\x1a\n" +
 	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x14\n" +
-	"\x05pause\x18\x05 \x01(\x03R\x05pause\"*\n" +
+	"\x05pause\x18\x05 \x01(\x03R\x05pause\".\n" +
+	"\x05Slice\x12%\n" +
+	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\"*\n" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\"\x9c\x01\n" +
@@ -6272,7 +6336,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -6306,41 +6370,42 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Forwarded)(nil),     // 29: dynamo.v1.Forwarded
 	(*Pull)(nil),          // 30: dynamo.v1.Pull
 	(*PullReply)(nil),     // 31: dynamo.v1.PullReply
-	(*Item)(nil),          // 32: dynamo.v1.Item
-	(*List)(nil),          // 33: dynamo.v1.List
-	(*Listed)(nil),        // 34: dynamo.v1.Listed
-	(*Confirm)(nil),       // 35: dynamo.v1.Confirm
-	(*KeyDigest)(nil),     // 36: dynamo.v1.KeyDigest
-	(*Confirmed)(nil),     // 37: dynamo.v1.Confirmed
-	(*Forget)(nil),        // 38: dynamo.v1.Forget
-	(*Forgotten)(nil),     // 39: dynamo.v1.Forgotten
-	(*Propose)(nil),       // 40: dynamo.v1.Propose
-	(*ProposedWrite)(nil), // 41: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 42: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 43: dynamo.v1.Proposed
-	(*GuardName)(nil),     // 44: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 45: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 46: dynamo.v1.Prepared
-	(*Accept)(nil),        // 47: dynamo.v1.Accept
-	(*Accepted)(nil),      // 48: dynamo.v1.Accepted
-	(*Erase)(nil),         // 49: dynamo.v1.Erase
-	(*Scan)(nil),          // 50: dynamo.v1.Scan
-	(*Scanned)(nil),       // 51: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 52: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 53: dynamo.v1.Vote
-	(*Voted)(nil),         // 54: dynamo.v1.Voted
-	(*Ballot)(nil),        // 55: dynamo.v1.Ballot
-	(*Refused)(nil),       // 56: dynamo.v1.Refused
-	(*Gossip)(nil),        // 57: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 58: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 59: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 60: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 61: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 62: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 63: dynamo.v1.Member
-	(*Fill)(nil),          // 64: dynamo.v1.Fill
-	(*Options)(nil),       // 65: dynamo.v1.Options
-	(*Result)(nil),        // 66: dynamo.v1.Result
+	(*Slice)(nil),         // 32: dynamo.v1.Slice
+	(*Item)(nil),          // 33: dynamo.v1.Item
+	(*List)(nil),          // 34: dynamo.v1.List
+	(*Listed)(nil),        // 35: dynamo.v1.Listed
+	(*Confirm)(nil),       // 36: dynamo.v1.Confirm
+	(*KeyDigest)(nil),     // 37: dynamo.v1.KeyDigest
+	(*Confirmed)(nil),     // 38: dynamo.v1.Confirmed
+	(*Forget)(nil),        // 39: dynamo.v1.Forget
+	(*Forgotten)(nil),     // 40: dynamo.v1.Forgotten
+	(*Propose)(nil),       // 41: dynamo.v1.Propose
+	(*ProposedWrite)(nil), // 42: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil), // 43: dynamo.v1.ProposedValue
+	(*Proposed)(nil),      // 44: dynamo.v1.Proposed
+	(*GuardName)(nil),     // 45: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 46: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 47: dynamo.v1.Prepared
+	(*Accept)(nil),        // 48: dynamo.v1.Accept
+	(*Accepted)(nil),      // 49: dynamo.v1.Accepted
+	(*Erase)(nil),         // 50: dynamo.v1.Erase
+	(*Scan)(nil),          // 51: dynamo.v1.Scan
+	(*Scanned)(nil),       // 52: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 53: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 54: dynamo.v1.Vote
+	(*Voted)(nil),         // 55: dynamo.v1.Voted
+	(*Ballot)(nil),        // 56: dynamo.v1.Ballot
+	(*Refused)(nil),       // 57: dynamo.v1.Refused
+	(*Gossip)(nil),        // 58: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 59: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 60: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 61: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 62: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 63: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 64: dynamo.v1.Member
+	(*Fill)(nil),          // 65: dynamo.v1.Fill
+	(*Options)(nil),       // 66: dynamo.v1.Options
+	(*Result)(nil),        // 67: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
@@ -6351,11 +6416,11 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	23, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
 	26, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
 	27, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	56, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	57, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
 	28, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
 	29, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	57, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	58, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	58, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	59, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
 	30, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
 	31, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	15, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
@@ -6364,72 +6429,74 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	20, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
 	24, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
 	25, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
-	35, // 21: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
-	37, // 22: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
-	38, // 23: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
-	39, // 24: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	53, // 25: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	54, // 26: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	33, // 27: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	34, // 28: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	36, // 21: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
+	38, // 22: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
+	39, // 23: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
+	40, // 24: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
+	54, // 25: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	55, // 26: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	34, // 27: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	35, // 28: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
 	13, // 29: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
 	14, // 30: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	40, // 31: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	43, // 32: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	45, // 33: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	46, // 34: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	47, // 35: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	48, // 36: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	49, // 37: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	50, // 38: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	51, // 39: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	41, // 31: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
+	44, // 32: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	46, // 33: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	47, // 34: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	48, // 35: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	49, // 36: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	50, // 37: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	51, // 38: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	52, // 39: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
 	17, // 40: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
 	18, // 41: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	21, // 42: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,  // 43: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	65, // 44: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	66, // 45: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	32, // 46: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	32, // 47: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	36, // 48: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	36, // 49: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	41, // 50: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	8,  // 51: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	42, // 52: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,  // 53: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	42, // 54: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	44, // 55: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	44, // 56: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	44, // 57: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	44, // 58: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	52, // 59: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	55, // 60: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	55, // 61: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	55, // 62: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	55, // 63: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,  // 64: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	59, // 65: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	59, // 66: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	63, // 67: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,  // 68: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	61, // 69: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	62, // 70: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	60, // 71: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,  // 72: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,  // 73: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,  // 74: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	64, // 75: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,  // 76: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 77: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 78: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 79: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 80: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 81: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	81, // [81:82] is the sub-list for method output_type
-	80, // [80:81] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	32, // 42: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	21, // 43: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,  // 44: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	66, // 45: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	67, // 46: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	33, // 47: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	33, // 48: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	33, // 49: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	37, // 50: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	37, // 51: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	42, // 52: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	8,  // 53: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	43, // 54: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,  // 55: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	43, // 56: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	45, // 57: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	45, // 58: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	45, // 59: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	45, // 60: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	53, // 61: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	56, // 62: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	56, // 63: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	56, // 64: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	56, // 65: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,  // 66: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	60, // 67: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	60, // 68: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	64, // 69: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,  // 70: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	62, // 71: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	63, // 72: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	61, // 73: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,  // 74: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,  // 75: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,  // 76: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	65, // 77: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,  // 78: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,  // 79: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 80: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 81: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,  // 82: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,  // 83: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	83, // [83:84] is the sub-list for method output_type
+	82, // [82:83] is the sub-list for method input_type
+	82, // [82:82] is the sub-list for extension type_name
+	82, // [82:82] is the sub-list for extension extendee
+	0,  // [0:82] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -6476,6 +6543,7 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Scanned)(nil),
 		(*Envelope_CellsAsk)(nil),
 		(*Envelope_CellsReply)(nil),
+		(*Envelope_Slice)(nil),
 	}
 	file_dynamo_v1_peer_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
@@ -6484,7 +6552,7 @@ func file_dynamo_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -42,6 +42,8 @@ const (
 type Local interface {
 	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
 	Write(w core.LocalWrite, out *core.Out) core.LocalResult
+	// MintNew returns the set of a key that has nothing but this write, and does not store it.
+	MintNew(w core.LocalWrite) (version.Siblings, core.Code)
 	// Apply merges a set into the replica, which is durable after the batch, or says why not.
 	Apply(key core.Key, set version.Siblings, out *core.Out) (batch uint64, why core.Refusal)
 	// HasSpace reports whether this node accepts what takes disk space.
@@ -108,7 +110,7 @@ type Shard struct {
 	Seed  uint64
 	// Index is the number of this shard among the Count shards of the node.
 	Index, Count int
-	// Slots limits lists, which are background work. If it is nil, there is no limit.
+	// Slots limits lists and slices, which are background work. If it is nil, there is no limit.
 	Slots *admission.SlotPool
 }
 
@@ -151,7 +153,7 @@ type Coordinator struct {
 	searches int
 	repairs  repairs
 	probes   probes
-	lists    lists
+	bulk     bulk
 
 	// latencies is a ring buffer with the times of the latest answers. answers counts those since TakeLatencies.
 	latencies []time.Duration
@@ -182,7 +184,7 @@ func New(c Config, s Shard, local Local) *Coordinator {
 		full:       make(map[id.Node]time.Duration),
 		firstPulls: make(map[id.Node]firstPull),
 		clock:      ownClock{unknownSince: core.Never},
-		lists:      lists{pool: cmp.Or(s.Slots, &admission.SlotPool{})},
+		bulk:       bulk{pool: cmp.Or(s.Slots, &admission.SlotPool{})},
 		limiter:    admission.NewRequestLimiter(c.PeerTimeout/fastShare, maxRequests+1),
 	}
 }
@@ -229,7 +231,7 @@ func (c *Coordinator) Durable(now core.Now, n uint64, out *core.Out) {
 
 // Next returns when Tick is due.
 func (c *Coordinator) Next() (time.Duration, bool) {
-	at := min(c.queue.due(), c.unagreed.due(), c.clock.uncompared.due(), c.lists.due(), c.timers.due())
+	at := min(c.queue.due(), c.unagreed.due(), c.clock.uncompared.due(), c.bulk.due(), c.timers.due())
 	return at, at != core.Never
 }
 
@@ -240,7 +242,7 @@ func (c *Coordinator) Tick(now core.Now, out *core.Out) {
 		r.wake(now, out)
 	}
 	c.admitQueued(now, out)
-	c.beginList(now, out)
+	c.beginBulk(now, out)
 }
 
 // SetView sets a newer view. Running requests only react if it has other layouts.

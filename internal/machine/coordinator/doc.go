@@ -24,7 +24,7 @@
 //	                                             repairing
 //
 // A search and a blocking repair may restart the request too, and each task may finish it.
-// Four more tasks run alone, in requests of their own.
+// Five more tasks run alone, in requests of their own.
 //
 //	file         task         what it does
 //	read.go      reading      asks R owners for their siblings
@@ -33,6 +33,7 @@
 //	write.go     writing      mints a version and replicates it
 //	forward.go   forwarding   has another node coordinate the write
 //	listing.go   listing      reads a part of a partition from R owners, as background work
+//	restore.go   restoring    mints many keys of a backup, and sends them to all owners, as background work
 //	probe.go     probing      reads only to learn an owner's latency
 //	relay.go     relaying     sends a write to another datacentre
 //	spread.go    spreading    passes a write of another datacentre on to the owners in this one
@@ -45,6 +46,7 @@
 //	votes.go                  the request as a quorum.Quorum, which counts the votes
 //	fallbacks.go, choice.go   whom to ask next
 //	findings.go               what reads have found
+//	bulk.go                   the background slots of lists and restores
 //
 // execute.go has the receiving end of forwarded writes, overwrite.go says how an overwrite learns what it has missed, and
 // unfinished.go how a get waits for that. The files in testdata show requests step by step.

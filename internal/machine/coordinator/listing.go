@@ -1,135 +1,22 @@
 package coordinator
 
 import (
-	"slices"
-	"time"
-
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/invariant"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-const (
-	// maxLists bounds the lists under way in a shard, so that other background work gets slots too.
-	maxLists = 4
-
-	// maxWaitingLists bounds the lists that wait for a slot. A client of the HTTP API has a few dozen.
-	maxWaitingLists = 256
-
-	// listedCost is the cost of a key without its value, in bytes. It is low, because the other owners
-	// seldom read and send their keys. A node that is busy still lists up to 100,000 keys a second.
-	listedCost = admission.ItemCost / 8
-)
-
-// lists has the lists of a shard's clients. Each needs a background slot, because it reads as much as
-// hundreds of gets, and waits for one until its deadline.
-type lists struct {
-	pool  *admission.SlotPool
-	slots [maxLists]listSlot
-	// waiting has the lists without a slot, in the order of their arrival.
-	waiting []*core.Request
-}
-
-// listSlot is a background slot for one list after the other.
-type listSlot struct {
-	admission.Slot
-	// used is set while a list runs in the slot.
-	used bool
-}
-
-// due returns when a waiting list may begin or is late.
-func (l *lists) due() time.Duration {
-	at := core.Never
-	if len(l.waiting) == 0 {
-		return at
-	}
-	for _, q := range l.waiting {
-		at = min(at, q.Deadline)
-	}
-	for i := range l.slots {
-		if s := &l.slots[i]; !s.used {
-			at = min(at, l.pool.RetryAt(&s.Slot))
-		}
-	}
-	return at
-}
-
-// List takes a client's list. The next Tick begins it, if there is a slot.
-func (c *Coordinator) List(q *core.Request, out *core.Out) {
-	switch {
-	case c.view.ReadLayout() == nil:
-		c.refuseRequest(q, core.CodeNotReady, out)
-	case max(c.view.Format, c.view.Agreed) < core.FormatExpiry: // nothing is stored, so the members need not agree
-		c.refuseRequest(q, core.CodeUnsupported, out)
-	case len(c.lists.waiting) >= maxWaitingLists:
-		c.refuseRequest(q, core.CodeOverloaded, out)
-	default:
-		c.lists.waiting = append(c.lists.waiting, q)
-	}
-}
-
-// beginList begins the next list, if there is a slot. It begins only one, because reading this node's
-// own part takes as long as many gets.
-func (c *Coordinator) beginList(now core.Now, out *core.Out) {
-	l := &c.lists
-	if len(l.waiting) == 0 {
-		return
-	}
-	l.waiting = slices.DeleteFunc(l.waiting, func(q *core.Request) bool {
-		late := q.Deadline <= now.Mono
-		if late {
-			c.counters.ExpiredRequests++
-			c.refuseRequest(q, core.CodeOverloaded, out)
-		}
-		return late
-	})
-	for i := range l.slots {
-		s := &l.slots[i]
-		if len(l.waiting) > 0 && !s.used && l.pool.MayStep(now.Mono, &s.Slot) {
-			q := l.waiting[0]
-			l.waiting = slices.Delete(l.waiting, 0, 1)
-			c.startList(now, q, s, out)
-			break
-		}
-	}
-	if len(l.waiting) > 0 {
-		return
-	}
-	for i := range l.slots {
-		if s := &l.slots[i]; !s.used {
-			l.pool.Release(now.Mono, &s.Slot)
-		}
-	}
-}
-
-// startList starts a list in a slot, unless its client has given up.
-func (c *Coordinator) startList(now core.Now, q *core.Request, s *listSlot, out *core.Out) {
-	if q.Client != nil && !q.Client.Begins() {
-		c.refuseRequest(q, core.CodeTimeout, out)
-		return
-	}
-	r := c.newRequest()
-	if r == nil {
-		c.refuseRequest(q, core.CodeOverloaded, out)
-		return
-	}
-	s.used = true
-	r.Request, r.began = q, now.Mono
-	r.Deadline = min(r.Deadline, now.Mono+id.MaxMessageAge)
-	r.rule.Sloppy = c.quorumKind(r.Options.Quorum) == core.QuorumSloppy
-	r.partition = c.view.ReadLayout().At(q.Range.First)
-	r.run(now, r.start(now, &listing{r: r, slot: s, options: q.List.Bounded()}, out), out)
-}
+// listedCost is the cost of a key without its value, in bytes. It is low, because the other owners
+// seldom read and send their keys. A node that is busy still lists up to 100,000 keys a second.
+const listedCost = admission.ItemCost / 8
 
 // listing reads a page of a partition from R owners. It is the task of lists. It asks like a get, and shows
 // what gets of the keys would find.
 type listing struct {
 	defaults
 	r       *request
-	slot    *listSlot
+	slot    *bulkSlot
 	options core.ListOptions
 	// layout names the layout by which votes are counted.
 	layout ring.Name
@@ -276,21 +163,12 @@ func (l *listing) relayout(now core.Now, out *core.Out) outcome {
 	return l.begin(now, out)
 }
 
-// end answers the client and frees the slot. A list does not count among the latencies of requests, because
-// background work gets fewer slots when those grow.
+// end answers the client.
 func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
-	c, s := l.r.c, l.slot
-	invariant.Check(s.used, "a running list has a slot")
 	if result.Code == core.CodeOK {
 		result.Page = l.merged
 	}
-	c.counters.Requests[core.OpList][result.Code]++
-	out.Replies = append(out.Replies, core.Reply{Request: l.r.Request, Result: result})
-	c.lists.pool.Charge(now.Mono, &s.Slot, l.cost(result.Page))
-	c.lists.pool.Release(now.Mono, &s.Slot)
-	s.used = false
-	l.r.noteReplied()
-	return then(finish)
+	return l.r.endBulk(now, l.slot, result, l.cost(result.Page), out)
 }
 
 // cost returns the cost of a page, in bytes. Keys without the prefix cost as much as others: unless the

@@ -35,7 +35,7 @@ func (b *bench) agree() {
 func (b *bench) list(p ring.Partition, after core.Key, o core.Options, l core.ListOptions) {
 	b.t.Helper()
 	first, last := b.Coordinator.view.ReadLayout().Range(p)
-	b.List(&core.Request{
+	b.SubmitBulk(&core.Request{
 		Op: core.OpList, Range: &core.Range{First: first, Last: last, After: after}, List: &l, Options: o,
 		Arrived: b.now.Mono, Deadline: b.now.Mono + 2*time.Second,
 	}, &b.out)
@@ -312,7 +312,7 @@ func TestListNeedsMembersThatKnowIt(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	b.Coordinator.view = &core.View{Self: "a"}
-	b.List(&core.Request{Op: core.OpList}, &b.out)
+	b.SubmitBulk(&core.Request{Op: core.OpList}, &b.out)
 	b.collect()
 	if r := b.result(); r.Code != core.CodeNotReady {
 		t.Errorf("without a layout: %+v", r)
@@ -324,7 +324,7 @@ func TestListWaitsForASlot(t *testing.T) {
 	b := newListBench(t, 3)
 	pool := &admission.SlotPool{}
 	pool.Limit(b.now.Mono, 1, 1<<20)
-	b.lists = lists{pool: pool}
+	b.bulk = bulk{pool: pool}
 	p, k := b.keysOf(b.key(true), 1)
 	for range 3 {
 		b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
@@ -349,15 +349,15 @@ func TestListWaitsForASlot(t *testing.T) {
 	}
 	b.replies = nil
 	b.pass(100 * ms)
-	for range maxWaitingLists + 2 {
+	for range maxWaitingBulk + 2 {
 		b.list(p, core.Key{}, core.Options{}, core.ListOptions{})
 	}
 	if r := b.result(); r.Code != core.CodeOverloaded {
 		t.Errorf("above the limit: %+v", r)
 	}
 	b.Abandon(&b.out)
-	if n := len(b.out.Replies); n != maxWaitingLists+1 {
-		t.Errorf("%d lists are answered when the node stops; want %d", n, maxWaitingLists+1)
+	if n := len(b.out.Replies); n != maxWaitingBulk+1 {
+		t.Errorf("%d lists are answered when the node stops; want %d", n, maxWaitingBulk+1)
 	}
 }
 

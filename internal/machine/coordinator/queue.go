@@ -166,7 +166,7 @@ func (c *Coordinator) refuseRequest(q *core.Request, code core.Code, out *core.O
 
 // Abandon answers all clients that wait, since the node stops.
 func (c *Coordinator) Abandon(out *core.Out) {
-	for _, q := range slices.Concat(c.queue.waiting, c.unagreed.waiting, c.clock.uncompared.waiting, c.lists.waiting) {
+	for _, q := range slices.Concat(c.queue.waiting, c.unagreed.waiting, c.clock.uncompared.waiting, c.bulk.waiting) {
 		c.refuseRequest(q, core.CodeStopped, out)
 	}
 	for _, r := range c.slots {

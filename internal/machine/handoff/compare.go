@@ -37,6 +37,11 @@ func (h *Handoff) listRequest(after core.Key, items []core.Item) (ask *core.Buck
 	}
 	ask = &core.BucketAsk{After: after}
 	partitionBits := uint8(bits.TrailingZeros(uint(h.view.ReadLayout().Partitions())))
+	if h.view.Format >= core.FormatCells { // one scan, instead of one for each leaf
+		offset := func(i int) uint32 { return merkle.Offset(uint64(items[i].Key.Position()), partitionBits) }
+		ask.Spans = []core.TreeSpan{{First: offset(0), Last: offset(len(items) - 1)}}
+		return ask, len(items)
+	}
 	for i := range items {
 		leaf := uint32(merkle.LeafAt(uint64(items[i].Key.Position()), partitionBits))
 		if n := len(ask.Leaves); n > 0 && ask.Leaves[n-1] == leaf {

@@ -54,6 +54,10 @@
 // all missed a write by the old one. Then these owners pull too (scenario read-gap-stay). So they do
 // if N−W shrinks, because a new disk then copies from fewer of them (scenario shrink-then-refill).
 //
+// # Restore
+//
+// The slice of a restore arrives in one message. It waits for its turn with the slices of pulls, and is stored like them.
+//
 // # Push
 //
 // If a node has keys of a partition that it owns in no live layout, it sends them to all owners

@@ -68,6 +68,8 @@ type Local interface {
 	// Chunk returns the next replicas of a range of positions. done means that there are no
 	// others. Otherwise there is at least one item.
 	Chunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, batch uint64)
+	// CachedChunk is Chunk for keys that will be read again soon.
+	CachedChunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, batch uint64)
 	// Holds reports whether there are keys in a range of positions.
 	Holds(first, last ring.Position, out *core.Out) (held bool, batch uint64)
 	// Remove removes a key if its set is still the same, and reports whether it did.
@@ -110,8 +112,8 @@ type Handoff struct {
 	view           *core.View
 	pullGeneration uint32 // of the latest source
 	pulls          []*pull
-	toStore        []*pull                     // their slices wait for Ingest, the first one first
-	ingesting      *pull                       // its slice is being ingested; nil: none is
+	toStore        []sliceHolder               // their slices wait for Ingest, the first one first
+	ingesting      bool                        // the first of them is being ingested
 	durable        uint64                      // the latest batch that is durable
 	blocked        []*pull                     // wait for nodes that cannot be reached
 	progress       map[ring.Partition]progress // as stored; never iterated

@@ -77,6 +77,14 @@ func (b *bench) collect() {
 	}
 }
 
+// endIngest makes the ingest durable. Its effects are not collected yet.
+func (b *bench) endIngest() {
+	b.store.Commit(b.ingest)
+	b.ingest = nil
+	b.replica.Ingested(&b.out)
+	b.Ingested(b.now, &b.out)
+}
+
 func (b *bench) tick(d time.Duration) {
 	b.now.Mono += d
 	b.Tick(b.now, &b.out)

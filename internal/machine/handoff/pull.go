@@ -361,7 +361,7 @@ func (h *Handoff) Durable(now core.Now, n uint64, out *core.Out) {
 // continuePull continues a pull whose chunks are durable or in its slice: with the next chunk, with the next
 // source, or not at all, if it is complete. A pause of the source also delays the end, and so the next pull.
 func (h *Handoff) continuePull(now core.Now, p *pull, out *core.Out) {
-	invariant.Check(p.batch <= h.durable && p != h.ingesting, "a pull goes on only when what it has stored is durable")
+	invariant.Check(p.batch <= h.durable && (!h.ingesting || h.toStore[0] != p), "a pull goes on only when what it has stored is durable")
 	p.state, p.due, p.batch = waiting, max(p.due, now.Mono), 0
 	switch {
 	case p.due > now.Mono: // the source has asked for a pause

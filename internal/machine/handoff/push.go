@@ -280,7 +280,7 @@ func (h *Handoff) fillPushWindow(now core.Now, out *core.Out) {
 		return
 	}
 	first, last := h.view.ReadLayout().Range(partition)
-	items, done, batch := h.local.Chunk(first, last, q.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
+	items, done, batch := h.local.CachedChunk(first, last, q.after, core.Limit{Keys: pushWindow, Bytes: pushBytes}, out)
 	if batch != 0 {
 		q.due = now.Mono + retryPause // a key is pushed only when it is durable here
 		h.pool.Release(now.Mono, &h.pushSlot)

@@ -28,6 +28,7 @@ func refillScenarios() []coretest.Scenario {
 		{Name: "tree-of-lost-ingest", Bug: bug.TreeBeforeIngest, Run: treeOfLostIngest},
 		{Name: "write-beside-slice", Bug: bug.IngestOverLocal, Run: writeBesideSlice},
 		{Name: "paused-with-slice", Bug: bug.OldSlice, Run: pausedWithSlice},
+		{Name: "slice-before-layout", Bug: bug.SliceOldLayout, Run: sliceBeforeLayout},
 		{Name: "shrink-then-refill", Bug: bug.ShrinkWithoutCopy, Run: shrinkThenRefill},
 	}
 }

@@ -1,7 +1,6 @@
 package handoff
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -25,8 +24,6 @@ type slice struct {
 const (
 	// copyBytes is about the memory of a copy beside its key and record.
 	copyBytes = 512
-	// Records are worth an ingest, which needs three syncs, if they have minIngestBytes or 1/ingestShare of a full slice.
-	minIngestBytes, ingestShare = 128 << 10, 32
 	// sliceMargin is how long before it expires a slice stops growing.
 	sliceMargin = id.MaxMessageAge / 2
 )
@@ -64,14 +61,6 @@ func (h *Handoff) mayGrow(now core.Now, p *pull) bool {
 	return p.stage == replicas && !s.done && len(s.copies) > 0 && s.bytes < h.config.SliceBytes && now.Mono < s.expires-sliceMargin
 }
 
-// ingestBytes returns the size from which records are ingested.
-func (h *Handoff) ingestBytes() int {
-	if h.config.SliceBytes == 0 {
-		return math.MaxInt
-	}
-	return min(minIngestBytes, 1+h.config.SliceBytes/ingestShare)
-}
-
 // storeSlice stores the slice of a pull at once, or leaves it to Ingest if it is large enough.
 func (h *Handoff) storeSlice(now core.Now, p *pull, out *core.Out) {
 	p.state = storing
@@ -86,50 +75,25 @@ func (h *Handoff) storeSlice(now core.Now, p *pull, out *core.Out) {
 	h.sliceStored(now, p, out)
 }
 
-// nextIngest returns when Ingest is due.
-func (h *Handoff) nextIngest() time.Duration {
-	if len(h.toStore) == 0 || h.ingesting != nil {
-		return core.Never
-	}
-	return 0
-}
-
-// Ingest stores a part of the next slice that waits. It may set out.Ingest, so it must be the last step of a drain.
-func (h *Handoff) Ingest(now core.Now, out *core.Out) {
-	if h.nextIngest() == core.Never {
-		return
-	}
-	p := h.toStore[0]
+// storeNext implements sliceHolder.
+func (p *pull) storeNext(h *Handoff, now core.Now, out *core.Out) {
 	if slices.Contains(h.pulls, p) { // otherwise the layouts have changed
 		h.storeSome(now, p, out)
 	}
-	if len(out.Ingest) == 0 {
-		h.afterStoring(now, p, out)
-		return
-	}
-	h.ingesting = p
-	if bug.On(bug.CursorBeforeIngest) && len(p.slice.copies) == 0 {
+	if bug.On(bug.CursorBeforeIngest) && len(out.Ingest) > 0 && len(p.slice.copies) == 0 {
 		h.moveCursor(p, out)
 	}
 }
 
-// Ingested is called when the latest ingest is durable.
-func (h *Handoff) Ingested(now core.Now, out *core.Out) {
-	p := h.ingesting
-	h.ingesting = nil
-	h.afterStoring(now, p, out)
-	h.sendReport(now, out)
+// hasMore implements sliceHolder.
+func (p *pull) hasMore(h *Handoff) bool {
+	return slices.Contains(h.pulls, p) && len(p.slice.copies) > 0
 }
 
-// afterStoring ends the turn of the first pull in toStore, unless it has more to store.
-func (h *Handoff) afterStoring(now core.Now, p *pull, out *core.Out) {
-	invariant.Check(p == h.toStore[0] && p.state == storing, "slices are stored in turn")
-	wanted := slices.Contains(h.pulls, p)
-	if wanted && len(p.slice.copies) > 0 {
-		return
-	}
-	h.toStore = slices.Delete(h.toStore, 0, 1)
-	if wanted {
+// endTurn implements sliceHolder.
+func (p *pull) endTurn(h *Handoff, now core.Now, out *core.Out) {
+	invariant.Check(p.state == storing, "a pull waits until its slice is stored")
+	if slices.Contains(h.pulls, p) {
 		h.sliceStored(now, p, out)
 	}
 }

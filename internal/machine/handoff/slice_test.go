@@ -55,10 +55,8 @@ func (s *streaming) nextIngest() bool {
 // finish completes all ingests, and returns the number of keys in each.
 func (s *streaming) finish() (sizes []int) {
 	for a := s.a; s.nextIngest(); a.collect() {
-		a.store.Commit(a.ingest)
-		sizes, a.ingest = append(sizes, len(a.ingest)), nil
-		a.replica.Ingested(&a.out)
-		a.Ingested(a.now, &a.out)
+		sizes = append(sizes, len(a.ingest))
+		a.endIngest()
 	}
 	return sizes
 }

@@ -362,6 +362,7 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 	guarded := core.NewGuardedKey(core.DefaultDatabase, key)
 	m := oneOf[core.Message](c,
 		&core.Apply{Key: key, Set: c.set(), Compare: c.chance(50)},
+		&core.Slice{Items: []core.Item{{Key: key, Set: c.set()}, {Key: c.key(), Set: c.set()}}[:c.IntN(3)]},
 		&core.Hint{Key: key, Set: c.set(), Owner: oneOf(c, c.nodes...).id},
 		&core.Read{Key: key, Hints: c.chance(50), Write: c.writeID()},
 		&core.Pull{Layout: n.view.Stamp().Layout, After: c.key(), Until: c.key(), Hints: c.chance(50)},
@@ -373,7 +374,7 @@ func (c *chaos) forgeRequest(n *chaosNode) {
 	)
 	machine := core.MachineGuarded
 	switch m.(type) {
-	case *core.Apply, *core.Hint, *core.Read, *core.Pull:
+	case *core.Apply, *core.Slice, *core.Hint, *core.Read, *core.Pull:
 		machine = core.MachineHandoff
 	}
 	from := oneOf(c, c.nodes...)

@@ -75,8 +75,8 @@ func (s *Shard) Submit(now core.Now, r *core.Request, out *core.Out) {
 		s.inspectHint(r, out)
 	case core.OpSum:
 		s.sum(r, out)
-	case core.OpList:
-		s.coordinator.List(r, out)
+	case core.OpList, core.OpRestoreSlice:
+		s.coordinator.SubmitBulk(r, out)
 	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedList:
 		s.guarded.Submit(now, r, out)
 		s.report(now, out)
@@ -153,6 +153,8 @@ func (s *Shard) deliverRequest(now core.Now, e *core.Envelope, out *core.Out) {
 		s.coordinator.Forward(now, e, stale, out)
 	case *core.Apply:
 		s.apply(now, e, m, out)
+	case *core.Slice:
+		s.handoff.Receive(now, e, out)
 	case *core.Hint:
 		s.hint(now, e, m, out)
 	case *core.Relay:

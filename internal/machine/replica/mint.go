@@ -11,6 +11,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
+// MintNew returns the set of a key that has nothing but a write. It neither reads nor stores the key. That is safe, because
+// the actor of these versions mints no others.
+func (r *Replica) MintNew(w core.LocalWrite) (version.Siblings, core.Code) {
+	rec, result := r.applyWrite(record{}, w)
+	if result.Code != core.CodeOK {
+		return version.Siblings{}, result.Code
+	}
+	_, rec = rec.encode() // once for all messages
+	return rec.set, checkLimits(version.Siblings{}, rec.set, &w)
+}
+
 // applyWrite returns the record after a write, without checking any limit, and the
 // result for the coordinator. It has no batch yet, and only the changed part of the set.
 func (r *Replica) applyWrite(rec record, w core.LocalWrite) (record, core.LocalResult) {

@@ -111,6 +111,7 @@ func (o *overlay) durable(n uint64) {
 type keyedRecord struct {
 	key    []byte // store key
 	record record
+	stored []byte // its encoding, unless its write is pending
 }
 
 // scan returns the records of [from, to) in key order, including pending writes. next
@@ -189,5 +190,5 @@ func (w *scanMerger) next() (e keyedRecord, ok bool, batch uint64, err error) {
 	s := w.stored[0]
 	w.stored = w.stored[1:]
 	r, err := decodeRecord(s.Value)
-	return keyedRecord{key: s.Key, record: r}, err == nil, 0, err
+	return keyedRecord{key: s.Key, record: r, stored: s.Value}, err == nil, 0, err
 }

@@ -331,6 +331,7 @@ func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool
 	r.updateTree(dataKey, rec, record{}, out)
 	r.updateDue(dataKey, rec.set, version.Siblings{}, out)
 	r.store.remove(dataKey, out)
+	out.Writes[len(out.Writes)-1].Frees = len(dataKey) + rec.set.Size()
 	return true
 }
 
@@ -338,16 +339,37 @@ func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool
 // behind the key after, or at first if after is zero. done is true if there are no
 // more; otherwise there is at least one item. batch makes the items durable.
 func (r *Replica) Chunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
+	found, done, batch := r.scanChunk(first, last, after, limit, out)
+	return itemsOf(found), done, batch
+}
+
+// CachedChunk is Chunk, and adds the records to the cache. So Remove need not read each of them again.
+func (r *Replica) CachedChunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (items []core.Item, done bool, batch uint64) {
+	found, done, batch := r.scanChunk(first, last, after, limit, out)
+	for _, e := range found {
+		if r.store.cache.find(e.key) == nil {
+			r.store.cache.addDurable(e.key, e.stored, e.record)
+		}
+	}
+	return itemsOf(found), done, batch
+}
+
+func (r *Replica) scanChunk(first, last ring.Position, after core.Key, limit core.Limit, out *core.Out) (found []keyedRecord, done bool, batch uint64) {
 	from, to := core.DataRange(first, last)
 	if !after.IsZero() {
 		from = append(slices.Clip(after.Data()), 0)
 	}
-	found, done, batch := r.scanSome(from, to, limit, out)
+	found, done, batch = r.scanSome(from, to, limit, out)
 	invariant.Check(done || len(found) > 0 || out.Failed != nil, "each chunk but the last has a key")
+	return found, done, batch
+}
+
+func itemsOf(found []keyedRecord) (items []core.Item) {
+	items = slices.Grow(items, len(found))
 	for _, e := range found {
 		items = append(items, core.Item{Key: core.KeyAt(e.key), Set: e.record.set})
 	}
-	return items, done, batch
+	return items
 }
 
 // Holds reports whether there is a replica at the positions first to last. batch makes

@@ -274,6 +274,10 @@ const (
 	TreeBeforeIngest Bug = "tree-before-ingest"
 	// OldSlice: a slice is stored although its first chunk is older than a message may be.
 	OldSlice Bug = "old-slice"
+	// SliceAckEarly: an owner acknowledges the slice of a restore before its ingest is durable.
+	SliceAckEarly Bug = "slice-ack-early"
+	// SliceOldLayout: an owner stores the slice of a restore although its layouts have changed since the slice arrived.
+	SliceOldLayout Bug = "slice-old-layout"
 	// ReapUnfilled: an owner that is not filled confirms the removal of a tombstone.
 	ReapUnfilled Bug = "reap-unfilled"
 	// StopBesideUnfilled: a node may stop although another owner is not filled.

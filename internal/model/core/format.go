@@ -41,6 +41,9 @@ const (
 	// the digests of reads.
 	FormatCells Format = 12
 
+	// FormatSlices adds the slices of restores.
+	FormatSlices Format = 13
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatCells
+	FormatNewest = FormatSlices
 )

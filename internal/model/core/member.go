@@ -311,7 +311,7 @@ func (v *View) Refuses(e *Envelope) bool {
 // IsStranger reports whether a request may come from a removed disk that nobody here knows. A new member is a stranger,
 // too, until its record arrives.
 func (v *View) IsStranger(e *Envelope) bool {
-	if !v.MembersOnly || e.Req.Machine() == MachineOutside || bug.On(bug.ServeStrangers) {
+	if !v.MembersOnly || e.From == v.Self || e.Req.Machine() == MachineOutside || bug.On(bug.ServeStrangers) {
 		return false
 	}
 	p, ok := v.Peer(e.From)

@@ -77,6 +77,10 @@ type (
 		Unfilled bool // as in ReadReply; only set if the Apply has asked to compare
 	}
 
+	// Slice is an Apply for up to MaxSliceKeys keys of a partition, in the order of the store. The receiver may refuse it
+	// after it has stored some of them. It needs FormatSlices. Reply: Applied.
+	Slice struct{ Items []Item }
+
 	// Hint asks a fallback to store a sibling set for an owner that cannot be reached, and to
 	// make it durable. It may be repeated. Reply: Hinted.
 	Hint struct {
@@ -199,6 +203,7 @@ type (
 
 func (*Apply) message()       {}
 func (*Applied) message()     {}
+func (*Slice) message()       {}
 func (*Hint) message()        {}
 func (*Hinted) message()      {}
 func (*Relay) message()       {}
@@ -241,7 +246,7 @@ type Item struct {
 // MaxKnownKeys limits the hashes in a Pull, to 16 KiB.
 const MaxKnownKeys = 2048
 
-// Refusal is the reason why a request was refused. No part of a refused request was executed.
+// Refusal is the reason why a request was refused. No part of a refused request was executed, except of a Slice.
 type Refusal uint8
 
 // The refusals.

@@ -44,6 +44,9 @@ const (
 	OpGuardedGet
 	OpGuardedWrite
 	OpGuardedList
+	// OpRestoreSlice is an OpRestore without a context for many keys of a partition. It succeeds only if all owners store all of
+	// them. The request has a Slice, and the first of its keys.
+	OpRestoreSlice
 
 	// Ops is the largest operation plus one.
 	Ops = iota
@@ -80,14 +83,18 @@ func (o Op) String() string {
 		return "guarded_write"
 	case OpGuardedList:
 		return "guarded_list"
+	case OpRestoreSlice:
+		return "restore_slice"
 	}
 	return "unknown op"
 }
 
 // IsWrite reports whether the operation can change a key, so that its failure has an outcome.
 func (o Op) IsWrite() bool {
-	return o == OpPut || o == OpDelete || o == OpRestore || o == OpUpdate || o == OpGuardedWrite
+	return o == OpPut || o == OpDelete || o.restores() || o == OpUpdate || o == OpGuardedWrite
 }
+
+func (o Op) restores() bool { return o == OpRestore || o == OpRestoreSlice }
 
 // Quorum says whether fallbacks can vote in place of owners.
 type Quorum uint8
@@ -170,6 +177,7 @@ type Request struct {
 	Value   []byte        // of OpPut
 	Update  *types.Update // of OpUpdate; checked, and immutable
 	Restore *Restore      // of OpRestore
+	Slice   []RestoredKey // of OpRestoreSlice; sorted, without duplicates, and immutable
 	Range   *Range        // of OpSum, OpList and OpGuardedList
 	List    *ListOptions  // of OpList and OpGuardedList
 	Guarded *Guarded      // of the operations on guarded keys
@@ -181,6 +189,7 @@ type Request struct {
 	Context    version.Clock
 	HasContext bool
 	Options    Options
+	Background bool          // it is part of a restore, so its latency does not slow background work down
 	Arrived    time.Duration // Mono; when the shell received it, for metrics
 	Deadline   time.Duration // Mono; at most id.MaxMessageAge away
 	BeginBy    time.Duration // Mono after which a write must not begin; 0: its sender names no limit
@@ -220,9 +229,9 @@ func (q *Request) Format() Format {
 	switch {
 	case q.Update != nil && q.Options.Expires != 0 && !q.Update.IsEnd():
 		return FormatChangeTTL
-	case q.Op == OpUpdate, q.Op == OpRestore && q.Options.Typed, q.Options.Previous:
+	case q.Op == OpUpdate, q.Op.restores() && q.Options.Typed, q.Options.Previous:
 		return FormatTypes
-	case q.Options.Expires != 0 || q.Op == OpRestore:
+	case q.Options.Expires != 0 || q.Op.restores():
 		return FormatExpiry
 	}
 	return FormatReleased
@@ -231,7 +240,7 @@ func (q *Request) Format() Format {
 // NeedsClock reports whether a request must not begin unless the clock is right. For other changes of counters, sets and
 // maps, that depends on whether the key has an end.
 func (q *Request) NeedsClock() bool {
-	return q.Options.Expires != 0 || q.Op == OpRestore || q.Options.ByClock && q.Op != OpGet
+	return q.Options.Expires != 0 || q.Op.restores() || q.Options.ByClock && q.Op != OpGet
 }
 
 // Client waits for the reply to a request.

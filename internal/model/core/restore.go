@@ -14,6 +14,15 @@ type Restore struct {
 	Encoded []byte          // the same as a sibling set, for other nodes
 }
 
+// MaxSliceKeys limits the keys of an OpRestoreSlice and of a Slice.
+const MaxSliceKeys = 8192
+
+// RestoredKey is a key of an OpRestoreSlice.
+type RestoredKey struct {
+	Key    Key
+	Writes []version.Write // as in a Restore
+}
+
 // NewRestore returns the Restore that writes all live versions of a set. The new versions have the write IDs of the
 // old ones, which must not be zero, and differ.
 func NewRestore(set version.Siblings) (*Restore, error) {

@@ -30,17 +30,20 @@ type cluster struct {
 	t      testing.TB
 	status core.ClusterStatus
 	nodes  *backup.Nodes
-	page   int // most keys of a page
+	page   int  // most keys of a page
+	slices bool // the cluster accepts them
 
-	mu      sync.Mutex // guards the fields below
-	sets    map[string]version.Siblings
-	guarded map[string]core.GuardedValue // by store key
-	failed  int                          // requests to fail before others succeed
-	lost    int                          // restored keys that are written, but whose answer is lost
-	partial int                          // from the list with this number on, an owner that is not filled answers; 0: never
-	above   uint64                       // the highest GuardedWrite.Above of the writes without a value
-	asked   map[core.Op]int
-	said    []string
+	mu         sync.Mutex // guards the fields below
+	sets       map[string]version.Siblings
+	guarded    map[string]core.GuardedValue // by store key
+	failed     int                          // requests to fail before others succeed
+	lost       int                          // restored keys that are written, but whose answer is lost
+	lostSlices int                          // the same for slices
+	repeats    int                          // restored keys that say that they may have been written
+	partial    int                          // from the list with this number on, an owner that is not filled answers; 0: never
+	above      uint64                       // the highest GuardedWrite.Above of the writes without a value
+	asked      map[core.Op]int
+	said       []string
 	// meanwhile has values that clients write in place of those that they have read, just before a
 	// restoration writes the key.
 	meanwhile map[string]string
@@ -135,22 +138,9 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 		}
 		return core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}
 	case core.OpRestore:
-		writes := q.Restore.Writes
-		actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: c.status.Cluster, Seq: 1}}
-		if value, ok := c.meanwhile[q.Key.String()]; ok {
-			set, _ = set.Put(set.Clock, actor, version.Write{Data: []byte(value)})
-		}
-		context := q.Context
-		for _, w := range writes {
-			set, _ = set.Put(context, actor, w)
-			context = version.Clock{}
-		}
-		c.sets[q.Key.String()] = set
-		if c.lost > 0 {
-			c.lost--
-			return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
-		}
-		return core.Result{Code: core.CodeOK, Outcome: core.Written}
+		return c.restoreKey(q)
+	case core.OpRestoreSlice:
+		return c.restoreSlice(q)
 	case core.OpList:
 		result := core.Result{Code: core.CodeOK, Page: c.list(q)}
 		if c.partial > 0 && c.asked[q.Op] >= c.partial {
@@ -163,6 +153,49 @@ func (c *cluster) Do(_ context.Context, q *core.Request, _ time.Duration) core.R
 		c.t.Errorf("unexpected %v", q.Op)
 		return core.Result{Code: core.CodeRefused}
 	}
+}
+
+// mint stores the writes of a key, unless it has them.
+func (c *cluster) mint(key core.Key, context version.Clock, writes []version.Write) {
+	set, actor := c.sets[key.String()], version.Actor{Node: "n1", Epoch: version.Epoch{Start: c.status.Cluster, Seq: 1}}
+	if _, repeated := set.Find(writes[0].ID); repeated {
+		return
+	}
+	if value, ok := c.meanwhile[key.String()]; ok {
+		set, _ = set.Put(set.Clock, actor, version.Write{Data: []byte(value)})
+	}
+	c.sets[key.String()], _ = set.PutAll(context, actor, writes)
+}
+
+// writeResult returns the result of a write that was stored. lost is the number of answers that are still to be lost.
+func writeResult(lost *int) core.Result {
+	if *lost > 0 {
+		*lost--
+		return core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}
+	}
+	return core.Result{Code: core.CodeOK, Outcome: core.Written}
+}
+
+func (c *cluster) restoreKey(q *core.Request) core.Result {
+	if q.Options.Repeat != core.NoRepeat && q.Options.WriteID == q.Restore.Writes[0].ID {
+		c.repeats++
+	}
+	c.mint(q.Key, q.Context, q.Restore.Writes)
+	return writeResult(&c.lost)
+}
+
+func (c *cluster) restoreSlice(q *core.Request) core.Result {
+	if !c.slices {
+		return core.NotExecuted(core.CodeUnsupported)
+	}
+	l := c.status.Layouts.Reading()
+	for i, k := range q.Slice {
+		if l.At(k.Key.Position()) != l.At(q.Position()) || i > 0 && q.Slice[i-1].Key.Compare(k.Key) >= 0 {
+			c.t.Errorf("key %d of a slice is out of order, or of another partition", i)
+		}
+		c.mint(k.Key, version.Clock{}, k.Writes)
+	}
+	return writeResult(&c.lostSlices)
 }
 
 func (c *cluster) list(q *core.Request) *core.Page {

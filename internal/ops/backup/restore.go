@@ -18,11 +18,15 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// The limits of a request to restore. A larger key has a request of its own.
+// The limits of a request to restore. A larger key has a request of its own. The keys of a request that share a partition
+// become one table at each owner, so it must not be small.
 const (
-	maxBatchKeys  = 1024
-	maxBatchBytes = 1 << 20
+	maxBatchKeys  = core.MaxSliceKeys
+	maxBatchBytes = 4 << 20
 )
+
+// maxOpenBlocks limits the blocks that a restore has in memory to read several parts of the ring.
+const maxOpenBlocks = 32
 
 // MaxFailed limits the keys that are listed as failed.
 const MaxFailed = 1000
@@ -88,7 +92,7 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 		r.total += f.Bytes
 	}
 	if err = r.raiseVersions(ctx, files[0].Cluster, files.highestVersion()); err == nil {
-		err = share(ctx, o.Nodes, writersPerNode, r.batches(r.merged(files)), r.write)
+		err = share(ctx, o.Nodes, writersPerNode, r.interleaved(files), r.write)
 	}
 	return &r.result, errors.Join(err, files.close())
 }
@@ -114,10 +118,34 @@ func (r *restoring) restoreStream(ctx context.Context) error {
 	return r.raiseVersions(ctx, head.Cluster, highest)
 }
 
-// merged returns the newest records of a chain.
-func (r *restoring) merged(files chain) iter.Seq[Record] {
+// interleaved returns the batches of a chain from several parts of the ring in turn. A large partition has hundreds of
+// batches, and only its owners would work meanwhile.
+func (r *restoring) interleaved(files chain) iter.Seq[batch] {
+	return func(yield func(batch) bool) {
+		partitions := files[0].Partitions
+		parts := make([]func() (batch, bool), max(1, min(len(r.Nodes.all), maxOpenBlocks/len(files))))
+		for i := range parts {
+			next, stop := iter.Pull(r.batches(r.merged(files, i*partitions/len(parts), (i+1)*partitions/len(parts))))
+			defer stop()
+			parts[i] = next
+		}
+		for len(parts) > 0 {
+			next := parts[0]
+			parts = parts[1:]
+			if b, ok := next(); ok {
+				if !yield(b) {
+					return
+				}
+				parts = append(parts, next)
+			}
+		}
+	}
+}
+
+// merged returns the newest records that a chain has in the partitions [from, to).
+func (r *restoring) merged(files chain, from, to int) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for p := range ring.Partition(files[0].Partitions) {
+		for p := ring.Partition(from); int(p) < to; p++ {
 			records := files.records(p, Name{}, false, r.addDamage)
 			for rec, ok := records.next(); ok; rec, ok = records.next() {
 				if !yield(rec) {

@@ -70,6 +70,28 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	wantEqual(t, from, to)
 }
 
+// Missing keys are written in slices. After one has failed, its keys are repeated one by one.
+func TestRestoreInSlices(t *testing.T) {
+	from, path := newCluster(t, 1, 8), filepath.Join(t.TempDir(), "all")
+	from.fill()
+	for i := range 1000 {
+		from.overwrite(fmt.Sprint("more-", i), "value")
+	}
+	keys := from.take(path).Keys
+	for lost := range 2 {
+		to := newCluster(t, 2, 4)
+		to.slices, to.lostSlices = true, lost
+		to.overwrite("more-1", "value")
+		to.overwrite("more-2", "value")
+		to.remove("more-2")
+		wantCounts(t, to.restore(&backup.RestoreOptions{Paths: []string{path}}), keys-1, 1, 0)
+		wantEqual(t, from, to)
+		if single := to.count(core.OpRestore); (single < 100) != (lost == 0) || (to.repeats > 0) != (lost > 0) {
+			t.Errorf("with %d lost answers, %d keys are written alone, and %d as repeats", lost, single, to.repeats)
+		}
+	}
+}
+
 // TestLaterBackups checks that later backups have only what has changed, and that a chain has the newest
 // state.
 func TestLaterBackups(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxLookup limits the keys of a list. They are written soon after, so that few clients write them in
+	// maxLookup limits the keys of a list, and those that are written one by one after it. So few clients write them in
 	// between.
 	maxLookup = 128
 
@@ -26,46 +26,48 @@ type target struct {
 	// stored has the versions that its key has in the cluster, without their data. It is nil if the key must
 	// be read.
 	stored *version.Siblings
+	// repeat says whether a slice may have written it.
+	repeat core.Repeat
 }
 
-// lookUp sends the records to next, with what their keys have in the cluster. It lists neighbouring keys,
-// which takes a fraction of the time of single gets. If most keys there are not in the backup, gets are
-// faster.
-func (w *Writer) lookUp(ctx context.Context, records []backup.Record, next chan<- target) {
+// lookUp yields the records in parts, with what their keys have in the cluster. It lists neighbouring keys, which takes a
+// fraction of the time of single gets. If most keys there are not in the backup, gets are faster. It sorts the records.
+//
+// The keys of a part belong to one partition. It has up to most() of them.
+func (w *Writer) lookUp(ctx context.Context, records []backup.Record, most func() int, yield func([]target)) {
 	slices.SortFunc(records, func(a, b backup.Record) int { return a.Name().Compare(b.Name()) })
 	for ; len(records) > 0 && records[len(records)-1].Database != 0; records = records[:len(records)-1] {
-		next <- target{Record: &records[len(records)-1]} // guarded keys are always read
+		yield([]target{{Record: &records[len(records)-1]}}) // guarded keys are always read
 	}
 	layout := w.Backend.Status().Layouts.Reading()
 	for i, dense := 0, layout != nil; i < len(records); {
-		if !dense || i == 0 || layout.At(records[i].Key.Position()) != layout.At(records[i-1].Key.Position()) {
-			next <- target{Record: &records[i]}
+		var after core.Key // zero at the start of a partition
+		listed := dense && i > 0
+		switch {
+		case listed && isNear(layout, records, i-1, i):
+			after = records[i-1].Key
+		case !listed || !isNear(layout, records, i, i+minSliceKeys):
+			yield([]target{{Record: &records[i]}})
 			i++
 			continue
 		}
-		page := w.listBehind(ctx, layout, records[i-1].Key, len(records)-i)
-		near := covered(page, layout, records[i:])
+		page := w.list(ctx, layout, records[i].Key, after, len(records)-i)
+		near := covered(page, layout, records[i:min(len(records), i+most())])
 		dense = len(near) > 0 && len(page.Items) <= listedPerGet*len(near)
-		items := page.Items
-		for j := range near {
-			stored := &version.Siblings{}
-			for len(items) > 0 && items[0].Key.Compare(near[j].Key) <= 0 {
-				if items[0].Key.Equal(near[j].Key) {
-					stored = &items[0].Set
-				}
-				items = items[1:]
-			}
-			next <- target{Record: &near[j], stored: stored}
-		}
+		yield(targetsOf(near, page.Items))
 		i += len(near)
 	}
 }
 
-// listBehind lists the keys behind a key in its partition, to look up n records. The page is empty if that
-// fails.
-func (w *Writer) listBehind(ctx context.Context, layout *ring.Layout, after core.Key, n int) *core.Page {
+// isNear reports whether there is a record j, and whether it belongs to the partition of the earlier record i.
+func isNear(layout *ring.Layout, records []backup.Record, i, j int) bool {
+	return j < len(records) && layout.At(records[i].Key.Position()) == layout.At(records[j].Key.Position())
+}
+
+// list lists the keys behind after in the partition of a key, to look up n records. The page is empty if that fails.
+func (w *Writer) list(ctx context.Context, layout *ring.Layout, key, after core.Key, n int) *core.Page {
 	span := core.Range{After: after}
-	span.First, span.Last = layout.Range(layout.At(after.Position()))
+	span.First, span.Last = layout.Range(layout.At(key.Position()))
 	result := w.Backend.Do(ctx, &core.Request{
 		Op: core.OpList, Range: &span,
 		List: &core.ListOptions{Limit: core.Limit{Keys: min(maxLookup, listedPerGet*n)}},
@@ -78,13 +80,24 @@ func (w *Writer) listBehind(ctx context.Context, layout *ring.Layout, after core
 
 // covered returns the first records, as far as the page says what their keys have.
 func covered(page *core.Page, layout *ring.Layout, records []backup.Record) []backup.Record {
-	partition := layout.At(records[0].Key.Position())
-	records = records[:min(len(records), maxLookup)]
 	for i := range records {
-		key := records[i].Key
-		if !page.Done && key.Compare(page.Through) > 0 || layout.At(key.Position()) != partition {
+		if !page.Done && records[i].Key.Compare(page.Through) > 0 || !isNear(layout, records, 0, i) {
 			return records[:i]
 		}
 	}
 	return records
+}
+
+// targetsOf returns records with what the items of a page have of their keys.
+func targetsOf(records []backup.Record, items []core.Item) []target {
+	targets, nothing := make([]target, len(records)), new(version.Siblings)
+	for i := range records {
+		targets[i] = target{Record: &records[i], stored: nothing}
+		for ; len(items) > 0 && items[0].Key.Compare(records[i].Key) <= 0; items = items[1:] {
+			if items[0].Key.Equal(records[i].Key) {
+				targets[i].stored = &items[0].Set
+			}
+		}
+	}
+	return targets
 }

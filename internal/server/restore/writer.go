@@ -72,13 +72,13 @@ func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Res
 			for r := range next {
 				f, err := w.restoreKey(ctx, r)
 				for err != nil && err.Code == core.CodeOverloaded && pause(ctx, overloadPause) {
-					f, err = w.restoreKey(ctx, target{Record: r.Record})
+					f, err = w.restoreKey(ctx, target{Record: r.Record, repeat: r.repeat})
 				}
 				mu.Lock()
 				switch {
 				case err != nil:
 					failed := backup.NewFailedKey(r.Name(), err.Code.String(), err.Message)
-					if f == unknown {
+					if f == unknown || r.repeat != core.NoRepeat {
 						failed.Outcome = core.Unknown.String()
 					}
 					out.Failed = append(out.Failed, failed)
@@ -93,10 +93,34 @@ func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Res
 			}
 		})
 	}
-	w.lookUp(ctx, records, next)
+	sliced := w.distribute(ctx, records, next)
 	close(next)
 	all.Wait()
+	out.Written += uint64(sliced)
 	return out
+}
+
+// distribute writes the keys that it can in slices, and returns their number. It sends the others to next. After a slice has
+// failed, and while clients' requests are slow, it writes none.
+func (w *Writer) distribute(ctx context.Context, records []backup.Record, next chan<- target) (sliced int) {
+	failed := false
+	maySlice := func() bool { return !w.DryRun && !failed && atOnce(w.Backend.Status().Background) == maxWriters }
+	most := func() int {
+		if maySlice() {
+			return core.MaxSliceKeys
+		}
+		return maxLookup
+	}
+	w.lookUp(ctx, records, most, func(targets []target) {
+		if n := len(targets); n >= minSliceKeys && maySlice() {
+			targets, failed = w.writeSlice(ctx, targets)
+			sliced += n - len(targets)
+		}
+		for _, t := range targets {
+			next <- t
+		}
+	})
+	return sliced
 }
 
 // atOnce returns the number of keys that are written at once. It shrinks with the background slots.
@@ -121,7 +145,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 // only what was read.
 func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused) {
 	now := time.Now().UnixNano()
-	values := slices.DeleteFunc(slices.Clone(r.Values), func(v backup.Value) bool { return v.Expires != 0 && v.Expires <= now })
+	values := liveValues(r.Record, now)
 	if len(values) == 0 {
 		return expired, nil
 	}
@@ -134,7 +158,7 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	stored := r.stored
 	if stored == nil || w.Replace && differs(r.Record, stored, now) { // its data is needed
 		// A request with an own R never has a reduced quorum, which could miss the values that the key has.
-		get := &core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{R: w.Backend.Status().Quorums.R, Typed: true}}
+		get := &core.Request{Op: core.OpGet, Key: r.Key, Background: true, Options: core.Options{R: w.Backend.Status().Quorums.R, Typed: true}}
 		found := w.Backend.Do(ctx, get, w.Limits.DefaultTimeout(get))
 		if found.Code != core.CodeOK && found.Code != core.CodeNotFound {
 			return 0, &rules.Refused{Code: found.Code, Message: rules.Explain(core.OpGet, found)}
@@ -147,20 +171,29 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	case w.DryRun:
 		return written, nil
 	}
-	siblings, err := siblingsOf(r.Record, values, stored.Clock)
+	writes, err := writesOf(r.Record, values, stored.Clock)
 	if err != nil {
 		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: err.Error()}
 	}
+	siblings, _ := version.Siblings{}.PutAll(version.Clock{}, anyone(), writes)
 	restore, err := core.NewRestore(siblings)
 	if err != nil {
 		return 0, &rules.Refused{Code: core.CodeRefused, Message: rules.Explain(core.OpRestore, core.NotExecuted(core.CodeRefused))}
 	}
 	put := &core.Request{
 		Op: core.OpRestore, Key: r.Key, Restore: restore, Context: stored.Clock, HasContext: true,
-		Options: core.Options{Typed: siblings.CountParts() > 0},
+		Options: core.Options{Typed: hasParts(writes), Repeat: r.repeat},
+	}
+	if r.repeat != core.NoRepeat {
+		put.Options.WriteID = writes[0].ID // so owners report if its version was replaced
 	}
 	result := w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put))
 	return fateOf(core.OpRestore, result)
+}
+
+// liveValues returns the values of a record that have not expired.
+func liveValues(r *backup.Record, now int64) []backup.Value {
+	return slices.DeleteFunc(slices.Clone(r.Values), func(v backup.Value) bool { return v.Expires != 0 && v.Expires <= now })
 }
 
 // restoreGuarded is restoreKey for a guarded key. Its new version is higher than that in the backup, so that fencing
@@ -236,14 +269,22 @@ func sameValues(a, b []backup.Value) bool {
 	return slices.EqualFunc(a, b, func(a, b backup.Value) bool { return compare(a, b) == 0 })
 }
 
-// siblingsOf returns values as siblings for core.NewRestore. Their write IDs are hashes of the versions in
+// anyone returns the actor of versions whose dots do not matter, because a node mints new ones.
+func anyone() version.Actor {
+	return version.Actor{Node: "backup", Epoch: version.Epoch{Start: 1, Seq: 1}}
+}
+
+// hasParts reports whether some writes belong to a set or map.
+func hasParts(writes []version.Write) bool {
+	return slices.ContainsFunc(writes, func(w version.Write) bool { return w.Kind != version.Value })
+}
+
+// writesOf returns values as the writes of a core.Restore. Their write IDs are hashes of the versions in
 // the backup and of the context, so that a repeated write is recognised, but not one that replaces a part
 // of these values later.
-func siblingsOf(r *backup.Record, values []backup.Value, context version.Clock) (set version.Siblings, err error) {
+func writesOf(r *backup.Record, values []backup.Value, context version.Clock) (writes []version.Write, err error) {
 	seed := binary.LittleEndian.AppendUint64([]byte("restore"), r.Digest)
 	seed = context.AppendBinary(append(seed, r.Key.Bytes()...))
-	anyone := version.Actor{Node: "backup", Epoch: version.Epoch{Start: 1, Seq: 1}} // the node mints new dots
-	var writes []version.Write
 	for i := range values {
 		v := &values[i]
 		if v.Type == types.None {
@@ -252,13 +293,13 @@ func siblingsOf(r *backup.Record, values []backup.Value, context version.Clock) 
 		}
 		fields, err := v.Fields(r.Database)
 		if err != nil {
-			return set, err
+			return nil, err
 		}
 		u := types.Update{Type: v.Type, Changes: make([]types.Change, len(fields))}
 		for i, f := range fields {
 			u.Changes[i] = types.Change{Action: types.Put, Field: f.Name, Value: f.Value}
 		}
-		parts, _ := u.Apply(version.Siblings{}, types.Stamp{Actor: anyone}) // fails for no new key
+		parts, _ := u.Apply(version.Siblings{}, types.Stamp{Actor: anyone()}) // fails for no new key
 		for _, p := range parts.Set.Versions {
 			writes = append(writes, version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Kind: p.Kind, Data: p.Data})
 		}
@@ -267,6 +308,5 @@ func siblingsOf(r *backup.Record, values []backup.Value, context version.Clock) 
 		sum := sha256.Sum256(binary.LittleEndian.AppendUint32(slices.Clip(seed), uint32(i)))
 		writes[i].ID = version.WriteID(sum[:len(version.WriteID{})])
 	}
-	set, _ = set.PutAll(version.Clock{}, anyone, writes)
-	return set, nil
+	return writes, nil
 }

@@ -157,7 +157,7 @@ func (w *world) checkAvailable(p *process, a *attempt, r *core.Result) {
 	if o.isEach() && w.plan.Datacentres != nil {
 		return // the link loses messages, and is cut
 	}
-	if o.op == core.OpList {
+	if o.op == core.OpList || o.isSliced() {
 		return // it may wait for a slot until its deadline
 	}
 	if p.view == nil || !w.undisturbedSince(a.began) || !p.joined || p.joinedAt+time.Second > a.began || w.plan.Noise.Share > 0 {

@@ -37,6 +37,7 @@ type client struct {
 	places      *rand.Rand       // draws when it moves to another datacentre
 	types       *rand.Rand       // draws the operations on counters, sets and maps
 	commands    *rand.Rand       // draws the operations on mixed keys
+	restores    *rand.Rand       // draws the restores
 	contexts    []*clientContext // of its latest read or write, by index of the key
 }
 
@@ -83,6 +84,7 @@ type attempt struct {
 	began     time.Duration
 	deadline  time.Duration // of the node, in virtual time
 	done      bool          // the client no longer waits for it
+	slice     []*attempt    // of the first key of a slice: those of all its keys
 }
 
 func newClients(p *Plan) (all []*client) {
@@ -91,6 +93,7 @@ func newClients(p *Plan) (all []*client) {
 		all = append(all, &client{
 			index: i, pipelined: i < p.Pipelined, contexts: make([]*clientContext, p.countKeys()),
 			rng: stream("client"), ends: stream("ends"), seen: stream("seen"), places: stream("places"), types: stream("types"), commands: stream("commands"),
+			restores: stream("restores"),
 		})
 	}
 	return all
@@ -133,7 +136,11 @@ func (w *world) runClient(c *client) {
 	if c.pipelined {
 		limit = maxOutstanding
 	}
-	if c.outstanding < limit {
+	switch {
+	case c.outstanding >= limit:
+	case c.blindPuts == 0 && c.restores.Float64() < w.plan.RestoreShare:
+		w.startRestore(c)
+	default:
 		w.startOperation(c.drawOperation(w))
 	}
 	if c.pipelined {
@@ -300,14 +307,19 @@ func newWriteID(rng *rand.Rand) (w version.WriteID) {
 // startOperation begins an operation. A strict read must see the writes that are acknowledged
 // by now.
 func (w *world) startOperation(o *operation) {
+	w.noteBegin(o)
+	o.site = w.readSite(w.startAttempt(o).node)
+	w.noteEarlier(o)
+}
+
+// noteBegin counts an operation that begins, and notes the state of the world.
+func (w *world) noteBegin(o *operation) {
 	o.client.outstanding++
 	if m := o.key.mixed; m != nil {
 		m.running++
 	}
 	o.lossEvents, o.reverts, o.apart, o.lostBefore = w.lossEvents, w.reverts, w.hasSites(), o.key.lost.Clone()
 	w.report.Stats.operation(o)
-	o.site = w.readSite(w.startAttempt(o).node)
-	w.noteEarlier(o)
 }
 
 // noteEarlier records what an operation must find.
@@ -409,6 +421,9 @@ func (w *world) submit(a *attempt) {
 	if o.op == core.OpList {
 		w.listRequest(r)
 	}
+	if o.write != nil && o.write.restores {
+		w.restoreRequest(p, o, r)
+	}
 	w.input(p, w.shardOf(p, o.key.key), r)
 }
 
@@ -453,23 +468,32 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 		w.fail("reply", "%v answers request %d twice", p.id, uint64(r.Request.Req))
 		return
 	}
+	if a.slice != nil {
+		w.answerSlice(p, a.slice, r.Result)
+		return
+	}
 	a.answered = true
+	w.answerAttempt(p, a, &r.Result)
+}
+
+// answerAttempt checks the result of an attempt and sends it to the client.
+func (w *world) answerAttempt(p *process, a *attempt, r *core.Result) {
 	a.operation.answeredIn, a.operation.byWrongClock = w.readSite(p), w.readsByWrongClock(p, a.operation)
-	a.operation.listed(&r.Result)
-	w.checkDurable(p, a.operation, &r.Result)
-	w.checkBlockingRead(p, a.operation, &r.Result)
-	w.checkEnds(p, a.operation, &r.Result)
-	w.checkAvailable(p, a, &r.Result)
-	w.checkReduced(p, a, &r.Result)
-	w.noteSiblings(p, a, &r.Result)
-	if w.continueCommand(p, a, &r.Result) {
+	a.operation.listed(r)
+	w.checkDurable(p, a.operation, r)
+	w.checkBlockingRead(p, a.operation, r)
+	w.checkEnds(p, a.operation, r)
+	w.checkAvailable(p, a, r)
+	w.checkReduced(p, a, r)
+	w.noteSiblings(p, a, r)
+	if w.continueCommand(p, a, r) {
 		return
 	}
 	if !w.healing && !w.manual && w.clientRng.IntN(100) == 0 { // the connection fails
 		w.report.Stats.RepliesLost++
 		return
 	}
-	result, after := r.Result, drawTime(w.clientRng, 2*w.plan.Latency)
+	result, after := *r, drawTime(w.clientRng, 2*w.plan.Latency)
 	w.showRequest(a, after, true)
 	w.queue.push(w.now+after, func() { w.finishAttempt(a, &result) })
 }
@@ -513,7 +537,7 @@ func (w *world) finishAttempt(a *attempt, r *core.Result) {
 		o.possiblyWritten = o.possiblyWritten || r.Outcome == core.Unknown
 		if w.shouldRetry(o, r) {
 			w.report.Stats.Retries++
-			o.write.mayBeLate = o.write.mayBeLate || !o.client.namesLimits() || r.Code == core.CodeStopped
+			o.write.mayBeLate = o.write.mayBeLate || !o.client.namesLimits() || r.Code == core.CodeStopped || o.isSliced()
 			w.startAttempt(o)
 			return
 		}
@@ -532,8 +556,11 @@ func (w *world) finishAttempt(a *attempt, r *core.Result) {
 }
 
 // shouldRetry decides whether a write is sent again with the same write ID. Only writes that
-// were possibly executed are.
+// were possibly executed are, and the keys of each slice that has failed.
 func (w *world) shouldRetry(o *operation, r *core.Result) bool {
+	if o.isSliced() && r.Outcome != core.Written && !w.healing {
+		return true
+	}
 	if r.Outcome == core.Written || !o.possiblyWritten || o.write.id.IsZero() || o.write.counts() || o.attempts >= maxAttempts || w.healing {
 		return false
 	}

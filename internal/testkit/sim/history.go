@@ -105,6 +105,7 @@ type write struct {
 	attempts  int           // sent by the client
 	mints     []int         // indexes in the key's mints
 	change    *audit.Change // of a mixed key
+	restores  bool          // it is the key of a restore
 	forwarded bool          // a node has asked another one to execute it
 	// mayBeLate is set if the client has sent it again while a node could still begin it: the client has named no limit,
 	// or its connection broke.
@@ -242,12 +243,12 @@ func versionSum(v *version.Version) uint64 {
 }
 
 // noteMint adds a version with a new dot. Only the node that minted it may store it first,
-// because a replica does not mint when it merges.
+// because a replica does not mint when it merges. The node that mints a slice does not store it.
 func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *version.Version) {
-	if v.Dot.Actor.Node != p.id {
+	wr := h.writeOf(k, v)
+	if v.Dot.Actor.Node != p.id && (wr == nil || !wr.restores) {
 		h.w.fail("mint", "%v is the first to store %v of %s, which another node must have minted", p.id, v.Dot, k.key)
 	}
-	wr := h.writeOf(k, v)
 	if wr == nil {
 		h.w.fail("phantom", "%v mints %v of %s, which no client wrote", p.id, v.Dot, k.key)
 		wr = &write{number: -1, key: k}

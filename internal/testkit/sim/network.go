@@ -110,13 +110,18 @@ func payload(m core.Message) int {
 	case *core.Forwarded:
 		return m.Result.Set.Size()
 	case *core.PullReply:
-		size := 0
-		for i := range m.Items {
-			size += m.Items[i].Set.Size()
-		}
-		return size
+		return sizeOfSets(m.Items)
+	case *core.Slice:
+		return sizeOfSets(m.Items)
 	}
 	return 0
+}
+
+func sizeOfSets(items []core.Item) (size int) {
+	for i := range items {
+		size += items[i].Set.Size()
+	}
+	return size
 }
 
 // send sends a message of a process. Messages to the process itself do not use the network.

@@ -45,7 +45,8 @@ type Plan struct {
 	ClusterPlan
 	ClientPlan
 	SlicePlan
-	Guarded *GuardedPlan // nil: there are no guarded keys; see WithGuarded
+	RestoreShare float64      // of the operations of clients
+	Guarded      *GuardedPlan // nil: there are no guarded keys; see WithGuarded
 
 	// The network and the disks without faults. Latency is the typical time of a message.
 	Latency     time.Duration
@@ -169,6 +170,7 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	}
 	p.drawSwaps(core.Stream(seed, "sim/swaps"))
 	p.drawSlices(core.Stream(seed, "sim/slices"))
+	p.drawRestores(core.Stream(seed, "sim/restores"))
 	p.drawDamage(core.Stream(seed, "sim/damage"))
 	p.sortFaults()
 	slices.SortStableFunc(p.Bursts, func(a, b Burst) int { return cmp.Compare(a.At, b.At) })

@@ -89,6 +89,7 @@ type Stats struct {
 	Network   NetworkStats
 	Disk      DiskStats
 	Ingests   IngestStats
+	Restores  RestoreStats
 	Trees     TreeStats
 	Repairs   RepairStats
 }
@@ -288,6 +289,7 @@ func (s *Stats) String() string {
 	}
 	line("lost disks", "%v", &s.LostDisks)
 	line("excuses", "%v", &s.Excuses)
+	line("restores", "%d keys in acknowledged slices, %d in those with an unknown outcome, %d sent alone", s.Restores.Sliced, s.Restores.Unknown, s.Restores.Single)
 	line("ingests", "%d with %d records; a shard waited for %d, and crashes lost %d", s.Ingests.Begun, s.Ingests.Records, s.Ingests.Awaited, s.Ingests.Lost)
 	line("operators", "%v", &s.Operators)
 	line("datacentres", "%v", &s.Sites)

@@ -311,6 +311,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"exchanges of anti-entropy": s.Trees.Exchanges, "partitions that differed": s.Trees.Differing, "keys repaired": s.Trees.Repaired,
 		"trees built": s.Trees.Built, "trees saved": s.Trees.Saved, "trees loaded": s.Trees.Loaded,
 		"ingests": s.Ingests.Begun, "ingests that a shard waited for": s.Ingests.Awaited,
+		"keys restored in slices": s.Restores.Sliced, "keys in slices with an unknown outcome": s.Restores.Unknown, "keys restored alone": s.Restores.Single,
 		"refused messages": s.Network.Refused, "messages to stopped nodes": s.Network.ToStopped,
 		"hints stored": s.Hints.Stored, "markers": s.Hints.Marked, "hints removed": s.Hints.Removed,
 		"hints refused at the limit": s.Hints.Refused, "versions minted into hints": s.Hints.Minted,

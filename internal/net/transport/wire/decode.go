@@ -94,6 +94,8 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 		return asRequest(pull(in.Pull))
 	case *dynamov1.Envelope_PullReply:
 		return asReply(pullReply(in.PullReply))
+	case *dynamov1.Envelope_Slice:
+		return asRequest(slice(in.Slice))
 	case *dynamov1.Envelope_List:
 		return asRequest(list(in.List))
 	case *dynamov1.Envelope_Listed:
@@ -360,6 +362,14 @@ func pullReply(in *dynamov1.PullReply) (core.Message, error) {
 	through, throughErr := after(in.Through)
 	all, itemsErr := items(in.Items)
 	return &core.PullReply{Items: all, Done: in.Done, Through: through, Unfilled: in.Unfilled, Pause: time.Duration(in.Pause)}, cmp.Or(throughErr, itemsErr)
+}
+
+func slice(in *dynamov1.Slice) (core.Message, error) {
+	if n := len(in.GetItems()); n < 1 || n > core.MaxSliceKeys {
+		return nil, fmt.Errorf("a slice has %d keys; 1 to %d are allowed", n, core.MaxSliceKeys)
+	}
+	all, err := items(in.Items)
+	return &core.Slice{Items: all}, err
 }
 
 // each converts the elements of a list, and stops at the first error. It returns nil for an empty

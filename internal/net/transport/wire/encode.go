@@ -136,6 +136,8 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		}}
 	case *core.PullReply:
 		out.Message = &dynamov1.Envelope_PullReply{PullReply: c.pullReply(m)}
+	case *core.Slice:
+		out.Message = &dynamov1.Envelope_Slice{Slice: &dynamov1.Slice{Items: c.items(m.Items)}}
 	case *core.Relay:
 		out.Message = &dynamov1.Envelope_Relay{Relay: &dynamov1.Relay{Key: m.Key.Bytes(), Set: c.set(m.Set)}}
 	case *core.Relayed:

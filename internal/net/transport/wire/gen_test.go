@@ -477,7 +477,7 @@ func genTrace(t *rapid.T) *core.Trace {
 func isReply(t rapid.TB, m core.Message) bool {
 	t.Helper()
 	switch m.(type) {
-	case *core.Apply, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
+	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
 		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan:
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
@@ -547,6 +547,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute},
 		&core.Hint{Key: core.NewKey("key"), Set: set, Owner: "n3"},
 		&core.Hinted{},
+		&core.Slice{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}},
 		&core.Relay{Key: core.NewKey("key"), Set: set},
 		&core.Relayed{},
 		&core.Gossip{State: state},

@@ -99,6 +99,8 @@ func messageSize(m core.Message) int {
 		return varintBytes + fixedBytes + 3*fieldBytes + m.After.Len() + m.Until.Len() + 8*len(m.Known)
 	case *core.PullReply:
 		return 3*varintBytes + fieldBytes + m.Through.Len() + itemsSize(m.Items)
+	case *core.Slice:
+		return itemsSize(m.Items)
 	case *core.List:
 		return 3*fieldBytes + 4*varintBytes + m.After.Len() + len(m.Prefix) + treeHashBytes
 	case *core.Listed:

@@ -11,6 +11,8 @@ const (
 	envelopeGossip      = 14
 	envelopeGossipReply = 15
 	envelopePullReply   = 17
+	envelopeSlice       = 59
+	sliceItems          = 1
 	envelopeListed      = 44
 	listedItems         = 1
 	envelopeScanned     = 55
@@ -50,6 +52,8 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 		switch int32(num) {
 		case envelopePullReply:
 			return s.count(v, pullReplyItems, pullReplyItems)
+		case envelopeSlice:
+			return s.count(v, sliceItems, sliceItems)
 		case envelopeListed:
 			return s.count(v, listedItems, listedItems)
 		case envelopeScanned:

@@ -1,0 +1,106 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/machine/quorum"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// sliceSlack is how long a slice may wait at an owner, behind other slices.
+const sliceSlack = 2 * peercall.AnswerTime
+
+// restoring mints the keys of an OpRestoreSlice, and sends them to all owners in one message. This node need not be an owner.
+// If it is, it sends the message to itself.
+//
+// It has no fallbacks, markers or retries. If anything is in the way, its client repeats the writes key by key.
+type restoring struct {
+	defaults
+	r     *request
+	slot  *bulkSlot
+	slice core.Slice
+	bytes int // of its keys and sets
+}
+
+// begin mints the versions and sends them, unless they cannot reach all owners.
+func (t *restoring) begin(now core.Now, out *core.Out) outcome {
+	r, c := t.r, t.r.c
+	owners := c.view.ReadLayout().Owners(r.partition)
+	code := c.mayBegin(now, r.Request)
+	switch {
+	case code != core.CodeOK:
+	case len(c.view.Layouts.Live) > 1 || len(c.view.Sites) > 0:
+		code = core.CodeUnsupported
+	case slices.ContainsFunc(owners, func(n id.Node) bool { return c.status(n) != core.Alive }):
+		code = core.CodeQuorum
+	default:
+		code = t.mint(now)
+	}
+	if code != core.CodeOK {
+		return r.endBulk(now, t.slot, core.NotExecuted(code), admission.MessageCost, out)
+	}
+	r.calls.policy = policy{executes: true} // so the message expires when its answer is due
+	for _, n := range owners {
+		r.calls.peers = append(r.calls.peers, peer{Voter: quorum.Voter{Node: n}, slack: sliceSlack})
+		r.ask(now, r.calls.owner(n), out)
+	}
+	return then(wait)
+}
+
+// mint fills the slice.
+func (t *restoring) mint(now core.Now) core.Code {
+	c := t.r.c
+	t.slice.Items = make([]core.Item, len(t.r.Slice))
+	for i, k := range t.r.Slice {
+		set, code := c.local.MintNew(core.LocalWrite{
+			Key: k.Key, Write: k.Writes[0], More: k.Writes[1:], Wall: int64(now.Wall), Lives: c.view.Agreed >= core.FormatLives,
+		})
+		if code != core.CodeOK {
+			return code
+		}
+		t.slice.Items[i] = core.Item{Key: k.Key, Set: set}
+		t.bytes += k.Key.Len() + set.Size()
+	}
+	return core.CodeOK
+}
+
+func (t *restoring) message(core.Now, *peer) (core.Message, int) { return &t.slice, t.bytes }
+
+func (t *restoring) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
+	if _, ok := m.(*core.Applied); !ok {
+		return then(wait)
+	}
+	p.State = quorum.Done
+	t.r.c.caller.Answered(now.Mono, &p.call, 0, out) // a put is much faster
+	return then(settle)
+}
+
+// settle answers when no owner can store the slice any more. So a repeat of its writes finds what was stored.
+func (t *restoring) settle(now core.Now, out *core.Out) outcome {
+	r := t.r
+	if r.calls.first(func(p *peer) bool { return p.State == quorum.Asked && !p.overdue }) != nil {
+		return then(wait)
+	}
+	return t.end(now, core.CodeQuorum, out)
+}
+
+func (t *restoring) expire(now core.Now, out *core.Out) outcome {
+	return t.end(now, core.CodeTimeout, out)
+}
+
+// end answers the client, with the code failure unless all owners have the slice.
+func (t *restoring) end(now core.Now, failure core.Code, out *core.Out) outcome {
+	peers := t.r.calls.peers
+	result := core.Result{Code: core.CodeOK, Outcome: core.Written, Required: len(peers)}
+	for i := range peers {
+		if peers[i].State == quorum.Done {
+			result.Acknowledged++
+		} else {
+			result.Code, result.Outcome = failure, core.Unknown
+		}
+	}
+	return t.r.endBulk(now, t.slot, result, admission.MessageCost+t.bytes, out)
+}

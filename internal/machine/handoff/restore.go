@@ -1,0 +1,85 @@
+package handoff
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// maxWaitingSlices is the number of slices in toStore at which those of restores are refused. Each has a few MiB.
+const maxWaitingSlices = 16
+
+// restored is a core.Slice that is not stored yet.
+type restored struct {
+	request core.Envelope // without its message
+	copies  []core.Copy   // those that are left
+	batch   uint64        // makes the stored ones durable, unless they were ingested
+	refusal core.Refusal  // why the rest is not stored
+}
+
+// Receive takes the slice of a restore, and answers when it is durable. The caller has checked its cluster and deadline.
+func (h *Handoff) Receive(now core.Now, e *core.Envelope, out *core.Out) {
+	items, s := e.Msg.(*core.Slice).Items, &restored{request: *e}
+	s.request.Msg = nil
+	switch {
+	case !isSliceOf(h.view.ReadLayout(), e.Partition, items):
+		s.refusal = core.RefusedInvalid
+	case !h.Owns(e.Partition):
+		s.refusal = core.RefusedNotOwner
+	case len(h.toStore) >= maxWaitingSlices:
+		s.refusal = core.RefusedOverloaded
+	}
+	if s.refusal != 0 {
+		s.endTurn(h, now, out)
+		return
+	}
+	s.copies = make([]core.Copy, len(items))
+	for i, item := range items {
+		s.copies[i] = h.local.Prepare(item)
+	}
+	h.toStore = append(h.toStore, s)
+}
+
+// isSliceOf reports whether there are items, and whether they belong to a partition and are in order.
+func isSliceOf(l *ring.Layout, p ring.Partition, items []core.Item) bool {
+	for i, item := range items {
+		if l.At(item.Key.Position()) != p || i > 0 && items[i-1].Key.Compare(item.Key) >= 0 {
+			return false
+		}
+	}
+	return len(items) > 0
+}
+
+// storeNext implements sliceHolder. The slice may have waited, so it checks again what holds for each message.
+func (s *restored) storeNext(h *Handoff, now core.Now, out *core.Out) {
+	switch {
+	case now.Mono >= s.request.Deadline && !bug.On(bug.OldSlice):
+		s.refusal = core.RefusedExpired
+		return
+	case s.request.Stamp.Older(h.view.Stamp()) && !bug.On(bug.SliceOldLayout):
+		s.refusal = core.RefusedStale
+		return
+	}
+	stored, batch, refused := h.local.StoreCopies(s.copies, h.ingestBytes(), out)
+	s.copies, s.batch = s.copies[stored:], max(s.batch, batch)
+	h.Stored(s.request.Partition)
+	if refused {
+		s.refusal = core.RefusedStorageFull // or a conflict, which the writes of the single keys then report
+	}
+	if bug.On(bug.SliceAckEarly) && !s.hasMore(h) {
+		s.endTurn(h, now, out)
+	}
+}
+
+// hasMore implements sliceHolder.
+func (s *restored) hasMore(*Handoff) bool { return s.refusal == 0 && len(s.copies) > 0 }
+
+// endTurn implements sliceHolder. It answers the request.
+func (s *restored) endTurn(h *Handoff, now core.Now, out *core.Out) {
+	answer := h.view.Answer(&s.request, now.Mono+id.MaxMessageAge, core.AppliedBy(false))
+	if s.refusal != 0 {
+		answer.Msg = &core.Refused{Why: s.refusal}
+	}
+	out.SendAfter(s.batch, &answer)
+}
