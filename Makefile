@@ -206,7 +206,7 @@ peers: build ## compare the store with others, in 15 minutes: make peers PEERS='
 	@DYNAMO=$(CURDIR)/bin/dynamo bin/peer-bench $(PEERS)
 
 .PHONY: volume
-volume: ## measure nodes with 1 GB and 10 GB each, beside Cassandra and cp, in hours: make volume VOLUME=100000 for 0.1 GB
+volume: ## measure nodes with 1 GB and 10 GB each, beside Cassandra and cp, in 90 minutes: make volume VOLUME=100000 for 0.1 GB
 	@$(MAKE) --no-print-directory peers PEERS='-volume $(VOLUME) -warm 20 -seconds 20 $(PEERS)'
 
 .PHONY: cover

@@ -137,14 +137,17 @@ func value(size int, rng *rand.Rand) []byte {
 }
 
 // fill writes all keys. If callers fail, it returns the error of one.
-func (l load) fill(callers []caller) error {
+func (l load) fill(callers []caller) error { return l.fillFrom(0, callers) }
+
+// fillFrom is fill without the keys before first.
+func (l load) fillFrom(first int, callers []caller) error {
 	callers = callers[:min(len(callers), maxWriters, max(maxWriting/l.size, 1))]
 	errs := make([]error, len(callers))
 	var all sync.WaitGroup
 	for i, c := range callers {
 		all.Go(func() {
 			v := value(l.size, rand.New(rand.NewPCG(1, uint64(i))))
-			for k := i; k < l.keys && errs[i] == nil; k += len(callers) {
+			for k := first + i; k < l.keys && errs[i] == nil; k += len(callers) {
 				if k > 0 && k%keysPerLine == 0 {
 					fmt.Fprintf(os.Stderr, "%d of %d keys are written\n", k, l.keys)
 				}

@@ -17,6 +17,9 @@ const (
 	volumeStore  = "dynamo-pebble"
 	volumePeer   = "cassandra-sync"
 
+	// volumePuts is the most keys that puts write. Ten million would take hours, so the others are restored before.
+	volumePuts = 1_000_000
+
 	largeValue   = 256 << 10
 	largeCallers = 16
 	largeKeys    = 1000
@@ -82,7 +85,7 @@ func (l load) measureAmount(r *readings) error {
 	var theirs *requests
 	if s := stores()[volumePeer]; s.installed() != nil {
 		fmt.Fprintf(os.Stderr, "%s is left out: %v\n", volumePeer, s.installed())
-	} else {
+	} else if l.keys <= volumePuts {
 		err := l.withServers(volumePeer, s, maxWriters, func() (err error) {
 			theirs, err = l.measureRequests(s)
 			return err
@@ -107,7 +110,7 @@ type requests struct {
 	get, put figures
 }
 
-// measureRequests writes all keys to an empty store, and then reads and overwrites random ones.
+// measureRequests writes the last volumePuts keys to a store that has the others, and then reads and overwrites random ones.
 func (l load) measureRequests(s store) (*requests, error) {
 	callers := callersOf(s, maxWriters)
 	cpu, err := cpuSeconds(s.pids()...)
@@ -115,10 +118,11 @@ func (l load) measureRequests(s store) (*requests, error) {
 		return nil, err
 	}
 	written, began := ioBytes("write_bytes", s.pids()...), time.Now()
-	if err := l.fill(callers); err != nil {
+	keys := min(l.keys, volumePuts)
+	if err := l.fillFrom(l.keys-keys, callers); err != nil {
 		return nil, fmt.Errorf("write the keys: %w", err)
 	}
-	q := &requests{fill: figures{Rate: float64(l.keys) / time.Since(began).Seconds()}}
+	q := &requests{fill: figures{Rate: float64(keys) / time.Since(began).Seconds()}}
 	if err := settle(s); err != nil {
 		return nil, err
 	}
@@ -126,8 +130,8 @@ func (l load) measureRequests(s store) (*requests, error) {
 	if err != nil {
 		return nil, err
 	}
-	q.fill.Servers = 1e6 * (after - cpu) / float64(l.keys)
-	q.written = (ioBytes("write_bytes", s.pids()...) - written) / float64(len(s.pids())) / float64(l.keys) / float64(l.size)
+	q.fill.Servers = 1e6 * (after - cpu) / float64(keys)
+	q.written = (ioBytes("write_bytes", s.pids()...) - written) / float64(len(s.pids())) / float64(keys) / float64(l.size)
 	if q.get, err = l.measurePhase(s, callers, manyCallers, "get"); err != nil {
 		return nil, err
 	}

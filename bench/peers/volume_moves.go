@@ -48,7 +48,7 @@ func (l load) measureMoves(r *readings, fill func(store) error) error {
 	defer func() { _ = os.RemoveAll(dir) }()
 	m := &moves{load: l, results: r, backup: filepath.Join(dir, "backup")}
 	filled := func() error { return fill(m.dynamo) }
-	if err := m.withCluster(nil, filled, m.copyDirectory, m.crash, m.refill, m.joinAndLeave, m.replace, m.backUp); err != nil {
+	if err := m.withCluster(nil, m.preload, filled, m.copyDirectory, m.crash, m.refill, m.joinAndLeave, m.replace, m.backUp); err != nil {
 		return err
 	}
 	return m.withCluster([]string{"--partitions", fewPartitions}, m.restore, m.repair)

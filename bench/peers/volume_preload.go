@@ -1,0 +1,49 @@
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+)
+
+// preload restores the keys that puts will not write. It sends them in the order of a backup.
+func (m *moves) preload() error {
+	keys := make([]core.Key, max(0, m.keys-volumePuts))
+	if len(keys) == 0 {
+		return nil
+	}
+	for i := range keys {
+		keys[i] = core.NewKey(keyOf(i))
+	}
+	slices.SortFunc(keys, core.Key.Compare)
+	ctx, cancel := m.stepContext()
+	defer cancel()
+	status, err := m.cluster[0].Status(ctx)
+	if err != nil {
+		return err
+	}
+	nodes := backup.NewNodes(&status, m.cluster[0].Addr, nodehttp.Options{}, func(line string) { fmt.Fprintln(os.Stderr, line) })
+	defer nodes.Close()
+	rng, now := rand.New(rand.NewPCG(1, 1)), time.Now().UnixNano()
+	records := func(yield func(backup.Record) bool) {
+		for i, key := range keys {
+			if i > 0 && i%keysPerLine == 0 {
+				fmt.Fprintf(os.Stderr, "%d of %d keys are restored\n", i, len(keys))
+			}
+			if !yield(backup.Record{Key: key, Digest: 1, Values: []backup.Value{{Data: value(m.size, rng), Timestamp: now}}}) {
+				return
+			}
+		}
+	}
+	done, _, err := backup.WriteRecords(ctx, &backup.RestoreOptions{Nodes: nodes, Progress: func(uint64, int64, int64) {}}, records)
+	if err == nil && done.Written != uint64(len(keys)) {
+		err = fmt.Errorf("only %d of %d keys were restored", done.Written, len(keys))
+	}
+	return err
+}
