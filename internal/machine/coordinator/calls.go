@@ -35,9 +35,9 @@ type policy struct {
 	// skipsBroken is set if an owner whose breaker has opened during that pause becomes Skipped. Otherwise it
 	// becomes Idle.
 	skipsBroken bool
-	// executes is set if the peer executes the whole request, or stores a slice. It must not begin that when the write has been
-	// sent elsewhere. So the message expires with the call, a peer that does not answer in time stays Asked, and one with a
-	// newer layout waits for its turn.
+	// executes is set if the peer executes the whole request, so that its answer is a result and no vote. Two peers must
+	// not do that at once. So a peer that does not answer in time stays Asked, and one with a newer layout waits for
+	// its turn.
 	executes bool
 	// reportsSlow is set if a call that gets no answer in time counts among the peer's response times.
 	reportsSlow bool

@@ -82,7 +82,7 @@ func TestRestoreWritesAllSiblings(t *testing.T) {
 	b.expiryView()
 	var saved version.Siblings
 	for i := range 3 {
-		a := version.Actor{Node: "old", Epoch: version.Epoch{Start: 9, Seq: 1}}
+		a := core.NotMinted()
 		saved, _ = saved.Put(version.Clock{}, a, version.Write{ID: version.WriteID{byte(i + 1)}, Data: fmt.Append(nil, i), Timestamp: int64(i), Expires: int64(i) * int64(time.Hour)})
 	}
 	r := b.put(true)

@@ -16,7 +16,7 @@ const sliceSlack = 2 * peercall.AnswerTime
 // restoring mints the keys of an OpRestoreSlice, and sends them to all owners in one message. This node need not be an owner.
 // If it is, it sends the message to itself.
 //
-// It has no fallbacks, markers or retries. If anything is in the way, its client repeats the writes key by key.
+// It has no fallbacks, markers or retries. If anything is in the way, its client writes the same versions key by key.
 type restoring struct {
 	defaults
 	r     *request
@@ -42,7 +42,6 @@ func (t *restoring) begin(now core.Now, out *core.Out) outcome {
 	if code != core.CodeOK {
 		return r.endBulk(now, t.slot, core.NotExecuted(code), admission.MessageCost, out)
 	}
-	r.calls.policy = policy{executes: true} // so the message expires when its answer is due
 	for _, n := range owners {
 		r.calls.peers = append(r.calls.peers, peer{Voter: quorum.Voter{Node: n}, slack: sliceSlack})
 		r.ask(now, r.calls.owner(n), out)
@@ -78,10 +77,9 @@ func (t *restoring) answered(now core.Now, p *peer, m core.Message, out *core.Ou
 	return then(settle)
 }
 
-// settle answers when no owner can store the slice any more. So a repeat of its writes finds what was stored.
+// settle answers when each owner has answered or failed.
 func (t *restoring) settle(now core.Now, out *core.Out) outcome {
-	r := t.r
-	if r.calls.first(func(p *peer) bool { return p.State == quorum.Asked && !p.overdue }) != nil {
+	if t.r.awaitsAnswer() {
 		return then(wait)
 	}
 	return t.end(now, core.CodeQuorum, out)
@@ -99,7 +97,7 @@ func (t *restoring) end(now core.Now, failure core.Code, out *core.Out) outcome 
 		if peers[i].State == quorum.Done {
 			result.Acknowledged++
 		} else {
-			result.Code, result.Outcome = failure, core.Unknown
+			result.Code, result.Outcome, result.Page = failure, core.Unknown, &core.Page{Items: t.slice.Items}
 		}
 	}
 	return t.r.endBulk(now, t.slot, result, admission.MessageCost+t.bytes, out)

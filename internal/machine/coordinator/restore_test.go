@@ -57,17 +57,28 @@ func TestSliceNeedsAllOwners(t *testing.T) {
 	}
 }
 
-// The client repeats the writes of a slice that has failed. So it gets no answer while an owner may still store the slice.
-func TestSliceFailsWhenItsMessagesHaveExpired(t *testing.T) {
+// One owner has a slice that has failed. The other ones get the same versions from the writes of the single keys.
+func TestKeysOfAFailedSliceAreNotMintedAgain(t *testing.T) {
 	b, _ := restoreSlice(t, true, nil)
 	asked := slices.Clone(b.sent)
 	b.answer(asked[0], &core.Refused{Why: core.RefusedOverloaded})
 	b.answer(asked[1], &core.Applied{})
-	b.pass(asked[2].Deadline - b.now.Mono - 1)
 	b.silent()
-	b.pass(1)
-	if r := b.result(); r.Code != core.CodeQuorum || r.Outcome != core.Unknown || r.Acknowledged != 1 || len(b.sent) != len(asked) {
-		t.Errorf("the result is %+v, after %d messages", r, len(b.sent))
+	b.pass(asked[2].Deadline - b.now.Mono - 1)
+	r := b.result()
+	if r.Code != core.CodeQuorum || r.Outcome != core.Unknown || r.Acknowledged != 1 || len(b.sent) != len(asked) {
+		t.Fatalf("the result is %+v, after %d messages", r, len(b.sent))
+	}
+	sent := r.Page.Items[0]
+	restore, err := core.NewRestore(sent.Set)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.sent = nil
+	b.clockView(core.ClockRight)
+	b.submit(core.Request{Op: core.OpRestore, Key: sent.Key, Restore: restore})
+	if got := b.sent[0].Msg.(*core.Apply).Set; !got.Equal(sent.Set) {
+		t.Errorf("the slice had %v, and the single write has %v", sent.Set, got)
 	}
 }
 

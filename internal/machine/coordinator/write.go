@@ -100,6 +100,9 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 	switch {
 	case r.Restore != nil:
 		local.Write, local.More = r.Restore.Writes[0], r.Restore.Writes[1:]
+		if minted := &r.Restore.Minted; !minted.IsEmpty() && !bug.On(bug.MintSliceAgain) { // as if owners had reported this write
+			local.Earlier, local.Known, local.Replaced = core.EarlierPossible, *minted, &minted.Clock
+		}
 	case r.Update != nil:
 		local.Update, local.Wall = r.Update, int64(c.commonWall(now))
 	}

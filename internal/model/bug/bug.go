@@ -276,6 +276,8 @@ const (
 	OldSlice Bug = "old-slice"
 	// SliceAckEarly: an owner acknowledges the slice of a restore before its ingest is durable.
 	SliceAckEarly Bug = "slice-ack-early"
+	// MintSliceAgain: the keys of a slice that has failed get new versions.
+	MintSliceAgain Bug = "mint-slice-again"
 	// SliceOldLayout: an owner stores the slice of a restore although its layouts have changed since the slice arrived.
 	SliceOldLayout Bug = "slice-old-layout"
 	// ReapUnfilled: an owner that is not filled confirms the removal of a tombstone.

@@ -303,7 +303,7 @@ type Result struct {
 	Context version.Clock
 	// Hint is the result of OpInspectHint, or nil if the node has no hint for the key.
 	Hint *HintItem
-	// Page is the result of OpList.
+	// Page is the result of OpList. After an OpRestoreSlice that has failed, it has the sets that were sent.
 	Page *Page
 	// Number is the result of OpUpdate; see types.Result.
 	Number int64

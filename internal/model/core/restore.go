@@ -12,6 +12,13 @@ import (
 type Restore struct {
 	Writes  []version.Write // at least one
 	Encoded []byte          // the same as a sibling set, for other nodes
+	// Minted is that set if a failed OpRestoreSlice has minted it. Some owners may have it, so it is written as it is.
+	Minted version.Siblings
+}
+
+// NotMinted returns the actor of versions whose dots do not matter, because a node mints new ones.
+func NotMinted() version.Actor {
+	return version.Actor{Node: "backup", Epoch: version.Epoch{Start: 1, Seq: 1}}
 }
 
 // MaxSliceKeys limits the keys of an OpRestoreSlice and of a Slice.
@@ -23,8 +30,8 @@ type RestoredKey struct {
 	Writes []version.Write // as in a Restore
 }
 
-// NewRestore returns the Restore that writes all live versions of a set. The new versions have the write IDs of the
-// old ones, which must not be zero, and differ.
+// NewRestore returns the Restore that writes all live versions of a set. Their write IDs must not be zero, and differ. If their
+// actor is NotMinted, new versions with these IDs are written.
 func NewRestore(set version.Siblings) (*Restore, error) {
 	set = version.Siblings{Clock: set.Clock, Versions: set.Live()}
 	return restoreOf(set, set.AppendBinary(nil))
@@ -57,5 +64,9 @@ func restoreOf(set version.Siblings, encoded []byte) (*Restore, error) {
 		}
 		writes[i] = version.Write{ID: v.WriteID, Timestamp: v.Timestamp, Expires: v.Expires, Kind: v.Kind, Data: v.Data}
 	}
-	return &Restore{Writes: writes, Encoded: encoded}, nil
+	r := &Restore{Writes: writes, Encoded: encoded}
+	if set.Versions[0].Dot.Actor != NotMinted() {
+		r.Minted = set
+	}
+	return r, nil
 }

@@ -39,7 +39,7 @@ type cluster struct {
 	failed     int                          // requests to fail before others succeed
 	lost       int                          // restored keys that are written, but whose answer is lost
 	lostSlices int                          // the same for slices
-	repeats    int                          // restored keys that say that they may have been written
+	repeats    int                          // restored keys that have the versions of a failed slice
 	partial    int                          // from the list with this number on, an owner that is not filled answers; 0: never
 	above      uint64                       // the highest GuardedWrite.Above of the writes without a value
 	asked      map[core.Op]int
@@ -177,7 +177,7 @@ func writeResult(lost *int) core.Result {
 }
 
 func (c *cluster) restoreKey(q *core.Request) core.Result {
-	if q.Options.Repeat != core.NoRepeat && q.Options.WriteID == q.Restore.Writes[0].ID {
+	if !q.Restore.Minted.IsEmpty() {
 		c.repeats++
 	}
 	c.mint(q.Key, q.Context, q.Restore.Writes)
@@ -188,14 +188,17 @@ func (c *cluster) restoreSlice(q *core.Request) core.Result {
 	if !c.slices {
 		return core.NotExecuted(core.CodeUnsupported)
 	}
-	l := c.status.Layouts.Reading()
+	l, sent := c.status.Layouts.Reading(), new(core.Page)
 	for i, k := range q.Slice {
 		if l.At(k.Key.Position()) != l.At(q.Position()) || i > 0 && q.Slice[i-1].Key.Compare(k.Key) >= 0 {
 			c.t.Errorf("key %d of a slice is out of order, or of another partition", i)
 		}
 		c.mint(k.Key, version.Clock{}, k.Writes)
+		sent.Items = append(sent.Items, core.Item{Key: k.Key, Set: c.sets[k.Key.String()]})
 	}
-	return writeResult(&c.lostSlices)
+	result := writeResult(&c.lostSlices)
+	result.Page = sent
+	return result
 }
 
 func (c *cluster) list(q *core.Request) *core.Page {

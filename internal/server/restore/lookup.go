@@ -26,8 +26,8 @@ type target struct {
 	// stored has the versions that its key has in the cluster, without their data. It is nil if the key must
 	// be read.
 	stored *version.Siblings
-	// repeat says whether a slice may have written it.
-	repeat core.Repeat
+	// minted has its versions if a slice has failed that some owners may have stored.
+	minted version.Siblings
 }
 
 // lookUp yields the records in parts, with what their keys have in the cluster. It lists neighbouring keys, which takes a

@@ -43,8 +43,10 @@ func (w *Writer) writeSlice(ctx context.Context, targets []target) (left []targe
 	if result.Code == core.CodeOK {
 		return left, false
 	}
-	for i := 0; i < len(sliced) && result.Outcome == core.Unknown; i++ {
-		sliced[i].repeat = core.RepeatUnanswered
+	if result.Page != nil {
+		for i, item := range result.Page.Items {
+			sliced[i].minted = item.Set
+		}
 	}
 	return append(left, sliced...), true
 }

@@ -72,13 +72,13 @@ func (w *Writer) Write(ctx context.Context, records []backup.Record) *backup.Res
 			for r := range next {
 				f, err := w.restoreKey(ctx, r)
 				for err != nil && err.Code == core.CodeOverloaded && pause(ctx, overloadPause) {
-					f, err = w.restoreKey(ctx, target{Record: r.Record, repeat: r.repeat})
+					f, err = w.restoreKey(ctx, target{Record: r.Record, minted: r.minted})
 				}
 				mu.Lock()
 				switch {
 				case err != nil:
 					failed := backup.NewFailedKey(r.Name(), err.Code.String(), err.Message)
-					if f == unknown || r.repeat != core.NoRepeat {
+					if f == unknown || !r.minted.IsEmpty() {
 						failed.Outcome = core.Unknown.String()
 					}
 					out.Failed = append(out.Failed, failed)
@@ -144,6 +144,9 @@ func pause(ctx context.Context, d time.Duration) bool {
 // restoreKey writes the values of a record if its key has none, or others that may be replaced. It replaces
 // only what was read.
 func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused) {
+	if !r.minted.IsEmpty() {
+		return w.writeKey(ctx, r.Key, r.minted, version.Clock{})
+	}
 	now := time.Now().UnixNano()
 	values := liveValues(r.Record, now)
 	if len(values) == 0 {
@@ -175,20 +178,21 @@ func (w *Writer) restoreKey(ctx context.Context, r target) (fate, *rules.Refused
 	if err != nil {
 		return 0, &rules.Refused{Code: core.CodeInvalidRequest, Message: err.Error()}
 	}
-	siblings, _ := version.Siblings{}.PutAll(version.Clock{}, anyone(), writes)
+	siblings, _ := version.Siblings{}.PutAll(version.Clock{}, core.NotMinted(), writes)
+	return w.writeKey(ctx, r.Key, siblings, stored.Clock)
+}
+
+// writeKey writes siblings in place of the versions that replaced covers.
+func (w *Writer) writeKey(ctx context.Context, key core.Key, siblings version.Siblings, replaced version.Clock) (fate, *rules.Refused) {
 	restore, err := core.NewRestore(siblings)
 	if err != nil {
 		return 0, &rules.Refused{Code: core.CodeRefused, Message: rules.Explain(core.OpRestore, core.NotExecuted(core.CodeRefused))}
 	}
 	put := &core.Request{
-		Op: core.OpRestore, Key: r.Key, Restore: restore, Context: stored.Clock, HasContext: true,
-		Options: core.Options{Typed: hasParts(writes), Repeat: r.repeat},
+		Op: core.OpRestore, Key: key, Restore: restore, Context: replaced, HasContext: true,
+		Options: core.Options{Typed: hasParts(restore.Writes)},
 	}
-	if r.repeat != core.NoRepeat {
-		put.Options.WriteID = writes[0].ID // so owners report if its version was replaced
-	}
-	result := w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put))
-	return fateOf(core.OpRestore, result)
+	return fateOf(core.OpRestore, w.Backend.Do(ctx, put, w.Limits.DefaultTimeout(put)))
 }
 
 // liveValues returns the values of a record that have not expired.
@@ -269,11 +273,6 @@ func sameValues(a, b []backup.Value) bool {
 	return slices.EqualFunc(a, b, func(a, b backup.Value) bool { return compare(a, b) == 0 })
 }
 
-// anyone returns the actor of versions whose dots do not matter, because a node mints new ones.
-func anyone() version.Actor {
-	return version.Actor{Node: "backup", Epoch: version.Epoch{Start: 1, Seq: 1}}
-}
-
 // hasParts reports whether some writes belong to a set or map.
 func hasParts(writes []version.Write) bool {
 	return slices.ContainsFunc(writes, func(w version.Write) bool { return w.Kind != version.Value })
@@ -299,7 +298,7 @@ func writesOf(r *backup.Record, values []backup.Value, context version.Clock) (w
 		for i, f := range fields {
 			u.Changes[i] = types.Change{Action: types.Put, Field: f.Name, Value: f.Value}
 		}
-		parts, _ := u.Apply(version.Siblings{}, types.Stamp{Actor: anyone()}) // fails for no new key
+		parts, _ := u.Apply(version.Siblings{}, types.Stamp{Actor: core.NotMinted()}) // fails for no new key
 		for _, p := range parts.Set.Versions {
 			writes = append(writes, version.Write{Timestamp: v.Timestamp, Expires: v.Expires, Kind: p.Kind, Data: p.Data})
 		}

@@ -209,7 +209,7 @@ func (w *world) checkHintsSuffice() {
 // checkEqualByHints checks that the owners of a key are equal, in runs where only hints can
 // have made them equal.
 func (w *world) checkEqualByHints(l *ring.Layout, k *keyHistory, copies []ownerCopy) {
-	if !w.plan.HintsOnly || w.report.Stats.Hints.Expired > 0 || len(copies) == 0 {
+	if !w.plan.HintsOnly || w.report.Stats.Hints.Expired > 0 || len(copies) == 0 || k.hasUnfinishedRestore() {
 		return
 	}
 	w.report.Stats.Hints.EqualByHints++

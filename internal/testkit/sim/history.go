@@ -99,14 +99,15 @@ type write struct {
 	value     []byte
 	update    *types.Update // of a counter, set or map; nil: the write replaces the whole key
 	began     time.Duration
-	ended     time.Duration // when the client got the outcome
-	outcome   audit.Outcome // Unknown until then
-	required  int           // effective W
-	attempts  int           // sent by the client
-	mints     []int         // indexes in the key's mints
-	change    *audit.Change // of a mixed key
-	restores  bool          // it is the key of a restore
-	forwarded bool          // a node has asked another one to execute it
+	ended     time.Duration    // when the client got the outcome
+	outcome   audit.Outcome    // Unknown until then
+	required  int              // effective W
+	attempts  int              // sent by the client
+	mints     []int            // indexes in the key's mints
+	change    *audit.Change    // of a mixed key
+	restores  bool             // it is the key of a restore
+	sliced    version.Siblings // what its slice has minted, if the client has learnt that
+	forwarded bool             // a node has asked another one to execute it
 	// mayBeLate is set if the client has sent it again while a node could still begin it: the client has named no limit,
 	// or its connection broke.
 	mayBeLate bool
@@ -252,6 +253,9 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	if wr == nil {
 		h.w.fail("phantom", "%v mints %v of %s, which no client wrote", p.id, v.Dot, k.key)
 		wr = &write{number: -1, key: k}
+	}
+	if !wr.sliced.IsEmpty() && !wr.sliced.Clock.Covers(v.Dot) {
+		h.w.fail("minted twice", "%v mints write %d to %s as %v, although its slice has %v", p.id, wr.number, k.key, v.Dot, wr.sliced.Clock)
 	}
 	if wr.outcome == audit.NotWritten {
 		h.w.fail("phantom", "%v mints write %d to %s after its client was told that it is not written", p.id, wr.number, k.key)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // Clients restore keys as a node does for a backup: first the keys of a partition in one slice, and if that fails, key by key.
@@ -98,8 +99,10 @@ func (w *world) restoredWrites(p *process, o *operation) []version.Write {
 
 // restoreRequest turns the put of a restored key into an OpRestore.
 func (w *world) restoreRequest(p *process, o *operation, r *core.Request) {
-	anyone := version.Actor{Node: "backup", Epoch: version.Epoch{Start: 1, Seq: 1}}
-	set, _ := version.Siblings{}.PutAll(version.Clock{}, anyone, w.restoredWrites(p, o))
+	set := o.write.sliced
+	if set.IsEmpty() {
+		set, _ = set.PutAll(version.Clock{}, core.NotMinted(), w.restoredWrites(p, o))
+	}
 	restore, err := core.NewRestore(set)
 	if err != nil {
 		w.fail("reply", "write %d cannot be restored: %v", o.write.number, err)
@@ -113,11 +116,12 @@ func (o *operation) isSliced() bool { return o.write != nil && o.write.restores 
 
 // answerSlice gives the result of a slice to the attempt of each key. All owners must have an acknowledged one durably.
 func (w *world) answerSlice(p *process, slice []*attempt, result core.Result) {
-	for _, a := range slice {
+	for i, a := range slice {
 		wr, r := a.operation.write, result
 		switch {
-		case r.Outcome == core.Unknown:
+		case r.Page != nil && !a.done:
 			w.report.Stats.Restores.Unknown++
+			wr.sliced = r.Page.Items[i].Set
 		case r.Outcome != core.Written:
 		case len(wr.mints) == 0:
 			w.fail("durable", "%v acknowledges write %d to %s in a slice, but no node has it", p.id, wr.number, wr.key.key)
@@ -133,4 +137,12 @@ func (w *world) answerSlice(p *process, slice []*attempt, result core.Result) {
 			w.answerAttempt(p, a, &r)
 		}
 	}
+}
+
+// hasUnfinishedRestore reports whether a key has a version from a slice that no acknowledged write has completed. Only
+// anti-entropy gives it to the other owners (docs/backup.md, "Restore").
+func (k *keyHistory) hasUnfinishedRestore() bool {
+	return slices.ContainsFunc(k.mints, func(m mint) bool {
+		return m.write.restores && (m.write.outcome != audit.Done || len(m.write.mints) > 1)
+	})
 }

@@ -234,7 +234,7 @@ func TestDecodeKeepsNothing(t *testing.T) {
 // Updates and restored siblings travel in the value of a forward, and arrive decoded.
 func TestForwardedArguments(t *testing.T) {
 	write := version.Write{ID: version.WriteID{1}, Data: []byte("v")}
-	set, _ := version.Siblings{}.Put(version.Clock{}, version.Actor{Node: "n1", Epoch: version.Epoch{Start: 1, Seq: 1}}, write)
+	set, _ := version.Siblings{}.Put(version.Clock{}, core.NotMinted(), write)
 	restore, err := core.NewRestore(set)
 	if err != nil {
 		t.Fatal(err)
