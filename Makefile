@@ -157,7 +157,7 @@ sim: ## replay one simulated run: make sim SEED=42, or make sim LINK='…' with 
 
 .PHONY: sim-long
 sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with guarded keys: GUARDED=true, with replaced disks: SWAPS=true
-	@$(GO) test ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.seed=$(SEED) -timeout 24h -v
+	@$(GO) test ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.seed=$(SEED) -timeout 24h -v
 
 .PHONY: sim-bugs
 sim-bugs: ## check that tests catch each seeded bug

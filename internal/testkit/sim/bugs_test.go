@@ -39,8 +39,6 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ReplayWholeLap, 5, []string{"trees"}, nil},
 		{bug.DigestUnchecked, 20, []string{"strict quorum", "blocking reads"}, []uint64{0, 1}},
 		{bug.IngestOverLocal, 20, []string{"ingest"}, []uint64{2}},
-		{bug.SliceAckEarly, 40, []string{"durable"}, []uint64{4}},
-		{bug.MintSliceAgain, 40, []string{"minted twice"}, []uint64{3}},
 		{bug.JournalOnlyLeaves, 5, []string{"trees"}, []uint64{1}},
 		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{20}},
 		{bug.StaleHintAck, 20, []string{"hints"}, nil},
@@ -76,6 +74,7 @@ func TestSeededBugs(t *testing.T) {
 	}
 	guarded, swaps := guardedBugs(), swapBugs()
 	damage := []seeded{{bug.DiscardKeepsVote, 10, []string{"damaged disk"}, []uint64{1}}}
+	restores := []seeded{{bug.SliceAckEarly, 40, []string{"durable"}, []uint64{4}}, {bug.MintSliceAgain, 40, []string{"minted twice"}, []uint64{3}}}
 	// Random runs seldom find these bugs. They have scenarios instead, which
 	// its safety rule names.
 	scenarios := []bug.Bug{
@@ -112,7 +111,7 @@ func TestSeededBugs(t *testing.T) {
 	}
 	for _, declared := range regexp.MustCompile(`= "(.+)"`).FindAllSubmatch(source, -1) {
 		b := bug.Bug(declared[1])
-		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage), func(s seeded) bool { return s.bug == b }) {
+		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage, restores), func(s seeded) bool { return s.bug == b }) {
 			t.Errorf("the bug %v is in neither list", b)
 		}
 	}
@@ -132,6 +131,12 @@ func TestSeededBugs(t *testing.T) {
 		t.Run(string(s.bug), func(t *testing.T) {
 			bug.Set(s.bug)
 			s.mustBeFound(t, func(p *sim.Plan) *sim.Plan { return p.WithDamage().WithGuarded() })
+		})
+	}
+	for _, s := range restores {
+		t.Run(string(s.bug), func(t *testing.T) {
+			bug.Set(s.bug)
+			s.mustBeFound(t, (*sim.Plan).WithRestores)
 		})
 	}
 	for _, s := range swaps {

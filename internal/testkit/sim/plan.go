@@ -170,7 +170,6 @@ func newPlan(seed uint64, length time.Duration, divided bool) *Plan {
 	}
 	p.drawSwaps(core.Stream(seed, "sim/swaps"))
 	p.drawSlices(core.Stream(seed, "sim/slices"))
-	p.drawRestores(core.Stream(seed, "sim/restores"))
 	p.drawDamage(core.Stream(seed, "sim/damage"))
 	p.sortFaults()
 	slices.SortStableFunc(p.Bursts, func(a, b Burst) int { return cmp.Compare(a.At, b.At) })

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"math/bits"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -21,8 +20,11 @@ type RestoreStats struct {
 	Single  uint64 // sent again alone
 }
 
-// drawRestores lets clients restore keys in a third of the runs.
-func (p *Plan) drawRestores(rng *rand.Rand) { p.RestoreShare = pick(rng, 0, 0, 0.05) }
+// WithRestores lets the clients of a plan restore keys.
+func (p *Plan) WithRestores() *Plan {
+	p.RestoreShare = 0.05
+	return p
+}
 
 // startRestore sends a slice with the keys of a random partition.
 func (w *world) startRestore(c *client) {

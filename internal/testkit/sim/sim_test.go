@@ -29,10 +29,11 @@ var (
 	shrinkFlag = flag.Int("sim.shrink", 150, "the number of runs that look for the fewest faults of a failed run")
 	lengthFlag = flag.Duration("sim.length", time.Hour, "the simulated time of each seed")
 	// Otherwise only some seeds have two datacentres.
-	dividedFlag = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
-	guardedFlag = flag.Bool("sim.guarded", false, "whether the clusters of TestSeed and TestHours have guarded keys")
-	swapsFlag   = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
-	damageFlag  = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
+	dividedFlag  = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
+	guardedFlag  = flag.Bool("sim.guarded", false, "whether the clusters of TestSeed and TestHours have guarded keys")
+	swapsFlag    = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
+	restoresFlag = flag.Bool("sim.restores", false, "whether the clients of TestSeed and TestHours restore keys")
+	damageFlag   = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
 )
 
 const (
@@ -151,6 +152,9 @@ func newPlan(seed uint64) *sim.Plan {
 	}
 	if *swapsFlag {
 		plan.WithSwaps()
+	}
+	if *restoresFlag {
+		plan.WithRestores()
 	}
 	if *damageFlag {
 		plan.WithDamage()
@@ -283,11 +287,11 @@ func check(t *testing.T, r *sim.Report) {
 		fmt.Fprintf(&b, "    %v\n", f)
 		numbers = append(numbers, strconv.Itoa(f.Number))
 	}
-	if r.Plan.Length == time.Hour && r.Plan.Guarded == nil && !*swapsFlag && !*damageFlag {
+	if r.Plan.Length == time.Hour && r.Plan.Guarded == nil && !*swapsFlag && !*damageFlag && r.Plan.RestoreShare == 0 {
 		fmt.Fprintf(&b, "  replay: make sim SEED=%d\n", r.Plan.Seed)
 	}
-	fmt.Fprintf(&b, "  with only these faults: go test ./internal/testkit/sim -run TestSeed -v -sim.seed=%d -sim.divided=%v -sim.guarded=%v -sim.swaps=%v -sim.damage=%v -sim.length=%v -sim.only=%s -sim.trace=trace.txt\n",
-		r.Plan.Seed, r.Plan.Datacentres != nil, r.Plan.Guarded != nil, *swapsFlag, *damageFlag, r.Plan.Length, cmp.Or(strings.Join(numbers, ","), "-1"))
+	fmt.Fprintf(&b, "  with only these faults: go test ./internal/testkit/sim -run TestSeed -v -sim.seed=%d -sim.divided=%v -sim.guarded=%v -sim.swaps=%v -sim.damage=%v -sim.restores=%v -sim.length=%v -sim.only=%s -sim.trace=trace.txt\n",
+		r.Plan.Seed, r.Plan.Datacentres != nil, r.Plan.Guarded != nil, *swapsFlag, *damageFlag, r.Plan.RestoreShare > 0, r.Plan.Length, cmp.Or(strings.Join(numbers, ","), "-1"))
 	t.Error(b.String())
 }
 
@@ -311,7 +315,6 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"exchanges of anti-entropy": s.Trees.Exchanges, "partitions that differed": s.Trees.Differing, "keys repaired": s.Trees.Repaired,
 		"trees built": s.Trees.Built, "trees saved": s.Trees.Saved, "trees loaded": s.Trees.Loaded,
 		"ingests": s.Ingests.Begun, "ingests that a shard waited for": s.Ingests.Awaited,
-		"keys restored in slices": s.Restores.Sliced, "keys in slices with an unknown outcome": s.Restores.Unknown, "keys restored alone": s.Restores.Single,
 		"refused messages": s.Network.Refused, "messages to stopped nodes": s.Network.ToStopped,
 		"hints stored": s.Hints.Stored, "markers": s.Hints.Marked, "hints removed": s.Hints.Removed,
 		"hints refused at the limit": s.Hints.Refused, "versions minted into hints": s.Hints.Minted,
