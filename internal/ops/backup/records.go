@@ -42,7 +42,7 @@ func ReadRecords(ctx context.Context, n *Nodes, st *nodestatus.Status, skipGuard
 			}
 		}
 	}
-	err = share(ctx, n, readersPerNode, pieces, t.take)
+	err = share(ctx, n, n.readers(), pieces, t.take)
 	return int(t.partial.Load()), err
 }
 
@@ -61,7 +61,7 @@ func WriteRecords(ctx context.Context, o *RestoreOptions, records iter.Seq[Recor
 			}
 		}
 	}
-	err = share(ctx, o.Nodes, writersPerNode, jobs, func(ctx context.Context, addr string, j *job) error {
+	err = share(ctx, o.Nodes, o.Nodes.writers(), jobs, func(ctx context.Context, addr string, j *job) error {
 		if len(j.records) > 0 {
 			if err := r.write(ctx, addr, &j.batch); err != nil {
 				return err

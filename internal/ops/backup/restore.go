@@ -92,7 +92,7 @@ func Restore(ctx context.Context, o *RestoreOptions) (*Restoration, error) {
 		r.total += f.Bytes
 	}
 	if err = r.raiseVersions(ctx, files[0].Cluster, files.highestVersion()); err == nil {
-		err = share(ctx, o.Nodes, writersPerNode, r.interleaved(files), r.write)
+		err = share(ctx, o.Nodes, o.Nodes.writers(), r.interleaved(files), r.write)
 	}
 	return &r.result, errors.Join(err, files.close())
 }
@@ -112,7 +112,7 @@ func (r *restoring) restoreStream(ctx context.Context) error {
 		return err
 	}
 	var highest uint64
-	if err := share(ctx, r.Nodes, writersPerNode, r.batches(r.stream(in, &highest)), r.write); err != nil || head.HighestVersion != 0 {
+	if err := share(ctx, r.Nodes, r.Nodes.writers(), r.batches(r.stream(in, &highest)), r.write); err != nil || head.HighestVersion != 0 {
 		return err
 	}
 	return r.raiseVersions(ctx, head.Cluster, highest)
@@ -123,7 +123,7 @@ func (r *restoring) restoreStream(ctx context.Context) error {
 func (r *restoring) interleaved(files chain) iter.Seq[batch] {
 	return func(yield func(batch) bool) {
 		partitions := files[0].Partitions
-		parts := make([]func() (batch, bool), max(1, min(len(r.Nodes.all), maxOpenBlocks/len(files))))
+		parts := make([]func() (batch, bool), max(1, min(len(r.Nodes.all), maxWriters, maxOpenBlocks/len(files))))
 		for i := range parts {
 			next, stop := iter.Pull(r.batches(r.merged(files, i*partitions/len(parts), (i+1)*partitions/len(parts))))
 			defer stop()

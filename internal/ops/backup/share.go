@@ -20,6 +20,8 @@ const (
 	// writersPerNode is that of requests to write. The second one uses the time in which the first one waits
 	// for its last keys.
 	writersPerNode = 2
+	// maxWriters limits these requests in a large cluster, because each needs some 25 MiB of memory.
+	maxWriters = 16
 	// patience is the time without any success after which a command fails. It is enough for the restart of a
 	// node.
 	patience = 2 * time.Minute
@@ -28,10 +30,14 @@ const (
 	lastPause  = 5 * time.Second
 )
 
-// share does jobs at all nodes, each with a number of workers, and returns when all are done. do does a job
+// readers and writers return the numbers of concurrent requests.
+func (n *Nodes) readers() int { return readersPerNode * len(n.all) }
+func (n *Nodes) writers() int { return min(maxWriters, writersPerNode*len(n.all)) }
+
+// share does jobs at the nodes with a number of workers, and returns when all are done. do does a job
 // at a node. It changes the job to what is left of it, so that another node can continue after an error.
 func share[J any](
-	ctx context.Context, n *Nodes, perNode int, jobs iter.Seq[J], do func(ctx context.Context, addr string, job *J) error,
+	ctx context.Context, n *Nodes, workers int, jobs iter.Seq[J], do func(ctx context.Context, addr string, job *J) error,
 ) error {
 	n.noteSuccess()
 	group, ctx := errgroup.WithContext(ctx)
@@ -47,7 +53,7 @@ func share[J any](
 		}
 		return nil
 	})
-	for worker := range perNode * len(n.all) {
+	for worker := range workers {
 		group.Go(func() error {
 			for job := range queue {
 				if err := n.complete(ctx, worker, func(addr string) error { return do(ctx, addr, &job) }); err != nil {

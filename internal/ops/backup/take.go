@@ -121,7 +121,7 @@ func (t *taking) run(ctx context.Context) (Info, error) {
 			left = append(left, piece{partition: ring.Partition(p), part: reached})
 		}
 	}
-	if err := share(ctx, t.Nodes, readersPerNode, slices.Values(left), t.take); err != nil {
+	if err := share(ctx, t.Nodes, t.Nodes.readers(), slices.Values(left), t.take); err != nil {
 		return Info{}, err
 	}
 	if err := t.to.finish(time.Now().UTC()); err != nil {
