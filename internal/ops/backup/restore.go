@@ -23,6 +23,9 @@ import (
 const (
 	maxBatchKeys  = core.MaxSliceKeys
 	maxBatchBytes = 4 << 20
+	// Records in no order hardly share partitions, and may come from a slow pipe. So they have smaller requests.
+	maxUnorderedKeys  = 1024
+	maxUnorderedBytes = 1 << 20
 )
 
 // maxOpenBlocks limits the blocks that a restore has in memory to read several parts of the ring.
@@ -44,6 +47,8 @@ type RestoreOptions struct {
 	DryRun bool
 	// SkipGuarded leaves out guarded keys, and does not raise their versions.
 	SkipGuarded bool
+	// Unordered says that the records of WriteRecords are not in the order of a backup.
+	Unordered bool
 	// Progress is called often, from several goroutines. total is 0 if it is not known.
 	Progress func(keys uint64, read, total int64)
 }
@@ -209,13 +214,16 @@ func (r *restoring) addRead(n int64) int64 {
 func (r *restoring) batches(records iter.Seq[Record]) iter.Seq[batch] {
 	return func(yield func(batch) bool) {
 		var next []Record
-		size := 0
+		size, maxKeys, maxBytes := 0, maxBatchKeys, maxBatchBytes
+		if r.Unordered {
+			maxKeys, maxBytes = maxUnorderedKeys, maxUnorderedBytes
+		}
 		for rec := range records {
 			if !bytes.HasPrefix(rec.Key.Bytes(), r.Prefix) || r.SkipGuarded && rec.Database != 0 {
 				continue
 			}
 			n := rec.Size() + rec.Key.Len()
-			if len(next) == maxBatchKeys || len(next) > 0 && size+n > maxBatchBytes {
+			if len(next) == maxKeys || len(next) > 0 && size+n > maxBytes {
 				if !yield(batch{records: next}) {
 					return
 				}

@@ -26,7 +26,7 @@ func TestShare(t *testing.T) {
 		for i := range jobs {
 			jobs[i] = i
 		}
-		err := share(t.Context(), testNodes(&said), 6, slices.Values(jobs), func(_ context.Context, addr string, job *int) error {
+		err := share(t.Context(), testNodes(&said), 4, slices.Values(jobs), func(_ context.Context, addr string, job *int) error {
 			<-time.After(time.Second)
 			mu.Lock()
 			defer mu.Unlock()
@@ -60,7 +60,7 @@ func TestShareGivesUp(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			var said []string
 			began := time.Now()
-			err := share(t.Context(), testNodes(&said), 6, slices.Values([]int{1, 2, 3}), func(context.Context, string, *int) error { return tt.err })
+			err := share(t.Context(), testNodes(&said), 4, slices.Values([]int{1, 2, 3}), func(context.Context, string, *int) error { return tt.err })
 			if took := time.Since(began); !errors.Is(err, tt.err) || took < tt.after || took > tt.after+2*lastPause {
 				t.Errorf("%s: it ends after %v with %v", name, took, err)
 			}
