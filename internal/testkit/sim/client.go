@@ -138,7 +138,7 @@ func (w *world) runClient(c *client) {
 	}
 	switch {
 	case c.outstanding >= limit:
-	case c.blindPuts == 0 && c.restores.Float64() < w.plan.RestoreShare:
+	case withRestores && c.blindPuts == 0 && c.restores.Float64() < w.plan.RestoreShare:
 		w.startRestore(c)
 	default:
 		w.startOperation(c.drawOperation(w))
@@ -421,7 +421,7 @@ func (w *world) submit(a *attempt) {
 	if o.op == core.OpList {
 		w.listRequest(r)
 	}
-	if o.write != nil && o.write.restores {
+	if withRestores && o.write != nil && o.write.restores {
 		w.restoreRequest(p, o, r)
 	}
 	w.input(p, w.shardOf(p, o.key.key), r)
@@ -468,7 +468,7 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 		w.fail("reply", "%v answers request %d twice", p.id, uint64(r.Request.Req))
 		return
 	}
-	if a.slice != nil {
+	if withRestores && a.slice != nil {
 		w.answerSlice(p, a.slice, r.Result)
 		return
 	}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/bits"
+	"runtime"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -12,6 +13,9 @@ import (
 // Clients restore keys as a node does for a backup: first the keys of a partition in one slice, and if that fails, key by key.
 // A restored key is a put without a context. A real restore skips the keys that have records. These clients do not, so
 // that restored versions meet all others.
+
+// withRestores leaves restores out of the laboratory, which has none and must be small.
+const withRestores = runtime.GOOS != "js"
 
 // RestoreStats counts the keys of restores.
 type RestoreStats struct {
