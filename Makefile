@@ -156,7 +156,7 @@ sim: ## replay one simulated run: make sim SEED=42, or make sim LINK='…' with 
 	@$(if $(value LINK),$(LAB_REPLAY),$(GO) test ./internal/testkit/sim -run '^TestSeed$$' -sim.seed=$(SEED) -v)
 
 .PHONY: sim-long
-sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with guarded keys: GUARDED=true, with replaced disks: SWAPS=true
+sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with guarded keys: GUARDED=true, with replaced disks: SWAPS=true, with restores: RESTORES=true
 	@$(GO) test ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.seed=$(SEED) -timeout 24h -v
 
 .PHONY: sim-bugs

@@ -16,7 +16,7 @@ const sliceSlack = 2 * peercall.AnswerTime
 // restoring mints the keys of an OpRestoreSlice, and sends them to all owners in one message. This node need not be an owner.
 // If it is, it sends the message to itself.
 //
-// It has no fallbacks, markers or retries. If anything is in the way, its client writes the same versions key by key.
+// It has no fallbacks, markers or retries. If it fails, its client writes the same versions key by key.
 type restoring struct {
 	defaults
 	r     *request
@@ -73,7 +73,7 @@ func (t *restoring) answered(now core.Now, p *peer, m core.Message, out *core.Ou
 		return then(wait)
 	}
 	p.State = quorum.Done
-	t.r.c.caller.Answered(now.Mono, &p.call, 0, out) // a put is much faster
+	t.r.c.caller.Answered(now.Mono, &p.call, 0, out) // its duration says nothing about the latency of puts
 	return then(settle)
 }
 
@@ -89,7 +89,7 @@ func (t *restoring) expire(now core.Now, out *core.Out) outcome {
 	return t.end(now, core.CodeTimeout, out)
 }
 
-// end answers the client, with the code failure unless all owners have the slice.
+// end answers the client. If an owner has not acknowledged the slice, the result has the given code.
 func (t *restoring) end(now core.Now, failure core.Code, out *core.Out) outcome {
 	peers := t.r.calls.peers
 	result := core.Result{Code: core.CodeOK, Outcome: core.Written, Required: len(peers)}

@@ -4,7 +4,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
 // maxWaitingSlices is the number of slices in toStore at which those of restores are refused. Each has a few MiB.
@@ -23,7 +22,7 @@ func (h *Handoff) Receive(now core.Now, e *core.Envelope, out *core.Out) {
 	items, s := e.Msg.(*core.Slice).Items, &restored{request: *e}
 	s.request.Msg = nil
 	switch {
-	case !isSliceOf(h.view.ReadLayout(), e.Partition, items):
+	case len(items) == 0 || !h.isChunkOf(e.Partition, items):
 		s.refusal = core.RefusedInvalid
 	case !h.Owns(e.Partition):
 		s.refusal = core.RefusedNotOwner
@@ -41,17 +40,7 @@ func (h *Handoff) Receive(now core.Now, e *core.Envelope, out *core.Out) {
 	h.toStore = append(h.toStore, s)
 }
 
-// isSliceOf reports whether there are items, and whether they belong to a partition and are in order.
-func isSliceOf(l *ring.Layout, p ring.Partition, items []core.Item) bool {
-	for i, item := range items {
-		if l.At(item.Key.Position()) != p || i > 0 && items[i-1].Key.Compare(item.Key) >= 0 {
-			return false
-		}
-	}
-	return len(items) > 0
-}
-
-// storeNext implements sliceHolder. The slice may have waited, so it checks again what holds for each message.
+// storeNext implements sliceHolder. The slice may have waited, so it checks its deadline and its stamp again.
 func (s *restored) storeNext(h *Handoff, now core.Now, out *core.Out) {
 	switch {
 	case now.Mono >= s.request.Deadline && !bug.On(bug.OldSlice):

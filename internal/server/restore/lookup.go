@@ -44,9 +44,9 @@ func (w *Writer) lookUp(ctx context.Context, records []backup.Record, most func(
 		var after core.Key // zero at the start of a partition
 		listed := dense && i > 0
 		switch {
-		case listed && isNear(layout, records, i-1, i):
+		case listed && sharePartition(layout, records, i-1, i):
 			after = records[i-1].Key
-		case !listed || !isNear(layout, records, i, i+minSliceKeys):
+		case !listed || !sharePartition(layout, records, i, i+minSliceKeys):
 			yield([]target{{Record: &records[i]}})
 			i++
 			continue
@@ -59,8 +59,8 @@ func (w *Writer) lookUp(ctx context.Context, records []backup.Record, most func(
 	}
 }
 
-// isNear reports whether there is a record j, and whether it belongs to the partition of the earlier record i.
-func isNear(layout *ring.Layout, records []backup.Record, i, j int) bool {
+// sharePartition reports whether there is a record j, and whether it belongs to the partition of the earlier record i.
+func sharePartition(layout *ring.Layout, records []backup.Record, i, j int) bool {
 	return j < len(records) && layout.At(records[i].Key.Position()) == layout.At(records[j].Key.Position())
 }
 
@@ -81,7 +81,7 @@ func (w *Writer) list(ctx context.Context, layout *ring.Layout, key, after core.
 // covered returns the first records, as far as the page says what their keys have.
 func covered(page *core.Page, layout *ring.Layout, records []backup.Record) []backup.Record {
 	for i := range records {
-		if !page.Done && records[i].Key.Compare(page.Through) > 0 || !isNear(layout, records, 0, i) {
+		if !page.Done && records[i].Key.Compare(page.Through) > 0 || !sharePartition(layout, records, 0, i) {
 			return records[:i]
 		}
 	}

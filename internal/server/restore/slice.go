@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// minSliceKeys is the number of keys from which a slice is faster than maxWriters single writes at a time.
+	// minSliceKeys is the fewest keys in a slice. Fewer ones need at most two rounds of maxWriters single writes.
 	minSliceKeys = 32
 
 	// sliceTimeout is the time for a slice. It leaves time to write the keys one by one.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
 )
 
@@ -22,6 +23,21 @@ func (a *admitted) Step(bytes int, _ <-chan struct{}) bool {
 
 func (*admitted) Done() {}
 
+// openReclaiming opens an engine that reclaims space from minGarbage bytes on, until the test ends.
+func openReclaiming(t *testing.T, minGarbage int64) (*pebble.Engine, *admitted) {
+	t.Helper()
+	background := new(admitted)
+	o := options(faultfs.NewDisk().FS(), true)
+	o.Background, o.MinGarbage = background, minGarbage
+	e := mustOpen(t, o)
+	t.Cleanup(func() {
+		if err := e.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return e, background
+}
+
 // TestSpaceOfReplacedValues checks that the engine gives back the space of large values after small
 // ones have replaced them, although hardly anything is written.
 func TestSpaceOfReplacedValues(t *testing.T) {
@@ -31,15 +47,7 @@ func TestSpaceOfReplacedValues(t *testing.T) {
 
 func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Position) (from, to []byte)) {
 	const keys, size = 4096, 1 << 10
-	background := new(admitted)
-	o := options(faultfs.NewDisk().FS(), true)
-	o.Background, o.MinGarbage = background, keys*size/4
-	e := mustOpen(t, o)
-	defer func() {
-		if err := e.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
+	e, background := openReclaiming(t, keys*size/4)
 	random := rand.NewChaCha8([32]byte{})
 	value := make([]byte, size)
 	write := func(n int, w core.Write) {
@@ -70,15 +78,7 @@ func testSpaceOfReplacedValues(t *testing.T, rangeOf func(first, last ring.Posit
 // not rewrite the others.
 func TestSpaceOfRemovedPartitions(t *testing.T) {
 	const keys, size = 16 << 10, 1 << 10
-	background := new(admitted)
-	o := options(faultfs.NewDisk().FS(), true)
-	o.Background, o.MinGarbage = background, keys*size/32
-	e := mustOpen(t, o)
-	defer func() {
-		if err := e.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
+	e, background := openReclaiming(t, keys*size/32)
 	random, writes := rand.NewChaCha8([32]byte{}), make([]core.Write, keys)
 	for n := range writes {
 		writes[n].Key, _ = core.DataRange(ring.Position(n)*(^ring.Position(0)/keys+1), 0)
