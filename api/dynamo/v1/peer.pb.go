@@ -2171,7 +2171,10 @@ func (x *Apply) GetCompare() bool {
 type Applied struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unfilled is the same as in ReadReply. It is set only if the Apply has asked to compare.
-	Unfilled      bool `protobuf:"varint,1,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
+	Unfilled bool `protobuf:"varint,1,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
+	// Rate is how many bytes a second background work may move to or from the sender. It is 0 for the requests of clients, and
+	// from older releases.
+	Rate          int64 `protobuf:"varint,2,opt,name=rate,proto3" json:"rate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2211,6 +2214,13 @@ func (x *Applied) GetUnfilled() bool {
 		return x.Unfilled
 	}
 	return false
+}
+
+func (x *Applied) GetRate() int64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
 }
 
 // Hint asks a fallback to store a sibling set for an owner that the sender cannot reach.
@@ -2396,7 +2406,9 @@ type ReadReply struct {
 	// Comparing says that the sender coordinates an overwrite of the key that may get a second version. Older releases do not send it.
 	Comparing bool `protobuf:"varint,5,opt,name=comparing,proto3" json:"comparing,omitempty"`
 	// Same is the known digest of the Read, if the set has it too. The set is then left out.
-	Same          uint64 `protobuf:"fixed64,6,opt,name=same,proto3" json:"same,omitempty"`
+	Same uint64 `protobuf:"fixed64,6,opt,name=same,proto3" json:"same,omitempty"`
+	// Rate is the same as in Applied.
+	Rate          int64 `protobuf:"varint,7,opt,name=rate,proto3" json:"rate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2469,6 +2481,13 @@ func (x *ReadReply) GetComparing() bool {
 func (x *ReadReply) GetSame() uint64 {
 	if x != nil {
 		return x.Same
+	}
+	return 0
+}
+
+func (x *ReadReply) GetRate() int64 {
+	if x != nil {
+		return x.Rate
 	}
 	return 0
 }
@@ -5948,9 +5967,10 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05Apply\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x18\n" +
-	"\acompare\x18\x03 \x01(\bR\acompare\"%\n" +
+	"\acompare\x18\x03 \x01(\bR\acompare\"9\n" +
 	"\aApplied\x12\x1a\n" +
-	"\bunfilled\x18\x01 \x01(\bR\bunfilled\"@\n" +
+	"\bunfilled\x18\x01 \x01(\bR\bunfilled\x12\x12\n" +
+	"\x04rate\x18\x02 \x01(\x03R\x04rate\"@\n" +
 	"\x04Hint\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\x12\x14\n" +
@@ -5960,14 +5980,15 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05hints\x18\x02 \x01(\bR\x05hints\x12\x19\n" +
 	"\bwrite_id\x18\x03 \x01(\fR\awriteId\x12\x14\n" +
-	"\x05known\x18\x04 \x01(\x06R\x05known\"\xac\x01\n" +
+	"\x05known\x18\x04 \x01(\x06R\x05known\"\xc0\x01\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
 	"\rreplaced_dots\x18\x03 \x01(\fR\freplacedDots\x12\x1a\n" +
 	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x1c\n" +
 	"\tcomparing\x18\x05 \x01(\bR\tcomparing\x12\x12\n" +
-	"\x04same\x18\x06 \x01(\x06R\x04same\"\xc0\x02\n" +
+	"\x04same\x18\x06 \x01(\x06R\x04same\x12\x12\n" +
+	"\x04rate\x18\a \x01(\x03R\x04rate\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +

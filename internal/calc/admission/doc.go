@@ -12,8 +12,9 @@
 //
 // The rate has no fixed value, unless an operator has set a limit. It falls while the p99 is more than
 // half above that at rest, and grows while work waits for it (pacer.go). A node that serves a copy
-// keeps its own rate too: each answer says how long the peer must pause. Work that sends single keys to
-// peers, such as repairs and hints, gets no such answers. So its rate does not grow.
+// keeps its own rate too: each answer says how long the peer must pause. The answers to repairs, delivered
+// hints and moved keys name the rate of a slot instead. Other work that makes peers write gets no such
+// answers, so its rate does not grow: removals of tombstones, guarded keys, and hints for fallbacks and other sites.
 //
 // While the p99 is above the target, the number is halved again and again, down to MinSlots, and the
 // highest rate with it.
@@ -34,7 +35,8 @@
 //   - The engines lss and badger get half of the rate while they merge or collect garbage, because
 //     a store that merges too slowly fills its disk.
 //   - Pebble gets half of the rate to give back the space of deleted and ended values. Its other
-//     compactions need no slots, because a compaction that waits blocks writes.
+//     compactions need no slots and have no rate, because a compaction that waits blocks writes. While
+//     slots are taken away, only one runs at a time.
 //   - Gossip needs no slot. A busy node would look dead, and its requests would move to other busy
 //     nodes.
 //   - A node needs no slot to answer a peer. Work with slots at both ends could wait for itself.

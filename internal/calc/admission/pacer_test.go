@@ -138,3 +138,19 @@ func TestSourceAsksForPauses(t *testing.T) {
 		t.Errorf("the pool reports %+v", w)
 	}
 }
+
+// The rate of a node grows only while a peer waits for it.
+func TestKeysOfPeersShowWhetherTheRateLimitsThem(t *testing.T) {
+	for keysAtOnce, want := range map[int]bool{1: false, 5: true} {
+		var p SlotPool
+		p.Limit(0, 2, 1000*MessageCost) // a key takes a millisecond
+		for i := range 100 {
+			if rate := p.ServeKey(time.Duration(i/keysAtOnce)*maxDebt, MessageCost); rate != 1000*MessageCost {
+				t.Fatalf("the peer gets the rate %d; want that of one slot", rate)
+			}
+		}
+		if w := p.TakeWork(); w.Cost != 100*MessageCost || w.Paused != want {
+			t.Errorf("with %d keys at once the pool reports %+v", keysAtOnce, w)
+		}
+	}
+}

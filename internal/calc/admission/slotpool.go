@@ -32,6 +32,17 @@ type Slot struct {
 	paidAt time.Duration // when the rate has covered the whole cost
 	paused bool          // until paidAt
 	round  uint64        // of the pool, when the slot was offered
+	remote int64         // the rate in the latest answer of a peer; 0: none
+}
+
+// minRemoteRate is the lowest rate that a peer can demand, in bytes a second.
+const minRemoteRate = 1 << 10
+
+// SetRemoteRate sets the rate for ChargeRemote that the answer of a peer allows. 0 says that the answer names none.
+func (s *Slot) SetRemoteRate(rate int64) {
+	if s.remote = 0; rate > 0 {
+		s.remote = max(rate, minRemoteRate)
+	}
 }
 
 type slotState uint8
@@ -51,7 +62,7 @@ type SlotPool struct {
 	limited bool
 	slots   int
 	rate    int64   // of one slot, in bytes per second
-	remote  int64   // the highest rate of a slot for ChargeRemote; 0: rate
+	remote  int64   // the highest rate for ChargeRemote of a slot that has none of its own; 0: rate
 	queue   []*Slot // waiting, the first one first
 	taken   []*Slot // offered, held and unpaid
 	round   uint64  // the number of EndRound calls
@@ -59,6 +70,7 @@ type SlotPool struct {
 	work    Work // since TakeWork
 
 	servedUntil time.Duration // when the rate has covered what Serve has added
+	keysUntil   time.Duration // when the rate of one slot has covered what ServeKey has added
 }
 
 // Limit sets the number of slots and the rate of each in bytes per second. If there are fewer
@@ -74,7 +86,7 @@ func (p *SlotPool) Limit(now time.Duration, slots int, rate int64) {
 	p.update(now)
 }
 
-// LimitRemote sets the highest rate of a slot for ChargeRemote.
+// LimitRemote sets the highest rate of a slot for ChargeRemote, while no peer has named one.
 func (p *SlotPool) LimitRemote(rate int64) { p.remote = rate }
 
 // Unlimit removes all limits.
@@ -138,10 +150,10 @@ func (p *SlotPool) Release(now time.Duration, s *Slot) {
 // Charge adds a cost in bytes to the slot of s.
 func (p *SlotPool) Charge(now time.Duration, s *Slot, cost int) { p.charge(now, s, cost, p.rate) }
 
-// ChargeRemote is Charge for work that makes peers write. It keeps a lower rate, because this node does not see how it
-// slows the clients of other nodes.
+// ChargeRemote is Charge for work that makes peers write. It also keeps their rate, because this node does not see how it
+// slows their clients.
 func (p *SlotPool) ChargeRemote(now time.Duration, s *Slot, cost int) {
-	p.charge(now, s, cost, min(p.rate, cmp.Or(p.remote, p.rate)))
+	p.charge(now, s, cost, min(p.rate, cmp.Or(s.remote, p.remote, p.rate)))
 }
 
 func (p *SlotPool) charge(now time.Duration, s *Slot, cost int, rate int64) {
@@ -166,6 +178,17 @@ func (p *SlotPool) Serve(now time.Duration, cost int) (pause time.Duration) {
 	}
 	p.work.Add(Work{Cost: int64(cost), Paused: pause > 0})
 	return pause
+}
+
+// ServeKey is Serve for work that sends or reads single keys. It returns the rate of one slot, which the peer must keep, or 0
+// without a limit. After a pause, the peer would send a whole window of keys at once, and clients would wait behind them.
+func (p *SlotPool) ServeKey(now time.Duration, cost int) (rate int64) {
+	if !p.hasRate() {
+		return 0
+	}
+	p.keysUntil = min(max(p.keysUntil, now)+timeFor(cost, p.rate), now+maxDebt)
+	p.work.Add(Work{Cost: int64(cost), Paused: p.keysUntil-now >= maxDebt/2}) // a peer that waits for this rate is up to maxDebt ahead
+	return p.rate
 }
 
 // timeFor returns how long a cost takes at a rate.

@@ -299,11 +299,13 @@ func (a *AntiEntropy) answered(now core.Now, r *request, e *core.Envelope, out *
 	case *core.ReadReply:
 		if n >= 0 && !x.keys[n].pushing {
 			a.completed(now, r, out)
+			a.slot.SetRemoteRate(m.Rate)
 			a.fetched(now, n, m, out)
 		}
 	case *core.Applied:
 		if n >= 0 && x.keys[n].pushing {
 			a.completed(now, r, out)
+			a.slot.SetRemoteRate(m.Rate)
 			x.keys[n].repaired = true
 			a.endKey(n)
 		}

@@ -34,6 +34,7 @@ type cluster struct {
 	failSends    bool
 	onSend       func(e *core.Envelope) // called for each envelope, even if it is lost
 	onReport     func(core.PeerReport)  // called for each report to Control
+	rate         int64                  // in each Applied and ReadReply
 	dead         map[id.Node]bool
 	openBreakers map[id.Node]bool // peers whose breakers are open at all other nodes
 }
@@ -198,14 +199,14 @@ func (c *cluster) receive(e *core.Envelope) {
 	reply.From, reply.To, reply.Reply, reply.Deadline = e.To, e.From, true, c.Now+time.Second
 	switch m := e.Msg.(type) {
 	case *core.Apply:
-		reply.Msg = &core.Applied{}
+		reply.Msg = &core.Applied{Rate: c.rate}
 		if _, why := s.replica.Apply(m.Key, m.Set, &s.out); why != 0 {
 			reply.Msg = &core.Refused{Why: why}
 		}
 		s.out.Sends = append(s.out.Sends, reply)
 	case *core.Read:
 		set, _ := s.replica.Read(m.Key, &s.out)
-		reply.Msg = &core.ReadReply{Set: set}
+		reply.Msg = &core.ReadReply{Set: set, Rate: c.rate}
 		s.out.Sends = append(s.out.Sends, reply)
 	default:
 		s.Serve(c.Time(), e, &s.out)

@@ -1,9 +1,11 @@
 package antientropy
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -63,6 +65,30 @@ func TestExchangesHoldASlot(t *testing.T) {
 	for _, h := range c.nodes {
 		if held := h.shards[0].pool.InUse(); asked == 0 || held != 0 {
 			t.Errorf("%d requests are sent, and %v still holds %d slots", asked, h.id, held)
+		}
+	}
+}
+
+// Repairs keep the rate that the peer names, whether it gets the keys or sends them.
+func TestRepairsKeepTheRateOfThePeer(t *testing.T) {
+	const windows, perWindow = 5, time.Second
+	for holder := range 2 {
+		c := newCluster(t, 1, 2, 1, 1)
+		c.run(time.Second) // until the trees are built
+		c.rate = windowKeys * admission.MessageCost
+		for i := range windows * windowKeys {
+			c.put(holder, strconv.Itoa(i), "x")
+		}
+		var sent []time.Duration
+		c.onSend = func(e *core.Envelope) {
+			if !core.KeyOf(e.Msg).IsZero() {
+				sent = append(sent, c.Now)
+			}
+		}
+		c.run(3 * interval)
+		c.requireEqual(windows * windowKeys)
+		if took := sent[len(sent)-1] - sent[0]; took < (windows-2)*perWindow {
+			t.Errorf("%d windows of repairs from %v took %v; want %v for each but the first", windows, nodeName(holder), took, perWindow)
 		}
 	}
 }

@@ -15,7 +15,7 @@
 // keys is sent at a time. A hint is removed when the owner has acknowledged it as durable and
 // it has not changed since. Owners that do not answer are skipped for a growing pause, so that
 // the others do not wait for them. If an owner has lost the partition, all current owners must
-// acknowledge the hint.
+// acknowledge the hint. Each answer says at which rate the hints may go on.
 //
 // # Large sets
 //

@@ -197,6 +197,7 @@ func (h *Handoff) Next() (time.Duration, bool) {
 func (h *Handoff) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 	switch slot := e.Req.Slot(); {
 	case slot == largeReqSlot:
+		h.large.slot.SetRemoteRate(core.RateOf(e.Msg))
 		h.largeAnswered(now, e, out)
 	case slot < pushReqSlot:
 		h.pullAnswered(now, e, out)
@@ -205,10 +206,12 @@ func (h *Handoff) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 			h.hintAnsweredLate(now, e, out)
 		}
 	case slot >= hintReqSlot:
+		h.hintSlot.SetRemoteRate(core.RateOf(e.Msg))
 		h.hintAnswered(now, slot-hintReqSlot, e, out)
 	case slot == listReqSlot:
 		h.listAnswered(now, e, out)
 	default:
+		h.pushSlot.SetRemoteRate(core.RateOf(e.Msg))
 		h.pushAnswered(now, slot, e, out)
 	}
 	h.sendReport(now, out)

@@ -66,7 +66,7 @@ func (s *restored) hasMore(*Handoff) bool { return s.refusal == 0 && len(s.copie
 
 // endTurn implements sliceHolder. It answers the request.
 func (s *restored) endTurn(h *Handoff, now core.Now, out *core.Out) {
-	answer := h.view.Answer(&s.request, now.Mono+id.MaxMessageAge, core.AppliedBy(false))
+	answer := h.view.Answer(&s.request, now.Mono+id.MaxMessageAge, &core.Applied{})
 	if s.refusal != 0 {
 		answer.Msg = &core.Refused{Why: s.refusal}
 	}

@@ -175,3 +175,34 @@ func TestPushPausesForItsOwners(t *testing.T) {
 		t.Errorf("%s still has %d keys", leaver, c.nodes[leaver].countKeys())
 	}
 }
+
+// Hints go at the rate that their owner names. An owner of an older release names none, and gets a fixed one.
+func TestRateOfHints(t *testing.T) {
+	const windows, windowCost = 5, hintWindow * admission.MessageCost
+	for _, c := range []struct {
+		owner       string
+		rate        int64
+		least, most int // seconds for each window but the first
+	}{
+		{"idle", 100 * windowCost, 0, 1},
+		{"busy", windowCost / 4, 3, 6},
+		{"older", 0, 1, 2},
+	} {
+		f := newFallback(t)
+		f.setStatus("b", core.Dead)
+		for i := range windows * hintWindow {
+			f.storeHint(f.key(i), setOf("a", "1"), "b")
+		}
+		f.pool.Limit(f.now.Mono, 1, 1<<30)
+		f.pool.LimitRemote(windowCost)
+		f.setStatus("b", core.Alive)
+		began := f.now.Mono
+		for f.hintCount() > 0 && f.now.Mono-began < time.Minute {
+			f.answerAll(func(core.Envelope) core.Message { return &core.Applied{Rate: c.rate} })
+			f.tick(10 * time.Millisecond)
+		}
+		if took := int((f.now.Mono - began) / (windows - 1) / time.Second); took < c.least || took >= c.most {
+			t.Errorf("%s owner: a window took %d s; want at least %d, and less than %d", c.owner, took, c.least, c.most)
+		}
+	}
+}

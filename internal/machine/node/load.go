@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // loadInterval is the minimum time between two load reports of a shard. Control adjusts the slots a few
@@ -27,6 +28,15 @@ func (l *load) limit(now core.Now, v *core.View) {
 	} else {
 		l.pool.Unlimit(now.Mono)
 	}
+}
+
+// rateFor counts a set that a peer's background work reads or writes here, and returns the rate that this work may have. It
+// returns 0 for the requests of clients.
+func (l *load) rateFor(now core.Now, req core.ReqID, set version.Siblings) int64 {
+	if from := req.Machine(); from != core.MachineHandoff && from != core.MachineAntiEntropy {
+		return 0
+	}
+	return l.pool.ServeKey(now.Mono, admission.MessageCost+set.Size())
 }
 
 // loadChanged reports whether there is something to report to Control.

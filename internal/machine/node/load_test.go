@@ -235,3 +235,23 @@ func TestExpiredRequestsAreRefused(t *testing.T) {
 		t.Errorf("%d expired requests are counted; want 2", c.ExpiredRequests)
 	}
 }
+
+// A shard tells the background work of its peers the rate of its slots. The requests of clients get none.
+func TestAnswersNameTheRate(t *testing.T) {
+	const rate = 1 << 20
+	l, key := newLayout(t, "n1", "n2", "n3"), []byte("k")
+	for from, want := range map[core.Machine]int64{core.MachineCoordinator: 0, core.MachineHandoff: rate, core.MachineAntiEntropy: rate} {
+		for _, m := range []core.Message{&core.Apply{Key: core.NewKey(key), Set: versionOf("n2", []byte("v"))}, &core.Read{Key: core.NewKey(key)}} {
+			b, v := newTestShard(controlOptions("a:1"), l), stableView("n1", l)
+			v.Budget = &core.Budget{Shards: 2, Slots: 4, BytesPerSlot: rate}
+			b.SetView(b.now, v, &b.out)
+			e := b.request("n2", key, m)
+			e.Req = core.NewReqID(0, from, 0, 1)
+			var out core.Out
+			b.Deliver(b.now, e, &out)
+			if got := core.RateOf(slices.Concat(out.Sends, out.SendsHeld)[0].Msg); got != want {
+				t.Errorf("%T of machine %v gets the rate %d; want %d", m, from, got, want)
+			}
+		}
+	}
+}

@@ -185,6 +185,7 @@ func (s *Shard) read(now core.Now, e *core.Envelope, m *core.Read, out *core.Out
 	answer := &core.ReadReply{
 		Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock),
 		Unfilled: !m.Hints && !s.replica.IsFilled(e.Partition), Comparing: s.coordinator.IsComparing(m.Key),
+		Rate: s.load.rateFor(now, e.Req, set),
 	}
 	if m.Known != 0 && (m.Known == core.DigestOf(set) || bug.On(bug.DigestUnchecked)) {
 		answer.Set, answer.Same = version.Siblings{}, m.Known
@@ -235,7 +236,7 @@ func (s *Shard) apply(now core.Now, e *core.Envelope, m *core.Apply, out *core.O
 	default:
 		s.handoff.Stored(e.Partition)
 		unfilled := m.Compare && !s.replica.IsFilled(e.Partition)
-		var answer core.Message = core.AppliedBy(unfilled)
+		var answer core.Message = core.AppliedWith(unfilled, s.load.rateFor(now, e.Req, m.Set))
 		if m.Compare && !m.Set.Covers(had) {
 			answer = &core.ReadReply{Set: had, Unfilled: unfilled}
 		}

@@ -75,6 +75,9 @@ type (
 	// Applied says that the replica durably stores the set of an Apply, or newer versions.
 	Applied struct {
 		Unfilled bool // as in ReadReply; only set if the Apply has asked to compare
+		// Rate is how many bytes a second the background work that has asked may move, for the sake of the sender's clients.
+		// It is 0 for other requests, and from older releases.
+		Rate int64
 	}
 
 	// Slice is an Apply for up to MaxSliceKeys keys of a partition, in the order of the store. The receiver may refuse it
@@ -125,6 +128,7 @@ type (
 		Comparing bool
 		// Same is Read.Known if the sender has that set, which it then leaves out. Otherwise it is 0.
 		Same uint64
+		Rate int64 // as in Applied
 	}
 
 	// Forward asks an owner to coordinate a write. It must not be executed twice: the receiver
@@ -237,6 +241,17 @@ func KeyOf(m Message) Key {
 	return Key{}
 }
 
+// RateOf returns the rate that an answer allows background work, or 0 if it names none.
+func RateOf(m Message) int64 {
+	switch m := m.(type) {
+	case *Applied:
+		return m.Rate
+	case *ReadReply:
+		return m.Rate
+	}
+	return 0
+}
+
 // Item is one key with its sibling set.
 type Item struct {
 	Key Key
@@ -335,10 +350,13 @@ func (m *Forward) SetArgument(b []byte) (err error) {
 
 var appliedFilled, appliedUnfilled = Applied{}, Applied{Unfilled: true} //nolint:gochecknoglobals // constants of a struct type
 
-// AppliedBy returns the answer to an Apply without an allocation, because each replica sends one for each write. The
-// caller must not change it.
-func AppliedBy(unfilled bool) *Applied {
-	if unfilled {
+// AppliedWith returns the answer to an Apply. Without a rate it does not allocate, because each replica sends one for
+// each write. The caller must not change it.
+func AppliedWith(unfilled bool, rate int64) *Applied {
+	switch {
+	case rate != 0:
+		return &Applied{Unfilled: unfilled, Rate: rate}
+	case unfilled:
 		return &appliedUnfilled
 	}
 	return &appliedFilled

@@ -67,7 +67,7 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 	case *dynamov1.Envelope_Apply:
 		return asRequest(apply(in.Apply))
 	case *dynamov1.Envelope_Applied:
-		return asReply(core.AppliedBy(in.Applied.GetUnfilled()), nil)
+		return asReply(core.AppliedWith(in.Applied.GetUnfilled(), in.Applied.GetRate()), nil)
 	case *dynamov1.Envelope_Hint:
 		return asRequest(hint(in.Hint))
 	case *dynamov1.Envelope_Hinted:
@@ -223,7 +223,7 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	s, err := set(in.Set)
-	m := &core.ReadReply{Set: s, Unfilled: in.Unfilled, Comparing: in.Comparing, Same: in.Same}
+	m := &core.ReadReply{Set: s, Unfilled: in.Unfilled, Comparing: in.Comparing, Same: in.Same, Rate: in.Rate}
 	if err != nil || !in.Replaced {
 		return m, err
 	}

@@ -107,7 +107,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		s.apply.Key, s.apply.Set, s.apply.Compare = m.Key.Bytes(), c.set(m.Set), m.Compare
 		out.Message = &s.applyOf
 	case *core.Applied:
-		s.applied.Unfilled = m.Unfilled
+		s.applied.Unfilled, s.applied.Rate = m.Unfilled, m.Rate
 		out.Message = &s.appliedOf
 	case *core.Hint:
 		out.Message = &dynamov1.Envelope_Hint{Hint: &dynamov1.Hint{Key: m.Key.Bytes(), Set: c.set(m.Set), Owner: string(m.Owner)}}
@@ -183,7 +183,7 @@ func (c *Encoder) set(s version.Siblings) []byte {
 // readReply sets all fields of out, which an earlier message may have used.
 func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
 	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
-	out.Comparing, out.Same = m.Comparing, m.Same
+	out.Comparing, out.Same, out.Rate = m.Comparing, m.Same, m.Rate
 	if m.Replaced != nil {
 		out.ReplacedDots = c.clock(*m.Replaced)
 	}

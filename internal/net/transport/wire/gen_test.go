@@ -348,7 +348,7 @@ func genMessage(t *rapid.T) core.Message {
 	case 0:
 		return &core.Apply{Key: genKey(t), Set: genSet(t), Compare: rapid.Bool().Draw(t, "compare")}
 	case 1:
-		return &core.Applied{Unfilled: rapid.Bool().Draw(t, "unfilled")}
+		return &core.Applied{Unfilled: rapid.Bool().Draw(t, "unfilled"), Rate: rapid.Int64().Draw(t, "rate")}
 	case 2:
 		return &core.Read{
 			Key: genKey(t), Hints: rapid.Bool().Draw(t, "hints"), Write: version.WriteID{rapid.Byte().Draw(t, "write")},
@@ -358,6 +358,7 @@ func genMessage(t *rapid.T) core.Message {
 		return &core.ReadReply{
 			Set: genSet(t), Replaced: rapid.Ptr(rapid.Custom(genClock), true).Draw(t, "replaced"),
 			Unfilled: rapid.Bool().Draw(t, "unfilled"), Comparing: rapid.Bool().Draw(t, "comparing"), Same: rapid.Uint64().Draw(t, "same"),
+			Rate: rapid.Int64().Draw(t, "rate"),
 		}
 	case 4:
 		return genForward(t)
@@ -529,9 +530,9 @@ func samples(tb testing.TB) []core.Message {
 	}
 	return append([]core.Message{
 		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true},
-		&core.Applied{Unfilled: true},
+		&core.Applied{Unfilled: true, Rate: 8},
 		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID, Known: 7},
-		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Same: 7},
+		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Same: 7, Rate: 8},
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Limit: time.Hour, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),

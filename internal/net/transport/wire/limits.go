@@ -88,9 +88,11 @@ func messageSize(m core.Message) int {
 		return 2*fieldBytes + m.Key.Len() + flagBytes + len(m.Write) + varintBytes
 	case *core.ReadReply:
 		if m.Replaced != nil {
-			return 2*fieldBytes + m.Set.Size() + flagBytes + clockSize(*m.Replaced) + varintBytes
+			return 2*fieldBytes + m.Set.Size() + flagBytes + clockSize(*m.Replaced) + 2*varintBytes
 		}
-		return fieldBytes + m.Set.Size() + varintBytes
+		return fieldBytes + m.Set.Size() + 2*varintBytes
+	case *core.Applied:
+		return flagBytes + varintBytes
 	case *core.Forward:
 		return forwardBytes + m.Key.Len() + m.Size() + clockSize(m.Context)
 	case *core.Forwarded:
