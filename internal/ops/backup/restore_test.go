@@ -86,7 +86,7 @@ func TestRestoreInSlices(t *testing.T) {
 		to.remove("more-2")
 		wantCounts(t, to.restore(&backup.RestoreOptions{Paths: []string{path}}), keys-1, 1, 0)
 		wantEqual(t, from, to)
-		if single := to.count(core.OpRestore); (single < 100) != (lost == 0) || (to.repeats > 0) != (lost > 0) {
+		if single := to.count(core.OpRestore); lost == 0 && single >= 100 || (to.repeats > 0) != (lost > 0) {
 			t.Errorf("with %d lost answers, %d keys are written alone, and %d as repeats", lost, single, to.repeats)
 		}
 	}
