@@ -38,9 +38,10 @@ type Slot struct {
 // minRemoteRate is the lowest rate that a peer can demand, in bytes a second.
 const minRemoteRate = 1 << 10
 
-// SetRemoteRate sets the rate for ChargeRemote that the answer of a peer allows. 0 says that the answer names none.
+// SetRemoteRate limits ChargeRemote to the rate in a peer's answer. The rate is 0 if the answer has none.
 func (s *Slot) SetRemoteRate(rate int64) {
-	if s.remote = 0; rate > 0 {
+	s.remote = 0
+	if rate > 0 {
 		s.remote = max(rate, minRemoteRate)
 	}
 }
@@ -181,7 +182,8 @@ func (p *SlotPool) Serve(now time.Duration, cost int) (pause time.Duration) {
 }
 
 // ServeKey is Serve for work that sends or reads single keys. It returns the rate of one slot, which the peer must keep, or 0
-// without a limit. After a pause, the peer would send a whole window of keys at once, and clients would wait behind them.
+// without a limit. It does not ask for a pause, because the peer would then send a whole window of keys at once, and
+// clients would wait behind them.
 func (p *SlotPool) ServeKey(now time.Duration, cost int) (rate int64) {
 	if !p.hasRate() {
 		return 0
