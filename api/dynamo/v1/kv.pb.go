@@ -501,6 +501,619 @@ func (NodeHealth) EnumDescriptor() ([]byte, []int) {
 	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{7}
 }
 
+// RowRequest is a request for a row. The key of its operation is the sort key, and its database must be 0.
+type RowRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Collection []byte                 `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
+	// Types that are valid to be assigned to Op:
+	//
+	//	*RowRequest_Get
+	//	*RowRequest_Put
+	//	*RowRequest_Delete
+	//	*RowRequest_Fields
+	//	*RowRequest_Update
+	//	*RowRequest_GetExpiry
+	//	*RowRequest_SetExpiry
+	Op            isRowRequest_Op `protobuf_oneof:"op"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowRequest) Reset() {
+	*x = RowRequest{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowRequest) ProtoMessage() {}
+
+func (x *RowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowRequest.ProtoReflect.Descriptor instead.
+func (*RowRequest) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RowRequest) GetCollection() []byte {
+	if x != nil {
+		return x.Collection
+	}
+	return nil
+}
+
+func (x *RowRequest) GetOp() isRowRequest_Op {
+	if x != nil {
+		return x.Op
+	}
+	return nil
+}
+
+func (x *RowRequest) GetGet() *GetRequest {
+	if x != nil {
+		if x, ok := x.Op.(*RowRequest_Get); ok {
+			return x.Get
+		}
+	}
+	return nil
+}
+
+func (x *RowRequest) GetPut() *PutRequest {
+	if x != nil {
+		if x, ok := x.Op.(*RowRequest_Put); ok {
+			return x.Put
+		}
+	}
+	return nil
+}
+
+func (x *RowRequest) GetDelete() *DeleteRequest {
+	if x != nil {
+		if x, ok := x.Op.(*RowRequest_Delete); ok {
+			return x.Delete
+		}
+	}
+	return nil
+}
+
+func (x *RowRequest) GetFields() *FieldsRequest {
+	if x != nil {
+		if x, ok := x.Op.(*RowRequest_Fields); ok {
+			return x.Fields
+		}
+	}
+	return nil
+}
+
+func (x *RowRequest) GetUpdate() *UpdateRequest {
+	if x != nil {
+		if x, ok := x.Op.(*RowRequest_Update); ok {
+			return x.Update
+		}
+	}
+	return nil
+}
+
+func (x *RowRequest) GetGetExpiry() *GetExpiryRequest {
+	if x != nil {
+		if x, ok := x.Op.(*RowRequest_GetExpiry); ok {
+			return x.GetExpiry
+		}
+	}
+	return nil
+}
+
+func (x *RowRequest) GetSetExpiry() *SetExpiryRequest {
+	if x != nil {
+		if x, ok := x.Op.(*RowRequest_SetExpiry); ok {
+			return x.SetExpiry
+		}
+	}
+	return nil
+}
+
+type isRowRequest_Op interface {
+	isRowRequest_Op()
+}
+
+type RowRequest_Get struct {
+	Get *GetRequest `protobuf:"bytes,3,opt,name=get,proto3,oneof"`
+}
+
+type RowRequest_Put struct {
+	Put *PutRequest `protobuf:"bytes,4,opt,name=put,proto3,oneof"`
+}
+
+type RowRequest_Delete struct {
+	Delete *DeleteRequest `protobuf:"bytes,5,opt,name=delete,proto3,oneof"`
+}
+
+type RowRequest_Fields struct {
+	Fields *FieldsRequest `protobuf:"bytes,10,opt,name=fields,proto3,oneof"`
+}
+
+type RowRequest_Update struct {
+	Update *UpdateRequest `protobuf:"bytes,11,opt,name=update,proto3,oneof"`
+}
+
+type RowRequest_GetExpiry struct {
+	GetExpiry *GetExpiryRequest `protobuf:"bytes,19,opt,name=get_expiry,json=getExpiry,proto3,oneof"`
+}
+
+type RowRequest_SetExpiry struct {
+	SetExpiry *SetExpiryRequest `protobuf:"bytes,20,opt,name=set_expiry,json=setExpiry,proto3,oneof"`
+}
+
+func (*RowRequest_Get) isRowRequest_Op() {}
+
+func (*RowRequest_Put) isRowRequest_Op() {}
+
+func (*RowRequest_Delete) isRowRequest_Op() {}
+
+func (*RowRequest_Fields) isRowRequest_Op() {}
+
+func (*RowRequest_Update) isRowRequest_Op() {}
+
+func (*RowRequest_GetExpiry) isRowRequest_Op() {}
+
+func (*RowRequest_SetExpiry) isRowRequest_Op() {}
+
+// RangeRequest asks for a page of the rows whose sort keys are at least from, are below to, and begin with prefix. Each of
+// these may be empty.
+type RangeRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Collection []byte                 `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
+	From       []byte                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To         []byte                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	Prefix     []byte                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Reverse begins with the highest sort key.
+	Reverse bool `protobuf:"varint,5,opt,name=reverse,proto3" json:"reverse,omitempty"`
+	// The rest has the same meaning as in a KeysRequest.
+	Limit         uint32     `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	Cursor        []byte     `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	R             uint32     `protobuf:"varint,8,opt,name=r,proto3" json:"r,omitempty"`
+	Quorum        QuorumKind `protobuf:"varint,9,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	Latest        bool       `protobuf:"varint,10,opt,name=latest,proto3" json:"latest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RangeRequest) Reset() {
+	*x = RangeRequest{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RangeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RangeRequest) ProtoMessage() {}
+
+func (x *RangeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RangeRequest.ProtoReflect.Descriptor instead.
+func (*RangeRequest) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RangeRequest) GetCollection() []byte {
+	if x != nil {
+		return x.Collection
+	}
+	return nil
+}
+
+func (x *RangeRequest) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *RangeRequest) GetTo() []byte {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *RangeRequest) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *RangeRequest) GetReverse() bool {
+	if x != nil {
+		return x.Reverse
+	}
+	return false
+}
+
+func (x *RangeRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *RangeRequest) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *RangeRequest) GetR() uint32 {
+	if x != nil {
+		return x.R
+	}
+	return 0
+}
+
+func (x *RangeRequest) GetQuorum() QuorumKind {
+	if x != nil {
+		return x.Quorum
+	}
+	return QuorumKind_QUORUM_KIND_UNSPECIFIED
+}
+
+func (x *RangeRequest) GetLatest() bool {
+	if x != nil {
+		return x.Latest
+	}
+	return false
+}
+
+// RangeReply is a page of rows, in order. It can be empty although there are more pages.
+type RangeReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Rows  []*Row                 `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
+	// Cursor is for the next page. It is empty if this is the last one.
+	Cursor []byte `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Skipped is the number of deleted and expired rows that were read.
+	Skipped       uint32 `protobuf:"varint,3,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RangeReply) Reset() {
+	*x = RangeReply{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RangeReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RangeReply) ProtoMessage() {}
+
+func (x *RangeReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RangeReply.ProtoReflect.Descriptor instead.
+func (*RangeReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RangeReply) GetRows() []*Row {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *RangeReply) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *RangeReply) GetSkipped() uint32 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+// Row is a row with its content. In a WatchReply it has none if the row was deleted or has expired.
+type Row struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SortKey       []byte                 `protobuf:"bytes,1,opt,name=sort_key,json=sortKey,proto3" json:"sort_key,omitempty"`
+	Content       *Content               `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Row) Reset() {
+	*x = Row{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Row) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Row) ProtoMessage() {}
+
+func (x *Row) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Row.ProtoReflect.Descriptor instead.
+func (*Row) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Row) GetSortKey() []byte {
+	if x != nil {
+		return x.SortKey
+	}
+	return nil
+}
+
+func (x *Row) GetContent() *Content {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+// WatchRequest watches the rows whose sort keys begin with prefix.
+type WatchRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Collection []byte                 `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
+	Prefix     []byte                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Cursor is that of an earlier WatchReply, from any node. Without one the watch begins with the present rows.
+	Cursor []byte `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Wait is for a Stream, where each request gets one reply. It delays that by up to 5 seconds until there is a change.
+	Wait          bool `protobuf:"varint,4,opt,name=wait,proto3" json:"wait,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchRequest) Reset() {
+	*x = WatchRequest{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchRequest) ProtoMessage() {}
+
+func (x *WatchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
+func (*WatchRequest) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *WatchRequest) GetCollection() []byte {
+	if x != nil {
+		return x.Collection
+	}
+	return nil
+}
+
+func (x *WatchRequest) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *WatchRequest) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *WatchRequest) GetWait() bool {
+	if x != nil {
+		return x.Wait
+	}
+	return false
+}
+
+// WatchReply has the next states of rows.
+type WatchReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Anew says that a list of all rows follows. The watcher must drop the rows and the cursors that it has.
+	Anew bool   `protobuf:"varint,1,opt,name=anew,proto3" json:"anew,omitempty"`
+	Rows []*Row `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`
+	// Current says that the watcher has caught up with the owner that it follows, and owners how many owners that one reaches.
+	Current bool   `protobuf:"varint,3,opt,name=current,proto3" json:"current,omitempty"`
+	Owners  uint32 `protobuf:"varint,4,opt,name=owners,proto3" json:"owners,omitempty"`
+	// Cursor continues after this message.
+	Cursor        []byte `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchReply) Reset() {
+	*x = WatchReply{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchReply) ProtoMessage() {}
+
+func (x *WatchReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchReply.ProtoReflect.Descriptor instead.
+func (*WatchReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *WatchReply) GetAnew() bool {
+	if x != nil {
+		return x.Anew
+	}
+	return false
+}
+
+func (x *WatchReply) GetRows() []*Row {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *WatchReply) GetCurrent() bool {
+	if x != nil {
+		return x.Current
+	}
+	return false
+}
+
+func (x *WatchReply) GetOwners() uint32 {
+	if x != nil {
+		return x.Owners
+	}
+	return 0
+}
+
+func (x *WatchReply) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+// Wait delays the reply to a read while the key is unchanged. When the time is over, the reply has what the key has.
+type Wait struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Time is in nanoseconds, at most 60 seconds. It does not count towards the timeout.
+	Time uint64 `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
+	// Tag is the tag of an earlier GetReply, or the version of a guarded key. It is 0 for a key that does not exist.
+	Tag           uint64 `protobuf:"fixed64,2,opt,name=tag,proto3" json:"tag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Wait) Reset() {
+	*x = Wait{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Wait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Wait) ProtoMessage() {}
+
+func (x *Wait) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Wait.ProtoReflect.Descriptor instead.
+func (*Wait) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Wait) GetTime() uint64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Wait) GetTag() uint64 {
+	if x != nil {
+		return x.Tag
+	}
+	return 0
+}
+
 // GetRequest reads a key.
 type GetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -514,14 +1127,16 @@ type GetRequest struct {
 	// fails with REASON_STALE at its timeout.
 	Seen []byte `protobuf:"bytes,5,opt,name=seen,proto3" json:"seen,omitempty"`
 	// Latest returns only the newest sibling, with a context that covers all of them. Older releases ignore it.
-	Latest        bool `protobuf:"varint,6,opt,name=latest,proto3" json:"latest,omitempty"`
+	Latest bool `protobuf:"varint,6,opt,name=latest,proto3" json:"latest,omitempty"`
+	// Wait needs a deadline of the call that leaves time for it. Older releases ignore it.
+	Wait          *Wait `protobuf:"bytes,7,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[0]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +1148,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[0]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +1161,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{0}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetRequest) GetKey() []byte {
@@ -591,6 +1206,13 @@ func (x *GetRequest) GetLatest() bool {
 	return false
 }
 
+func (x *GetRequest) GetWait() *Wait {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
 // GetReply is the result of a read.
 type GetReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -600,16 +1222,18 @@ type GetReply struct {
 	Context []byte `protobuf:"bytes,2,opt,name=context,proto3" json:"context,omitempty"`
 	// Replicas is the number of nodes that answered, fallbacks the number of fallbacks among them,
 	// and required the number that had to answer.
-	Replicas      uint32 `protobuf:"varint,3,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	Fallbacks     uint32 `protobuf:"varint,4,opt,name=fallbacks,proto3" json:"fallbacks,omitempty"`
-	Required      uint32 `protobuf:"varint,5,opt,name=required,proto3" json:"required,omitempty"`
+	Replicas  uint32 `protobuf:"varint,3,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	Fallbacks uint32 `protobuf:"varint,4,opt,name=fallbacks,proto3" json:"fallbacks,omitempty"`
+	Required  uint32 `protobuf:"varint,5,opt,name=required,proto3" json:"required,omitempty"`
+	// Tag stands for the values. It is only set if the request has had a wait.
+	Tag           uint64 `protobuf:"fixed64,6,opt,name=tag,proto3" json:"tag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[1]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -621,7 +1245,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[1]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -634,7 +1258,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{1}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetReply) GetValues() []*Value {
@@ -672,6 +1296,13 @@ func (x *GetReply) GetRequired() uint32 {
 	return 0
 }
 
+func (x *GetReply) GetTag() uint64 {
+	if x != nil {
+		return x.Tag
+	}
+	return 0
+}
+
 // Value is one sibling.
 type Value struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -689,7 +1320,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[2]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +1332,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[2]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +1345,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{2}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Value) GetData() []byte {
@@ -771,7 +1402,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[3]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +1414,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[3]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +1427,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{3}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PutRequest) GetKey() []byte {
@@ -878,7 +1509,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[4]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -890,7 +1521,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[4]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -903,7 +1534,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{4}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteRequest) GetKey() []byte {
@@ -970,7 +1601,7 @@ type KeysRequest struct {
 
 func (x *KeysRequest) Reset() {
 	*x = KeysRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[5]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1613,7 @@ func (x *KeysRequest) String() string {
 func (*KeysRequest) ProtoMessage() {}
 
 func (x *KeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[5]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1626,7 @@ func (x *KeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRequest.ProtoReflect.Descriptor instead.
 func (*KeysRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{5}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeysRequest) GetPrefix() []byte {
@@ -1062,7 +1693,7 @@ type KeysReply struct {
 
 func (x *KeysReply) Reset() {
 	*x = KeysReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[6]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1705,7 @@ func (x *KeysReply) String() string {
 func (*KeysReply) ProtoMessage() {}
 
 func (x *KeysReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[6]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1718,7 @@ func (x *KeysReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysReply.ProtoReflect.Descriptor instead.
 func (*KeysReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{6}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeysReply) GetKeys() [][]byte {
@@ -1132,7 +1763,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1144,7 +1775,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1157,7 +1788,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{7}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Content) GetType() KeyType {
@@ -1226,7 +1857,7 @@ type GetExpiryRequest struct {
 
 func (x *GetExpiryRequest) Reset() {
 	*x = GetExpiryRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1869,7 @@ func (x *GetExpiryRequest) String() string {
 func (*GetExpiryRequest) ProtoMessage() {}
 
 func (x *GetExpiryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1882,7 @@ func (x *GetExpiryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExpiryRequest.ProtoReflect.Descriptor instead.
 func (*GetExpiryRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{8}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetExpiryRequest) GetKey() []byte {
@@ -1314,7 +1945,7 @@ type SetExpiryRequest struct {
 
 func (x *SetExpiryRequest) Reset() {
 	*x = SetExpiryRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1326,7 +1957,7 @@ func (x *SetExpiryRequest) String() string {
 func (*SetExpiryRequest) ProtoMessage() {}
 
 func (x *SetExpiryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1339,7 +1970,7 @@ func (x *SetExpiryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExpiryRequest.ProtoReflect.Descriptor instead.
 func (*SetExpiryRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{9}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SetExpiryRequest) GetKey() []byte {
@@ -1410,7 +2041,7 @@ type ExpiryReply struct {
 
 func (x *ExpiryReply) Reset() {
 	*x = ExpiryReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +2053,7 @@ func (x *ExpiryReply) String() string {
 func (*ExpiryReply) ProtoMessage() {}
 
 func (x *ExpiryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +2066,7 @@ func (x *ExpiryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryReply.ProtoReflect.Descriptor instead.
 func (*ExpiryReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{10}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExpiryReply) GetExists() bool {
@@ -1498,7 +2129,7 @@ type FieldsRequest struct {
 
 func (x *FieldsRequest) Reset() {
 	*x = FieldsRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +2141,7 @@ func (x *FieldsRequest) String() string {
 func (*FieldsRequest) ProtoMessage() {}
 
 func (x *FieldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +2154,7 @@ func (x *FieldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldsRequest.ProtoReflect.Descriptor instead.
 func (*FieldsRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{11}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FieldsRequest) GetKey() []byte {
@@ -1586,7 +2217,7 @@ type FieldsReply struct {
 
 func (x *FieldsReply) Reset() {
 	*x = FieldsReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +2229,7 @@ func (x *FieldsReply) String() string {
 func (*FieldsReply) ProtoMessage() {}
 
 func (x *FieldsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +2242,7 @@ func (x *FieldsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldsReply.ProtoReflect.Descriptor instead.
 func (*FieldsReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{12}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FieldsReply) GetType() KeyType {
@@ -1667,7 +2298,7 @@ type Field struct {
 
 func (x *Field) Reset() {
 	*x = Field{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1679,7 +2310,7 @@ func (x *Field) String() string {
 func (*Field) ProtoMessage() {}
 
 func (x *Field) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1692,7 +2323,7 @@ func (x *Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Field.ProtoReflect.Descriptor instead.
 func (*Field) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{13}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Field) GetName() []byte {
@@ -1730,7 +2361,7 @@ type UpdateRequest struct {
 
 func (x *UpdateRequest) Reset() {
 	*x = UpdateRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1742,7 +2373,7 @@ func (x *UpdateRequest) String() string {
 func (*UpdateRequest) ProtoMessage() {}
 
 func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1755,7 +2386,7 @@ func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{14}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UpdateRequest) GetKey() []byte {
@@ -1827,7 +2458,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +2470,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +2483,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{15}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Change) GetAction() Action {
@@ -1899,7 +2530,7 @@ type UpdateReply struct {
 
 func (x *UpdateReply) Reset() {
 	*x = UpdateReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +2542,7 @@ func (x *UpdateReply) String() string {
 func (*UpdateReply) ProtoMessage() {}
 
 func (x *UpdateReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +2555,7 @@ func (x *UpdateReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReply.ProtoReflect.Descriptor instead.
 func (*UpdateReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{16}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UpdateReply) GetNumber() int64 {
@@ -1971,7 +2602,7 @@ type WriteReply struct {
 
 func (x *WriteReply) Reset() {
 	*x = WriteReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2614,7 @@ func (x *WriteReply) String() string {
 func (*WriteReply) ProtoMessage() {}
 
 func (x *WriteReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2627,7 @@ func (x *WriteReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteReply.ProtoReflect.Descriptor instead.
 func (*WriteReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{17}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WriteReply) GetContext() []byte {
@@ -2033,13 +2664,14 @@ type GuardedGetRequest struct {
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// Database is from 1 to 15. 0 means 1.
 	Database      uint32 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
+	Wait          *Wait  `protobuf:"bytes,3,opt,name=wait,proto3" json:"wait,omitempty"` // as in a GetRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GuardedGetRequest) Reset() {
 	*x = GuardedGetRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +2683,7 @@ func (x *GuardedGetRequest) String() string {
 func (*GuardedGetRequest) ProtoMessage() {}
 
 func (x *GuardedGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +2696,7 @@ func (x *GuardedGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedGetRequest.ProtoReflect.Descriptor instead.
 func (*GuardedGetRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{18}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GuardedGetRequest) GetKey() []byte {
@@ -2079,6 +2711,13 @@ func (x *GuardedGetRequest) GetDatabase() uint32 {
 		return x.Database
 	}
 	return 0
+}
+
+func (x *GuardedGetRequest) GetWait() *Wait {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
 }
 
 // GuardedValue is what a guarded key has.
@@ -2096,7 +2735,7 @@ type GuardedValue struct {
 
 func (x *GuardedValue) Reset() {
 	*x = GuardedValue{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2108,7 +2747,7 @@ func (x *GuardedValue) String() string {
 func (*GuardedValue) ProtoMessage() {}
 
 func (x *GuardedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2121,7 +2760,7 @@ func (x *GuardedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedValue.ProtoReflect.Descriptor instead.
 func (*GuardedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{19}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GuardedValue) GetVersion() uint64 {
@@ -2161,7 +2800,7 @@ type GuardedPutRequest struct {
 
 func (x *GuardedPutRequest) Reset() {
 	*x = GuardedPutRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2173,7 +2812,7 @@ func (x *GuardedPutRequest) String() string {
 func (*GuardedPutRequest) ProtoMessage() {}
 
 func (x *GuardedPutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2186,7 +2825,7 @@ func (x *GuardedPutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedPutRequest.ProtoReflect.Descriptor instead.
 func (*GuardedPutRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{20}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GuardedPutRequest) GetKey() []byte {
@@ -2243,7 +2882,7 @@ type GuardedDeleteRequest struct {
 
 func (x *GuardedDeleteRequest) Reset() {
 	*x = GuardedDeleteRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2894,7 @@ func (x *GuardedDeleteRequest) String() string {
 func (*GuardedDeleteRequest) ProtoMessage() {}
 
 func (x *GuardedDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2907,7 @@ func (x *GuardedDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedDeleteRequest.ProtoReflect.Descriptor instead.
 func (*GuardedDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{21}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GuardedDeleteRequest) GetKey() []byte {
@@ -2310,7 +2949,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2961,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2974,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{22}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Condition) GetKind() ConditionKind {
@@ -2377,7 +3016,7 @@ type GuardedWriteReply struct {
 
 func (x *GuardedWriteReply) Reset() {
 	*x = GuardedWriteReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +3028,7 @@ func (x *GuardedWriteReply) String() string {
 func (*GuardedWriteReply) ProtoMessage() {}
 
 func (x *GuardedWriteReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +3041,7 @@ func (x *GuardedWriteReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedWriteReply.ProtoReflect.Descriptor instead.
 func (*GuardedWriteReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GuardedWriteReply) GetVersion() uint64 {
@@ -2426,7 +3065,7 @@ type GuardedKeysRequest struct {
 
 func (x *GuardedKeysRequest) Reset() {
 	*x = GuardedKeysRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2438,7 +3077,7 @@ func (x *GuardedKeysRequest) String() string {
 func (*GuardedKeysRequest) ProtoMessage() {}
 
 func (x *GuardedKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2451,7 +3090,7 @@ func (x *GuardedKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedKeysRequest.ProtoReflect.Descriptor instead.
 func (*GuardedKeysRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GuardedKeysRequest) GetPrefix() []byte {
@@ -2518,7 +3157,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2530,7 +3169,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2543,7 +3182,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Failure) GetReason() Reason {
@@ -2629,7 +3268,7 @@ type Requests struct {
 
 func (x *Requests) Reset() {
 	*x = Requests{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +3280,7 @@ func (x *Requests) String() string {
 func (*Requests) ProtoMessage() {}
 
 func (x *Requests) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +3293,7 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requests.ProtoReflect.Descriptor instead.
 func (*Requests) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Requests) GetRequests() []*Request {
@@ -2695,6 +3334,9 @@ type Request struct {
 	//	*Request_EndingUpdate
 	//	*Request_GetExpiry
 	//	*Request_SetExpiry
+	//	*Request_Row
+	//	*Request_Range
+	//	*Request_Watch
 	Op isRequest_Op `protobuf_oneof:"op"`
 	// Traceparent is the W3C trace context of the request. An empty or malformed one is ignored.
 	Traceparent string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -2713,7 +3355,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2725,7 +3367,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2738,7 +3380,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Request) GetId() uint64 {
@@ -2888,6 +3530,33 @@ func (x *Request) GetSetExpiry() *SetExpiryRequest {
 	return nil
 }
 
+func (x *Request) GetRow() *RowRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Row); ok {
+			return x.Row
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetRange() *RangeRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Range); ok {
+			return x.Range
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetWatch() *WatchRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Watch); ok {
+			return x.Watch
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
@@ -2980,6 +3649,18 @@ type Request_SetExpiry struct {
 	SetExpiry *SetExpiryRequest `protobuf:"bytes,20,opt,name=set_expiry,json=setExpiry,proto3,oneof"`
 }
 
+type Request_Row struct {
+	Row *RowRequest `protobuf:"bytes,21,opt,name=row,proto3,oneof"`
+}
+
+type Request_Range struct {
+	Range *RangeRequest `protobuf:"bytes,22,opt,name=range,proto3,oneof"`
+}
+
+type Request_Watch struct {
+	Watch *WatchRequest `protobuf:"bytes,23,opt,name=watch,proto3,oneof"`
+}
+
 func (*Request_Get) isRequest_Op() {}
 
 func (*Request_Put) isRequest_Op() {}
@@ -3008,6 +3689,12 @@ func (*Request_GetExpiry) isRequest_Op() {}
 
 func (*Request_SetExpiry) isRequest_Op() {}
 
+func (*Request_Row) isRequest_Op() {}
+
+func (*Request_Range) isRequest_Op() {}
+
+func (*Request_Watch) isRequest_Op() {}
+
 // Replies is one message from the node in a Stream.
 type Replies struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -3025,7 +3712,7 @@ type Replies struct {
 
 func (x *Replies) Reset() {
 	*x = Replies{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3037,7 +3724,7 @@ func (x *Replies) String() string {
 func (*Replies) ProtoMessage() {}
 
 func (x *Replies) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3050,7 +3737,7 @@ func (x *Replies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replies.ProtoReflect.Descriptor instead.
 func (*Replies) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Replies) GetReplies() []*Reply {
@@ -3089,6 +3776,8 @@ type Reply struct {
 	//	*Reply_GuardedGot
 	//	*Reply_GuardedWritten
 	//	*Reply_Expiry
+	//	*Reply_Range
+	//	*Reply_Watch
 	Result        isReply_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3096,7 +3785,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3108,7 +3797,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3121,7 +3810,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{29}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Reply) GetId() uint64 {
@@ -3219,6 +3908,24 @@ func (x *Reply) GetExpiry() *ExpiryReply {
 	return nil
 }
 
+func (x *Reply) GetRange() *RangeReply {
+	if x != nil {
+		if x, ok := x.Result.(*Reply_Range); ok {
+			return x.Range
+		}
+	}
+	return nil
+}
+
+func (x *Reply) GetWatch() *WatchReply {
+	if x != nil {
+		if x, ok := x.Result.(*Reply_Watch); ok {
+			return x.Watch
+		}
+	}
+	return nil
+}
+
 type isReply_Result interface {
 	isReply_Result()
 }
@@ -3259,6 +3966,14 @@ type Reply_Expiry struct {
 	Expiry *ExpiryReply `protobuf:"bytes,10,opt,name=expiry,proto3,oneof"`
 }
 
+type Reply_Range struct {
+	Range *RangeReply `protobuf:"bytes,11,opt,name=range,proto3,oneof"`
+}
+
+type Reply_Watch struct {
+	Watch *WatchReply `protobuf:"bytes,12,opt,name=watch,proto3,oneof"`
+}
+
 func (*Reply_Got) isReply_Result() {}
 
 func (*Reply_Written) isReply_Result() {}
@@ -3277,6 +3992,10 @@ func (*Reply_GuardedWritten) isReply_Result() {}
 
 func (*Reply_Expiry) isReply_Result() {}
 
+func (*Reply_Range) isReply_Result() {}
+
+func (*Reply_Watch) isReply_Result() {}
+
 // TopologyRequest asks for the topology.
 type TopologyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3286,7 +4005,7 @@ type TopologyRequest struct {
 
 func (x *TopologyRequest) Reset() {
 	*x = TopologyRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3298,7 +4017,7 @@ func (x *TopologyRequest) String() string {
 func (*TopologyRequest) ProtoMessage() {}
 
 func (x *TopologyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3311,7 +4030,7 @@ func (x *TopologyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopologyRequest.ProtoReflect.Descriptor instead.
 func (*TopologyRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{30}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{37}
 }
 
 // TopologyReply lists the nodes and the owners of the partitions. If each datacentre has its own copies
@@ -3346,7 +4065,7 @@ type TopologyReply struct {
 
 func (x *TopologyReply) Reset() {
 	*x = TopologyReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3358,7 +4077,7 @@ func (x *TopologyReply) String() string {
 func (*TopologyReply) ProtoMessage() {}
 
 func (x *TopologyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3371,7 +4090,7 @@ func (x *TopologyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopologyReply.ProtoReflect.Descriptor instead.
 func (*TopologyReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{31}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TopologyReply) GetLayout() uint64 {
@@ -3455,7 +4174,7 @@ type TopologyNode struct {
 
 func (x *TopologyNode) Reset() {
 	*x = TopologyNode{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3467,7 +4186,7 @@ func (x *TopologyNode) String() string {
 func (*TopologyNode) ProtoMessage() {}
 
 func (x *TopologyNode) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3480,7 +4199,7 @@ func (x *TopologyNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopologyNode.ProtoReflect.Descriptor instead.
 func (*TopologyNode) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TopologyNode) GetId() string {
@@ -3522,7 +4241,62 @@ var File_dynamo_v1_kv_proto protoreflect.FileDescriptor
 
 const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x12dynamo/v1/kv.proto\x12\tdynamo.v1\"\xb0\x01\n" +
+	"\x12dynamo/v1/kv.proto\x12\tdynamo.v1\"\xa0\x03\n" +
+	"\n" +
+	"RowRequest\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x01 \x01(\fR\n" +
+	"collection\x12)\n" +
+	"\x03get\x18\x03 \x01(\v2\x15.dynamo.v1.GetRequestH\x00R\x03get\x12)\n" +
+	"\x03put\x18\x04 \x01(\v2\x15.dynamo.v1.PutRequestH\x00R\x03put\x122\n" +
+	"\x06delete\x18\x05 \x01(\v2\x18.dynamo.v1.DeleteRequestH\x00R\x06delete\x122\n" +
+	"\x06fields\x18\n" +
+	" \x01(\v2\x18.dynamo.v1.FieldsRequestH\x00R\x06fields\x122\n" +
+	"\x06update\x18\v \x01(\v2\x18.dynamo.v1.UpdateRequestH\x00R\x06update\x12<\n" +
+	"\n" +
+	"get_expiry\x18\x13 \x01(\v2\x1b.dynamo.v1.GetExpiryRequestH\x00R\tgetExpiry\x12<\n" +
+	"\n" +
+	"set_expiry\x18\x14 \x01(\v2\x1b.dynamo.v1.SetExpiryRequestH\x00R\tsetExpiryB\x04\n" +
+	"\x02op\"\x87\x02\n" +
+	"\fRangeRequest\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x01 \x01(\fR\n" +
+	"collection\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\fR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\fR\x02to\x12\x16\n" +
+	"\x06prefix\x18\x04 \x01(\fR\x06prefix\x12\x18\n" +
+	"\areverse\x18\x05 \x01(\bR\areverse\x12\x14\n" +
+	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x16\n" +
+	"\x06cursor\x18\a \x01(\fR\x06cursor\x12\f\n" +
+	"\x01r\x18\b \x01(\rR\x01r\x12-\n" +
+	"\x06quorum\x18\t \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x16\n" +
+	"\x06latest\x18\n" +
+	" \x01(\bR\x06latest\"b\n" +
+	"\n" +
+	"RangeReply\x12\"\n" +
+	"\x04rows\x18\x01 \x03(\v2\x0e.dynamo.v1.RowR\x04rows\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\fR\x06cursor\x12\x18\n" +
+	"\askipped\x18\x03 \x01(\rR\askipped\"N\n" +
+	"\x03Row\x12\x19\n" +
+	"\bsort_key\x18\x01 \x01(\fR\asortKey\x12,\n" +
+	"\acontent\x18\x02 \x01(\v2\x12.dynamo.v1.ContentR\acontent\"r\n" +
+	"\fWatchRequest\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x01 \x01(\fR\n" +
+	"collection\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\fR\x06prefix\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\x12\n" +
+	"\x04wait\x18\x04 \x01(\bR\x04wait\"\x8e\x01\n" +
+	"\n" +
+	"WatchReply\x12\x12\n" +
+	"\x04anew\x18\x01 \x01(\bR\x04anew\x12\"\n" +
+	"\x04rows\x18\x02 \x03(\v2\x0e.dynamo.v1.RowR\x04rows\x12\x18\n" +
+	"\acurrent\x18\x03 \x01(\bR\acurrent\x12\x16\n" +
+	"\x06owners\x18\x04 \x01(\rR\x06owners\x12\x16\n" +
+	"\x06cursor\x18\x05 \x01(\fR\x06cursor\",\n" +
+	"\x04Wait\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x04R\x04time\x12\x10\n" +
+	"\x03tag\x18\x02 \x01(\x06R\x03tag\"\xd5\x01\n" +
 	"\n" +
 	"GetRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\f\n" +
@@ -3530,13 +4304,15 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06quorum\x18\x03 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12'\n" +
 	"\x0fblocking_repair\x18\x04 \x01(\bR\x0eblockingRepair\x12\x12\n" +
 	"\x04seen\x18\x05 \x01(\fR\x04seen\x12\x16\n" +
-	"\x06latest\x18\x06 \x01(\bR\x06latest\"\xa4\x01\n" +
+	"\x06latest\x18\x06 \x01(\bR\x06latest\x12#\n" +
+	"\x04wait\x18\a \x01(\v2\x0f.dynamo.v1.WaitR\x04wait\"\xb6\x01\n" +
 	"\bGetReply\x12(\n" +
 	"\x06values\x18\x01 \x03(\v2\x10.dynamo.v1.ValueR\x06values\x12\x18\n" +
 	"\acontext\x18\x02 \x01(\fR\acontext\x12\x1a\n" +
 	"\breplicas\x18\x03 \x01(\rR\breplicas\x12\x1c\n" +
 	"\tfallbacks\x18\x04 \x01(\rR\tfallbacks\x12\x1a\n" +
-	"\brequired\x18\x05 \x01(\rR\brequired\"i\n" +
+	"\brequired\x18\x05 \x01(\rR\brequired\x12\x10\n" +
+	"\x03tag\x18\x06 \x01(\x06R\x03tag\"i\n" +
 	"\x05Value\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x14\n" +
 	"\x05clock\x18\x02 \x01(\fR\x05clock\x12\x1c\n" +
@@ -3643,10 +4419,11 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\acontext\x18\x01 \x01(\fR\acontext\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\rR\breplicas\x12\x16\n" +
 	"\x06hinted\x18\x03 \x01(\rR\x06hinted\x12\x1a\n" +
-	"\brequired\x18\x04 \x01(\rR\brequired\"A\n" +
+	"\brequired\x18\x04 \x01(\rR\brequired\"f\n" +
 	"\x11GuardedGetRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
-	"\bdatabase\x18\x02 \x01(\rR\bdatabase\"V\n" +
+	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12#\n" +
+	"\x04wait\x18\x03 \x01(\v2\x0f.dynamo.v1.WaitR\x04wait\"V\n" +
 	"\fGuardedValue\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x18\n" +
@@ -3690,7 +4467,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	" \x01(\v2\x17.dynamo.v1.GuardedValueR\apresent\"`\n" +
 	"\bRequests\x12.\n" +
 	"\brequests\x18\x01 \x03(\v2\x12.dynamo.v1.RequestR\brequests\x12$\n" +
-	"\rauthorization\x18\x02 \x01(\tR\rauthorization\"\xe9\a\n" +
+	"\rauthorization\x18\x02 \x01(\tR\rauthorization\"\xf6\b\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x04R\atimeout\x12)\n" +
@@ -3713,7 +4490,10 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"get_expiry\x18\x13 \x01(\v2\x1b.dynamo.v1.GetExpiryRequestH\x00R\tgetExpiry\x12<\n" +
 	"\n" +
-	"set_expiry\x18\x14 \x01(\v2\x1b.dynamo.v1.SetExpiryRequestH\x00R\tsetExpiry\x12 \n" +
+	"set_expiry\x18\x14 \x01(\v2\x1b.dynamo.v1.SetExpiryRequestH\x00R\tsetExpiry\x12)\n" +
+	"\x03row\x18\x15 \x01(\v2\x15.dynamo.v1.RowRequestH\x00R\x03row\x12/\n" +
+	"\x05range\x18\x16 \x01(\v2\x17.dynamo.v1.RangeRequestH\x00R\x05range\x12/\n" +
+	"\x05watch\x18\x17 \x01(\v2\x17.dynamo.v1.WatchRequestH\x00R\x05watch\x12 \n" +
 	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12\x19\n" +
@@ -3723,7 +4503,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\aReplies\x12*\n" +
 	"\areplies\x18\x01 \x03(\v2\x10.dynamo.v1.ReplyR\areplies\x12\x18\n" +
 	"\aleaving\x18\x02 \x01(\bR\aleaving\x12\x14\n" +
-	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\xf6\x03\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\xd4\x04\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x03got\x18\x02 \x01(\v2\x13.dynamo.v1.GetReplyH\x00R\x03got\x121\n" +
@@ -3736,7 +4516,9 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"guardedGot\x12G\n" +
 	"\x0fguarded_written\x18\t \x01(\v2\x1c.dynamo.v1.GuardedWriteReplyH\x00R\x0eguardedWritten\x120\n" +
 	"\x06expiry\x18\n" +
-	" \x01(\v2\x16.dynamo.v1.ExpiryReplyH\x00R\x06expiryB\b\n" +
+	" \x01(\v2\x16.dynamo.v1.ExpiryReplyH\x00R\x06expiry\x12-\n" +
+	"\x05range\x18\v \x01(\v2\x15.dynamo.v1.RangeReplyH\x00R\x05range\x12-\n" +
+	"\x05watch\x18\f \x01(\v2\x15.dynamo.v1.WatchReplyH\x00R\x05watchB\b\n" +
 	"\x06result\"\x11\n" +
 	"\x0fTopologyRequest\"\x90\x02\n" +
 	"\rTopologyReply\x12\x16\n" +
@@ -3843,7 +4625,11 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x04Keys\x12\x1d.dynamo.v1.GuardedKeysRequest\x1a\x14.dynamo.v1.KeysReply2\x80\x01\n" +
 	"\x06Expiry\x12:\n" +
 	"\x03Get\x12\x1b.dynamo.v1.GetExpiryRequest\x1a\x16.dynamo.v1.ExpiryReply\x12:\n" +
-	"\x03Set\x12\x1b.dynamo.v1.SetExpiryRequest\x1a\x16.dynamo.v1.ExpiryReplyB4Z2github.com/dynamo-kv/dynamo/api/dynamo/v1;dynamov1b\x06proto3"
+	"\x03Set\x12\x1b.dynamo.v1.SetExpiryRequest\x1a\x16.dynamo.v1.ExpiryReply2\xa9\x01\n" +
+	"\x04Rows\x12-\n" +
+	"\x02Do\x12\x15.dynamo.v1.RowRequest\x1a\x10.dynamo.v1.Reply\x127\n" +
+	"\x05Range\x12\x17.dynamo.v1.RangeRequest\x1a\x15.dynamo.v1.RangeReply\x129\n" +
+	"\x05Watch\x12\x17.dynamo.v1.WatchRequest\x1a\x15.dynamo.v1.WatchReply0\x01B4Z2github.com/dynamo-kv/dynamo/api/dynamo/v1;dynamov1b\x06proto3"
 
 var (
 	file_dynamo_v1_kv_proto_rawDescOnce sync.Once
@@ -3858,7 +4644,7 @@ func file_dynamo_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_dynamo_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_dynamo_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_dynamo_v1_kv_proto_goTypes = []any{
 	(KeyType)(0),                 // 0: dynamo.v1.KeyType
 	(Action)(0),                  // 1: dynamo.v1.Action
@@ -3868,128 +4654,159 @@ var file_dynamo_v1_kv_proto_goTypes = []any{
 	(WriteOutcome)(0),            // 5: dynamo.v1.WriteOutcome
 	(RepeatKind)(0),              // 6: dynamo.v1.RepeatKind
 	(NodeHealth)(0),              // 7: dynamo.v1.NodeHealth
-	(*GetRequest)(nil),           // 8: dynamo.v1.GetRequest
-	(*GetReply)(nil),             // 9: dynamo.v1.GetReply
-	(*Value)(nil),                // 10: dynamo.v1.Value
-	(*PutRequest)(nil),           // 11: dynamo.v1.PutRequest
-	(*DeleteRequest)(nil),        // 12: dynamo.v1.DeleteRequest
-	(*KeysRequest)(nil),          // 13: dynamo.v1.KeysRequest
-	(*KeysReply)(nil),            // 14: dynamo.v1.KeysReply
-	(*Content)(nil),              // 15: dynamo.v1.Content
-	(*GetExpiryRequest)(nil),     // 16: dynamo.v1.GetExpiryRequest
-	(*SetExpiryRequest)(nil),     // 17: dynamo.v1.SetExpiryRequest
-	(*ExpiryReply)(nil),          // 18: dynamo.v1.ExpiryReply
-	(*FieldsRequest)(nil),        // 19: dynamo.v1.FieldsRequest
-	(*FieldsReply)(nil),          // 20: dynamo.v1.FieldsReply
-	(*Field)(nil),                // 21: dynamo.v1.Field
-	(*UpdateRequest)(nil),        // 22: dynamo.v1.UpdateRequest
-	(*Change)(nil),               // 23: dynamo.v1.Change
-	(*UpdateReply)(nil),          // 24: dynamo.v1.UpdateReply
-	(*WriteReply)(nil),           // 25: dynamo.v1.WriteReply
-	(*GuardedGetRequest)(nil),    // 26: dynamo.v1.GuardedGetRequest
-	(*GuardedValue)(nil),         // 27: dynamo.v1.GuardedValue
-	(*GuardedPutRequest)(nil),    // 28: dynamo.v1.GuardedPutRequest
-	(*GuardedDeleteRequest)(nil), // 29: dynamo.v1.GuardedDeleteRequest
-	(*Condition)(nil),            // 30: dynamo.v1.Condition
-	(*GuardedWriteReply)(nil),    // 31: dynamo.v1.GuardedWriteReply
-	(*GuardedKeysRequest)(nil),   // 32: dynamo.v1.GuardedKeysRequest
-	(*Failure)(nil),              // 33: dynamo.v1.Failure
-	(*Requests)(nil),             // 34: dynamo.v1.Requests
-	(*Request)(nil),              // 35: dynamo.v1.Request
-	(*Replies)(nil),              // 36: dynamo.v1.Replies
-	(*Reply)(nil),                // 37: dynamo.v1.Reply
-	(*TopologyRequest)(nil),      // 38: dynamo.v1.TopologyRequest
-	(*TopologyReply)(nil),        // 39: dynamo.v1.TopologyReply
-	(*TopologyNode)(nil),         // 40: dynamo.v1.TopologyNode
+	(*RowRequest)(nil),           // 8: dynamo.v1.RowRequest
+	(*RangeRequest)(nil),         // 9: dynamo.v1.RangeRequest
+	(*RangeReply)(nil),           // 10: dynamo.v1.RangeReply
+	(*Row)(nil),                  // 11: dynamo.v1.Row
+	(*WatchRequest)(nil),         // 12: dynamo.v1.WatchRequest
+	(*WatchReply)(nil),           // 13: dynamo.v1.WatchReply
+	(*Wait)(nil),                 // 14: dynamo.v1.Wait
+	(*GetRequest)(nil),           // 15: dynamo.v1.GetRequest
+	(*GetReply)(nil),             // 16: dynamo.v1.GetReply
+	(*Value)(nil),                // 17: dynamo.v1.Value
+	(*PutRequest)(nil),           // 18: dynamo.v1.PutRequest
+	(*DeleteRequest)(nil),        // 19: dynamo.v1.DeleteRequest
+	(*KeysRequest)(nil),          // 20: dynamo.v1.KeysRequest
+	(*KeysReply)(nil),            // 21: dynamo.v1.KeysReply
+	(*Content)(nil),              // 22: dynamo.v1.Content
+	(*GetExpiryRequest)(nil),     // 23: dynamo.v1.GetExpiryRequest
+	(*SetExpiryRequest)(nil),     // 24: dynamo.v1.SetExpiryRequest
+	(*ExpiryReply)(nil),          // 25: dynamo.v1.ExpiryReply
+	(*FieldsRequest)(nil),        // 26: dynamo.v1.FieldsRequest
+	(*FieldsReply)(nil),          // 27: dynamo.v1.FieldsReply
+	(*Field)(nil),                // 28: dynamo.v1.Field
+	(*UpdateRequest)(nil),        // 29: dynamo.v1.UpdateRequest
+	(*Change)(nil),               // 30: dynamo.v1.Change
+	(*UpdateReply)(nil),          // 31: dynamo.v1.UpdateReply
+	(*WriteReply)(nil),           // 32: dynamo.v1.WriteReply
+	(*GuardedGetRequest)(nil),    // 33: dynamo.v1.GuardedGetRequest
+	(*GuardedValue)(nil),         // 34: dynamo.v1.GuardedValue
+	(*GuardedPutRequest)(nil),    // 35: dynamo.v1.GuardedPutRequest
+	(*GuardedDeleteRequest)(nil), // 36: dynamo.v1.GuardedDeleteRequest
+	(*Condition)(nil),            // 37: dynamo.v1.Condition
+	(*GuardedWriteReply)(nil),    // 38: dynamo.v1.GuardedWriteReply
+	(*GuardedKeysRequest)(nil),   // 39: dynamo.v1.GuardedKeysRequest
+	(*Failure)(nil),              // 40: dynamo.v1.Failure
+	(*Requests)(nil),             // 41: dynamo.v1.Requests
+	(*Request)(nil),              // 42: dynamo.v1.Request
+	(*Replies)(nil),              // 43: dynamo.v1.Replies
+	(*Reply)(nil),                // 44: dynamo.v1.Reply
+	(*TopologyRequest)(nil),      // 45: dynamo.v1.TopologyRequest
+	(*TopologyReply)(nil),        // 46: dynamo.v1.TopologyReply
+	(*TopologyNode)(nil),         // 47: dynamo.v1.TopologyNode
 }
 var file_dynamo_v1_kv_proto_depIdxs = []int32{
-	3,  // 0: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	10, // 1: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
-	3,  // 2: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 3: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 4: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	15, // 5: dynamo.v1.KeysReply.contents:type_name -> dynamo.v1.Content
-	0,  // 6: dynamo.v1.Content.type:type_name -> dynamo.v1.KeyType
-	10, // 7: dynamo.v1.Content.values:type_name -> dynamo.v1.Value
-	21, // 8: dynamo.v1.Content.fields:type_name -> dynamo.v1.Field
-	3,  // 9: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 10: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 11: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	0,  // 12: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
-	21, // 13: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
-	0,  // 14: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
-	23, // 15: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
-	3,  // 16: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	1,  // 17: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
-	30, // 18: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
-	30, // 19: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
-	2,  // 20: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
-	4,  // 21: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
-	5,  // 22: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
-	27, // 23: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
-	35, // 24: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
-	8,  // 25: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
-	11, // 26: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
-	12, // 27: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
-	13, // 28: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
-	11, // 29: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
-	19, // 30: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
-	22, // 31: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
-	26, // 32: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
-	28, // 33: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
-	29, // 34: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
-	32, // 35: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
-	22, // 36: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
-	16, // 37: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
-	17, // 38: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
-	6,  // 39: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
-	37, // 40: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
-	9,  // 41: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
-	25, // 42: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
-	33, // 43: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
-	14, // 44: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
-	20, // 45: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
-	24, // 46: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
-	27, // 47: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
-	31, // 48: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
-	18, // 49: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
-	40, // 50: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
-	7,  // 51: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
-	8,  // 52: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
-	11, // 53: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
-	12, // 54: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
-	34, // 55: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
-	38, // 56: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
-	38, // 57: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
-	13, // 58: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
-	19, // 59: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
-	22, // 60: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
-	26, // 61: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
-	28, // 62: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
-	29, // 63: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
-	32, // 64: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
-	16, // 65: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
-	17, // 66: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
-	9,  // 67: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
-	25, // 68: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
-	25, // 69: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
-	36, // 70: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
-	39, // 71: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
-	39, // 72: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
-	14, // 73: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
-	20, // 74: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
-	24, // 75: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
-	27, // 76: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
-	31, // 77: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
-	31, // 78: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
-	14, // 79: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
-	18, // 80: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
-	18, // 81: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
-	67, // [67:82] is the sub-list for method output_type
-	52, // [52:67] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	15, // 0: dynamo.v1.RowRequest.get:type_name -> dynamo.v1.GetRequest
+	18, // 1: dynamo.v1.RowRequest.put:type_name -> dynamo.v1.PutRequest
+	19, // 2: dynamo.v1.RowRequest.delete:type_name -> dynamo.v1.DeleteRequest
+	26, // 3: dynamo.v1.RowRequest.fields:type_name -> dynamo.v1.FieldsRequest
+	29, // 4: dynamo.v1.RowRequest.update:type_name -> dynamo.v1.UpdateRequest
+	23, // 5: dynamo.v1.RowRequest.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
+	24, // 6: dynamo.v1.RowRequest.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
+	3,  // 7: dynamo.v1.RangeRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	11, // 8: dynamo.v1.RangeReply.rows:type_name -> dynamo.v1.Row
+	22, // 9: dynamo.v1.Row.content:type_name -> dynamo.v1.Content
+	11, // 10: dynamo.v1.WatchReply.rows:type_name -> dynamo.v1.Row
+	3,  // 11: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	14, // 12: dynamo.v1.GetRequest.wait:type_name -> dynamo.v1.Wait
+	17, // 13: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
+	3,  // 14: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 15: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 16: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	22, // 17: dynamo.v1.KeysReply.contents:type_name -> dynamo.v1.Content
+	0,  // 18: dynamo.v1.Content.type:type_name -> dynamo.v1.KeyType
+	17, // 19: dynamo.v1.Content.values:type_name -> dynamo.v1.Value
+	28, // 20: dynamo.v1.Content.fields:type_name -> dynamo.v1.Field
+	3,  // 21: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 22: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 23: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	0,  // 24: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
+	28, // 25: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
+	0,  // 26: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
+	30, // 27: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
+	3,  // 28: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	1,  // 29: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
+	14, // 30: dynamo.v1.GuardedGetRequest.wait:type_name -> dynamo.v1.Wait
+	37, // 31: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
+	37, // 32: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
+	2,  // 33: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
+	4,  // 34: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
+	5,  // 35: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
+	34, // 36: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
+	42, // 37: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
+	15, // 38: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
+	18, // 39: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
+	19, // 40: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
+	20, // 41: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
+	18, // 42: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
+	26, // 43: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
+	29, // 44: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
+	33, // 45: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
+	35, // 46: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
+	36, // 47: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
+	39, // 48: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
+	29, // 49: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
+	23, // 50: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
+	24, // 51: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
+	8,  // 52: dynamo.v1.Request.row:type_name -> dynamo.v1.RowRequest
+	9,  // 53: dynamo.v1.Request.range:type_name -> dynamo.v1.RangeRequest
+	12, // 54: dynamo.v1.Request.watch:type_name -> dynamo.v1.WatchRequest
+	6,  // 55: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
+	44, // 56: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
+	16, // 57: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
+	32, // 58: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
+	40, // 59: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
+	21, // 60: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
+	27, // 61: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
+	31, // 62: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
+	34, // 63: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
+	38, // 64: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
+	25, // 65: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
+	10, // 66: dynamo.v1.Reply.range:type_name -> dynamo.v1.RangeReply
+	13, // 67: dynamo.v1.Reply.watch:type_name -> dynamo.v1.WatchReply
+	47, // 68: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
+	7,  // 69: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
+	15, // 70: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
+	18, // 71: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
+	19, // 72: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
+	41, // 73: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
+	45, // 74: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
+	45, // 75: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
+	20, // 76: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
+	26, // 77: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
+	29, // 78: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
+	33, // 79: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
+	35, // 80: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
+	36, // 81: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
+	39, // 82: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
+	23, // 83: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
+	24, // 84: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
+	8,  // 85: dynamo.v1.Rows.Do:input_type -> dynamo.v1.RowRequest
+	9,  // 86: dynamo.v1.Rows.Range:input_type -> dynamo.v1.RangeRequest
+	12, // 87: dynamo.v1.Rows.Watch:input_type -> dynamo.v1.WatchRequest
+	16, // 88: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
+	32, // 89: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
+	32, // 90: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
+	43, // 91: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
+	46, // 92: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
+	46, // 93: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
+	21, // 94: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
+	27, // 95: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
+	31, // 96: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
+	34, // 97: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
+	38, // 98: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
+	38, // 99: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
+	21, // 100: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
+	25, // 101: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
+	25, // 102: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
+	44, // 103: dynamo.v1.Rows.Do:output_type -> dynamo.v1.Reply
+	10, // 104: dynamo.v1.Rows.Range:output_type -> dynamo.v1.RangeReply
+	13, // 105: dynamo.v1.Rows.Watch:output_type -> dynamo.v1.WatchReply
+	88, // [88:106] is the sub-list for method output_type
+	70, // [70:88] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_kv_proto_init() }
@@ -3997,7 +4814,16 @@ func file_dynamo_v1_kv_proto_init() {
 	if File_dynamo_v1_kv_proto != nil {
 		return
 	}
-	file_dynamo_v1_kv_proto_msgTypes[27].OneofWrappers = []any{
+	file_dynamo_v1_kv_proto_msgTypes[0].OneofWrappers = []any{
+		(*RowRequest_Get)(nil),
+		(*RowRequest_Put)(nil),
+		(*RowRequest_Delete)(nil),
+		(*RowRequest_Fields)(nil),
+		(*RowRequest_Update)(nil),
+		(*RowRequest_GetExpiry)(nil),
+		(*RowRequest_SetExpiry)(nil),
+	}
+	file_dynamo_v1_kv_proto_msgTypes[34].OneofWrappers = []any{
 		(*Request_Get)(nil),
 		(*Request_Put)(nil),
 		(*Request_Delete)(nil),
@@ -4012,8 +4838,11 @@ func file_dynamo_v1_kv_proto_init() {
 		(*Request_EndingUpdate)(nil),
 		(*Request_GetExpiry)(nil),
 		(*Request_SetExpiry)(nil),
+		(*Request_Row)(nil),
+		(*Request_Range)(nil),
+		(*Request_Watch)(nil),
 	}
-	file_dynamo_v1_kv_proto_msgTypes[29].OneofWrappers = []any{
+	file_dynamo_v1_kv_proto_msgTypes[36].OneofWrappers = []any{
 		(*Reply_Got)(nil),
 		(*Reply_Written)(nil),
 		(*Reply_Failure)(nil),
@@ -4023,6 +4852,8 @@ func file_dynamo_v1_kv_proto_init() {
 		(*Reply_GuardedGot)(nil),
 		(*Reply_GuardedWritten)(nil),
 		(*Reply_Expiry)(nil),
+		(*Reply_Range)(nil),
+		(*Reply_Watch)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4030,9 +4861,9 @@ func file_dynamo_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_kv_proto_rawDesc), len(file_dynamo_v1_kv_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   33,
+			NumMessages:   40,
 			NumExtensions: 0,
-			NumServices:   5,
+			NumServices:   6,
 		},
 		GoTypes:           file_dynamo_v1_kv_proto_goTypes,
 		DependencyIndexes: file_dynamo_v1_kv_proto_depIdxs,

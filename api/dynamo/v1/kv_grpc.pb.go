@@ -980,3 +980,195 @@ var Expiry_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "dynamo/v1/kv.proto",
 }
+
+const (
+	Rows_Do_FullMethodName    = "/dynamo.v1.Rows/Do"
+	Rows_Range_FullMethodName = "/dynamo.v1.Rows/Range"
+	Rows_Watch_FullMethodName = "/dynamo.v1.Rows/Watch"
+)
+
+// RowsClient is the client API for Rows service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Rows is the service for collections, whose rows are read in order and can be watched. See docs/rows.md.
+type RowsClient interface {
+	// Do reads or changes one row. The reply has the result of the same operation for a key.
+	Do(ctx context.Context, in *RowRequest, opts ...grpc.CallOption) (*Reply, error)
+	// Range returns a page of rows.
+	Range(ctx context.Context, in *RangeRequest, opts ...grpc.CallOption) (*RangeReply, error)
+	// Watch sends the present rows, and then each change. It sends at least one message every 5 seconds.
+	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchReply], error)
+}
+
+type rowsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewRowsClient(cc grpc.ClientConnInterface) RowsClient {
+	return &rowsClient{cc}
+}
+
+func (c *rowsClient) Do(ctx context.Context, in *RowRequest, opts ...grpc.CallOption) (*Reply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Reply)
+	err := c.cc.Invoke(ctx, Rows_Do_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *rowsClient) Range(ctx context.Context, in *RangeRequest, opts ...grpc.CallOption) (*RangeReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RangeReply)
+	err := c.cc.Invoke(ctx, Rows_Range_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *rowsClient) Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchReply], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Rows_ServiceDesc.Streams[0], Rows_Watch_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WatchRequest, WatchReply]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Rows_WatchClient = grpc.ServerStreamingClient[WatchReply]
+
+// RowsServer is the server API for Rows service.
+// All implementations must embed UnimplementedRowsServer
+// for forward compatibility.
+//
+// Rows is the service for collections, whose rows are read in order and can be watched. See docs/rows.md.
+type RowsServer interface {
+	// Do reads or changes one row. The reply has the result of the same operation for a key.
+	Do(context.Context, *RowRequest) (*Reply, error)
+	// Range returns a page of rows.
+	Range(context.Context, *RangeRequest) (*RangeReply, error)
+	// Watch sends the present rows, and then each change. It sends at least one message every 5 seconds.
+	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchReply]) error
+	mustEmbedUnimplementedRowsServer()
+}
+
+// UnimplementedRowsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedRowsServer struct{}
+
+func (UnimplementedRowsServer) Do(context.Context, *RowRequest) (*Reply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Do not implemented")
+}
+func (UnimplementedRowsServer) Range(context.Context, *RangeRequest) (*RangeReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Range not implemented")
+}
+func (UnimplementedRowsServer) Watch(*WatchRequest, grpc.ServerStreamingServer[WatchReply]) error {
+	return status.Error(codes.Unimplemented, "method Watch not implemented")
+}
+func (UnimplementedRowsServer) mustEmbedUnimplementedRowsServer() {}
+func (UnimplementedRowsServer) testEmbeddedByValue()              {}
+
+// UnsafeRowsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to RowsServer will
+// result in compilation errors.
+type UnsafeRowsServer interface {
+	mustEmbedUnimplementedRowsServer()
+}
+
+func RegisterRowsServer(s grpc.ServiceRegistrar, srv RowsServer) {
+	// If the following call panics, it indicates UnimplementedRowsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Rows_ServiceDesc, srv)
+}
+
+func _Rows_Do_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RowsServer).Do(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Rows_Do_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RowsServer).Do(ctx, req.(*RowRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Rows_Range_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RowsServer).Range(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Rows_Range_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RowsServer).Range(ctx, req.(*RangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Rows_Watch_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(WatchRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RowsServer).Watch(m, &grpc.GenericServerStream[WatchRequest, WatchReply]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Rows_WatchServer = grpc.ServerStreamingServer[WatchReply]
+
+// Rows_ServiceDesc is the grpc.ServiceDesc for Rows service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Rows_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "dynamo.v1.Rows",
+	HandlerType: (*RowsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Do",
+			Handler:    _Rows_Do_Handler,
+		},
+		{
+			MethodName: "Range",
+			Handler:    _Rows_Range_Handler,
+		},
+	},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Watch",
+			Handler:       _Rows_Watch_Handler,
+			ServerStreams: true,
+		},
+	},
+	Metadata: "dynamo/v1/kv.proto",
+}

@@ -425,6 +425,7 @@ const (
 	Refusal_REFUSAL_HINTS_FULL   Refusal = 8
 	Refusal_REFUSAL_STORAGE_FULL Refusal = 9
 	Refusal_REFUSAL_LATE         Refusal = 10 // only for a Forward with begin_by
+	Refusal_REFUSAL_NO_ROWS      Refusal = 11 // only for a List with rows, and a Follow
 )
 
 // Enum value maps for Refusal.
@@ -441,6 +442,7 @@ var (
 		8:  "REFUSAL_HINTS_FULL",
 		9:  "REFUSAL_STORAGE_FULL",
 		10: "REFUSAL_LATE",
+		11: "REFUSAL_NO_ROWS",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":  0,
@@ -454,6 +456,7 @@ var (
 		"REFUSAL_HINTS_FULL":   8,
 		"REFUSAL_STORAGE_FULL": 9,
 		"REFUSAL_LATE":         10,
+		"REFUSAL_NO_ROWS":      11,
 	}
 )
 
@@ -852,6 +855,9 @@ type Envelope struct {
 	Trace []byte `protobuf:"bytes,40,opt,name=trace,proto3" json:"trace,omitempty"`
 	// Vote_number is the number of the sender's latest durable vote on guarded keys, or 0.
 	VoteNumber uint64 `protobuf:"fixed64,56,opt,name=vote_number,json=voteNumber,proto3" json:"vote_number,omitempty"`
+	// Rows has a bit for each key of the message, lowest bit first, which is set if the key is a row. Missing bits are 0. The keys
+	// count in this order: after, until or through, even if they are empty, and then those of the items.
+	Rows []byte `protobuf:"bytes,60,opt,name=rows,proto3" json:"rows,omitempty"`
 	// Types that are valid to be assigned to Message:
 	//
 	//	*Envelope_Apply
@@ -893,6 +899,10 @@ type Envelope struct {
 	//	*Envelope_CellsAsk
 	//	*Envelope_CellsReply
 	//	*Envelope_Slice
+	//	*Envelope_Follow
+	//	*Envelope_Followed
+	//	*Envelope_Lease
+	//	*Envelope_Changed
 	Message       isEnvelope_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -989,6 +999,13 @@ func (x *Envelope) GetVoteNumber() uint64 {
 		return x.VoteNumber
 	}
 	return 0
+}
+
+func (x *Envelope) GetRows() []byte {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
 }
 
 func (x *Envelope) GetMessage() isEnvelope_Message {
@@ -1349,6 +1366,42 @@ func (x *Envelope) GetSlice() *Slice {
 	return nil
 }
 
+func (x *Envelope) GetFollow() *Follow {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Follow); ok {
+			return x.Follow
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetFollowed() *Followed {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Followed); ok {
+			return x.Followed
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetLease() *Lease {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Lease); ok {
+			return x.Lease
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetChanged() *Changed {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Changed); ok {
+			return x.Changed
+		}
+	}
+	return nil
+}
+
 type isEnvelope_Message interface {
 	isEnvelope_Message()
 }
@@ -1509,6 +1562,22 @@ type Envelope_Slice struct {
 	Slice *Slice `protobuf:"bytes,59,opt,name=slice,proto3,oneof"`
 }
 
+type Envelope_Follow struct {
+	Follow *Follow `protobuf:"bytes,61,opt,name=follow,proto3,oneof"`
+}
+
+type Envelope_Followed struct {
+	Followed *Followed `protobuf:"bytes,62,opt,name=followed,proto3,oneof"`
+}
+
+type Envelope_Lease struct {
+	Lease *Lease `protobuf:"bytes,63,opt,name=lease,proto3,oneof"`
+}
+
+type Envelope_Changed struct {
+	Changed *Changed `protobuf:"bytes,64,opt,name=changed,proto3,oneof"`
+}
+
 func (*Envelope_Apply) isEnvelope_Message() {}
 
 func (*Envelope_Applied) isEnvelope_Message() {}
@@ -1587,6 +1656,407 @@ func (*Envelope_CellsReply) isEnvelope_Message() {}
 
 func (*Envelope_Slice) isEnvelope_Message() {}
 
+func (*Envelope_Follow) isEnvelope_Message() {}
+
+func (*Envelope_Followed) isEnvelope_Message() {}
+
+func (*Envelope_Lease) isEnvelope_Message() {}
+
+func (*Envelope_Changed) isEnvelope_Message() {}
+
+// RowRange has the rows of a collection whose sort keys are at least from, and below to. An empty bound is none.
+type RowRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Collection is what the keys of its rows begin with.
+	Collection    []byte `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
+	From          []byte `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            []byte `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	Reverse       bool   `protobuf:"varint,4,opt,name=reverse,proto3" json:"reverse,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowRange) Reset() {
+	*x = RowRange{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowRange) ProtoMessage() {}
+
+func (x *RowRange) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowRange.ProtoReflect.Descriptor instead.
+func (*RowRange) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RowRange) GetCollection() []byte {
+	if x != nil {
+		return x.Collection
+	}
+	return nil
+}
+
+func (x *RowRange) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *RowRange) GetTo() []byte {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *RowRange) GetReverse() bool {
+	if x != nil {
+		return x.Reverse
+	}
+	return false
+}
+
+// Follow asks an owner for the next states of a collection's rows, and leaves a lease on it.
+type Follow struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Collection []byte                 `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
+	Prefix     []byte                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"` // of the sort keys
+	// Continues says that the sender has all changes up to a number of a run, of the rows up to listed if that is not empty.
+	Continues bool   `protobuf:"varint,3,opt,name=continues,proto3" json:"continues,omitempty"`
+	Run       uint64 `protobuf:"fixed64,4,opt,name=run,proto3" json:"run,omitempty"`
+	Number    uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`
+	Listed    []byte `protobuf:"bytes,6,opt,name=listed,proto3" json:"listed,omitempty"`
+	// Root, unless it is empty, only asks whether the receiver has the same rows as the node that has sent it with next_end.
+	Root          []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
+	NextEnd       int64  `protobuf:"fixed64,8,opt,name=next_end,json=nextEnd,proto3" json:"next_end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Follow) Reset() {
+	*x = Follow{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Follow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Follow) ProtoMessage() {}
+
+func (x *Follow) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Follow.ProtoReflect.Descriptor instead.
+func (*Follow) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Follow) GetCollection() []byte {
+	if x != nil {
+		return x.Collection
+	}
+	return nil
+}
+
+func (x *Follow) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *Follow) GetContinues() bool {
+	if x != nil {
+		return x.Continues
+	}
+	return false
+}
+
+func (x *Follow) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *Follow) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Follow) GetListed() []byte {
+	if x != nil {
+		return x.Listed
+	}
+	return nil
+}
+
+func (x *Follow) GetRoot() []byte {
+	if x != nil {
+		return x.Root
+	}
+	return nil
+}
+
+func (x *Follow) GetNextEnd() int64 {
+	if x != nil {
+		return x.NextEnd
+	}
+	return 0
+}
+
+// Followed answers a Follow.
+type Followed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Items []*Item                `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	// Anew says that the sender cannot continue, and begins a list. Listing says that the items are a part of it.
+	Anew    bool `protobuf:"varint,2,opt,name=anew,proto3" json:"anew,omitempty"`
+	Listing bool `protobuf:"varint,3,opt,name=listing,proto3" json:"listing,omitempty"`
+	// Run, number and listed are for the next Follow.
+	Run    uint64 `protobuf:"fixed64,4,opt,name=run,proto3" json:"run,omitempty"`
+	Number uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`
+	Listed []byte `protobuf:"bytes,6,opt,name=listed,proto3" json:"listed,omitempty"`
+	// Current says that there are no further changes, or that the compared rows are the same.
+	Current bool `protobuf:"varint,7,opt,name=current,proto3" json:"current,omitempty"`
+	// Root is that of the partition's hash tree, and next_end its earliest expiry whose data the sender has not dropped.
+	Root    []byte `protobuf:"bytes,8,opt,name=root,proto3" json:"root,omitempty"`
+	NextEnd int64  `protobuf:"fixed64,9,opt,name=next_end,json=nextEnd,proto3" json:"next_end,omitempty"`
+	// Owners is the number of owners that the sender reaches, with itself. Full says that it has no disk space.
+	Owners        uint32 `protobuf:"varint,10,opt,name=owners,proto3" json:"owners,omitempty"`
+	Full          bool   `protobuf:"varint,11,opt,name=full,proto3" json:"full,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Followed) Reset() {
+	*x = Followed{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Followed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Followed) ProtoMessage() {}
+
+func (x *Followed) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Followed.ProtoReflect.Descriptor instead.
+func (*Followed) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Followed) GetItems() []*Item {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *Followed) GetAnew() bool {
+	if x != nil {
+		return x.Anew
+	}
+	return false
+}
+
+func (x *Followed) GetListing() bool {
+	if x != nil {
+		return x.Listing
+	}
+	return false
+}
+
+func (x *Followed) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *Followed) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Followed) GetListed() []byte {
+	if x != nil {
+		return x.Listed
+	}
+	return nil
+}
+
+func (x *Followed) GetCurrent() bool {
+	if x != nil {
+		return x.Current
+	}
+	return false
+}
+
+func (x *Followed) GetRoot() []byte {
+	if x != nil {
+		return x.Root
+	}
+	return nil
+}
+
+func (x *Followed) GetNextEnd() int64 {
+	if x != nil {
+		return x.NextEnd
+	}
+	return 0
+}
+
+func (x *Followed) GetOwners() uint32 {
+	if x != nil {
+		return x.Owners
+	}
+	return 0
+}
+
+func (x *Followed) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+// Lease asks an owner for one Changed when it next writes the key at a position. It has no reply.
+type Lease struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         uint64                 `protobuf:"fixed64,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Lease) Reset() {
+	*x = Lease{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lease) ProtoMessage() {}
+
+func (x *Lease) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lease.ProtoReflect.Descriptor instead.
+func (*Lease) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Lease) GetTopic() uint64 {
+	if x != nil {
+		return x.Topic
+	}
+	return 0
+}
+
+// Changed says that the key or collection at a position may have changed. It has no reply.
+type Changed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         uint64                 `protobuf:"fixed64,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Changed) Reset() {
+	*x = Changed{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Changed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Changed) ProtoMessage() {}
+
+func (x *Changed) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Changed.ProtoReflect.Descriptor instead.
+func (*Changed) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Changed) GetTopic() uint64 {
+	if x != nil {
+		return x.Topic
+	}
+	return 0
+}
+
 // Relay gives a sibling set to an owner in another site, which passes it on to the other owners there.
 type Relay struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1598,7 +2068,7 @@ type Relay struct {
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[4]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1610,7 +2080,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[4]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1623,7 +2093,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Relay) GetKey() []byte {
@@ -1649,7 +2119,7 @@ type Relayed struct {
 
 func (x *Relayed) Reset() {
 	*x = Relayed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +2131,7 @@ func (x *Relayed) String() string {
 func (*Relayed) ProtoMessage() {}
 
 func (x *Relayed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[5]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +2144,7 @@ func (x *Relayed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayed.ProtoReflect.Descriptor instead.
 func (*Relayed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 // TreeCompare asks which of the sender's hashes differ from the receiver's.
@@ -1695,7 +2165,7 @@ type TreeCompare struct {
 
 func (x *TreeCompare) Reset() {
 	*x = TreeCompare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +2177,7 @@ func (x *TreeCompare) String() string {
 func (*TreeCompare) ProtoMessage() {}
 
 func (x *TreeCompare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[6]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +2190,7 @@ func (x *TreeCompare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeCompare.ProtoReflect.Descriptor instead.
 func (*TreeCompare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TreeCompare) GetFormat() uint32 {
@@ -1766,7 +2236,7 @@ type TreeDiffer struct {
 
 func (x *TreeDiffer) Reset() {
 	*x = TreeDiffer{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +2248,7 @@ func (x *TreeDiffer) String() string {
 func (*TreeDiffer) ProtoMessage() {}
 
 func (x *TreeDiffer) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[7]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +2261,7 @@ func (x *TreeDiffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeDiffer.ProtoReflect.Descriptor instead.
 func (*TreeDiffer) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TreeDiffer) GetDiffer() []uint32 {
@@ -1827,7 +2297,7 @@ type CellsAsk struct {
 
 func (x *CellsAsk) Reset() {
 	*x = CellsAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +2309,7 @@ func (x *CellsAsk) String() string {
 func (*CellsAsk) ProtoMessage() {}
 
 func (x *CellsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[8]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +2322,7 @@ func (x *CellsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsAsk.ProtoReflect.Descriptor instead.
 func (*CellsAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CellsAsk) GetLeaves() []uint32 {
@@ -1882,7 +2352,7 @@ type CellsReply struct {
 
 func (x *CellsReply) Reset() {
 	*x = CellsReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1894,7 +2364,7 @@ func (x *CellsReply) String() string {
 func (*CellsReply) ProtoMessage() {}
 
 func (x *CellsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[9]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1907,7 +2377,7 @@ func (x *CellsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsReply.ProtoReflect.Descriptor instead.
 func (*CellsReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CellsReply) GetDepth() uint32 {
@@ -1939,7 +2409,7 @@ type BucketAsk struct {
 
 func (x *BucketAsk) Reset() {
 	*x = BucketAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1951,7 +2421,7 @@ func (x *BucketAsk) String() string {
 func (*BucketAsk) ProtoMessage() {}
 
 func (x *BucketAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[10]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1964,7 +2434,7 @@ func (x *BucketAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAsk.ProtoReflect.Descriptor instead.
 func (*BucketAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BucketAsk) GetLeaves() []uint32 {
@@ -2002,7 +2472,7 @@ type BucketReply struct {
 
 func (x *BucketReply) Reset() {
 	*x = BucketReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2484,7 @@ func (x *BucketReply) String() string {
 func (*BucketReply) ProtoMessage() {}
 
 func (x *BucketReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[11]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2497,7 @@ func (x *BucketReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketReply.ProtoReflect.Descriptor instead.
 func (*BucketReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BucketReply) GetKeys() []*KeyHash {
@@ -2062,7 +2532,7 @@ type KeyHash struct {
 
 func (x *KeyHash) Reset() {
 	*x = KeyHash{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2544,7 @@ func (x *KeyHash) String() string {
 func (*KeyHash) ProtoMessage() {}
 
 func (x *KeyHash) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[12]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2557,7 @@ func (x *KeyHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHash.ProtoReflect.Descriptor instead.
 func (*KeyHash) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *KeyHash) GetKey() []byte {
@@ -2118,7 +2588,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2130,7 +2600,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2143,7 +2613,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Apply) GetKey() []byte {
@@ -2181,7 +2651,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2663,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2676,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Applied) GetUnfilled() bool {
@@ -2235,7 +2705,7 @@ type Hint struct {
 
 func (x *Hint) Reset() {
 	*x = Hint{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2717,7 @@ func (x *Hint) String() string {
 func (*Hint) ProtoMessage() {}
 
 func (x *Hint) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2730,7 @@ func (x *Hint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hint.ProtoReflect.Descriptor instead.
 func (*Hint) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Hint) GetKey() []byte {
@@ -2293,7 +2763,7 @@ type Hinted struct {
 
 func (x *Hinted) Reset() {
 	*x = Hinted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2305,7 +2775,7 @@ func (x *Hinted) String() string {
 func (*Hinted) ProtoMessage() {}
 
 func (x *Hinted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2318,7 +2788,7 @@ func (x *Hinted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hinted.ProtoReflect.Descriptor instead.
 func (*Hinted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 // Read asks a replica for its own sibling set of a key.
@@ -2337,7 +2807,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2349,7 +2819,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2362,7 +2832,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Read) GetKey() []byte {
@@ -2415,7 +2885,7 @@ type ReadReply struct {
 
 func (x *ReadReply) Reset() {
 	*x = ReadReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2427,7 +2897,7 @@ func (x *ReadReply) String() string {
 func (*ReadReply) ProtoMessage() {}
 
 func (x *ReadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2910,7 @@ func (x *ReadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReply.ProtoReflect.Descriptor instead.
 func (*ReadReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReadReply) GetSet() []byte {
@@ -2523,7 +2993,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2535,7 +3005,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2548,7 +3018,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Forward) GetStart() uint64 {
@@ -2642,7 +3112,7 @@ type Forwarded struct {
 
 func (x *Forwarded) Reset() {
 	*x = Forwarded{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2654,7 +3124,7 @@ func (x *Forwarded) String() string {
 func (*Forwarded) ProtoMessage() {}
 
 func (x *Forwarded) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2667,7 +3137,7 @@ func (x *Forwarded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forwarded.ProtoReflect.Descriptor instead.
 func (*Forwarded) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Forwarded) GetResult() *Result {
@@ -2713,7 +3183,7 @@ type Pull struct {
 
 func (x *Pull) Reset() {
 	*x = Pull{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2725,7 +3195,7 @@ func (x *Pull) String() string {
 func (*Pull) ProtoMessage() {}
 
 func (x *Pull) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2738,7 +3208,7 @@ func (x *Pull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pull.ProtoReflect.Descriptor instead.
 func (*Pull) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Pull) GetLayoutNumber() uint64 {
@@ -2809,7 +3279,7 @@ type PullReply struct {
 
 func (x *PullReply) Reset() {
 	*x = PullReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2821,7 +3291,7 @@ func (x *PullReply) String() string {
 func (*PullReply) ProtoMessage() {}
 
 func (x *PullReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2834,7 +3304,7 @@ func (x *PullReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullReply.ProtoReflect.Descriptor instead.
 func (*PullReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PullReply) GetItems() []*Item {
@@ -2882,7 +3352,7 @@ type Slice struct {
 
 func (x *Slice) Reset() {
 	*x = Slice{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +3364,7 @@ func (x *Slice) String() string {
 func (*Slice) ProtoMessage() {}
 
 func (x *Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +3377,7 @@ func (x *Slice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slice.ProtoReflect.Descriptor instead.
 func (*Slice) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Slice) GetItems() []*Item {
@@ -2928,7 +3398,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2940,7 +3410,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2953,7 +3423,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Item) GetKey() []byte {
@@ -2985,14 +3455,16 @@ type List struct {
 	Keys  uint32 `protobuf:"varint,5,opt,name=keys,proto3" json:"keys,omitempty"`
 	Bytes uint32 `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Root is the root of the sender's hash tree, as in a TreeCompare, or empty.
-	Root          []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
+	Root []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
+	// Rows asks for a range of rows in its order, in place of after and prefix.
+	Rows          *RowRange `protobuf:"bytes,8,opt,name=rows,proto3" json:"rows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3476,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3489,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *List) GetAfter() []byte {
@@ -3069,6 +3541,13 @@ func (x *List) GetRoot() []byte {
 	return nil
 }
 
+func (x *List) GetRows() *RowRange {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
 // Listed has sibling sets in the order of the store.
 type Listed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3088,7 +3567,7 @@ type Listed struct {
 
 func (x *Listed) Reset() {
 	*x = Listed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3579,7 @@ func (x *Listed) String() string {
 func (*Listed) ProtoMessage() {}
 
 func (x *Listed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3592,7 @@ func (x *Listed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listed.ProtoReflect.Descriptor instead.
 func (*Listed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Listed) GetItems() []*Item {
@@ -3169,7 +3648,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3181,7 +3660,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3194,7 +3673,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Confirm) GetRound() uint64 {
@@ -3236,7 +3715,7 @@ type KeyDigest struct {
 
 func (x *KeyDigest) Reset() {
 	*x = KeyDigest{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3727,7 @@ func (x *KeyDigest) String() string {
 func (*KeyDigest) ProtoMessage() {}
 
 func (x *KeyDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3740,7 @@ func (x *KeyDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDigest.ProtoReflect.Descriptor instead.
 func (*KeyDigest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeyDigest) GetKey() []byte {
@@ -3289,7 +3768,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3301,7 +3780,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3314,7 +3793,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Confirmed) GetExcept() []uint32 {
@@ -3336,7 +3815,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3348,7 +3827,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3361,7 +3840,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Forget) GetRound() uint64 {
@@ -3396,7 +3875,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3408,7 +3887,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3421,7 +3900,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Forgotten) GetExcept() []uint32 {
@@ -3453,7 +3932,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3465,7 +3944,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3478,7 +3957,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Propose) GetDatabase() uint32 {
@@ -3548,7 +4027,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3560,7 +4039,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3573,7 +4052,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -3630,7 +4109,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3642,7 +4121,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3655,7 +4134,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -3716,7 +4195,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3728,7 +4207,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3741,7 +4220,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -3791,7 +4270,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3803,7 +4282,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3816,7 +4295,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -3851,7 +4330,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3863,7 +4342,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3876,7 +4355,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -3943,7 +4422,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4434,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4447,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -4036,7 +4515,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4048,7 +4527,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4061,7 +4540,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -4120,7 +4599,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4611,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4624,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -4190,7 +4669,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4202,7 +4681,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4215,7 +4694,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -4266,7 +4745,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4278,7 +4757,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4291,7 +4770,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -4365,7 +4844,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4377,7 +4856,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4390,7 +4869,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -4443,7 +4922,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4455,7 +4934,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4468,7 +4947,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -4520,7 +4999,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4532,7 +5011,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4545,7 +5024,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -4589,7 +5068,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4601,7 +5080,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4614,7 +5093,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -4677,7 +5156,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4689,7 +5168,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4702,7 +5181,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -4733,7 +5212,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4745,7 +5224,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4758,7 +5237,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -4792,7 +5271,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4804,7 +5283,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4817,7 +5296,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -4837,7 +5316,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4849,7 +5328,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4862,7 +5341,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -4921,7 +5400,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +5412,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +5425,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -5098,7 +5577,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5110,7 +5589,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5123,7 +5602,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -5179,7 +5658,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5191,7 +5670,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5204,7 +5683,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -5249,7 +5728,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5261,7 +5740,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5274,7 +5753,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -5353,7 +5832,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5365,7 +5844,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5378,7 +5857,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Member) GetId() string {
@@ -5576,7 +6055,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5588,7 +6067,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5601,7 +6080,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -5673,7 +6152,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5685,7 +6164,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5698,7 +6177,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Options) GetR() uint32 {
@@ -5775,7 +6254,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5787,7 +6266,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5800,7 +6279,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Result) GetCode() Code {
@@ -5874,7 +6353,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\xfe\x10\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\xcc\x12\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -5885,7 +6364,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05start\x18\x12 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05trace\x18( \x01(\fR\x05trace\x12\x1f\n" +
 	"\vvote_number\x188 \x01(\x06R\n" +
-	"voteNumber\x12(\n" +
+	"voteNumber\x12\x12\n" +
+	"\x04rows\x18< \x01(\fR\x04rows\x12(\n" +
 	"\x05apply\x18\a \x01(\v2\x10.dynamo.v1.ApplyH\x00R\x05apply\x12.\n" +
 	"\aapplied\x18\b \x01(\v2\x12.dynamo.v1.AppliedH\x00R\aapplied\x12%\n" +
 	"\x04read\x18\t \x01(\v2\x0f.dynamo.v1.ReadH\x00R\x04read\x125\n" +
@@ -5930,8 +6410,47 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\tcells_ask\x189 \x01(\v2\x13.dynamo.v1.CellsAskH\x00R\bcellsAsk\x128\n" +
 	"\vcells_reply\x18: \x01(\v2\x15.dynamo.v1.CellsReplyH\x00R\n" +
 	"cellsReply\x12(\n" +
-	"\x05slice\x18; \x01(\v2\x10.dynamo.v1.SliceH\x00R\x05sliceB\t\n" +
-	"\amessage\"+\n" +
+	"\x05slice\x18; \x01(\v2\x10.dynamo.v1.SliceH\x00R\x05slice\x12+\n" +
+	"\x06follow\x18= \x01(\v2\x11.dynamo.v1.FollowH\x00R\x06follow\x121\n" +
+	"\bfollowed\x18> \x01(\v2\x13.dynamo.v1.FollowedH\x00R\bfollowed\x12(\n" +
+	"\x05lease\x18? \x01(\v2\x10.dynamo.v1.LeaseH\x00R\x05lease\x12.\n" +
+	"\achanged\x18@ \x01(\v2\x12.dynamo.v1.ChangedH\x00R\achangedB\t\n" +
+	"\amessage\"h\n" +
+	"\bRowRange\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x01 \x01(\fR\n" +
+	"collection\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\fR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\fR\x02to\x12\x18\n" +
+	"\areverse\x18\x04 \x01(\bR\areverse\"\xcf\x01\n" +
+	"\x06Follow\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x01 \x01(\fR\n" +
+	"collection\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\fR\x06prefix\x12\x1c\n" +
+	"\tcontinues\x18\x03 \x01(\bR\tcontinues\x12\x10\n" +
+	"\x03run\x18\x04 \x01(\x06R\x03run\x12\x16\n" +
+	"\x06number\x18\x05 \x01(\x04R\x06number\x12\x16\n" +
+	"\x06listed\x18\x06 \x01(\fR\x06listed\x12\x12\n" +
+	"\x04root\x18\a \x01(\fR\x04root\x12\x19\n" +
+	"\bnext_end\x18\b \x01(\x10R\anextEnd\"\x96\x02\n" +
+	"\bFollowed\x12%\n" +
+	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x12\n" +
+	"\x04anew\x18\x02 \x01(\bR\x04anew\x12\x18\n" +
+	"\alisting\x18\x03 \x01(\bR\alisting\x12\x10\n" +
+	"\x03run\x18\x04 \x01(\x06R\x03run\x12\x16\n" +
+	"\x06number\x18\x05 \x01(\x04R\x06number\x12\x16\n" +
+	"\x06listed\x18\x06 \x01(\fR\x06listed\x12\x18\n" +
+	"\acurrent\x18\a \x01(\bR\acurrent\x12\x12\n" +
+	"\x04root\x18\b \x01(\fR\x04root\x12\x19\n" +
+	"\bnext_end\x18\t \x01(\x10R\anextEnd\x12\x16\n" +
+	"\x06owners\x18\n" +
+	" \x01(\rR\x06owners\x12\x12\n" +
+	"\x04full\x18\v \x01(\bR\x04full\"\x1d\n" +
+	"\x05Lease\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\x06R\x05topic\"\x1f\n" +
+	"\aChanged\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\x06R\x05topic\"+\n" +
 	"\x05Relay\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03set\x18\x02 \x01(\fR\x03set\"\t\n" +
@@ -6026,7 +6545,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\"*\n" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
-	"\x03set\x18\x02 \x01(\fR\x03set\"\x9c\x01\n" +
+	"\x03set\x18\x02 \x01(\fR\x03set\"\xc5\x01\n" +
 	"\x04List\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\fR\x05after\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\fR\x06prefix\x12\x14\n" +
@@ -6034,7 +6553,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04data\x18\x04 \x01(\bR\x04data\x12\x12\n" +
 	"\x04keys\x18\x05 \x01(\rR\x04keys\x12\x14\n" +
 	"\x05bytes\x18\x06 \x01(\rR\x05bytes\x12\x12\n" +
-	"\x04root\x18\a \x01(\fR\x04root\"\x8d\x01\n" +
+	"\x04root\x18\a \x01(\fR\x04root\x12'\n" +
+	"\x04rows\x18\b \x01(\v2\x13.dynamo.v1.RowRangeR\x04rows\"\x8d\x01\n" +
 	"\x06Listed\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x18\n" +
 	"\athrough\x18\x02 \x01(\fR\athrough\x12\x12\n" +
@@ -6318,7 +6838,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13OUTCOME_NOT_WRITTEN\x10\x01\x12\x13\n" +
 	"\x0fOUTCOME_WRITTEN\x10\x02\x12\x13\n" +
-	"\x0fOUTCOME_UNKNOWN\x10\x03*\xf9\x01\n" +
+	"\x0fOUTCOME_UNKNOWN\x10\x03*\x8e\x02\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREFUSAL_STALE\x10\x01\x12\x12\n" +
@@ -6331,7 +6851,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x12REFUSAL_HINTS_FULL\x10\b\x12\x18\n" +
 	"\x14REFUSAL_STORAGE_FULL\x10\t\x12\x10\n" +
 	"\fREFUSAL_LATE\x10\n" +
-	"*I\n" +
+	"\x12\x13\n" +
+	"\x0fREFUSAL_NO_ROWS\x10\v*I\n" +
 	"\x06Repeat\x12\x16\n" +
 	"\x12REPEAT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11REPEAT_UNANSWERED\x10\x01\x12\x10\n" +
@@ -6357,7 +6878,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -6372,152 +6893,163 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Part)(nil),          // 10: dynamo.v1.Part
 	(*PartAnswer)(nil),    // 11: dynamo.v1.PartAnswer
 	(*Envelope)(nil),      // 12: dynamo.v1.Envelope
-	(*Relay)(nil),         // 13: dynamo.v1.Relay
-	(*Relayed)(nil),       // 14: dynamo.v1.Relayed
-	(*TreeCompare)(nil),   // 15: dynamo.v1.TreeCompare
-	(*TreeDiffer)(nil),    // 16: dynamo.v1.TreeDiffer
-	(*CellsAsk)(nil),      // 17: dynamo.v1.CellsAsk
-	(*CellsReply)(nil),    // 18: dynamo.v1.CellsReply
-	(*BucketAsk)(nil),     // 19: dynamo.v1.BucketAsk
-	(*BucketReply)(nil),   // 20: dynamo.v1.BucketReply
-	(*KeyHash)(nil),       // 21: dynamo.v1.KeyHash
-	(*Apply)(nil),         // 22: dynamo.v1.Apply
-	(*Applied)(nil),       // 23: dynamo.v1.Applied
-	(*Hint)(nil),          // 24: dynamo.v1.Hint
-	(*Hinted)(nil),        // 25: dynamo.v1.Hinted
-	(*Read)(nil),          // 26: dynamo.v1.Read
-	(*ReadReply)(nil),     // 27: dynamo.v1.ReadReply
-	(*Forward)(nil),       // 28: dynamo.v1.Forward
-	(*Forwarded)(nil),     // 29: dynamo.v1.Forwarded
-	(*Pull)(nil),          // 30: dynamo.v1.Pull
-	(*PullReply)(nil),     // 31: dynamo.v1.PullReply
-	(*Slice)(nil),         // 32: dynamo.v1.Slice
-	(*Item)(nil),          // 33: dynamo.v1.Item
-	(*List)(nil),          // 34: dynamo.v1.List
-	(*Listed)(nil),        // 35: dynamo.v1.Listed
-	(*Confirm)(nil),       // 36: dynamo.v1.Confirm
-	(*KeyDigest)(nil),     // 37: dynamo.v1.KeyDigest
-	(*Confirmed)(nil),     // 38: dynamo.v1.Confirmed
-	(*Forget)(nil),        // 39: dynamo.v1.Forget
-	(*Forgotten)(nil),     // 40: dynamo.v1.Forgotten
-	(*Propose)(nil),       // 41: dynamo.v1.Propose
-	(*ProposedWrite)(nil), // 42: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 43: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 44: dynamo.v1.Proposed
-	(*GuardName)(nil),     // 45: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 46: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 47: dynamo.v1.Prepared
-	(*Accept)(nil),        // 48: dynamo.v1.Accept
-	(*Accepted)(nil),      // 49: dynamo.v1.Accepted
-	(*Erase)(nil),         // 50: dynamo.v1.Erase
-	(*Scan)(nil),          // 51: dynamo.v1.Scan
-	(*Scanned)(nil),       // 52: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 53: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 54: dynamo.v1.Vote
-	(*Voted)(nil),         // 55: dynamo.v1.Voted
-	(*Ballot)(nil),        // 56: dynamo.v1.Ballot
-	(*Refused)(nil),       // 57: dynamo.v1.Refused
-	(*Gossip)(nil),        // 58: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 59: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 60: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 61: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 62: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 63: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 64: dynamo.v1.Member
-	(*Fill)(nil),          // 65: dynamo.v1.Fill
-	(*Options)(nil),       // 66: dynamo.v1.Options
-	(*Result)(nil),        // 67: dynamo.v1.Result
+	(*RowRange)(nil),      // 13: dynamo.v1.RowRange
+	(*Follow)(nil),        // 14: dynamo.v1.Follow
+	(*Followed)(nil),      // 15: dynamo.v1.Followed
+	(*Lease)(nil),         // 16: dynamo.v1.Lease
+	(*Changed)(nil),       // 17: dynamo.v1.Changed
+	(*Relay)(nil),         // 18: dynamo.v1.Relay
+	(*Relayed)(nil),       // 19: dynamo.v1.Relayed
+	(*TreeCompare)(nil),   // 20: dynamo.v1.TreeCompare
+	(*TreeDiffer)(nil),    // 21: dynamo.v1.TreeDiffer
+	(*CellsAsk)(nil),      // 22: dynamo.v1.CellsAsk
+	(*CellsReply)(nil),    // 23: dynamo.v1.CellsReply
+	(*BucketAsk)(nil),     // 24: dynamo.v1.BucketAsk
+	(*BucketReply)(nil),   // 25: dynamo.v1.BucketReply
+	(*KeyHash)(nil),       // 26: dynamo.v1.KeyHash
+	(*Apply)(nil),         // 27: dynamo.v1.Apply
+	(*Applied)(nil),       // 28: dynamo.v1.Applied
+	(*Hint)(nil),          // 29: dynamo.v1.Hint
+	(*Hinted)(nil),        // 30: dynamo.v1.Hinted
+	(*Read)(nil),          // 31: dynamo.v1.Read
+	(*ReadReply)(nil),     // 32: dynamo.v1.ReadReply
+	(*Forward)(nil),       // 33: dynamo.v1.Forward
+	(*Forwarded)(nil),     // 34: dynamo.v1.Forwarded
+	(*Pull)(nil),          // 35: dynamo.v1.Pull
+	(*PullReply)(nil),     // 36: dynamo.v1.PullReply
+	(*Slice)(nil),         // 37: dynamo.v1.Slice
+	(*Item)(nil),          // 38: dynamo.v1.Item
+	(*List)(nil),          // 39: dynamo.v1.List
+	(*Listed)(nil),        // 40: dynamo.v1.Listed
+	(*Confirm)(nil),       // 41: dynamo.v1.Confirm
+	(*KeyDigest)(nil),     // 42: dynamo.v1.KeyDigest
+	(*Confirmed)(nil),     // 43: dynamo.v1.Confirmed
+	(*Forget)(nil),        // 44: dynamo.v1.Forget
+	(*Forgotten)(nil),     // 45: dynamo.v1.Forgotten
+	(*Propose)(nil),       // 46: dynamo.v1.Propose
+	(*ProposedWrite)(nil), // 47: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil), // 48: dynamo.v1.ProposedValue
+	(*Proposed)(nil),      // 49: dynamo.v1.Proposed
+	(*GuardName)(nil),     // 50: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 51: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 52: dynamo.v1.Prepared
+	(*Accept)(nil),        // 53: dynamo.v1.Accept
+	(*Accepted)(nil),      // 54: dynamo.v1.Accepted
+	(*Erase)(nil),         // 55: dynamo.v1.Erase
+	(*Scan)(nil),          // 56: dynamo.v1.Scan
+	(*Scanned)(nil),       // 57: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 58: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 59: dynamo.v1.Vote
+	(*Voted)(nil),         // 60: dynamo.v1.Voted
+	(*Ballot)(nil),        // 61: dynamo.v1.Ballot
+	(*Refused)(nil),       // 62: dynamo.v1.Refused
+	(*Gossip)(nil),        // 63: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 64: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 65: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 66: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 67: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 68: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 69: dynamo.v1.Member
+	(*Fill)(nil),          // 70: dynamo.v1.Fill
+	(*Options)(nil),       // 71: dynamo.v1.Options
+	(*Result)(nil),        // 72: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
 	10, // 1: dynamo.v1.Batch.part:type_name -> dynamo.v1.Part
 	11, // 2: dynamo.v1.Batch.answer:type_name -> dynamo.v1.PartAnswer
 	0,  // 3: dynamo.v1.Envelope.phase:type_name -> dynamo.v1.Phase
-	22, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
-	23, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
-	26, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
-	27, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	57, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
-	28, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
-	29, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	58, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	59, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
-	30, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
-	31, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
-	15, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
-	16, // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
-	19, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
-	20, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
-	24, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
-	25, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
-	36, // 21: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
-	38, // 22: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
-	39, // 23: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
-	40, // 24: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	54, // 25: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	55, // 26: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	34, // 27: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	35, // 28: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
-	13, // 29: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
-	14, // 30: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	41, // 31: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	44, // 32: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	46, // 33: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	47, // 34: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	48, // 35: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	49, // 36: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	50, // 37: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	51, // 38: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	52, // 39: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	17, // 40: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	18, // 41: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	32, // 42: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
-	21, // 43: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,  // 44: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	66, // 45: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	67, // 46: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	33, // 47: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	33, // 48: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	33, // 49: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	37, // 50: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	37, // 51: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	42, // 52: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	8,  // 53: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	43, // 54: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,  // 55: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	43, // 56: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	45, // 57: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	45, // 58: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	45, // 59: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	45, // 60: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	53, // 61: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	56, // 62: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	56, // 63: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	56, // 64: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	56, // 65: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,  // 66: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	60, // 67: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	60, // 68: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	64, // 69: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,  // 70: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	62, // 71: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	63, // 72: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	61, // 73: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,  // 74: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,  // 75: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,  // 76: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	65, // 77: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,  // 78: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 79: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 80: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 81: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 82: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 83: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	83, // [83:84] is the sub-list for method output_type
-	82, // [82:83] is the sub-list for method input_type
-	82, // [82:82] is the sub-list for extension type_name
-	82, // [82:82] is the sub-list for extension extendee
-	0,  // [0:82] is the sub-list for field type_name
+	27, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
+	28, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
+	31, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
+	32, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
+	62, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	33, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
+	34, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
+	63, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	64, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	35, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
+	36, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
+	20, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
+	21, // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
+	24, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
+	25, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
+	29, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
+	30, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
+	41, // 21: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
+	43, // 22: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
+	44, // 23: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
+	45, // 24: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
+	59, // 25: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	60, // 26: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	39, // 27: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	40, // 28: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	18, // 29: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
+	19, // 30: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
+	46, // 31: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
+	49, // 32: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	51, // 33: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	52, // 34: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	53, // 35: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	54, // 36: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	55, // 37: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	56, // 38: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	57, // 39: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	22, // 40: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	23, // 41: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	37, // 42: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	14, // 43: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
+	15, // 44: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
+	16, // 45: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	17, // 46: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	38, // 47: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	26, // 48: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,  // 49: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	71, // 50: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	72, // 51: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	38, // 52: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	38, // 53: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	13, // 54: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	38, // 55: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	42, // 56: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	42, // 57: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	47, // 58: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	8,  // 59: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	48, // 60: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,  // 61: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	48, // 62: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	50, // 63: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	50, // 64: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	50, // 65: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	50, // 66: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	58, // 67: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	61, // 68: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	61, // 69: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	61, // 70: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	61, // 71: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,  // 72: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	65, // 73: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	65, // 74: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	69, // 75: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,  // 76: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	67, // 77: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	68, // 78: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	66, // 79: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,  // 80: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,  // 81: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,  // 82: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	70, // 83: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,  // 84: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,  // 85: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 86: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 87: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,  // 88: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,  // 89: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	89, // [89:90] is the sub-list for method output_type
+	88, // [88:89] is the sub-list for method input_type
+	88, // [88:88] is the sub-list for extension type_name
+	88, // [88:88] is the sub-list for extension extendee
+	0,  // [0:88] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -6565,15 +7097,19 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_CellsAsk)(nil),
 		(*Envelope_CellsReply)(nil),
 		(*Envelope_Slice)(nil),
+		(*Envelope_Follow)(nil),
+		(*Envelope_Followed)(nil),
+		(*Envelope_Lease)(nil),
+		(*Envelope_Changed)(nil),
 	}
-	file_dynamo_v1_peer_proto_msgTypes[19].OneofWrappers = []any{}
+	file_dynamo_v1_peer_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   59,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -58,7 +58,7 @@ func (c *Coordinator) SubmitBulk(q *core.Request, out *core.Out) {
 		format = core.FormatSlices
 	}
 	switch {
-	case c.view.ReadLayout() == nil:
+	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
 		c.refuseRequest(q, core.CodeNotReady, out)
 	case max(c.view.Format, c.view.Agreed) < format: // these messages are not stored, so the members need not agree
 		c.refuseRequest(q, core.CodeUnsupported, out)

@@ -66,6 +66,16 @@ func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byCloc
 	return core.CodeOK
 }
 
+// unlessWrongClock returns a result that shows some rows, or the error of readClockCode for one of them.
+func (c *Coordinator) unlessWrongClock(now core.Now, rows []core.Item, result core.Result) core.Result {
+	for i := range rows {
+		if code := c.readClockCode(now, rows[i].Set, false); code != core.CodeOK {
+			return core.NotExecuted(code)
+		}
+	}
+	return result
+}
+
 // awaitClock lets a request wait until the clock is compared, which takes one exchange of gossip.
 func (c *Coordinator) awaitClock(now core.Now, q *core.Request, out *core.Out) {
 	if len(c.clock.uncompared.waiting) >= maxUncompared {

@@ -54,6 +54,8 @@ type Local interface {
 	Conflict()
 	// List reads a part of the replicas at these positions, or of the hints. The batch makes it durable.
 	List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64)
+	// HasRowIndex reports whether List can read the rows of a partition.
+	HasRowIndex(p ring.Partition) bool
 	// Content identifies the replicas of a partition. Nodes with equal roots store the same ones.
 	Content(p ring.Partition) (root core.TreeHash, built uint64)
 
@@ -112,6 +114,9 @@ type Shard struct {
 	Index, Count int
 	// Slots limits lists and slices, which are background work. If it is nil, there is no limit.
 	Slots *admission.SlotPool
+	// Follow answers a watcher of this node as it answers those of others. The batch makes the answer durable. It is nil if this
+	// node cannot be the source.
+	Follow func(now core.Now, m *core.Follow, out *core.Out) (answer *core.Followed, batch uint64)
 }
 
 // Coordinator runs the requests of one shard.

@@ -24,7 +24,7 @@
 //	                                             repairing
 //
 // A search and a blocking repair may restart the request too, and each task may finish it.
-// Five more tasks run alone, in requests of their own.
+// Six more tasks run alone, in requests of their own.
 //
 //	file         task         what it does
 //	read.go      reading      asks R owners for their siblings
@@ -32,7 +32,8 @@
 //	repair.go    repairing    brings owners up to date after a get
 //	write.go     writing      mints a version and replicates it
 //	forward.go   forwarding   has another node coordinate the write
-//	listing.go   listing      reads a part of a partition from R owners, as background work
+//	listing.go   listing      reads a part of a partition from R owners, as background work, or a range of rows
+//	follow.go    following    reads the changes of a collection from one owner
 //	restore.go   restoring    mints many keys of a backup, and sends them to all owners, as background work
 //	probe.go     probing      reads only to learn an owner's latency
 //	relay.go     relaying     sends a write to another datacentre

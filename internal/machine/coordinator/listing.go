@@ -11,12 +11,12 @@ import (
 // seldom read and send their keys. A node that is busy still lists up to 100,000 keys a second.
 const listedCost = admission.ItemCost / 8
 
-// listing reads a page of a partition from R owners. It is the task of lists. It asks like a get, and shows
-// what gets of the keys would find.
+// listing reads a page of a partition from R owners. It is the task of lists, and of ranges of rows. It asks
+// like a get, and shows what gets of the keys would find.
 type listing struct {
 	defaults
 	r       *request
-	slot    *bulkSlot
+	slot    *bulkSlot // nil for a range
 	options core.ListOptions
 	// layout names the layout by which votes are counted.
 	layout ring.Name
@@ -47,6 +47,8 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 	c.rank(r.calls.peers)
 	if r.ownsRead() {
 		l.readOwn(false, out)
+	}
+	if l.own != nil {
 		l.root, l.built = c.local.Content(r.partition)
 	}
 	return then(settle)
@@ -54,7 +56,19 @@ func (l *listing) begin(now core.Now, out *core.Out) outcome {
 
 // question returns what a node is asked.
 func (l *listing) question(hints bool) *core.List {
-	return &core.List{After: l.r.Range.After, Hints: hints, ListOptions: l.options}
+	m := &core.List{Hints: hints, ListOptions: l.options}
+	if m.Rows == nil {
+		m.After = l.r.Range.After
+	}
+	return m
+}
+
+// fits reports whether a page answers the question.
+func (l *listing) fits(p *core.Page) bool {
+	if l.options.Rows != nil {
+		return p.Begins(l.options.Rows)
+	}
+	return p.Continues(l.r.c.view.ReadLayout(), l.r.partition, l.r.Range.After)
 }
 
 func (l *listing) message(_ core.Now, p *peer) (core.Message, int) {
@@ -74,6 +88,10 @@ func (l *listing) readOwn(hints bool, out *core.Out) {
 	r := l.r
 	first, last := r.c.view.ReadLayout().Range(r.partition)
 	page, batch := r.c.local.List(first, last, l.question(hints), out)
+	if l.options.Rows != nil && !r.c.local.HasRowIndex(r.partition) {
+		r.own.State = quorum.Failed
+		return
+	}
 	l.own = &page
 	r.awaitOwn(batch)
 }
@@ -89,7 +107,7 @@ func (l *listing) answered(now core.Now, p *peer, m core.Message, out *core.Out)
 	valid := false
 	switch root, built := r.c.local.Content(r.partition); {
 	case !reply.Same:
-		valid = reply.Continues(r.c.view.ReadLayout(), r.partition, r.Range.After) && l.merge(&reply.Page)
+		valid = l.fits(&reply.Page) && l.merge(&reply.Page)
 	case root == l.root && built == l.built && root != (core.TreeHash{}):
 		valid = l.mergeOwn()
 	default: // this node may have lost a part of what it had, or has more
@@ -119,7 +137,7 @@ func (l *listing) merge(p *core.Page) bool {
 		l.merged = p
 		return true
 	}
-	merged, err := core.MergePages(l.merged, p)
+	merged, err := l.options.MergePages(l.merged, p)
 	if err != nil {
 		l.r.c.local.Conflict()
 		return false
@@ -141,8 +159,9 @@ func (l *listing) settle(now core.Now, out *core.Out) outcome {
 		return l.end(now, votes.Result(core.CodeQuorum, 0), out)
 	case quorum.Undecided:
 	}
+	before := r.own.State
 	r.askMissing(now, l, out)
-	if l.own != nil && r.own.State == quorum.Done { // this node has answered as a fallback
+	if r.own.State != before && r.own.State != quorum.Asked { // this node has answered as a fallback
 		return then(settle)
 	}
 	return then(wait)
@@ -167,6 +186,12 @@ func (l *listing) relayout(now core.Now, out *core.Out) outcome {
 func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
 	if result.Code == core.CodeOK {
 		result.Page = l.merged
+	}
+	if l.slot == nil {
+		if result.Page != nil {
+			result = l.r.c.unlessWrongClock(now, result.Page.Items, result)
+		}
+		return finishWith(result)
 	}
 	return l.r.endBulk(now, l.slot, result, l.cost(result.Page), out)
 }

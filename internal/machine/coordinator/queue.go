@@ -46,7 +46,7 @@ func (c *Coordinator) Submit(now core.Now, q *core.Request, out *core.Out) {
 func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 	may := c.mayBegin(now, q)
 	switch {
-	case c.view.ReadLayout() == nil:
+	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
 		c.refuseRequest(q, core.CodeNotReady, out)
 	case admission.Late(now.Mono, q.Arrived, q.Deadline):
 		c.counters.ExpiredRequests++
@@ -67,6 +67,12 @@ func (c *Coordinator) admit(now core.Now, q *core.Request, out *core.Out) {
 			c.refuseRequest(q, core.CodeOverloaded, out)
 		}
 	}
+}
+
+// isOfOtherCluster reports whether a row got its position before this node joined a cluster with other partitions.
+func (c *Coordinator) isOfOtherCluster(q *core.Request) bool {
+	of := q.Collection()
+	return !of.IsZero() && of.Partitions() != c.view.ReadLayout().Partitions()
 }
 
 // mayBegin returns why a write that needs a newer format or a right clock cannot begin, or CodeOK.

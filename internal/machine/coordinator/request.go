@@ -186,7 +186,7 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 	}
 	r.noteReplied()
 	searched := r.found.searches > 0                          // it took long because of what its client has seen, not because of the load
-	if !searched && !r.Background && r.Op != core.OpRestore { // a forward does not have Background
+	if !searched && !r.Background && r.Op != core.OpRestore && !r.readsRows() { // a forward does not have Background
 		c.addLatency(now.Mono - r.Arrived)
 	}
 	c.limiter.Finished(now.Mono-r.began, len(r.calls.peers) > 0 && !searched)

@@ -64,6 +64,7 @@ const (
 	repair                     // A get brings owners up to date.
 	write                      // This node mints the version and replicates it.
 	forward                    // Another node executes the write.
+	readRows                   // The request reads a range of a collection, or its changes.
 	finish                     // The request ends.
 )
 
@@ -109,6 +110,8 @@ func (r *request) run(now core.Now, o outcome, out *core.Out) {
 			o = r.start(now, newWriting(r, o.read), out)
 		case forward:
 			o = r.start(now, newForwarding(r, o.owners), out)
+		case readRows:
+			o = r.start(now, r.rowsTask(), out)
 		case finish:
 			r.finish(now, o.result, out)
 			return
@@ -127,6 +130,10 @@ func (r *request) start(now core.Now, t task, out *core.Out) outcome {
 
 // route returns the first step of a client's request, by the present view.
 func (r *request) route(now core.Now, out *core.Out) outcome {
+	if r.readsRows() {
+		r.partition, r.each = r.c.view.ReadLayout().At(r.Position()), false
+		return then(readRows)
+	}
 	owned := r.locate(now, out)
 	wanted := r.Options.W
 	if r.Op == core.OpGet {
@@ -147,6 +154,16 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 		return then(readIfPossible)
 	}
 	return then(write)
+}
+
+// readsRows reports whether a request reads many rows of a collection.
+func (r *request) readsRows() bool { return r.Op == core.OpRange || r.Op == core.OpWatch }
+
+func (r *request) rowsTask() task {
+	if r.Op == core.OpWatch {
+		return &following{r: r}
+	}
+	return &listing{r: r, options: r.List.Bounded()}
 }
 
 // spare has tasks of one type that have stopped, so that requests do not allocate their tasks.

@@ -42,10 +42,10 @@ func (d *dropped) add(now time.Duration, key core.Key, gone version.Clock) {
 	if d.clocks == nil {
 		d.clocks = make(map[string]droppedClock)
 	}
-	before := d.clocks[key.String()].clock
+	before := d.clocks[string(key.Data())].clock
 	c := droppedClock{clock: before.Join(gone), until: now + ignoreFor}
-	d.clocks[key.String()] = c
-	d.order = append(d.order, droppedKey{key.String(), c.until})
+	d.clocks[string(key.Data())] = c
+	d.order = append(d.order, droppedKey{string(key.Data()), c.until})
 	d.entries += c.clock.Len() - before.Len()
 	for d.entries > maxDropped {
 		d.removeOldest()
@@ -82,5 +82,5 @@ func (t *Tokens) Dropped(key core.Key) version.Clock {
 	if len(t.dropped.clocks) == 0 {
 		return version.Clock{}
 	}
-	return t.dropped.clocks[key.String()].clock
+	return t.dropped.clocks[string(key.Data())].clock
 }

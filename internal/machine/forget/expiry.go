@@ -21,6 +21,9 @@ type Records interface {
 	// adds them, up to the limit, and returns the bytes that it has read.
 	BuildsDue() bool
 	BuildDue(limit core.Limit, out *core.Out) (bytes int)
+	// BuildsRows and BuildRows are the same for the index of rows, after the disk has lost a part of it.
+	BuildsRows() bool
+	BuildRows(limit core.Limit, out *core.Out) (bytes int)
 }
 
 const (
@@ -41,7 +44,7 @@ const (
 	longestWait = time.Minute
 )
 
-// Expiry drops the data of values that have ended, and completes the due index. It works without messages:
+// Expiry drops the data of values that have ended, and completes the indexes. It works without messages:
 // each node does it for its own records. The versions stay, because they hide what they have replaced,
 // until Forget removes them. A node whose clock may be wrong drops nothing.
 type Expiry struct {
@@ -73,6 +76,8 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 	limit := core.Limit{Keys: endedKeys, Bytes: endedBytes}
 	until := int64(now.Wall - keptFor())
 	switch {
+	case x.records.BuildsRows():
+		x.pool.Charge(now.Mono, &x.slot, admission.MessageCost+x.records.BuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
 	case x.records.BuildsDue():
 		x.pool.Charge(now.Mono, &x.slot, admission.MessageCost+x.records.BuildDue(limit, out))
 	case x.clock.At(now) != core.ClockRight:
@@ -98,7 +103,7 @@ func keptFor() time.Duration {
 
 // due returns when the next step is due.
 func (x *Expiry) due() time.Duration {
-	if x.records.BuildsDue() || x.pause == core.Never {
+	if x.records.BuildsRows() || x.records.BuildsDue() || x.pause == core.Never {
 		return x.pause
 	}
 	end := x.records.NextEnd()

@@ -75,7 +75,7 @@ func (h *Handoff) canAddLarge(owner id.Node) bool {
 // the large set.
 func (h *Handoff) addLarge(k *largeKey) {
 	if !slices.ContainsFunc(h.large.keys, func(o *largeKey) bool { return o.owner == k.owner && o.key.Equal(k.key) }) {
-		k.key = core.NewKey(k.key.Bytes())
+		k.key = k.key.Clone()
 		h.large.keys = append(h.large.keys, k)
 	}
 }

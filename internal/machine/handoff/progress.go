@@ -34,6 +34,7 @@ type progress struct {
 type cursor struct {
 	Node           id.Node
 	After          []byte
+	Row            bool `json:",omitempty"` // After is a row
 	Done, Unfilled bool
 }
 
@@ -91,7 +92,7 @@ func (h *Handoff) resume(p *pull) {
 		if j := slices.IndexFunc(stored.Cursors, func(c cursor) bool { return c.Node == s.node }); j >= 0 {
 			c := stored.Cursors[j]
 			s.done, s.unfilled = c.Done, c.Unfilled
-			s.after, _ = core.ParseKey(c.After) // none if it is empty
+			s.after, _ = core.ParseKeyOrRow(c.After, c.Row) // none if it is empty
 			p.share = max(p.share, p.shareOf(s))
 		}
 	}
@@ -107,7 +108,7 @@ func (h *Handoff) saveCursors(p *pull, out *core.Out) {
 	stored := progress{Filled: h.progress[p.partition].Filled}
 	for i := range p.sources {
 		s := &p.sources[i]
-		stored.Cursors = append(stored.Cursors, cursor{Node: s.node, After: s.after.Bytes(), Done: s.done, Unfilled: s.unfilled})
+		stored.Cursors = append(stored.Cursors, cursor{Node: s.node, After: s.after.Bytes(), Row: s.after.IsRow(), Done: s.done, Unfilled: s.unfilled})
 	}
 	h.saveProgress(p, stored, out)
 }

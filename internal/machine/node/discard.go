@@ -70,6 +70,9 @@ func (d *Discard) planPartition(l *ring.Layout, p ring.Partition) {
 		d.Hints = append(d.Hints, p)
 		remove(core.HintTallyKey(p))
 	}
+	if (data || d.Lost.Overlaps(core.RowIndexRange(p))) && !bug.On(bug.DiscardKeepsIndex) { // its watchers may have seen a lost row
+		d.Writes = append(d.Writes, core.Write{Key: core.ReindexKey(p)})
+	}
 	if mark := core.DueKey(p, core.DueMark, 0, nil); d.Lost.Overlaps(mark, core.DueKey(p+1, core.DueMark, 0, nil)) {
 		remove(mark)
 	}

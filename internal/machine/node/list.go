@@ -5,7 +5,8 @@ import "github.com/dynamo-kv/dynamo/internal/model/core"
 // list answers with a part of this node's replicas or hints, when it is durable.
 func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out) {
 	l := s.view.ReadLayout()
-	if int(e.Partition) >= l.Partitions() || !m.After.IsZero() && l.At(m.After.Position()) != e.Partition {
+	if int(e.Partition) >= l.Partitions() || !m.After.IsZero() && l.At(m.After.Position()) != e.Partition ||
+		m.Rows != nil && !s.hasCollection(e.Partition, m.Rows.Collection) {
 		s.reply(now, e, &core.Refused{Why: core.RefusedInvalid}, 0, out)
 		return
 	}
@@ -16,7 +17,9 @@ func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out
 	}
 	first, last := l.Range(e.Partition)
 	page, batch := s.replica.List(first, last, m, out)
-	if out.Failed == nil {
+	if m.Rows != nil && !s.replica.HasRowIndex(e.Partition) {
+		s.reply(now, e, &core.Refused{Why: core.RefusedNoRows}, 0, out)
+	} else if out.Failed == nil {
 		s.reply(now, e, &core.Listed{Page: page, Unfilled: unfilled}, batch, out)
 	}
 }

@@ -39,6 +39,7 @@ type Options struct {
 	SliceBytes       int    // see handoff.Config; 0 unless the engine has core.Bulk
 	ChunkKeys        int    // see handoff.Config
 	SmallTreeKeys    int    // see replica.Config
+	PageKeys         int    // see replica.Config
 
 	GossipInterval time.Duration
 	SuspectPhi     float64       // 0: the default

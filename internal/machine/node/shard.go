@@ -30,6 +30,7 @@ type Shard struct {
 	guarded     *guarded.Machine
 	lastReport  core.ShardReport // the latest report to Control
 	load        load
+	leases      leases
 	expired     uint64 // messages that arrived after their deadline
 }
 
@@ -39,12 +40,13 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 	r := replica.New(replica.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, MaxHintBytes: o.MaxHintBytes / uint64(o.Shards),
 		CacheBytes: o.RecordCacheBytes / o.Shards, PackedBytes: o.PackedCacheBytes / o.Shards,
-		JournalBytes: o.JournalBytes, SmallTreeKeys: o.SmallTreeKeys, Watch: tokens,
+		JournalBytes: o.JournalBytes, SmallTreeKeys: o.SmallTreeKeys, PageKeys: o.PageKeys, Watch: tokens,
 	}, store)
 	s := &Shard{start: o.Start, view: &core.View{Self: o.Self}, replica: r, load: load{shard: index, reportedAt: -loadInterval}}
 	pool := &s.load.pool
 	s.coordinator = coordinator.New(o.Coordinator, coordinator.Shard{
 		Self: o.Self, Start: o.Start, Seed: o.Seed, Index: index, Count: o.Shards, Slots: pool,
+		Follow: func(now core.Now, m *core.Follow, out *core.Out) (*core.Followed, uint64) { return s.answerWatcher(now, o.Self, m, out) },
 	}, r)
 	s.handoff = handoff.New(handoff.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, R: o.Coordinator.R, W: o.Coordinator.W, Seed: o.Seed,
@@ -75,6 +77,8 @@ func (s *Shard) Submit(now core.Now, r *core.Request, out *core.Out) {
 		s.inspectHint(r, out)
 	case core.OpSum:
 		s.sum(r, out)
+	case core.OpLease:
+		s.lease(now, r, out)
 	case core.OpList, core.OpRestoreSlice:
 		s.coordinator.SubmitBulk(r, out)
 	case core.OpGuardedGet, core.OpGuardedWrite, core.OpGuardedList:
@@ -82,6 +86,7 @@ func (s *Shard) Submit(now core.Now, r *core.Request, out *core.Out) {
 		s.report(now, out)
 	default:
 		s.coordinator.Submit(now, r, out)
+		s.notify(now, out)
 		if s.coordinator.NeedsFormat() > s.lastReport.NeedsFormat {
 			s.report(now, out) // the request waits until Control knows of it
 		}
@@ -105,6 +110,8 @@ func (s *Shard) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		s.deliverReply(now, e, out)
 	case e.Req.Machine() == core.MachineGuarded: // it goes by guards, not by stamps
 		s.guarded.Serve(now, e, out)
+	case e.Req.Machine() == core.MachineLease:
+		s.hear(now, e, out)
 	default:
 		s.deliverRequest(now, e, out)
 	}
@@ -124,7 +131,7 @@ func (s *Shard) deliverReply(now core.Now, e *core.Envelope, out *core.Out) {
 		s.forget.Deliver(now, e, out)
 	case core.MachineGuarded:
 		s.guarded.Deliver(now, e, out)
-	case core.MachineMembership, core.MachineOutside:
+	case core.MachineMembership, core.MachineOutside, core.MachineLease:
 	}
 }
 
@@ -163,6 +170,8 @@ func (s *Shard) deliverRequest(now core.Now, e *core.Envelope, out *core.Out) {
 		s.read(now, e, m, out)
 	case *core.List:
 		s.list(now, e, m, out)
+	case *core.Follow:
+		s.follow(now, e, m, out)
 	case *core.Pull:
 		s.pull(now, e, m, out)
 	case *core.TreeCompare, *core.CellsAsk, *core.BucketAsk:
@@ -264,7 +273,7 @@ func (s *Shard) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 		s.forget.SendFailed(now, e, out)
 	case core.MachineGuarded:
 		s.guarded.SendFailed(now, e, out)
-	case core.MachineMembership, core.MachineOutside:
+	case core.MachineMembership, core.MachineOutside, core.MachineLease:
 	}
 	s.report(now, out)
 }
@@ -334,9 +343,10 @@ func (s *Shard) Tick(now core.Now, out *core.Out) {
 	s.report(now, out)
 }
 
-// report sends Control the progress of hash trees, read repairs and the removal of tombstones. It adds
+// report ends a step. It notifies watchers, and sends Control the progress of hash trees, read repairs and the removal of tombstones. It adds
 // them to a report of handoff, if there is one.
 func (s *Shard) report(now core.Now, out *core.Out) {
+	s.notify(now, out)
 	s.reportLoad(now, out)
 	trees, changed := s.antientropy.Report(now)
 	repairs, repaired := s.coordinator.Repairs(now)
@@ -436,5 +446,6 @@ func (s *Shard) Next() (time.Duration, bool) {
 // EndBatch ends a drain and returns the number of its batch.
 func (s *Shard) EndBatch() uint64 {
 	s.guarded.EndBatch()
+	s.leases.checked = 0
 	return s.replica.EndBatch()
 }

@@ -34,6 +34,9 @@ func CarryOver(old core.Store, self id.Node, start uint64, layouts []*ring.Layou
 				if w, found, hintErr = carriedHint(old, key, value, self, start, layouts); found {
 					batch = append(batch, w)
 				}
+				if found && core.IsRowRecord(key) && len(layouts) > 0 && !bug.On(bug.CarryWithoutIndex) {
+					batch = append(batch, core.Write{Key: core.ReindexKey(layouts[0].At(core.DataPosition(key)))})
+				}
 				return hintErr == nil
 			})
 			if err := errors.Join(err, hintErr); err != nil {

@@ -30,6 +30,11 @@ func (*Replica) Prepare(item core.Item) core.Copy {
 // batch, and they are durable when Ingested is called. So an ingest only adds keys, and hides no write.
 func (r *Replica) StoreCopies(copies []core.Copy, ingestBytes int, out *core.Out) (stored int, batch uint64, refused bool) {
 	r.buildBefore(copies, out)
+	r.rows.holding = true
+	defer func() {
+		r.rows.holding = false
+		r.rows.writePages(out)
+	}()
 	end := append(slices.Clip(copies[len(copies)-1].Key.Data()), 0)
 	own, next, _, ok := r.scan(copies[0].Key.Data(), end, core.Limit{Keys: maxOwnKeys, Bytes: maxOwnBytes}, out)
 	if !ok {
@@ -68,8 +73,8 @@ func (r *Replica) isNew(c *core.Copy, own []keyedRecord) bool {
 	return c.Record != nil && (!found || bug.On(bug.IngestOverLocal)) && r.dropped(c.Key).IsEmpty()
 }
 
-// ingest adds records to out.Ingest. The batch removes the saved tree, and has their entries of the due index. An entry whose
-// record a crash has lost is removed when it is due.
+// ingest adds records to out.Ingest. The batch removes the saved tree, and has their entries of the due index and of the
+// index of rows. Such an entry does no harm if a crash loses its record.
 func (r *Replica) ingest(copies []*core.Copy, out *core.Out) {
 	invariant.Require(len(out.Ingest) == 0, "a batch has one ingest")
 	r.ingested = r.trees.partitionAt(copies[0].Key.Position())
@@ -81,6 +86,7 @@ func (r *Replica) ingest(copies []*core.Copy, out *core.Out) {
 		out.Ingest = append(out.Ingest, core.Write{Key: dataKey, Value: c.Record})
 		r.updateTree(dataKey, record{}, record{set: c.Set}, out)
 		r.updateDue(dataKey, version.Siblings{}, c.Set, out)
+		r.updateRows(dataKey, record{}, record{set: c.Set}, out)
 		if r.config.Watch != nil {
 			r.config.Watch.Changed(c.Key.Position(), c.Set)
 		}

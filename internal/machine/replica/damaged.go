@@ -30,6 +30,8 @@ func (r *Replica) Damaged(d core.Damage, out *core.Out) {
 			r.restoreDue(key, out)
 		case core.IsTallyKey(key) && r.hints.inShard(core.TallyPartition(key), r.config):
 			r.restoreTally(core.TallyPartition(key), out)
+		default:
+			r.rowIndexDamaged(key, out)
 		}
 	}
 }
@@ -55,7 +57,7 @@ func (r *Replica) rewriteCached(key []byte, out *core.Out) bool {
 }
 
 // checkEverything handles the loss of unknown records. It checks the cached records,
-// rebuilds all hash trees and the due index, and counts all hints.
+// rebuilds all hash trees and indexes, and counts all hints.
 func (r *Replica) checkEverything(out *core.Out) {
 	r.store.cache.dropPacked() // checking millions of records would take minutes
 	for _, key := range r.store.cache.keys() {
@@ -64,10 +66,20 @@ func (r *Replica) checkEverything(out *core.Out) {
 	r.distrustTrees(out)
 	r.rebuildDue(out)
 	for p := r.config.Shard; p < r.hints.partitions() && out.Failed == nil; p += r.config.Shards {
+		if r.hasRows(ring.Partition(p)) {
+			r.reindex(ring.Partition(p), out)
+		}
 		if _, hinted := r.hints.find(ring.Partition(p)); hinted {
 			r.recount(ring.Partition(p), out)
 		}
 	}
+}
+
+// hasRows reports whether a partition may have rows. A damaged record counts.
+func (r *Replica) hasRows(p ring.Partition) bool {
+	_, rootErr := r.store.base.Get(core.RowIndexKey(p, core.RowPage, rootPage))
+	_, countErr := r.store.base.Get(core.RowIndexKey(p, core.RowCount))
+	return r.rows.arrivals[p] != nil || !errors.Is(rootErr, core.ErrNotFound) || !errors.Is(countErr, core.ErrNotFound)
 }
 
 // distrustTrees removes all saved trees, and builds all trees again. They may count lost records, or lack a part of the journal.
@@ -93,7 +105,7 @@ func (r *Replica) load(storeKey []byte, out *core.Out) (rec record, found bool, 
 		r.removeLostHint(storeKey, out)
 		batch = r.store.batch
 	default:
-		r.noteLost(storeKey)
+		r.noteLost(storeKey, out)
 	}
 	return rec, found, batch, true
 }
@@ -106,7 +118,7 @@ const maxLost = 4096
 // noteLost remembers a lost data record. The next write takes a new epoch, and the other owners
 // still have the data. The hash tree still counts the lost record, so it is rebuilt. Otherwise
 // anti-entropy would find no difference.
-func (r *Replica) noteLost(dataKey []byte) {
+func (r *Replica) noteLost(dataKey []byte, out *core.Out) {
 	if r.lostKeys[string(dataKey)] {
 		return
 	}
@@ -115,6 +127,9 @@ func (r *Replica) noteLost(dataKey []byte) {
 	}
 	r.lostKeys[string(dataKey)] = true
 	r.rebuildTree(r.trees.partitionAt(core.DataPosition(dataKey)))
+	if core.IsRowRecord(dataKey) {
+		r.resetWatchers(r.hints.partitionAt(core.DataPosition(dataKey)), out)
+	}
 }
 
 // removeLostHint removes a lost hint record, so that it does not come back if the disk can read it

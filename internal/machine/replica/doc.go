@@ -12,6 +12,9 @@
 //	tally.go, recount.go    the totals of each partition's hints
 //	trees.go                the hash trees for anti-entropy
 //	due.go                  the index of records that need attention at some time
+//	rows.go                 the index of rows, and ranges
+//	rowtree.go, rowpage.go  the B+ trees that have their order
+//	arrivals.go             the order of their changes, for watchers
 //	space.go                the limit of the storage space
 //	damaged.go, carry.go    lost records, and disks that are old copies
 //	overlay.go, cache.go    the store with the writes that are not durable yet
@@ -63,6 +66,9 @@
 //     records share no memory with messages, or each would keep a whole message.
 //   - Evicted records stay in memory, packed. A larger cache for the engine is no substitute: keys are hashed, so it
 //     keeps a whole block for each key in use, and pebble needs about 20 µs for a read even if it has all blocks.
+//   - The order of rows is in pages, which are values. With sort keys in store keys, an encrypted disk could not hide them,
+//     and each engine would have to scan backwards. A range pays one read for each row.
+//   - Copied rows get no numbers, and reset the partition's watchers. An owner that copies has none, except in a restore.
 //   - On a full disk the replica decides what is stored, because only it knows whether a record
 //     shrinks. Deletes must work, since they free space. Overwrites of equal size must not, since
 //     engines append. Gossip about full nodes would be seconds late.

@@ -65,6 +65,7 @@ func (r *Replica) OpenHints(partitions int, out *core.Out) {
 		from = next
 	}
 	h.updateReport()
+	r.openRows(out)
 	r.countMissingTallies(out)
 }
 
@@ -175,6 +176,7 @@ func (r *Replica) putHint(key core.Key, before, after record, out *core.Out) (wh
 	}
 	invariant.Check(areValidOwners(after.owners), "the owners of a hint are sorted, and each has data or a marker")
 	r.updateDue(hintKey, before.set, after.set, out)
+	r.updateOrder(hintKey, before.set, after.set, out)
 	if value == nil {
 		r.store.remove(hintKey, out)
 	} else {

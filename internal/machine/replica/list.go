@@ -9,8 +9,11 @@ import (
 )
 
 // List returns the next replicas at the positions first to last, or the next hints, up to the limit of m.
-// The batch makes them durable.
+// The batch makes them durable. They include rows, and are only those if m has a range of them.
 func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (page core.Page, batch uint64) {
+	if m.Rows != nil {
+		return r.listRows(m.Rows, m.Hints, m.Limit, out)
+	}
 	from, to := core.DataRange(first, last)
 	storeKey := core.Key.Data
 	if m.Hints {

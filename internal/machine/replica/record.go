@@ -18,7 +18,9 @@ type record struct {
 	epoch version.Epoch
 	// owners are those that missed a write, sorted by node. Only a hint record has any.
 	owners []core.HintOwner
-	set    version.Siblings
+	// arrival is the number of a row's latest change, or 0; see arrivals.
+	arrival uint64
+	set     version.Siblings
 	// hash is the set's hash in the hash trees, or zero if it is not known. It is only
 	// kept in memory. It saves a write from hashing the set that it replaces.
 	hash merkle.Hash
@@ -38,6 +40,7 @@ const (
 
 	flagEpoch  = 1 << 0
 	flagOwners = 1 << 1
+	flagArrival = 1 << 2
 )
 
 // encode returns the stored form of the record, and the record with its data in that
@@ -64,6 +67,9 @@ func (r record) appendHead(head []byte) []byte {
 	if len(r.owners) > 0 {
 		flags |= flagOwners
 	}
+	if r.arrival != 0 {
+		flags |= flagArrival
+	}
 	head = append(head, RecordFormat, EncodingRaw, flags)
 	if flags&flagEpoch != 0 {
 		head = binary.BigEndian.AppendUint64(head, r.epoch.Start)
@@ -71,6 +77,9 @@ func (r record) appendHead(head []byte) []byte {
 	}
 	if flags&flagOwners != 0 {
 		head = appendOwners(head, r.owners)
+	}
+	if flags&flagArrival != 0 {
+		head = binary.AppendUvarint(head, r.arrival)
 	}
 	return head
 }
@@ -89,7 +98,7 @@ func decodeRecord(b []byte) (record, error) {
 	var r record
 	var err error
 	flags, rest := b[2], b[3:]
-	if flags&^(flagEpoch|flagOwners) != 0 {
+	if flags&^(flagEpoch|flagOwners|flagArrival) != 0 {
 		return record{}, fmt.Errorf("stored record has unknown flags %#x", flags)
 	}
 	if flags&flagEpoch != 0 {
@@ -101,6 +110,13 @@ func decodeRecord(b []byte) (record, error) {
 		if r.owners, rest, err = decodeOwners(rest); err != nil {
 			return record{}, err
 		}
+	}
+	if flags&flagArrival != 0 {
+		var n int
+		if r.arrival, n = binary.Uvarint(rest); r.arrival == 0 {
+			return record{}, fmt.Errorf("stored record has a damaged number of its change")
+		}
+		rest = rest[n:]
 	}
 	set, rest, err := version.DecodeSiblings(rest)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// Config configures a Replica. CacheBytes, PackedBytes, JournalBytes, SmallTreeKeys and Watch are optional.
+// Config configures a Replica. CacheBytes, PackedBytes, JournalBytes, SmallTreeKeys, PageKeys and Watch are optional.
 type Config struct {
 	Self  id.Node
 	Start uint64 // the random number of this start of the process
@@ -34,6 +34,8 @@ type Config struct {
 	JournalBytes int
 	// SmallTreeKeys is the most keys in a hash tree without cells. 0 means the default; tests set it lower.
 	SmallTreeKeys int
+	// PageKeys is the most keys in a page of the index of rows. 0 means the default; tests set it lower.
+	PageKeys int
 	// Watch is notified of each change. It may be nil.
 	Watch Watcher
 }
@@ -54,6 +56,7 @@ type Replica struct {
 	store    overlay
 	hints    hints
 	due      dueIndex
+	rows     rowIndex
 	epochs   uint64 // number of epochs used since the start
 	alarms   core.Alarms
 	trees    trees
@@ -68,6 +71,7 @@ type Replica struct {
 // New returns a Replica for the content of base.
 func New(c Config, base core.Store) *Replica {
 	r := &Replica{config: c, store: newOverlay(base, c), trees: trees{shard: c.Shard, shards: c.Shards}, journal: journal{lap: 1}}
+	r.rows = newRowIndex(base, c)
 	r.SetSpace(nil)
 	return r
 }
@@ -86,6 +90,7 @@ func (r *Replica) Conflict() { r.alarms.Conflicts++ }
 // since the previous call.
 func (r *Replica) EndBatch() uint64 {
 	clear(r.due.written)
+	r.rows.endBatch((r.config.CacheBytes + r.config.PackedBytes) / pageCacheShare)
 	r.journal.write, r.store.sealed = core.Write{}, false
 	n := r.store.batch
 	r.store.batch++
@@ -96,6 +101,7 @@ func (r *Replica) EndBatch() uint64 {
 func (r *Replica) Durable(n uint64) {
 	invariant.Check(n < r.store.batch, "a batch ends before it becomes durable")
 	r.store.durable(n)
+	r.rows.durable = n
 }
 
 // Read returns the siblings of a key, and the batch that makes them durable. The set is
@@ -225,6 +231,7 @@ func (r *Replica) Write(w core.LocalWrite, out *core.Out) core.LocalResult {
 		return result
 	}
 	invariant.Require(rec.set.Clock.Dominates(before.set.Clock), "a write never lowers the clock of a replica")
+	rec.arrival = r.arrivalFor(dataKey, before, rec.set, out)
 	value, rec := rec.encode() // before the checks, which need its length
 	if code := checkLimits(before.set, rec.set, &w); code != core.CodeOK {
 		return core.LocalResult{Code: code}
@@ -330,6 +337,7 @@ func (r *Replica) Remove(key core.Key, set version.Siblings, out *core.Out) bool
 	}
 	r.updateTree(dataKey, rec, record{}, out)
 	r.updateDue(dataKey, rec.set, version.Siblings{}, out)
+	r.updateRows(dataKey, rec, record{}, out)
 	r.store.remove(dataKey, out)
 	out.Writes[len(out.Writes)-1].Frees = len(dataKey) + rec.set.Size()
 	return true

@@ -143,6 +143,7 @@ func HashInput(b, key []byte, set version.Siblings) []byte {
 
 // put replaces the record of a data key and updates the hash tree.
 func (r *Replica) put(dataKey []byte, before, after record, out *core.Out) {
+	after.arrival = r.arrivalFor(dataKey, before, after.set, out)
 	value, after := after.encode()
 	r.putEncoded(dataKey, before, after, value, out)
 }
@@ -155,6 +156,7 @@ func (r *Replica) putEncoded(dataKey []byte, before, after record, value []byte,
 	}
 	after.hash = r.updateTree(dataKey, before, after, out)
 	r.updateDue(dataKey, before.set, after.set, out)
+	r.updateRows(dataKey, before, after, out)
 	r.replaced.add(dataKey, before.set.Versions, after.set.Versions)
 	r.store.putEncoded(dataKey, after, value, out)
 	r.store.replaces(before.set.Clock)

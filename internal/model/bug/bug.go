@@ -348,6 +348,24 @@ const (
 	GuardedReadUndecided Bug = "guarded-read-undecided"
 	// GuardedEndUnstored: a read shows a value as ended without deciding that.
 	GuardedEndUnstored Bug = "guarded-end-unstored"
+	// RangeWithoutTombstones: owners leave deleted rows out of a range.
+	RangeWithoutTombstones Bug = "range-without-tombstones"
+	// RangeWithoutHints: the index of rows lacks the hints.
+	RangeWithoutHints Bug = "range-without-hints"
+	// CarryWithoutIndex: the hints from a disk that was set aside are in no index of rows.
+	CarryWithoutIndex Bug = "carry-without-index"
+	// DiscardKeepsIndex: a node goes on with an index of rows of which it has discarded a part.
+	DiscardKeepsIndex Bug = "discard-keeps-index"
+	// WatchBelowFloor: a watcher continues although it has missed a delete that is forgotten.
+	WatchBelowFloor Bug = "watch-below-floor"
+	// WatchAnyRun: a watcher continues at a number that its source has lost and used again.
+	WatchAnyRun Bug = "watch-any-run"
+	// WatchAfterLoss: a watcher continues although rows were copied, moved away or lost.
+	WatchAfterLoss Bug = "watch-after-loss"
+	// KeepOtherSources: a cursor keeps the other owners after an event that they may never get.
+	KeepOtherSources Bug = "keep-other-sources"
+	// CompareWithoutEnds: an owner counts as equal to a source although it has dropped more data.
+	CompareWithoutEnds Bug = "compare-without-ends"
 	// GuardedWrongClock: a proposer with a wrong clock judges whether a value has ended.
 	GuardedWrongClock Bug = "guarded-wrong-clock"
 )

@@ -98,6 +98,7 @@ type Out struct {
 	SendsHeld   []Envelope
 	Replies     []Reply
 	RepliesHeld []Reply
+	Changed     []ring.Position // from a shard to those who wait for these topics
 	Reports     []PeerReport   // from a shard to Control
 	Shards      []ShardReport  // from a shard to Control
 	Loads       []LoadReport   // from a shard to Control
@@ -131,6 +132,7 @@ func (o *Out) Reset() {
 	clear(o.RepliesHeld)
 	o.Replies = o.Replies[:0]
 	o.RepliesHeld = o.RepliesHeld[:0]
+	o.Changed = o.Changed[:0]
 	clear(o.Reports)
 	o.Reports = o.Reports[:0]
 	clear(o.Shards)

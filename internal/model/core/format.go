@@ -44,6 +44,9 @@ const (
 	// FormatSlices adds the slices of restores.
 	FormatSlices Format = 13
 
+	// FormatRows adds rows, with their ranges, watches and leases.
+	FormatRows Format = 14
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatSlices
+	FormatNewest = FormatRows
 )

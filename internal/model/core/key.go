@@ -44,7 +44,10 @@ func KeyAt(storeKey []byte) Key {
 // IsZero reports whether k is no key.
 func (k Key) IsZero() bool { return k.data == nil }
 
-// Bytes returns the client's key, or nil for the zero Key.
+// Clone returns a copy that shares no memory with k.
+func (k Key) Clone() Key { return Key{bytes.Clone(k.data)} }
+
+// Bytes returns the client's key, or nil for the zero Key. A row can have the bytes of an ordinary key; see ParseKeyOrRow.
 func (k Key) Bytes() []byte {
 	if k.data == nil {
 		return nil

@@ -20,6 +20,7 @@ const (
 	prefixDue       = 'e' // an entry of the due index
 	prefixGuarded   = 'p' // the record of one guarded key
 	prefixTenure    = 'o' // what an owner of guarded keys keeps about one partition
+	prefixRows      = 'r' // a record of the index of one partition's rows
 )
 
 // KeyHeaderBytes is the length of the prefix and the ring position, which precede the client's
@@ -45,7 +46,7 @@ func HeaderLen(storeKey []byte) int {
 		n = dueHeaderBytes + KeyHeaderBytes
 	case prefixGuarded:
 		n = guardedHeaderBytes
-	case prefixControl, prefixTree, prefixJournal, prefixHintTally, prefixTenure:
+	case prefixControl, prefixTree, prefixJournal, prefixHintTally, prefixTenure, prefixRows:
 		n = len(storeKey)
 	}
 	return min(n, len(storeKey))

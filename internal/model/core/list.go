@@ -21,11 +21,24 @@ type ListOptions struct {
 	Prefix []byte // of the keys; empty: all keys
 	Limit  Limit  // 0 means the largest one
 	Data   bool   // whether the sets have their values
+	// Rows, unless it is nil, has the keys of an OpRange and their order. It needs FormatRows.
+	Rows *RowRange
+}
+
+// compare orders two keys as they are listed.
+func (o *ListOptions) compare(a, b Key) int {
+	if o.Rows != nil {
+		return o.Rows.compare(a, b)
+	}
+	return a.Compare(b)
 }
 
 // Bounded returns o with limits that a List may have.
 func (o ListOptions) Bounded() ListOptions {
 	o.Limit.Keys = min(max(1, cmp.Or(o.Limit.Keys, MaxListKeys)), MaxListKeys)
+	if o.Rows != nil {
+		o.Limit.Keys = min(o.Limit.Keys, MaxRangeRows)
+	}
 	o.Limit.Bytes = min(max(1, cmp.Or(o.Limit.Bytes, MaxListBytes)), MaxListBytes)
 	return o
 }
@@ -75,20 +88,31 @@ func (p *Page) Continues(l *ring.Layout, partition ring.Partition, after Key) bo
 	return p.Done || p.Through.Compare(after) > 0 && p.Through.Compare(last) >= 0 && l.At(p.Through.Position()) == partition
 }
 
+// Begins reports whether a page has the first rows of a range.
+func (p *Page) Begins(r *RowRange) bool {
+	for i := range p.Items {
+		key := p.Items[i].Key
+		if !r.Has(key) || i > 0 && r.compare(p.Items[i-1].Key, key) >= 0 || !p.Done && r.compare(key, p.Through) > 0 {
+			return false
+		}
+	}
+	return p.Done || r.Has(p.Through)
+}
+
 // MergePages merges the pages of two nodes. The result covers only the keys that both cover. If one of them lacks a
 // key there, its node does not store the key.
-func MergePages(a, b *Page) (*Page, error) {
+func (o *ListOptions) MergePages(a, b *Page) (*Page, error) {
 	out := &Page{Through: a.Through, Done: a.Done && b.Done}
-	if a.Done || !b.Done && b.Through.Compare(a.Through) < 0 {
+	if a.Done || !b.Done && o.compare(b.Through, a.Through) < 0 {
 		out.Through = b.Through
 	}
 	x, y := a.Items, b.Items
 	if !out.Done {
-		x, y = upTo(x, out.Through), upTo(y, out.Through)
+		x, y = o.upTo(x, out.Through), o.upTo(y, out.Through)
 	}
 	out.Items = make([]Item, 0, max(len(x), len(y)))
 	for len(x) > 0 && len(y) > 0 {
-		switch order := x[0].Key.Compare(y[0].Key); {
+		switch order := o.compare(x[0].Key, y[0].Key); {
 		case order < 0:
 			out.Items, x = append(out.Items, x[0]), x[1:]
 		case order > 0:
@@ -107,8 +131,8 @@ func MergePages(a, b *Page) (*Page, error) {
 }
 
 // upTo returns the items whose keys are not after last.
-func upTo(items []Item, last Key) []Item {
-	n, found := slices.BinarySearchFunc(items, last, func(it Item, key Key) int { return it.Key.Compare(key) })
+func (o *ListOptions) upTo(items []Item, last Key) []Item {
+	n, found := slices.BinarySearchFunc(items, last, func(it Item, key Key) int { return o.compare(it.Key, key) })
 	if found {
 		n++
 	}

@@ -241,6 +241,57 @@ func KeyOf(m Message) Key {
 	return Key{}
 }
 
+// EachKey calls f for each Key in a message, also for zero ones. The order is part of the protocol.
+func EachKey(m Message, f func(*Key)) {
+	each := func(items []Item) {
+		for i := range items {
+			f(&items[i].Key)
+		}
+	}
+	eachDigest := func(keys []KeyDigest) {
+		for i := range keys {
+			f(&keys[i].Key)
+		}
+	}
+	switch m := m.(type) {
+	case *Forward:
+		f(&m.Key)
+	case *Apply:
+		f(&m.Key)
+	case *Hint:
+		f(&m.Key)
+	case *Relay:
+		f(&m.Key)
+	case *Read:
+		f(&m.Key)
+	case *Slice:
+		each(m.Items)
+	case *Pull:
+		f(&m.After)
+		f(&m.Until)
+	case *PullReply:
+		f(&m.Through)
+		each(m.Items)
+	case *List:
+		f(&m.After)
+	case *Listed:
+		f(&m.Through)
+		each(m.Items)
+	case *Followed:
+		each(m.Items)
+	case *BucketAsk:
+		f(&m.After)
+	case *BucketReply:
+		for i := range m.Keys {
+			f(&m.Keys[i].Key)
+		}
+	case *Confirm:
+		eachDigest(m.Keys)
+	case *Forget:
+		eachDigest(m.Keys)
+	}
+}
+
 // RateOf returns the rate that an answer allows background work, or 0 if it names none.
 func RateOf(m Message) int64 {
 	switch m := m.(type) {
@@ -291,6 +342,9 @@ const (
 	RefusedStorageFull
 	// RefusedLate: the BeginBy of the Forward has passed, and no copy of it was executed.
 	RefusedLate
+	// RefusedNoRows: the receiver cannot read the partition's rows in order, or be their source. It builds its index, or
+	// has not copied the partition.
+	RefusedNoRows
 )
 
 // String returns the name of the reason, as in metrics and logs.
@@ -316,6 +370,8 @@ func (r Refusal) String() string {
 		return "storage full"
 	case RefusedLate:
 		return "late"
+	case RefusedNoRows:
+		return "rows not ready"
 	}
 	return "unknown refusal"
 }

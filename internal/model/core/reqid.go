@@ -21,6 +21,8 @@ const (
 	// this node. Messages to peers never have it.
 	MachineOutside
 	MachineGuarded
+	// MachineLease sends messages that have no reply.
+	MachineLease
 )
 
 // The bits of each part of a ReqID. MaxSlots limits the pending requests of one machine in one

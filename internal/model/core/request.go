@@ -47,6 +47,13 @@ const (
 	// OpRestoreSlice is an OpRestore without a context for many keys of a partition. It succeeds only if all owners store all of
 	// them. The request has a Slice, and the first of its keys.
 	OpRestoreSlice
+	// OpRange reads the next rows of a collection from a quorum. The request has a List with Rows, and the result has a Page.
+	OpRange
+	// OpWatch reads the next changes of a collection from one owner, and does not wait for any. The request has a Watch, and
+	// the result has Events. Out.Changed then gets the collection's position when there may be more.
+	OpWatch
+	// OpLease asks the owners of a key to say when it changes, which Out.Changed then shows. Nothing is stored.
+	OpLease
 
 	// Ops is the largest operation plus one.
 	Ops = iota
@@ -85,6 +92,12 @@ func (o Op) String() string {
 		return "guarded_list"
 	case OpRestoreSlice:
 		return "restore_slice"
+	case OpRange:
+		return "range"
+	case OpWatch:
+		return "watch"
+	case OpLease:
+		return "lease"
 	}
 	return "unknown op"
 }
@@ -179,7 +192,8 @@ type Request struct {
 	Restore *Restore      // of OpRestore
 	Slice   []RestoredKey // of OpRestoreSlice; sorted, without duplicates, and immutable
 	Range   *Range        // of OpSum, OpList and OpGuardedList
-	List    *ListOptions  // of OpList and OpGuardedList
+	List    *ListOptions  // of OpList, OpGuardedList and OpRange
+	Watch *Watch // of OpWatch
 	Guarded *Guarded      // of the operations on guarded keys
 	Seeds   []string      // addresses, of OpJoin
 	Change  *Change       // of OpChange
@@ -199,10 +213,29 @@ type Request struct {
 
 // Position returns the request's position on the ring.
 func (q *Request) Position() ring.Position {
-	if q.Range != nil {
+	switch {
+	case q.Range != nil:
 		return q.Range.First
+	case q.Key.IsZero():
+		return q.Collection().Position()
 	}
 	return q.Key.Position()
+}
+
+// Collection returns the collection that a request is about, or none. Of a slice it returns that of any row.
+func (q *Request) Collection() Collection {
+	switch {
+	case q.Op == OpRange:
+		return q.List.Rows.Collection
+	case q.Op == OpWatch:
+		return q.Watch.Collection
+	}
+	for i := range q.Slice {
+		if c := q.Slice[i].Key.Collection(); !c.IsZero() {
+			return c
+		}
+	}
+	return q.Key.Collection()
 }
 
 // Size returns the bytes that a write has beside its key and context.
@@ -224,9 +257,11 @@ func sizeOf(value []byte, u *types.Update, r *Restore) int {
 	return len(value)
 }
 
-// Format returns the format that all members must read before a write can begin.
+// Format returns the format that all members must read before a request can begin.
 func (q *Request) Format() Format {
 	switch {
+	case !q.Collection().IsZero():
+		return FormatRows
 	case q.Update != nil && q.Options.Expires != 0 && !q.Update.IsEnd():
 		return FormatChangeTTL
 	case q.Op == OpUpdate, q.Op.restores() && q.Options.Typed, q.Options.Previous:
@@ -303,7 +338,9 @@ type Result struct {
 	Context version.Clock
 	// Hint is the result of OpInspectHint, or nil if the node has no hint for the key.
 	Hint *HintItem
-	// Page is the result of OpList. After an OpRestoreSlice that has failed, it has the sets that were sent.
+	// Events is the result of OpWatch.
+	Events *Events
+	// Page is the result of OpList and OpRange. After an OpRestoreSlice that has failed, it has the sets that were sent.
 	Page *Page
 	// Number is the result of OpUpdate; see types.Result.
 	Number int64

@@ -9,6 +9,11 @@ const (
 	// and all HTTP software accepts a URL with 2 KiB.
 	MaxKeyBytes = 2048
 
+	// MaxCollectionBytes is the maximum length of a collection's name, and MaxSortKeyBytes that of a row's sort key. Together
+	// they fit into a key.
+	MaxCollectionBytes = 512
+	MaxSortKeyBytes    = 512
+
 	// DefaultMaxValueBytes is the default limit of a value's size. Each write sends the whole
 	// value to N nodes.
 	DefaultMaxValueBytes = 1 << 20

@@ -249,7 +249,7 @@ func (w *world) whyUnsettled() string {
 func (w *world) whyUnfinished() string {
 	for p := range w.members() {
 		for _, row := range w.dataRows(p) {
-			if l, key := p.view.Layouts.Live[0], core.ClientKey(row.key); !l.Owns(p.id, l.Partition(key)) {
+			if l, key := p.view.Layouts.Live[0], core.ClientKey(row.key); !l.Owns(p.id, l.At(core.DataPosition(row.key))) {
 				return fmt.Sprintf("%v still has %s, which it does not own", p.id, key)
 			}
 		}
@@ -303,7 +303,7 @@ func (w *world) ownerCopies() [][]ownerCopy {
 				w.fail("store", "%v has an invalid record of %q: %v", p.id, core.ClientKey(row.key), err)
 				continue
 			}
-			if l := p.view.Layouts.Live[0]; l.Owns(p.id, l.Partition(k.key)) {
+			if l := p.view.Layouts.Live[0]; l.Owns(p.id, l.At(k.position())) {
 				stored[k.index] = append(stored[k.index], ownerCopy{p.id, set})
 			}
 		}
@@ -352,7 +352,7 @@ func (w *world) checkKey(all []siteLayout, k *keyHistory, copies []ownerCopy) {
 	for _, l := range all {
 		var here []audit.Set
 		for i, c := range copies {
-			if l.Owns(c.node, l.Partition(k.key)) {
+			if l.Owns(c.node, l.At(k.position())) {
 				here = append(here, covered[i])
 			}
 		}
@@ -396,7 +396,7 @@ func (h *history) checkSiblings(who string, k *keyHistory, shown, certain audit.
 func (w *world) checkMoved(l siteLayout) {
 	for _, k := range w.history.keys {
 		var covered []audit.Set
-		for _, owner := range l.Owners(l.Partition(k.key)) {
+		for _, owner := range l.Owners(l.At(k.position())) {
 			if p := w.nodes[peerIndex(owner)]; p.joined && !p.isFilling() {
 				c, _ := k.CoveredBy(p.durable[k.index].Clock)
 				covered = append(covered, c)

@@ -38,6 +38,7 @@ type client struct {
 	types       *rand.Rand       // draws the operations on counters, sets and maps
 	commands    *rand.Rand       // draws the operations on mixed keys
 	restores    *rand.Rand       // draws the restores
+	ranges      *rand.Rand       // draws the ranges of rows
 	contexts    []*clientContext // of its latest read or write, by index of the key
 }
 
@@ -84,7 +85,7 @@ type attempt struct {
 	began     time.Duration
 	deadline  time.Duration // of the node, in virtual time
 	done      bool          // the client no longer waits for it
-	slice     []*attempt    // of the first key of a slice: those of all its keys
+	slice     []*attempt    // of the first key of a slice or a range: those of all its keys
 }
 
 func newClients(p *Plan) (all []*client) {
@@ -93,7 +94,7 @@ func newClients(p *Plan) (all []*client) {
 		all = append(all, &client{
 			index: i, pipelined: i < p.Pipelined, contexts: make([]*clientContext, p.countKeys()),
 			rng: stream("client"), ends: stream("ends"), seen: stream("seen"), places: stream("places"), types: stream("types"), commands: stream("commands"),
-			restores: stream("restores"),
+			restores: stream("restores"), ranges: stream("ranges"),
 		})
 	}
 	return all
@@ -140,6 +141,8 @@ func (w *world) runClient(c *client) {
 	case c.outstanding >= limit:
 	case withRestores && c.blindPuts == 0 && c.restores.Float64() < w.plan.RestoreShare:
 		w.startRestore(c)
+	case withRows && w.plan.Rows && c.blindPuts == 0 && c.ranges.Float64() < rangeShare:
+		w.startRange(c)
 	default:
 		w.startOperation(c.drawOperation(w))
 	}
@@ -400,7 +403,7 @@ func (w *world) submit(a *attempt) {
 	}
 	a.gen, a.sent = p.gen, true
 	r := &core.Request{
-		Req: core.ReqID(a.number), Op: o.op, Key: core.NewKey(o.key.key), Options: o.options,
+		Req: core.ReqID(a.number), Op: o.op, Key: o.key.stored(), Options: o.options,
 		Arrived: w.mono(p), Deadline: w.mono(p) + o.timeout, Trace: traceOf(a.number),
 	}
 	if o.write != nil {
@@ -424,7 +427,7 @@ func (w *world) submit(a *attempt) {
 	if withRestores && o.write != nil && o.write.restores {
 		w.restoreRequest(p, o, r)
 	}
-	w.input(p, w.shardOf(p, o.key.key), r)
+	w.input(p, w.shardOf(p, o.key.position()), r)
 }
 
 // namesLimits reports whether the client says until when a write may begin, as the Go client does. The others are like
@@ -455,6 +458,10 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 		w.guarded.handleReply(p, r)
 		return
 	}
+	if withRows && r.Request.To != nil { // that of a watcher
+		r.Request.To.Take(r)
+		return
+	}
 	if r.Request.Op == core.OpChange {
 		w.changeAnswered(p, r)
 		return
@@ -466,6 +473,10 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 	a := w.attempts[r.Request.Req]
 	if a.answered {
 		w.fail("reply", "%v answers request %d twice", p.id, uint64(r.Request.Req))
+		return
+	}
+	if withRows && r.Request.Op == core.OpRange {
+		w.answerRange(p, a.slice, r)
 		return
 	}
 	if withRestores && a.slice != nil {

@@ -217,7 +217,7 @@ func (o *operation) listed(r *core.Result) {
 	switch {
 	case r.Page == nil:
 		return
-	case !r.Page.Done && r.Page.Through.Compare(core.NewKey(o.key.key)) < 0: // another page would have it
+	case !r.Page.Done && r.Page.Through.Compare(o.key.stored()) < 0: // another page would have it
 		r.Code = core.CodeTimeout
 		return
 	}

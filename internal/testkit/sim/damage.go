@@ -106,7 +106,7 @@ func (w *world) discard(p *process, lost core.Lost) {
 	}
 	for _, k := range w.history.keys {
 		var replica, hint version.Clock
-		key := core.NewKey(k.key)
+		key := k.stored()
 		if d.Lost.Has(key.Data()) {
 			replica = own[k.index].Clock
 		}

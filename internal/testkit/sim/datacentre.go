@@ -301,7 +301,7 @@ func (w *world) checkRelayed(p *process, k *keyHistory, site *core.Site, kept ve
 	index := slices.IndexFunc(w.sites, func(s siteState) bool { return s.name == site.Name })
 	var missing []id.Node
 	for _, l := range w.sites[index].layouts {
-		missing = slices.DeleteFunc(slices.Clone(l.Owners(l.Partition(k.key))), func(n id.Node) bool {
+		missing = slices.DeleteFunc(slices.Clone(l.Owners(l.At(k.position()))), func(n id.Node) bool {
 			return has(w.nodes[peerIndex(n)]) || slices.ContainsFunc(w.nodes, func(q *process) bool {
 				return q.site == index && keeps(q, n)
 			})

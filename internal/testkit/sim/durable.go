@@ -96,13 +96,13 @@ func (w *world) countHoldersOrLost(k *keyHistory, d version.Dot) (nodes int) {
 func (w *world) checkUnownedRemoved(p *process, l *ring.Layout, k *keyHistory, leaving bool) {
 	gone := p.durable[k.index].Clock
 	missing := l.OwnerCount() - l.WriteQuorum(w.plan.W)
-	for _, owner := range l.Owners(l.Partition(k.key)) {
+	for _, owner := range l.Owners(l.At(k.position())) {
 		q := w.nodes[peerIndex(owner)]
 		has := q.durable[k.index].Clock
 		if q.lostDisk.covered != nil {
 			has = has.Join(q.lostDisk.covered[k.index])
 		}
-		if q.view != nil && !q.view.Layouts.Owns(q.id, l.Partition(k.key)) { // it is further in the change, and has passed the key on
+		if q.view != nil && !q.view.Layouts.Owns(q.id, l.At(k.position())) { // it is further in the change, and has passed the key on
 			has = has.Join(q.hints.everDurable[k.index])
 		}
 		if has.Dominates(gone) {

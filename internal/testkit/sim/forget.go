@@ -57,7 +57,7 @@ func (h *history) checkReaped(p *process, v *core.View, k *keyHistory) {
 		layouts = slices.Concat(layouts, v.Sites[i].Layouts.Live)
 	}
 	for _, l := range layouts {
-		for _, owner := range l.Owners(l.Partition(k.key)) {
+		for _, owner := range l.Owners(l.At(k.position())) {
 			q := w.nodes[peerIndex(owner)]
 			for i := range set.Versions {
 				if d := set.Versions[i].Dot; !k.isForgotten(d) && !q.durable[k.index].Clock.Covers(d) && !w.hasJustLost(q, k, d) {

@@ -249,7 +249,7 @@ func (g *guardedRun) send(p *process, q *core.Request, timeout time.Duration, do
 	w := g.w
 	q.Req, q.Arrived, q.Deadline = core.ReqID(len(g.calls)), w.mono(p), w.mono(p)+timeout
 	g.calls = append(g.calls, &guardedCall{op: q.Op, write: q.Guarded.Write, node: p, gen: p.gen, began: w.now, deadline: w.now + timeout, then: done})
-	w.input(p, w.shardOf(p, q.Key.Bytes()), q)
+	w.input(p, w.shardOf(p, q.Position()), q)
 }
 
 // begin sends a request to a node.
@@ -273,7 +273,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 		if call.op == core.OpGuardedList {
 			q.Range, q.List = &core.Range{First: q.Key.Position()}, &core.ListOptions{Data: true}
 		}
-		w.input(p, w.shardOf(p, q.Key.Bytes()), q)
+		w.input(p, w.shardOf(p, q.Position()), q)
 	})
 	w.queue.push(call.deadline+answerGrace, func() {
 		if !call.answered && call.gen == p.gen && p.up && p.lastStallEnd < call.began {

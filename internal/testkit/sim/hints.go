@@ -120,7 +120,7 @@ func (w *world) hintChanged(p *process, l *loop, k *keyHistory, value []byte) {
 // pass the hint on to another one, which then has a hint for this owner. If it leaves and keeps no copy, W others must have
 // the data.
 func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.Node, kept version.Clock) {
-	if site := l.view.FindSiteOwner(owner); site != nil && !l.view.Layouts.Owns(owner, l.view.ReadLayout().Partition(k.key)) {
+	if site := l.view.FindSiteOwner(owner); site != nil && !l.view.Layouts.Owns(owner, l.view.ReadLayout().At(k.position())) {
 		w.checkRelayed(p, k, site, kept)
 		return
 	}
@@ -163,7 +163,7 @@ func (w *world) checkHintRemoved(p *process, l *loop, k *keyHistory, owner id.No
 		return
 	}
 	for _, layout := range l.view.Layouts.Live {
-		if !slices.ContainsFunc(layout.Owners(layout.Partition(k.key)), func(n id.Node) bool { return !has(n) }) {
+		if !slices.ContainsFunc(layout.Owners(layout.At(k.position())), func(n id.Node) bool { return !has(n) }) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
@@ -32,6 +33,7 @@ type keyHistory struct {
 	audit.VersionGraph // of the mints
 	index              int
 	key                []byte
+	row                core.Key // whose bytes are key; zero for an ordinary key
 	typ                types.Type // that clients use it as; None: whole values
 	mints              []mint
 
@@ -129,10 +131,29 @@ func newHistory(w *world, keys int) *history {
 	h := &history{w: w, byKey: make(map[string]*keyHistory), byID: make(map[version.WriteID]*write)}
 	for i := range keys {
 		k := &keyHistory{index: i, key: keyName(w.plan.Seed, i), typ: w.plan.typeOf(i), mixed: w.plan.mixedOf(i)}
+		if withRows && w.plan.Rows && i%4 != 3 {
+			k.row = w.plan.collection(i % 4 / 2).Row(k.key)
+			k.key = k.row.Bytes()
+		}
 		h.keys = append(h.keys, k)
 		h.byKey[string(k.key)] = k
 	}
 	return h
+}
+
+// stored returns the key as nodes have it.
+func (k *keyHistory) stored() core.Key {
+	if k.row.IsZero() {
+		return core.NewKey(k.key)
+	}
+	return k.row
+}
+
+func (k *keyHistory) position() ring.Position {
+	if k.row.IsZero() {
+		return ring.Hash(k.key)
+	}
+	return k.row.Position()
 }
 
 // keyName returns the i-th key of a seed. The keys are printable, have different lengths, and
@@ -216,7 +237,7 @@ func (h *history) recordRemoved(p *process, l *loop, dataKey []byte) {
 		p.noteRecord(k, true, version.Siblings{})
 		return
 	}
-	if l.view.Layouts.Owns(p.id, l.view.ReadLayout().Partition(k.key)) {
+	if l.view.Layouts.Owns(p.id, l.view.ReadLayout().At(k.position())) {
 		h.checkReaped(p, l.view, k)
 	} else {
 		for _, live := range l.view.Layouts.Live {
@@ -230,6 +251,7 @@ func (h *history) recordRemoved(p *process, l *loop, dataKey []byte) {
 func (p *process) noteRecord(k *keyHistory, hint bool, set version.Siblings) {
 	if !hint { // hintChanged has recorded a hint
 		p.latest[k.index] = set
+		p.records++
 	}
 	p.unsynced = append(p.unsynced, unsynced{batch: p.disk.Last() + 1, key: k.index, hint: hint, set: set})
 }

@@ -266,6 +266,9 @@ func (w *world) carryOut(p *process, l *loop) {
 		w.beginIngest(p, l)
 	}
 	w.sendAll(p, l, out.Sends, out.Replies)
+	if withRows {
+		w.wakeWatchers(p, out.Changed)
+	}
 	for _, r := range out.Reports {
 		w.input(p, controlLoop, r)
 	}

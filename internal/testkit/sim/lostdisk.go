@@ -434,7 +434,7 @@ func (h *history) updateKeyRestored(k *keyHistory) {
 	left := k.notRestored.Minus(k.lost).Minus(k.forgotten)
 	everywhere := left.Clone()
 	for _, l := range h.w.layoutsInUse() {
-		for _, owner := range l.Owners(l.Partition(k.key)) {
+		for _, owner := range l.Owners(l.At(k.position())) {
 			has, _ := k.CoveredBy(h.w.nodes[peerIndex(owner)].durable[k.index].Clock)
 			everywhere = everywhere.Minus(everywhere.Minus(has))
 		}

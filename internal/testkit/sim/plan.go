@@ -46,6 +46,7 @@ type Plan struct {
 	ClientPlan
 	SlicePlan
 	RestoreShare float64      // of the operations of clients
+	Rows         bool         // most keys are rows; see WithRows
 	Guarded      *GuardedPlan // nil: there are no guarded keys; see WithGuarded
 
 	// The network and the disks without faults. Latency is the typical time of a message.

@@ -56,6 +56,8 @@ type process struct {
 	downBy       int // index of the fault that has ended the process
 	downSince    time.Duration
 	changedBy    []int // indexes of the active faults that have changed skew or slowDisk
+
+	records uint64 // replicas that it has written or removed
 }
 
 // standstill has the times of the latest stall or pause of a process.
@@ -193,6 +195,9 @@ const journalBytes = 256
 // smallTreeKeys is so small that hash trees get cells, and have different depths.
 const smallTreeKeys = 1
 
+// pageKeys is so small that the trees of rows have several levels.
+const pageKeys = 3
+
 func (w *world) options(p *process) node.Options {
 	rng := core.Stream(w.plan.Seed, "sim/start/"+strconv.Itoa(p.index)+"/"+strconv.Itoa(p.starts))
 	o := node.Options{
@@ -206,6 +211,7 @@ func (w *world) options(p *process) node.Options {
 		SliceBytes:       w.plan.SliceBytes,
 		ChunkKeys:        w.plan.ChunkKeys,
 		SmallTreeKeys:    smallTreeKeys,
+		PageKeys:         pageKeys,
 		GossipInterval:   w.plan.Gossip,
 		LayoutDelay:      w.plan.LayoutDelay, LayoutAuto: true,
 		AntiEntropyInterval: w.plan.AntiEntropy,

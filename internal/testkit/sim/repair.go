@@ -116,7 +116,7 @@ func (w *world) checkBlockingRead(p *process, o *operation, r *core.Result) {
 	}
 	k, holders := o.key, 0
 	found, _ := k.CoveredBy(r.Set.Clock)
-	for _, owner := range l.Owners(l.Partition(k.key)) {
+	for _, owner := range l.Owners(l.At(k.position())) {
 		q := w.nodes[peerIndex(owner)]
 		if !q.created {
 			continue

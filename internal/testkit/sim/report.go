@@ -68,6 +68,8 @@ type Stats struct {
 	SlotWaits   uint64 // times that background work waited for a slot
 	Throttled   uint64 // views with fewer slots than the maximum
 
+	Rows RowStats
+
 	ClientStats
 	ForgetStats
 	FaultStats

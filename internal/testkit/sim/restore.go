@@ -33,7 +33,7 @@ func (p *Plan) WithRestores() *Plan {
 // startRestore sends a slice with the keys of a random partition.
 func (w *world) startRestore(c *client) {
 	partitionOf := func(k *keyHistory) uint64 {
-		p, _ := bits.Mul64(uint64(core.NewKey(k.key).Position()), uint64(w.plan.Partitions))
+		p, _ := bits.Mul64(uint64(k.position()), uint64(w.plan.Partitions))
 		return p
 	}
 	partition := partitionOf(w.history.keys[c.restores.IntN(len(w.history.keys))])
@@ -57,7 +57,7 @@ func (w *world) startRestore(c *client) {
 		return
 	}
 	slices.SortFunc(slice, func(a, b *attempt) int {
-		return core.NewKey(a.operation.key.key).Compare(core.NewKey(b.operation.key.key))
+		return a.operation.key.stored().Compare(b.operation.key.stored())
 	})
 	slice[0].slice = slice
 	w.arriveAt(p, arrives, func() { w.submitSlice(p, slice) })
@@ -91,11 +91,11 @@ func (w *world) submitSlice(p *process, slice []*attempt) {
 			continue
 		}
 		a.gen, a.sent = p.gen, true
-		r.Slice = append(r.Slice, core.RestoredKey{Key: core.NewKey(a.operation.key.key), Writes: w.restoredWrites(p, a.operation)})
+		r.Slice = append(r.Slice, core.RestoredKey{Key: a.operation.key.stored(), Writes: w.restoredWrites(p, a.operation)})
 	}
 	if p.up {
 		r.Key = r.Slice[0].Key
-		w.input(p, w.shardOf(p, r.Key.Bytes()), r)
+		w.input(p, w.shardOf(p, r.Position()), r)
 	}
 }
 

@@ -57,6 +57,7 @@ type world struct {
 	oldestAttempt int // all attempts before this index are done
 	history       *history
 	guarded       *guardedRun       // nil: the plan has no guarded keys
+	watchers      []*watcher
 	finalReads    map[int]audit.Set // versions that the last reads returned, by index of the key
 }
 
@@ -119,9 +120,9 @@ func newWorld(plan *Plan, trace io.Writer) *world {
 // address returns the address of a process.
 func address(p *process) string { return fmt.Sprintf("%s:%d", p.id, 7171+p.port) }
 
-// shardOf returns the index of the shard for a key.
-func (w *world) shardOf(p *process, key []byte) int {
-	return int(w.partitionOf(ring.Hash(key))) % len(p.shards)
+// shardOf returns the index of the shard for a position.
+func (w *world) shardOf(p *process, at ring.Position) int {
+	return int(w.partitionOf(at)) % len(p.shards)
 }
 
 // partitionBits returns the number of leading bits of a position that name its partition.
@@ -155,6 +156,7 @@ func (w *world) checkOrdinaryKeys() {
 		return
 	}
 	w.checkHintsSuffice()
+	w.checkWatchers()
 	w.readAll()
 	w.checkEnd() // before further writes could hide a problem
 	if w.aborted {
@@ -162,6 +164,7 @@ func (w *world) checkOrdinaryKeys() {
 	}
 	w.checkForgetting()
 	w.waitUntilConverged() // owners must also be equal after forgetting
+	w.checkWatchers()
 	w.readAll()
 	w.checkEnd()
 }
@@ -178,6 +181,9 @@ func (w *world) reportPanic() {
 func (w *world) begin() {
 	if withGuarded && w.plan.Guarded != nil {
 		w.guarded = newGuardedRun(w)
+	}
+	if withRows && w.plan.Rows {
+		w.startWatchers()
 	}
 	w.updateNetwork()
 	w.startNextNode()

@@ -40,7 +40,7 @@ func (w *world) canAskMinter(p *process, a *attempt, v *version.Version) bool {
 	alive := cmp.Or(p.falseStatuses[minter.index], peer.Status) == core.Alive // as the shards see it
 	asked := minter == p || alive && peer.Status == core.Alive && peer.Circuit.State == core.CircuitClosed && peer.Addr == minter.addr
 	return asked && minter.up && minter.start == v.Dot.Actor.Epoch.Start && minter.stamp == p.stamp &&
-		l.Owns(minter.id, l.Partition(a.operation.key.key)) && (w.wall(p)-time.Duration(v.Timestamp)).Abs() < core.MaxClockError-time.Second
+		l.Owns(minter.id, l.At(a.operation.key.position())) && (w.wall(p)-time.Duration(v.Timestamp)).Abs() < core.MaxClockError-time.Second
 }
 
 // checkFirstVersion fails if an overwrite has a second version, and a get has shown the first one as a sibling.

@@ -33,6 +33,7 @@ var (
 	guardedFlag  = flag.Bool("sim.guarded", false, "whether the clusters of TestSeed and TestHours have guarded keys")
 	swapsFlag    = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
 	restoresFlag = flag.Bool("sim.restores", false, "whether the clients of TestSeed and TestHours restore keys")
+	rowsFlag     = flag.Bool("sim.rows", false, "whether most keys of TestSeed, TestHours and the regressions are rows, with ranges and watchers")
 	damageFlag   = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
 )
 
@@ -155,6 +156,9 @@ func newPlan(seed uint64) *sim.Plan {
 	}
 	if *restoresFlag {
 		plan.WithRestores()
+	}
+	if *rowsFlag {
+		plan.WithRows()
 	}
 	if *damageFlag {
 		plan.WithDamage()

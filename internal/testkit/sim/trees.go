@@ -161,7 +161,7 @@ func (w *world) difference() string {
 		if len(copies) == 0 {
 			continue
 		}
-		if owners := ownersIn(all, w.partitionOf(ring.Hash(k.key))); len(copies) < len(owners) {
+		if owners := ownersIn(all, w.partitionOf(k.position())); len(copies) < len(owners) {
 			return fmt.Sprintf("%d of %d owners have %s", len(copies), len(owners), k.key)
 		}
 		for _, c := range copies[1:] {

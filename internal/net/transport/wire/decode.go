@@ -45,6 +45,9 @@ func envelope(now time.Duration, in *dynamov1.Envelope) (*core.Envelope, error) 
 		return nil, err
 	}
 	m, reply, err := message(in)
+	if err == nil && len(in.Rows) > 0 {
+		err = markRows(m, in.Rows)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +128,7 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 	case *dynamov1.Envelope_Voted:
 		return asReply(voted(in.Voted))
 	}
-	return guardedMessage(in)
+	return watchMessage(in)
 }
 
 func asRequest(m core.Message, err error) (core.Message, bool, error) { return m, false, err }

@@ -101,7 +101,7 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 	out.LayoutNumber, out.LayoutDigest = e.Stamp.Layout.Number, e.Stamp.Layout.Digest
 	out.Phase = dynamov1.Phase(e.Stamp.Phase)
 	out.Remaining = uint64(min(e.Deadline-now, id.MaxMessageAge))
-	out.Trace = appendTrace(s.trace[:0], e.Trace)
+	out.Trace, out.Rows = appendTrace(s.trace[:0], e.Trace), rowBits(e.Msg)
 	switch m := e.Msg.(type) {
 	case *core.Apply:
 		s.apply.Key, s.apply.Set, s.apply.Compare = m.Key.Bytes(), c.set(m.Set), m.Compare
@@ -142,6 +142,8 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		out.Message = &dynamov1.Envelope_Relay{Relay: &dynamov1.Relay{Key: m.Key.Bytes(), Set: c.set(m.Set)}}
 	case *core.Relayed:
 		out.Message = &dynamov1.Envelope_Relayed{Relayed: &dynamov1.Relayed{}}
+	case *core.Follow, *core.Followed, *core.Lease, *core.Changed:
+		c.watch(out, m)
 	case *core.List, *core.Listed:
 		c.list(out, m)
 	case *core.TreeCompare, *core.TreeDiffer, *core.CellsAsk, *core.CellsReply, *core.BucketAsk, *core.BucketReply:

@@ -73,7 +73,7 @@ const (
 // Size returns a close upper bound for the size of e in a message. Outboxes count this
 // size.
 func Size(e *core.Envelope) int {
-	return envelopeBytes + messageSize(e.Msg)
+	return envelopeBytes + messageSize(e.Msg) + rowBitsSize(e.Msg)
 }
 
 func messageSize(m core.Message) int {
@@ -104,7 +104,7 @@ func messageSize(m core.Message) int {
 	case *core.Slice:
 		return itemsSize(m.Items)
 	case *core.List:
-		return 3*fieldBytes + 4*varintBytes + m.After.Len() + len(m.Prefix) + treeHashBytes
+		return 3*fieldBytes + 4*varintBytes + m.After.Len() + len(m.Prefix) + treeHashBytes + rowRangeSize(m.Rows)
 	case *core.Listed:
 		return 2*varintBytes + fieldBytes + m.Through.Len() + itemsSize(m.Items)
 	case *core.Gossip:
@@ -126,7 +126,7 @@ func messageSize(m core.Message) int {
 	case *core.Voted:
 		return 3*ballotBytes + 2*varintBytes + decisionsSize(&m.Answer.Value) + decisionsSize(&m.Answer.Decided)
 	}
-	return treeSize(m) + guardedSize(m)
+	return treeSize(m) + guardedSize(m) + watchSize(m)
 }
 
 func clockSize(c version.Clock) int { return clockBytes + c.Len()*clockEntryBytes }

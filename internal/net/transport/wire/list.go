@@ -15,7 +15,7 @@ func (c *Encoder) list(out *dynamov1.Envelope, m core.Message) {
 	case *core.List:
 		out.Message = &dynamov1.Envelope_List{List: &dynamov1.List{
 			After: m.After.Bytes(), Prefix: m.Prefix, Hints: m.Hints, Data: m.Data,
-			Keys: uint32(m.Limit.Keys), Bytes: uint32(m.Limit.Bytes), Root: encodeRoot(m.Root),
+			Keys: uint32(m.Limit.Keys), Bytes: uint32(m.Limit.Bytes), Root: encodeRoot(m.Root), Rows: encodeRowRange(m.Rows),
 		}}
 	case *core.Listed:
 		out.Message = &dynamov1.Envelope_Listed{Listed: &dynamov1.Listed{
@@ -47,6 +47,9 @@ func list(in *dynamov1.List) (core.Message, error) {
 	root, rootErr := rootOf(in.Root)
 	key, keyErr := after(in.After)
 	options, optionsErr := listOptions(in.Prefix, in.Data, in.Keys, in.Bytes)
+	if in.Rows != nil && optionsErr == nil {
+		options.Rows, optionsErr = rowRange(in.Rows, in.Keys)
+	}
 	return &core.List{After: key, Hints: in.Hints, Root: root, ListOptions: options}, cmp.Or(rootErr, keyErr, optionsErr)
 }
 

@@ -14,7 +14,8 @@ const (
 	envelopeSlice       = 59
 	sliceItems          = 1
 	envelopeListed      = 44
-	listedItems         = 1
+	listedItems         = 1 // also of a Followed
+	envelopeFollowed    = 62
 	envelopeScanned     = 55
 	scannedStates       = 2
 	envelopeConfirm     = 35
@@ -54,7 +55,7 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 			return s.count(v, pullReplyItems, pullReplyItems)
 		case envelopeSlice:
 			return s.count(v, sliceItems, sliceItems)
-		case envelopeListed:
+		case envelopeListed, envelopeFollowed:
 			return s.count(v, listedItems, listedItems)
 		case envelopeScanned:
 			return s.count(v, scannedStates, scannedStates)

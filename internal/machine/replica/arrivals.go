@@ -1,0 +1,279 @@
+package replica
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decode"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+const (
+	// maxRuns is how many starts of the process a watcher may miss, if each of them changes rows of the partition.
+	maxRuns = 64
+	// floors is the number of floors of a partition. Rows that expire are removed after minutes, and with one floor they would
+	// reset the watchers of all other collections.
+	floors = 256
+
+	historyFormat = 1
+)
+
+// arrivals numbers the changes of a partition's rows in the order in which they reach this node. The record of a row has the
+// number of its latest change, and so does its entry of the kind RowArrival.
+type arrivals struct {
+	last uint64 // the number of the latest change; stored as RowCount, an unsigned varint
+
+	// These are stored as RowHistory, in unsigned varints: the format, the base, the number of runs, the runs, and the floors.
+	runs   []run
+	base   uint64   // watchers before this number have missed a change that has no entry
+	floors []uint64 // the same for the collections with one hash; nil: all are 0
+
+	changedIn uint64 // the batch of the latest change
+	baseIsNew bool   // no watcher has got a number since the base was raised
+}
+
+// run has the numbers that one start of the process has given out.
+type run struct{ start, first uint64 }
+
+func (a *arrivals) encodeHistory() []byte {
+	b := binary.AppendUvarint(binary.AppendUvarint([]byte{historyFormat}, a.base), uint64(len(a.runs)))
+	for _, r := range a.runs {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, r.start), r.first)
+	}
+	for _, floor := range a.floors {
+		b = binary.AppendUvarint(b, floor)
+	}
+	return b
+}
+
+// decode reads a record of the kind RowCount or RowHistory.
+func (a *arrivals) decode(kind core.RowIndexKind, value []byte) error {
+	d := decode.NewReader(value)
+	if kind == core.RowCount {
+		a.last = d.Uvarint(math.MaxInt64)
+		return d.End()
+	}
+	if format := d.Byte("format"); format != historyFormat {
+		return fmt.Errorf("the history of rows has the format %d; this program reads format %d", format, historyFormat)
+	}
+	a.base, a.runs = d.Uvarint(math.MaxInt64), make([]run, d.Uvarint(maxRuns))
+	for i := range a.runs {
+		a.runs[i] = run{d.Uvarint(math.MaxUint64), d.Uvarint(math.MaxInt64)}
+	}
+	if d.Len() > 0 {
+		a.floors = make([]uint64, floors)
+	}
+	for i := range a.floors {
+		a.floors[i] = d.Uvarint(math.MaxInt64)
+	}
+	return d.End()
+}
+
+// latest returns the place after all changes.
+func (a *arrivals) latest() core.Arrival {
+	if len(a.runs) == 0 {
+		return core.Arrival{}
+	}
+	return core.Arrival{Run: a.runs[len(a.runs)-1].start, Number: a.last}
+}
+
+// continues reports whether the entries have all changes of a collection after a place.
+func (a *arrivals) continues(c core.Collection, at core.Arrival) bool {
+	if at.Number < a.base || a.floors != nil && at.Number < a.floors[c.Position()%floors] && !bug.On(bug.WatchBelowFloor) {
+		return false
+	}
+	i := slices.IndexFunc(a.runs, func(r run) bool { return r.start == at.Run })
+	switch {
+	case at == core.Arrival{}, bug.On(bug.WatchAnyRun):
+		return true
+	case i >= 0 && i+1 < len(a.runs):
+		return at.Number < a.runs[i+1].first
+	}
+	return i >= 0 && at.Number <= a.last
+}
+
+// arrivalsOf returns the arrivals of a partition. If they are lost, it begins to build the index again.
+func (r *Replica) arrivalsOf(p ring.Partition, out *core.Out) *arrivals {
+	if a := r.rows.arrivals[p]; a != nil {
+		return a
+	}
+	a := new(arrivals)
+	r.rows.arrivals[p] = a
+	for _, kind := range [...]core.RowIndexKind{core.RowCount, core.RowHistory} {
+		value, err := r.store.base.Get(core.RowIndexKey(p, kind))
+		if err == nil && a.decode(kind, value) != nil {
+			err = core.ErrDamaged
+		}
+		if !errors.Is(err, core.ErrNotFound) && !r.checkIndex(p, err, out) {
+			break
+		}
+	}
+	return a
+}
+
+// forgetArrivals removes the history of a partition whose index is built again. Changes get no numbers until that is done.
+func (r *Replica) forgetArrivals(p ring.Partition, out *core.Out) {
+	a := r.arrivalsOf(p, out)
+	*a = arrivals{last: a.last}
+	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowCount), Delete: true}, out)
+	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowHistory), Delete: true}, out)
+}
+
+// arrivalFor returns the number for a record that replaces another one. It does not use it up.
+func (r *Replica) arrivalFor(dataKey []byte, before record, after version.Siblings, out *core.Out) uint64 {
+	same := func(a, b version.Version) bool { return a.Dot == b.Dot && a.Dropped == b.Dropped }
+	if !core.IsRowRecord(dataKey) || slices.EqualFunc(before.set.Versions, after.Versions, same) {
+		return before.arrival
+	}
+	p := r.hints.partitionAt(core.DataPosition(dataKey))
+	if a := r.arrivalsOf(p, out); r.HasRowIndex(p) {
+		return a.last + 1
+	}
+	return 0
+}
+
+// updateRows updates the index for a change of a data record. A record without a set is none.
+func (r *Replica) updateRows(dataKey []byte, before, after record, out *core.Out) {
+	if !core.IsRowRecord(dataKey) {
+		return
+	}
+	p, at := r.hints.partitionAt(core.DataPosition(dataKey)), core.KeyAt(dataKey).Collection().Position()
+	a := r.arrivalsOf(p, out)
+	a.changedIn = r.store.batch
+	if before.arrival != after.arrival && before.arrival != 0 {
+		out.Writes = append(out.Writes, core.Write{Key: core.RowIndexKey(p, core.RowArrival, uint64(at), before.arrival), Delete: true})
+	}
+	switch removed := after.set.IsEmpty(); {
+	case before.arrival != after.arrival && after.arrival != 0:
+		entry := core.Write{Key: core.RowIndexKey(p, core.RowArrival, uint64(at), after.arrival), Value: core.ClientKey(dataKey)}
+		out.Writes, r.rows.arrived = append(out.Writes, entry), append(r.rows.arrived, entry)
+		r.useNumber(p, a, out)
+	case removed && len(before.set.Live()) == 0:
+		r.raiseFloor(p, a, at, before.arrival, out)
+	case removed, before.set.IsEmpty(): // a row has moved to other owners, or was copied from them
+		r.resetWatchers(p, out)
+	}
+	r.updateOrder(dataKey, before.set, after.set, out)
+}
+
+// useNumber counts a change.
+func (r *Replica) useNumber(p ring.Partition, a *arrivals, out *core.Out) {
+	a.last, a.changedIn = a.last+1, r.store.batch
+	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowCount), Value: binary.AppendUvarint(nil, a.last)}, out)
+	if len(a.runs) == 0 || a.latest().Run != r.config.Start {
+		a.runs = append(a.runs[max(0, len(a.runs)+1-maxRuns):], run{r.config.Start, a.last})
+		r.writeHistory(p, a, out)
+	}
+}
+
+func (r *Replica) writeHistory(p ring.Partition, a *arrivals, out *core.Out) {
+	r.rows.write(core.Write{Key: core.RowIndexKey(p, core.RowHistory), Value: a.encodeHistory()}, out)
+}
+
+// raiseFloor resets the watchers of a collection that have not seen the delete or the end of a row that is removed.
+func (r *Replica) raiseFloor(p ring.Partition, a *arrivals, collection ring.Position, number uint64, out *core.Out) {
+	if a.floors == nil {
+		a.floors = make([]uint64, floors)
+	}
+	if floor := &a.floors[collection%floors]; *floor < number {
+		*floor = number
+		r.writeHistory(p, a, out)
+	}
+}
+
+// resetWatchers resets all watchers of a partition, after a change that has no entry.
+func (r *Replica) resetWatchers(p ring.Partition, out *core.Out) {
+	a := r.arrivalsOf(p, out)
+	if a.baseIsNew || !r.HasRowIndex(p) || bug.On(bug.WatchAfterLoss) {
+		return
+	}
+	r.useNumber(p, a, out)
+	a.base, a.baseIsNew = a.last, true
+	r.writeHistory(p, a, out)
+}
+
+// Follow returns the answer to a watcher, and the batch that makes it durable. It returns nil if this node cannot be a source.
+func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *core.Followed, batch uint64) {
+	p := r.hints.partitionAt(m.Collection.Position())
+	a := r.arrivalsOf(p, out)
+	if !r.IsFilled(p) || !r.HasRowIndex(p) {
+		return nil, 0
+	}
+	answer, a.baseIsNew = &core.Followed{Through: m.After, Full: !r.HasSpace()}, false
+	rows := core.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix)
+	switch root, _ := r.Content(p); {
+	case m.Root != core.TreeHash{}:
+		// Roots do not show whose data was dropped. This node must not have dropped what the source has yet to report.
+		answer.Through, answer.Current = a.latest(), root == m.Root && (int64(now.Wall) < m.NextEnd || bug.On(bug.CompareWithoutEnds))
+	case !m.Continues || !a.continues(m.Collection, m.After):
+		answer.Reset, answer.Through = true, a.latest()
+		r.followList(rows, answer, out)
+	case len(m.Listed) > 0:
+		r.followList(rows.Behind(m.Listed), answer, out)
+	case m.After.Number < a.last:
+		r.followChanges(p, &rows, answer, out)
+	}
+	if m.Root == (core.TreeHash{}) && len(answer.Listed) == 0 && answer.Through.Number >= a.last {
+		answer.Through, answer.Current, answer.NextEnd = a.latest(), true, r.due.ends[int(p)/r.config.Shards]
+		answer.Root, _ = r.Content(p)
+	}
+	if a.changedIn > r.rows.durable {
+		batch = a.changedIn
+	}
+	if !r.HasRowIndex(p) || out.Failed != nil {
+		return nil, 0
+	}
+	return answer, batch
+}
+
+func followLimit() core.Limit { return core.Limit{Keys: core.MaxRangeRows, Bytes: core.MaxListBytes} }
+
+// followList adds the first rows of a range to an answer.
+func (r *Replica) followList(rows core.RowRange, answer *core.Followed, out *core.Out) {
+	page, _ := r.listRows(&rows, false, followLimit(), out)
+	if answer.Listing, answer.Items = true, page.Items; !page.Done && !page.Through.IsZero() {
+		answer.Listed = page.Through.SortKey()
+	}
+}
+
+// followChanges adds the rows of a range that have changed after answer.Through, and moves that behind them.
+func (r *Replica) followChanges(p ring.Partition, rows *core.RowRange, answer *core.Followed, out *core.Out) {
+	a, at, limit := r.rows.arrivals[p], uint64(rows.Collection.Position()), followLimit()
+	from, to := core.RowIndexKey(p, core.RowArrival, at, answer.Through.Number+1), core.RowIndexKey(p, core.RowArrival, at, math.MaxUint64)
+	var entries []core.Write
+	next, err := r.store.base.Scan(from, to, limit, func(key, value []byte) bool {
+		entries = append(entries, core.Write{Key: key, Value: value})
+		return true
+	})
+	for _, e := range r.rows.arrived {
+		if next == nil && bytes.Compare(from, e.Key) <= 0 && bytes.Compare(e.Key, to) < 0 {
+			entries = append(entries, e)
+		}
+	}
+	if !r.checkIndex(p, err, out) {
+		return
+	}
+	latest := a.latest() // a lost record raises it
+	for _, e := range entries {
+		if limit.Bytes <= 0 {
+			return
+		}
+		_, _, number, _ := core.ParseRowIndexKey(e.Key)
+		answer.Through = core.Arrival{Run: latest.Run, Number: number}
+		if key, err := core.ParseRow(e.Value); err == nil && rows.Has(key) {
+			if rec, _, _, _ := r.load(key.Data(), out); rec.arrival == number { // otherwise it has changed again in this batch
+				answer.Items, limit.Bytes = append(answer.Items, core.Item{Key: key, Set: rec.set}), limit.Bytes-rec.set.Size()
+			}
+		}
+	}
+	if next == nil {
+		answer.Through = latest
+	}
+}

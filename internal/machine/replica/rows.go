@@ -1,0 +1,221 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// The first byte of a key in a tree of rows. The bytes of the row follow.
+const (
+	replicaEntry = "d"
+	hintEntry    = "h"
+)
+
+// pageCacheShare says which part of the memory for cached records the pages may use in addition.
+const pageCacheShare = 4
+
+// rowIndex is the index of this shard's rows (core.RowIndexKind). It changes in the batch of each record. Only the records say
+// what a row has, so an entry without a record does no harm.
+type rowIndex struct {
+	trees    rowTrees
+	arrivals map[ring.Partition]*arrivals // loaded when they are first needed
+	durable  uint64                       // the latest batch that is durable
+
+	written map[string]int // where out.Writes has the pages and counts of the current batch
+	arrived []core.Write   // its entries of the kind RowArrival, which scans do not find yet
+	holding bool           // a step stores many rows, and writes their pages at its end
+
+	toBuild []ring.Partition // whose index is not complete
+	cursor  []byte           // where the scan of toBuild[0] continues; nil: it has not begun
+}
+
+func newRowIndex(base core.Store, c Config) rowIndex {
+	return rowIndex{
+		trees:    rowTrees{store: base, maxKeys: cmp.Or(c.PageKeys, pageKeys)},
+		arrivals: make(map[ring.Partition]*arrivals), written: make(map[string]int),
+	}
+}
+
+// openRows finds the partitions whose index must be built again.
+func (r *Replica) openRows(out *core.Out) {
+	r.rows = newRowIndex(r.store.base, r.config)
+	var marked []ring.Partition
+	from, to := core.AllReindexKeys()
+	_, err := r.store.base.Scan(from, to, core.Limit{Keys: r.hints.partitions(), Bytes: 1 << 30}, func(key, _ []byte) bool {
+		if p, ok := core.ParseReindexKey(key); ok && r.hints.inShard(p, r.config) {
+			marked = append(marked, p)
+		}
+		return true
+	})
+	if err != nil {
+		r.fail(from, err, out)
+	}
+	for _, p := range marked {
+		r.reindex(p, out)
+	}
+}
+
+func (x *rowIndex) endBatch(cacheBytes int) {
+	clear(x.written)
+	clear(x.arrived)
+	x.arrived = x.arrived[:0]
+	x.trees.cache.trim(cacheBytes)
+}
+
+// write adds a write to the batch, in place of an earlier one of its key.
+func (x *rowIndex) write(w core.Write, out *core.Out) {
+	if i, ok := x.written[string(w.Key)]; ok && i < len(out.Writes) && slices.Equal(out.Writes[i].Key, w.Key) {
+		out.Writes[i] = w
+		return
+	}
+	x.written[string(w.Key)] = len(out.Writes)
+	out.Writes = append(out.Writes, w)
+}
+
+// writePages adds the pages that have changed to the batch.
+func (x *rowIndex) writePages(out *core.Out) {
+	if !x.holding {
+		x.trees.takeChanged(func(w core.Write) { x.write(w, out) })
+	}
+}
+
+// entryOf returns the key of a data record or hint record in its tree.
+func entryOf(storeKey []byte) string {
+	if core.IsHintKey(storeKey) {
+		return hintEntry + string(core.ClientKey(storeKey))
+	}
+	return replicaEntry + string(core.ClientKey(storeKey))
+}
+
+// updateOrder updates the tree for a change of a data record or hint record, if it is that of a row.
+func (r *Replica) updateOrder(storeKey []byte, before, after version.Siblings, out *core.Out) {
+	if before.IsEmpty() == after.IsEmpty() || !core.IsRowRecord(storeKey) || core.IsHintKey(storeKey) && bug.On(bug.RangeWithoutHints) {
+		return
+	}
+	p, change := r.hints.partitionAt(core.DataPosition(storeKey)), r.rows.trees.insert
+	if after.IsEmpty() {
+		change = r.rows.trees.remove
+	}
+	r.checkIndex(p, change(p, entryOf(storeKey)), out)
+	r.rows.writePages(out)
+}
+
+// checkIndex handles an error of a partition's index, and reports whether there was none.
+func (r *Replica) checkIndex(p ring.Partition, err error, out *core.Out) bool {
+	if errors.Is(err, core.ErrDamaged) {
+		r.reindex(p, out)
+	} else if err != nil {
+		out.Failed = errors.Join(out.Failed, fmt.Errorf("reading the index of the rows in partition %d: %w", p, err))
+	}
+	return err == nil
+}
+
+// HasRowIndex reports whether the index of a partition's rows is complete. Otherwise what List and Follow have returned
+// for them must not be used.
+func (r *Replica) HasRowIndex(p ring.Partition) bool { return !slices.Contains(r.rows.toBuild, p) }
+
+// listRows is List for a range of rows.
+func (r *Replica) listRows(of *core.RowRange, hints bool, limit core.Limit, out *core.Out) (page core.Page, batch uint64) {
+	p, prefix, storeKey := r.hints.partitionAt(of.Collection.Position()), replicaEntry, core.Key.Data
+	if hints {
+		prefix, storeKey = hintEntry, core.Key.Hint
+	}
+	prefix += string(of.Collection.Bytes())
+	w := keyWalk{from: prefix + string(of.From), to: prefix + string(of.To), reverse: of.Reverse, most: limit.Keys + 1}
+	if len(of.To) == 0 {
+		w.to = string(core.PrefixEnd([]byte(prefix)))
+	}
+	if !r.checkIndex(p, r.rows.trees.walk(pageName{p, rootPage}, 0, &w), out) {
+		return page, 0
+	}
+	page.Items = make([]core.Item, 0, len(w.keys))
+	for i, entry := range w.keys {
+		if i == limit.Keys || limit.Bytes <= 0 || out.Failed != nil {
+			return page, batch
+		}
+		page.Through = of.Collection.Row([]byte(entry[len(prefix):]))
+		rec, _, pending, _ := r.load(storeKey(page.Through), out)
+		if batch = max(batch, pending); !rec.set.IsEmpty() && !(bug.On(bug.RangeWithoutTombstones) && len(rec.set.Live()) == 0) {
+			page.Items = append(page.Items, core.Item{Key: page.Through, Set: rec.set})
+			limit.Bytes -= page.Through.Len() + rec.set.Size()
+		}
+	}
+	page.Done = true
+	return page, batch
+}
+
+// reindex begins to build the index of a partition again. New pages replace the old ones, whose numbers they use again.
+func (r *Replica) reindex(p ring.Partition, out *core.Out) {
+	x := &r.rows
+	switch slices.Index(x.toBuild, p) {
+	case -1:
+		x.toBuild = append(x.toBuild, p)
+	case 0:
+		x.cursor = nil
+	}
+	x.write(core.Write{Key: core.ReindexKey(p)}, out)
+	x.trees.change(pageName{p, rootPage}, new(page))
+	x.writePages(out)
+	r.forgetArrivals(p, out)
+}
+
+// rowIndexDamaged handles a record that the disk has lost, if it belongs to an index of this shard's rows.
+func (r *Replica) rowIndexDamaged(key []byte, out *core.Out) {
+	p, _, _, ok := core.ParseRowIndexKey(key)
+	if !ok {
+		p, ok = core.ParseReindexKey(key)
+	}
+	if ok && r.hints.inShard(p, r.config) {
+		r.rows.write(core.Write{Key: key, Delete: true}, out) // or the engine would report it again
+		r.reindex(p, out)
+	}
+}
+
+// BuildsRows reports whether the index of some partition's rows is not complete.
+func (r *Replica) BuildsRows() bool { return len(r.rows.toBuild) > 0 }
+
+// BuildRows adds the next records to that index, up to the limit. It returns the bytes that it has read.
+func (r *Replica) BuildRows(limit core.Limit, out *core.Out) (bytes int) {
+	x := &r.rows
+	p := x.toBuild[0]
+	from, to := core.DataRange(r.hints.span(p))
+	if core.IsHintKey(x.cursor) {
+		_, to = core.HintRange(r.hints.span(p))
+	}
+	if x.cursor != nil {
+		from = x.cursor
+	}
+	found, next, _, ok := r.scan(from, to, limit, out)
+	defer x.writePages(out)
+	for i := range found {
+		e := &found[i]
+		if bytes += len(e.key) + e.record.set.Size(); !core.IsRowRecord(e.key) || e.record.set.IsEmpty() {
+			continue
+		}
+		if !r.checkIndex(p, x.trees.insert(p, entryOf(e.key)), out) {
+			return bytes
+		}
+		x.arrivals[p].last = max(x.arrivals[p].last, e.record.arrival, 1)
+	}
+	switch {
+	case !ok:
+	case next != nil:
+		x.cursor = next
+	case !core.IsHintKey(from):
+		x.cursor, _ = core.HintRange(r.hints.span(p))
+	default:
+		x.toBuild, x.cursor = x.toBuild[1:], nil
+		x.write(core.Write{Key: core.ReindexKey(p), Delete: true}, out)
+		if x.arrivals[p].last > 0 {
+			r.resetWatchers(p, out)
+		}
+	}
+	return bytes
+}

@@ -1,0 +1,142 @@
+package wire
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// rowBits returns the field rows of the envelope for a message. It is nil if no key is a row.
+func rowBits(m core.Message) (bits []byte) {
+	n := 0
+	core.EachKey(m, func(k *core.Key) {
+		if k.IsRow() {
+			bits = append(bits, make([]byte, n/8+1-len(bits))...)
+			bits[n/8] |= 1 << (n % 8)
+		}
+		n++
+	})
+	return bits
+}
+
+// markRows turns the keys of a decoded message into rows, as the bits say.
+func markRows(m core.Message, bits []byte) (err error) {
+	n := 0
+	core.EachKey(m, func(k *core.Key) {
+		if n/8 < len(bits) && bits[n/8]>>(n%8)&1 != 0 && err == nil {
+			*k, err = core.ParseRow(k.Bytes())
+		}
+		n++
+	})
+	return err
+}
+
+// rowBitsSize returns the bound for the field rows.
+func rowBitsSize(m core.Message) int {
+	n := 0
+	core.EachKey(m, func(*core.Key) { n++ })
+	return fieldBytes + n/8 + 1
+}
+
+// watchSize is messageSize for the messages of watches, and 0 for others.
+func watchSize(m core.Message) int {
+	switch m := m.(type) {
+	case *core.Follow:
+		return 4*fieldBytes + len(m.Collection.Bytes()) + len(m.Prefix) + len(m.Listed) + treeHashBytes + flagBytes + 3*varintBytes
+	case *core.Followed:
+		return itemsSize(m.Items) + 2*fieldBytes + len(m.Listed) + treeHashBytes + 4*flagBytes + 4*varintBytes
+	case *core.Lease, *core.Changed:
+		return fixedBytes
+	}
+	return 0
+}
+
+func rowRangeSize(r *core.RowRange) int {
+	if r == nil {
+		return 0
+	}
+	return 4*fieldBytes + flagBytes + len(r.Collection.Bytes()) + len(r.From) + len(r.To)
+}
+
+func encodeRowRange(r *core.RowRange) *dynamov1.RowRange {
+	if r == nil {
+		return nil
+	}
+	return &dynamov1.RowRange{Collection: r.Collection.Bytes(), From: r.From, To: r.To, Reverse: r.Reverse}
+}
+
+// watch converts a message of a watch.
+func (c *Encoder) watch(out *dynamov1.Envelope, m core.Message) {
+	switch m := m.(type) {
+	case *core.Follow:
+		out.Message = &dynamov1.Envelope_Follow{Follow: &dynamov1.Follow{
+			Collection: m.Collection.Bytes(), Prefix: m.Prefix, Continues: m.Continues, Run: m.After.Run, Number: m.After.Number,
+			Listed: m.Listed, Root: encodeRoot(m.Root), NextEnd: m.NextEnd,
+		}}
+	case *core.Followed:
+		out.Message = &dynamov1.Envelope_Followed{Followed: &dynamov1.Followed{
+			Items: c.items(m.Items), Anew: m.Reset, Listing: m.Listing, Run: m.Through.Run, Number: m.Through.Number, Listed: m.Listed,
+			Current: m.Current, Root: encodeRoot(m.Root), NextEnd: m.NextEnd, Owners: uint32(m.Owners), Full: m.Full,
+		}}
+	case *core.Lease:
+		out.Message = &dynamov1.Envelope_Lease{Lease: &dynamov1.Lease{Topic: uint64(m.Topic)}}
+	case *core.Changed:
+		out.Message = &dynamov1.Envelope_Changed{Changed: &dynamov1.Changed{Topic: uint64(m.Topic)}}
+	}
+}
+
+// checkBounds checks sort keys and the bounds of ranges, which have one more byte if they are behind a sort key.
+func checkBounds(all ...[]byte) error {
+	for _, b := range all {
+		if len(b) > id.MaxSortKeyBytes+1 {
+			return fmt.Errorf("a sort key has %d bytes; the limit is %d", len(b), id.MaxSortKeyBytes)
+		}
+	}
+	return nil
+}
+
+func rowRange(in *dynamov1.RowRange, keys uint32) (*core.RowRange, error) {
+	c, err := core.ParseCollection(in.Collection)
+	if keys > core.MaxRangeRows {
+		err = errors.New("a range asks for too many rows")
+	}
+	return &core.RowRange{Collection: c, From: bytesOrNil(in.From), To: bytesOrNil(in.To), Reverse: in.Reverse}, cmp.Or(err, checkBounds(in.From, in.To))
+}
+
+func follow(in *dynamov1.Follow) (core.Message, error) {
+	c, err := core.ParseCollection(in.Collection)
+	root, rootErr := rootOf(in.Root)
+	return &core.Follow{
+		Collection: c, Prefix: bytesOrNil(in.Prefix), Continues: in.Continues, After: core.Arrival{Run: in.Run, Number: in.Number},
+		Listed: bytesOrNil(in.Listed), Root: root, NextEnd: in.NextEnd,
+	}, cmp.Or(err, rootErr, checkBounds(in.Prefix, in.Listed))
+}
+
+func followed(in *dynamov1.Followed) (core.Message, error) {
+	all, err := items(in.Items)
+	root, rootErr := rootOf(in.Root)
+	return &core.Followed{
+		Items: all, Reset: in.Anew, Listing: in.Listing, Through: core.Arrival{Run: in.Run, Number: in.Number}, Listed: bytesOrNil(in.Listed),
+		Current: in.Current, Root: root, NextEnd: in.NextEnd, Owners: int(min(in.Owners, maxReplicas)), Full: in.Full,
+	}, cmp.Or(err, rootErr, checkBounds(in.Listed))
+}
+
+// watchMessage is message for the messages of watches, and then for those of guarded keys.
+func watchMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+	switch in := in.Message.(type) {
+	case *dynamov1.Envelope_Follow:
+		return asRequest(follow(in.Follow))
+	case *dynamov1.Envelope_Followed:
+		return asReply(followed(in.Followed))
+	case *dynamov1.Envelope_Lease:
+		return asRequest(&core.Lease{Topic: ring.Position(in.Lease.Topic)}, nil)
+	case *dynamov1.Envelope_Changed:
+		return asRequest(&core.Changed{Topic: ring.Position(in.Changed.Topic)}, nil)
+	}
+	return guardedMessage(in)
+}

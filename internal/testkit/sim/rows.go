@@ -1,0 +1,135 @@
+package sim
+
+import (
+	"bytes"
+	"runtime"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// In a plan with rows, three of four keys of each kind are rows of two collections. Clients use them like all keys, and also
+// read ranges of them. The checkers take a range for a get of each row that its page covers. watch.go has the watchers.
+
+// withRows leaves rows out of the laboratory, which has none and must be small.
+const withRows = runtime.GOOS != "js"
+
+const (
+	rangeShare = 0.04 // of the operations of clients
+	rangeKeys  = 6    // the most keys in a range
+)
+
+// RowStats counts ranges and the steps of watchers.
+type RowStats struct {
+	Ranges, ShortRanges, SloppyRanges uint64 // with a page; that ends before the range; from fallbacks
+
+	Events    uint64 // rows that watchers got outside of lists
+	Notices   uint64 // that have woken a watcher
+	Resets    uint64 // of watchers that had a cursor
+	Moves     uint64 // to another source, without a reset
+	Restarted uint64 // sources that have continued after a restart
+	Checked   uint64 // times that a watcher was compared with its source
+}
+
+// WithRows turns most keys of a plan into rows, and adds ranges and watchers.
+func (p *Plan) WithRows() *Plan {
+	p.Rows = true
+	return p
+}
+
+func (p *Plan) collection(i int) core.Collection {
+	return core.NewCollection(p.Partitions, keyName(p.Seed, maxKeys+i))
+}
+
+// rowsOf returns the keys in a range, in the order of their sort keys.
+func (w *world) rowsOf(rows core.RowRange) []*keyHistory {
+	keys := slices.DeleteFunc(slices.Clone(w.history.keys), func(k *keyHistory) bool { return !rows.Has(k.row) })
+	slices.SortFunc(keys, func(a, b *keyHistory) int { return bytes.Compare(a.key, b.key) })
+	return keys
+}
+
+// drawRows draws a range with some keys.
+func (w *world) drawRows(c *client) (core.RowRange, []*keyHistory) {
+	rows := core.RowRange{Collection: w.plan.collection(c.ranges.IntN(2)), Reverse: c.ranges.IntN(2) == 0}
+	keys := w.rowsOf(rows)
+	first := c.ranges.IntN(len(keys))
+	end := min(len(keys), first+1+c.ranges.IntN(rangeKeys))
+	if first > 0 {
+		rows.From = keys[first].row.SortKey()
+	}
+	if end < len(keys) {
+		rows.To = keys[end].row.SortKey()
+	}
+	return rows, keys[first:end]
+}
+
+// startRange sends a request for a range. Each of its keys has an operation.
+func (w *world) startRange(c *client) {
+	rows, keys := w.drawRows(c)
+	p, arrives := w.chooseNode(c), w.now+drawTime(c.ranges, 2*w.plan.Latency)
+	like := (&drawing{w: w, c: c, k: keys[0]}).list()
+	var all []*attempt
+	for _, k := range keys {
+		o := new(*like)
+		o.key, o.options.Typed = k, k.isTyped() || k.mixed != nil
+		w.noteBegin(o)
+		a := w.newAttempt(o, p, arrives)
+		w.queue.push(a.deadline+answerGrace, func() { w.expireAttempt(a) })
+		o.site = w.readSite(p)
+		w.noteEarlier(o)
+		all = append(all, a)
+	}
+	all[0].slice = all
+	list := &core.ListOptions{Rows: &rows, Data: true, Limit: core.Limit{Keys: pick(c.ranges, 0, 0, 1, 2, 3)}}
+	w.arriveAt(p, arrives, func() {
+		for _, a := range all {
+			if a.gen, a.sent = p.gen, p.up; !p.up { // the connection is refused
+				w.finishAttempt(a, &core.Result{Code: core.CodeStopped})
+			}
+		}
+		if p.up {
+			r := &core.Request{Req: core.ReqID(all[0].number), Op: core.OpRange, List: list, Options: like.options, Arrived: w.mono(p), Deadline: w.mono(p) + like.timeout}
+			w.input(p, w.shardOf(p, r.Position()), r)
+		}
+	})
+}
+
+// answerRange gives the attempt of each key what the page has of it.
+func (w *world) answerRange(p *process, all []*attempt, reply *core.Reply) {
+	rows, page := reply.Request.List.Rows, reply.Result.Page
+	if s := &w.report.Stats.Rows; page != nil {
+		s.Ranges, s.SloppyRanges = s.Ranges+1, s.SloppyRanges+uint64(min(1, reply.Result.Fallbacks))
+		if !page.Done {
+			s.ShortRanges++
+		}
+		if !page.Begins(rows) {
+			w.fail("range", "%v answers a range with rows that are outside of it, or not in order", p.id)
+		}
+	}
+	for _, a := range all {
+		k, r := a.operation.key, reply.Result
+		if r.Page = nil; page != nil {
+			w.takeRow(p, k, rows, page, &r)
+		}
+		a.answered = true
+		w.answerAttempt(p, a, &r)
+	}
+}
+
+// takeRow turns the result of a range into that of a get of one row.
+func (w *world) takeRow(p *process, k *keyHistory, rows *core.RowRange, page *core.Page, r *core.Result) {
+	if !page.Done && new(rows.Behind(page.Through.SortKey())).Has(k.row) { // another page would have it
+		r.Code = core.CodeTimeout
+		return
+	}
+	if i := slices.IndexFunc(page.Items, func(it core.Item) bool { return it.Key.Equal(k.row) }); i >= 0 {
+		r.Set, r.Context = page.Items[i].Set, page.Items[i].Set.Clock
+	}
+	if k.isTyped() || k.mixed != nil {
+		return
+	}
+	if r.Set, _ = types.AsValues(r.Set, int64(w.wall(p))); len(r.Set.Live()) == 0 {
+		r.Code = core.CodeNotFound
+	}
+}

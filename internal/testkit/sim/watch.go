@@ -1,0 +1,211 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+const (
+	watchers = 3
+	// watchTimeout is the timeout of one step. It leaves the time to give up two sources.
+	watchTimeout = 10 * time.Second
+)
+
+// watcher watches a collection as the servers do for their clients. It moves from node to node, loses answers, and is sometimes
+// away for so long that deletes are forgotten. Each time that it is current, it must have the rows of its source.
+type watcher struct {
+	w     *world
+	rng   *rand.Rand
+	watch core.Watch
+	keys  []*keyHistory      // that it watches
+	has   []version.Siblings // by index of the key
+
+	node    *process // that it asks; nil: any
+	turn    int      // grows with each step, so that earlier timers and answers do nothing
+	waiting bool     // for a notice or core.WatchInterval
+	noticed bool     // since the latest request
+	before  []stamp  // of each node when that request began
+	checked bool     // it was compared with its source since then
+}
+
+// stamp stays the same while the replicas of a node do.
+type stamp struct {
+	gen     uint32
+	records uint64
+}
+
+func stampOf(p *process) stamp { return stamp{p.gen, p.records} }
+
+func (w *world) startWatchers() {
+	for i := range watchers {
+		t := &watcher{w: w, rng: core.Stream(w.plan.Seed, "sim/watcher/"+strconv.Itoa(i)), has: make([]version.Siblings, len(w.history.keys))}
+		if t.watch.Collection = w.plan.collection(i % 2); i == watchers-1 {
+			t.watch.Prefix = []byte("k0")
+		}
+		t.keys = w.rowsOf(core.RowRange{Collection: t.watch.Collection}.WithPrefix(t.watch.Prefix))
+		w.watchers = append(w.watchers, t)
+		t.after(w.plan.Warmup+time.Second, false)
+	}
+}
+
+// after plans the next step in place of all others.
+func (t *watcher) after(d time.Duration, idle bool) {
+	t.turn++
+	t.waiting = idle
+	turn := t.turn
+	t.w.queue.push(t.w.now+d, func() {
+		if t.turn == turn {
+			t.step(idle)
+		}
+	})
+}
+
+// step sends the next request. Some are those of a client that waits for a key.
+func (t *watcher) step(idle bool) {
+	w := t.w
+	if t.node == nil || t.rng.IntN(50) == 0 {
+		t.node = w.chooseNode(&client{rng: t.rng})
+	}
+	p := t.node
+	if !p.up || w.now < p.pausedUntil {
+		t.node = nil
+		t.after(time.Second, false)
+		return
+	}
+	t.after(watchTimeout+answerGrace, false)
+	t.noticed, t.before = false, t.before[:0]
+	for _, q := range w.nodes {
+		t.before = append(t.before, stampOf(q))
+	}
+	watch := t.watch
+	watch.Idle = idle
+	r := &core.Request{Op: core.OpWatch, Watch: &watch, To: watchStep{t, t.turn}, Arrived: w.mono(p), Deadline: w.mono(p) + watchTimeout}
+	w.input(p, w.shardOf(p, r.Position()), r)
+	if t.rng.IntN(10) == 0 {
+		lease := &core.Request{Op: core.OpLease, Key: pick(t.rng, w.history.keys...).stored(), To: watchStep{t, -1}}
+		w.input(p, w.shardOf(p, lease.Position()), lease)
+	}
+}
+
+// watchStep gets the answer to one request of a watcher.
+type watchStep struct {
+	*watcher
+	of int // its turn
+}
+
+// Take implements core.ResultReceiver.
+func (t watchStep) Take(r *core.Reply) core.Flusher {
+	w, e := t.w, r.Result.Events
+	switch {
+	case t.of != t.turn:
+	case e == nil, !w.healing && t.rng.IntN(100) == 0: // the connection fails
+		t.node = nil
+		t.after(drawTime(t.rng, 2*time.Second), false)
+	default:
+		t.apply(e)
+		t.planNext(e)
+	}
+	return nil
+}
+
+func (t *watcher) planNext(e *core.Events) {
+	w := t.w
+	switch {
+	case !w.healing && t.rng.IntN(100) == 0:
+		t.after(drawTime(t.rng, pick(t.rng, time.Minute, 2*w.plan.forgetTime())), false)
+	case !e.Current || t.noticed:
+		t.after(drawTime(t.rng, 2*w.plan.Latency), false)
+	default:
+		t.after(core.WatchInterval, true)
+	}
+}
+
+// apply applies events to the rows of the watcher.
+func (t *watcher) apply(e *core.Events) {
+	w, s, source := t.w, &t.w.report.Stats.Rows, e.Cursor.Sources[0]
+	switch old := t.watch.Cursor.Sources; {
+	case len(old) == 0:
+	case e.Reset:
+		s.Resets++
+		clear(t.has)
+	case old[0].Node != source.Node:
+		s.Moves++
+	case old[0].Run != source.Run:
+		s.Restarted++
+	}
+	for _, it := range e.Items {
+		k := w.history.byKey[it.Key.String()]
+		if !slices.Contains(t.keys, k) {
+			w.fail("watch", "a watcher gets %s, which it does not watch", it.Key.Describe())
+			return
+		}
+		w.checkDurable(t.node, &operation{key: k}, &core.Result{Set: it.Set})
+		if t.has[k.index] = it.Set; !e.Listing {
+			s.Events++
+		}
+	}
+	w.trace.printf(w.now, "  a watcher of %s gets %d rows from %v; reset %v, current %v", t.watch.Collection.Name(), len(e.Items), e.Cursor.Sources, e.Reset, e.Current)
+	t.watch.Cursor = e.Cursor
+	if p := w.nodes[peerIndex(source.Node)]; e.Current && p.up && stampOf(p) == t.before[p.index] {
+		t.compare(p)
+	}
+}
+
+// compare checks that the watcher has the rows of its source. It may know of an end earlier than that.
+func (t *watcher) compare(source *process) {
+	w := t.w
+	t.checked = true
+	w.report.Stats.Rows.Checked++
+	for _, k := range t.keys {
+		has, stored := t.has[k.index].Resolved().Live(), source.latest[k.index].Resolved().Live()
+		lacks := func(list []version.Version, v version.Version) bool {
+			return !slices.ContainsFunc(list, func(o version.Version) bool { return o.Dot == v.Dot && o.Expires == v.Expires })
+		}
+		if i := slices.IndexFunc(has, func(v version.Version) bool { return lacks(stored, v) && !(w.clocksMislead && v.Expires != 0) }); i >= 0 {
+			w.fail("watch", "a watcher is current and has %v of %s, which its source %v does not have", has[i].Dot, k.row.Describe(), source.id)
+		}
+		if i := slices.IndexFunc(stored, func(v version.Version) bool {
+			return lacks(has, v) && !v.Ended(int64(epoch+w.now)) && !(w.clocksMislead && v.Expires != 0)
+		}); i >= 0 {
+			w.fail("watch", "a watcher is current and lacks %v of %s, which its source %v has", stored[i].Dot, k.row.Describe(), source.id)
+		}
+	}
+}
+
+// wakeWatchers gives notices to the watchers at a node.
+func (w *world) wakeWatchers(p *process, topics []ring.Position) {
+	for _, t := range w.watchers {
+		if t.node != p || !slices.Contains(topics, t.watch.Collection.Position()) {
+			continue
+		}
+		if t.noticed = true; t.waiting {
+			w.report.Stats.Rows.Notices++
+			t.after(time.Microsecond, false)
+		}
+	}
+}
+
+// checkWatchers checks that each watcher becomes current at an owner. The owners must be equal by now, so it then has the
+// rows of the collection.
+func (w *world) checkWatchers() {
+	if !withRows || len(w.watchers) == 0 {
+		return
+	}
+	for _, t := range w.watchers {
+		t.checked = false
+		t.after(time.Microsecond, false)
+	}
+	behind := func(t *watcher) bool { return !t.checked }
+	for end := w.now + time.Minute; w.now < end && !w.aborted && slices.ContainsFunc(w.watchers, behind); {
+		w.runUntil(w.now + time.Second)
+	}
+	if slices.ContainsFunc(w.watchers, behind) {
+		w.fail("watch", "a watcher does not become current after all faults have ended")
+	}
+}
