@@ -156,13 +156,18 @@ sim: ## replay one simulated run: make sim SEED=42, or make sim LINK='…' with 
 	@$(if $(value LINK),$(LAB_REPLAY),$(GO) test ./internal/testkit/sim -run '^TestSeed$$' -sim.seed=$(SEED) -v)
 
 .PHONY: sim-long
-sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with guarded keys: GUARDED=true, with replaced disks: SWAPS=true, with restores: RESTORES=true
-	@$(GO) test ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.seed=$(SEED) -timeout 24h -v
+sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with guarded keys: GUARDED=true, with replaced disks: SWAPS=true, with restores: RESTORES=true, with rows: ROWS=true
+	@$(GO) test ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.rows=$(or $(ROWS),false) -sim.seed=$(SEED) -timeout 24h -v
 
 .PHONY: sim-bugs
-sim-bugs: ## check that tests catch each seeded bug
+sim-bugs: sim-rows ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
 	@$(GO) test -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/forget ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+
+.PHONY: sim-rows
+sim-rows: ## run the scenarios of the simulator and some hours with rows as keys
+	@echo "== rows as keys"
+	@$(GO) test ./internal/testkit/sim -run 'Scenarios$$|^TestHours$$' -sim.rows -sim.hours=10
 
 .PHONY: test-engines
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss

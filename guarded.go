@@ -69,6 +69,7 @@ func (k *guardedKey) request(q *opaque.GuardedRequest) *request {
 	r.name, r.timeout, r.Guarded = q.RequestID, q.Timeout, &core.Guarded{Database: cmp.Or(q.Database, core.DefaultDatabase)}
 	switch q.Op {
 	case opaque.GuardedGet:
+		r.wait = q.Wait
 	case opaque.GuardedGetExpiry:
 		rules.ReadExpiry(&r.Request, r.Guarded.Database)
 	case opaque.GuardedSetExpiry:

@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
@@ -86,16 +87,21 @@ func keysOfPage(page rules.KeysPage) []string { return contract.Strings(page.Key
 func entriesOfPage(page rules.KeysPage) []Entry {
 	out := make([]Entry, len(page.Keys))
 	for i, key := range page.Keys {
-		c, e := &page.Contents[i], &out[i]
-		*e = wrap.Entry(key, c.Type, c.Fields, c.Expires)
-		if e.Version, e.Omitted = c.Version, c.Omitted; len(c.Values) > 0 {
-			e.Values = versionsOf(c.Values)
-		}
-		if !c.Context.IsEmpty() {
-			e.Context = wrap.Context(version.NewContext(key, c.Context))
-		}
+		out[i] = entryOf(key, ring.Hash(key), &page.Contents[i])
 	}
 	return out
+}
+
+// entryOf returns the key or the row at a position with its content.
+func entryOf(key []byte, at ring.Position, c *rules.Content) Entry {
+	e := wrap.Entry(key, c.Type, c.Fields, c.Expires)
+	if e.Version, e.Omitted = c.Version, c.Omitted; len(c.Values) > 0 {
+		e.Values = versionsOf(c.Values)
+	}
+	if !c.Context.IsEmpty() {
+		e.Context = wrap.Context(version.ContextAt(uint64(at), c.Context))
+	}
+	return e
 }
 
 // backend is the node as a backend of package rules.

@@ -66,7 +66,7 @@ func (n *Node) execute(ctx context.Context, r *request) (core.Result, *Error) {
 		return core.Result{}, &Error{Op: r.Op.String(), Kind: context.Canceled, Outcome: outcomeOf(r.Op, core.NotWritten)}
 	}
 	r.BeginBy = core.Never // if the node stands still, its caller does too
-	result, err := n.service.Do(ctx, &r.Request, within(ctx, cmp.Or(r.timeout, r.limits.DefaultTimeout(&r.Request))))
+	result, err := n.send(ctx, r)
 	if err != nil {
 		e := n.unavailable(r.Op.String(), err)
 		e.Outcome = outcomeOf(r.Op, core.NotWritten)
@@ -87,6 +87,25 @@ func (n *Node) execute(ctx context.Context, r *request) (core.Result, *Error) {
 	}
 	if r.Op == core.OpGet && !r.Options.Typed && len(result.Set.Live()) == 0 {
 		return result, &Error{Op: r.Op.String(), Kind: ErrKeyNotFound}
+	}
+	return result, nil
+}
+
+// send gives a request to the node. A get that waits is repeated.
+func (n *Node) send(ctx context.Context, r *request) (core.Result, error) {
+	timeout := cmp.Or(r.timeout, r.limits.DefaultTimeout(&r.Request))
+	if r.wait == nil {
+		return n.service.Do(ctx, &r.Request, within(ctx, timeout))
+	}
+	watches, err := n.service.Watches()
+	if err != nil {
+		return core.Result{}, err
+	}
+	result := watches.Await(ctx, &r.Request, rules.WaitWhile(r.wait.Tag, r.wait.For), func(q *core.Request) core.Result {
+		return backend{n.service}.Do(ctx, q, within(ctx, timeout))
+	})
+	if ctx.Err() != nil {
+		result = core.NotExecuted(core.CodeTimeout)
 	}
 	return result, nil
 }

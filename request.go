@@ -14,14 +14,17 @@ import (
 // request is a request with its options.
 type request struct {
 	core.Request
-	kind     opaque.Op         // says which options fit
-	timeout  time.Duration     // 0: the default for the size of the value
-	lifetime contract.Lifetime // of the value of a put, or of the key of a change
-	met      *QuorumMet        // set at the end, if not nil
-	cursor   *string           // of Keys; may be nil
-	name     string            // of WithRequestID
-	limits   rules.Limits
-	err      error // the first error of an argument or option
+	kind       opaque.Op         // says which options fit
+	timeout    time.Duration     // 0: the default for the size of the value
+	lifetime   contract.Lifetime // of the value of a put, or of the key of a change
+	met        *QuorumMet        // set at the end, if not nil
+	cursor     *string           // of Keys; may be nil
+	name       string            // of WithRequestID
+	seen       *Context          // of WithSeen; may be nil
+	wait       *opaque.Wait      // of a get; may be nil
+	collection *string           // of a row; may be nil
+	limits     rules.Limits
+	err        error // the first error of an argument or option
 }
 
 // request returns a request. If an argument is invalid, its err is set.
@@ -29,10 +32,13 @@ func (n *Node) request(op core.Op, kind opaque.Op, key string, c *Context, optio
 	r := &request{limits: n.service.Limits(), kind: kind}
 	var err error
 	r.Op = op
-	r.Key, err = rules.KeyOf(key)
-	r.setErr(err)
-	r.setContext(c)
-	n.apply(r, options)
+	if n.apply(r, options); r.collection == nil {
+		r.Key, err = rules.KeyOf(key)
+	} else {
+		r.Key, err = r.limits.RowOf(*r.collection, []byte(key))
+	}
+	r.err = cmp.Or(err, r.err)
+	r.setContext(cmp.Or(c, r.seen))
 	return r
 }
 
@@ -53,7 +59,7 @@ func (n *Node) apply(r *request, options []Option) {
 // setOptions checks options, and copies them into the request.
 func (r *request) setOptions(o *wrap.Options) {
 	r.setErr(o.Check(r.kind))
-	r.setContext(o.Seen)
+	r.seen, r.wait, r.collection = o.Seen, o.Wait, o.Collection
 	r.timeout, r.lifetime, r.met, r.cursor, r.name = o.Timeout, o.Lifetime, o.Report, o.Cursor, o.RequestID
 	r.Options = core.Options{R: int(o.R), W: int(o.W), Overwrite: o.Overwrite, Latest: o.Latest, WriteID: o.WriteID}
 	switch o.Quorum {

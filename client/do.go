@@ -126,13 +126,13 @@ func (c *Client) sendNext(r *request) {
 }
 
 // timeout returns the time limit of a request. Writes of large values get more time, unless the
-// request sets its own limit.
+// request sets its own limit. The time to wait comes on top.
 func (c *Client) timeout(r *request) time.Duration {
 	usual := c.cfg.Timeout
 	if r.op.lists() {
 		usual = max(usual, listTimeout)
 	}
-	return cmp.Or(r.Timeout, min(usual+id.TransferTime(r.valueBytes()), maxTimeout))
+	return min(cmp.Or(r.Timeout, usual+id.TransferTime(r.valueBytes()))+r.waits(), maxTimeout)
 }
 
 // attemptTimeout returns the time that a node has to answer before the client also asks the
@@ -145,7 +145,7 @@ func (c *Client) attemptTimeout(r *request) time.Duration {
 	if r.hedged {
 		return hedgeAfter << r.unanswered
 	}
-	return (c.cfg.AttemptTimeout + id.TransferTime(r.valueBytes())) << min(r.late, maxDoublings)
+	return (c.cfg.AttemptTimeout+id.TransferTime(r.valueBytes()))<<min(r.late, maxDoublings) + r.waits()
 }
 
 // pause delays the next attempt.

@@ -47,7 +47,7 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 	switch r.op {
 	case opGet:
 		s.get.Key, s.get.R, s.get.Quorum, s.get.BlockingRepair, s.get.Seen = r.key, r.R, r.quorum(), r.Blocking, r.context
-		s.get.Latest, s.request.Op = r.Latest, &s.getOf
+		s.get.Latest, s.get.Wait, s.request.Op = r.Latest, r.waitMessage(), &s.getOf
 	case opPut:
 		s.put.Key, s.put.Value, s.put.Context, s.put.Overwrite = r.key, r.value, r.context, r.Overwrite
 		s.put.W, s.put.Quorum, s.put.WriteId = r.W, r.quorum(), r.WriteID[:]
@@ -77,6 +77,11 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 		r.setExpiry(&s.request)
 	case opGuardedGet, opGuardedPut, opGuardedDelete, opGuardedList:
 		r.setGuarded(&s.request)
+	case opRange, opWatch:
+		s.request.Op = r.rows.Op
+	}
+	if r.Collection != nil {
+		asRow(&s.request, *r.Collection)
 	}
 	e.requests.Requests = append(e.requests.Requests, &s.request)
 }

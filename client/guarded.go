@@ -41,7 +41,7 @@ func (k *guardedKey) Do(ctx context.Context, q *opaque.GuardedRequest) (*opaque.
 	}
 	r := k.client.newRequest(ops[q.Op], k.key, nil, nil)
 	defer k.client.recycle(r)
-	r.Database, r.Lifetime, r.Timeout, r.RequestID = q.Database, q.Lifetime, q.Timeout, q.RequestID
+	r.Database, r.Lifetime, r.Timeout, r.RequestID, r.Wait = q.Database, q.Lifetime, q.Timeout, q.RequestID, q.Wait
 	if r.op.writes() {
 		r.once, r.hedged, r.value = !q.Hedged, q.Hedged, bytes.Clone(q.Value)
 		r.condition = &dynamov1.Condition{ // the kinds have the same numbers
@@ -78,7 +78,7 @@ func (r *request) setGuarded(m *dynamov1.Request) {
 	database := uint32(r.Database)
 	switch r.op {
 	case opGuardedGet:
-		m.Op = &dynamov1.Request_GuardedGet{GuardedGet: &dynamov1.GuardedGetRequest{Key: r.key, Database: database}}
+		m.Op = &dynamov1.Request_GuardedGet{GuardedGet: &dynamov1.GuardedGetRequest{Key: r.key, Database: database, Wait: r.waitMessage()}}
 	case opGuardedPut:
 		m.Op = &dynamov1.Request_GuardedPut{GuardedPut: &dynamov1.GuardedPutRequest{
 			Key: r.key, Database: database, Condition: r.condition, Value: r.value, Ttl: uint64(r.Lifetime.TTL), Expires: expiresOf(r.Lifetime),

@@ -282,7 +282,7 @@ func (l *link) receive(conn connection) error {
 		l.readClock(now, batch.Clock)
 		for _, r := range batch.Replies {
 			if a := l.takePending(r.Id); a != nil {
-				if o := a.request.op; o.lists() || o.isGuarded() || r.GetFailure().GetReason() == dynamov1.Reason_REASON_STALE { // take longer than others
+				if o := a.request.op; o.lists() || o.isGuarded() || o == opRange || a.request.waits() > 0 || r.GetFailure().GetReason() == dynamov1.Reason_REASON_STALE { // take longer than others
 					l.node.stalled.Store(false)
 				} else {
 					l.node.recordLatency(now, now.Sub(a.sent))

@@ -23,6 +23,8 @@ const (
 	opUpdate // changes one
 	opGetExpiry
 	opSetExpiry
+	opRange
+	opWatch
 	opGuardedGet
 	opGuardedPut
 	opGuardedDelete
@@ -36,7 +38,7 @@ func (o op) String() string {
 	return [...]string{
 		opGet: "get", opPut: "put", opDelete: "delete", opList: "list", opFields: "get", opUpdate: "update", opGetExpiry: "get", opSetExpiry: "update",
 		opGuardedGet: "guarded_get", opGuardedPut: "guarded_write", opGuardedDelete: "guarded_write", opGuardedList: "guarded_list",
-		opGuardedGetExpiry: "guarded_get", opGuardedSetExpiry: "guarded_write",
+		opGuardedGetExpiry: "guarded_get", opGuardedSetExpiry: "guarded_write", opRange: "range", opWatch: "watch",
 	}[o]
 }
 
@@ -59,6 +61,10 @@ func (o op) answeredBy(r *dynamov1.Reply) bool {
 		return r.GetGot() != nil
 	case opList, opGuardedList:
 		return r.GetKeys() != nil
+	case opRange:
+		return r.GetRange() != nil
+	case opWatch:
+		return r.GetWatch() != nil
 	case opFields:
 		return r.GetFields() != nil
 	case opUpdate:
@@ -84,6 +90,7 @@ type request struct {
 	values      bool     // the page has the contents of its keys
 	names       [][]byte // that the reply to opFields must have; none: all
 	update      *dynamov1.UpdateRequest
+	rows        *dynamov1.Request   // has the operation of opRange and opWatch
 	updateBytes int                 // of update
 	condition   *dynamov1.Condition // of the write of a guarded key
 	once        bool                // the write must not be executed twice: it adds to a number, or is for a guarded key
@@ -198,6 +205,9 @@ func (r *request) check() *Error {
 	if err := r.checkOptions(); err != nil {
 		return invalid("%v", err)
 	}
+	if r.Collection != nil {
+		return r.checkRow()
+	}
 	if r.op.lists() && len(r.key) > id.MaxKeyBytes {
 		return invalid("the prefix has %d bytes; keys have at most %d", len(r.key), id.MaxKeyBytes)
 	}
@@ -225,6 +235,8 @@ func (r *request) checkOptions() error {
 			return r.Check(opaque.ListValues)
 		}
 		return r.Check(opaque.List)
+	case opRange, opWatch:
+		return r.Check(opaque.ListValues)
 	case opGuardedList:
 		return r.CheckGuardedList()
 	case opGuardedGet, opGuardedPut, opGuardedDelete, opGuardedGetExpiry, opGuardedSetExpiry: // package store has checked them
@@ -263,5 +275,9 @@ func (r *request) valueBytes() int { return len(r.value) + r.updateBytes }
 
 // size returns the approximate bytes of the request in a message.
 func (r *request) size() int {
-	return len(r.key) + len(r.page) + r.valueBytes() + len(r.context) + len(r.RequestID) + len(r.trace) + 64
+	n := r.rows.SizeVT()
+	if r.Collection != nil {
+		n += len(*r.Collection)
+	}
+	return n + len(r.key) + len(r.page) + r.valueBytes() + len(r.context) + len(r.RequestID) + len(r.trace) + 64
 }

@@ -98,6 +98,9 @@ func (r *request) routeKey() []byte {
 	if r.op.lists() {
 		return []byte(r.page)
 	}
+	if r.Collection != nil {
+		return []byte(*r.Collection)
+	}
 	return r.key
 }
 
@@ -202,7 +205,7 @@ func (c *Client) probe(n *node, r *request) {
 	if r.op.lists() || now-last < int64(probeEvery) || !n.probed.CompareAndSwap(last, now) {
 		return
 	}
-	p := &request{op: opGet, key: slices.Clone(r.key), deadline: r.deadline, attempts: attempts{answers: make(chan *attempt, 1)}}
+	p := &request{op: opGet, key: slices.Clone(r.routeKey()), deadline: r.deadline, attempts: attempts{answers: make(chan *attempt, 1)}}
 	_ = n.put(p.attempt(n)) // whether it is sent and answered does not matter
 }
 

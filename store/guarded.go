@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -78,6 +79,23 @@ func (g *Guarded) Get(ctx context.Context, options ...Option) (GuardedValue, err
 	}
 	return guardedValueOf(r), nil
 }
+
+// Wait reads the key when it no longer has a version, or else after a time of at most a minute. The version 0 stands for a key
+// that does not exist, and so does the zero result. A node of an older release does not wait.
+func (g *Guarded) Wait(ctx context.Context, version uint64, most time.Duration, options ...Option) (GuardedValue, error) {
+	q, err := g.request(opaque.GuardedGet, append(slices.Clip(options), rejecting(contract.CheckWait(most))))
+	if err != nil {
+		return GuardedValue{}, err
+	}
+	q.Wait = &opaque.Wait{For: most, Tag: version}
+	r, err := g.do(ctx, &q)
+	if err != nil {
+		return GuardedValue{}, err
+	}
+	return guardedValueOf(r), nil
+}
+
+func rejecting(err error) Option { return func(o *options) { o.Reject(err) } }
 
 // Put stores a value of at most 1 MiB and returns its version. With [IfMissing], [IfExists] or [IfVersion] it fails with
 // [ErrConditionFailed] unless the condition holds; then [*ConditionError] has the present version. The value expires only

@@ -30,6 +30,9 @@ const (
 	// giveUpTime is how long Lock may go on after its context has ended, so that it leaves no lock without a holder.
 	giveUpTime = time.Second
 
+	// lockWait is how long a waiter waits at one node. If that node is cut off, the waiter asks another one after this time.
+	lockWait = 2 * time.Second
+
 	// maxFailures is the number of failed requests after which TryLock and Unlock give up: one for each usual owner.
 	maxFailures = 3
 )

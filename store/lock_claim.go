@@ -26,6 +26,7 @@ type claim struct {
 	// What the key had in the latest answer. It was missing if both are zero.
 	version uint64 // of this claim's value
 	holder  string // describes another value
+	held    uint64 // the version of that one
 
 	possiblyWritten bool // a write has had an unknown outcome
 }
@@ -58,7 +59,7 @@ func (c *claim) acquire(ctx context.Context, wait bool, now func() instant) (sen
 		if locked := errors.Is(err, ErrLocked); !locked && !mayPass(err) || !wait && (locked || failures == maxFailures) {
 			break
 		}
-		if !sleep(ctx, pauseAfter(failures)) {
+		if !c.await(ctx, errors.Is(err, ErrLocked), pauseAfter(failures)) {
 			break
 		}
 	}
@@ -69,6 +70,20 @@ func (c *claim) acquire(ctx context.Context, wait bool, now func() instant) (sen
 		err = waitEnded(ctx, err)
 	}
 	return sent, err
+}
+
+// await pauses between two tries. If the lock is held, it waits until the key changes. It returns false if ctx has ended.
+func (c *claim) await(ctx context.Context, locked bool, pause time.Duration) bool {
+	began := time.Now()
+	if locked {
+		q := requestOf(opaque.GuardedGet, c.options)
+		q.Wait = &opaque.Wait{For: lockWait, Tag: c.held}
+		if r, err := c.key.do(ctx, &q); err == nil && r.Version != c.held {
+			c.note(r)
+			return true
+		}
+	}
+	return sleep(ctx, pause-time.Since(began)) // a node of an older release has answered at once
 }
 
 // take tries once to write the claim's value. It returns the time before the write.
@@ -156,7 +171,7 @@ func (c *claim) note(r *opaque.GuardedResult) {
 	if bytes.Equal(r.Data, c.value) {
 		c.version = r.Version
 	} else if r.Version != 0 {
-		c.holder = fmt.Sprintf("%.100q", r.Data)
+		c.holder, c.held = fmt.Sprintf("%.100q", r.Data), r.Version
 	}
 }
 
@@ -188,7 +203,7 @@ func isUnknown(err error) bool {
 	return ok && e.Outcome == Unknown
 }
 
-// pauseAfter returns the pause after some tries have failed. Its limit is how late a waiter notices a release.
+// pauseAfter returns the pause after some tries have failed.
 func pauseAfter(failures int) time.Duration {
 	p := backoff.Policy{Retries: math.MaxInt, Base: 10 * time.Millisecond, Factor: 2, Max: 200 * time.Millisecond, Jitter: 0.2}
 	d, _ := p.Delay(failures, rand.New(rand.NewPCG(rand.Uint64(), 0)))

@@ -143,3 +143,26 @@ func WithIdempotencyKey(key string) Option {
 		o.WriteID, o.Named = w, true
 	}
 }
+
+// WaitWhile makes Get wait while the key has the values of an earlier result, for at most a minute. Get returns as soon as they
+// have changed or expired, and otherwise returns them again when the time is over. The timeout begins after it. A nil result
+// stands for a key that does not exist. A node of an older release does not wait.
+func WaitWhile(last *GetResult, most time.Duration) Option {
+	return func(o *options) {
+		o.Reject(contract.CheckWait(most))
+		if o.Wait = (&opaque.Wait{For: most}); last == nil {
+			return
+		}
+		o.Seen = last.Context
+		for _, v := range last.Values {
+			o.Wait.Tag = contract.AddToTag(o.Wait.Tag, v.Data, nanosecondsOf(v.Timestamp), nanosecondsOf(v.Expires))
+		}
+	}
+}
+
+func nanosecondsOf(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixNano()
+}

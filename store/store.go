@@ -41,9 +41,10 @@ type Store interface {
 
 // The opaque types embed these. Their names are unexported, so that the fields are too.
 type (
-	contextBox = opaque.Box[version.Context]
-	clockBox   = opaque.Box[version.Clock]
-	keyBox     = opaque.Box[opaque.Key]
-	expiryBox  = opaque.Box[opaque.Expiry]
-	guardedBox = opaque.Box[opaque.Guarded[Option]]
+	contextBox    = opaque.Box[version.Context]
+	clockBox      = opaque.Box[version.Clock]
+	keyBox        = opaque.Box[opaque.Key]
+	expiryBox     = opaque.Box[opaque.Expiry]
+	collectionBox = opaque.Box[opaque.Collection[rowSource, Option]]
+	guardedBox    = opaque.Box[opaque.Guarded[Option]]
 )

@@ -20,11 +20,11 @@ func TestUpgradeToGuardedKeys(t *testing.T) {
 		u.start(i, both[1])
 		u.awaitStable()
 	}
-	await := func(status int, text string) {
+	await := func(path string, status int, text string) {
 		u.until(fmt.Sprint("the status ", status), func() error {
-			a, err := u.all[0].request(patientRequest, http.MethodPut, "/v1/guarded/lock", []byte("mine"), nil)
+			a, err := u.all[0].request(patientRequest, http.MethodPut, path, []byte("mine"), nil)
 			if err == nil && a.Status == http.StatusNoContent && status != a.Status {
-				t.Fatalf("with %s, a guarded key was written", u.mix())
+				t.Fatalf("with %s, %s was written", u.mix(), path)
 			}
 			if err == nil && (a.Status != status || !bytes.Contains(a.Body, []byte(text))) {
 				err = fmt.Errorf("status %d: %s", a.Status, a.Body)
@@ -34,7 +34,9 @@ func TestUpgradeToGuardedKeys(t *testing.T) {
 	}
 	upgrade(0)
 	upgrade(1)
-	await(http.StatusNotImplemented, `"unsupported"`)
+	await("/v1/guarded/lock", http.StatusNotImplemented, `"unsupported"`)
+	await("/v1/rows/inbox?row=1", http.StatusNotImplemented, `"unsupported"`)
 	upgrade(2)
-	await(http.StatusNoContent, "")
+	await("/v1/guarded/lock", http.StatusNoContent, "")
+	await("/v1/rows/inbox?row=1", http.StatusNoContent, "")
 }

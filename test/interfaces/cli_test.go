@@ -18,7 +18,7 @@ type cliDriver struct{ program, addr string }
 
 // cliCommands has the command of each operation.
 var cliCommands = map[string]string{
-	"get": "get", "put": "put", "delete": "delete", "delete-prefix": "delete", "keys": "keys", "entries": "keys --values",
+	"get": "get", "put": "put", "delete": "delete", "delete-prefix": "delete", "keys": "keys", "entries": "keys --values", "rows": "rows",
 	"counter get": "counter get", "counter add": "counter add",
 	"set get": "set get", "set has": "set get", "set add": "set add", "set remove": "set remove", "set change": "set change",
 	"map get": "map get", "map field": "map get", "map put": "map put", "map add": "map add", "map remove": "map remove", "map change": "map change",
@@ -69,7 +69,7 @@ func (d cliDriver) do(ctx context.Context, q *request) ([]answer, error) {
 		a, all = all[len(all)-1], all[:len(all)-1]
 	}
 	switch code := cmd.ProcessState.ExitCode(); {
-	case code == 0 && len(out) == 0 && (q.op == "keys" || q.op == "entries"):
+	case code == 0 && len(out) == 0 && (q.op == "keys" || q.op == "entries" || q.op == "rows"):
 		return nil, nil
 	case code == 0 && (q.op != "get" || len(a.items) == 1), code == 3 && len(a.items) > 1:
 	case code == 9:
@@ -129,6 +129,8 @@ func cliFlags(q *request) (flags []string, err error) {
 	for name, value := range q.options {
 		switch {
 		case name == "wait", name == "overwrite" && writes && !q.has("context"):
+		case name == "most":
+			flags = append(flags, "--limit="+value)
 		case name == "overwrite", name == "report", name == "settle", name == "keep-expiry":
 			return nil, noWay(name)
 		default:

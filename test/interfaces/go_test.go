@@ -15,14 +15,23 @@ import (
 // goStore has the methods for keys, which a node and a client must both have.
 type goStore interface {
 	store.GuardedStore
-	goValues
-	Expiry(key string, options ...store.Option) *store.Expiry
+	store.RowStore
+	goKeys
 	Entries(ctx context.Context, prefix string, options ...store.Option) iter.Seq2[store.Entry, error]
 	GuardedEntries(ctx context.Context, prefix string, options ...store.Option) iter.Seq2[store.Entry, error]
 	GetMany(ctx context.Context, keys iter.Seq[string], options ...store.Option) iter.Seq[store.Got]
 	PutMany(ctx context.Context, items iter.Seq[store.Item], options ...store.Option) iter.Seq[store.Wrote]
 	DeleteMany(ctx context.Context, items iter.Seq[store.Item], options ...store.Option) iter.Seq[store.Wrote]
 	NewSessionSize(maxBytes int) *store.Session
+}
+
+// goKeys has the methods that a collection has too.
+type goKeys interface {
+	goValues
+	Counter(key string, options ...store.Option) *store.Counter
+	Set(key string, options ...store.Option) *store.Set
+	Map(key string, options ...store.Option) *store.Map
+	Expiry(key string, options ...store.Option) *store.Expiry
 }
 
 // goValues has the methods that a session has too.
@@ -43,6 +52,7 @@ type goDriver struct {
 type goCall struct {
 	goDriver
 	*request
+	keys    goKeys
 	with    []store.Option
 	context *store.Context
 	cursor  string
@@ -51,7 +61,7 @@ type goCall struct {
 }
 
 func (d goDriver) do(ctx context.Context, q *request) ([]answer, error) {
-	c := &goCall{goDriver: d, request: q}
+	c := &goCall{goDriver: d, request: new(*q), keys: d.store}
 	var err error
 	for name, value := range q.options {
 		err = cmp.Or(err, c.addOption(name, value))
@@ -60,6 +70,10 @@ func (d goDriver) do(ctx context.Context, q *request) ([]answer, error) {
 	case err != nil:
 	case kind == "keys" || kind == "entries":
 		return c.list(ctx), nil
+	case kind == "rows" || kind == "watch":
+		return c.rows(ctx), nil
+	case kind == "wait":
+		return c.wait(ctx)
 	case kind == "many":
 		return c.many(ctx), nil
 	case kind == "ttl":
@@ -87,8 +101,11 @@ func (c *goCall) addOption(name, value string) (err error) {
 		}
 		c.context, err = store.ParseContext(value)
 		return err
-	case "wait":
-		return nil // chooses the method
+	case "wait", "from", "to", "prefix", "reverse", "most":
+		return nil // chooses the method, or is its argument
+	case "row":
+		c.keys, c.key = c.store.Collection(c.key), value
+		return nil
 	case "seen":
 		var seen *store.Context
 		seen, err = store.ParseContext(value)
@@ -130,7 +147,7 @@ func (c *goCall) addOption(name, value string) (err error) {
 
 func (c *goCall) value(ctx context.Context) (err error) {
 	var (
-		s       goValues = c.store
+		s       goValues = c.keys
 		written *store.Context
 	)
 	if c.request.session {
@@ -174,7 +191,7 @@ func answerOfRead(r *store.GetResult) (a answer) {
 }
 
 func (c *goCall) typed(ctx context.Context) error {
-	counter, set, m := c.store.Counter(c.key, c.with...), c.store.Set(c.key, c.with...), c.store.Map(c.key, c.with...)
+	counter, set, m := c.keys.Counter(c.key, c.with...), c.keys.Set(c.key, c.with...), c.keys.Map(c.key, c.with...)
 	keepNumber := func(n int64, err error) error {
 		if err == nil {
 			c.answer.addNumber(n)
@@ -227,7 +244,7 @@ func (c *goCall) typed(ctx context.Context) error {
 }
 
 func (c *goCall) expiry(ctx context.Context) (err error) {
-	e := c.store.Expiry(c.key, c.with...)
+	e := c.keys.Expiry(c.key, c.with...)
 	if c.guarded {
 		e = c.store.Guarded(c.key, c.with...).Expiry()
 	}
@@ -300,20 +317,24 @@ func (c *goCall) list(ctx context.Context) (all []answer) {
 		return all
 	}
 	for e, err := range entries(ctx, c.key, c.with...) {
-		a := answerOfRead(&store.GetResult{Values: e.Values, Context: e.Context})
-		a.key, a.keyType, a.expires, a.omitted = e.Key, string(e.Type), e.Expires, e.Omitted
-		if e.Version != 0 {
-			a.version = &e.Version
-		}
-		for _, member := range e.Members {
-			a.addMember(member)
-		}
-		for name, value := range e.Fields {
-			a.addField(name, value)
-		}
-		all = append(all, withError(a, err))
+		all = append(all, withError(answerOfEntry(&e), err))
 	}
 	return all
+}
+
+func answerOfEntry(e *store.Entry) answer {
+	a := answerOfRead(&store.GetResult{Values: e.Values, Context: e.Context})
+	a.key, a.keyType, a.expires, a.omitted = e.Key, string(e.Type), e.Expires, e.Omitted
+	if e.Version != 0 {
+		a.version = &e.Version
+	}
+	for _, member := range e.Members {
+		a.addMember(member)
+	}
+	for name, value := range e.Fields {
+		a.addField(name, value)
+	}
+	return a
 }
 
 func (c *goCall) many(ctx context.Context) (all []answer) {

@@ -19,11 +19,14 @@ import (
 )
 
 // grpcDriver is the driver of the gRPC API. It makes single calls, and sends many requests in a stream.
-type grpcDriver struct{ conn *grpc.ClientConn }
+type grpcDriver struct{ conn grpc.ClientConnInterface }
 
 func (d grpcDriver) do(ctx context.Context, q *request) ([]answer, error) {
 	ctx, cancel := grpcContext(ctx, q)
 	defer cancel()
+	if q.has("row") {
+		d.conn = rowConn{d.conn, q.options["row"]}
+	}
 	var (
 		a   answer
 		err error
@@ -33,7 +36,9 @@ func (d grpcDriver) do(ctx context.Context, q *request) ([]answer, error) {
 		err = noWay("session")
 	case kind == "many":
 		return d.many(ctx, q)
-	case kind == "keys" || kind == "entries":
+	case kind == "wait":
+		return d.wait(ctx, q)
+	case kind == "keys" || kind == "entries" || kind == "rows" || kind == "watch":
 		var all []answer
 		if all, err = d.list(ctx, q); err == nil {
 			return all, nil
@@ -82,10 +87,12 @@ func setFields(in proto.Message, q *request) error {
 	for option, text := range q.options {
 		name, value := strings.ReplaceAll(option, "-", "_"), any(true)
 		switch option {
-		case "timeout", "request-id", "report":
+		case "timeout", "request-id", "report", "row":
 			continue
 		case "r", "w", "limit":
 			value = uint32(number(text))
+		case "most":
+			name, value = "limit", uint32(number(text))
 		case "db":
 			name, value = "database", uint32(number(text))
 		case "ttl":
@@ -96,7 +103,7 @@ func setFields(in proto.Message, q *request) error {
 			value = protoreflect.EnumNumber(pb.QuorumKind_value["QUORUM_KIND_"+strings.ToUpper(text)])
 		case "repair":
 			name = "blocking_repair"
-		case "cursor":
+		case "cursor", "from", "to", "prefix":
 			value = []byte(text)
 		case "context", "seen":
 			value = must(base64.RawURLEncoding.DecodeString(text))
@@ -231,6 +238,9 @@ func (d grpcDriver) guardedKey(ctx context.Context, q *request) (a answer, err e
 
 // list reads pages until the end, or with a limit until one has keys.
 func (d grpcDriver) list(ctx context.Context, q *request) (all []answer, err error) {
+	if q.op == "rows" || q.op == "watch" {
+		return d.rows(ctx, q)
+	}
 	ordinary := &pb.KeysRequest{Prefix: []byte(q.key), Values: q.op == "entries"}
 	guarded := &pb.GuardedKeysRequest{Prefix: ordinary.Prefix, Values: ordinary.Values}
 	for options := q; ; options = new(request) { // the messages keep the options of the first page

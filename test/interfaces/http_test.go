@@ -30,7 +30,7 @@ var httpRoutes = map[string]string{
 	"set get": "GET /v1/sets/", "set add": "POST /v1/sets/", "set remove": "POST /v1/sets/", "set change": "POST /v1/sets/",
 	"map get": "GET /v1/maps/", "map put": "POST /v1/maps/", "map add": "POST /v1/maps/", "map remove": "POST /v1/maps/", "map change": "POST /v1/maps/",
 	"ttl get": "GET /v1/ttl/", "ttl set": "PUT /v1/ttl/", "ttl until": "PUT /v1/ttl/", "ttl remove": "DELETE /v1/ttl/",
-	"keys": "GET /v1/keys", "entries": "GET /v1/keys",
+	"keys": "GET /v1/keys", "entries": "GET /v1/keys", "rows": "GET /v1/rows/", "watch": "GET /v1/watch/", "wait": "GET /v1/kv/",
 	"many get": "POST /v1/batch", "many put": "POST /v1/batch", "many delete": "POST /v1/batch",
 }
 
@@ -40,6 +40,7 @@ type httpCall struct {
 	query        url.Values
 	header       http.Header
 	body         []byte
+	tag          string // of the latest answer
 }
 
 func (d httpDriver) do(ctx context.Context, q *request) ([]answer, error) {
@@ -49,6 +50,9 @@ func (d httpDriver) do(ctx context.Context, q *request) ([]answer, error) {
 	}
 	if q.guarded {
 		c.path = strings.NewReplacer("/kv/", "/guarded/", "/keys", "/guarded").Replace(c.path)
+	}
+	if q.has("row") {
+		c.path = strings.Replace(c.path, "/kv/", "/rows/", 1)
 	}
 	if strings.HasSuffix(c.path, "/") {
 		c.path += url.PathEscape(q.key)
@@ -74,8 +78,13 @@ func (d httpDriver) do(ctx context.Context, q *request) ([]answer, error) {
 			return nil, err
 		}
 	}
-	if q.op == "keys" || q.op == "entries" {
+	switch q.op {
+	case "keys", "entries":
 		return d.list(ctx, q, c)
+	case "rows", "watch":
+		return d.rows(ctx, c)
+	case "wait":
+		return d.wait(ctx, q, c)
 	}
 	doc, a, err := d.send(ctx, c)
 	if err != nil || len(doc.Results) == 0 {
@@ -92,8 +101,10 @@ func (d httpDriver) do(ctx context.Context, q *request) ([]answer, error) {
 func (c *httpCall) addOption(name, value string) error {
 	headers := map[string]string{"context": "Dynamo-Context", "seen": "Dynamo-Seen", "idempotency-key": "Idempotency-Key", "request-id": "Dynamo-Request-Id"}
 	switch name {
-	case "r", "w", "quorum", "repair", "overwrite", "latest", "ttl", "expires", "timeout", "db", "limit", "cursor":
+	case "r", "w", "quorum", "repair", "overwrite", "latest", "ttl", "expires", "timeout", "db", "limit", "cursor", "row", "from", "to", "prefix", "reverse":
 		c.query.Set(name, value)
+	case "most":
+		c.query.Set("limit", value)
 	case "context", "seen", "idempotency-key", "request-id":
 		c.header.Set(headers[name], value)
 	case "if-missing":
@@ -182,8 +193,8 @@ func (d httpDriver) send(ctx context.Context, c *httpCall) (doc document, a answ
 	a = doc.answer()
 	a.token = cmp.Or(h.Get("Dynamo-Context"), a.token)
 	a.required, _ = strconv.Atoi(h.Get("Dynamo-Required")) // 0 without the header
-	if tag := h.Get("ETag"); tag != "" && a.code == "" {
-		a.version = new(uint64(number(strings.Trim(tag, `"`))))
+	if c.tag = h.Get("ETag"); c.tag != "" && a.code == "" && strings.HasPrefix(c.path, "/v1/guarded") {
+		a.version = new(uint64(number(strings.Trim(c.tag, `"`))))
 	}
 	if success := slices.Contains([]int{200, 204, 300}, response.StatusCode); err == nil && success != (a.code == "") {
 		err = fmt.Errorf("the status is %s, and the body %q", response.Status, body)

@@ -14,6 +14,8 @@ import (
 type document struct {
 	Key           string
 	KeyBase64     []byte `json:"key_base64"`
+	Row           string
+	RowBase64     []byte `json:"row_base64"`
 	Type          string
 	Value         *int64
 	Data          *[]byte
@@ -34,8 +36,9 @@ type document struct {
 		Version                *uint64 `json:",string"`
 		RequestID              string  `json:"request_id"`
 	}
-	Keys, Results []document
-	Cursor        string
+	Keys, Results, Rows []document
+	Current             bool
+	Cursor              string
 }
 
 // valueJSON is a sibling. One of its first three fields has the value.
@@ -48,7 +51,7 @@ type valueJSON struct {
 
 func (d *document) answer() answer {
 	a := answer{
-		key: d.Key + string(d.KeyBase64), keyType: d.Type, omitted: d.Omitted, expires: d.Expires,
+		key: d.Key + string(d.KeyBase64) + d.Row + string(d.RowBase64), keyType: d.Type, omitted: d.Omitted, expires: d.Expires,
 		left: time.Duration(d.TTL) * time.Millisecond, version: d.Version, token: d.Context,
 	}
 	if n := cmp.Or(d.Value, d.Deleted); n != nil {

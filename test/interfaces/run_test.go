@@ -180,6 +180,9 @@ func ahead(key, token string) (string, error) {
 func (r *run) describeAll(q *request, answers []answer) string {
 	texts := make([]string, len(answers))
 	for i := range answers {
+		if q.op == "rows" || q.op == "watch" { // JSON has no type for values
+			answers[i].keyType = strings.TrimPrefix(answers[i].keyType, "value")
+		}
 		texts[i] = r.describe(q, &answers[i])
 	}
 	switch {

@@ -61,6 +61,7 @@ func TestEncryptedCluster(t *testing.T) {
 			for i := range keys {
 				put(t, nodes[0], fmt.Sprint("secret-key-", i), strings.Repeat("secret-value ", 20), nil, dynamo.Overwrite())
 			}
+			putRows(t, nodes[0].Collection("secret-key-of-rows"), "secret-key-of-a-row")
 			eventually.Reaches(t, "hints", func() uint64 { return nodes[0].Status().Hints.Bytes + nodes[1].Status().Hints.Bytes }, func(bytes uint64) bool { return bytes > 0 })
 			if status, _ := ask(t, nodes[0], "GET", "/v1/kv/secret-key-x?r=none"); status != 400 {
 				t.Errorf("an invalid request has the status %d", status)

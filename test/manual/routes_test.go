@@ -33,7 +33,7 @@ func TestRoutes(t *testing.T) {
 			}
 		}
 	}
-	for _, path := range regexp.MustCompile(`/[a-z0-9/.-]+(\{key\})?`).FindAllString(message, -1) {
+	for _, path := range regexp.MustCompile(`/[a-z0-9/.-]+(\{[a-z]+\})?`).FindAllString(message, -1) {
 		if !named[path] {
 			t.Errorf("no page names the route %s", path)
 		}
@@ -68,7 +68,7 @@ func startNode(t *testing.T) server {
 	return server(node.Addr())
 }
 
-// ask sends a request without a body, and returns the answer.
+// ask sends a request without a body, and returns the answer if it is an error.
 func (s server) ask(t *testing.T, method, path string) string {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+string(s)+path, http.NoBody)
@@ -79,7 +79,10 @@ func (s server) ask(t *testing.T, method, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	body, err := io.ReadAll(answer.Body)
+	var body []byte
+	if answer.StatusCode != http.StatusOK { // a watch has no end
+		body, err = io.ReadAll(answer.Body)
+	}
 	if err := errors.Join(err, answer.Body.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -1062,7 +1062,7 @@ func (x *WatchReply) GetCursor() []byte {
 // Wait delays the reply to a read while the key is unchanged. When the time is over, the reply has what the key has.
 type Wait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Time is in nanoseconds, at most 60 seconds. It does not count towards the timeout.
+	// Time is in nanoseconds, at most 60 seconds. If the client sets a timeout or a deadline, the wait ends a tenth before it.
 	Time uint64 `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
 	// Tag is the tag of an earlier GetReply, or the version of a guarded key. It is 0 for a key that does not exist.
 	Tag           uint64 `protobuf:"fixed64,2,opt,name=tag,proto3" json:"tag,omitempty"`
@@ -1128,7 +1128,7 @@ type GetRequest struct {
 	Seen []byte `protobuf:"bytes,5,opt,name=seen,proto3" json:"seen,omitempty"`
 	// Latest returns only the newest sibling, with a context that covers all of them. Older releases ignore it.
 	Latest bool `protobuf:"varint,6,opt,name=latest,proto3" json:"latest,omitempty"`
-	// Wait needs a deadline of the call that leaves time for it. Older releases ignore it.
+	// Wait is ignored by older releases.
 	Wait          *Wait `protobuf:"bytes,7,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

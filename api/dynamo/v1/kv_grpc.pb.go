@@ -997,7 +997,8 @@ type RowsClient interface {
 	Do(ctx context.Context, in *RowRequest, opts ...grpc.CallOption) (*Reply, error)
 	// Range returns a page of rows.
 	Range(ctx context.Context, in *RangeRequest, opts ...grpc.CallOption) (*RangeReply, error)
-	// Watch sends the present rows, and then each change. It sends at least one message every 5 seconds.
+	// Watch sends the present rows, and then each change. It sends a message every 5 seconds. After a failure, call it
+	// again at any node with the latest cursor.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchReply], error)
 }
 
@@ -1058,7 +1059,8 @@ type RowsServer interface {
 	Do(context.Context, *RowRequest) (*Reply, error)
 	// Range returns a page of rows.
 	Range(context.Context, *RangeRequest) (*RangeReply, error)
-	// Watch sends the present rows, and then each change. It sends at least one message every 5 seconds.
+	// Watch sends the present rows, and then each change. It sends a message every 5 seconds. After a failure, call it
+	// again at any node with the latest cursor.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchReply]) error
 	mustEmbedUnimplementedRowsServer()
 }

@@ -41,6 +41,16 @@ var needs = func() map[string]Need {
 		"/dynamo.v1.Expiry/Set": write,
 		"POST /v1/batch":        user, // each request in it needs what the single one needs
 
+		// Rows need the rights of the ordinary key with the name of their collection.
+		"GET /v1/rows/":         read,
+		"PUT /v1/rows/":         write,
+		"DELETE /v1/rows/":      write,
+		"POST /v1/rows/":        user, // like a batch
+		"GET /v1/watch/":        read,
+		"/dynamo.v1.Rows/Do":    user, // its operation needs what that for a key needs
+		"/dynamo.v1.Rows/Range": read,
+		"/dynamo.v1.Rows/Watch": user, // each batch needs what a range needs
+
 		// A guarded key needs the rights of the ordinary key with its name, whatever its database is.
 		"GET /v1/guarded/":          read,
 		"PUT /v1/guarded/":          write,

@@ -118,11 +118,12 @@ func (r *Runtime) sampleKeys(in keyRange, first ring.Position, count *byDatabase
 	return core.DataPosition(next), false, nil
 }
 
-// databaseOf returns the database of a record, and whether its key has a value.
+// databaseOf returns the database of a record, and whether its key has a value. Rows do not count, because a few
+// collections would spoil the samples.
 func databaseOf(key, record []byte, now int64) (database uint8, exists bool) {
 	if !core.IsGuardedKey(key) {
 		set, err := replica.StoredSet(record)
-		return 0, err == nil && len(set.Live()) > 0
+		return 0, err == nil && len(set.Live()) > 0 && !core.IsRowRecord(key)
 	}
 	_, _, v, err := guarded.Inspect(record)
 	database = core.GuardedKeyAt(key).Database()

@@ -315,6 +315,9 @@ func (l *loop) carryOut(out *core.Out) error {
 			l.reply(now, &out.Replies[i])
 		}
 	}
+	for _, topic := range out.Changed {
+		l.runtime.notices.announce(topic)
+	}
 	for i := range out.SendsHeld {
 		l.held = append(l.held, heldEffect{batch: l.committed, send: out.SendsHeld[i]})
 	}

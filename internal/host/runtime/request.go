@@ -187,3 +187,11 @@ func (s *spareWaiters) get() *waiter {
 }
 
 func (s *spareWaiters) put(w *waiter) { s.pool.Put(w) }
+
+// Partitions returns the number of partitions of the node's cluster, or 0 if it has none.
+func (r *Runtime) Partitions() int {
+	if l := r.view.Load().ReadLayout(); l != nil {
+		return l.Partitions()
+	}
+	return 0
+}

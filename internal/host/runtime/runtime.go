@@ -100,6 +100,7 @@ type Runtime struct {
 	outbounds sync.Pool // spare memory of Process
 	steps     steps
 	watches   *Watches
+	notices   notices
 
 	mu      sync.Mutex // guards the fields below
 	err     error      // the failure that stopped the node

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // joinTimeout limits the time of Join. It is enough for some tens of gossip rounds, and for two
@@ -94,4 +95,13 @@ func (s *Service) Watch(ctx context.Context) (iter.Seq2[runtime.Change, int], er
 			}
 		}
 	}, nil
+}
+
+// Watches returns what runs the watches of the node's clients.
+func (s *Service) Watches() (*rules.Watches, error) {
+	p, err := s.running()
+	if err != nil {
+		return nil, err
+	}
+	return p.watches, nil
 }

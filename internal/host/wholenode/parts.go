@@ -61,6 +61,7 @@ type Parts struct {
 	grpc     *grpcapi.Service   // for clients, with gRPC and frames
 	redis    *redis.Server      // for clients of Redis
 	client   *nodehttp.Client   // asks other nodes
+	watches  *rules.Watches     // of all clients
 	leaving  chan struct{}      // closed when clients must use other nodes
 	replaced chan struct{}      // closed when other parts have replaced these
 	failed   chan error         // the first failure outside of the runtime
@@ -193,12 +194,13 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	if p.tracer != nil {
 		tracer = p.tracer
 	}
+	p.watches = rules.NewWatches(p.Runtime, p.Runtime.Subscribe)
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.Runtime, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
-		TLS: s.TLS, SeedFault: s.SeedFault,
+		TLS: s.TLS, SeedFault: s.SeedFault, Watches: p.watches,
 		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},
@@ -206,7 +208,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	})
 	p.grpc = grpcapi.New(grpcapi.Options{
 		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
-		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono,
+		Stopping: p.leaving, Connections: p.Mux, Clock: p.Runtime.Mono, Watches: p.watches,
 	})
 	p.redis = redis.New(redis.Options{
 		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
@@ -299,6 +301,7 @@ func (p *Parts) announceStop() {
 		}
 	}
 	p.Mux.StopAccepting()
+	p.watches.Stop()
 	if hadClients {
 		close(p.leaving)
 		p.Peers.GRPC.Leave()

@@ -72,7 +72,7 @@ func New(o Options) (*Service, error) {
 	s.options.Runtime.Watches = &runtime.Watches{}
 	s.options.Runtime.Logger, s.options.Runtime.Node.Buckets = s.logger, o.Buckets
 	s.options.Tracing.Logger, s.options.Tracing.Node = s.logger, string(self)
-	s.options.Limits.Replicas = s.replicas
+	s.options.Limits.Replicas, s.options.Limits.Partitions = s.replicas, s.partitions
 	s.metrics = metrics.New(s.reading)
 	return s, s.openCerts()
 }
@@ -255,6 +255,14 @@ func (s *Service) replicas() int {
 		return p.Runtime.Status().Replicas
 	}
 	return s.options.Runtime.Node.N
+}
+
+// partitions returns the number of partitions of the node's cluster, or 0 if it has none.
+func (s *Service) partitions() int {
+	if p := s.parts.Load(); p != nil {
+		return p.Runtime.Partitions()
+	}
+	return 0
 }
 
 // Addr returns the host:port at which others reach the node. Before Start it is Options.Addr.

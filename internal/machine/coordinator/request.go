@@ -185,7 +185,7 @@ func (r *request) answer(now core.Now, result core.Result, out *core.Out) {
 		result.Code, result.Required = core.CodeQuorum, r.rule.Need(c.view.ReadLayout())
 	}
 	r.noteReplied()
-	searched := r.found.searches > 0                          // it took long because of what its client has seen, not because of the load
+	searched := r.found.searches > 0                                            // it took long because of what its client has seen, not because of the load
 	if !searched && !r.Background && r.Op != core.OpRestore && !r.readsRows() { // a forward does not have Background
 		c.addLatency(now.Mono - r.Arrived)
 	}

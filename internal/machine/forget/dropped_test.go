@@ -15,7 +15,7 @@ func TestDroppedEntriesExpire(t *testing.T) {
 	two := version.DotClock(version.Dot{Actor: actor(2), Counter: 1})
 	has := func(key string, want version.Clock) {
 		t.Helper()
-		if got := d.clocks[key].clock; !got.Equal(want) {
+		if got := d.clocks[string(core.NewKey(key).Data())].clock; !got.Equal(want) {
 			t.Errorf("%s: %v is ignored; want %v", key, got, want)
 		}
 	}

@@ -46,7 +46,9 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 	pool := &s.load.pool
 	s.coordinator = coordinator.New(o.Coordinator, coordinator.Shard{
 		Self: o.Self, Start: o.Start, Seed: o.Seed, Index: index, Count: o.Shards, Slots: pool,
-		Follow: func(now core.Now, m *core.Follow, out *core.Out) (*core.Followed, uint64) { return s.answerWatcher(now, o.Self, m, out) },
+		Follow: func(now core.Now, m *core.Follow, out *core.Out) (*core.Followed, uint64) {
+			return s.answerWatcher(now, o.Self, m, out)
+		},
 	}, r)
 	s.handoff = handoff.New(handoff.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, R: o.Coordinator.R, W: o.Coordinator.W, Seed: o.Seed,

@@ -80,13 +80,15 @@ func (s *Shard) notifyOf(now core.Now, topic ring.Position, out *core.Out) {
 
 // lease asks the owners of a key for notices. The answer does not wait for them, because a read follows on the same connections.
 func (s *Shard) lease(now core.Now, r *core.Request, out *core.Out) {
+	code := core.CodeUnsupported
 	if l := s.view.ReadLayout(); l != nil && max(s.view.Format, s.view.Agreed) >= core.FormatRows {
+		code = core.CodeOK
 		topic := r.Key.Position()
 		for _, n := range l.Owners(l.At(topic)) {
 			s.tell(now, n, topic, &core.Lease{Topic: topic}, out)
 		}
 	}
-	out.Replies = append(out.Replies, core.Reply{Request: r, Result: core.Result{Code: core.CodeOK}})
+	out.Replies = append(out.Replies, core.Reply{Request: r, Result: core.Result{Code: code}})
 }
 
 // tell sends a Lease or a Changed to a node, which may be this one, unless it is dead.
@@ -144,7 +146,7 @@ func (s *Shard) answerWatcher(now core.Now, n id.Node, m *core.Follow, out *core
 		return answer, batch
 	}
 	for _, owner := range owners {
-		if p, _ := v.Peer(owner); owner == v.Self || p.Status != core.Dead {
+		if p, _ := v.Peer(owner); owner == v.Self || p.Status != core.Dead && p.Circuit.State == core.CircuitClosed {
 			answer.Owners++
 		}
 	}

@@ -38,8 +38,8 @@ const (
 	EncodingS2      = 1 // an S2 block
 	EncodingHuffman = 2 // the size of an S2 block as a uvarint, and the block in a Huffman code
 
-	flagEpoch  = 1 << 0
-	flagOwners = 1 << 1
+	flagEpoch   = 1 << 0
+	flagOwners  = 1 << 1
 	flagArrival = 1 << 2
 )
 

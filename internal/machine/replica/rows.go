@@ -142,7 +142,7 @@ func (r *Replica) listRows(of *core.RowRange, hints bool, limit core.Limit, out 
 		}
 		page.Through = of.Collection.Row([]byte(entry[len(prefix):]))
 		rec, _, pending, _ := r.load(storeKey(page.Through), out)
-		if batch = max(batch, pending); !rec.set.IsEmpty() && !(bug.On(bug.RangeWithoutTombstones) && len(rec.set.Live()) == 0) {
+		if batch = max(batch, pending); !rec.set.IsEmpty() && (!bug.On(bug.RangeWithoutTombstones) || len(rec.set.Live()) > 0) {
 			page.Items = append(page.Items, core.Item{Key: page.Through, Set: rec.set})
 			limit.Bytes -= page.Through.Len() + rec.set.Size()
 		}
@@ -218,4 +218,20 @@ func (r *Replica) BuildRows(limit core.Limit, out *core.Out) (bytes int) {
 		}
 	}
 	return bytes
+}
+
+// StoredRowIndex checks a record of the index for dynamo doctor. Of a page it returns the number of rows, or else its children.
+func StoredRowIndex(kind core.RowIndexKind, value []byte) (rows int, children []uint64, err error) {
+	switch kind {
+	case core.RowArrival:
+		_, err = core.ParseRow(value)
+	case core.RowPage:
+		var pg *page
+		if pg, err = decodePage(value); err == nil {
+			rows, children = len(pg.keys)-len(pg.children), pg.children
+		}
+	default:
+		err = new(arrivals).decode(kind, value)
+	}
+	return rows, children, err
 }

@@ -99,11 +99,11 @@ type Out struct {
 	Replies     []Reply
 	RepliesHeld []Reply
 	Changed     []ring.Position // from a shard to those who wait for these topics
-	Reports     []PeerReport   // from a shard to Control
-	Shards      []ShardReport  // from a shard to Control
-	Loads       []LoadReport   // from a shard to Control
-	Statuses    []StatusChange // from Control to those who watch the peers
-	Older       []id.Node      // from Control to the log: peers whose programs are too old for the cluster
+	Reports     []PeerReport    // from a shard to Control
+	Shards      []ShardReport   // from a shard to Control
+	Loads       []LoadReport    // from a shard to Control
+	Statuses    []StatusChange  // from Control to those who watch the peers
+	Older       []id.Node       // from Control to the log: peers whose programs are too old for the cluster
 	// Reached has addresses, from Control, at which a peer is said to listen again. The
 	// transport must try them at once, before it sends anything.
 	Reached []string
@@ -132,6 +132,7 @@ func (o *Out) Reset() {
 	clear(o.RepliesHeld)
 	o.Replies = o.Replies[:0]
 	o.RepliesHeld = o.RepliesHeld[:0]
+	clear(o.Changed)
 	o.Changed = o.Changed[:0]
 	clear(o.Reports)
 	o.Reports = o.Reports[:0]

@@ -193,7 +193,7 @@ type Request struct {
 	Slice   []RestoredKey // of OpRestoreSlice; sorted, without duplicates, and immutable
 	Range   *Range        // of OpSum, OpList and OpGuardedList
 	List    *ListOptions  // of OpList, OpGuardedList and OpRange
-	Watch *Watch // of OpWatch
+	Watch   *Watch        // of OpWatch
 	Guarded *Guarded      // of the operations on guarded keys
 	Seeds   []string      // addresses, of OpJoin
 	Change  *Change       // of OpChange
@@ -224,10 +224,10 @@ func (q *Request) Position() ring.Position {
 
 // Collection returns the collection that a request is about, or none. Of a slice it returns that of any row.
 func (q *Request) Collection() Collection {
-	switch {
-	case q.Op == OpRange:
+	if q.Op == OpRange {
 		return q.List.Rows.Collection
-	case q.Op == OpWatch:
+	}
+	if q.Op == OpWatch {
 		return q.Watch.Collection
 	}
 	for i := range q.Slice {

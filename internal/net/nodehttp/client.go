@@ -1,6 +1,7 @@
 package nodehttp
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -113,9 +114,25 @@ type Answer struct {
 
 // Do sends a request like Open, and reads an answer of up to limit bytes. No status is an error.
 func (c *Client) Do(ctx context.Context, r *Request, limit int64) (Answer, error) {
-	resp, err := c.Open(ctx, r) //nolint:bodyclose // Read closes it
+	return c.Lines(ctx, r, limit, nil)
+}
+
+// Lines is like Do. But if the status is 200 and take is not nil, it calls take with each whole line and its line break, until that
+// returns false or the answer ends in any way.
+func (c *Client) Lines(ctx context.Context, r *Request, limit int64, take func(line []byte) bool) (Answer, error) {
+	resp, err := c.Open(ctx, r)
 	if err != nil {
 		return Answer{}, err
+	}
+	if take != nil && resp.StatusCode == http.StatusOK {
+		defer func() { _ = resp.Body.Close() }() // after reading only
+		rest := &io.LimitedReader{R: resp.Body}
+		for lines := bufio.NewReader(rest); ; {
+			rest.N = limit
+			if line, err := lines.ReadBytes('\n'); err != nil || !take(line) {
+				return Answer{Status: resp.StatusCode}, nil
+			}
+		}
 	}
 	a, err := Read(resp, limit)
 	if err != nil {

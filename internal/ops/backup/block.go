@@ -114,7 +114,7 @@ func isLive(v *version.Version, at int64) bool { return v.IsLive() && !v.Ended(a
 // Lengths and numbers are unsigned varints, the others are in little-endian order. If the block has sets or maps, its
 // frame has a kind of its own, and the type of each value (1 byte) follows after all values. Programs that do not know
 // this refuse the block. A block with guarded keys has a third kind, with the types, and with the database (1 byte)
-// before each key.
+// before each key. A block with rows has a fourth kind, in which a row has rowDatabase.
 func (c *Codec) AppendBlock(b []byte, block *Block) []byte {
 	sizes := block.sizes()
 	kind := block.kind()
@@ -142,6 +142,8 @@ func (c *Codec) AppendBlock(b []byte, block *Block) []byte {
 // kind returns the oldest kind of frame that can have the block.
 func (b *Block) kind() kind {
 	switch {
+	case b.HasRows():
+		return kindRows
 	case b.HasGuarded():
 		return kindGuarded
 	case b.HasTypes():
@@ -151,7 +153,9 @@ func (b *Block) kind() kind {
 }
 
 func appendName(b []byte, k kind, n Name) []byte {
-	if k == kindGuarded {
+	if n.Key.IsRow() {
+		b = append(b, rowDatabase)
+	} else if k.hasDatabases() {
 		b = append(b, n.Database)
 	}
 	return appendBytes(b, n.Key.Bytes())
@@ -270,14 +274,18 @@ func (d *decoder) bytes() []byte { return d.Bytes(math.MaxUint32) }
 // name reads the name of a key in a block of this kind. It may be the zero name.
 func (d *decoder) name(k kind) Name {
 	database := 0
-	if k == kindGuarded {
+	if k.hasDatabases() {
 		database = d.length() // a varint of one byte
 	}
 	b := d.bytes()
 	if database == 0 && len(b) == 0 {
 		return Name{}
 	}
-	key, err := core.ParseKey(b)
+	isRow := k == kindRows && database == rowDatabase
+	key, err := core.ParseKeyOrRow(b, isRow)
+	if isRow {
+		database = 0
+	}
 	if err != nil || database > core.MaxDatabase {
 		d.Check(errMalformed)
 		return Name{}

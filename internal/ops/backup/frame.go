@@ -22,14 +22,19 @@ const (
 	kindBlock   kind = 'B' // a Block: its keys, and their values
 	kindTyped   kind = 'T' // a Block with sets or maps
 	kindGuarded kind = 'G' // a Block with guarded keys
+	kindRows    kind = 'R' // a Block with rows
 	kindEnd     kind = 'E' // the Totals, as JSON, and the index of the blocks
 )
 
-func (k kind) isBlock() bool { return k == kindBlock || k == kindTyped || k == kindGuarded }
+func (k kind) isBlock() bool { return k == kindBlock || k == kindTyped || k.hasDatabases() }
+
+func (k kind) hasDatabases() bool { return k == kindGuarded || k == kindRows }
 
 // format returns the version of the format that has added the kind.
 func (k kind) format() byte {
 	switch k {
+	case kindRows:
+		return formatRows
 	case kindGuarded:
 		return formatGuarded
 	case kindTyped:

@@ -22,6 +22,7 @@ const (
 	formatValues  = 1
 	formatTypes   = 2 // adds blocks with sets and maps. Files without them keep formatValues.
 	formatGuarded = 3 // adds blocks with guarded keys. Files without them keep an older version.
+	formatRows    = 4 // adds blocks with rows. Files without them, and streams, keep an older version.
 )
 
 // endMark ends each complete backup, after the size of its last frame.
@@ -98,8 +99,8 @@ func (c *Codec) readHead(r io.Reader) (h Head, size int, err error) {
 		return h, 0, err
 	case n < len(begin) || !bytes.HasPrefix(begin, []byte(signature)):
 		return h, 0, errors.New(describe(begin[:n]))
-	case begin[len(signature)] < formatValues || begin[len(signature)] > formatGuarded:
-		return h, 0, fmt.Errorf("it has version %d of the format, and this program reads versions up to %d; use a newer program", begin[len(signature)], formatGuarded)
+	case begin[len(signature)] < formatValues || begin[len(signature)] > formatRows:
+		return h, 0, fmt.Errorf("it has version %d of the format, and this program reads versions up to %d; use a newer program", begin[len(signature)], formatRows)
 	}
 	f, err := readChecked(r)
 	if err == nil && f.kind != kindHead {

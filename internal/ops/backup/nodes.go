@@ -86,7 +86,7 @@ func (e *answerError) Error() string { return e.addr + ": " + e.message }
 
 // ask sends a request to a node. The caller closes the body of the answer.
 func (n *Nodes) ask(ctx context.Context, addr, path string, query url.Values, body []byte) (*http.Response, error) {
-	r := &nodehttp.Request{Addr: addr, Path: path, Query: query.Encode(), Header: map[string]string{FormatHeader: strconv.Itoa(formatGuarded)}, Body: body}
+	r := &nodehttp.Request{Addr: addr, Path: path, Query: query.Encode(), Header: map[string]string{FormatHeader: strconv.Itoa(formatRows)}, Body: body}
 	if body != nil {
 		r.Method = http.MethodPost
 	}

@@ -219,7 +219,7 @@ func (r *restoring) batches(records iter.Seq[Record]) iter.Seq[batch] {
 			maxKeys, maxBytes = maxUnorderedKeys, maxUnorderedBytes
 		}
 		for rec := range records {
-			if !bytes.HasPrefix(rec.Key.Bytes(), r.Prefix) || r.SkipGuarded && rec.Database != 0 {
+			if !bytes.HasPrefix(rec.Key.Name(), r.Prefix) || r.SkipGuarded && rec.Database != 0 {
 				continue
 			}
 			n := rec.Size() + rec.Key.Len()
@@ -277,18 +277,14 @@ func (r *restoring) sort(addr string, b *batch, done *Restored) error {
 	done.Written, done.Present, b.unsure = done.Written+late, done.Present-late, b.unsure-late
 	b.written, b.present = b.written+done.Written, b.present+done.Present
 	var failed []FailedKey
-	type name struct {
-		database uint8
-		key      string
-	}
-	again := make(map[name]bool)
+	again := make(map[string]bool)
 	var why *answerError
 	for _, f := range done.Failed {
 		if isFaultOfKey(f.Code) {
 			failed = append(failed, f)
 			continue
 		}
-		again[name{f.Database, f.Name()}] = true
+		again[f.Name().ID()] = true
 		if f.Outcome == core.Unknown.String() {
 			b.unsure++
 		}
@@ -303,7 +299,7 @@ func (r *restoring) sort(addr string, b *batch, done *Restored) error {
 	if why == nil {
 		return nil
 	}
-	b.records = slices.DeleteFunc(slices.Clone(b.records), func(rec Record) bool { return !again[name{rec.Database, rec.Key.String()}] })
+	b.records = slices.DeleteFunc(slices.Clone(b.records), func(rec Record) bool { return !again[rec.Name().ID()] })
 	b.unsure = min(b.unsure, uint64(len(b.records)))
 	return why
 }

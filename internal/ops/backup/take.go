@@ -174,7 +174,10 @@ func (t *taking) list(p *piece) error {
 func (t *taking) ask(ctx context.Context, addr string, p *piece) error {
 	query := url.Values{"partition": {strconv.Itoa(int(p.partition))}}
 	if !p.part.through.IsZero() {
-		query.Set("after", p.part.through.Key.String())
+		query.Set("after", string(p.part.through.Key.Name()))
+	}
+	if p.part.through.Key.IsRow() {
+		query.Set("after_row", string(p.part.through.Key.SortKey()))
 	}
 	if p.part.through.IsGuarded() {
 		query.Set("after_database", strconv.Itoa(int(p.part.through.Database)))

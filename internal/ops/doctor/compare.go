@@ -22,6 +22,7 @@ func (c *checker) compare() {
 	c.reportCluster()
 	c.reportGuard()
 	c.compareTrees()
+	c.compareRowIndexes()
 	c.reportHints()
 	c.comparePartitions()
 	c.sortDamage()

@@ -67,6 +67,8 @@ type checker struct {
 	tallies       map[ring.Partition]savedTally
 	pending       map[string]*Pending
 	siblingCounts [len(siblingSizes)]uint64
+	rowIndexes    map[ring.Partition]*rowIndex
+	rowPages      int
 	scratch       []byte
 }
 
@@ -94,6 +96,7 @@ func newChecker(o Options) *checker {
 		lostSlots:      make(map[uint16]bool),
 		trees:          make(map[ring.Partition][]byte),
 		tallies:        make(map[ring.Partition]savedTally),
+		rowIndexes:     make(map[ring.Partition]*rowIndex),
 		pending:        make(map[string]*Pending),
 	}
 	if c.progress == nil {

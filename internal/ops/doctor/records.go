@@ -50,6 +50,8 @@ func (c *checker) checkRecord(key, value []byte) error {
 		return c.checkGuarded(core.GuardedKeyAt(key), value)
 	case core.IsTenureKey(key):
 		return guarded.CheckTenure(value)
+	case isRowIndex(key):
+		return c.checkRowIndex(key, value)
 	case isTree:
 		c.trees[partition] = bytes.Clone(value)
 		return nil
@@ -77,7 +79,7 @@ func checkKey(key []byte) error {
 	switch {
 	case len(client) == 0 || len(client) > id.MaxKeyBytes:
 		return fmt.Errorf("its key has %d bytes; it must have 1 to %d", len(client), id.MaxKeyBytes)
-	case ring.Hash(client) != core.DataPosition(key):
+	case ring.Hash(client) != core.DataPosition(key) && !core.IsRowRecord(key):
 		return fmt.Errorf("its position does not match the hash of its key")
 	}
 	return nil
@@ -102,6 +104,7 @@ func (c *checker) checkData(key, value []byte) error {
 	s := &c.slots[slotOf(key)]
 	s.keys++
 	if !set.IsEmpty() {
+		c.countRow(key)
 		c.scratch = replica.HashInput(c.scratch[:0], core.ClientKey(key), set)
 		h, position := merkle.HashOf(c.scratch), uint64(core.DataPosition(key))
 		s.sum = s.sum.Plus(h)
@@ -122,7 +125,9 @@ func (c *checker) countKey(key, value []byte, set version.Siblings) {
 		d.Deleted++
 		return
 	}
-	d.Keys++
+	if d.Keys++; core.IsRowRecord(key) {
+		d.Rows++
+	}
 	class := 0
 	for class < len(siblingSizes)-1 && len(set.Versions)-set.CountParts() > siblingSizes[class] {
 		class++
@@ -176,6 +181,9 @@ func (c *checker) checkHint(key, value []byte) error {
 	if keeps == set.IsEmpty() {
 		return fmt.Errorf("the hint has a sibling set without an owner for it, or an owner without a sibling set")
 	}
+	if keeps {
+		c.countRow(key)
+	}
 	s := &c.slots[slotOf(key)]
 	s.hints++
 	s.hintBytes += uint64(len(key) + len(value))
@@ -202,14 +210,16 @@ func checkDue(key []byte) error {
 }
 
 // addRecordDamage adds damage of a record. A lost data record can come from the other
-// owners, and so can guarded keys, which the node copies again. A saved tree or an entry of the due index is
+// owners, and so can guarded keys, which the node copies again. A saved tree or an entry of an index is
 // built again. Other records have no certain copy, so the node stops.
 func (c *checker) addRecordDamage(key []byte, d Damage) {
 	d.Record = recordName(key)
 	data, hint := core.IsDataKey(key), core.IsHintKey(key)
 	if (data || hint) && checkKey(key) == nil {
-		d.Key = strconv.Quote(string(core.ClientKey(key)))
-		d.position = new(core.DataPosition(key))
+		k := core.KeyAt(key)
+		if d.Key, d.position = strconv.Quote(string(k.Name())), new(k.Position()); k.IsRow() {
+			d.Row = strconv.Quote(string(k.SortKey()))
+		}
 	}
 	if core.IsGuardedKey(key) {
 		k := core.GuardedKeyAt(key)
@@ -224,7 +234,7 @@ func (c *checker) addRecordDamage(key []byte, d Damage) {
 	}
 	_, isJournal := core.ParseJournalKey(key)
 	c.journals.Damaged = c.journals.Damaged || isJournal
-	if isTree || isJournal || core.IsDueKey(key) || core.IsPullKey(key) || core.IsVoteClockKey(key) {
+	if isTree || isJournal || core.IsDueKey(key) || core.IsPullKey(key) || core.IsVoteClockKey(key) || isRowIndex(key) {
 		d.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data && !core.IsGuardedKey(key) && !core.IsTenureKey(key) {
 		d.Cost = CostStore
@@ -243,11 +253,14 @@ func recordName(key []byte) string {
 	partition, isTree := core.TreePartition(key)
 	_, isJournal := core.ParseJournalKey(key)
 	control, isControl := core.ControlName(key)
+	indexed, _, _, isIndex := core.ParseRowIndexKey(key)
 	switch {
+	case isIndex:
+		return fmt.Sprintf("the index of the rows in partition %d", indexed)
 	case core.IsDataKey(key) && len(key) > core.KeyHeaderBytes:
-		return "the key " + strconv.Quote(string(core.ClientKey(key)))
+		return core.KeyAt(key).Describe()
 	case core.IsHintKey(key) && len(key) > core.KeyHeaderBytes:
-		return "the hint of the key " + strconv.Quote(string(core.ClientKey(key)))
+		return "the hint of " + core.KeyAt(key).Describe()
 	case core.IsTallyKey(key):
 		return fmt.Sprintf("the tally of hints of partition %d", core.TallyPartition(key))
 	case core.IsDueKey(key):

@@ -70,6 +70,7 @@ type Damage struct {
 	Offset    *int64  `json:"offset,omitempty"`  // in the file; nil if unknown
 	Record    string  `json:"record,omitempty"`  // description of the record, with its key escaped
 	Key       string  `json:"key,omitempty"`     // the client's key, escaped as in Go; empty if the record has none
+	Row       string  `json:"row,omitempty"`     // the sort key, escaped too, if Key is the name of a collection
 	Database  uint8   `json:"database,omitzero"` // of a guarded key
 	Partition *uint32 `json:"partition,omitempty"`
 	What      string  `json:"what"`
@@ -96,10 +97,11 @@ type Layout struct {
 
 // Data has the numbers of sibling sets.
 type Data struct {
-	Keys        uint64     `json:"keys"`       // with a value
-	Deleted     uint64     `json:"deleted"`    // with tombstones only
-	Tombstones  uint64     `json:"tombstones"` // versions that are tombstones
-	Bytes       uint64     `json:"bytes"`      // size of keys and records
+	Keys        uint64     `json:"keys"`          // with a value
+	Rows        uint64     `json:"rows,omitzero"` // those of them that are rows
+	Deleted     uint64     `json:"deleted"`       // with tombstones only
+	Tombstones  uint64     `json:"tombstones"`    // versions that are tombstones
+	Bytes       uint64     `json:"bytes"`         // size of keys and records
 	Siblings    []Siblings `json:"siblings,omitempty"`
 	UnownedKeys uint64     `json:"leftovers"`
 }

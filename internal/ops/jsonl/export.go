@@ -42,7 +42,7 @@ func Export(ctx context.Context, o *ExportOptions, to io.Writer) (e Exported, er
 	out, partitions := bufio.NewWriterSize(to, bufferBytes), 0
 	e.Partial, err = backup.ReadRecords(ctx, o.Nodes, o.Status, o.SkipGuarded, func(b *backup.Block) error {
 		for i := range b.Records {
-			if r := &b.Records[i]; bytes.HasPrefix(r.Key.Bytes(), o.Prefix) {
+			if r := &b.Records[i]; bytes.HasPrefix(r.Key.Name(), o.Prefix) {
 				if err := e.add(out, r); err != nil {
 					return err
 				}

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 )
 
@@ -105,7 +104,7 @@ func (m *importing) accept(object []byte) (_ backup.Record, ok bool) {
 		m.noteBad(r.Name(), err)
 		return r, false
 	}
-	if !bytes.HasPrefix(r.Key.Bytes(), m.Prefix) || m.SkipGuarded && r.Database != 0 {
+	if !bytes.HasPrefix(r.Key.Name(), m.Prefix) || m.SkipGuarded && r.Database != 0 {
 		m.result.Skipped++
 		return r, false
 	}
@@ -135,7 +134,7 @@ func (m *importing) count(done *backup.Restoration, different uint64) {
 	r := &m.result
 	r.Written, r.Same, r.Different, r.Expired, r.MoreBad = done.Written, done.Present-different, different, done.Ended, done.MoreFailed
 	for _, f := range done.Failed {
-		name := backup.Name{Database: f.Database, Key: core.NewKey(f.Name())}
+		name := f.Name()
 		line, err := m.seen.first(name, 0)
 		m.err = cmp.Or(m.err, err)
 		r.Bad = append(r.Bad, BadLine{line, describe(name) + ": " + f.Message})

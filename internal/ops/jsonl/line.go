@@ -17,6 +17,8 @@ import (
 type line struct {
 	Key       string `json:"key,omitempty"`
 	KeyBase64 []byte `json:"key_base64,omitempty"`
+	Row       string `json:"row,omitempty"` // the sort key, if the key is the name of a collection
+	RowBase64 []byte `json:"row_base64,omitempty"`
 	Database  uint8  `json:"db,omitzero"`
 	content
 	Siblings []content `json:"siblings,omitempty"`
@@ -38,10 +40,8 @@ type content struct {
 // encode returns the line for a record that has values.
 func encode(r *backup.Record) ([]byte, error) {
 	l := line{Database: r.Database, Siblings: make([]content, len(r.Values))}
-	if key := r.Key.Bytes(); utf8.Valid(key) {
-		l.Key = string(key)
-	} else {
-		l.KeyBase64 = key
+	if l.Key, l.KeyBase64 = backup.TextOrBytes(r.Key.Name()); r.Key.IsRow() {
+		l.Row, l.RowBase64 = backup.TextOrBytes(r.Key.SortKey())
 	}
 	if r.Database != 0 {
 		l.Version = r.Digest
@@ -112,6 +112,9 @@ func escapeControls(text []byte) []byte {
 
 // describe names a key in a message.
 func describe(n backup.Name) string {
+	if n.Key.IsRow() {
+		return fmt.Sprintf("the row %s of %s", quote(string(n.Key.SortKey())), quote(string(n.Key.Name())))
+	}
 	if n.IsGuarded() {
 		return fmt.Sprintf("the key %s in database %d", quote(n.Key.String()), n.Database)
 	}

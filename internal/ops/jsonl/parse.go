@@ -25,6 +25,7 @@ type parser struct {
 	record backup.Record
 	own    backup.Value  // what the object has outside of siblings
 	fields []types.Field // of a set or map
+	row    *[]byte       // the sort key, if the object has one
 }
 
 // parse returns the record of an object. A ttl begins now, and so do values without a timestamp. After an error, the record
@@ -32,6 +33,9 @@ type parser struct {
 func parse(object []byte, now time.Time) (backup.Record, error) {
 	p := &parser{tokens: newTokens(object), now: now}
 	p.readObject("a line", p.next(), p.readField)
+	if p.row != nil && !p.record.Key.IsZero() {
+		p.completeRow(p.record.Key.Bytes(), *p.row)
+	}
 	p.complete()
 	if p.record.Database == 0 {
 		// Nodes derive the ID of the write from the digest, and execute an ID only once. So it must be the same when a
@@ -64,6 +68,8 @@ func subjectOf(field string) string {
 	switch field {
 	case "key", "key_base64":
 		return "key"
+	case "row", "row_base64":
+		return "row"
 	case "value", "value_base64", "siblings", "members", "members_base64", "fields", "fields_base64":
 		return "content"
 	case "expires", "ttl":
@@ -82,6 +88,8 @@ func (p *parser) readField(name string, first json.Token) {
 		if p.record.Key, err = core.ParseKey(p.bytes(name, first)); err != nil {
 			p.failf("%w", err)
 		}
+	case "row", "row_base64":
+		p.row = new(p.bytes(name, first))
 	case "db":
 		p.record.Database = uint8(p.number(name, first, core.MaxDatabase))
 	case "version":
@@ -98,7 +106,7 @@ func (p *parser) readField(name string, first json.Token) {
 		})
 	default:
 		if !p.readValueField(&p.own, name, first) {
-			p.failf("the field %s is unknown; use key, value, siblings, members, fields, ttl, expires, timestamp, db and version", quote(name))
+			p.failf("the field %s is unknown; use key, row, value, siblings, members, fields, ttl, expires, timestamp, db and version", quote(name))
 		}
 	}
 }
@@ -144,6 +152,20 @@ func (p *parser) addField(name, value []byte) {
 		p.failf("the %s has more than %d members or fields; use several keys", p.own.Type, types.MaxFields)
 	}
 	p.fields = append(p.fields, types.Field{Name: name, Value: value})
+}
+
+// completeRow turns the key into the name of a collection.
+func (p *parser) completeRow(collection, sortKey []byte) {
+	switch {
+	case p.record.Database != 0:
+		p.failf("a row cannot be guarded; remove row or db")
+	case len(collection) > id.MaxCollectionBytes:
+		p.failf("the key has %d bytes; the name of a collection has at most %d", len(collection), id.MaxCollectionBytes)
+	case len(sortKey) < 1 || len(sortKey) > id.MaxSortKeyBytes:
+		p.failf("row has %d bytes; it must have 1 to %d", len(sortKey), id.MaxSortKeyBytes)
+	default:
+		p.record.Key = backup.RowOf(collection, sortKey)
+	}
 }
 
 // complete checks the fields against each other, and gives the record its values.

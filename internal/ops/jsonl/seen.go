@@ -52,7 +52,7 @@ func (s *seen) close() error {
 
 // first returns the first line that has a key. If there is none, it notes this line, and returns 0.
 func (s *seen) first(n backup.Name, line uint64) (uint64, error) {
-	sum := sha256.Sum256(append([]byte{n.Database}, n.Key.Bytes()...))
+	sum := sha256.Sum256([]byte(n.ID()))
 	hash, position := sum[:hashBytes], binary.LittleEndian.Uint64(sum[hashBytes:])
 	for buckets := uint64(firstBuckets); ; buckets *= 2 {
 		at := int64(buckets-firstBuckets+position%buckets) * bucketBytes

@@ -57,6 +57,7 @@ type GuardedRequest struct {
 	Lifetime  contract.Lifetime
 	Timeout   time.Duration // 0: the default
 	RequestID string
+	Wait      *Wait // of a get; may be nil
 	// Losses is how often the caller has lost with this change. With Present it wants the value if it loses again.
 	Losses  uint32
 	Present bool
@@ -99,6 +100,8 @@ func (o *Options[_, _, _]) CheckGuarded() error {
 			"do not apply to guarded keys; a majority of the owners decides each request")
 	case o.Overwrite || o.Latest || o.Seen != nil || o.Settle != nil:
 		return errors.New("the options Overwrite, Latest, WithSeen and Settle do not apply to guarded keys, which have no siblings")
+	case o.Wait != nil:
+		return errors.New("WaitWhile does not apply to guarded keys; use Guarded.Wait")
 	case o.Named:
 		return errors.New("WithIdempotencyKey does not apply to guarded keys; if the outcome of a write is unknown, read the key")
 	}

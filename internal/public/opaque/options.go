@@ -38,12 +38,29 @@ type Options[Context, QuorumMet, Version any] struct {
 	Report    *QuorumMet // the request sets it when it ends
 	Cursor    *string    // of a list of keys
 
+	Wait *Wait // of a get
+	// Collection, unless it is nil, has the row whose sort key is the key of the request.
+	Collection *string
+
 	GuardedOptions
 
 	RequestID string
 	Settle    func(siblings []Version) ([]byte, error) // only for Update
 
 	Err error // of the first invalid argument or option
+}
+
+// Wait says for how long a get waits while the tag of its key stays the same. The tag of a guarded key is its version.
+type Wait struct {
+	For time.Duration
+	Tag uint64
+}
+
+// Collection is the content of a store.Collection.
+type Collection[Source, Option any] struct {
+	Source  Source
+	Name    string
+	Options []Option // of each request
 }
 
 // Reject records the error of an invalid argument or option, unless there is one already. err may be nil.
@@ -85,6 +102,8 @@ func (o *Options[_, _, _]) Check(op Op) error {
 		return errors.New("WithTTL and WithExpires are only allowed for puts, and for counters, sets and maps")
 	case o.Latest && op != Get && op != ListValues:
 		return errors.New("the option Latest is only allowed for Get and Entries")
+	case o.Wait != nil && op != Get:
+		return errors.New("WaitWhile is only allowed for Get")
 	case o.Cursor != nil && !lists:
 		return errors.New("WithCursor is only allowed for Keys")
 	case o.Seen != nil && !reads:

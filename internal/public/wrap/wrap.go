@@ -96,3 +96,22 @@ func Entry(key []byte, typ types.Type, fields []types.Field, expires int64) stor
 	}
 	return e
 }
+
+// Events returns the events of a batch of a watch. A row without a type was deleted.
+func Events(reset bool, rows []store.Entry, current bool, owners int) []store.Event {
+	events := make([]store.Event, 0, len(rows)+2)
+	if reset {
+		events = append(events, store.Event{Kind: store.EventReset})
+	}
+	for _, row := range rows {
+		e := store.Event{Kind: store.EventRow, Row: row}
+		if row.Type == store.KeyType(types.None.String()) {
+			e = store.Event{Kind: store.EventDeleted, Row: store.Entry{Key: row.Key}}
+		}
+		events = append(events, e)
+	}
+	if current {
+		events = append(events, store.Event{Kind: store.EventCurrent, Owners: owners})
+	}
+	return events
+}

@@ -104,9 +104,11 @@ func (s *Service) sessionOn(c net.Conn) *users.Session {
 	return s.Users.Session(users.Client{Certificate: users.NameOf(c), Addr: c.RemoteAddr().String()})
 }
 
-// keysIn returns the key of a request, or the prefix of the keys that it lists.
+// keysIn returns the key or the collection of a request, or the prefix of the keys that it lists.
 func keysIn(message any) string {
 	switch m := message.(type) {
+	case interface{ GetCollection() []byte }:
+		return string(m.GetCollection())
 	case interface{ GetKey() []byte }:
 		return string(m.GetKey())
 	case interface{ GetPrefix() []byte }:
@@ -143,6 +145,8 @@ func pathOf(op core.Op) string {
 		return dynamov1.Lists_Keys_FullMethodName
 	case core.OpUpdate: // also Expiry.Set, which needs the same
 		return dynamov1.Types_Update_FullMethodName
+	case core.OpRange, core.OpWatch:
+		return dynamov1.Rows_Range_FullMethodName
 	case core.OpGuardedGet:
 		return dynamov1.Guarded_Get_FullMethodName
 	case core.OpGuardedWrite: // also Guarded.Delete, which needs the same

@@ -45,7 +45,7 @@ func withUsers(t *testing.T) *users.Guard {
 
 // Each method needs something that package users knows, and each request of a stream is like one of them.
 func TestEachMethodHasItsNeed(t *testing.T) {
-	for _, d := range []grpc.ServiceDesc{dynamov1.KV_ServiceDesc, dynamov1.Lists_ServiceDesc, dynamov1.Types_ServiceDesc, dynamov1.Guarded_ServiceDesc} {
+	for _, d := range []grpc.ServiceDesc{dynamov1.KV_ServiceDesc, dynamov1.Lists_ServiceDesc, dynamov1.Types_ServiceDesc, dynamov1.Guarded_ServiceDesc, dynamov1.Rows_ServiceDesc} {
 		var names []string
 		for _, m := range d.Methods {
 			names = append(names, m.MethodName)
@@ -65,13 +65,16 @@ func TestEachMethodHasItsNeed(t *testing.T) {
 	for i := range ops.Len() {
 		m := new(dynamov1.Request)
 		one := m.ProtoReflect().Mutable(ops.Get(i)).Message()
-		for _, name := range []protoreflect.Name{"key", "prefix", "write_id"} {
+		for _, name := range []protoreflect.Name{"key", "collection", "prefix", "write_id"} {
 			if field := one.Descriptor().Fields().ByName(name); field != nil {
 				one.Set(field, protoreflect.ValueOfBytes([]byte("0123456789abcdef")))
 			}
 		}
 		if update, ok := one.Interface().(*dynamov1.UpdateRequest); ok {
 			update.Type, update.Changes = dynamov1.KeyType_KEY_TYPE_SET, []*dynamov1.Change{{Action: dynamov1.Action_ACTION_PUT}}
+		}
+		if row, ok := one.Interface().(*dynamov1.RowRequest); ok {
+			row.Op = &dynamov1.RowRequest_Get{Get: &dynamov1.GetRequest{Key: []byte("1")}}
 		}
 		if field := one.Descriptor().Fields().ByName("overwrite"); field != nil {
 			one.Set(field, protoreflect.ValueOfBool(true))

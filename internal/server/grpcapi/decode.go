@@ -14,7 +14,7 @@ const (
 	fieldRequests, fieldAuthorization = 1, 2 // of Requests
 	fieldGet, fieldPut                = 3, 4 // of Request, as the next three
 	fieldFields, fieldUpdate          = 10, 11
-	fieldEndingUpdate                 = 18
+	fieldEndingUpdate, fieldRow       = 18, 21
 	fieldNames, fieldChanges          = 4, 3 // of FieldsRequest, and of UpdateRequest
 )
 
@@ -78,6 +78,8 @@ func (d *decoder) add(request []byte) error {
 			return d.count(op, fieldNames)
 		case fieldUpdate, fieldEndingUpdate:
 			return d.count(op, fieldChanges)
+		case fieldRow:
+			return d.countRow(op)
 		}
 		return nil
 	})
@@ -85,6 +87,19 @@ func (d *decoder) add(request []byte) error {
 		return err
 	}
 	return s.request.UnmarshalVT(request)
+}
+
+// countRow counts the entries of the lists in a RowRequest, whose operations have the numbers of those in a Request.
+func (d *decoder) countRow(request []byte) error {
+	return eachField(request, func(number protowire.Number, _ protowire.Type, op []byte) error {
+		if number == fieldFields {
+			return d.count(op, fieldNames)
+		}
+		if number == fieldUpdate {
+			return d.count(op, fieldChanges)
+		}
+		return nil
+	})
 }
 
 // count counts the entries of a list in an operation.

@@ -55,7 +55,7 @@ func (e *encoder) add(c *call) {
 	case c.failure != nil:
 		s.reply.Result = &dynamov1.Reply_Failure{Failure: &c.failure.Failure}
 	case c.page != nil:
-		s.reply.Result = &dynamov1.Reply_Keys{Keys: c.page}
+		s.reply.Result = c.page.Result
 	case c.request.Options.OnlyExpiry:
 		s.reply.Result = &dynamov1.Reply_Expiry{Expiry: expiryOf(&c.request, c.result)}
 	case c.request.Op == core.OpUpdate:
@@ -68,7 +68,7 @@ func (e *encoder) add(c *call) {
 		s.reply.Result = &dynamov1.Reply_Fields{Fields: fieldsOf(&c.result, c.names)}
 	case c.request.Op == core.OpGet:
 		e.gotInto(s, &c.request, c.result)
-		s.reply.Result = &s.gotOf
+		s.got.Tag, s.reply.Result = tagFor(c.wait, &c.result), &s.gotOf
 	default:
 		e.writtenInto(s, &c.request, c.result)
 		s.reply.Result = &s.writtenOf
@@ -147,9 +147,9 @@ func (e *encoder) writtenInto(s *slot, q *core.Request, r core.Result) {
 	s.written.Required = uint32(r.Required)
 }
 
-// context returns the encoded context of a result, or nil if it is empty.
+// context returns the encoded context of a result, or nil if it is empty. A client cannot make that of a row itself.
 func (e *encoder) context(q *core.Request, r core.Result) []byte {
-	if r.Context.IsEmpty() {
+	if r.Context.IsEmpty() && !q.Key.IsRow() {
 		return nil
 	}
 	return e.appendScratch(version.ContextAt(uint64(q.Key.Position()), r.Context).AppendBinary)

@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var testLimits = rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 20, Timeout: 2 * time.Second}
+var testLimits = rules.Limits{Replicas: func() int { return 3 }, Partitions: func() int { return 16 }, MaxValueBytes: 1 << 20, Timeout: 2 * time.Second}
 
 // fake is a backend that returns a fixed result, or holds the requests of streams until
 // release.

@@ -19,7 +19,7 @@ type guardedService struct {
 // Get handles a unary call.
 func (g guardedService) Get(ctx context.Context, m *dynamov1.GuardedGetRequest) (*dynamov1.GuardedValue, error) {
 	var q core.Request
-	return unary(ctx, g.service, &q, parseGuardedKey(&q, core.OpGuardedGet, m), guardedGotOf)
+	return unaryWaiting(ctx, g.service, &q, m.Wait, parseGuardedKey(&q, core.OpGuardedGet, m), guardedGotOf)
 }
 
 // Put handles a unary call.

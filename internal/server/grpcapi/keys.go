@@ -6,6 +6,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -65,16 +66,16 @@ func (s *Service) listPage(ctx context.Context, q rules.KeysQuery) (*dynamov1.Ke
 	}
 	reply := &dynamov1.KeysReply{Keys: page.Keys, Cursor: []byte(page.Cursor)}
 	for i := range page.Contents {
-		reply.Contents = append(reply.Contents, contentOf(page.Keys[i], &page.Contents[i]))
+		reply.Contents = append(reply.Contents, contentOf(ring.Hash(page.Keys[i]), &page.Contents[i]))
 	}
 	return reply, r, nil
 }
 
-// contentOf returns the content of a listed key.
-func contentOf(key []byte, c *rules.Content) *dynamov1.Content {
+// contentOf returns the content of the listed key at a position.
+func contentOf(at ring.Position, c *rules.Content) *dynamov1.Content {
 	out := &dynamov1.Content{Type: dynamov1.KeyType(c.Type), Version: c.Version, Expires: c.Expires, Omitted: c.Omitted}
 	if !c.Context.IsEmpty() {
-		out.Context = version.NewContext(key, c.Context).AppendBinary(nil)
+		out.Context = version.ContextAt(uint64(at), c.Context).AppendBinary(nil)
 	}
 	for i := range c.Values {
 		v := &c.Values[i]
@@ -125,7 +126,7 @@ func (c *call) list(ctx context.Context, q rules.KeysQuery) core.Flusher {
 	if !c.reserve(int64(page.SizeVT())) {
 		return c.refuse(failed(q.Op(), overloaded()))
 	}
-	c.result, c.page = r, page
+	c.result, c.page = r, &dynamov1.Reply{Result: &dynamov1.Reply_Keys{Keys: page}}
 	return c.session.finish(c)
 }
 

@@ -13,6 +13,9 @@ const (
 	// messages.
 	maxRunning = 4096
 
+	// maxWaiting limits those of them that are ranges, watches and reads that wait.
+	maxWaiting = maxRunning * 3 / 4
+
 	// maxHeld is the largest size, in bytes, that one reply counts for. Merges can leave
 	// siblings that exceed rules.MaxHeldBytes together. They must stay readable, or nobody could
 	// resolve them.

@@ -20,9 +20,12 @@ type keyed interface {
 	GetQuorum() dynamov1.QuorumKind
 }
 
-// parseKey adds the key and the kind of quorum to q.
+// parseKey adds the kind of quorum to q, and the key unless q has that of a row.
 func parseKey(q *core.Request, m keyed) (err error) {
-	if q.Key, err = rules.KeyOf(m.GetKey()); err == nil {
+	if q.Key.IsZero() {
+		q.Key, err = rules.KeyOf(m.GetKey())
+	}
+	if err == nil {
 		q.Options.Quorum, err = quorumOf(m.GetQuorum())
 	}
 	return err

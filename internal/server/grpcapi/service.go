@@ -1,6 +1,7 @@
 package grpcapi
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -27,6 +28,8 @@ type Backend interface {
 type Options struct {
 	Backend Backend
 	Limits  rules.Limits
+	// Watches runs the watches and the reads that wait.
+	Watches *rules.Watches
 	// Tracer starts the traces of requests. nil means no traces.
 	Tracer rules.Tracer
 	// Users says what clients may do. nil means that they may do everything.
@@ -76,6 +79,7 @@ func (s *Service) Register(to grpc.ServiceRegistrar) {
 	dynamov1.RegisterTypesServer(to, s)
 	dynamov1.RegisterGuardedServer(to, guardedService{service: s})
 	dynamov1.RegisterExpiryServer(to, expiryService{service: s})
+	dynamov1.RegisterRowsServer(to, rowsService{service: s})
 }
 
 // ServeFrames serves the connections that ln accepts, until Close or until ln is closed.
@@ -95,7 +99,11 @@ func (s *Service) Close() { s.framed.Close() }
 // Get handles a unary call.
 func (s *Service) Get(ctx context.Context, m *dynamov1.GetRequest) (*dynamov1.GetReply, error) {
 	q := core.Request{Options: core.Options{Latest: m.Latest}}
-	return unary(ctx, s, &q, s.parseGet(&q, m), gotOf)
+	return unaryWaiting(ctx, s, &q, m.Wait, s.parseGet(&q, m), func(q *core.Request, r core.Result) *dynamov1.GetReply {
+		got := gotOf(q, r)
+		got.Tag = tagFor(m.Wait, &r)
+		return got
+	})
 }
 
 // Put handles a unary call.
@@ -121,9 +129,16 @@ func (s *Service) now() int64 {
 // unary executes the request of a unary call, and converts its result with reply. refused is the error of its parser, or
 // nil.
 func unary[R any](ctx context.Context, s *Service, q *core.Request, refused error, reply func(*core.Request, core.Result) *R) (*R, error) {
+	return unaryWaiting(ctx, s, q, nil, refused, reply)
+}
+
+// unaryWaiting is unary for a read that may wait.
+func unaryWaiting[R any](
+	ctx context.Context, s *Service, q *core.Request, wait *dynamov1.Wait, refused error, reply func(*core.Request, core.Result) *R,
+) (*R, error) {
 	defer s.markIdle(s.markBusy(ctx))
 	o, traceparent := incoming(ctx)
-	if refused != nil {
+	if refused = cmp.Or(refused, checkWait(wait)); refused != nil {
 		return nil, s.fail(ctx, &o, q, refusal(q.Op, refused))
 	}
 	if !q.Options.WriteID.IsZero() { // a single call cannot say whether it is the first one
@@ -135,7 +150,8 @@ func unary[R any](ctx context.Context, s *Service, q *core.Request, refused erro
 	}
 	defer s.memory.Release(need)
 	s.startTrace(ctx, &o, q, traceparent)
-	r := rules.AsValue(q, s.Backend.Do(ctx, q, s.callTimeout(ctx, q)))
+	_, limited := ctx.Deadline()
+	r := rules.AsValue(q, s.await(ctx, q, wait, s.callTimeout(ctx, q), limited))
 	o.endTrace(r)
 	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
 		return nil, s.fail(ctx, &o, q, s.failedAtKey(q, r))

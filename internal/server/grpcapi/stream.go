@@ -28,10 +28,11 @@ type call struct {
 	id      uint64
 	held    int64 // bytes reserved from the memory of the service
 	result  core.Result
-	page    *dynamov1.KeysReply // of a request for keys
-	names   [][]byte            // of a FieldsRequest
-	present bool                // the failure of a guarded write may have the value of the key
-	failure *failure            // set instead of result if the request failed
+	page    *dynamov1.Reply // has the result of a request for keys or rows
+	wait    *dynamov1.Wait  // of a get; nil: it does not wait
+	names   [][]byte        // of a FieldsRequest
+	present bool            // the failure of a guarded write may have the value of the key
+	failure *failure        // set instead of result if the request failed
 }
 
 // rejection is a request that was refused on arrival because of overload. It has no call.
@@ -50,7 +51,8 @@ type session struct {
 	sender   *frame.Sender
 	answered chan struct{}  // capacity 1; signals that running has decreased
 	held     atomic.Int64   // bytes reserved for all calls of the session
-	lists    sync.WaitGroup // goroutines that read pages of keys
+	lists    sync.WaitGroup // goroutines that read pages, or wait
+	waiting  atomic.Int32   // see maxWaiting
 
 	// Only the sender uses these fields. calls and nextRejections are still to be encoded.
 	// sending and sendingRejections are in the message that is being sent.
@@ -220,16 +222,24 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	case *dynamov1.Request_Keys:
 		query, err := t.service.parseKeys(op.Keys)
 		t.acceptKeys(ctx, r, query, err)
-		return
 	case *dynamov1.Request_GuardedKeys:
 		query, err := t.service.parseGuardedKeys(op.GuardedKeys)
 		t.acceptKeys(ctx, r, query, err)
-		return
+	case *dynamov1.Request_Range:
+		t.acceptRows(ctx, r, core.OpRange, op.Range.GetCollection())
+	case *dynamov1.Request_Watch:
+		t.acceptRows(ctx, r, core.OpWatch, op.Watch.GetCollection())
+	default:
+		t.acceptSingle(ctx, r)
 	}
+}
+
+// acceptSingle is accept for a request for one key or row.
+func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 	var q core.Request
 	timeout, err := t.service.read(&q, r)
 	if err == nil && t.access != nil {
-		err = t.service.check(ctx, t.access, pathOf(q.Op), q.Key.String())
+		err = t.service.check(ctx, t.access, pathOf(q.Op), string(q.Key.Name()))
 	}
 	code := core.CodeOK
 	if err == nil {
@@ -257,7 +267,14 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 		c.request.Value, c.request.Update, c.request.Guarded = q.Value, q.Update, q.Guarded
 		c.present = q.Op == core.OpGuardedWrite && t.returnsPresent(ctx, r, q.Key)
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
-		t.service.Backend.Enqueue(&c.request, timeout, c)
+		if c.wait = waitOf(r); c.wait == nil {
+			t.service.Backend.Enqueue(&c.request, timeout, c)
+			return
+		}
+		limited := r.Timeout != 0
+		t.runWaiting(c, func() core.Flusher {
+			return c.Take(&core.Reply{Result: t.service.await(ctx, &c.request, c.wait, timeout, limited)})
+		})
 	}
 }
 
@@ -274,6 +291,9 @@ func (c *call) reserve(n int64) bool {
 // read parses a request and returns its timeout.
 func (s *Service) read(q *core.Request, r *dynamov1.Request) (time.Duration, error) {
 	if err := s.parse(q, r); err != nil {
+		return 0, err
+	}
+	if err := checkWait(waitOf(r)); err != nil {
 		return 0, err
 	}
 	if r.Repeat < 0 || r.Repeat > dynamov1.RepeatKind_REPEAT_KIND_NAMED {
@@ -307,6 +327,8 @@ func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 		return s.parseGetExpiry(q, op.GetExpiry)
 	case *dynamov1.Request_SetExpiry:
 		return s.parseSetExpiry(q, op.SetExpiry)
+	case *dynamov1.Request_Row:
+		return s.parseRow(q, op.Row, r)
 	case *dynamov1.Request_GuardedGet:
 		return parseGuardedKey(q, core.OpGuardedGet, op.GuardedGet)
 	case *dynamov1.Request_GuardedPut:
@@ -315,7 +337,7 @@ func (s *Service) parse(q *core.Request, r *dynamov1.Request) error {
 		return parseGuardedWrite(q, op.GuardedDelete)
 	}
 	q.Op = core.OpGet // so that the failure has no outcome of a write
-	return rules.Invalidf("the request has no known operation; it must have get, put, delete, keys, fields, update, or one for expiries or guarded keys")
+	return rules.Invalidf("the request has no known operation; it must have get, put, delete, keys, fields, update, or one for expiries, rows or guarded keys")
 }
 
 // Take implements core.ResultReceiver. It gets the result of the call.

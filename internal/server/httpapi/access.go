@@ -90,10 +90,10 @@ func (s *Server) rights(w http.ResponseWriter, r *http.Request) {
 // authorizationIn returns what the client says about itself. Several headers count as a wrong one.
 func authorizationIn(h http.Header) string { return strings.Join(h["Authorization"], ", ") }
 
-// keysIn returns the key of a request, or the prefix of the keys that it lists. Other requests have none.
+// keysIn returns the key or the collection of a request, or the prefix of the keys that it lists. Other requests have none.
 func keysIn(r *http.Request, pattern string) (keys string, err error) {
 	switch pattern {
-	case keyPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix:
+	case keyPrefix, rowsPrefix, watchPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix:
 		key, err := parseKey(r.URL.EscapedPath())
 		return key.String(), err
 	case keysPath, guardedPath:

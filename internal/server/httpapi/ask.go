@@ -64,8 +64,11 @@ func (s *Server) ask(ctx context.Context, addr, path string, q nodeQuery, limit 
 	if q.last > 0 {
 		query.Set("last", q.last.String())
 	}
+	if q.key.IsRow() {
+		query.Set("row", string(q.key.SortKey()))
+	}
 	r := &nodehttp.Request{
-		Addr: addr, Path: peerPrefix + path, Key: q.key.String(), Header: map[string]string{HeaderRequestID: q.requestID}, Query: query.Encode(),
+		Addr: addr, Path: peerPrefix + path, Key: string(q.key.Name()), Header: map[string]string{HeaderRequestID: q.requestID}, Query: query.Encode(),
 	}
 	a, err := s.Peers.Do(ctx, r, limit)
 	if err == nil && a.Status == http.StatusNotFound { // a node of an older release has only the path for clients

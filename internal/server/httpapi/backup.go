@@ -88,6 +88,8 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 // tooNew returns what a block has that a program with this backup.FormatHeader cannot store, or nothing.
 func tooNew(b *backup.Block, format string) string {
 	switch {
+	case !backup.StoresRows(format) && b.HasRows():
+		return "rows"
 	case !backup.StoresGuarded(format) && b.HasGuarded():
 		return "guarded keys"
 	case !backup.StoresTypes(format) && b.HasTypes():
@@ -103,8 +105,8 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 		return nil, rules.Invalidf("the query is malformed: %v", err)
 	}
 	for name, given := range values {
-		if !slices.Contains([]string{"partition", "after", "after_database", "skip_guarded"}, name) || len(given) > 1 {
-			return nil, rules.Invalidf("the query parameter %q is unknown or repeated; use partition, after, after_database and skip_guarded, each once", name)
+		if !slices.Contains([]string{"partition", "after", "after_database", "after_row", "skip_guarded"}, name) || len(given) > 1 {
+			return nil, rules.Invalidf("the query parameter %q is unknown or repeated; use partition, after, after_database, after_row and skip_guarded, each once", name)
 		}
 	}
 	q := new(dump.Query)
@@ -119,7 +121,7 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 	}
 	q.Partition = ring.Partition(p)
 	q.Span.First, q.Span.Last = newest.Range(q.Partition)
-	if err := parseAfter(q, values); err != nil {
+	if err := s.parseAfter(q, values); err != nil {
 		return nil, err
 	}
 	skip := false
@@ -135,17 +137,20 @@ func (s *Server) parseBackup(w http.ResponseWriter, r *http.Request) (*dump.Quer
 }
 
 // parseAfter parses the key behind which the answer begins.
-func parseAfter(q *dump.Query, values url.Values) (err error) {
+func (s *Server) parseAfter(q *dump.Query, values url.Values) (err error) {
 	if values.Get("after") == "" && !values.Has("after_database") {
 		return nil
 	}
-	if q.After.Key, err = rules.KeyOf(values.Get("after")); err != nil {
+	if q.After.Key, err = rules.KeyOf(values.Get("after")); values.Has("after_row") {
+		q.After.Key, err = s.Limits.RowOf(values.Get("after"), []byte(values.Get("after_row")))
+	}
+	if err != nil {
 		return err
 	}
 	if at := q.After.Key.Position(); at < q.Span.First || at > q.Span.Last {
 		return rules.Invalidf("the key in after does not belong to partition %d", q.Partition)
 	}
-	if values.Has("after_database") {
+	if values.Has("after_database") && !values.Has("after_row") {
 		q.After.Database, err = parseDatabase("after_database", values.Get("after_database"))
 	}
 	return err

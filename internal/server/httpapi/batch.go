@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -46,7 +47,7 @@ type batchRun struct {
 	bytes atomic.Int64 // of the values in results
 }
 
-// batch executes many requests, each with its own outcome. Those for the same key run in order.
+// batch executes many requests for keys, or for the rows of a collection, each with its own outcome. Those for the same key run in order.
 func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 	var (
 		p  params
@@ -65,7 +66,11 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		defer release()
-		err = parseBody(body, &in, batchExample)
+		example := batchExample
+		if patternOf(r.URL.Path) == rowsPrefix {
+			example = strings.ReplaceAll(example, `"key"`, `"row"`)
+		}
+		err = parseBody(body, &in, example)
 	}
 	if err != nil {
 		s.fail(w, r, refusal(core.OpPut, err))
@@ -99,10 +104,10 @@ func (b *batchRun) accept(ctx context.Context, all batchRequests, p params) (byK
 	}
 	place := make(map[string]int, len(all)) // in byKey
 	for i := range all {
-		c, err := all[i].parse(p)
+		c, err := all[i].parse(p, b.keyOf)
 		if err == nil && session != nil {
 			need, _, _ := users.NeedOfHTTP(methodOf(c.Op), keyPrefix)
-			err = rules.CheckAccess(ctx, session, need, c.Key.String())
+			err = rules.CheckAccess(ctx, session, need, string(c.Key.Name()))
 		}
 		if err = cmp.Or(err, b.Limits.Check(&c.Request)); err != nil {
 			b.setError(i, refusal(c.Op, err))
@@ -115,6 +120,21 @@ func (b *batchRun) accept(ctx context.Context, all batchRequests, p params) (byK
 		b.requests[i], byKey[at] = c, append(byKey[at], i)
 	}
 	return byKey
+}
+
+// keyOf returns the key of a request, or its row if the path names a collection.
+func (b *batchRun) keyOf(in *batchRequestJSON) (key core.Key, err error) {
+	ofRows := patternOf(b.r.URL.Path) == rowsPrefix
+	name, sortKey := in.Key+string(in.KeyBase64), in.Row+string(in.RowBase64)
+	switch {
+	case ofRows && name != "", !ofRows && sortKey != "":
+		return key, rules.Invalidf("the requests of %s have key, and those of %s{collection} have row", batchPath, rowsPrefix)
+	case ofRows:
+		key, err = b.Limits.RowOf(collectionIn(b.r), []byte(sortKey))
+	default:
+		key, err = rules.KeyOf(name)
+	}
+	return key, asInvalid(err)
 }
 
 // methodOf returns the method of the single request that needs the same rights as an operation.
@@ -160,7 +180,7 @@ func (b *batchRun) execute(i int) {
 		return
 	}
 	if result.Code == core.CodeOK || result.Code == core.CodeNotFound {
-		b.results[i].Context = tokenOf(c.Key.Bytes(), result.Context)
+		b.results[i].Context = tokenOf(c.Key, result.Context)
 	}
 	if result.Code != core.CodeOK {
 		b.setError(i, failed(c.Op, result))

@@ -24,6 +24,7 @@ const batchExample = `{"requests":[{"op":"get","key":"a"},{"op":"put","key":"b",
 type batchRequestJSON struct {
 	Op string `json:"op"` // get, put or delete
 	keyJSON
+	sortKeyJSON
 	Value          *string `json:"value,omitempty"`
 	ValueBase64    []byte  `json:"value_base64,omitempty"` // instead of value
 	Context        string  `json:"context,omitempty"`
@@ -71,7 +72,7 @@ func (b *batchRequests) UnmarshalJSON(list []byte) error {
 }
 
 // parse returns the request, which has the options of its batch. After an error it has at least an operation.
-func (in *batchRequestJSON) parse(of params) (c *keyRequest, err error) {
+func (in *batchRequestJSON) parse(of params, keyOf func(*batchRequestJSON) (core.Key, error)) (c *keyRequest, err error) {
 	ops := map[string]core.Op{"get": core.OpGet, "put": core.OpPut, "delete": core.OpDelete}
 	c = &keyRequest{Request: core.Request{Op: ops[in.Op], Options: of.options}, params: of}
 	c.Options.Overwrite, c.Options.Latest, c.Value = in.Overwrite, in.Latest, in.ValueBase64
@@ -84,8 +85,8 @@ func (in *batchRequestJSON) parse(of params) (c *keyRequest, err error) {
 	if err := in.checkFields(c.Op); err != nil {
 		return c, err
 	}
-	if c.Key, err = rules.KeyOf(in.Key + string(in.KeyBase64)); err != nil {
-		return c, rules.Invalidf("%v", err)
+	if c.Key, err = keyOf(in); err != nil {
+		return c, err
 	}
 	if token := in.Context + in.Seen; token != "" {
 		if c.Context, err = rules.ParseContext(token, c.Key); err != nil {
@@ -105,7 +106,7 @@ func (in *batchRequestJSON) checkFields(op core.Op) error {
 	switch {
 	case op == 0:
 		return rules.Invalidf("op is %.20q; it must be get, put or delete", in.Op)
-	case in.Key != "" && in.KeyBase64 != nil, in.Value != nil && in.ValueBase64 != nil:
+	case in.Key != "" && in.KeyBase64 != nil, in.Row != "" && in.RowBase64 != nil, in.Value != nil && in.ValueBase64 != nil:
 		return rules.Invalidf("the key or the value is given as text and in base64; use one of them")
 	case (op == core.OpPut) != (in.Value != nil || in.ValueBase64 != nil):
 		return rules.Invalidf("a put needs value or value_base64, and other requests must not have them")

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -20,27 +21,36 @@ type valueJSON struct {
 // entryJSON is a key in a list. The other fields are only in a list with values.
 type entryJSON struct {
 	keyJSON
-	Type          string            `json:"type,omitempty"`    // value, set or map; a counter is a value
-	Values        []valueJSON       `json:"values,omitempty"`  // the siblings
-	Context       string            `json:"context,omitempty"` // covers the values of an ordinary key
-	Version       string            `json:"version,omitempty"` // of a guarded key
+	Type    string      `json:"type,omitempty"`    // value, set or map; a counter is a value
+	Values  []valueJSON `json:"values,omitempty"`  // the siblings
+	Context string      `json:"context,omitempty"` // covers the values of an ordinary key
+	Version string      `json:"version,omitempty"` // of a guarded key
+	partsJSON
+	Expires string `json:"expires,omitempty"` // of the key; of siblings the newest one counts
+	Omitted bool   `json:"omitted,omitempty"` // the content has more than 2 MiB, or is a guarded set or map
+}
+
+// partsJSON has the members of a set, or the fields of a map.
+type partsJSON struct {
 	Members       []string          `json:"members,omitempty"`
 	MembersBase64 [][]byte          `json:"members_base64,omitempty"`
 	Fields        map[string]string `json:"fields,omitempty"`
 	FieldsBase64  map[string][]byte `json:"fields_base64,omitempty"`
-	Expires       string            `json:"expires,omitempty"` // of the key; of siblings the newest one counts
-	Omitted       bool              `json:"omitted,omitempty"` // the content has more than 2 MiB, or is a guarded set or map
 }
 
 // entryOf returns a key with its content.
 func entryOf(key []byte, c *rules.Content) entryJSON {
 	e := entryJSON{
-		keyJSON: keyOf(key), Type: c.Type.String(), Values: valuesOf(c.Values), Context: tokenOf(key, c.Context),
-		Expires: timeText(c.Expires), Omitted: c.Omitted,
+		keyJSON: keyOf(key), Type: c.Type.String(), Values: valuesOf(c.Values), Context: tokenOf(core.NewKey(key), c.Context),
+		partsJSON: partsOf(c), Expires: timeText(c.Expires), Omitted: c.Omitted,
 	}
 	if c.Version != 0 {
 		e.Version = strconv.FormatUint(c.Version, 10)
 	}
+	return e
+}
+
+func partsOf(c *rules.Content) (e partsJSON) {
 	switch c.Type {
 	case types.Set:
 		set := membersOf(c.Fields)
@@ -68,11 +78,11 @@ func valuesOf(shown []rules.Shown) []valueJSON {
 }
 
 // tokenOf returns the context of a key as text, or nothing if it is empty.
-func tokenOf(key []byte, c version.Clock) string {
+func tokenOf(key core.Key, c version.Clock) string {
 	if c.IsEmpty() {
 		return ""
 	}
-	return version.NewContext(key, c).Token()
+	return version.ContextAt(uint64(key.Position()), c).Token()
 }
 
 // timeText returns a time in Unix nanoseconds as text, or nothing for 0.

@@ -25,6 +25,7 @@ const (
 // explainJSON is the body of /v1/explain/{key}.
 type explainJSON struct {
 	keyJSON
+	sortKeyJSON // if the key is the name of a collection
 	explain.Report
 }
 
@@ -69,7 +70,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 	defer s.explains.Release(1)
 	q := nodeQuery{key: key, timeout: timeout, requestID: w.Header().Get(HeaderRequestID)}
 	report := explain.Key(&st, key, s.askReplica(ctx, &st, q))
-	s.writeJSON(w, http.StatusOK, explainJSON{keyOf(key.Bytes()), *report})
+	s.writeJSON(w, http.StatusOK, explainJSON{keyOf(key.Name()), sortKeyOf(key), *report})
 }
 
 // askReplica returns a function that reads this node's replica itself, and asks other nodes for theirs.
@@ -90,8 +91,8 @@ func (s *Server) askReplica(ctx context.Context, st *core.ClusterStatus, q nodeQ
 // parseExplain parses the key and the query of an explain request.
 func (s *Server) parseExplain(r *http.Request) (key core.Key, own bool, timeout time.Duration, err error) {
 	var q askQuery
-	if key, err = parseKey(r.URL.EscapedPath()); err == nil {
-		q, err = parseAsk(r.URL.RawQuery, s.Limits.Timeout, "own", "timeout")
+	if key, err = s.parseKeyOrRow(r); err == nil {
+		q, err = parseAsk(r.URL.RawQuery, s.Limits.Timeout, "row", "own", "timeout")
 	}
 	return key, q.own, q.timeout, err
 }

@@ -40,7 +40,7 @@ func (f *fake) Do(_ context.Context, q *core.Request, timeout time.Duration) cor
 
 func (f *fake) Status() core.ClusterStatus { return f.status }
 
-var testLimits = rules.Limits{Replicas: func() int { return 3 }, MaxValueBytes: 1 << 10, Timeout: 2 * time.Second}
+var testLimits = rules.Limits{Replicas: func() int { return 3 }, Partitions: func() int { return 16 }, MaxValueBytes: 1 << 10, Timeout: 2 * time.Second}
 
 // noMetrics is a handler of /metrics.
 var noMetrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Type", "text/plain") })

@@ -35,7 +35,7 @@ func FuzzKey(f *testing.F) {
 // FuzzQuery checks that a query is refused or has only allowed values.
 func FuzzQuery(f *testing.F) {
 	f.Fuzz(func(t *testing.T, query string) {
-		p, err := newServer(nil).parseQuery(query)
+		p, err := newServer(nil).parseQuery(&http.Request{URL: &url.URL{RawQuery: query}}, false)
 		if err != nil {
 			return
 		}

@@ -25,7 +25,10 @@ func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	result := rules.AsValue(&c.Request, s.do(w, r, c))
+	result := rules.AsValue(&c.Request, s.doWaiting(w, r, c, cond.unchanged()))
+	if c.wait != nil && result.Code == core.CodeNotFound {
+		setETag(w, 0)
+	}
 	if result.Code != core.CodeOK {
 		s.fail(w, r, failed(c.Op, result))
 		return
@@ -128,15 +131,15 @@ func (s *Server) parseGuarded(c *keyRequest, r *http.Request) (err error) {
 	if c.Key, err = parseKey(r.URL.EscapedPath()); err != nil {
 		return err
 	}
-	names := []string{"db", "timeout", "ttl", "expires"}
+	names := []string{"db", "timeout", "ttl", "expires", "wait"}
 	err = eachGuardedParam(r, names, func(name, value string) (err error) {
 		switch {
 		case name == "db":
 			c.Guarded.Database, err = parseDatabase(name, value)
-		case name != "timeout" && r.Method != http.MethodPut:
+		case name != "timeout" && name != "wait" && r.Method != http.MethodPut:
 			err = rules.Invalidf("ttl and expires are only allowed for puts")
 		default:
-			err = s.parseParam(&c.params, name, value)
+			err = cmp.Or(s.parseParam(&c.params, name, value), c.checkWait(r))
 		}
 		return err
 	})

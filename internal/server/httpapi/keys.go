@@ -2,8 +2,6 @@ package httpapi
 
 import (
 	"net/http"
-	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -91,9 +89,7 @@ func (s *Server) parseKeysParam(q *rules.KeysQuery, name, value string) (err err
 	case "db":
 		q.Database, err = parseDatabase(name, value)
 	case "limit":
-		if q.Limit, err = strconv.Atoi(strings.TrimSpace(value)); err != nil || q.Limit < 1 {
-			err = rules.Invalidf("limit is %q; it must be a number of at least 1", value)
-		}
+		q.Limit, err = parseLimit(value)
 	default:
 		p := params{options: q.Options, timeout: q.Timeout}
 		err = s.parseParam(&p, name, value)

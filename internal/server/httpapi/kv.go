@@ -39,7 +39,7 @@ func (s *Server) accept(w http.ResponseWriter, r *http.Request, op core.Op, adju
 	return c, err == nil
 }
 
-// withoutBody returns the handler of a get or a delete. adjust is as for accept.
+// withoutBody returns the handler of a delete. adjust is as for accept.
 func (s *Server) withoutBody(op core.Op, adjust func(*keyRequest) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := s.accept(w, r, op, adjust); ok {
@@ -80,10 +80,10 @@ func (s *Server) readValue(w http.ResponseWriter, r *http.Request, q *core.Reque
 
 // parse parses everything except the body.
 func (s *Server) parse(q *core.Request, r *http.Request) (p params, err error) {
-	if q.Key, err = parseKey(r.URL.EscapedPath()); err != nil {
+	if q.Key, err = s.parseKeyOrRow(r); err != nil {
 		return p, err
 	}
-	if p, err = s.parseQuery(r.URL.RawQuery); err != nil {
+	if p, err = s.parseQuery(r, q.Key.IsRow()); err != nil {
 		return p, err
 	}
 	q.Options = p.options

@@ -64,7 +64,9 @@ func TestDescriptionIsServed(t *testing.T) {
 func TestDescribedRoutes(t *testing.T) {
 	served := map[string][]string{"/health": {"GET", "HEAD"}, "/live": {"GET", "HEAD"}, "/metrics": {"GET", "HEAD"}}
 	for pattern, methods := range withConsole(newServer(&fake{}), 0).routes {
-		if strings.HasSuffix(pattern, "/") {
+		if pattern == rowsPrefix || pattern == watchPrefix {
+			pattern += "{collection}"
+		} else if strings.HasSuffix(pattern, "/") {
 			pattern += "{key}"
 		}
 		for _, m := range methods {
@@ -87,7 +89,7 @@ func TestDescribedSecurity(t *testing.T) {
 		s := guarded(t, &fake{})
 		for path, methods := range conform.Operations() {
 			for method, o := range methods {
-				w := send(t, s, method, strings.ReplaceAll(path, "{key}", "k"))
+				w := send(t, s, method, withKey(path))
 				if needsUser := o.Security == nil; needsUser != (w.Code == http.StatusUnauthorized) {
 					t.Errorf("%s %s gets %d without a user; that it needs one is %v in the description", method, path, w.Code, needsUser)
 				}
@@ -106,8 +108,8 @@ func TestDescribedParameters(t *testing.T) {
 			continue
 		}
 		for method := range methods {
-			for _, query := range []string{"?unknown", "?unknown&db=1"} {
-				if found := list.FindStringSubmatch(send(t, s, method, strings.ReplaceAll(path, "{key}", "k")+query).Body.String()); found != nil {
+			for _, query := range []string{"?unknown", "?unknown&db=1", "?unknown&row=1"} {
+				if found := list.FindStringSubmatch(send(t, s, method, withKey(path)+query).Body.String()); found != nil {
 					known = append(known, regexp.MustCompile(`, | or | and `).Split(found[1], -1)...)
 				}
 			}
@@ -117,7 +119,7 @@ func TestDescribedParameters(t *testing.T) {
 			switch {
 			case !slices.Contains(known, name):
 				t.Errorf("%s does not know the parameter %s of its description", path, name)
-			case !slices.Contains(described, name) && (!slices.Contains(shared, name) || !strings.HasSuffix(path, "{key}")):
+			case !slices.Contains(described, name) && (!slices.Contains(shared, name) || !strings.HasSuffix(path, "}")):
 				t.Errorf("the description of %s lacks the parameter %s", path, name)
 			}
 		}
@@ -134,4 +136,8 @@ func describedParameters(path string) (names []string) {
 		}
 	}
 	return names
+}
+
+func withKey(path string) string {
+	return strings.NewReplacer("{key}", "k", "{collection}", "k").Replace(path)
 }

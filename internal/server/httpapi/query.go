@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -48,16 +49,21 @@ type params struct {
 	options  core.Options
 	timeout  time.Duration // 0: not set
 	lifetime contract.Lifetime
+	wait     *time.Duration // nil: not set
 }
 
-// parseQuery parses the query of a request for a key.
-func (s *Server) parseQuery(rawQuery string) (p params, err error) {
+// parseQuery parses the query of a request for a key or a row.
+func (s *Server) parseQuery(r *http.Request, isRow bool) (p params, err error) {
+	rawQuery := r.URL.RawQuery
 	if rawQuery == "" {
 		return p, nil
 	}
-	names := []string{"r", "w", "timeout", "quorum", "repair", "overwrite", "latest", "ttl", "expires"}
+	names := []string{"r", "w", "timeout", "quorum", "repair", "overwrite", "latest", "ttl", "expires", "wait"}
+	if isRow {
+		names = append(names, "row")
+	}
 	err = eachParam(rawQuery, names, "", func(name, value string) error { return s.parseParam(&p, name, value) })
-	return p, err
+	return p, cmp.Or(err, p.checkWait(r))
 }
 
 // eachParam calls f for each parameter of a query, in the order of names. Only the one named repeatable may occur
@@ -107,6 +113,8 @@ func (s *Server) parseParam(p *params, name, value string) (err error) {
 		p.lifetime.TTL, err = parseTTL(value)
 	case "expires":
 		p.lifetime.Expires, err = parseExpires(value)
+	case "wait":
+		p.wait, err = parseWait(value)
 	}
 	return err
 }

@@ -57,5 +57,10 @@ func (s *Server) parseRestore(w http.ResponseWriter, r *http.Request) (q restore
 	if err == nil {
 		block, err = s.readBody(w, r)
 	}
+	for i := 0; err == nil && i < len(block.Records); i++ {
+		if key := &block.Records[i].Key; key.IsRow() { // its position depends on the partitions of the cluster
+			*key, err = s.Limits.RowOf(string(key.Name()), key.SortKey())
+		}
+	}
 	return q, block, err
 }

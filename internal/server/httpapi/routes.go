@@ -33,10 +33,12 @@ func read(handle http.HandlerFunc, more ...method) route {
 // beginning of others. Package users has what each of them needs.
 func (s *Server) newRoutes() map[string]route {
 	routes := map[string]route{
-		keyPrefix:          read(s.withoutBody(core.OpGet, nil), method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(core.OpDelete, nil)}),
+		keyPrefix:          read(s.get, method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(core.OpDelete, nil)}),
 		guardedPrefix:      read(s.getGuarded, method{http.MethodPut, s.putGuarded}, method{http.MethodDelete, s.deleteGuarded}),
 		guardedPath:        read(s.guardedKeys),
 		ttlPrefix:          read(s.getTTL, method{http.MethodPut, s.setTTL}, method{http.MethodDelete, s.setTTL}),
+		rowsPrefix:         read(s.getRows, method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(core.OpDelete, nil)}, method{http.MethodPost, s.batch}),
+		watchPrefix:        {{http.MethodGet, s.watch}},
 		batchPath:          {{http.MethodPost, s.batch}},
 		explainPrefix:      read(s.explain),
 		keysPath:           read(s.keys),
@@ -95,7 +97,7 @@ func (s *Server) ServePeer(w http.ResponseWriter, r *http.Request) {
 
 // patternOf returns the name of a path's route: the path, or its beginning if a key follows.
 func patternOf(path string) string {
-	for _, prefix := range [...]string{keyPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix, rightsPrefix, peerPrefix + explainPrefix} {
+	for _, prefix := range [...]string{keyPrefix, rowsPrefix, watchPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix, rightsPrefix, peerPrefix + explainPrefix} {
 		if strings.HasPrefix(path, prefix) {
 			return prefix
 		}

@@ -57,6 +57,10 @@ security: [{basic: []}, {bearer: []}, {certificate: []}, {}] # the last one is f
 tags:
   - name: values
     description: Keys whose values are bytes. Concurrent writes all stay, as siblings, until a write replaces them.
+  - name: rows
+    description: >
+      Keys in a collection, which are read in the order of their sort keys and can be watched. A row that is a counter, set or map
+      uses their paths with the parameter `row`.
   - name: counters
     description: Integers of 64 bits. Concurrent additions all count.
   - name: sets
@@ -87,11 +91,12 @@ paths:
       description: >
         Returns the value, or all siblings if writes were concurrent. To lose no change of another client, merge the siblings, and
         write the result with the context of this read.
-      parameters: [latest, *read]
-      responses:
+      parameters: [latest, wait, waitTag, *read]
+      responses: &got
         <<: *readErrors
-        200: {description: The value., headers: [*result, Dynamo-Timestamp, Dynamo-Expires], content: *bytes}
-        300: {description: The key has several values., headers: *result, json: Siblings}
+        200: {description: The value., headers: [*result, Dynamo-Timestamp, Dynamo-Expires, ETag], content: *bytes}
+        300: {description: The key has several values., headers: [*result, ETag], json: Siblings}
+        304: {description: The key has not changed within `wait`., headers: [ETag]}
     put:
       operationId: putValue
       tags: [values]
@@ -136,12 +141,79 @@ paths:
         after 30 s fail with `timeout`, and gets that would take the values of the answer above 16 MiB with `too_large`.
       parameters: [r, w, quorum, repair, timeout, traceparent]
       requestBody: {description: At most 16 MiB., required: true, json: Batch}
-      responses:
+      responses: &batched
         <<: *errors
         200: {description: 'The results, also if requests have failed.', json: BatchResults}
         413: TooLarge
 
+  /v1/rows/{collection}:
+    parameters: [collection]
+    get:
+      operationId: getRows
+      tags: [rows]
+      summary: Read a range of rows, or one row
+      description: >
+        Without `row` it returns a page of up to 1,000 rows and 2 MiB, in order. Repeat the request with the `cursor` of each page until
+        one has none, even if a page is empty. With `row` it is `getValue`, and has only the parameters of that.
+      parameters:
+        - row
+        - {name: from, in: query, description: The lowest sort key., schema: {type: string, maxLength: 512}}
+        - {name: to, in: query, description: The sort keys are below this one., schema: {type: string, maxLength: 512}}
+        - {name: reverse, in: query, description: Begins with the highest sort key., allowEmptyValue: true, schema: {type: boolean}}
+        - [prefix, limit, cursor, latest, wait, waitTag]
+        - *read
+      responses:
+        <<: *got
+        200:
+          description: A page of rows, or with `row` the value.
+          headers: [*result, Dynamo-Timestamp, Dynamo-Expires, ETag]
+          content: {<<: *bytes, application/json: {schema: {$ref: '#/components/schemas/RowPage'}}}
+    put:
+      operationId: putRow
+      tags: [rows]
+      summary: Write a row
+      description: Works like `putValue`. A collection needs no creation.
+      parameters: [neededRow, *replace, *lifetime, *write]
+      requestBody: {description: The value., content: *bytes}
+      responses:
+        <<: *writeErrors
+        204: {description: The value is stored., headers: *result}
+    delete:
+      operationId: deleteRow
+      tags: [rows]
+      summary: Delete a row
+      description: Works like `deleteValue`.
+      parameters: [neededRow, *replace, *write]
+      responses: *deleted
+    post:
+      operationId: runRowBatch
+      tags: [rows]
+      summary: Get, put and delete many rows
+      description: Works like `runBatch`. The requests have `row` in place of `key`.
+      parameters: [r, w, quorum, repair, timeout, traceparent]
+      requestBody: {description: At most 16 MiB., required: true, json: Batch}
+      responses: *batched
+
+  /v1/watch/{collection}:
+    parameters: [collection]
+    get:
+      operationId: watchRows
+      tags: [rows]
+      summary: Watch a collection
+      head: false
+      description: >
+        Sends JSON lines without an end. Each is a `Row`, or else a `WatchLine`. First come `reset` and the present rows, then
+        `current`, and then each row that changes, is deleted or expires. After a failure, repeat the request at any node with the
+        latest `cursor`, unless a `reset` has followed it.
+      parameters: [prefix, {name: cursor, in: query, description: That of an earlier line with `current`., schema: {type: string}}]
+      responses:
+        <<: *clusterErrors
+        200:
+          description: The lines.
+          content: {application/x-ndjson: {schema: {anyOf: [{$ref: '#/components/schemas/Row'}, {$ref: '#/components/schemas/WatchLine'}]}}}
+
   /v1/counters/{key}:
+    parameters: [row]
     get:
       operationId: getCounter
       tags: [counters]
@@ -165,6 +237,7 @@ paths:
     delete: {operationId: deleteCounter, tags: [counters], summary: Delete a counter, <<: *deleteTyped}
 
   /v1/sets/{key}:
+    parameters: [row]
     get:
       operationId: getSet
       tags: [sets]
@@ -187,6 +260,7 @@ paths:
     delete: {operationId: deleteSet, tags: [sets], summary: Delete a set, <<: *deleteTyped}
 
   /v1/maps/{key}:
+    parameters: [row]
     get:
       operationId: getMap
       tags: [maps]
@@ -210,6 +284,7 @@ paths:
 
   /v1/ttl/{key}:
     parameters:
+      - row
       - {name: db, in: query, description: The database of a guarded key. Without it the key is an ordinary one., schema: &database {type: integer, minimum: 1, maximum: 15}}
     get:
       operationId: getTtl
@@ -243,7 +318,7 @@ paths:
       tags: [guarded]
       summary: Read a guarded key
       description: Returns the latest value, and its version in `ETag`. A set or hash of a Redis client is `wrong_type`.
-      parameters: [*guarded]
+      parameters: [wait, *guarded]
       responses:
         <<: *readErrors
         200: {description: The value., headers: [ETag, Dynamo-Expires], content: *bytes}
@@ -346,6 +421,7 @@ paths:
         explains four keys at a time.
       parameters:
         - {name: db, in: query, description: Explains the guarded key in this database. It excludes `own`., schema: *database}
+        - row
         - own
         - timeout
       responses:
@@ -462,11 +538,12 @@ paths:
       - {name: partition, in: query, required: true, description: 'The partition, below `layout.partitions` of the status.', schema: {type: integer, minimum: 0, examples: [7]}}
       - {name: after, in: query, description: The last key of the previous answer., schema: {type: string}}
       - {name: after_database, in: query, description: 'The database of that key, if it is guarded.', schema: *database}
+      - {name: after_row, in: query, description: 'The sort key, if that key is the name of a collection.', schema: {type: string}}
       - {name: skip_guarded, in: query, description: Leaves out guarded keys., allowEmptyValue: true, schema: {type: boolean}}
       - name: Dynamo-Backup-Format
         in: header
         description: >
-          The latest version of the format that the client can store, by default 1. Sets and maps need 2, and guarded keys 3;
+          The latest version of the format that the client can store, by default 1. Sets and maps need 2, guarded keys 3, and rows 4;
           otherwise the answer is `unsupported`.
         schema: {type: string, examples: ['3']}
     get:
@@ -539,6 +616,23 @@ components:
         The key, of 1 to 2,048 bytes. Percent-encode each byte except letters, digits and `-._~`. A slash may stay as it is. Nodes
         do not clean `..` and `//`, but many clients do.
       schema: {type: string, minLength: 1, maxLength: 2048, examples: [cart]}
+    collection:
+      in: path
+      required: true
+      description: The name of the collection, of 1 to 512 bytes. Encode it like a key.
+      schema: {type: string, minLength: 1, maxLength: 512, examples: [inbox]}
+    row:
+      in: query
+      description: The sort key of a row, of 1 to 512 bytes. The path then has the name of its collection.
+      schema: &sortKey {type: string, minLength: 1, maxLength: 512}
+    neededRow: {name: row, in: query, required: true, description: 'The sort key, of 1 to 512 bytes.', schema: *sortKey}
+    wait:
+      in: query
+      description: >
+        Delays the answer by up to this time, at most `60s`, while the key has the `ETag` in `If-None-Match`. Without that header
+        the answer comes at once, and has an `ETag` even if the key does not exist.
+      schema: {$ref: '#/components/schemas/Duration'}
+    waitTag: {name: If-None-Match, in: header, description: With `wait`; the `ETag` of an earlier read with `wait`., schema: {type: string}}
     r:
       in: query
       description: How many replicas must answer a read, or the read before a write, from 1 to N. The default is the cluster's.
@@ -634,7 +728,7 @@ components:
     Dynamo-Expires: {description: When it expires; absent if it never does., schema: *time}
     Dynamo-Request-Id: {description: The ID of the request in the logs of the node., schema: {type: string}}
     Dynamo-Backup-Partial: {description: Present if fewer than R filled owners were read., schema: {type: boolean}}
-    ETag: {description: 'The version of the guarded key, in quotes.', schema: {type: string, pattern: '^"[0-9]+"$', examples: ['"8796093022209"']}}
+    ETag: {description: 'The version of a guarded key, in quotes. With `wait`, another key has an opaque tag.', schema: {type: string, pattern: '^".+"$', examples: ['"8796093022209"']}}
     Retry-After: {description: Seconds to wait before the next attempt., schema: {type: integer}}
     WWW-Authenticate: {description: The schemes that the node accepts., schema: {type: string}}
 
@@ -642,7 +736,7 @@ components:
     BadRequest: {codes: 400, headers: [Dynamo-Quorum]}
     Unauthenticated: {codes: 401, headers: [WWW-Authenticate]}
     Forbidden: {codes: 403}
-    NotFound: {codes: 404, headers: *result}
+    NotFound: {codes: 404, headers: [*result, ETag]}
     Conflict: {codes: 409, headers: [Dynamo-Quorum]}
     ConditionFailed: {codes: 412, headers: [ETag, Dynamo-Expires]}
     TooLarge: {codes: 413}
@@ -730,6 +824,12 @@ components:
       examples: [{keys: [{key: user/2}], cursor: AcRAAAAAAAAAMaQbxg}]
     Entry: {go: httpapi.entryJSON, properties: {expires: *time}}
     Value: {go: httpapi.valueJSON, properties: {timestamp: *time, expires: *time}}
+    RowPage:
+      go: httpapi.rowsJSON
+      examples: [{rows: [{row: '2026-12-26', values: [{data: aGk=, timestamp: '2026-12-26T10:00:00Z'}], context: ATLG13}]}]
+    Row: {go: httpapi.rowJSON, properties: {expires: *time}}
+    RowValue: {go: httpapi.rowValueJSON, properties: {timestamp: *time, expires: *time}}
+    WatchLine: {go: httpapi.watchJSON}
     Expiry:
       go: httpapi.ttlJSON
       properties: {expires: *time}

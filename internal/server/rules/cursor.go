@@ -14,7 +14,7 @@ import (
 
 // A cursor is base64url without padding of these parts:
 //
-//	format    1 byte; its high four bits are the database of the key
+//	format    1 byte; its high four bits are the database of the key; cursorAtRow if that is a row
 //	position  8 bytes, big endian: the first one of the partition, or that of the key
 //	key       the last one that was read; none: the partition was not begun
 //	checksum  4 bytes: xxhash of all this and the prefix, plus the database of the list
@@ -22,6 +22,7 @@ import (
 // It is valid for ever, because the number of partitions and the positions of keys never change.
 const (
 	cursorFormat = 1
+	cursorAtRow  = 2
 	cursorHead   = 1 + 8
 	cursorTail   = 4
 
@@ -35,7 +36,9 @@ func (p place) cursor(l *ring.Layout, q *KeysQuery) string {
 		at = p.after.Position()
 	}
 	b := binary.BigEndian.AppendUint64([]byte{cursorFormat | p.database<<databaseShift}, uint64(at))
-	b = append(b, p.after.Bytes()...)
+	if b = append(b, p.after.Bytes()...); p.after.IsRow() {
+		b[0] = cursorAtRow
+	}
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, cursorSum(b, q)))
 }
 
@@ -53,7 +56,7 @@ func decodeCursor(text string) (body []byte, sum uint32, ok bool) {
 		return nil, 0, false
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if err != nil || len(b) < cursorHead+cursorTail || b[0]&(1<<databaseShift-1) != cursorFormat {
+	if err != nil || len(b) < cursorHead+cursorTail || b[0]&(1<<databaseShift-1) != cursorFormat && b[0] != cursorAtRow {
 		return nil, 0, false
 	}
 	n := len(b) - cursorTail
@@ -73,8 +76,8 @@ func parseCursor(q *KeysQuery, l *ring.Layout) (place, error) {
 	at := ring.Position(binary.BigEndian.Uint64(body[1:]))
 	p := place{partition: l.At(at)}
 	if key := body[cursorHead:]; len(key) > 0 {
-		p.mark = mark{core.NewKey(key), body[0] >> databaseShift}
-		if p.after.Position() != at || (p.database == 0) != (q.Database == 0) { // a client can compute the checksum
+		after, err := core.ParseKeyOrRow(key, body[0] == cursorAtRow)
+		if p.mark = (mark{after, body[0] >> databaseShift}); err != nil || p.after.Position() != at || (p.database == 0) != (q.Database == 0) { // a client can compute the checksum
 			return place{}, damaged
 		}
 		return p, nil

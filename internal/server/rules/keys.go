@@ -266,6 +266,9 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 			Op: w.query.Op(), Range: &core.Range{First: first, Last: last},
 			List: &core.ListOptions{Prefix: w.query.Prefix, Limit: w.limit(left), Data: w.query.Values},
 		}
+		if !s.equal(at.mark) { // the keys so far were deleted ones or rows, and thousands may follow
+			q.List.Limit = core.Limit{}
+		}
 		had := len(s.Keys)
 		if w.query.Database == 0 {
 			w.readOrdinary(ctx, q, &s)
@@ -289,13 +292,13 @@ func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
 	}
 	page := s.result.Page
 	// With the context of such a key, the client could replace a value that it was not shown.
-	if w.query.Values && w.wrongClock && slices.ContainsFunc(page.Items, func(it core.Item) bool { return it.Set.DependsOnTime() }) {
+	if w.query.Values && w.wrongClock && slices.ContainsFunc(page.Items, func(it core.Item) bool { return it.Set.DependsOnTime() && !it.Key.IsRow() }) {
 		s.result = core.Result{Code: core.CodeWrongClock}
 		return
 	}
 	for i := range page.Items {
 		switch it := &page.Items[i]; {
-		case !it.Set.Exists(w.now):
+		case !it.Set.Exists(w.now), it.Key.IsRow():
 		case !w.query.Values:
 			s.Keys = append(s.Keys, it.Key.Bytes())
 		default:

@@ -23,6 +23,7 @@ const KeysTimeout = 30 * time.Second
 // Limits says which requests a node accepts from clients, over any protocol.
 type Limits struct {
 	Replicas      func() int    // returns the cluster's N; r and w must be between 1 and N
+	Partitions    func() int    // returns the cluster's number of them, or 0 if the node has no cluster yet
 	MaxValueBytes int           // largest value, in bytes
 	Timeout       time.Duration // of requests that set none; see DefaultTimeout
 }
@@ -126,7 +127,7 @@ func checkCausality(q *core.Request) error {
 		return Invalidf("ttl and expires are only allowed for puts, and for changes of counters, sets and maps")
 	case q.Options.Latest && (q.Op.IsWrite() || q.Options.Typed):
 		return Invalidf("latest is only allowed for reads of values; counters, sets and maps have no siblings")
-	case q.Op == core.OpList && q.Options.Repair == core.RepairBlocking:
+	case (q.Op == core.OpList || q.Op == core.OpRange) && q.Options.Repair == core.RepairBlocking:
 		return Invalidf("repair=blocking is only allowed for reads of a single key")
 	case q.Op != core.OpGet && q.Options.Repair == core.RepairBlocking:
 		return Invalidf("repair=blocking is only allowed for reads; W replicas have stored a write when it returns")

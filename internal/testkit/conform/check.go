@@ -54,7 +54,7 @@ func (x *exchange) check() error {
 // route returns a path as the description writes it, and its key if it has one.
 func route(path string) (template, key string) {
 	for template := range described().paths {
-		if prefix, ok := strings.CutSuffix(template, "{key}"); ok && strings.HasPrefix(path, prefix) {
+		if prefix, ok := strings.CutSuffix(strings.Replace(template, "{collection}", "{key}", 1), "{key}"); ok && strings.HasPrefix(path, prefix) {
 			return template, path[len(prefix):]
 		}
 	}
@@ -71,7 +71,7 @@ func (x *exchange) isOutside() bool {
 
 // isAccepted reports whether the node has found no fault in the request. A batch gets 200 even if it has invalid requests.
 func (x *exchange) isAccepted() bool {
-	if x.request.URL.Path == "/v1/batch" && bytes.Contains(x.body, []byte(`"code":"invalid_request"`)) {
+	if x.request.Method == http.MethodPost && bytes.Contains(x.body, []byte(`"code":"invalid_request"`)) {
 		return false
 	}
 	return x.status < http.StatusBadRequest || x.status == http.StatusNotFound || x.status == http.StatusPreconditionFailed

@@ -75,6 +75,7 @@ func TestSeededBugs(t *testing.T) {
 	guarded, swaps := guardedBugs(), swapBugs()
 	damage := []seeded{{bug.DiscardKeepsVote, 10, []string{"damaged disk"}, []uint64{1}}}
 	restores := []seeded{{bug.SliceAckEarly, 40, []string{"durable"}, []uint64{4}}, {bug.MintSliceAgain, 40, []string{"minted twice"}, []uint64{3}}}
+	rows := rowBugs()
 	// Random runs seldom find these bugs. They have scenarios instead, which
 	// its safety rule names.
 	scenarios := []bug.Bug{
@@ -99,6 +100,8 @@ func TestSeededBugs(t *testing.T) {
 		bug.CompareUnfilled, bug.UnfilledSource, bug.SkipUnfilled, bug.SkipOtherSite, bug.SkipHints, bug.SkipDeadHints,
 		bug.PullBesideOldVote, bug.CursorAhead, bug.CursorBeforeIngest, bug.TreeBeforeIngest, bug.OldSlice, bug.SliceOldLayout, bug.ReapUnfilled, bug.StopUncompared, bug.RemoveBesideUnfilled,
 		bug.LeaveBesideUnfilled, bug.ShrinkWithoutCopy, bug.SkipNextOwners, bug.DiscardFilled,
+		bug.RangeWithoutHints, bug.CarryWithoutIndex, bug.DiscardKeepsIndex, bug.WatchBelowFloor, bug.WatchAnyRun, bug.WatchAfterLoss,
+		bug.KeepOtherSources, bug.CompareWithoutEnds,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,
 		bug.GuardedOneSource, bug.GuardedCopyRefused, bug.GuardedStayUncopied, bug.GuardedOldRecords, bug.GuardedOldDisk,
 		bug.GuardedErasePromise, bug.GuardedEraseEarly, bug.GuardedLossUnstored, bug.GuardedReadUndecided,
@@ -111,7 +114,7 @@ func TestSeededBugs(t *testing.T) {
 	}
 	for _, declared := range regexp.MustCompile(`= "(.+)"`).FindAllSubmatch(source, -1) {
 		b := bug.Bug(declared[1])
-		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage, restores), func(s seeded) bool { return s.bug == b }) {
+		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage, restores, rows), func(s seeded) bool { return s.bug == b }) {
 			t.Errorf("the bug %v is in neither list", b)
 		}
 	}
@@ -139,12 +142,23 @@ func TestSeededBugs(t *testing.T) {
 			s.mustBeFound(t, (*sim.Plan).WithRestores)
 		})
 	}
+	for _, s := range rows {
+		t.Run(string(s.bug), func(t *testing.T) {
+			bug.Set(s.bug)
+			s.mustBeFound(t, (*sim.Plan).WithRows)
+		})
+	}
 	for _, s := range swaps {
 		t.Run(string(s.bug), func(t *testing.T) {
 			bug.Set(s.bug)
 			s.mustBeFound(t, (*sim.Plan).WithSwaps)
 		})
 	}
+}
+
+// rowBugs returns the bugs that runs with rows must find.
+func rowBugs() []seeded {
+	return []seeded{{bug.RangeWithoutTombstones, 5, []string{"strict quorum"}, nil}}
 }
 
 // swapBugs returns the bugs that runs must find in which operators replace disks. They have scenarios, too.
@@ -182,7 +196,9 @@ func (s seeded) seeds() []uint64 {
 func (s seeded) mustBeFound(t *testing.T, change func(*sim.Plan) *sim.Plan) {
 	missing := slices.Clone(s.checkers)
 	for _, seed := range s.seeds() {
-		r := sim.Run(change(sim.NewPlan(seed, time.Hour)), nil)
+		plan := change(sim.NewPlan(seed, time.Hour))
+		plan.Rows = plan.Rows || sim.RowsInScenarios
+		r := sim.Run(plan, nil)
 		missing = slices.DeleteFunc(missing, func(checker string) bool {
 			i := slices.IndexFunc(r.Violations, func(v sim.Violation) bool { return v.Checker == checker })
 			if i >= 0 {

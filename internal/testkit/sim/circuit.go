@@ -87,7 +87,7 @@ func (w *world) checkCallAllowed(p *process, l *loop, e *core.Envelope) {
 		return
 	}
 	switch e.Req.Machine() {
-	case core.MachineHandoff, core.MachineAntiEntropy, core.MachineForget:
+	case core.MachineHandoff, core.MachineAntiEntropy, core.MachineForget, core.MachineLease:
 	case core.MachineCoordinator, core.MachineMembership, core.MachineOutside, core.MachineGuarded:
 		return
 	}

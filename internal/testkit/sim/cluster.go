@@ -51,7 +51,7 @@ func formCluster(plan *Plan, watch func(Message)) *Cluster {
 // tombstones stay as briefly as is safe.
 func manualPlan(seed uint64, nodes int) *Plan {
 	return &Plan{
-		Seed: seed, Latency: 10 * time.Millisecond, Fsync: 4 * time.Millisecond,
+		Seed: seed, Rows: withRows && RowsInScenarios, Latency: 10 * time.Millisecond, Fsync: 4 * time.Millisecond,
 		ClusterPlan: ClusterPlan{
 			Initial: nodes, Nodes: nodes, Shards: 1, Partitions: defaultPartition, N: Replicas, R: 2, W: 2,
 			HintBytes: unlimitedHints, RepairBytes: core.DefaultRepairBytes,

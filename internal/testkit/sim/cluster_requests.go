@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -66,7 +67,12 @@ func (w *world) addWrite(o *operation, r Request) {
 func (w *world) addKey(name string) *keyHistory {
 	h := w.history
 	k := &keyHistory{index: len(h.keys), key: []byte(name)}
-	h.keys, h.byKey[name] = append(h.keys, k), k
+	if withRows && w.plan.Rows { // "k" and "k/1" are rows in the partition of the key "k"
+		collection, sortKey, _ := strings.Cut(name, "/")
+		k.row = core.NewCollection(w.plan.Partitions, collection).Row([]byte(cmp.Or(sortKey, "-")))
+		k.key = k.row.Bytes()
+	}
+	h.keys, h.byKey[name], h.byKey[string(k.key)] = append(h.keys, k), k, k
 	for _, c := range w.clients {
 		c.contexts = append(c.contexts, nil)
 	}

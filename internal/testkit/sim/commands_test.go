@@ -127,6 +127,9 @@ func checkProto(t *testing.T, drawn []*operation) {
 		"KEY_TYPE_UNSPECIFIED", "ACTION_UNSPECIFIED", "QUORUM_KIND_LOCAL", // the node's setting
 	}
 	others = append(others, guardedNames()...)
+	others = append(others, // TestRows has these; a wait repeats a get
+		"Rows.Do", "Rows.Range", "Rows.Watch", "collection", "from", "to", "reverse", "wait",
+		"get", "put", "delete", "fields", "update", "get_expiry", "set_expiry")
 	check := func(name string) {
 		uses := used[name]
 		switch {

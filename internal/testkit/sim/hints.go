@@ -226,9 +226,9 @@ func (w *world) checkEqualByHints(l *ring.Layout, k *keyHistory, copies []ownerC
 		return set.WithoutEnded(int64(epoch + w.endedBy())).Shape()
 	}
 	for _, c := range copies[1:] {
-		// If only some owners have removed a key, the others keep the tombstone and its
+		// If only some owners have removed a key or pruned its clock, the others keep the tombstone and the
 		// clock. Hints need not copy these.
-		same := shape(c.set).Equal(shape(copies[0].set)) || k.removed && slices.Equal(k.unforgottenDots(c.set), k.unforgottenDots(copies[0].set))
+		same := shape(c.set).Equal(shape(copies[0].set)) || (k.removed || k.pruned > 0) && slices.Equal(k.unforgottenDots(c.set), k.unforgottenDots(copies[0].set))
 		if !same {
 			w.fail("convergence", "the owners of %s differ after all hints are delivered: %v has %v, %v has %v",
 				k.key, copies[0].node, copies[0].set.Clock, c.node, c.set.Clock)

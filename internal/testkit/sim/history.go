@@ -33,7 +33,7 @@ type keyHistory struct {
 	audit.VersionGraph // of the mints
 	index              int
 	key                []byte
-	row                core.Key // whose bytes are key; zero for an ordinary key
+	row                core.Key   // whose bytes are key; zero for an ordinary key
 	typ                types.Type // that clients use it as; None: whole values
 	mints              []mint
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"runtime/debug"
 	"testing"
 )
@@ -9,5 +10,6 @@ import (
 // quarter less time.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
+	flag.BoolVar(&RowsInScenarios, "sim.rows", false, "whether the keys of scenarios are rows, and most keys of TestSeed, TestHours and TestSeededBugs")
 	m.Run()
 }

@@ -289,6 +289,10 @@ func (s *Stats) String() string {
 		line("guarded keys", "%v", &s.Guarded)
 		line("redis", "%v", &s.Guarded.Redis)
 	}
+	if r := &s.Rows; withRows && r.Checked > 0 {
+		line("rows", "%d ranges, %d short, %d with fallbacks; watchers: %d events, %d notices, %d resets, %d moves, %d restarts of a source, %d times compared",
+			r.Ranges, r.ShortRanges, r.SloppyRanges, r.Events, r.Notices, r.Resets, r.Moves, r.Restarted, r.Checked)
+	}
 	line("lost disks", "%v", &s.LostDisks)
 	line("excuses", "%v", &s.Excuses)
 	line("restores", "%d keys in acknowledged slices, %d in those with an unknown outcome, %d sent alone", s.Restores.Sliced, s.Restores.Unknown, s.Restores.Single)

@@ -15,6 +15,9 @@ import (
 // withRows leaves rows out of the laboratory, which has none and must be small.
 const withRows = runtime.GOOS != "js"
 
+// RowsInScenarios turns the keys of each new Cluster into rows.
+var RowsInScenarios bool //nolint:gochecknoglobals // a flag of the tests sets it
+
 const (
 	rangeShare = 0.04 // of the operations of clients
 	rangeKeys  = 6    // the most keys in a range

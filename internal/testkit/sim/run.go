@@ -56,7 +56,7 @@ type world struct {
 	attempts      []*attempt
 	oldestAttempt int // all attempts before this index are done
 	history       *history
-	guarded       *guardedRun       // nil: the plan has no guarded keys
+	guarded       *guardedRun // nil: the plan has no guarded keys
 	watchers      []*watcher
 	finalReads    map[int]audit.Set // versions that the last reads returned, by index of the key
 }
@@ -182,7 +182,7 @@ func (w *world) begin() {
 	if withGuarded && w.plan.Guarded != nil {
 		w.guarded = newGuardedRun(w)
 	}
-	if withRows && w.plan.Rows {
+	if withRows && w.plan.Rows && !w.manual {
 		w.startWatchers()
 	}
 	w.updateNetwork()

@@ -33,7 +33,6 @@ var (
 	guardedFlag  = flag.Bool("sim.guarded", false, "whether the clusters of TestSeed and TestHours have guarded keys")
 	swapsFlag    = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
 	restoresFlag = flag.Bool("sim.restores", false, "whether the clients of TestSeed and TestHours restore keys")
-	rowsFlag     = flag.Bool("sim.rows", false, "whether most keys of TestSeed, TestHours and the regressions are rows, with ranges and watchers")
 	damageFlag   = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
 )
 
@@ -157,7 +156,7 @@ func newPlan(seed uint64) *sim.Plan {
 	if *restoresFlag {
 		plan.WithRestores()
 	}
-	if *rowsFlag {
+	if sim.RowsInScenarios {
 		plan.WithRows()
 	}
 	if *damageFlag {
@@ -291,11 +290,11 @@ func check(t *testing.T, r *sim.Report) {
 		fmt.Fprintf(&b, "    %v\n", f)
 		numbers = append(numbers, strconv.Itoa(f.Number))
 	}
-	if r.Plan.Length == time.Hour && r.Plan.Guarded == nil && !*swapsFlag && !*damageFlag && r.Plan.RestoreShare == 0 {
+	if r.Plan.Length == time.Hour && r.Plan.Guarded == nil && !*swapsFlag && !*damageFlag && r.Plan.RestoreShare == 0 && !r.Plan.Rows {
 		fmt.Fprintf(&b, "  replay: make sim SEED=%d\n", r.Plan.Seed)
 	}
-	fmt.Fprintf(&b, "  with only these faults: go test ./internal/testkit/sim -run TestSeed -v -sim.seed=%d -sim.divided=%v -sim.guarded=%v -sim.swaps=%v -sim.damage=%v -sim.restores=%v -sim.length=%v -sim.only=%s -sim.trace=trace.txt\n",
-		r.Plan.Seed, r.Plan.Datacentres != nil, r.Plan.Guarded != nil, *swapsFlag, *damageFlag, r.Plan.RestoreShare > 0, r.Plan.Length, cmp.Or(strings.Join(numbers, ","), "-1"))
+	fmt.Fprintf(&b, "  with only these faults: go test ./internal/testkit/sim -run TestSeed -v -sim.seed=%d -sim.divided=%v -sim.guarded=%v -sim.swaps=%v -sim.damage=%v -sim.restores=%v -sim.rows=%v -sim.length=%v -sim.only=%s -sim.trace=trace.txt\n",
+		r.Plan.Seed, r.Plan.Datacentres != nil, r.Plan.Guarded != nil, *swapsFlag, *damageFlag, r.Plan.RestoreShare > 0, r.Plan.Rows, r.Plan.Length, cmp.Or(strings.Join(numbers, ","), "-1"))
 	t.Error(b.String())
 }
 

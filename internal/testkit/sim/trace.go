@@ -89,7 +89,7 @@ func (t *tracer) walk(v reflect.Value) {
 			t.number(v.Interface().(*ring.Layout).Name().Digest)
 		} else if v.Type() == reflect.TypeFor[*decision.Guard]() {
 			t.number(v.Interface().(*decision.Guard).NameOrZero().Digest)
-		} else if !v.IsNil() {
+		} else if !v.IsNil() && v.Type() != reflect.TypeFor[core.ResultReceiver]() {
 			t.walk(v.Elem())
 		}
 	default:

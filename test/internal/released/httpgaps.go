@@ -27,7 +27,7 @@ func httpGaps(ctx context.Context, node testclient.Client, all []httpRequest) er
 	if err != nil {
 		return err
 	}
-	paths := knownPath.FindAllString(string(unknown.Body), -1)
+	paths := knownPath.FindAllString(strings.ReplaceAll(string(unknown.Body), "{collection}", "{key}"), -1)
 	if len(paths) < 20 {
 		return fmt.Errorf("a node lists only %d paths: %s", len(paths), unknown.Body)
 	}

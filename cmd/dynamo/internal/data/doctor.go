@@ -100,10 +100,14 @@ func (d diagnosis) text(coloured bool) string {
 
 // counts returns the table with the contents of the directory.
 func (d diagnosis) counts() [][]string {
+	keys := number(d.Data.Keys)
+	if d.Data.Rows > 0 {
+		keys += " (" + cli.Plural(d.Data.Rows, "row") + ")"
+	}
 	return [][]string{
 		{"KEYS", "DELETED", "TOMBSTONES", "BYTES", "HINTS", "HASH TREES"},
 		{
-			number(d.Data.Keys), number(d.Data.Deleted), number(d.Data.Tombstones), storage.Size(d.Data.Bytes),
+			keys, number(d.Data.Deleted), number(d.Data.Tombstones), storage.Size(d.Data.Bytes),
 			number(d.Hints.Records), fmt.Sprintf("%d of %d correct", d.Trees.Equal, d.Trees.Saved),
 		},
 	}

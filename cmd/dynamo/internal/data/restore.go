@@ -125,7 +125,11 @@ func (r *restoration) text(result *backup.Restoration) string {
 		if f.Database != 0 {
 			where = fmt.Sprintf(" in database %d", f.Database)
 		}
-		b.Linef("%q%s: %s", f.Name(), where, f.Message)
+		key := f.Name().Key
+		if key.IsRow() {
+			where = fmt.Sprintf(", row %q", key.SortKey())
+		}
+		b.Linef("%q%s: %s", key.Name(), where, f.Message)
 	})
 	listDamage(&b, &result.Damages)
 	return b.String()

@@ -64,7 +64,7 @@ func (k *keyList) deletePrefix(cmd *cobra.Command) error {
 	if k.prefix == "" { // as from a variable that is not set
 		return cli.Usagef(cmd, "the prefix is empty, which would delete all keys; name their beginning")
 	}
-	for _, name := range []string{"context", "idempotency-key", "if-missing", "if-exists", "if-version"} {
+	for _, name := range []string{"row", "context", "idempotency-key", "if-missing", "if-exists", "if-version"} {
 		if cmd.Flags().Changed(name) {
 			return cli.Usagef(cmd, "--%s is for a single key; leave it out with --prefix", name)
 		}

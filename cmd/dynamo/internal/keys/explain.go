@@ -25,6 +25,8 @@ type explained struct {
 		Owners []string
 	}
 	Nodes []explainedNode
+
+	row string // the sort key, if the key is a collection
 }
 
 type explainedNode struct {
@@ -140,6 +142,7 @@ the node reaches a majority of them, and the key's version and expiry time.`,
 	q.Register(cmd, "print the answer of the node as JSON")
 	cmd.Flags().Duration("timeout", 0, "timeout of the requests to the nodes, 1ms to 1m (default: the node's setting)")
 	q.registerGuarded(cmd)
+	registerRow(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return q.explain(cmd, args[0]) }
 	return cmd
 }
@@ -151,7 +154,7 @@ func (q *request) explain(cmd *cobra.Command, key string) error {
 	}
 	var e interface {
 		text(key string, coloured bool) string
-	} = new(explained)
+	} = &explained{row: cmd.Flag("row").Value.String()}
 	query := queryOf(cmd)
 	if q.guarded {
 		e = new(explainedGuarded)
@@ -164,7 +167,11 @@ func (q *request) explain(cmd *cobra.Command, key string) error {
 // text returns the answer as text.
 func (e *explained) text(key string, coloured bool) string {
 	b := cli.Page{Coloured: coloured}
-	b.Linef("key %q: position %s, partition %d", key, e.Position, e.Partition)
+	name := fmt.Sprintf("key %q", key)
+	if e.row != "" {
+		name = fmt.Sprintf("row %q of %q", e.row, key)
+	}
+	b.Linef("%s: position %s, partition %d", name, e.Position, e.Partition)
 	for i, l := range e.Layouts {
 		what := e.Phase
 		if i < len(e.Layouts)-1 {

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
-	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/remote"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/osutil/shell"
 )
@@ -66,8 +65,8 @@ func (q *request) get(cmd *cobra.Command, key string) error {
 	var e *cli.Error
 	missing := errors.As(failure, &e) && e.Code == cli.ExitNotFound
 	if missing {
-		e.Err = fmt.Errorf("the key %q is not found", key)
-		if cli.IsTerminal(cmd.ErrOrStderr()) {
+		e.Err = fmt.Errorf("%s is not found", nameOf(cmd, key))
+		if cli.IsTerminal(cmd.ErrOrStderr()) && !cmd.Flags().Changed("row") {
 			e.Hint = "For a lock or another guarded key, add --guarded."
 		}
 	}
@@ -119,17 +118,17 @@ func (q *request) getSetOrMap(cmd *cobra.Command, key string) error {
 		return err
 	}
 	return &cli.Error{
-		Code: cli.ExitNotDone, Err: fmt.Errorf("the key %q is a %s, and not a value", key, typ),
-		Hint: fmt.Sprintf("To read it with the exit code 0: dynamo %s get %s%s", typ, shell.Argument(key, "KEY"), remote.GivenFlags(cmd)),
+		Code: cli.ExitNotDone, Err: fmt.Errorf("%s is a %s, and not a value", nameOf(cmd, key), typ),
+		Hint: fmt.Sprintf("To read it with the exit code 0: dynamo %s get %s%s", typ, shell.Argument(key, "KEY"), givenFlags(cmd)),
 	}
 }
 
 // siblingsError returns the error for a key with several siblings.
 func siblingsError(cmd *cobra.Command, key string, n int) error {
 	return &cli.Error{
-		Code: cli.ExitSiblings, Err: fmt.Errorf("the key %q has %d siblings, which were written concurrently", key, n),
+		Code: cli.ExitSiblings, Err: fmt.Errorf("%s has %d siblings, which were written concurrently", nameOf(cmd, key), n),
 		Hint: fmt.Sprintf("To replace them by one value: dynamo put %s VALUE --context CONTEXT%s, with the printed context.",
-			shell.Argument(key, "KEY"), remote.GivenFlags(cmd)),
+			shell.Argument(key, "KEY"), givenFlags(cmd)),
 	}
 }
 

@@ -33,6 +33,9 @@ func (q *request) registerConditions(cmd *cobra.Command) {
 // checkKind refuses the flags for the other kind of key. Ignoring one could turn a conditional write into an overwrite.
 func (q *request) checkKind(cmd *cobra.Command) error {
 	others, why := []string{"db", "if-missing", "if-exists", "if-version"}, "needs --guarded"
+	if q.guarded && cmd.Flags().Changed("row") {
+		return cli.Usagef(cmd, "--row and --guarded exclude each other, because rows have no conditional writes")
+	}
 	if q.guarded {
 		others = []string{"context", "seen", "r", "w", "quorum", "repair", "latest", "idempotency-key"}
 		why = "does not apply to guarded keys, which have no siblings and always need a majority of their owners"
@@ -101,7 +104,7 @@ func (q *request) getGuarded(cmd *cobra.Command, key string) error {
 	a, version, err := q.sendGuarded(cmd, http.MethodGet, key, nil)
 	missing := cli.CodeOf(err) == cli.ExitNotFound
 	if missing {
-		err = q.notFound(key)
+		err = q.notFound(cmd, key)
 	}
 	switch {
 	case missing && q.JSON:

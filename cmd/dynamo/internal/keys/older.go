@@ -13,13 +13,18 @@ import (
 // blames the request.
 func (q *request) do(ctx context.Context, r *nodehttp.Request) (nodehttp.Answer, error) {
 	a, err := q.Do(ctx, r)
+	return a, q.blameRelease(r, a, err)
+}
+
+// blameRelease returns the error of a request.
+func (q *request) blameRelease(r *nodehttp.Request, a nodehttp.Answer, err error) error {
 	if err == nil {
-		return a, nil
+		return nil
 	}
 	if feature := missingFeature(r, a.Failure()); feature != "" {
 		err = cli.Exitf(cli.ExitNotDone, "the node at %s runs a release without %s; upgrade all nodes", q.Addr(), feature)
 	}
-	return a, err
+	return err
 }
 
 // missingFeature returns what a node lacks that has refused a request in the words of an older release, or nothing.
@@ -28,8 +33,10 @@ func missingFeature(r *nodehttp.Request, f nodehttp.Failure) string {
 	case f.Code == "no_such_path":
 		return map[string]string{
 			nodehttp.GuardedPath: "guarded keys", nodehttp.GuardedKeysPath: "guarded keys",
-			countersPath: "counters", setsPath: "sets", mapsPath: "maps", ttlPath: "'dynamo ttl'",
+			countersPath: "counters", setsPath: "sets", mapsPath: "maps", ttlPath: "'dynamo ttl'", rowsPath: "rows", watchPath: "rows",
 		}[r.Path]
+	case strings.HasPrefix(f.Message, `the query parameter "row" is unknown`):
+		return "rows"
 	case strings.HasPrefix(f.Message, `the query parameter "latest" is unknown`):
 		return "--latest"
 	case strings.HasPrefix(f.Message, `the query parameter "values" is unknown`):

@@ -21,11 +21,13 @@ const (
 	setsPath     = "/v1/sets/"
 	mapsPath     = "/v1/maps/"
 	ttlPath      = "/v1/ttl/"
+	rowsPath     = "/v1/rows/"
+	watchPath    = "/v1/watch/"
 )
 
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{newPut(), newGet(), newDelete(), newCounter(), newSet(), newMap(), newTTL(), newKeys(), newExplain()}
+	return []*cobra.Command{newPut(), newGet(), newDelete(), newCounter(), newSet(), newMap(), newTTL(), newKeys(), newRows(), newWatch(), newExplain()}
 }
 
 // request has the flags of the commands for keys. Those that only the node uses are not here; see queryOf and headerOf.
@@ -52,8 +54,14 @@ func (q *request) register(cmd *cobra.Command, jsonUsage string) {
 	}
 }
 
+// registerRow adds the flag with which the key of a command is a collection.
+func registerRow(cmd *cobra.Command) {
+	cmd.Flags().String("row", "", "use the row with this sort key; KEY is then the name of its collection")
+}
+
 // registerRead adds the flags of the commands that read one key.
 func registerRead(cmd *cobra.Command) {
+	registerRow(cmd)
 	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
 	cmd.Flags().String("seen", "", "context of an earlier read or write of the key, which the answer must cover")
 	cmd.Flags().String("repair", "", "read repair: background (unless set), or blocking, so that later blocking reads never return an older state")
@@ -61,6 +69,7 @@ func registerRead(cmd *cobra.Command) {
 
 // registerWrite adds the flags of the commands that write.
 func registerWrite(cmd *cobra.Command) {
+	registerRow(cmd)
 	cmd.Flags().Int("w", 0, "replicas that must store the write (default: the node's setting)")
 	cmd.Flags().Int("r", 0, "replicas that must answer if the write reads the key first (default: the node's setting)")
 	cmd.Flags().String("idempotency-key", "", "name of this write, of 1 to 255 bytes; if you repeat the command with it, the write is stored once")
@@ -75,7 +84,7 @@ func registerLifetime(cmd *cobra.Command, what string) {
 // queryOf returns the flags that are set and that the node checks. Its parameters have the same names.
 func queryOf(cmd *cobra.Command) url.Values {
 	query := url.Values{}
-	for _, name := range []string{"r", "w", "ttl", "expires", "quorum", "timeout", "repair", "db"} {
+	for _, name := range []string{"r", "w", "ttl", "expires", "quorum", "timeout", "repair", "db", "row"} {
 		if cmd.Flags().Changed(name) {
 			query.Set(name, cmd.Flag(name).Value.String())
 		}
@@ -130,6 +139,9 @@ func checkHeaders(cmd *cobra.Command) error {
 
 // requestOf returns a request with the parameters and headers of the flags.
 func requestOf(cmd *cobra.Command, method, path, key string, query url.Values) *nodehttp.Request {
+	if path == valuesPath && query.Has("row") {
+		path = rowsPath
+	}
 	return &nodehttp.Request{Method: method, Path: path, Key: key, Query: query.Encode(), Header: headerOf(cmd)}
 }
 

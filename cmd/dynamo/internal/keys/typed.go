@@ -50,9 +50,9 @@ func (q *request) explainFailure(cmd *cobra.Command, r *nodehttp.Request, a node
 	switch {
 	case !ok:
 	case e.Code == cli.ExitNotFound:
-		return q.notFound(r.Key)
+		return q.notFound(cmd, r.Key)
 	case a.Failure().Code == "wrong_type":
-		e.Err = fmt.Errorf("the key %q is not a %s", r.Key, cmd.Parent().Name())
+		e.Err = fmt.Errorf("%s is not a %s", nameOf(cmd, r.Key), cmd.Parent().Name())
 		e.Hint = fmt.Sprintf("To see what it is: dynamo get %s%s", shell.Argument(r.Key, "KEY"), remote.GivenFlags(cmd))
 	case e.Code == cli.ExitUnknown && r.Method == http.MethodPost:
 		e.Hint = strings.TrimSpace("An addition may count twice if you repeat it, unless both commands have the same --idempotency-key.\n" + e.Hint)
@@ -61,11 +61,11 @@ func (q *request) explainFailure(cmd *cobra.Command, r *nodehttp.Request, a node
 }
 
 // notFound returns the error for a key that does not exist.
-func (q *request) notFound(key string) error {
+func (q *request) notFound(cmd *cobra.Command, key string) error {
 	if q.guarded {
 		return cli.Exitf(cli.ExitNotFound, "the guarded key %q is not found in database %d", key, q.database)
 	}
-	return cli.Exitf(cli.ExitNotFound, "the key %q is not found", key)
+	return cli.Exitf(cli.ExitNotFound, "%s is not found", nameOf(cmd, key))
 }
 
 // printTyped prints a number, members or fields.

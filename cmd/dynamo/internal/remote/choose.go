@@ -68,7 +68,7 @@ func (n *Node) Choose(ctx context.Context, o nodehttp.Options) (int, error) {
 // probe asks the node at an address for its health, which needs no user.
 func (n *Node) probe(ctx context.Context, o nodehttp.Options, index int) probe {
 	r := &nodehttp.Request{Method: http.MethodGet, Addr: n.Addrs[index], Path: "/health"}
-	a, err := n.send(ctx, o, r)
+	a, err := n.send(ctx, o, r, nil)
 	var health struct {
 		Status   string
 		Isolated bool

@@ -64,6 +64,12 @@ func (n *Node) Addr() string {
 // are no error. If the node is gone or does not serve, Do goes on with another one, unless the request may have changed
 // something.
 func (n *Node) Do(ctx context.Context, r *nodehttp.Request) (nodehttp.Answer, error) {
+	return n.Lines(ctx, r, nil)
+}
+
+// Lines is Do for an answer without an end. It calls take with each line of an answer that is no error, until take returns false
+// or the connection ends. A nil take reads the whole answer.
+func (n *Node) Lines(ctx context.Context, r *nodehttp.Request, take func(line []byte) bool) (nodehttp.Answer, error) {
 	o, err := n.Access.Options()
 	if err != nil {
 		return nodehttp.Answer{}, cli.Exit(cli.ExitUsage, err)
@@ -74,7 +80,7 @@ func (n *Node) Do(ctx context.Context, r *nodehttp.Request) (nodehttp.Answer, er
 		if r.Addr, err = n.address(ctx, o); err != nil {
 			return nodehttp.Answer{}, err
 		}
-		a, err := n.send(ctx, o, r)
+		a, err := n.send(ctx, o, r, take)
 		if err == nil || !isDown(a, err) {
 			return a, err
 		}
@@ -108,8 +114,8 @@ func isDown(a nodehttp.Answer, err error) bool {
 }
 
 // send sends a request to its address.
-func (n *Node) send(ctx context.Context, o nodehttp.Options, r *nodehttp.Request) (nodehttp.Answer, error) {
-	a, err := nodehttp.New(o).Do(ctx, r, maxAnswer)
+func (n *Node) send(ctx context.Context, o nodehttp.Options, r *nodehttp.Request, take func(line []byte) bool) (nodehttp.Answer, error) {
+	a, err := nodehttp.New(o).Lines(ctx, r, maxAnswer, take)
 	switch {
 	case errors.As(err, &nodehttp.InvalidError{}):
 		return nodehttp.Answer{}, cli.Exit(cli.ExitUsage, err)

@@ -13,6 +13,10 @@ const (
 
 	// recordOverhead is what a key with one sibling takes beside the key and the value, as dynamo doctor counts it.
 	recordOverhead = 70
+	// rowOverhead is what the index takes for a row, beside its name and sort key, which it has twice at most.
+	rowOverhead = 32
+	// rowPut is the CPU time for the put of a row, relative to that of a key (docs/performance.md).
+	rowPut = 1.4
 	// hintBytes is the default of max-hint-bytes on a small disk.
 	hintBytes = gib
 	// refillRate is about the bytes a second with which an empty disk is refilled (docs/performance.md).
@@ -89,6 +93,7 @@ func (e *engine) cost(keys, valueBytes float64) cost {
 // load is what a cluster must store and serve.
 type load struct {
 	Keys       int64  `json:"keys"`
+	Rows       bool   `json:"rows,omitzero"` // the keys are rows
 	KeyBytes   int64  `json:"key_bytes"`
 	ValueBytes int64  `json:"value_bytes"`
 	Nodes      int    `json:"nodes"`
@@ -121,8 +126,13 @@ func (l load) estimate() *estimate {
 	e := engineCosts()[l.Engine]
 	keys := math.Ceil(float64(l.Keys) * float64(l.Copies) / float64(l.Nodes))
 	data := keys * float64(l.KeyBytes+l.ValueBytes+recordOverhead)
+	c, readers := e.cost(keys, float64(l.ValueBytes)), l.Copies/2+1
+	entries := keys
+	if l.Rows { // each also has an entry for watches
+		data, entries, c.put = data+keys*float64(2*l.KeyBytes+rowOverhead), 2*keys, rowPut*c.put
+	}
 
-	memory := e.memory + keys*e.memoryPerKey + data*e.dataInMemory
+	memory := e.memory + entries*e.memoryPerKey + data*e.dataInMemory
 	if e.keysInMemory {
 		memory += keys * float64(l.KeyBytes)
 	}
@@ -133,7 +143,6 @@ func (l load) estimate() *estimate {
 	}
 
 	// The measured get asked two owners, and the put three.
-	c, readers := e.cost(keys, float64(l.ValueBytes)), l.Copies/2+1
 	micros := float64(l.Gets)*c.get*float64(readers)/2 + float64(l.Puts)*c.put*float64(l.Copies)/3
 	cores := micros / 1e6 / float64(l.Nodes)
 

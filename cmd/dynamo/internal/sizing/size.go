@@ -31,7 +31,7 @@ type flags struct {
 	keys, key, value, gets, puts string
 	nodes, copies                int
 	engine                       string
-	asJSON                       bool
+	rows, asJSON                 bool
 }
 
 // newSize returns the command dynamo size.
@@ -65,6 +65,7 @@ func (s *flags) register(cmd *cobra.Command) {
 	f.StringVar(&s.keys, "keys", "", "number of keys, such as 5000, 10M or 1e7 (required)")
 	f.StringVar(&s.value, "value", "", "average size of a value, such as 100 or 1KiB (required)")
 	f.StringVar(&s.key, "key", "32", "average size of a key")
+	f.BoolVar(&s.rows, "rows", false, "the keys are rows: --key has name and sort key, and a range counts as one get for each 7 rows")
 	f.IntVar(&s.nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&s.copies, "copies", 3, "copies of each key, as --n of the nodes; at most one on each node")
 	f.StringVar(&s.engine, "engine", "pebble", "storage engine: "+engineNames)
@@ -78,7 +79,7 @@ func (s *flags) load() (load, error) {
 	if s.keys == "" || s.value == "" {
 		return load{}, errors.New("the estimate needs --keys and --value, such as --keys 1e7 --value 1KiB")
 	}
-	l := load{Nodes: s.nodes, Copies: min(s.copies, s.nodes), Engine: engines.Canonical(strings.ToLower(strings.TrimSpace(s.engine)))}
+	l := load{Rows: s.rows, Nodes: s.nodes, Copies: min(s.copies, s.nodes), Engine: engines.Canonical(strings.ToLower(strings.TrimSpace(s.engine)))}
 	var faults [5]error
 	l.Keys, faults[0] = parseCount("keys", s.keys, 1, maxKeys)
 	l.KeyBytes, faults[1] = parseBytes("key", s.key, 1, maxKeyBytes)
@@ -97,7 +98,11 @@ func (s *flags) load() (load, error) {
 // text returns the estimate for people.
 func (e *estimate) text() string {
 	var b cli.Page
-	b.Linef("%s keys with values of %s; nodes: %d, copies: %d, engine: %s", grouped(e.Keys), size(e.ValueBytes), e.Nodes, e.Copies, e.Engine)
+	what := "keys"
+	if e.Rows {
+		what = "rows"
+	}
+	b.Linef("%s %s with values of %s; nodes: %d, copies: %d, engine: %s", grouped(e.Keys), what, size(e.ValueBytes), e.Nodes, e.Copies, e.Engine)
 	b.Linef("%s gets and %s puts a second", grouped(e.Gets), grouped(e.Puts))
 	b.Section([][]string{
 		{"EACH NODE", "USES", "PROVIDE"},

@@ -156,3 +156,12 @@ func TestMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestRowsNeedMoreThanKeys(t *testing.T) {
+	l := load{Keys: 1e7, KeyBytes: 32, ValueBytes: 200, Nodes: 3, Copies: 3, Engine: "pebble", Puts: 1000}
+	keys := l.estimate().Uses
+	l.Rows = true
+	if rows := l.estimate().Uses; rows.DiskBytes-keys.DiskBytes != 96e7 || rows.Cores <= keys.Cores || rows.MemoryBytes <= keys.MemoryBytes {
+		t.Errorf("rows use %+v, and keys %+v", rows, keys)
+	}
+}

@@ -38,6 +38,7 @@ func decode(now time.Duration, b []byte) ([]core.Envelope, Result, error) {
 // diff compares messages by their meaning.
 func diff(want, got any) string {
 	return cmp.Diff(want, got,
+		cmp.Comparer(func(a, b core.Collection) bool { return a == b }),
 		cmp.Comparer(version.Siblings.Equal),
 		cmp.Comparer(version.Clock.Equal),
 		cmp.Comparer(func(a, b core.GuardedKey) bool { return a.Compare(b) == 0 }),
@@ -479,11 +480,12 @@ func isReply(t rapid.TB, m core.Message) bool {
 	t.Helper()
 	switch m.(type) {
 	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
-		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan:
+		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan,
+		*core.Follow, *core.Lease, *core.Changed:
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
-		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned:
+		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed:
 		return true
 	}
 	t.Fatalf("is %T a reply?", m)
@@ -567,6 +569,16 @@ func samples(tb testing.TB) []core.Message {
 		&core.Confirmed{Except: []uint32{4, 1023}},
 		&core.Forget{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},
 		&core.Forgotten{Except: []uint32{0, 4}},
+		&core.Follow{
+			Collection: core.NewCollection(16, "inbox"), Prefix: []byte("p"), Continues: true, After: core.Arrival{Run: 1, Number: 2},
+			Listed: []byte("p1"), Root: core.TreeHash{3, 4}, NextEnd: 5,
+		},
+		&core.Followed{
+			Reset: true, Listing: true, Items: []core.Item{{Key: core.NewCollection(16, "inbox").Row([]byte("p1")), Set: set}},
+			Through: core.Arrival{Run: 1, Number: 2}, Listed: []byte("p1"), Current: true, Root: core.TreeHash{3, 4}, NextEnd: 5, Owners: 3, Full: true,
+		},
+		&core.Lease{Topic: 7},
+		&core.Changed{Topic: 7},
 	}, guardedSamples()...)
 }
 

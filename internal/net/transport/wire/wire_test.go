@@ -63,8 +63,10 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Options.ByClock",
 			"Envelope.Msg.Result.Hint", // only used within a node, like the next one
 			"Envelope.Msg.Result.Page",
-			"Envelope.Msg.Result.Unfilled", // of reads, which are not forwarded
-			"Envelope.Msg.Result.Guarded",  // guarded requests are not forwarded, but proposed
+			"Envelope.Msg.Result.Events",
+			"Envelope.Msg.ListOptions.Rows", // see TestRows
+			"Envelope.Msg.Result.Unfilled",  // of reads, which are not forwarded
+			"Envelope.Msg.Result.Guarded",   // guarded requests are not forwarded, but proposed
 			"Envelope.Msg.Result.GuardedPage")
 		got, _, err := decode(0, encode(0, e))
 		if err != nil {
@@ -85,7 +87,7 @@ func requireNoZero(t *testing.T, v reflect.Value, path string, except ...string)
 		return
 	}
 	switch v.Interface().(type) {
-	case core.Key, core.GuardedKey, *decision.Guard, version.Siblings, version.Clock, *ring.Layout, *core.Applied, *core.Hinted, *core.Relayed:
+	case core.Key, core.Collection, core.GuardedKey, *decision.Guard, version.Siblings, version.Clock, *ring.Layout, *core.Applied, *core.Hinted, *core.Relayed:
 		return
 	}
 	if v.IsZero() {
@@ -260,5 +262,41 @@ func TestReplacedWithoutDots(t *testing.T) {
 	}
 	if got := m.(*core.ReadReply).Replaced; got == nil || !got.IsEmpty() {
 		t.Errorf("the replaced dots are %v; want an empty clock", got)
+	}
+}
+
+// TestRows replaces every second key of each sample by a row. No row may arrive as an ordinary key, or the reverse.
+func TestRows(t *testing.T) {
+	c := core.NewCollection(16, "inbox")
+	for first := range 2 {
+		ranged := &core.List{ListOptions: core.ListOptions{Rows: &core.RowRange{Collection: c, From: []byte("a"), To: []byte("b"), Reverse: true}, Limit: core.Limit{Keys: 5, Bytes: 6}}}
+		for _, m := range append(samples(t), ranged) {
+			n := first
+			var replace func(v reflect.Value)
+			replace = func(v reflect.Value) {
+				switch {
+				case v.Type() == reflect.TypeFor[core.Key]() && v.CanSet() && !v.IsZero():
+					if n++; n%2 == 0 {
+						v.Set(reflect.ValueOf(c.Row(v.Interface().(core.Key).Bytes())))
+					}
+				case v.Kind() == reflect.Struct:
+					for _, field := range v.Fields() {
+						replace(field)
+					}
+				case v.Kind() == reflect.Slice:
+					for i := range v.Len() {
+						replace(v.Index(i))
+					}
+				}
+			}
+			if _, onlyRows := m.(*core.Followed); !onlyRows {
+				replace(reflect.ValueOf(m).Elem())
+			}
+			e := sampleEnvelope(t, m)
+			got, _, err := decode(0, encode(0, e))
+			if d := diff([]core.Envelope{e}, got); err != nil || d != "" {
+				t.Errorf("%T: %v; sent -, received +:\n%s", m, err, d)
+			}
+		}
 	}
 }

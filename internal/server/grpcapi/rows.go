@@ -1,0 +1,193 @@
+package grpcapi
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// rowsService implements dynamo.v1.Rows.
+type rowsService struct {
+	dynamov1.UnimplementedRowsServer
+	service *Service
+}
+
+// Do handles a unary call.
+func (v rowsService) Do(ctx context.Context, m *dynamov1.RowRequest) (*dynamov1.Reply, error) {
+	s, c, r := v.service, new(call), new(dynamov1.Request)
+	err := s.parseRow(&c.request, m, r)
+	if err == nil && s.Users != nil {
+		err = s.check(ctx, s.sessionOf(ctx), pathOf(c.request.Op), string(m.Collection))
+	}
+	c.names, c.wait = r.GetFields().GetNames(), waitOf(r)
+	return unaryWaiting(ctx, s, &c.request, c.wait, err, func(_ *core.Request, result core.Result) *dynamov1.Reply {
+		var e encoder
+		c.result = result
+		e.add(c)
+		return e.replies.Replies[0]
+	})
+}
+
+// parseRow parses a request for a row. It gives r the operation that the same request for a key has.
+func (s *Service) parseRow(q *core.Request, m *dynamov1.RowRequest, r *dynamov1.Request) (err error) {
+	var inner keyed
+	switch op := m.GetOp().(type) {
+	case *dynamov1.RowRequest_Get:
+		q.Op, inner, r.Op = core.OpGet, op.Get, &dynamov1.Request_Get{Get: op.Get}
+	case *dynamov1.RowRequest_Put:
+		q.Op, inner, r.Op = core.OpPut, op.Put, &dynamov1.Request_Put{Put: op.Put}
+	case *dynamov1.RowRequest_Delete:
+		q.Op, inner, r.Op = core.OpDelete, op.Delete, &dynamov1.Request_Delete{Delete: op.Delete}
+	case *dynamov1.RowRequest_Fields:
+		q.Op, inner, r.Op = core.OpGet, op.Fields, &dynamov1.Request_Fields{Fields: op.Fields}
+	case *dynamov1.RowRequest_Update:
+		q.Op, inner, r.Op = core.OpUpdate, op.Update, &dynamov1.Request_Update{Update: op.Update}
+	case *dynamov1.RowRequest_GetExpiry:
+		q.Op, inner, r.Op = core.OpGet, op.GetExpiry, &dynamov1.Request_GetExpiry{GetExpiry: op.GetExpiry}
+	case *dynamov1.RowRequest_SetExpiry:
+		q.Op, inner, r.Op = core.OpUpdate, op.SetExpiry, &dynamov1.Request_SetExpiry{SetExpiry: op.SetExpiry}
+	default:
+		q.Op = core.OpGet
+		return rules.Invalidf("the request has no known operation for a row")
+	}
+	if r.GetGetExpiry().GetDatabase() != 0 || r.GetSetExpiry().GetDatabase() != 0 {
+		return rules.Invalidf("a row cannot be guarded, so database must be 0")
+	}
+	if q.Key, err = s.Limits.RowOf(string(m.Collection), inner.GetKey()); err != nil {
+		return err
+	}
+	return s.parse(q, r)
+}
+
+// Range handles a unary call.
+func (v rowsService) Range(ctx context.Context, m *dynamov1.RangeRequest) (*dynamov1.RangeReply, error) {
+	s, q := v.service, &core.Request{Op: core.OpRange}
+	defer s.markIdle(s.markBusy(ctx))
+	o, _ := incoming(ctx)
+	page, r, f := s.readRange(ctx, m, s.callTimeout(ctx, q))
+	if f != nil {
+		return nil, s.fail(ctx, &o, q, f)
+	}
+	s.logDone(ctx, &o, q, r)
+	return page, nil
+}
+
+// readRange returns a page of rows, or a failure.
+func (s *Service) readRange(ctx context.Context, m *dynamov1.RangeRequest, timeout time.Duration) (*dynamov1.RangeReply, core.Result, *failure) {
+	var page rules.RowsPage
+	var r core.Result
+	quorum, err := quorumOf(m.Quorum)
+	if err == nil {
+		page, r, err = rules.ReadRange(ctx, s.Backend, s.Limits, rules.RangeQuery{
+			Collection: string(m.Collection), From: m.From, To: m.To, Prefix: m.Prefix, Reverse: m.Reverse, Limit: int(m.Limit),
+			Cursor: string(m.Cursor), Options: core.Options{R: int(m.R), Quorum: quorum, Latest: m.Latest}, Timeout: timeout,
+		})
+	}
+	if f := rowsFailure(core.OpRange, r, err); f != nil {
+		return nil, r, f
+	}
+	return &dynamov1.RangeReply{Rows: rowsOf(page.Rows), Cursor: []byte(page.Cursor), Skipped: uint32(page.Skipped)}, r, nil
+}
+
+// rowsFailure returns why a request was refused or has failed, or nil.
+func rowsFailure(op core.Op, r core.Result, refused error) *failure {
+	switch {
+	case refused != nil:
+		return refusal(op, refused)
+	case r.Code != core.CodeOK:
+		return failed(op, r)
+	}
+	return nil
+}
+
+func rowsOf(rows []rules.Row) []*dynamov1.Row {
+	out, all := make([]*dynamov1.Row, len(rows)), make([]dynamov1.Row, len(rows))
+	for i := range rows {
+		r := &rows[i]
+		if out[i], all[i].SortKey = &all[i], r.Key.SortKey(); r.Type != types.None {
+			all[i].Content = contentOf(r.Key.Position(), &r.Content)
+		}
+	}
+	return out
+}
+
+func watchQueryOf(m *dynamov1.WatchRequest) rules.WatchQuery {
+	return rules.WatchQuery{Collection: string(m.Collection), Prefix: m.Prefix, Cursor: string(m.Cursor), Wait: m.Wait}
+}
+
+func watchReplyOf(b *rules.Batch) *dynamov1.WatchReply {
+	return &dynamov1.WatchReply{Anew: b.Reset, Rows: rowsOf(b.Rows), Current: b.Current, Owners: uint32(b.Owners), Cursor: []byte(b.Cursor)}
+}
+
+// Watch serves a watch. It ends with the failure of the first read that fails.
+func (v rowsService) Watch(m *dynamov1.WatchRequest, stream grpc.ServerStreamingServer[dynamov1.WatchReply]) error {
+	s, ctx := v.service, stream.Context()
+	defer s.markIdle(s.markBusy(ctx))
+	q, access := watchQueryOf(m), s.sessionOf(ctx)
+	for q.Wait = false; ; {
+		err := s.check(ctx, access, pathOf(core.OpWatch), q.Collection)
+		var b *rules.Batch
+		var r core.Result
+		if err == nil {
+			b, r, err = s.Watches.Next(ctx, s.Limits, q)
+		}
+		if b != nil && !s.memory.Reserve(0, int64(b.Bytes)) {
+			r = overloaded()
+		}
+		if f := rowsFailure(core.OpWatch, r, err); f != nil {
+			o, _ := incoming(ctx)
+			return s.fail(ctx, &o, &core.Request{Op: core.OpWatch}, f)
+		}
+		err = stream.Send(watchReplyOf(b))
+		if s.memory.Release(int64(b.Bytes)); err != nil {
+			return err
+		}
+		q.Cursor, q.Wait = b.Cursor, b.Current
+	}
+}
+
+// acceptRows starts a range or the next batch of a watch.
+func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.Op, collection []byte) {
+	s, c := t.service, &call{session: t, id: r.Id, request: core.Request{Op: op}, requestInfo: infoOf(r.RequestId)}
+	timeout, err := s.timeoutOf(&c.request, r.Timeout)
+	switch err = cmp.Or(err, s.check(ctx, t.access, pathOf(op), string(collection))); {
+	case err != nil:
+		c.refuse(refusal(op, err))
+	case s.isStopping():
+		c.refuse(failed(op, core.NotExecuted(core.CodeStopped)))
+	case op == core.OpRange:
+		m := r.GetRange()
+		t.runWaiting(c, func() core.Flusher {
+			page, result, f := s.readRange(ctx, m, timeout)
+			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Range{Range: page}}, result, f)
+		})
+	default:
+		q := watchQueryOf(r.GetWatch())
+		t.runWaiting(c, func() core.Flusher {
+			b, result, err := s.Watches.Next(ctx, s.Limits, q)
+			if f := rowsFailure(op, result, err); f != nil {
+				return c.refuse(f)
+			}
+			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Watch{Watch: watchReplyOf(b)}}, result, nil)
+		})
+	}
+}
+
+// finishRows completes a call with a reply, or with a failure if that is not nil.
+func (c *call) finishRows(reply *dynamov1.Reply, r core.Result, f *failure) core.Flusher {
+	if f == nil && !c.reserve(int64(reply.SizeVT())) {
+		f = failed(c.request.Op, overloaded())
+	}
+	if f != nil {
+		return c.refuse(f)
+	}
+	c.result, c.page = r, reply
+	return c.session.finish(c)
+}

@@ -1,0 +1,96 @@
+package httpapi
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// The answer to a get with the parameter wait has an ETag. With that in If-None-Match, the next one waits until the key has
+// changed. The ETag of an ordinary key has its tag in hexadecimal digits, a dot, and its context, so that the next get does
+// not go back.
+
+func parseWait(value string) (*time.Duration, error) {
+	d, err := time.ParseDuration(strings.TrimSpace(value))
+	if err != nil || contract.CheckWait(d) != nil {
+		return nil, rules.Invalidf("wait is %.40q; it must be a duration such as 30s, at most %v", value, contract.MaxWait)
+	}
+	return &d, nil
+}
+
+// get answers with the values of an ordinary key or a row.
+func (s *Server) get(w http.ResponseWriter, r *http.Request) {
+	var unchanged func(tag uint64) bool
+	c, ok := s.accept(w, r, core.OpGet, func(c *keyRequest) (err error) {
+		if c.wait != nil {
+			unchanged, err = parseTag(&c.Request, r.Header)
+		}
+		return err
+	})
+	if !ok {
+		return
+	}
+	result := s.doWaiting(w, r, c, unchanged)
+	if c.wait != nil && (result.Code == core.CodeOK || result.Code == core.CodeNotFound) {
+		tag := rules.TagOf(&result)
+		w.Header().Set(headerETag, `"`+strconv.FormatUint(tag, 16)+"."+tokenOf(c.Key, result.Context)+`"`)
+		if tag != 0 && unchanged != nil && unchanged(tag) {
+			s.writeHeader(w, http.StatusNotModified)
+			return
+		}
+	}
+	s.answer(w, r, &c.Request, result)
+}
+
+// parseTag returns whether a tag is that in the header If-None-Match, or nil without it. It adds the context to q.
+func parseTag(q *core.Request, h http.Header) (unchanged func(tag uint64) bool, err error) {
+	value, err := oneHeader(h, headerIfNoneMatch)
+	if err != nil || value == "" {
+		return nil, err
+	}
+	digits, token, found := strings.Cut(strings.Trim(strings.TrimPrefix(strings.TrimSpace(value), "W/"), `"`), ".")
+	tag, err := strconv.ParseUint(digits, 16, 64)
+	if err != nil || !found {
+		return nil, rules.Invalidf("%s is %.*q; it must be the ETag of an earlier get of this key with wait", headerIfNoneMatch, maxShownETag, value)
+	}
+	if token != "" {
+		seen, err := rules.ParseContext(token, q.Key)
+		if err != nil {
+			return nil, err
+		}
+		q.Context, q.HasContext = q.Context.Join(seen), true
+	}
+	return rules.WaitWhile(tag, 0).Unchanged, nil
+}
+
+// unchanged returns whether a get waits at a version of its guarded key, or nil if it never does.
+func (c condition) unchanged() func(version uint64) bool {
+	if c.header != headerIfNoneMatch {
+		return nil
+	}
+	return func(version uint64) bool { return c.matches(version) && (version != 0 || !c.any) }
+}
+
+// doWaiting is do for a get that waits while its key is unchanged, if it asks for that. unchanged may be nil.
+func (s *Server) doWaiting(w http.ResponseWriter, r *http.Request, c *keyRequest, unchanged func(tag uint64) bool) core.Result {
+	if c.wait == nil || unchanged == nil {
+		return s.do(w, r, c)
+	}
+	return s.Watches.Await(r.Context(), &c.Request, rules.Wait{For: *c.wait, Unchanged: unchanged}, func(q *core.Request) core.Result {
+		return s.do(w, r, &keyRequest{Request: *q, params: c.params})
+	})
+}
+
+// checkWait refuses the parameter wait for a request that cannot wait.
+func (p *params) checkWait(r *http.Request) error {
+	if p.wait != nil && (!isRead(r.Method) || !slices.Contains([]string{keyPrefix, rowsPrefix, guardedPrefix}, patternOf(r.URL.Path))) {
+		return rules.Invalidf("wait is only allowed for gets of %s, %s and %s", keyPrefix, rowsPrefix, guardedPrefix)
+	}
+	return nil
+}

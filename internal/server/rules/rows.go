@@ -1,0 +1,194 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+const (
+	// MaxPageRows limits the rows of a page, and MaxPageBytes their size.
+	MaxPageRows = 1000
+	// maxExamined limits the rows that are read for a page, with the deleted ones.
+	maxExamined = 10_000
+	// maxCursorBytes is more than the longest cursor of a range or a watch has, as text.
+	maxCursorBytes = 4 << 10
+)
+
+// CollectionOf returns the collection of a client's request, or a *Refused. A name may have any bytes.
+func (l Limits) CollectionOf(name string) (core.Collection, error) {
+	if err := checkLength("the name of the collection", len(name), 1); err != nil {
+		return core.Collection{}, err
+	}
+	partitions := l.Partitions()
+	if partitions == 0 {
+		return core.Collection{}, &Refused{Code: core.CodeNotReady, Message: core.CodeNotReady.Info().Message}
+	}
+	return core.NewCollection(partitions, name), nil
+}
+
+// RowOf returns the row of a client's request, or a *Refused.
+func (l Limits) RowOf(collection string, sortKey []byte) (core.Key, error) {
+	c, err := l.CollectionOf(collection)
+	if err = cmp.Or(checkLength("the sort key of the row", len(sortKey), 1), err); err != nil {
+		return core.Key{}, err
+	}
+	return c.Row(sortKey), nil
+}
+
+// checkLength checks a name or a sort key.
+func checkLength(what string, n, least int) error {
+	const most = min(id.MaxCollectionBytes, id.MaxSortKeyBytes)
+	if n < least {
+		return Invalidf("%s is empty; it must have %d to %d bytes", what, least, most)
+	}
+	if n > most {
+		return &Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("%s has %d bytes; at most %d are allowed", what, n, most)}
+	}
+	return nil
+}
+
+// RangeQuery asks for a page of a collection's rows. The caller has checked its Timeout.
+type RangeQuery struct {
+	Collection       string
+	From, To, Prefix []byte // of the sort keys, as in core.RowRange
+	Reverse          bool
+	Limit            int    // most rows of the page; 0: MaxPageRows, which also applies to higher ones
+	Cursor           string // of the previous page; empty: the first page
+	Options          core.Options
+	Timeout          time.Duration // 0: that of other requests
+}
+
+// Row is a row with its content. In a watch, its type is None if it was deleted or has expired.
+type Row struct {
+	Key core.Key
+	Content
+}
+
+// RowsPage is a page of rows, in order. It may be empty although there are more.
+type RowsPage struct {
+	Rows    []Row
+	Cursor  string // for the next page; empty: this is the last one
+	Skipped int    // deleted and expired rows
+	Bytes   int    // approximate
+}
+
+// rows checks a query, and returns the rows that are left to read.
+func (q *RangeQuery) rows(l Limits) (core.RowRange, error) {
+	c, err := l.CollectionOf(q.Collection)
+	err = cmp.Or(err, l.Check(&core.Request{Op: core.OpRange, Options: q.Options}),
+		checkLength("from", len(q.From), 0), checkLength("to", len(q.To), 0),
+		checkLength("the prefix", len(q.Prefix), 0))
+	rows := core.RowRange{Collection: c, From: q.From, To: q.To, Reverse: q.Reverse}.WithPrefix(q.Prefix)
+	switch {
+	case err != nil:
+		return rows, err
+	case q.Limit < 0:
+		return rows, Invalidf("limit is %d; it must be at least 1", q.Limit)
+	case q.Options.Quorum == core.QuorumEach:
+		return rows, Invalidf("a range cannot have a quorum in each datacentre; use strict")
+	case len(q.To) > 0 && string(q.From) > string(q.To):
+		return rows, Invalidf("from is %.40q, which is above to; from is the lowest sort key, also in reverse order", q.From)
+	case q.Cursor == "":
+		return rows, nil
+	}
+	last, ok := unseal(q.Cursor, q.cursorScope())
+	if !ok || len(last) < 1 || len(last) > id.MaxSortKeyBytes {
+		return rows, Invalidf("the cursor is damaged, or belongs to another collection or direction; use it as it was returned")
+	}
+	if !rows.Has(c.Row(last)) {
+		return rows, Invalidf("the cursor belongs to another range; use it with the same from, to and prefix")
+	}
+	return rows.Behind(last), nil
+}
+
+// cursorScope returns what the cursors of a query are valid for. Such a cursor has the last sort key that was read.
+func (q *RangeQuery) cursorScope() string {
+	if q.Reverse {
+		return "<" + q.Collection
+	}
+	return ">" + q.Collection
+}
+
+// seal returns a cursor: base64url of its body and a checksum, which also covers what it is valid for.
+func seal(body []byte, scope string) string {
+	sum := uint32(xxhash.Sum64(body) ^ xxhash.Sum64String(scope))
+	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(slices.Clip(body), sum))
+}
+
+// unseal is the reverse of seal.
+func unseal(cursor, scope string) (body []byte, ok bool) {
+	if cursor = strings.TrimSpace(cursor); len(cursor) > maxCursorBytes {
+		return nil, false
+	}
+	b, err := base64.RawURLEncoding.DecodeString(cursor)
+	if err != nil || len(b) < cursorTail {
+		return nil, false
+	}
+	body = b[:len(b)-cursorTail]
+	return body, seal(body, scope) == cursor
+}
+
+// ReadRange returns a page of rows. If the code of the result is not CodeOK, there is none. If a request fails after others
+// have succeeded, the page is short. A query that is not valid returns a *Refused.
+func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page RowsPage, result core.Result, err error) {
+	rows, err := q.rows(l)
+	if err != nil {
+		return page, result, err
+	}
+	timeout, limit := cmp.Or(q.Timeout, l.Timeout), min(cmp.Or(q.Limit, MaxPageRows), MaxPageRows)
+	for began, examined := time.Now(), 0; examined < maxExamined && (examined == 0 || time.Since(began) < timeout/2); {
+		// Each deleted row so far makes it likely that another one follows.
+		list := &core.ListOptions{Rows: new(rows), Data: true, Limit: core.Limit{Keys: min(limit-len(page.Rows)+page.Skipped, core.MaxRangeRows)}}
+		r := b.Do(ctx, &core.Request{Op: core.OpRange, List: list, Options: q.Options}, timeout-time.Since(began))
+		if r.Code != core.CodeOK && examined > 0 {
+			break
+		}
+		if result = r; r.Code != core.CodeOK {
+			return page, r, nil
+		}
+		last, full := page.add(r.Page, limit, q.Options.Latest)
+		if page.Cursor = ""; last.IsZero() {
+			break
+		}
+		if page.Cursor = seal(last.SortKey(), q.cursorScope()); full {
+			break
+		}
+		rows, examined = rows.Behind(last.SortKey()), examined+list.Limit.Keys
+	}
+	return page, result, nil
+}
+
+// add adds the rows that exist, as far as they fit. It returns the last key that it has covered, or none at the end of the
+// range.
+func (p *RowsPage) add(read *core.Page, limit int, latest bool) (last core.Key, full bool) {
+	now := time.Now().UnixNano()
+	p.Rows = slices.Grow(p.Rows, len(read.Items))
+	for i := range read.Items {
+		it := &read.Items[i]
+		c := contentOf(it.Set, latest, now)
+		switch size := it.Key.Len() + c.Size(); {
+		case c.Type == types.None:
+			p.Skipped++
+		case len(p.Rows) == limit, len(p.Rows) > 0 && p.Bytes+size > MaxPageBytes:
+			return p.Rows[len(p.Rows)-1].Key, true
+		default:
+			p.Rows, p.Bytes = append(p.Rows, Row{it.Key, c}), p.Bytes+size
+		}
+	}
+	if read.Done {
+		return core.Key{}, false
+	}
+	return read.Through, len(p.Rows) == limit
+}

@@ -1,0 +1,230 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"math"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decode"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+const (
+	// MaxWatchers limits the watchers of a node, with the reads that wait.
+	MaxWatchers = 20_000
+	// stepTimeout is the timeout of one read of a watch. It leaves the time to give up two owners.
+	stepTimeout = 10 * time.Second
+	// watchPause is the average pause after a read has failed. It is random, because many watchers fail together.
+	watchPause = time.Second
+
+	watchCursorFormat = 1
+)
+
+// Watches runs the watches of a node's clients, and their reads that wait. It is safe for concurrent use.
+type Watches struct {
+	backend   Backend
+	subscribe func(ring.Position) (changed <-chan struct{}, cancel func())
+	watchers  *semaphore.Weighted
+	reads     singleflight.Group // watchers with the same cursor share their next batch
+	stopping  <-chan struct{}
+	// Stop ends all watches with CodeStopped. It is idempotent.
+	Stop func()
+}
+
+// NewWatches returns the watches of a backend. subscribe returns a channel that its next notice for a topic closes.
+func NewWatches(b Backend, subscribe func(ring.Position) (changed <-chan struct{}, cancel func())) *Watches {
+	stopping := make(chan struct{})
+	return &Watches{
+		backend: b, subscribe: subscribe, watchers: semaphore.NewWeighted(MaxWatchers), stopping: stopping,
+		Stop: sync.OnceFunc(func() { close(stopping) }),
+	}
+}
+
+// WatchQuery asks for the next changes of a collection.
+type WatchQuery struct {
+	Collection string
+	Prefix     []byte // of the sort keys
+	Cursor     string // of the previous batch; empty: the watch begins with a list
+	Wait       bool   // for up to core.WatchInterval, if nothing has changed
+}
+
+// Batch has the next states of rows. Several watchers may get the same one, so it must not be changed.
+type Batch struct {
+	Reset, Current bool // as in core.Events
+	Rows           []Row
+	Owners         int
+	Cursor         string
+	Bytes          int // approximate
+}
+
+// cursorScope returns what the cursors of a query are valid for.
+func (q *WatchQuery) cursorScope() string {
+	return strconv.Itoa(len(q.Collection)) + ":" + q.Collection + string(q.Prefix)
+}
+
+// watch checks a query, and returns its first read.
+func (q *WatchQuery) watch(l Limits) (w core.Watch, err error) {
+	w.Collection, err = l.CollectionOf(q.Collection)
+	if err = cmp.Or(err, checkLength("the prefix", len(q.Prefix), 0)); err != nil || q.Cursor == "" {
+		return core.Watch{Collection: w.Collection, Prefix: q.Prefix}, err
+	}
+	body, ok := unseal(q.Cursor, q.cursorScope())
+	if w.Cursor, err = decodeWatchCursor(body); !ok || err != nil {
+		return w, Invalidf("the cursor is damaged, or belongs to another collection or prefix; use it as it was returned")
+	}
+	w.Prefix = q.Prefix
+	return w, nil
+}
+
+// encodeWatchCursor returns the body of a cursor: its format, the number of sources, for each its node, run and number, and
+// the last listed sort key. The run has 8 bytes, and the other numbers and the lengths are varints.
+func encodeWatchCursor(c core.Cursor) []byte {
+	b := []byte{watchCursorFormat, byte(len(c.Sources))}
+	for _, s := range c.Sources {
+		b = append(binary.AppendUvarint(b, uint64(len(s.Node))), s.Node...)
+		b = binary.AppendUvarint(binary.BigEndian.AppendUint64(b, s.Run), s.Number)
+	}
+	return append(binary.AppendUvarint(b, uint64(len(c.Listed))), c.Listed...)
+}
+
+// decodeWatchCursor is its reverse. A cursor of a newer release is the zero one, which resets its watcher.
+func decodeWatchCursor(body []byte) (c core.Cursor, err error) {
+	d := decode.NewReader(body)
+	if d.Byte("format") > watchCursorFormat {
+		return c, nil
+	}
+	c.Sources = make([]core.Source, d.Uvarint(ring.MaxReplicas))
+	for i := range c.Sources {
+		c.Sources[i].Node = id.Node(d.Bytes(id.MaxNodeBytes))
+		c.Sources[i].Arrival = core.Arrival{Run: d.BigEndian64("run"), Number: d.Uvarint(math.MaxInt64)}
+	}
+	c.Listed = d.Bytes(id.MaxSortKeyBytes)
+	return c, d.End()
+}
+
+// outcome is a batch, or the result of the read that has failed.
+type outcome struct {
+	batch  *Batch
+	result core.Result
+}
+
+func failedWith(code core.Code) outcome { return outcome{result: core.NotExecuted(code)} }
+
+// Next returns the next batch of a watch. If the code of the result is not CodeOK, there is none. A query that is not valid
+// returns a *Refused.
+func (w *Watches) Next(ctx context.Context, l Limits, q WatchQuery) (*Batch, core.Result, error) {
+	watch, err := q.watch(l)
+	if err != nil {
+		return nil, core.Result{}, err
+	}
+	if !w.watchers.TryAcquire(1) {
+		return nil, core.NotExecuted(core.CodeOverloaded), nil
+	}
+	defer w.watchers.Release(1)
+	o, scope := failedWith(core.CodeTimeout), q.cursorScope()
+	if q.Cursor == "" { // a list that has begun earlier may lack what this client has written
+		o = w.read(ctx, watch, scope, q.Wait)
+		return o.batch, o.result, nil
+	}
+	select {
+	case shared := <-w.reads.DoChan(q.Cursor+" "+strconv.FormatBool(q.Wait)+scope, func() (any, error) {
+		return w.read(context.WithoutCancel(ctx), watch, scope, q.Wait), nil
+	}):
+		o = shared.Val.(outcome)
+	case <-ctx.Done():
+	}
+	return o.batch, o.result, nil
+}
+
+// read reads until there is something to tell, or the time to wait is over.
+func (w *Watches) read(ctx context.Context, watch core.Watch, scope string, wait bool) outcome {
+	interval := time.NewTimer(core.WatchInterval)
+	defer interval.Stop()
+	for !w.isStopping() {
+		changed, cancel := w.subscribe(watch.Collection.Position())
+		r := w.backend.Do(ctx, &core.Request{Op: core.OpWatch, Watch: new(watch)}, stepTimeout)
+		e := r.Events
+		if r.Code != core.CodeOK || !wait || watch.Idle || e.Listing || !e.Current || len(e.Items) > 0 {
+			cancel()
+			return outcome{batchOf(e, scope), r}
+		}
+		watch.Cursor = e.Cursor
+		select {
+		case <-changed:
+		case <-interval.C:
+			watch.Idle = true
+		case <-w.stopping:
+		case <-ctx.Done():
+			watch.Idle = true
+		}
+		cancel()
+	}
+	return failedWith(core.CodeStopped)
+}
+
+func (w *Watches) isStopping() bool {
+	select {
+	case <-w.stopping:
+		return true
+	default:
+		return false
+	}
+}
+
+// batchOf returns events as clients see them, or nil if there are none. A list has no deleted rows.
+func batchOf(e *core.Events, scope string) *Batch {
+	if e == nil {
+		return nil
+	}
+	b := &Batch{Reset: e.Reset, Current: e.Current, Owners: e.Owners, Cursor: seal(encodeWatchCursor(e.Cursor), scope)}
+	now := time.Now().UnixNano()
+	for _, it := range e.Items {
+		if c := contentOf(it.Set, false, now); c.Type != types.None || !e.Listing {
+			b.Rows, b.Bytes = append(b.Rows, Row{it.Key, c}), b.Bytes+it.Key.Len()+c.Size()
+		}
+	}
+	return b
+}
+
+// Stream calls send with each batch of a watch, and with nil for each later read that fails. It returns when send returns false or
+// ctx ends, and returns why if the first read fails or the node stops.
+func (w *Watches) Stream(ctx context.Context, l Limits, q WatchQuery, send func(*Batch, core.Result) bool) (core.Result, error) {
+	for begun := false; ; begun = true {
+		b, r, err := w.Next(ctx, l, q)
+		switch {
+		case err != nil, b == nil && (!begun || r.Code == core.CodeStopped):
+			return r, err
+		case ctx.Err() != nil || !send(b, r):
+			return core.Result{Code: core.CodeOK}, nil //nolint:nilerr // the client has left
+		case b != nil:
+			q.Cursor, q.Wait = b.Cursor, b.Current
+		default:
+			q.Wait = false
+			w.pause(ctx, nil, watchPause/2+rand.N(watchPause))
+		}
+	}
+}
+
+// pause waits for a time or a notice. It returns false if ctx has ended or the node stops.
+func (w *Watches) pause(ctx context.Context, changed <-chan struct{}, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-changed:
+	case <-t.C:
+	case <-ctx.Done():
+	case <-w.stopping:
+	}
+	return ctx.Err() == nil && !w.isStopping()
+}

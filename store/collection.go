@@ -1,0 +1,197 @@
+package store
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+)
+
+// RowStore is a [Store] with collections. A *dynamo.Node and a *client.Client implement it.
+type RowStore interface {
+	Store
+
+	// Collection returns the collection with a name of 1 to 512 bytes. It sends no request. The options apply to each of its
+	// requests.
+	Collection(name string, options ...Option) *Collection
+}
+
+// Collection has rows, which are read in the order of their sort keys and can be watched. A row is like any other key: it has
+// siblings, a context and a TTL, or is a counter, set or map. A sort key has 1 to 512 bytes.
+//
+// A collection needs no creation, and is separate from a key with the same name. All its rows are on the same N nodes, so it
+// should stay below a million rows and 1 GiB.
+//
+// [RowStore.Collection] returns one. It is safe for concurrent use.
+type Collection struct{ collectionBox }
+
+// rowSource is a node or a client. Its methods for keys take the sort key of a row, if the options name a collection.
+type rowSource interface {
+	Store
+	Update(ctx context.Context, key string, change func(siblings []Version) ([]byte, error), options ...Option) (*Context, error)
+	Expiry(key string, options ...Option) *Expiry
+	PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote]
+	DeleteMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote]
+
+	// RangePage returns the page of a range at a cursor, and the cursor of the next one.
+	RangePage(ctx context.Context, r Range, cursor string, options []Option) (rows []Entry, next string, err error)
+	// NextEvents returns the events after a cursor, and the cursor after them. With wait it waits a few seconds for a change.
+	NextEvents(ctx context.Context, prefix, cursor string, wait bool, options []Option) (events []Event, next string, err error)
+}
+
+func (c *Collection) source() rowSource { return opaque.Content(c.collectionBox).Source }
+
+// with returns the options of a request.
+func (c *Collection) with(ofCall []Option) []Option {
+	content := opaque.Open(c)
+	return slices.Concat(content.Options, ofCall, []Option{func(o *options) { o.Collection = &content.Name }})
+}
+
+// Get reads a row, like [Store.Get].
+func (c *Collection) Get(ctx context.Context, row string, options ...Option) (*GetResult, error) {
+	return c.source().Get(ctx, row, c.with(options)...)
+}
+
+// Put stores a value in a row, like [Store.Put].
+func (c *Collection) Put(ctx context.Context, row string, value []byte, seen *Context, options ...Option) (*Context, error) {
+	return c.source().Put(ctx, row, value, seen, c.with(options)...)
+}
+
+// Delete deletes values of a row, like [Store.Delete].
+func (c *Collection) Delete(ctx context.Context, row string, seen *Context, options ...Option) (*Context, error) {
+	return c.source().Delete(ctx, row, seen, c.with(options)...)
+}
+
+// Update reads a row, calls change with all siblings, and writes the result in their place, like Update of a node or client.
+func (c *Collection) Update(ctx context.Context, row string, change func(siblings []Version) ([]byte, error), options ...Option) (*Context, error) {
+	return c.source().Update(ctx, row, change, c.with(options)...)
+}
+
+// PutMany writes many rows, like PutMany of a node or client. The key of an item is its sort key. Each write succeeds or
+// fails by itself, and nothing is written unless you iterate over the results.
+func (c *Collection) PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
+	return c.source().PutMany(ctx, items, c.with(options)...)
+}
+
+// DeleteMany is [Collection.PutMany] for deletes.
+func (c *Collection) DeleteMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
+	return c.source().DeleteMany(ctx, items, c.with(options)...)
+}
+
+// Counter returns a row as a counter, like [Store.Counter].
+func (c *Collection) Counter(row string, options ...Option) *Counter {
+	return c.source().Counter(row, c.with(options)...)
+}
+
+// Set returns a row as a set, like [Store.Set].
+func (c *Collection) Set(row string, options ...Option) *Set {
+	return c.source().Set(row, c.with(options)...)
+}
+
+// Map returns a row as a map, like [Store.Map].
+func (c *Collection) Map(row string, options ...Option) *Map {
+	return c.source().Map(row, c.with(options)...)
+}
+
+// Expiry returns the expiry of a row of any type.
+func (c *Collection) Expiry(row string, options ...Option) *Expiry {
+	return c.source().Expiry(row, c.with(options)...)
+}
+
+// Range says which rows are read. Sort keys are compared as bytes. The zero Range has all rows.
+type Range struct {
+	From    string // the lowest sort key
+	To      string // the sort keys are below this one, unless it is empty
+	Prefix  string // of the sort keys
+	Reverse bool   // begin with the highest sort key
+	Limit   int    // the most rows; 0: all
+}
+
+// Range reads rows in order. The key of an entry is its sort key. A row that exists throughout is listed once. A range is no
+// snapshot: it may or may not have what is written meanwhile. With [Strict] and R + W > N it has each row that a strict
+// write has acknowledged before.
+//
+// The nodes send the rows in pages, and the timeout applies to each page. After an error the sequence ends. [WithCursor]
+// continues a range that has ended early or at its limit. [Latest], WithR and the kinds of quorum but EachQuorum are allowed too.
+//
+//	for row, err := range inbox.Range(ctx, store.Range{Reverse: true, Limit: 20}) {
+//		if err != nil {
+//			return err
+//		}
+//		fmt.Println(row.Key, string(row.Values[0].Data))
+//	}
+func (c *Collection) Range(ctx context.Context, r Range, options ...Option) iter.Seq2[Entry, error] {
+	options = c.with(options)
+	return func(yield func(Entry, error) bool) {
+		cursor, left := cursorOf(options), r
+		for more := true; more; {
+			rows, next, err := c.source().RangePage(ctx, left, *cursor, options)
+			if err != nil {
+				yield(Entry{}, err)
+				return
+			}
+			for _, row := range rows {
+				if !yield(row, nil) {
+					return
+				}
+			}
+			if r.Limit > 0 {
+				left.Limit -= len(rows)
+			}
+			*cursor, more = next, next != "" && (r.Limit == 0 || left.Limit > 0)
+		}
+	}
+}
+
+// cursorOf returns the cursor of WithCursor, or a new one.
+func cursorOf(all []Option) *string {
+	var o options
+	for _, option := range all {
+		option(&o)
+	}
+	if o.Cursor == nil {
+		return new(string)
+	}
+	return o.Cursor
+}
+
+// DeleteRange reads a range and deletes its rows, and returns how many it has deleted. A row or a value that is written
+// meanwhile may stay. It stops at the first error. The options apply to the reads and to the deletes.
+func (c *Collection) DeleteRange(ctx context.Context, r Range, options ...Option) (deleted int, err error) {
+	for cursor, left := "", r; ; {
+		rows, next, err := c.source().RangePage(ctx, left, cursor, c.with(options))
+		if err != nil {
+			return deleted, err
+		}
+		n, err := c.deleteRows(ctx, rows, options)
+		if deleted += n; err != nil || next == "" || r.Limit > 0 && deleted >= r.Limit {
+			return deleted, err
+		}
+		cursor, left.Limit = next, max(0, r.Limit-deleted)
+	}
+}
+
+// deleteRows deletes the rows of a page. Sets, maps and omitted rows have no context, and are overwritten.
+func (c *Collection) deleteRows(ctx context.Context, rows []Entry, options []Option) (deleted int, err error) {
+	var seen, others []Item
+	for i := range rows {
+		if item := (Item{Key: rows[i].Key, Context: rows[i].Context}); item.Context != nil {
+			seen = append(seen, item)
+		} else {
+			others = append(others, item)
+		}
+	}
+	for _, results := range [...]iter.Seq[Wrote]{
+		c.DeleteMany(ctx, slices.Values(seen), options...),
+		c.DeleteMany(ctx, slices.Values(others), append(slices.Clip(options), Overwrite())...),
+	} {
+		for wrote := range results {
+			if wrote.Err != nil {
+				return deleted, wrote.Err
+			}
+			deleted++
+		}
+	}
+	return deleted, nil
+}

@@ -1,0 +1,91 @@
+package store
+
+import (
+	"context"
+	"iter"
+	"math/rand/v2"
+	"time"
+)
+
+// watchPause is the average pause after a request of a watch has failed. It is random, because many watchers fail together.
+const watchPause = time.Second
+
+// EventKind says what an [Event] means.
+type EventKind string
+
+// The kinds of events.
+const (
+	// EventReset: drop all rows that you have. A list of the present ones follows.
+	EventReset EventKind = "reset"
+	// EventRow: Row has the state of a row.
+	EventRow EventKind = "row"
+	// EventDeleted: the row with Row.Key was deleted or has expired. You may never have had it.
+	EventDeleted EventKind = "deleted"
+	// EventCurrent: you have all that the followed owner has. It is repeated every 5 seconds.
+	EventCurrent EventKind = "current"
+	// EventUnavailable: no owner has answered, and the watch tries again.
+	EventUnavailable EventKind = "unavailable"
+)
+
+// Event is one step of a watch.
+type Event struct {
+	Kind   EventKind
+	Row    Entry // of EventRow and EventDeleted; its key is the sort key
+	Owners int   // of EventCurrent: how many owners the followed one reaches, with itself
+	Err    error // of EventUnavailable
+}
+
+// Watch yields the rows whose sort keys begin with prefix, and then each of them that changes, is deleted or expires. That
+// includes rows that arrive late, after a network partition. It yields states and not writes: a row may be repeated, and may
+// skip values. When writes and failures end, the last event of each row is its final state. An expiry is reported after about
+// 10 seconds.
+//
+// Watch goes on after failures, at any node. Where it cannot continue it yields [EventReset], with which it also begins. It
+// ends without an error when ctx does, and with one if it is refused, the client is closed, or the node stops.
+//
+// [WithCursor] continues an earlier watch with the same prefix. Watch sets the cursor before each [EventCurrent], so store
+// it there together with your rows. It clears the cursor before [EventReset].
+//
+//	for e, err := range inbox.Watch(ctx, "") {
+//		if err != nil {
+//			return err
+//		}
+//		switch e.Kind {
+//		case store.EventReset:
+//			clear(rows)
+//		case store.EventRow:
+//			rows[e.Row.Key] = e.Row
+//		case store.EventDeleted:
+//			delete(rows, e.Row.Key)
+//		}
+//	}
+func (c *Collection) Watch(ctx context.Context, prefix string, options ...Option) iter.Seq2[Event, error] {
+	options = c.with(options)
+	return func(yield func(Event, error) bool) {
+		saved := cursorOf(options)
+		for cursor, wait := *saved, false; ; {
+			events, next, err := c.source().NextEvents(ctx, prefix, cursor, wait, options)
+			switch wait = false; {
+			case ctx.Err() != nil:
+				return
+			case err == nil:
+				cursor = next
+			case !IsTemporary(err):
+				yield(Event{}, err)
+				return
+			case !yield(Event{Kind: EventUnavailable, Err: err}, nil) || !sleep(ctx, watchPause/2+rand.N(watchPause)):
+				return
+			}
+			for _, e := range events {
+				if wait = e.Kind == EventCurrent; wait {
+					*saved = cursor
+				} else if e.Kind == EventReset {
+					*saved = ""
+				}
+				if !yield(e, nil) {
+					return
+				}
+			}
+		}
+	}
+}
