@@ -20,13 +20,20 @@ export type Content =
   | { type: "values"; siblings: Sibling[]; context: string }
   | { type: "set" | "map"; entries: Entry[]; expires: string | undefined };
 
-export function pathOf(route: string, key: Bytes): string {
-  const name = percentEncode(key);
-  if (name === "." || name === "..") throw new Error(`browsers cannot send the key ${name}; use dynamo get`);
-  return `v1/${route}/${name}`;
+/** A key, or a row of the collection with this name. */
+export interface Name {
+  key: Bytes;
+  row?: Bytes | undefined;
 }
 
-export async function read(key: Bytes): Promise<Content> {
+export function pathOf(route: string, { key, row }: Name, query = ""): string {
+  const name = percentEncode(key);
+  if (name === "." || name === "..") throw new Error(`browsers cannot send the key ${name}; use dynamo get`);
+  const all = [row && `row=${percentEncode(row)}`, query].filter(Boolean).join("&");
+  return `v1/${row && route === "kv" ? "rows" : route}/${name}${all && `?${all}`}`;
+}
+
+export async function read(key: Name): Promise<Content> {
   try {
     const response = await request(pathOf("kv", key));
     return { type: "values", siblings: await siblingsOf(response), context: response.headers.get("Dynamo-Context") ?? "" };
@@ -58,7 +65,7 @@ interface Collection {
   fields_base64?: Record<string, string>;
 }
 
-async function readCollection(type: "set" | "map", key: Bytes): Promise<Content> {
+async function readCollection(type: "set" | "map", key: Name): Promise<Content> {
   const response = await request(pathOf(`${type}s`, key));
   const body: Collection = await response.json();
   const entriesOf = (bytesOf: (text: string) => Bytes, members: string[] = [], fields: Record<string, string> = {}): Entry[] => [
@@ -73,20 +80,20 @@ async function readCollection(type: "set" | "map", key: Bytes): Promise<Content>
 }
 
 /** Replaces what was read. content is undefined if the user may not read; then the write replaces all that is stored. */
-export function put(key: Bytes, content: Content | undefined, body: BodyInit, end: { ttl?: string; expires?: string }) {
+export function put(key: Name, content: Content | undefined, body: BodyInit, end: { ttl?: string; expires?: string }) {
   const query = new URLSearchParams(Object.entries(end).filter(([, value]) => value));
   return write(key, content, query, { method: "PUT", body });
 }
 
 /** Deletes what was read. content is as for put. */
-export function remove(key: Bytes, content: Content | undefined): Promise<Response> {
+export function remove(key: Name, content: Content | undefined): Promise<Response> {
   if (content && content.type !== "values") return request(pathOf(`${content.type}s`, key), { method: "DELETE" });
   return write(key, content, new URLSearchParams(), { method: "DELETE" });
 }
 
-function write(key: Bytes, content: Content | undefined, query: URLSearchParams, init: RequestInit): Promise<Response> {
+function write(key: Name, content: Content | undefined, query: URLSearchParams, init: RequestInit): Promise<Response> {
   const headers = new Headers();
   if (content?.type !== "values") query.set("overwrite", "true");
   else if (content.context) headers.set("Dynamo-Context", content.context);
-  return request(`${pathOf("kv", key)}?${query}`, { ...init, headers });
+  return request(pathOf("kv", key, query.toString()), { ...init, headers });
 }

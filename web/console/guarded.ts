@@ -27,7 +27,7 @@ export async function readGuarded(key: Bytes): Promise<GuardedKey[]> {
 
 async function readOne(key: Bytes, database: number): Promise<GuardedKey[]> {
   try {
-    const response = await request(`${pathOf("guarded", key)}?db=${database}`);
+    const response = await request(pathOf("guarded", { key }, `db=${database}`));
     const version = response.headers.get("ETag")?.replace(/\D/g, "") ?? "";
     const data = new Uint8Array(await response.arrayBuffer());
     return [{ database, value: { data, version, expires: response.headers.get("Dynamo-Expires") ?? undefined } }];

@@ -3,15 +3,15 @@
 import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { drawVersion } from "../shared/key.ts";
 import { type Explanation, getJSON, messageOf, type Rights } from "./api.ts";
-import { type Content, pathOf, put, read, remove, type Sibling } from "./content.ts";
+import { type Content, type Name, pathOf, put, read, remove, type Sibling } from "./content.ts";
 import { dotOf, drawCopies, isSibling, versionsIn } from "./copies.ts";
-import { type Bytes, decode, maxShownBytes, moment, nameOf, size, visible } from "./format.ts";
+import { decode, maxShownBytes, moment, nameOf, size, visible } from "./format.ts";
 import { drawGuarded, type GuardedKey, readGuarded } from "./guarded.ts";
 import { drawDownload, drawEntries, expiryOf } from "./value.ts";
 
 /** All that is known about a key. What the user may not see, or what has failed, is undefined. */
 interface Found {
-  key: Bytes;
+  key: Name;
   rights: Rights;
   content: Content | undefined;
   explanation: Explanation | undefined;
@@ -21,7 +21,7 @@ interface Found {
 /** Counts the keys that were asked for, so that a late answer does not replace a newer one. */
 let asked = 0;
 
-export function openKey(key: Bytes): void {
+export function openKey(key: Name): void {
   closeKey();
   void show(key, []);
 }
@@ -32,20 +32,24 @@ export function closeKey(): void {
   for (const id of ["outcome", "content", "copies"]) fill(byId(id, HTMLElement));
 }
 
+function titleOf({ key, row }: Name): string {
+  return row ? `${nameOf(key)}, row ${nameOf(row)}` : nameOf(key);
+}
+
 function note(level: "good" | "bad", text: string): HTMLElement {
   return el("p", { class: `note ${level}` }, text);
 }
 
 /** Reads a key and shows it, below some notes. */
-async function show(key: Bytes, notes: HTMLElement[]): Promise<void> {
+async function show(key: Name, notes: HTMLElement[]): Promise<void> {
   const turn = ++asked;
   fill(byId("outcome", HTMLElement), el("p", { class: "muted" }, "Reading…"));
   const attempt = <T>(step: () => Promise<T>) => step().catch((error) => void notes.push(note("bad", messageOf(error))));
-  const rights = await attempt(async () => getJSON<Rights>(pathOf("rights", key)));
+  const rights = await attempt(async () => getJSON<Rights>(pathOf("rights", { key: key.key })));
   // The explanation comes first, because a read repairs the differences that it shows.
   const explanation = rights?.admin ? await attempt(() => getJSON<Explanation>(pathOf("explain", key))) : undefined;
   const content = rights?.read ? await attempt(() => read(key)) : undefined;
-  const guarded = rights?.read ? await attempt(() => readGuarded(key)) : undefined;
+  const guarded = key.row ? [] : rights?.read ? await attempt(() => readGuarded(key.key)) : undefined;
   if (turn !== asked) return;
   const found = rights && { key, rights, content, explanation, guarded };
   fill(byId("outcome", HTMLElement), notes);
@@ -66,7 +70,7 @@ function siblingsOf(content: Content | undefined): Sibling[] {
 
 function drawContent(found: Found): Child {
   const { key, content, rights } = found;
-  const heading = (text: string) => el("h2", {}, el("code", {}, nameOf(key)), ` ${text}`);
+  const heading = (text: string) => el("h2", {}, el("code", {}, titleOf(key)), ` ${text}`);
   if (!content) return heading(rights.read ? "could not be read" : "is hidden: you need the right read");
   if (content.type === "values") {
     const count = content.siblings.length;
@@ -111,7 +115,7 @@ function drawEditor({ key, content, rights, guarded }: Found): Child {
   if (!rights.write) return el("p", { class: "muted" }, "You need the right write to change this key.");
   if (rights.read && !content) return null; // a write would replace values that the user has not seen
   const siblings = siblingsOf(content);
-  const deleteKey = () => confirm(`Delete the key ${nameOf(key)}?`) && change(key, "The key is deleted.", remove(key, content));
+  const deleteKey = () => confirm(`Delete the key ${titleOf(key)}?`) && change(key, "The key is deleted.", remove(key, content));
   const missing = content?.type === "values" && siblings.length === 0;
   const deleteButton = el(
     "button",
@@ -146,7 +150,7 @@ function editable(siblings: Sibling[]): string {
 }
 
 /** Waits for a write, and then shows the key again. If the write fails, the user's input stays. */
-async function change(key: Bytes, done: string, write: Promise<unknown>): Promise<void> {
+async function change(key: Name, done: string, write: Promise<unknown>): Promise<void> {
   const form = byId("content", HTMLElement);
   const turn = asked;
   form.inert = true; // a second click would write a sibling
@@ -156,7 +160,7 @@ async function change(key: Bytes, done: string, write: Promise<unknown>): Promis
     await show(key, [note("good", done)]);
     byId("key", HTMLElement).focus({ preventScroll: true }); // the button that had the focus is gone
   } catch (error) {
-    const subject = turn === asked ? "" : `${nameOf(key)}: `;
+    const subject = turn === asked ? "" : `${titleOf(key)}: `;
     fill(byId("outcome", HTMLElement), note("bad", subject + messageOf(error)));
   } finally {
     form.inert = false;

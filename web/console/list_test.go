@@ -161,3 +161,28 @@ func TestListStopsAndContinues(t *testing.T) {
 	waitList(p, "1 key in all")
 	wantListed(t, p, "rare")
 }
+
+func TestListRows(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	inbox := c.nodes[0].Collection("inbox/7")
+	for _, row := range []string{"9", "10", "a&row=b"} {
+		if _, err := inbox.Put(t.Context(), row, []byte("text of "+row), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := browser.Open(t, c.url()+"#list=inbox/7", browser.Options{})
+	p.WaitText("#list-run", "List them")
+	chooseScope(p, "rows")
+	waitList(p, "3 rows in all")
+	wantListed(t, p, "10", "9", "a&row=b")
+	p.Click("#keys li:last-child a")
+	p.WaitText("#content", "inbox/7, row a&row=b has one value")
+	p.WaitText("#copies", "all owners store the same")
+	p.Type("#value", "new")
+	p.Click("#put")
+	p.WaitText("#outcome", "The value is stored.")
+	if got, err := inbox.Get(t.Context(), "a&row=b"); err != nil || len(got.Values) != 1 || string(got.Values[0].Data) != "new" {
+		t.Errorf("the row has %v, %v", got, err)
+	}
+}

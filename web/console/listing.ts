@@ -1,19 +1,20 @@
-// Reads the keys with a prefix: the ordinary ones, and then the guarded ones of each database.
+// Reads the keys with a prefix: the ordinary ones, and then the guarded ones of each database. Or it reads the rows of a collection.
 
 import { getJSON } from "./api.ts";
+import { type Name, pathOf } from "./content.ts";
 import { type Bytes, encode, fromBase64, percentEncode } from "./format.ts";
 import { hasGuardedKeys } from "./guarded.ts";
 import { databases, type Scope } from "./route.ts";
 
-export interface Listed {
-  key: Bytes;
+export interface Listed extends Name {
   /** 0 for an ordinary key. */
   database: number;
 }
 
-/** GET /v1/keys and GET /v1/guarded */
+/** GET /v1/keys, GET /v1/guarded and GET /v1/rows/{collection} */
 interface Page {
-  keys: { key?: string; key_base64?: string }[];
+  keys?: { key?: string; key_base64?: string }[];
+  rows?: { row?: string; row_base64?: string }[];
   cursor?: string;
 }
 
@@ -31,13 +32,13 @@ export class Listing {
     readonly prefix: Bytes,
     readonly scope: Scope,
   ) {
-    this.left = { all: [0, ...databases], ordinary: [0], guarded: [...databases] }[scope] ?? [Number(scope)];
+    this.left = { all: [0, ...databases], ordinary: [0], rows: [0], guarded: [...databases] }[scope] ?? [Number(scope)];
   }
 
   /** The database that is being read, and the share of it that is done; undefined at the end. */
   get place(): { database: number; share: number } | undefined {
     const [database] = this.left;
-    return database === undefined ? undefined : { database, share: shareBefore(this.cursor) };
+    return database === undefined ? undefined : { database, share: this.scope === "rows" ? 0 : shareBefore(this.cursor) };
   }
 
   /** Reads up to so many further keys. It may find none although there are more. After an error it can be called again. */
@@ -47,12 +48,16 @@ export class Listing {
       this.left = [];
       return;
     }
-    const path = database === 0 ? "v1/keys?" : `v1/guarded?db=${database}&`;
-    const query = `prefix=${percentEncode(this.prefix)}&limit=${limit}${this.cursor && `&cursor=${this.cursor}`}`;
-    const page = await getJSON<Page>(path + query, AbortSignal.any([stop, AbortSignal.timeout(pageTimeoutMs)]));
+    const query = `limit=${limit}${this.cursor && `&cursor=${this.cursor}`}`;
+    const keys = `${database === 0 ? "v1/keys?" : `v1/guarded?db=${database}&`}prefix=${percentEncode(this.prefix)}&${query}`;
+    const path = this.scope === "rows" ? pathOf("rows", { key: this.prefix }, query) : keys;
+    const page = await getJSON<Page>(path, AbortSignal.any([stop, AbortSignal.timeout(pageTimeoutMs)]));
     stop.throwIfAborted();
-    for (const { key = "", key_base64 } of page.keys) {
+    for (const { key = "", key_base64 } of page.keys ?? []) {
       this.keys.push({ key: key_base64 ? fromBase64(key_base64) : encode(key), database });
+    }
+    for (const { row = "", row_base64 } of page.rows ?? []) {
+      this.keys.push({ key: this.prefix, row: row_base64 ? fromBase64(row_base64) : encode(row), database });
     }
     this.cursor = page.cursor ?? "";
     if (!this.cursor) this.left.shift();

@@ -33,7 +33,8 @@ export class ListView {
   show(prefix: Bytes, scope: Scope, asked: boolean): void {
     if (asked || scope !== this.listing.scope || prefix.join() !== this.listing.prefix.join()) this.reset(prefix, scope);
     this.choice.value = scope;
-    fill(byId("list-title", HTMLElement), prefix.length > 0 ? ["Keys that begin with ", el("code", {}, nameOf(prefix))] : "Keys");
+    const title = scope === "rows" ? "Rows of " : "Keys that begin with ";
+    fill(byId("list-title", HTMLElement), prefix.length > 0 ? [title, el("code", {}, nameOf(prefix))] : "Keys");
     if (asked) void this.read();
     else this.draw();
   }
@@ -102,7 +103,8 @@ export class ListView {
     fill(byId("list-problem", HTMLElement), this.problem);
     byId("list-problem", HTMLElement).hidden = !this.problem;
     update(byId("keys", HTMLElement), shown, () => drawKeys(shown));
-    byId("pages", HTMLElement).hidden = byId("order", HTMLElement).hidden = keys.length <= pageKeys;
+    byId("pages", HTMLElement).hidden = keys.length <= pageKeys;
+    byId("order", HTMLElement).hidden = keys.length <= pageKeys || this.listing.scope === "rows";
     byId("previous", HTMLButtonElement).disabled = this.page === 0;
     byId("next", HTMLButtonElement).disabled = !this.hasNextPage();
     fill(byId("range", HTMLElement), `${(first + 1).toLocaleString("en")} to ${(first + shown.length).toLocaleString("en")}`);
@@ -110,6 +112,7 @@ export class ListView {
 
   private describe(): string {
     const { keys, place } = this.listing;
+    if (this.listing.scope === "rows") return this.started ? `${plural(keys.length, "row")} ${place ? "so far" : "in all"}` : "";
     if (!this.started) return "A list reads all keys of the cluster, also those without the prefix.";
     if (!place) return keys.length > 0 ? `${plural(keys.length, "key")} in all` : "There is no such key.";
     const source = place.database === 0 ? "the ordinary keys" : `the guarded keys in database ${place.database}`;
@@ -117,17 +120,17 @@ export class ListView {
   }
 }
 
-/** Draws links to keys. Nodes list them in the order of their hashes, so only a page can be sorted. */
+/** Draws links to keys. Nodes list them in the order of their hashes, so only a page can be sorted. Rows are in order. */
 function drawKeys(keys: Listed[]): Child {
   const { compare } = new Intl.Collator("en", { numeric: true });
   return keys
-    .map((listed) => ({ ...listed, name: nameOf(listed.key) }))
-    .sort((a, b) => compare(a.name, b.name) || a.database - b.database)
-    .map(({ key, name, database }) =>
+    .map((listed) => ({ ...listed, name: nameOf(listed.row ?? listed.key) }))
+    .sort((a, b) => (a.row ? 0 : compare(a.name, b.name) || a.database - b.database))
+    .map(({ key, row, name, database }) =>
       el(
         "li",
         {},
-        el("a", { href: addressOf({ view: "key", key }), title: name }, name),
+        el("a", { href: addressOf({ view: "key", key, row }), title: name }, name),
         database !== 0 && el("span", { class: "pill" }, `guarded, db ${database}`),
       ),
     );

@@ -70,7 +70,7 @@ export class Navigation {
       part.hidden = !part.dataset.views?.split(" ").includes(route.view);
     }
     this.box.value = nameOf(keyIn(route));
-    if (route.view === "key") openKey(route.key);
+    if (route.view === "key") openKey(route);
     else closeKey();
     if (route.view === "list") this.list.show(route.prefix, route.scope, asked);
     else this.list.stop();

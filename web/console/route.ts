@@ -2,13 +2,13 @@
 
 import { type Bytes, encode, nameOf, percentEncode } from "./format.ts";
 
-/** The keys of a list: "all", "ordinary", "guarded", or the number of a database of guarded keys. */
+/** The keys of a list: "all", "ordinary", "guarded", the number of a database of guarded keys, or "rows" of a collection. */
 export type Scope = string;
 
 export type Route =
   | { view: "cluster" }
   | { view: "node"; id: string }
-  | { view: "key"; key: Bytes }
+  | { view: "key"; key: Bytes; row?: Bytes | undefined }
   | { view: "list"; prefix: Bytes; scope: Scope }
   | { view: "unknown" };
 
@@ -18,6 +18,7 @@ export const databases = Array.from({ length: 15 }, (_, i) => i + 1);
 export const scopes: [Scope, string][] = [
   ["all", "all keys"],
   ["ordinary", "ordinary keys"],
+  ["rows", "rows of this collection"],
   ["guarded", "guarded keys"],
   ...databases.map((n): [Scope, string] => [String(n), `guarded keys, database ${n}`]),
 ];
@@ -28,7 +29,7 @@ export function addressOf(route: Route): string {
     case "node":
       return `#node=${readable(encode(route.id))}`;
     case "key":
-      return `#key=${readable(route.key)}`;
+      return `#key=${readable(route.key)}${route.row ? `&row=${readable(route.row)}` : ""}`;
     case "list":
       return `#list=${readable(route.prefix)}${route.scope === "all" ? "" : `&in=${route.scope}`}`;
     default:
@@ -41,7 +42,8 @@ export function routeOf(fragment: string): Route {
   if (fragment.length <= 1) return { view: "cluster" };
   const [, name, value = ""] = /^#(\w+)=(.*)$/.exec(fragment) ?? [];
   if (name === "node" && value) return { view: "node", id: nameOf(percentDecode(value)) };
-  if (name === "key" && value) return { view: "key", key: percentDecode(value) };
+  const [key, row] = value.split("&row=");
+  if (name === "key" && key) return { view: "key", key: percentDecode(key), row: row ? percentDecode(row) : undefined };
   const [prefix = "", scope = "all"] = value.split("&in=");
   if (name === "list" && scopes.some(([known]) => known === scope)) return { view: "list", prefix: percentDecode(prefix), scope };
   return { view: "unknown" };
