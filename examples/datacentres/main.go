@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/examples/internal/twosites"
 )
 
 const key = "likes"
@@ -18,31 +19,15 @@ func main() {
 	}
 }
 
-func run() (err error) {
+func run() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-
-	link := new(link)
-	defer link.close()
-	eu, err := startNode(link, "eu")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, eu.Stop()) }()
-	us, err := startNode(link, "us", eu.Addr())
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, us.Stop()) }()
-
-	if err := formCluster(ctx, eu, us); err != nil {
-		return err
-	}
-	return count(ctx, link, eu, us)
+	return twosites.Run(ctx, func(c *twosites.Cluster) error { return count(ctx, c) })
 }
 
 // count adds to one counter in both datacentres, before and during a cut.
-func count(ctx context.Context, link *link, eu, us *dynamo.Node) error {
+func count(ctx context.Context, c *twosites.Cluster) error {
+	eu, us := c.EU, c.US
 	if err := add(ctx, eu, 10); err != nil {
 		return err
 	}
@@ -50,7 +35,7 @@ func count(ctx context.Context, link *link, eu, us *dynamo.Node) error {
 		return err
 	}
 
-	link.cut()
+	c.Cut()
 	fmt.Println("the link is cut")
 	if err := add(ctx, eu, 3); err != nil {
 		return err
@@ -59,7 +44,7 @@ func count(ctx context.Context, link *link, eu, us *dynamo.Node) error {
 		return err
 	}
 
-	link.restore()
+	c.Restore()
 	fmt.Println("the link is back")
 	return await(ctx, 18, eu, us)
 }

@@ -1,4 +1,4 @@
-package main
+package twosites
 
 import (
 	"context"
@@ -7,6 +7,32 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 )
+
+// Cluster has one node in each of two datacentres.
+type Cluster struct {
+	link
+	EU, US *dynamo.Node
+}
+
+// Run forms a cluster, calls use, and stops the cluster.
+//
+//nolint:contextcheck // the nodes and the link end when use returns
+func Run(ctx context.Context, use func(*Cluster) error) (err error) {
+	c := new(Cluster)
+	defer c.close()
+	if c.EU, err = startNode(&c.link, "eu"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.EU.Stop()) }()
+	if c.US, err = startNode(&c.link, "us", c.EU.Addr()); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.US.Stop()) }()
+	if err := formCluster(ctx, c.EU, c.US); err != nil {
+		return err
+	}
+	return use(c)
+}
 
 // startNode starts the only node of a datacentre. The other node reaches it through the link.
 func startNode(link *link, datacentre string, seeds ...string) (node *dynamo.Node, err error) {
@@ -37,9 +63,6 @@ func startNode(link *link, datacentre string, seeds ...string) (node *dynamo.Nod
 // formCluster gives each datacentre its own copy of all keys. Operators do this with the
 // command dynamo layout set --replicas eu=1,us=1 --wait.
 func formCluster(ctx context.Context, eu, us *dynamo.Node) error {
-	if err := us.Ready(ctx); err != nil {
-		return err
-	}
 	if err := us.Ready(ctx); err != nil {
 		return err
 	}

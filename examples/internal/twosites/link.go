@@ -1,4 +1,4 @@
-package main
+package twosites
 
 import (
 	"context"
@@ -18,8 +18,8 @@ type link struct {
 	conns []net.Conn // accepted since the last cut
 }
 
-// cut closes all connections, and refuses new ones.
-func (l *link) cut() {
+// Cut closes all connections, and refuses new ones.
+func (l *link) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, conn := range l.conns {
@@ -28,8 +28,8 @@ func (l *link) cut() {
 	l.down, l.conns = true, nil
 }
 
-// restore allows connections again.
-func (l *link) restore() {
+// Restore allows connections again.
+func (l *link) Restore() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.down = false
@@ -37,7 +37,7 @@ func (l *link) restore() {
 
 // close ends the link, and waits for its goroutines.
 func (l *link) close() {
-	l.cut()
+	l.Cut()
 	for _, listener := range l.listeners {
 		_ = listener.Close()
 	}

@@ -1,0 +1,2 @@
+// Package twosites starts two datacentres in one program, with a link between them that can be cut.
+package twosites
