@@ -18,12 +18,13 @@ import (
 // client. The environment variable DYNAMO names the program.
 type dynamo struct {
 	processes
-	engine  string
-	flags   []string // further ones of serve
-	memory  string   // GOMEMLIMIT of the nodes; empty: that of this process
-	dir     string   // parent of their data directories
-	cluster procs.Cluster
-	client  *client.Client
+	engine      string
+	flags       []string // further ones of serve
+	datacentres []string // of each node; nil: all have the default
+	memory      string   // GOMEMLIMIT of the nodes; empty: that of this process
+	dir         string   // parent of their data directories
+	cluster     procs.Cluster
+	client      *client.Client
 }
 
 func (d *dynamo) installed() error {
@@ -36,8 +37,10 @@ func (d *dynamo) installed() error {
 func (d *dynamo) start(dir string, _ int) (err error) {
 	d.cluster = procs.NewCluster(os.Getenv("DYNAMO"), dir, 3, append([]string{"--engine", d.engine}, d.flags...)...)
 	d.dir = dir
-	for _, n := range d.cluster {
-		n.Spawn = d.limitMemory
+	for i, n := range d.cluster {
+		if n.Spawn = d.limitMemory; d.datacentres != nil {
+			n.Args = append(n.Args, "--datacentre", d.datacentres[i])
+		}
 	}
 	config := client.DefaultConfig()
 	if d.relays == nil {

@@ -7,6 +7,8 @@
 //	peer-bench -conditional
 //	peer-bench -renewals
 //	peer-bench -volume 1000000,10000000
+//	peer-bench -rows 10000000
+//	peer-bench -watchers 10000
 //	peer-bench -table results.jsonl
 package main
 
@@ -32,26 +34,27 @@ const (
 
 type command struct {
 	load
-	stores       string
-	rounds       int
-	out          string
-	table        string
-	quiet        float64
-	disk         bool
-	list         bool
-	conditional  bool
-	onlyRenewals bool
-	goals        bool
-	volume       string
-	manyKeys     int
-	serve        string
-	server       config
-	sizes        string
-	counts       string
-	ops          string
-	seconds      float64
-	warm         float64
-	addrs        string
+	stores         string
+	rounds         int
+	out            string
+	table          string
+	quiet          float64
+	disk           bool
+	list           bool
+	conditional    bool
+	onlyRenewals   bool
+	goals          bool
+	volume         string
+	manyKeys       int
+	rows, watchers int
+	serve          string
+	server         config
+	sizes          string
+	counts         string
+	ops            string
+	seconds        float64
+	warm           float64
+	addrs          string
 }
 
 func main() {
@@ -74,6 +77,8 @@ func main() {
 	flag.BoolVar(&c.goals, "goals", false, "measure only what the table of goals needs, and print it")
 	flag.IntVar(&c.manyKeys, "many-keys", 10_000_000, "number of keys for the goal with many keys; 0 leaves it out")
 	flag.StringVar(&c.volume, "volume", "", "measure requests and the moving of data with so many keys of 1 KiB; several numbers are separated by commas")
+	flag.IntVar(&c.rows, "rows", 0, "measure ranges and writes with so many rows of 200 bytes, beside ordinary keys")
+	flag.IntVar(&c.watchers, "watchers", 0, "measure so many watchers at a node, and a watch while two datacentres are cut")
 	flag.BoolVar(&c.list, "list", false, "list the stores")
 	flag.StringVar(&c.serve, "serve", "", "internal: run a server of this store")
 	flag.IntVar(&c.server.id, "id", 0, "internal")
@@ -122,6 +127,12 @@ func (c *command) run() error {
 	}
 	if c.volume != "" {
 		return c.measureVolume()
+	}
+	if c.rows > 0 {
+		return c.measureRows()
+	}
+	if c.watchers > 0 {
+		return c.measureWatchers()
 	}
 	if c.goals {
 		return c.recording(c.measureGoals)

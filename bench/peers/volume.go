@@ -42,7 +42,7 @@ type readings struct {
 func (r *readings) add(row, goal string, cost float64, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	r.all = append(r.all, reading{row, goal, text, cost})
-	fmt.Fprintf(os.Stderr, "%d keys: %s: %s\n", r.keys, row, text)
+	fmt.Fprintf(os.Stderr, "%d: %s: %s\n", r.keys, row, text)
 }
 
 // find returns the result of a row. It is empty if the run has failed before this row.

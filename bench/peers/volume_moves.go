@@ -206,22 +206,27 @@ func hasTrees(s *nodestatus.Status) bool {
 
 // refill measures how fast an empty disk gets its data.
 func (m *moves) refill() error {
+	began, err := m.replaceDisk()
+	if err == nil {
+		m.addRate("refill of an empty disk", moveGoal, 1, began)
+	}
+	return err
+}
+
+// replaceDisk gives the third node an empty disk, and returns when that is filled.
+func (m *moves) replaceDisk() (began time.Time, err error) {
 	dir, err := m.stopThird()
 	if err != nil {
-		return err
+		return began, err
 	}
 	if err := os.RemoveAll(dir); err != nil {
-		return err
+		return began, err
 	}
-	began := time.Now()
+	began = time.Now()
 	if err := m.startThird(); err != nil {
-		return err
+		return began, err
 	}
-	if err := m.operate(m.cluster[2], "layout", "--wait"); err != nil {
-		return err
-	}
-	m.addRate("refill of an empty disk", moveGoal, 1, began)
-	return nil
+	return began, m.operate(m.cluster[2], "layout", "--wait")
 }
 
 // startNode starts a further node.

@@ -15,11 +15,16 @@ import (
 // preload restores the keys that puts will not write. It sends them in the order of a backup.
 func (m *moves) preload() error {
 	keys := make([]core.Key, max(0, m.keys-volumePuts))
-	if len(keys) == 0 {
-		return nil
-	}
 	for i := range keys {
 		keys[i] = core.NewKey(keyOf(i))
+	}
+	return m.restoreKeys(keys)
+}
+
+// restoreKeys restores keys with random values.
+func (m *moves) restoreKeys(keys []core.Key) error {
+	if len(keys) == 0 {
+		return nil
 	}
 	slices.SortFunc(keys, core.Key.Compare)
 	ctx, cancel := m.stepContext()
