@@ -75,7 +75,8 @@ func TestGeneratedClient(t *testing.T) {
 	t.Parallel()
 	url, dir := "http://"+startCluster(t)[0].Addr, t.TempDir()
 	example, rules := abs(t, "../../examples/openapi/main.py"), abs(t, "../../examples/python/pyproject.toml")
-	tool(t, dir, nil, "openapi-python-client", "generate", "--url", url+openapi.Path, "--meta", "none", "--fail-on-warning")
+	tool(t, dir, nil, "openapi-python-client", "generate", "--url", url+openapi.Path, "--meta", "none", "--fail-on-warning",
+		"--config", abs(t, "../../examples/openapi/generator.yaml"))
 	want, err := os.ReadFile("../../examples/testdata/openapi.txt")
 	if err != nil {
 		t.Fatal(err)
