@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/client"
@@ -170,8 +171,13 @@ func (l load) addRowsOfCassandra(r *readings) error {
 func (l load) addRowCosts(r *readings, store string, c rowCaller) error {
 	costs := map[string]float64{}
 	for _, phase := range []struct{ op, than, goal string }{
-		{"get", "", ""}, {"range", "get", "at most 15"}, {"latest of few", "", ""}, {"latest of many", "latest of few", "at most 2"},
-		{"put", "", ""}, {"overwrite", "put", "at most 1.4"}, {"new row", "put", "at most 1.8"},
+		{"get", "", ""},
+		{"range", "get", "at most 15"},
+		{"latest of few", "", ""},
+		{"latest of many", "latest of few", "at most 2"},
+		{"put", "", ""},
+		{"overwrite", "put", "at most 1.4"},
+		{"new row", "put", "at most 1.8"},
 	} {
 		beside, written := l, make(chan result)
 		beside.rate = besideRate
@@ -191,10 +197,11 @@ func (l load) addRowCosts(r *readings, store string, c rowCaller) error {
 
 // print prints the results as a table.
 func (r *readings) print() error {
-	text := fmt.Sprintf("Measured on %s.\n\n| %d | measured | goal |\n|---|---|---|\n", machineName(), r.keys)
+	var text strings.Builder
+	fmt.Fprintf(&text, "Measured on %s.\n\n| %d | measured | goal |\n|---|---|---|\n", machineName(), r.keys)
 	for _, x := range r.all {
-		text += fmt.Sprintf("| %s | %s | %s |\n", x.row, x.text, x.goal)
+		fmt.Fprintf(&text, "| %s | %s | %s |\n", x.row, x.text, x.goal)
 	}
-	_, err := fmt.Print(text)
+	_, err := fmt.Print(text.String())
 	return err
 }
