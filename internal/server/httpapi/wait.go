@@ -18,8 +18,8 @@ import (
 
 func parseWait(value string) (*time.Duration, error) {
 	d, err := time.ParseDuration(strings.TrimSpace(value))
-	if err != nil || contract.CheckWait(d) != nil {
-		return nil, rules.Invalidf("wait is %.40q; it must be a duration such as 30s, at most %v", value, contract.MaxWait)
+	if err != nil || d == 0 || contract.CheckWait(d) != nil {
+		return nil, rules.Invalidf("wait is %.40q; it must be a duration such as 30s, above 0 and at most %v", value, contract.MaxWait)
 	}
 	return &d, nil
 }
