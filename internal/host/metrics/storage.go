@@ -9,6 +9,8 @@ func storageFamilies(r *Reading) []family {
 	return []family{
 		gauge("keys", r.Counters.Keys, "Keys that this node stores, without deleted ones, as estimated from a sample; usually within 5 %."),
 		counter("ended_values_dropped_total", r.Counters.Dropped, "Copies of expired values whose data this node has dropped."),
+		gauge("partition_keys_max", r.Counters.LargestPartition, "Keys in this node's largest partition, with rows and tombstones. A large collection raises it."),
+		counter("range_skipped_rows_total", r.Counters.SkippedRows, "Deleted and expired rows that ranges had to read."),
 		gauge("storage_keys", r.Storage.Keys, "Keys in the storage engine, including the node's own records; -1 means that the engine does not count them."),
 		gauge("storage_disk_bytes", r.Storage.DiskBytes, "Bytes of the engine's files, including unused data that is not yet removed."),
 		gauge("storage_log_bytes", r.Storage.LogBytes, "Bytes in the engine's log that are not yet in a table."),

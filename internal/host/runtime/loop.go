@@ -205,7 +205,7 @@ func (l *loop) wait() bool {
 }
 
 // drain steps the machine with up to node.MaxDrain inputs and carries out the effects. Messages
-// of peers go before new client requests. The caller must flush to.
+// of peers go before new client requests, and reads of rows come last. The caller must flush to.
 func (l *loop) drain(to *outbound) {
 	if l.failed {
 		return
@@ -230,19 +230,20 @@ func (l *loop) drain(to *outbound) {
 		l.machine.Durable(now, synced, out)
 	}
 	n := l.step(now, out)
+	rows := l.stepRows(now, &l.queue.peerRows, out) + l.stepRows(now, &l.queue.clientRows, out)
 	if at, ok := l.machine.Next(); ok && at <= now.Mono {
 		l.machine.Tick(now, out)
 	}
 	l.queue.stepped(n, l.machine.Capacity())
 	l.check(l.carryOut(out))
-	if l.drained != nil && l.clients == 0 && l.queue.length().clients == 0 {
+	if l.drained != nil && l.clients == 0 && !l.queue.hasClients() {
 		close(l.drained)
 		l.drained = nil
 	}
 	took := l.runtime.clock.lap() - now.Mono
 	l.drains.Observe(took)
 	l.slow.Store(took > slowDrain)
-	l.traffic.observe(now.Mono, took, n.all)
+	l.traffic.observe(now.Mono, took, n.all+rows)
 }
 
 // step passes the next inputs to the machine and returns how many there were.

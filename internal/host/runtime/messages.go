@@ -24,10 +24,17 @@ func (r *Runtime) Deliver(e *core.Envelope) {
 	switch {
 	case l == r.control: // it runs on its own goroutine, because it may write to the log
 		r.deliver(e, l.deliver)
-	case !e.Reply && l.store.slow() && l.store.prefetch(core.KeyOf(e.Msg), func() { r.deliver(e, l.deliver) }):
+	case !e.Reply && readsRows(e.Msg):
+		r.deliver(e, func(e *core.Envelope) bool { return l.queue.addRows(rowRead{message: e}) })
+	case !e.Reply && l.store.slow() && l.prefetch(core.KeyOf(e.Msg), !isRead(e.Msg), func() { r.deliver(e, l.deliver) }):
 	default:
 		r.deliver(e, l.queue.addMessage)
 	}
+}
+
+func isRead(m core.Message) bool {
+	_, ok := m.(*core.Read)
+	return ok
 }
 
 // deliver passes an envelope to add, which adds it to the queue of its loop. It refuses a
@@ -44,7 +51,7 @@ func (r *Runtime) deliver(e *core.Envelope, add func(*core.Envelope) bool) {
 // that. It also drops gossip, which is repeated anyway.
 func (r *Runtime) refuse(e *core.Envelope) {
 	switch e.Msg.(type) {
-	case *core.Apply, *core.Hint, *core.Read, *core.List, *core.Pull, *core.TreeCompare, *core.CellsAsk, *core.BucketAsk,
+	case *core.Apply, *core.Hint, *core.Read, *core.List, *core.Follow, *core.Pull, *core.TreeCompare, *core.CellsAsk, *core.BucketAsk,
 		*core.Propose, *core.Prepare, *core.Accept, *core.Scan:
 	default:
 		return

@@ -23,6 +23,9 @@ const (
 	// maxPrefetches is the maximum number of concurrent reads. It is more than a disk can do at
 	// once.
 	maxPrefetches = 64
+
+	// rowReaders is the number of concurrent reads for one range. Together they count as one prefetch.
+	rowReaders = 8
 )
 
 // prefetcher keeps a slow disk from blocking the loops. A machine reads its store within a step,
@@ -87,14 +90,18 @@ func (p *prefetcher) close() {
 }
 
 const (
-	// recordSlots is the number of prefetched records that a shard can have. It is well above
-	// maxPrefetches, so few records replace each other.
-	recordSlots = 512
+	// writeSlots is the number of groups of keys for which a shard knows the latest write. A write makes all prefetched
+	// records of its group useless.
+	writeSlots = 4096
 
 	// maxRecordBytes is the size above which a prefetched record is not kept. The engine reads it
-	// again, from its cache or that of the operating system. Records that no request needs, because
-	// the machine has them in memory, stay until another one replaces them: 4 MiB at most.
+	// again, from its cache or that of the operating system.
 	maxRecordBytes = 8 << 10
+
+	// maxPrefetchedBytes is the memory of a shard's prefetched records at which all are dropped. Most of them are then
+	// records that no request needs, because the machine has them in memory. Each counts with recordBytes more.
+	maxPrefetchedBytes = 4 << 20
+	recordBytes        = 128
 )
 
 // shardStore is the store of a shard's machine. It returns prefetched records, and measures all
@@ -102,42 +109,93 @@ const (
 type shardStore struct {
 	*prefetcher
 	durable atomic.Uint64 // the engine has this batch of the shard and all earlier ones
-	records [recordSlots]atomic.Pointer[record]
+	records records
 	// written has the latest batch that wrote a key of each slot. While reads are fast it is not
 	// kept, and unknown is the latest such batch. Only the shard's loop uses both.
-	written [recordSlots]uint64
+	written [writeSlots]uint64
 	unknown uint64
 }
 
 // record is the prefetched record of a key.
 type record struct {
-	key     string
 	value   []byte
 	err     error  // nil or core.ErrNotFound
 	durable uint64 // shardStore.durable before the read
 }
 
-func slotOf(key []byte) uint64 { return xxhash.Sum64(key) % recordSlots }
+// records has prefetched records until they are used.
+type records struct {
+	mu    sync.Mutex
+	byKey map[string]record
+	bytes int
+}
 
-// prefetch reads a key's record and then calls then, on another goroutine. It returns false and
+func (rs *records) put(key []byte, r record) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if rs.byKey == nil || rs.bytes > maxPrefetchedBytes {
+		rs.byKey, rs.bytes = make(map[string]record), 0
+	}
+	if old, found := rs.byKey[string(key)]; found {
+		rs.bytes -= len(key) + len(old.value) + recordBytes
+	}
+	rs.byKey[string(key)] = r
+	rs.bytes += len(key) + len(r.value) + recordBytes
+}
+
+func (rs *records) take(key []byte) (r record, found bool) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if r, found = rs.byKey[string(key)]; found {
+		delete(rs.byKey, string(key))
+		rs.bytes -= len(key) + len(r.value) + recordBytes
+	}
+	return r, found
+}
+
+func slotOf(key []byte) uint64 { return xxhash.Sum64(key) % writeSlots }
+
+// prefetch reads what a request for a key needs and then calls then, on another goroutine. It returns false and
 // does nothing if the key is empty or too many reads are running. Callers first check that reads are slow,
 // because then needs an allocation.
-func (s *shardStore) prefetch(key core.Key, then func()) bool {
-	return !key.IsZero() && s.begin(func() {
-		r := record{key: string(key.Data()), durable: s.durable.Load()}
-		r.value, r.err = s.read(key.Data())
-		if len(r.value) <= maxRecordBytes && (r.err == nil || errors.Is(r.err, core.ErrNotFound)) {
-			s.records[slotOf(key.Data())].Store(&r)
+func (l *loop) prefetch(key core.Key, writes bool, then func()) bool {
+	return !key.IsZero() && l.store.begin(func() {
+		if _, err := l.store.keep(key.Data()); writes && errors.Is(err, core.ErrNotFound) && key.IsRow() {
+			l.prefetchPages(key)
 		}
 	}, then)
+}
+
+// keep reads a record, and keeps it for Get.
+func (s *shardStore) keep(key []byte) ([]byte, error) {
+	r := record{durable: s.durable.Load()}
+	r.value, r.err = s.read(key)
+	if len(r.value) <= maxRecordBytes && (r.err == nil || errors.Is(r.err, core.ErrNotFound)) {
+		s.records.put(key, r)
+	}
+	return r.value, r.err
+}
+
+// fetch executes a prefetch. Like a range, it stops after core.MaxListBytes.
+func (s *shardStore) fetch(f core.Prefetch) {
+	keys := f(s.keep)
+	var next, bytes atomic.Int64
+	var readers sync.WaitGroup
+	for range min(rowReaders, len(keys)) {
+		readers.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(keys)) && bytes.Load() < core.MaxListBytes; i = next.Add(1) - 1 {
+				value, _ := s.keep(keys[i]) // the machine gets the error when it reads the key
+				bytes.Add(int64(len(value)))
+			}
+		})
+	}
+	readers.Wait()
 }
 
 // Get implements core.Store.
 func (s *shardStore) Get(key []byte) ([]byte, error) {
 	if s.slow() {
-		slot := slotOf(key)
-		r := s.records[slot].Swap(nil)
-		if r != nil && r.key == string(key) && max(s.written[slot], s.unknown) <= r.durable {
+		if r, found := s.records.take(key); found && max(s.written[slotOf(key)], s.unknown) <= r.durable {
 			return r.value, r.err
 		}
 	}

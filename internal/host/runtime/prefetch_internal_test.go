@@ -34,7 +34,7 @@ func TestPrefetchedRecords(t *testing.T) {
 			s.average.Store(int64(time.Second))
 			s.durable.Store(test.before)
 			done := make(chan struct{})
-			if !s.prefetch(key, func() { close(done) }) {
+			if !(&loop{store: s}).prefetch(key, false, func() { close(done) }) {
 				t.Fatal("nothing is prefetched")
 			}
 			<-done

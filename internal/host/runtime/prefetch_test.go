@@ -3,6 +3,7 @@ package runtime_test
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,12 +24,20 @@ type coldDisk struct {
 func (d *coldDisk) Get(key []byte) ([]byte, error) {
 	d.mu.Lock()
 	d.reads[string(key)]++
-	first := d.reads[string(key)] == 1
+	first, delay := d.reads[string(key)] == 1, d.delay
 	d.mu.Unlock()
 	if first {
-		<-time.After(d.delay)
+		<-time.After(delay)
 	}
 	return d.Engine.Get(key)
+}
+
+// cool makes the next read of each record and each page of the index take some time.
+func (d *coldDisk) cool(delay time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	clear(d.reads)
+	d.delay = delay
 }
 
 // Reads from a slow disk delay neither each other nor reads from memory, as soon as the node has
@@ -61,8 +70,99 @@ func TestSlowDiskDoesNotBlockALoop(t *testing.T) {
 		for i := range reads {
 			again += disk.reads[string(core.NewKey(fmt.Sprint("key ", i)).Data())] - 1
 		}
-		if again > reads/10 { // a few prefetched records replace each other
+		if again > 0 {
 			t.Errorf("%d of %d records were read again from the engine", again, reads)
 		}
 	})
+}
+
+const testCollections, testRows = 100, 40
+
+// coldRows starts a node with collections, whose disk then becomes slow. It has no caches.
+func coldRows(t *testing.T, delay time.Duration) (c *cluster, collection func(int) core.Collection) {
+	c, disk := newCluster(t, 0, nil), &coldDisk{reads: map[string]int{}}
+	c.add(0, func(e runtime.Engine) runtime.Engine {
+		disk.Engine = e
+		return disk
+	})
+	await(t, c.nodes[0], func(s core.ClusterStatus) bool { return s.Serving })
+	collection = func(i int) core.Collection {
+		return core.NewCollection(c.nodes[0].Partitions(), fmt.Sprint("inbox/", i))
+	}
+	for i := range testCollections * testRows {
+		c.putRow(collection(i / testRows).Row(fmt.Append(nil, i)))
+	}
+	disk.cool(delay)
+	c.get(0, "in memory")
+	c.get(0, "another one") // now the node has noticed if the disk is slow
+	return c, collection
+}
+
+// Many ranges, new watchers and new rows delay a get by little, whether the node reads the disk on its loop or beside it.
+func TestRowsDoNotBlockALoop(t *testing.T) {
+	for _, delay := range []time.Duration{50 * time.Microsecond, 20 * time.Millisecond} {
+		bubble.Test(t, func(t *testing.T) {
+			c, collection := coldRows(t, delay)
+			var all sync.WaitGroup
+			for i := range testCollections {
+				all.Go(func() {
+					if i%3 == 0 {
+						c.putRow(collection(i).Row([]byte("new")))
+					} else if got := readRows(t, c.nodes[0], collection(i), i%3 == 1, time.Minute); got != testRows {
+						t.Errorf("collection %d has %d rows", i, got)
+					}
+				})
+			}
+			var slowest time.Duration
+			for range 20 {
+				<-time.After(delay)
+				began := time.Now()
+				c.get(0, "in memory")
+				slowest = max(slowest, time.Since(began))
+			}
+			// A page can leave the cache during a prefetch. The loop then reads it.
+			if all.Wait(); slowest > 2*delay+10*time.Millisecond {
+				t.Errorf("with reads of %v, a get from memory took %v", delay, slowest)
+			}
+		})
+	}
+}
+
+// A node that gets more ranges than its disk can read refuses some, and answers each one that it has read.
+func TestOverloadByRanges(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c, collection := coldRows(t, 20*time.Millisecond)
+		var all sync.WaitGroup
+		var answered atomic.Int64
+		began := time.Now()
+		for i := range testCollections {
+			all.Go(func() { answered.Add(int64(readRows(t, c.nodes[0], collection(i), false, time.Second) / testRows)) })
+		}
+		if all.Wait(); answered.Load() < 10 || answered.Load() == testCollections || time.Since(began) > time.Second/2 {
+			t.Errorf("%d ranges are answered, and the others are refused within %v", answered.Load(), time.Since(began))
+		}
+	})
+}
+
+// readRows returns how many rows a range or the first step of a watch has.
+func readRows(t *testing.T, n *runtime.Runtime, c core.Collection, watch bool, timeout time.Duration) int {
+	q := &core.Request{Op: core.OpRange, List: &core.ListOptions{Rows: &core.RowRange{Collection: c}, Data: true}}
+	if watch {
+		q = &core.Request{Op: core.OpWatch, Watch: &core.Watch{Collection: c}}
+	}
+	switch r := n.Do(t.Context(), q, timeout); {
+	case r.Code != core.CodeOK:
+		return 0
+	case watch:
+		return len(r.Events.Items)
+	default:
+		return len(r.Page.Items)
+	}
+}
+
+func (c *cluster) putRow(row core.Key) {
+	c.t.Helper()
+	if r := c.nodes[0].Do(c.t.Context(), &core.Request{Op: core.OpPut, Key: row}, time.Minute); r.Code != core.CodeOK {
+		c.t.Fatalf("the put ends with %v", r.Code)
+	}
 }

@@ -31,19 +31,20 @@ type queue struct {
 	fresh atomic.Bool   // inputs were added since the latest take; written with mu locked
 	full  atomic.Bool   // client requests are refused because too many wait; written with mu locked
 
-	mu       sync.Mutex // guards the fields below
-	inputs   []input    // all except client requests
-	clients  []*core.Request
-	limit    int    // client requests that may wait, at most maxClients
-	waiting  inputs // added and not stepped yet
-	synced   uint64 // the latest durable batch
-	taken    uint64 // the latest durable batch that the loop has taken
-	failure  error  // the error of a commit
-	draining bool   // client requests are refused because the node is shutting down
-	closed   bool   // nothing is accepted, because the loop has ended
+	mu                   sync.Mutex // guards the fields below
+	inputs               []input    // all except client requests and reads of rows
+	clients              []*core.Request
+	peerRows, clientRows rowList
+	limit                int    // client requests that may wait, at most maxClients
+	waiting              inputs // added and not stepped yet
+	synced               uint64 // the latest durable batch
+	taken                uint64 // the latest durable batch that the loop has taken
+	failure              error  // the error of a commit
+	draining             bool   // client requests are refused because the node is shutting down
+	closed               bool   // nothing is accepted, because the loop has ended
 }
 
-// inputs counts inputs: all of them, client requests, and requests of peers.
+// inputs counts inputs without the reads of rows: all of them, client requests, and requests of peers.
 type inputs struct{ all, clients, peers int }
 
 // input is what a loop steps its machine with, except for client requests: a message, or else a call.
@@ -52,7 +53,9 @@ type input struct {
 	call    func(core.Now, *core.Out)
 }
 
-func newQueue() *queue { return &queue{wake: make(chan struct{}, 1), limit: maxClients} }
+func newQueue() *queue {
+	return &queue{wake: make(chan struct{}, 1), limit: maxClients, peerRows: rowList{free: peerRowReads}, clientRows: rowList{free: clientRowReads}}
+}
 
 // addRequest adds a client's request. It returns false if too many wait, or if the node stops.
 func (q *queue) addRequest(r *core.Request) bool {
@@ -113,7 +116,7 @@ func (q *queue) refuseClients() {
 func (q *queue) hasWork() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.waiting.all > 0 || q.synced > q.taken || q.failure != nil
+	return q.waiting.all > 0 || q.peerRows.hasWork() || q.clientRows.hasWork() || q.synced > q.taken || q.failure != nil
 }
 
 // durable records that batch n and all earlier ones are durable, or that a commit has failed.
@@ -181,10 +184,20 @@ func (q *queue) length() inputs {
 	return q.waiting
 }
 
+// hasClients reports whether a client's request waits.
+func (q *queue) hasClients() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.waiting.clients > 0 || len(q.clientRows.waiting) > 0
+}
+
 // close makes the queue refuse everything. It returns the client requests that are still in the queue.
 func (q *queue) close() []*core.Request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
+	for _, r := range q.clientRows.waiting {
+		q.clients = append(q.clients, r.request)
+	}
 	return q.clients
 }

@@ -23,7 +23,11 @@ func (r *Runtime) Enqueue(q *core.Request, timeout time.Duration, to core.Result
 	switch {
 	case code != core.CodeOK:
 		r.refuseRequest(q, code)
-	case shard.store.slow() && shard.store.prefetch(q.Key, func() {
+	case q.Op == core.OpRange, q.Op == core.OpWatch:
+		if !shard.queue.addRows(rowRead{request: q}) {
+			r.refuseRequest(q, r.whyRefused())
+		}
+	case shard.store.slow() && shard.prefetch(q.Key, q.Op != core.OpGet, func() {
 		if !shard.submit(q) {
 			r.refuseRequest(q, r.whyRefused())
 		}

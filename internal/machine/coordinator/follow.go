@@ -45,19 +45,31 @@ func (t *following) begin(_ core.Now, out *core.Out) outcome {
 	r.calls.policy, r.own.State = policy{retries: true}, quorum.Idle
 	r.calls.release(out)
 	r.calls.addOwners(r.partition, at)
-	slices.SortStableFunc(t.left, func(a, b id.Node) int { return cmp.Compare(t.rank(a), t.rank(b)) })
+	slices.SortStableFunc(t.left, func(a, b id.Node) int { return cmp.Compare(c.rankSource(r.Watch, a), c.rankSource(r.Watch, b)) })
 	return then(settle)
 }
 
-// rank is lowest for the owner to ask first. A new source resets the watcher, so the cursor counts more than a suspicion.
-func (t *following) rank(n id.Node) int {
+// OwnQuestion returns what this node is asked for a watch, or nil if another owner is asked first.
+func (c *Coordinator) OwnQuestion(w *core.Watch) *core.Follow {
+	at := c.view.ReadLayout()
+	first := slices.MinFunc(at.Owners(at.At(w.Collection.Position())), func(a, b id.Node) int {
+		return cmp.Compare(c.rankSource(w, a), c.rankSource(w, b))
+	})
+	if first != c.view.Self {
+		return nil
+	}
+	return changesFrom(w, first)
+}
+
+// rankSource is lowest for the owner to ask first. A new source resets the watcher, so the cursor counts more than a suspicion.
+func (c *Coordinator) rankSource(w *core.Watch, n id.Node) int {
 	const most = ring.MaxReplicas
-	switch i, status := indexOfSource(t.r.Watch.Cursor.Sources, n), t.r.c.status(n); {
+	switch i, status := indexOfSource(w.Cursor.Sources, n), c.status(n); {
 	case status == core.Dead:
 		return most + 3
 	case i >= 0:
 		return i
-	case n == t.r.own.Node:
+	case n == c.view.Self:
 		return most
 	case status == core.Alive:
 		return most + 1
@@ -69,16 +81,22 @@ func indexOfSource(all []core.Source, n id.Node) int {
 	return slices.IndexFunc(all, func(s core.Source) bool { return s.Node == n })
 }
 
-// question returns what an owner is asked.
-func (t *following) question(n id.Node) *core.Follow {
-	w := t.r.Watch
+// changesFrom returns the question for the changes that an owner has for a watcher.
+func changesFrom(w *core.Watch, n id.Node) *core.Follow {
 	m := &core.Follow{Collection: w.Collection, Prefix: w.Prefix}
-	if t.comparing {
-		m.Root, m.NextEnd = t.answer.Root, t.answer.NextEnd
-	} else if i := indexOfSource(w.Cursor.Sources, n); i >= 0 {
+	if i := indexOfSource(w.Cursor.Sources, n); i >= 0 {
 		m.Continues, m.After, m.Listed = true, w.Cursor.Sources[i].Arrival, w.Cursor.Listed
 	}
 	return m
+}
+
+// question returns what an owner is asked.
+func (t *following) question(n id.Node) *core.Follow {
+	w := t.r.Watch
+	if t.comparing {
+		return &core.Follow{Collection: w.Collection, Prefix: w.Prefix, Root: t.answer.Root, NextEnd: t.answer.NextEnd}
+	}
+	return changesFrom(w, n)
 }
 
 func (t *following) message(_ core.Now, p *peer) (core.Message, int) {

@@ -189,11 +189,20 @@ func (l *listing) end(now core.Now, result core.Result, out *core.Out) outcome {
 	}
 	if l.slot == nil {
 		if result.Page != nil {
+			l.countSkipped(now, result.Page)
 			result = l.r.c.unlessWrongClock(now, result.Page.Items, result)
 		}
 		return finishWith(result)
 	}
 	return l.r.endBulk(now, l.slot, result, l.cost(result.Page), out)
+}
+
+func (l *listing) countSkipped(now core.Now, p *core.Page) {
+	for i := range p.Items {
+		if !p.Items[i].Set.Exists(int64(now.Wall)) {
+			l.r.c.counters.SkippedRows++
+		}
+	}
 }
 
 // cost returns the cost of a page, in bytes. Keys without the prefix cost as much as others: unless the

@@ -1,6 +1,9 @@
 package node
 
-import "github.com/dynamo-kv/dynamo/internal/model/core"
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
 
 // list answers with a part of this node's replicas or hints, when it is durable.
 func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out) {
@@ -11,7 +14,7 @@ func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out
 		return
 	}
 	unfilled := !m.Hints && !s.replica.IsFilled(e.Partition)
-	if root, _ := s.replica.Content(e.Partition); !m.Hints && root == m.Root && root != (core.TreeHash{}) {
+	if s.hasSame(e.Partition, m) {
 		s.reply(now, e, &core.Listed{Same: true, Unfilled: unfilled}, s.replica.NextBatch(), out) // a part of this may not be durable yet
 		return
 	}
@@ -22,4 +25,10 @@ func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out
 	} else if out.Failed == nil {
 		s.reply(now, e, &core.Listed{Page: page, Unfilled: unfilled}, batch, out)
 	}
+}
+
+// hasSame reports whether this node has the replicas of a list's sender.
+func (s *Shard) hasSame(p ring.Partition, m *core.List) bool {
+	root, _ := s.replica.Content(p)
+	return !m.Hints && root == m.Root && root != (core.TreeHash{})
 }

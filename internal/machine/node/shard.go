@@ -402,6 +402,7 @@ func (s *Shard) Count(to *core.Counters) {
 	s.guarded.Count(to)
 	to.ExpiredMessages += s.expired
 	to.Dropped += s.replica.DroppedValues()
+	to.LargestPartition = max(to.LargestPartition, s.replica.LargestPartition())
 	cache := s.replica.Cache()
 	to.Records.Hits += cache.Hits
 	to.Records.Misses += cache.Misses

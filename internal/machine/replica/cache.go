@@ -101,6 +101,9 @@ func (c *cache) find(key []byte) *cacheEntry {
 	return nil
 }
 
+// has reports whether a key's record is probably in memory.
+func (c *cache) has(key []byte) bool { return c.find(key) != nil || c.packed.has(key) }
+
 // batchOf returns the batch that makes the key's state durable, or 0 if it is.
 func (c *cache) batchOf(key []byte) uint64 {
 	if e := c.find(key); e != nil {

@@ -67,6 +67,9 @@ func (c *packedCache) find(hash uint64) slot {
 	return slotAt(c.segments[at.segment-c.first][at.offset:])
 }
 
+// has reports whether there is a record for the hash of a key.
+func (c *packedCache) has(key []byte) bool { return c.find(xxhash.Sum64(key)) != nil }
+
 // get returns a copy of a key's record, or nil.
 func (c *packedCache) get(key []byte) []byte {
 	if s := c.find(xxhash.Sum64(key)); s != nil && bytes.Equal(s.key(), key) {

@@ -38,7 +38,7 @@ type rowIndex struct {
 
 func newRowIndex(base core.Store, c Config) rowIndex {
 	return rowIndex{
-		trees:    rowTrees{store: base, maxKeys: cmp.Or(c.PageKeys, pageKeys)},
+		trees:    rowTrees{get: base.Get, maxKeys: cmp.Or(c.PageKeys, pageKeys), cache: new(pageCache)},
 		arrivals: make(map[ring.Partition]*arrivals), written: make(map[string]int),
 	}
 }
@@ -121,30 +121,45 @@ func (r *Replica) checkIndex(p ring.Partition, err error, out *core.Out) bool {
 // for them must not be used.
 func (r *Replica) HasRowIndex(p ring.Partition) bool { return !slices.Contains(r.rows.toBuild, p) }
 
-// listRows is List for a range of rows.
-func (r *Replica) listRows(of *core.RowRange, hints bool, limit core.Limit, out *core.Out) (page core.Page, batch uint64) {
-	p, prefix, storeKey := r.hints.partitionAt(of.Collection.Position()), replicaEntry, core.Key.Data
+// firstRows returns the first rows of a range that have a replica, or else a hint.
+func (t *rowTrees) firstRows(p ring.Partition, of *core.RowRange, hints bool, most int) ([]core.Key, error) {
+	prefix := replicaEntry
 	if hints {
-		prefix, storeKey = hintEntry, core.Key.Hint
+		prefix = hintEntry
 	}
 	prefix += string(of.Collection.Bytes())
-	w := keyWalk{from: prefix + string(of.From), to: prefix + string(of.To), reverse: of.Reverse, most: limit.Keys + 1}
+	w := keyWalk{from: prefix + string(of.From), to: prefix + string(of.To), reverse: of.Reverse, most: most}
 	if len(of.To) == 0 {
 		w.to = string(core.PrefixEnd([]byte(prefix)))
 	}
-	if !r.checkIndex(p, r.rows.trees.walk(pageName{p, rootPage}, 0, &w), out) {
+	err := t.walk(pageName{p, rootPage}, 0, &w)
+	rows := make([]core.Key, len(w.keys))
+	for i, entry := range w.keys {
+		rows[i] = of.Collection.Row([]byte(entry[len(prefix):]))
+	}
+	return rows, err
+}
+
+// listRows is List for a range of rows.
+func (r *Replica) listRows(of *core.RowRange, hints bool, limit core.Limit, out *core.Out) (page core.Page, batch uint64) {
+	p, storeKey := r.hints.partitionAt(of.Collection.Position()), core.Key.Data
+	if hints {
+		storeKey = core.Key.Hint
+	}
+	rows, err := r.rows.trees.firstRows(p, of, hints, limit.Keys+1)
+	if !r.checkIndex(p, err, out) {
 		return page, 0
 	}
-	page.Items = make([]core.Item, 0, len(w.keys))
-	for i, entry := range w.keys {
+	page.Items = make([]core.Item, 0, len(rows))
+	for i, row := range rows {
 		if i == limit.Keys || limit.Bytes <= 0 || out.Failed != nil {
 			return page, batch
 		}
-		page.Through = of.Collection.Row([]byte(entry[len(prefix):]))
-		rec, _, pending, _ := r.load(storeKey(page.Through), out)
+		page.Through = row
+		rec, _, pending, _ := r.load(storeKey(row), out)
 		if batch = max(batch, pending); !rec.set.IsEmpty() && (!bug.On(bug.RangeWithoutTombstones) || len(rec.set.Live()) > 0) {
-			page.Items = append(page.Items, core.Item{Key: page.Through, Set: rec.set})
-			limit.Bytes -= page.Through.Len() + rec.set.Size()
+			page.Items = append(page.Items, core.Item{Key: row, Set: rec.set})
+			limit.Bytes -= row.Len() + rec.set.Size()
 		}
 	}
 	page.Done = true

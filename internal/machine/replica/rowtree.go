@@ -26,9 +26,9 @@ type pageName struct {
 
 // rowTrees has a B+ tree for each partition of a shard. Empty pages are removed, and others are never joined.
 type rowTrees struct {
-	store   core.Store
-	maxKeys int // of a page
-	cache   pageCache
+	get     func(key []byte) ([]byte, error) // reads the store
+	maxKeys int                              // of a page
+	cache   *pageCache
 	changed []pageName // since takeChanged
 }
 
@@ -37,7 +37,7 @@ func (t *rowTrees) load(name pageName) (*page, error) {
 	if pg := t.cache.get(name); pg != nil {
 		return pg, nil
 	}
-	value, err := t.store.Get(core.RowIndexKey(name.partition, core.RowPage, name.number))
+	value, err := t.get(core.RowIndexKey(name.partition, core.RowPage, name.number))
 	pg := new(page)
 	switch missing := errors.Is(err, core.ErrNotFound); {
 	case missing && name.number == rootPage:
@@ -82,10 +82,10 @@ type level struct {
 	at int
 }
 
-// find returns the way from the root to the leaf for a key, and whether that has the key.
-func (t *rowTrees) find(p ring.Partition, key string) (way []level, found bool, err error) {
+// find returns the way from a page to the leaf for a key, and whether that has the key.
+func (t *rowTrees) find(name pageName, key string) (way []level, found bool, err error) {
 	way = make([]level, 0, 4)
-	for name := (pageName{p, rootPage}); len(way) < maxPageDepth; {
+	for len(way) < maxPageDepth {
 		pg, err := t.load(name)
 		if err != nil {
 			return nil, false, err
@@ -102,7 +102,7 @@ func (t *rowTrees) find(p ring.Partition, key string) (way []level, found bool, 
 
 // insert adds a key, unless the tree has it.
 func (t *rowTrees) insert(p ring.Partition, key string) error {
-	way, found, err := t.find(p, key)
+	way, found, err := t.find(pageName{p, rootPage}, key)
 	if err != nil || found {
 		return err
 	}
@@ -128,7 +128,7 @@ func (t *rowTrees) insert(p ring.Partition, key string) error {
 
 // remove removes a key, if the tree has it.
 func (t *rowTrees) remove(p ring.Partition, key string) error {
-	way, found, err := t.find(p, key)
+	way, found, err := t.find(pageName{p, rootPage}, key)
 	if !found {
 		return err
 	}

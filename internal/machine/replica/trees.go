@@ -91,6 +91,16 @@ func (r *Replica) SetView(v *core.View) {
 	}
 }
 
+// LargestPartition returns the number of keys in the largest hash tree.
+func (r *Replica) LargestPartition() (keys uint64) {
+	for i := range r.trees.partitions {
+		if tree := r.trees.partitions[i].tree; tree != nil {
+			keys = max(keys, uint64(max(0, tree.Keys())))
+		}
+	}
+	return keys
+}
+
 // at returns the partition at an index of partitions, and its tree.
 func (t *trees) at(i int) (ring.Partition, *partitionTree) {
 	return ring.Partition(i*t.shards + t.shard), &t.partitions[i]

@@ -38,6 +38,11 @@ type Counters struct {
 	// Dropped counts copies of values that have ended, whose data this node has dropped.
 	Dropped uint64
 
+	// SkippedRows counts the deleted and expired rows that ranges have read.
+	SkippedRows uint64
+	// LargestPartition is the number of keys in the partition with the most, with rows and tombstones.
+	LargestPartition uint64
+
 	// Keys is an estimate of the keys that this node stores. The shell fills it.
 	Keys uint64
 
@@ -98,6 +103,8 @@ func (c *Counters) Add(o *Counters) {
 	c.Keys += o.Keys
 	c.Guarded = c.Guarded.Plus(o.Guarded)
 	c.Dropped += o.Dropped
+	c.SkippedRows += o.SkippedRows
+	c.LargestPartition = max(c.LargestPartition, o.LargestPartition)
 	c.Records.Hits += o.Records.Hits
 	c.Records.Misses += o.Records.Misses
 	c.Records.Bytes += o.Records.Bytes

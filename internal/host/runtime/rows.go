@@ -1,0 +1,149 @@
+package runtime
+
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+const (
+	// maxRowReads is the maximum number of reads in a rowList. All watchers of a node that fails ask at once.
+	maxRowReads = 16384
+
+	// rowTime is the time after which a drain takes no further read from a rowList, and rowsPerDrain limits their number.
+	rowTime      = time.Millisecond
+	rowsPerDrain = node.MaxDrain / 4
+
+	// clientRowReads and peerRowReads are how many reads of a list may be prefetched at the same time. With more, each would
+	// take so long on a busy node that its client gives up. Most reads of peers need no prefetch, and should not wait for one.
+	clientRowReads, peerRowReads = 2, 8
+)
+
+// rowRead is a range or a step of a watch: a client's request, or else a peer's message. It may read core.MaxRangeRows records,
+// and so cost as much as a hundred gets. These reads wait in lists of their own, and other requests go before them.
+type rowRead struct {
+	request *core.Request
+	message *core.Envelope
+}
+
+// rowList has the reads of clients, or those of peers. The mutex of its queue guards it.
+type rowList struct {
+	waiting []rowRead
+	free    int // how many may be taken before others are done
+}
+
+func (l *rowList) hasWork() bool { return len(l.waiting) > 0 && l.free > 0 }
+
+func readsRows(m core.Message) bool {
+	switch m := m.(type) {
+	case *core.List:
+		return m.Rows != nil
+	case *core.Follow:
+		return true
+	}
+	return false
+}
+
+// addRows adds a read of rows. It returns false if too many wait, or if the node stops.
+func (q *queue) addRows(r rowRead) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	list := &q.peerRows
+	if r.request != nil {
+		list = &q.clientRows
+	}
+	if q.closed || q.draining && r.request != nil || len(list.waiting) >= maxRowReads {
+		return false
+	}
+	list.waiting = append(list.waiting, r)
+	q.fresh.Store(true)
+	return true
+}
+
+// takeRows removes the first read of a list, if one may begin. The caller must then call rowsDone.
+func (q *queue) takeRows(list *rowList) (r rowRead, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if ok = list.hasWork(); ok {
+		r, list.waiting[0] = list.waiting[0], rowRead{}
+		list.waiting, list.free = list.waiting[1:], list.free-1
+	}
+	return r, ok
+}
+
+func (q *queue) rowsDone(list *rowList) {
+	q.mu.Lock()
+	list.free++
+	q.mu.Unlock()
+}
+
+// stepRows begins the next reads of a list, and returns how many there were.
+func (l *loop) stepRows(now core.Now, list *rowList, out *core.Out) (n int) {
+	for until := time.Duration(0); n < rowsPerDrain && (n == 0 || l.runtime.clock.lap() < until); n++ {
+		r, ok := l.queue.takeRows(list)
+		if !ok {
+			break
+		}
+		if n == 0 {
+			until = l.runtime.clock.lap() + rowTime
+		}
+		switch fetch := l.rowsToPrefetch(r); {
+		case fetch != nil && r.request != nil && isLateForPrefetch(now, r.request):
+			l.runtime.refuseRequest(r.request, core.CodeOverloaded)
+		case fetch != nil && l.store.begin(func() { l.store.fetch(fetch) }, func() { l.requeue(r, list) }):
+			continue
+		case r.request != nil:
+			l.clients++
+			l.machine.Submit(now, r.request, out)
+		default:
+			l.machine.Deliver(now, r.message, out)
+		}
+		l.queue.rowsDone(list)
+	}
+	return n
+}
+
+// isLateForPrefetch reports whether a request has waited for a quarter of its time. Admission would probably refuse it after the
+// prefetch, and an overloaded node would do nothing but such prefetches.
+func isLateForPrefetch(now core.Now, q *core.Request) bool {
+	return now.Mono-q.Arrived > (q.Deadline-q.Arrived)/4
+}
+
+// rowsToPrefetch returns what a read needs from a slow disk, or nil.
+func (l *loop) rowsToPrefetch(r rowRead) core.Prefetch {
+	switch {
+	case !l.store.slow():
+		return nil
+	case r.request != nil:
+		return l.shard.RowsForClient(r.request)
+	}
+	return l.shard.RowsForPeer(r.message)
+}
+
+// requeue queues a prefetched read like any other request.
+func (l *loop) requeue(r rowRead, list *rowList) {
+	if r.request == nil {
+		l.runtime.deliver(r.message, l.queue.addMessage)
+	} else if !l.queue.addRequest(r.request) {
+		l.runtime.refuseRequest(r.request, l.runtime.whyRefused())
+	}
+	l.queue.rowsDone(list)
+	l.wake()
+}
+
+// prefetchPages reads the pages of the index that a new row needs. Only the loop knows which of them are in memory, so it must
+// not call this itself.
+func (l *loop) prefetchPages(row core.Key) {
+	pages := make(chan core.Prefetch, 1)
+	if !l.do(func(core.Now, *core.Out) { pages <- l.shard.PagesFor(row) }) {
+		return
+	}
+	select {
+	case fetch := <-pages:
+		if fetch != nil {
+			l.store.fetch(fetch)
+		}
+	case <-l.runtime.stop:
+	}
+}

@@ -1,0 +1,43 @@
+package node
+
+import "github.com/dynamo-kv/dynamo/internal/model/core"
+
+// RowsForClient returns what Submit would probably read from the engine for a range or a watch, or nil.
+func (s *Shard) RowsForClient(q *core.Request) core.Prefetch {
+	if l := s.view.ReadLayout(); l == nil || q.Collection().Partitions() != l.Partitions() {
+		return nil
+	}
+	if q.Op == core.OpRange {
+		return s.replica.PrefetchRange(*q.List.Rows, q.List.Bounded().Limit.Keys)
+	}
+	if m := s.coordinator.OwnQuestion(q.Watch); m != nil {
+		return s.replica.PrefetchFollow(m)
+	}
+	return nil
+}
+
+// RowsForPeer is RowsForClient for a message.
+func (s *Shard) RowsForPeer(e *core.Envelope) core.Prefetch {
+	if s.view.ReadLayout() == nil {
+		return nil
+	}
+	switch m := e.Msg.(type) {
+	case *core.List:
+		if m.Rows != nil && !m.Hints && s.hasCollection(e.Partition, m.Rows.Collection) && !s.hasSame(e.Partition, m) {
+			return s.replica.PrefetchRange(*m.Rows, m.Bounded().Limit.Keys)
+		}
+	case *core.Follow:
+		if s.hasCollection(e.Partition, m.Collection) {
+			return s.replica.PrefetchFollow(m)
+		}
+	}
+	return nil
+}
+
+// PagesFor is RowsForClient for the write of a new row.
+func (s *Shard) PagesFor(row core.Key) core.Prefetch {
+	if s.view.ReadLayout() == nil {
+		return nil
+	}
+	return s.replica.PrefetchPages(row)
+}
