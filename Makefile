@@ -164,10 +164,14 @@ sim-bugs: sim-rows ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
 	@$(GO) test -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/forget ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
 
+# The tests in the packages of the machines that play a scenario, with its rule and without it.
+SCENARIOS := Scenario|NeedTheir|ReapOld|ReadGap|RemovedStranger|OwnersThatStay|PullsFromEnough|DifferInOneCell
+
 .PHONY: sim-rows
-sim-rows: ## run the scenarios of the simulator and some hours with rows as keys
+sim-rows: ## run the scenarios and some simulated hours with rows as keys
 	@echo "== rows as keys"
 	@$(GO) test ./internal/testkit/sim -run 'Scenarios$$|^TestHours$$' -sim.rows -sim.hours=10
+	@DYNAMO_ROWS=1 $(GO) test -tags simbugs $(addprefix ./internal/machine/,antientropy coordinator forget handoff node replica) -run '$(SCENARIOS)'
 
 .PHONY: test-engines
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss

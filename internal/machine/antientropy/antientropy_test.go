@@ -406,7 +406,7 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		t.Errorf("unknown partition: answered by %T; want a refusal", s.out.Sends[0].Msg)
 	}
 	s.out.Reset()
-	ask := &core.BucketAsk{Leaves: []uint32{0, 1}, After: core.NewKey("key of another partition")}
+	ask := &core.BucketAsk{Leaves: []uint32{0, 1}, After: newKey("key of another partition")}
 	s.Serve(c.Time(), &core.Envelope{From: "n1", Partition: p, Msg: ask}, &s.out)
 	if _, ok := s.out.Sends[0].Msg.(*core.BucketReply); !ok {
 		t.Errorf("list after a key of another partition: answered by %T", s.out.Sends[0].Msg)
@@ -415,7 +415,7 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 
 func TestInvalidKeyListEndsTheExchange(t *testing.T) {
 	for name, change := range map[string]func(m *core.BucketReply){
-		"key of another partition": func(m *core.BucketReply) { m.Keys = []core.KeyHash{{Key: core.NewKey("key-2")}} },
+		"key of another partition": func(m *core.BucketReply) { m.Keys = []core.KeyHash{{Key: newKey("key-2")}} },
 		"duplicate key":            func(m *core.BucketReply) { m.Keys = append(m.Keys, m.Keys...) },
 		"more keys after none":     func(m *core.BucketReply) { m.Keys, m.More = nil, true },
 	} {

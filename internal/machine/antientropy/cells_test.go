@@ -41,7 +41,7 @@ func (c *cluster) build() {
 // crowdedKeys returns keys of the first four leaves of partition 0, so that they share cells.
 func crowdedKeys(n int) (keys []string) {
 	for i := 0; len(keys) < n; i++ {
-		if key := fmt.Sprint("key-", i); core.NewKey(key).Position()>>55 == 0 {
+		if key := fmt.Sprint("key-", i); newKey(key).Position()>>55 == 0 {
 			keys = append(keys, key)
 		}
 	}

@@ -241,14 +241,14 @@ func (c *cluster) tick(h *host, s *shard) {
 func (c *cluster) put(n int, key, value string) {
 	h := c.nodes[n]
 	s := c.shardOf(h, []byte(key))
-	s.replica.Write(core.LocalWrite{Key: core.NewKey(key), Write: version.Write{Data: []byte(value)}}, &s.out)
+	s.replica.Write(core.LocalWrite{Key: newKey(key), Write: version.Write{Data: []byte(value)}}, &s.out)
 	c.commit(h, s)
 }
 
 func (c *cluster) apply(n int, key string, set version.Siblings) {
 	h := c.nodes[n]
 	s := c.shardOf(h, []byte(key))
-	s.replica.Apply(core.NewKey(key), set, &s.out)
+	s.replica.Apply(newKey(key), set, &s.out)
 	c.commit(h, s)
 }
 
@@ -259,7 +259,7 @@ func (c *cluster) shardOf(h *host, key []byte) *shard {
 func (c *cluster) get(n int, key string) version.Siblings {
 	h := c.nodes[n]
 	s := c.shardOf(h, []byte(key))
-	set, _ := s.replica.Read(core.NewKey(key), &s.out)
+	set, _ := s.replica.Read(newKey(key), &s.out)
 	return set
 }
 

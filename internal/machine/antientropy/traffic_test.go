@@ -86,7 +86,7 @@ func (f *measurement) differ(k, round int) {
 			}
 			w := version.Write{ID: version.WriteID{2, byte(round)}, Data: make([]byte, measuredValueBytes)}
 			s := f.shardOf(f.nodes[n], []byte(key))
-			s.replica.Write(core.LocalWrite{Key: core.NewKey(key), Overwrite: true, Write: w}, &s.out)
+			s.replica.Write(core.LocalWrite{Key: newKey(key), Overwrite: true, Write: w}, &s.out)
 			f.commit(f.nodes[n], s)
 		}
 	}

@@ -35,7 +35,7 @@ func TestFallbackThatBecomesAnOwnerIsAskedAgain(t *testing.T) {
 		}
 	}
 	b.believe(core.Dead, "b", "c")
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
 	hints := b.take("d")
 	b.move(core.PhaseMoved, old, next)
 	own := b.take("d")
@@ -66,7 +66,7 @@ func (b *bench) gained(n id.Node) (key core.Key, replaced id.Node, next *ring.La
 	b.t.Helper()
 	old := b.Coordinator.view.ReadLayout()
 	for i := range 1000 {
-		key := core.NewKey(fmt.Append(nil, i))
+		key := newKey(fmt.Append(nil, i))
 		p := old.At(key.Position())
 		for _, owner := range old.Owners(p) {
 			if next := without(b.t, old, owner); !old.Owns(b.shard.Self, p) && !old.Owns(n, p) && next.Owns(n, p) {
@@ -102,7 +102,7 @@ func TestForwardBecomesAWriteOfTheNewOwner(t *testing.T) {
 	}
 	b.answer(forward, &core.Refused{Why: core.RefusedStale})
 	b.commit()
-	for _, n := range b.peers(r.Key.Bytes()) {
+	for _, n := range b.peers(r.Key.Name()) {
 		b.answer(b.take(n), &core.Applied{})
 	}
 	if got := b.result(); got.Outcome != core.Written || b.Active() != 0 {
@@ -149,9 +149,9 @@ func TestForwardKeepsItsStartAfterALayoutChange(t *testing.T) {
 			b := newBench(t, "f", 6)
 			r, gone, next := b.strictPut("e")
 			l := b.Coordinator.view.ReadLayout()
-			owner := l.Owners(l.Partition(r.Key.Bytes()))[0]
+			owner := l.Owners(l.Partition(r.Key.Name()))[0]
 			if owner == gone {
-				owner = l.Owners(l.Partition(r.Key.Bytes()))[1]
+				owner = l.Owners(l.Partition(r.Key.Name()))[1]
 			}
 			b.prefer(owner)
 			b.submit(r)
@@ -209,7 +209,7 @@ func (b *bench) overwriteDelete() (r core.Request, replaced id.Node, next *ring.
 func TestForwardKeepsItsStartAfterAFallback(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r, _, next := b.overwriteDelete()
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, fallbacks...)
 	b.submit(r)
 	asked := map[id.Node]core.Envelope{}
@@ -271,16 +271,16 @@ func TestHintIsKeptForNewOwners(t *testing.T) {
 	r := b.put(false)
 	var next *ring.Layout
 	r.Key, _, next = b.gained("e")
-	owners := b.peers(r.Key.Bytes())
+	owners := b.peers(r.Key.Name())
 	b.believe(core.Dead, "a", "b", "c", "d", "e")
 	b.submit(r)
-	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != len(owners) {
+	if kept := b.hintOwners(r.Key.Name()); len(kept) != len(owners) {
 		t.Fatalf("hints for %+v; want %v", kept, owners)
 	}
 	b.commit()
 	b.view(b.Coordinator.view.ReadLayout(), next)
 	b.pass(3 * time.Second)
-	kept := b.hintOwners(r.Key.Bytes())
+	kept := b.hintOwners(r.Key.Name())
 	for _, n := range append(owners, "e") {
 		if !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == n && o.Data }) {
 			t.Errorf("no hint for %s; only for %+v", n, kept)

@@ -33,7 +33,7 @@ func (b *bench) peers(key []byte) []id.Node {
 func TestOwnerWithOpenBreakerIsReplacedAtOnce(t *testing.T) {
 	b := newBench(t, "a", 5)
 	put := b.put(true)
-	owners := b.peers(put.Key.Bytes())
+	owners := b.peers(put.Key.Name())
 	b.open(owners[0])
 	b.submit(put)
 	var hinted id.Node
@@ -138,7 +138,7 @@ func TestForwardSkipsOpenBreakers(t *testing.T) {
 		b := newBench(t, "f", 6)
 		put := b.put(false)
 		put.Options.Quorum = quorum
-		owners := b.peers(put.Key.Bytes())
+		owners := b.peers(put.Key.Name())
 		b.open(owners[0], owners[1])
 		b.submit(put)
 		if got := b.targets(); !slices.Equal(got, owners[2:]) {
@@ -155,7 +155,7 @@ func TestReadSkipsOpenBreakers(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key := b.key(true)
 	b.open("b")
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
 	if got := b.targets(); !slices.Equal(got, []id.Node{"c"}) {
 		t.Fatalf("asked %v", got)
 	}
@@ -169,7 +169,7 @@ func TestReadSkipsOpenBreakers(t *testing.T) {
 func TestHedgeWithoutAnotherOwnerIsTriedOnce(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.believe(core.Dead, "b")
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
 	b.take("c")
 	b.pass(b.config.PeerTimeout - ms)
 	if len(b.reports) != 1 || b.reports[0].Peer != "c" || b.reports[0].Latency != unknownP95 || len(b.sent) > 0 {
@@ -201,7 +201,7 @@ func TestReadAsksOwnersWithOpenBreakersLast(t *testing.T) {
 	for _, quorum := range []core.Quorum{core.QuorumSloppy, core.QuorumStrict} {
 		b := newBench(t, "a", 3)
 		b.configure(func(c *Config) { c.ReadAll = true })
-		b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true)), Options: core.Options{Quorum: quorum}})
+		b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Options: core.Options{Quorum: quorum}})
 		b.refuse(b.take("b"))
 		b.refuse(b.take("c"))
 		b.open("b", "c")
@@ -221,7 +221,7 @@ func TestReadAsksOwnersWithOpenBreakersLast(t *testing.T) {
 func TestOwnerWithOpenBreakerIsAskedOnceMore(t *testing.T) {
 	for _, op := range []core.Op{core.OpGet, core.OpPut} {
 		b := newBench(t, "a", 3)
-		r := core.Request{Op: op, Key: core.NewKey(b.key(true)), Deadline: b.now.Mono + 10*time.Second, Options: core.Options{R: 3, W: 3, WriteID: version.WriteID{1}}}
+		r := core.Request{Op: op, Key: newKey(b.key(true)), Deadline: b.now.Mono + 10*time.Second, Options: core.Options{R: 3, W: 3, WriteID: version.WriteID{1}}}
 		b.submit(r)
 		b.commit()
 		b.refuse(b.take("b"))
@@ -329,7 +329,7 @@ func TestRefusalsAreNoFailures(t *testing.T) {
 func TestRetryDelaysNoFallback(t *testing.T) {
 	b := newBench(t, "a", 5)
 	put := b.put(true)
-	owners := b.peers(put.Key.Bytes())
+	owners := b.peers(put.Key.Name())
 	b.submit(put)
 	b.refuse(b.take(owners[0]))
 	if got := b.targets(); len(got) != 2 || slices.Contains(got, owners[0]) {
@@ -365,7 +365,7 @@ func TestReadFromAllOwners(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.configure(func(c *Config) { c.ReadAll = true })
 	key := b.key(true)
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
 	if got := b.targets(); len(got) != 2 {
 		t.Fatalf("asked %v at once", got)
 	}
@@ -375,7 +375,7 @@ func TestReadFromAllOwners(t *testing.T) {
 	}
 	b.sent = nil
 	b.open("c")
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
 	if got := b.targets(); !slices.Equal(got, []id.Node{"b"}) {
 		t.Errorf("asked %v; the breaker of c is open", got)
 	}
@@ -384,7 +384,7 @@ func TestReadFromAllOwners(t *testing.T) {
 func TestHedgingOff(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.configure(func(c *Config) { c.ReadHedge = false })
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
 	b.pass(b.config.PeerTimeout - ms)
 	if got := b.targets(); len(got) != 1 {
 		t.Errorf("asked %v", got)
@@ -399,7 +399,7 @@ func TestSelectionOff(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.configure(func(c *Config) { c.Select = false })
 	put := b.put(false)
-	owners := b.peers(put.Key.Bytes())
+	owners := b.peers(put.Key.Name())
 	b.prefer(owners[2], owners[1], owners[0])
 	b.submit(put)
 	b.submit(core.Request{Op: core.OpGet, Key: put.Key})
@@ -413,7 +413,7 @@ func TestProbesKeepLatenciesFresh(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.configure(func(c *Config) { c.ProbeShare = 1 })
 	put := b.put(false)
-	owners := b.peers(put.Key.Bytes())
+	owners := b.peers(put.Key.Name())
 	b.prefer(owners...)
 	b.submit(put)
 	b.take(owners[0])
@@ -447,7 +447,7 @@ func TestUnknownLatenciesAreProbedMoreOften(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.configure(func(c *Config) { c.ProbeShare = 1e-9 })
 	put := b.put(false)
-	owners := b.peers(put.Key.Bytes())
+	owners := b.peers(put.Key.Name())
 	probed := func(requests int) (nodes []id.Node) {
 		for range requests {
 			b.submit(b.put(false))
@@ -474,13 +474,13 @@ func TestUnknownLatenciesAreProbedMoreOften(t *testing.T) {
 func TestNoProbeWithoutAnUnaskedOwner(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.configure(func(c *Config) { c.ProbeShare, c.ReadAll = 1, true })
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
 	if len(b.sent) != 2 {
 		t.Errorf("asked %v; want no probe, because the read asks all owners", b.targets())
 	}
 	b.sent = nil
 	b.configure(func(c *Config) { c.Select, c.ReadAll = false, false })
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
 	if len(b.sent) != 1 {
 		t.Errorf("asked %v; want no probe without selection by latency", b.targets())
 	}

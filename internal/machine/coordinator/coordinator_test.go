@@ -210,7 +210,7 @@ func (b *bench) silent() {
 
 func (b *bench) put(owned bool) core.Request {
 	b.ids++
-	return core.Request{Op: core.OpPut, Key: core.NewKey(b.key(owned)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{b.ids}}}
+	return core.Request{Op: core.OpPut, Key: newKey(b.key(owned)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{b.ids}}}
 }
 
 func TestPutWithoutPeersIsNeverASuccess(t *testing.T) {
@@ -269,7 +269,7 @@ func TestGetWaitsForTheBatchOfItsKeyAlone(t *testing.T) {
 	b.submit(first)
 	batch := b.replica.EndBatch() // not durable yet
 	next := b.put(true)
-	next.Key = core.NewKey(first.Key.String() + "+")
+	next.Key = newKey(first.Key.String() + "+")
 	b.submit(next)
 	b.submit(core.Request{Op: core.OpGet, Key: first.Key, Options: core.Options{R: 1}})
 	b.silent()
@@ -290,7 +290,7 @@ func TestGetAsksTheFastestOwnerFirst(t *testing.T) {
 		{ID: "c", Start: 1, Status: core.Alive, P95: 2 * ms, P99: 2 * ms},
 	}
 	b.SetView(b.now, &v, &b.out)
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
 	b.take("c")
 	b.pass(2 * ms)
 	b.take("b")
@@ -347,7 +347,7 @@ func TestWritesMeetWInEachLiveLayout(t *testing.T) {
 	}
 	b.view(old, next)
 	r := b.put(true)
-	r.Key = core.NewKey(key)
+	r.Key = newKey(key)
 	b.submit(r)
 	b.commit()
 	p := old.Partition(key)
@@ -409,7 +409,7 @@ func TestNotReadyWithoutALayout(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key := b.key(true)
 	c := New(b.config, b.shard, b.replica)
-	c.Submit(b.now, &core.Request{Op: core.OpGet, Key: core.NewKey(key)}, &b.out)
+	c.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey(key)}, &b.out)
 	b.collect()
 	if r := b.result(); r.Code != core.CodeNotReady {
 		t.Errorf("%+v", r)
@@ -420,11 +420,11 @@ func TestTooManyRequestsAreOverloaded(t *testing.T) {
 	b := newBench(t, "a", 3)
 	key := b.key(true)
 	for range maxRequests {
-		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: core.NewKey(key), Deadline: b.now.Mono + time.Second}, &b.out)
+		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey(key), Deadline: b.now.Mono + time.Second}, &b.out)
 	}
 	b.collect()
 	b.silent()
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
 	if r := b.result(); r.Code != core.CodeOverloaded || r.Outcome != core.NotWritten {
 		t.Errorf("%+v", r)
 	}

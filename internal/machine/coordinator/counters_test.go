@@ -50,7 +50,7 @@ func TestRequestsAndQuorumsAreCountedOnce(t *testing.T) {
 	b.commit()
 	b.answer(b.take("b"), &core.Applied{})
 	b.answer(b.take("c"), &core.Applied{}) // beyond W
-	b.get(put.Key.Bytes(), core.Options{})
+	b.get(put.Key.Name(), core.Options{})
 	b.answer(b.read(), &core.ReadReply{})
 	b.get([]byte("nothing"), core.Options{R: 1})
 	b.submit(core.Request{Op: core.OpDelete, Key: put.Key, Options: core.Options{W: 4}}) // above the owners
@@ -76,7 +76,7 @@ func TestQuorumsThatAreNotMet(t *testing.T) {
 	}
 	// No owner answers before the deadline, which is earlier than the peers' timeout.
 	soon := b.now.Mono + b.config.PeerTimeout/2
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true)), Options: strict, Deadline: soon})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Options: strict, Deadline: soon})
 	put := b.put(true)
 	put.Options.Quorum, put.Deadline = core.QuorumStrict, soon
 	b.submit(put)
@@ -133,7 +133,7 @@ func TestDivergenceAndHedgesAreCounted(t *testing.T) {
 func TestFallbacksInAQuorumAreCounted(t *testing.T) {
 	b := newBench(t, "a", 6)
 	put := b.put(true)
-	owners, fallbacks := b.preference(put.Key.Bytes())
+	owners, fallbacks := b.preference(put.Key.Name())
 	dead := owners[0]
 	if dead == "a" {
 		dead = owners[1]
@@ -187,7 +187,7 @@ func TestLimitsAreCounted(t *testing.T) {
 	want(core.LimitSiblings, 1)
 	b = newBench(t, "a", 3)
 	for range maxRequests + 2 {
-		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true)), Deadline: b.now.Mono + time.Second}, &b.out)
+		b.Submit(b.now, &core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Deadline: b.now.Mono + time.Second}, &b.out)
 	}
 	want(core.LimitRequests, 2)
 	b = newBench(t, "d", 6).repairing(1)
@@ -209,7 +209,7 @@ func TestLimitsAreCounted(t *testing.T) {
 	b = newBench(t, "a", 3)
 	many := b.put(true)
 	for i := range maxBackground + 1 { // two owners acknowledge, and the third one stays open
-		many.Key = core.NewKey(fmt.Append(nil, i))
+		many.Key = newKey(fmt.Append(nil, i))
 		many.Options.WriteID = version.WriteID{2, byte(i >> 8), byte(i)}
 		b.submit(many)
 		b.answer(b.take("b"), &core.Applied{})

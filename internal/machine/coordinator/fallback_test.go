@@ -46,7 +46,7 @@ func (b *bench) hintOwners(key []byte) []core.HintOwner {
 	first, last := l.Range(l.Partition(key))
 	items, _ := b.replica.HintChunk(first, last, core.Key{}, core.Limit{Keys: 100, Bytes: 1 << 20}, &b.out)
 	for _, item := range items {
-		if item.Key.String() == string(key) {
+		if item.Key.Equal(newKey(key)) {
 			return item.Owners
 		}
 	}
@@ -56,7 +56,7 @@ func (b *bench) hintOwners(key []byte) []core.HintOwner {
 func TestDeadOwnerIsReplacedAtOnce(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, owners[0])
 	b.submit(r)
 	hint := b.take(fallbacks[0])
@@ -73,15 +73,15 @@ func TestDeadOwnerIsReplacedAtOnce(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	b.answer(b.take(owners[1]), &core.Applied{})
-	if b.Active() != 0 || b.hintOwners(r.Key.Bytes()) != nil {
-		t.Errorf("%d slots open; markers for %v, although a fallback has the hint", b.Active(), b.hintOwners(r.Key.Bytes()))
+	if b.Active() != 0 || b.hintOwners(r.Key.Name()) != nil {
+		t.Errorf("%d slots open; markers for %v, although a fallback has the hint", b.Active(), b.hintOwners(r.Key.Name()))
 	}
 }
 
 func TestSuspectedOwnerAndAFallbackAreAsked(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Suspected, owners[0])
 	b.submit(r)
 	b.take(owners[0])
@@ -95,7 +95,7 @@ func TestSuspectedOwnerAndAFallbackAreAsked(t *testing.T) {
 func TestFailingOwnersAreReplacedOneByOne(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.submit(r)
 	b.commit()
 	b.refuse(b.take(owners[0]))
@@ -115,7 +115,7 @@ func TestFallbackVotesForItsOwnerOnly(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
 	r.Options.W = 3
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.submit(r)
 	b.commit()
 	late, other := b.take(owners[0]), b.take(owners[1])
@@ -133,7 +133,7 @@ func TestFallbackVotesForItsOwnerOnly(t *testing.T) {
 func TestSilentOwnerIsReplacedAfterItsTimeout(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.submit(r)
 	b.commit()
 	b.pass(300 * ms)
@@ -149,7 +149,7 @@ func TestSlowOwnerIsNotReplacedBeforeItsTimeout(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
 	r.Options.W = 3
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.submit(r)
 	b.commit()
 	b.pass(299 * ms)
@@ -166,7 +166,7 @@ func TestStrictWriteCountsOwnersOnlyAndStoresMarkers(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
 	r.Options.Quorum, r.Options.W = core.QuorumStrict, 3
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, owners[0])
 	b.submit(r)
 	b.commit()
@@ -180,7 +180,7 @@ func TestStrictWriteCountsOwnersOnlyAndStoresMarkers(t *testing.T) {
 			t.Errorf("%s is asked", n)
 		}
 	}
-	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != 1 || kept[0].Node != owners[0] || kept[0].Data || kept[0].Since == 0 {
+	if kept := b.hintOwners(r.Key.Name()); len(kept) != 1 || kept[0].Node != owners[0] || kept[0].Data || kept[0].Since == 0 {
 		t.Errorf("markers: %+v", kept)
 	}
 }
@@ -191,7 +191,7 @@ func TestConfiguredStrictIsTheDefault(t *testing.T) {
 	for quorum, want := range map[core.Quorum]int{core.QuorumDefault: 0, core.QuorumSloppy: 1} {
 		r := b.put(true)
 		r.Options.Quorum = quorum
-		owners, fallbacks := b.preference(r.Key.Bytes())
+		owners, fallbacks := b.preference(r.Key.Name())
 		b.submit(r)
 		b.refuse(b.take(owners[0]))
 		asked := 0
@@ -210,7 +210,7 @@ func TestConfiguredStrictIsTheDefault(t *testing.T) {
 func TestOwnerThatMissedAWriteAfterWIsMarked(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
-	owners, _ := b.preference(r.Key.Bytes())
+	owners, _ := b.preference(r.Key.Name())
 	b.submit(r)
 	b.commit()
 	b.answer(b.take(owners[0]), &core.Applied{})
@@ -219,7 +219,7 @@ func TestOwnerThatMissedAWriteAfterWIsMarked(t *testing.T) {
 	}
 	b.take(owners[1])
 	b.pass(2 * time.Second)
-	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != 1 || kept[0].Node != owners[1] || kept[0].Since == 0 {
+	if kept := b.hintOwners(r.Key.Name()); len(kept) != 1 || kept[0].Node != owners[1] || kept[0].Since == 0 {
 		t.Errorf("markers: %+v", kept)
 	}
 	// A later write sends the whole sibling set, so the marker is removed.
@@ -230,7 +230,7 @@ func TestOwnerThatMissedAWriteAfterWIsMarked(t *testing.T) {
 	b.commit()
 	b.answer(b.take(owners[0]), &core.Applied{})
 	b.answer(b.take(owners[1]), &core.Applied{})
-	if kept := b.hintOwners(r.Key.Bytes()); kept != nil {
+	if kept := b.hintOwners(r.Key.Name()); kept != nil {
 		t.Errorf("markers after the later write: %+v", kept)
 	}
 }
@@ -240,7 +240,7 @@ func TestReadsAskFallbacksForOwnersThatAreNotAlive(t *testing.T) {
 	key := b.key(true)
 	owners, fallbacks := b.preference(key)
 	b.believe(core.Dead, owners...)
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
 	e := b.take(fallbacks[0])
 	if m := e.Msg.(*core.Read); !m.Hints {
 		t.Errorf("the read does not ask the fallback for its hints: %+v", m)
@@ -255,7 +255,7 @@ func TestReadsAskFallbacksForOwnersThatAreNotAlive(t *testing.T) {
 		t.Errorf("asked %v as well", b.targets())
 	}
 
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key), Options: core.Options{Quorum: core.QuorumStrict}})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key), Options: core.Options{Quorum: core.QuorumStrict}})
 	if to := b.targets(); len(to) != 1 || !slices.Contains(owners, to[0]) {
 		t.Errorf("a strict read asks %v", to)
 	}
@@ -265,7 +265,7 @@ func TestReadsHedgeToOwnersOnly(t *testing.T) {
 	b := newBench(t, "a", 6)
 	key := b.key(true)
 	owners, fallbacks := b.preference(key)
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key)})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
 	b.pass(200 * ms)
 	if len(b.sent) != len(owners) {
 		t.Errorf("asked %v of the owners %v", b.targets(), owners)
@@ -279,7 +279,7 @@ func TestReadsHedgeToOwnersOnly(t *testing.T) {
 func TestFallbackMintsWhenNoOwnerCanBeReached(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.submit(r)
 	for range owners {
 		b.refuse(b.take(b.sent[0].To))
@@ -289,7 +289,7 @@ func TestFallbackMintsWhenNoOwnerCanBeReached(t *testing.T) {
 			t.Fatalf("%s does not get the sibling set", owner)
 		}
 	}
-	kept := b.hintOwners(r.Key.Bytes())
+	kept := b.hintOwners(r.Key.Name())
 	if len(kept) != len(owners) || !kept[0].Data {
 		t.Errorf("hints for %+v", kept)
 	}
@@ -305,7 +305,7 @@ func TestFallbackMintsWhenNoOwnerCanBeReached(t *testing.T) {
 func TestFallbackRemovesHintsThatOwnersHaveStored(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
-	owners, _ := b.preference(r.Key.Bytes())
+	owners, _ := b.preference(r.Key.Name())
 	b.believe(core.Dead, owners[0])
 	b.submit(r)
 	b.refuse(b.take(b.sent[0].To))
@@ -314,7 +314,7 @@ func TestFallbackRemovesHintsThatOwnersHaveStored(t *testing.T) {
 	b.answer(b.take(owners[1]), &core.Applied{})
 	b.answer(b.take(owners[2]), &core.Applied{})
 	b.pass(3 * time.Second)
-	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != 1 || kept[0].Node != owners[0] {
+	if kept := b.hintOwners(r.Key.Name()); len(kept) != 1 || kept[0].Node != owners[0] {
 		t.Errorf("hints for %+v", kept)
 	}
 }
@@ -324,7 +324,7 @@ func TestUnansweredForwardLeavesTheOutcomeUnknown(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.replica.OpenHints(8, &b.out)
 	r := b.put(false)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, owners[1:]...)
 	b.believe(core.Dead, fallbacks...)
 	b.submit(r)
@@ -342,13 +342,13 @@ func TestOverwriteIsForwardedToTheFirstFallback(t *testing.T) {
 	r := b.put(false)
 	r.Options.Overwrite = true
 	l := b.Coordinator.view.ReadLayout()
-	p := l.Partition(r.Key.Bytes())
+	p := l.Partition(r.Key.Name())
 	list := l.AppendPreference(nil, p, -1)
 	owners, fallbacks := list[:3], list[3:]
 	b.believe(core.Dead, owners...)
 	b.submit(r)
 	if fallbacks[0] == "f" {
-		if len(b.hintOwners(r.Key.Bytes())) == 0 {
+		if len(b.hintOwners(r.Key.Name())) == 0 {
 			t.Error("this node is the first fallback and has not minted the version")
 		}
 		return
@@ -372,8 +372,8 @@ func TestWriteGoesToTheFallbackThatHasSpace(t *testing.T) {
 	r.Value = make([]byte, benchHints)
 	var list []id.Node
 	for i := 0; len(list) == 0 || list[3] != "f"; i++ {
-		r.Key = core.NewKey([]byte{'k', byte(i)})
-		list = l.AppendPreference(nil, l.Partition(r.Key.Bytes()), -1)
+		r.Key = newKey([]byte{'k', byte(i)})
+		list = l.AppendPreference(nil, l.Partition(r.Key.Name()), -1)
 	}
 	b.believe(core.Dead, list[:3]...)
 	b.believe(core.Suspected, list[5])
@@ -397,7 +397,7 @@ func TestWriteGoesToTheFallbackThatHasSpace(t *testing.T) {
 func TestForwardToAFallback(t *testing.T) {
 	b := newBench(t, "f", 6)
 	m := b.forwardOf()
-	m.Key = core.NewKey(b.key(false))
+	m.Key = newKey(b.key(false))
 	m.Options.Quorum = core.QuorumSloppy
 	refused := func() core.Refusal {
 		t.Helper()
@@ -424,7 +424,7 @@ func TestForwardToAFallback(t *testing.T) {
 	}
 	m.Value = []byte("v")
 	b.forward(m, 4)
-	if kept := b.hintOwners(m.Key.Bytes()); len(kept) != 3 || !kept[0].Data {
+	if kept := b.hintOwners(m.Key.Name()); len(kept) != 3 || !kept[0].Data {
 		t.Errorf("hints for %+v", kept)
 	}
 }
@@ -447,7 +447,7 @@ func TestOneNodeIsAskedAsOwnerAndAsFallback(t *testing.T) {
 		}
 	}
 	b.believe(core.Dead, "b", "c")
-	b.submit(core.Request{Op: core.OpPut, Key: core.NewKey(key), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{1}}})
+	b.submit(core.Request{Op: core.OpPut, Key: newKey(key), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{1}}})
 	b.commit()
 	apply, hint := b.take("d"), b.take("d")
 	if _, ok := apply.Msg.(*core.Apply); !ok {

@@ -19,7 +19,7 @@ func (b *bench) forwardStale(m core.Forward, attempt uint32, stale bool) {
 	m.Attempt = attempt
 	l := b.Coordinator.view.ReadLayout()
 	b.Forward(b.now, &core.Envelope{
-		From: "e", To: b.shard.Self, Req: 42, Partition: l.Partition(m.Key.Bytes()),
+		From: "e", To: b.shard.Self, Req: 42, Partition: l.Partition(m.Key.Name()),
 		Stamp: b.Coordinator.view.Stamp(), Deadline: b.now.Mono + 300*ms, Msg: &m,
 	}, stale, &b.out)
 	b.collect()
@@ -28,7 +28,7 @@ func (b *bench) forwardStale(m core.Forward, attempt uint32, stale bool) {
 func (b *bench) forwardOf() core.Forward {
 	return core.Forward{
 		Start: 1, BeginBy: b.now.Mono + 300*ms, Limit: b.now.Wall + forwardLimit, Timeout: time.Second,
-		Op: core.OpPut, Key: core.NewKey(b.key(true)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{7}},
+		Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{7}},
 	}
 }
 
@@ -188,7 +188,7 @@ func TestOverwriteIsForwardedToTheFirstOwner(t *testing.T) {
 	r := b.put(false)
 	r.Options.Overwrite = true
 	l := b.Coordinator.view.ReadLayout()
-	owners := l.Owners(l.Partition(r.Key.Bytes()))
+	owners := l.Owners(l.Partition(r.Key.Name()))
 	v := *b.Coordinator.view
 	v.Peers = nil
 	for _, m := range l.Members() {
@@ -248,7 +248,7 @@ func TestForwardIsRefusedAndThenNeverExecuted(t *testing.T) {
 		{"older release, past its limit", func(b *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, b.now.Wall-1 }, false, core.RefusedExpired},
 		{"older release, far in the future", func(b *bench, m *core.Forward) { m.BeginBy, m.Limit = 0, b.now.Wall+time.Hour }, false, core.RefusedExpired},
 		{"stale", func(*bench, *core.Forward) {}, true, core.RefusedStale},
-		{"not owned", func(b *bench, m *core.Forward) { m.Key = core.NewKey(b.key(false)) }, false, core.RefusedNotOwner},
+		{"not owned", func(b *bench, m *core.Forward) { m.Key = newKey(b.key(false)) }, false, core.RefusedNotOwner},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := newBench(t, "a", 6)
@@ -344,7 +344,7 @@ func TestForwardsAreForgottenAfterTheirLimit(t *testing.T) {
 // function that delivers a copy of its refusal.
 func (b *bench) refusedByAll(r core.Request, why core.Refusal) (owner id.Node, copied func()) {
 	r.Options.Quorum = core.QuorumStrict
-	owners, _ := b.preference(r.Key.Bytes())
+	owners, _ := b.preference(r.Key.Name())
 	b.submit(r)
 	first := b.take(owners[0])
 	refuse := func() { b.answer(first, &core.Refused{Why: core.RefusedStale}) }
@@ -396,7 +396,7 @@ func TestUnsentForwardWasNotExecuted(t *testing.T) {
 func TestStaleForwardWaitsForTheOwnerThatIsAsked(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
-	owners, _ := b.preference(r.Key.Bytes())
+	owners, _ := b.preference(r.Key.Name())
 	b.submit(r)
 	b.answer(b.take(owners[0]), &core.Refused{Why: core.RefusedStale})
 	b.take(owners[1])

@@ -20,7 +20,7 @@ func (b *bench) longClock(entries int, restarted, writer id.Node) version.Siblin
 		put(version.Actor{Node: restarted, Epoch: version.Epoch{Start: uint64(100 + i), Seq: 1}})
 	}
 	put(version.Actor{Node: writer, Epoch: version.Epoch{Start: 1, Seq: 1}})
-	if _, why := b.replica.Apply(core.NewKey(b.key(true)), set, &b.out); why != 0 {
+	if _, why := b.replica.Apply(newKey(b.key(true)), set, &b.out); why != 0 {
 		b.t.Fatal(why)
 	}
 	b.commit()

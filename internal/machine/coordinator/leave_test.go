@@ -22,7 +22,7 @@ func TestLeavingNodeStoresNoHints(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.leave()
 	r := b.put(false)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, owners...)
 	b.submit(r)
 	e := b.take(fallbacks[0])
@@ -33,7 +33,7 @@ func TestLeavingNodeStoresNoHints(t *testing.T) {
 	if got := b.result(); got.Outcome != core.Written {
 		t.Errorf("%+v", got)
 	}
-	if kept := b.hintOwners(r.Key.Bytes()); kept != nil {
+	if kept := b.hintOwners(r.Key.Name()); kept != nil {
 		t.Errorf("hints for %+v", kept)
 	}
 }
@@ -44,7 +44,7 @@ func TestWriteFailsWithoutFallbacks(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.leave()
 	r := b.put(false)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, owners...)
 	b.believe(core.Dead, fallbacks...)
 	b.submit(r)
@@ -54,7 +54,7 @@ func TestWriteFailsWithoutFallbacks(t *testing.T) {
 	if got := b.result(); got.Code != core.CodeQuorum || got.Outcome != core.NotWritten {
 		t.Errorf("%+v", got)
 	}
-	if kept := b.hintOwners(r.Key.Bytes()); kept != nil {
+	if kept := b.hintOwners(r.Key.Name()); kept != nil {
 		t.Errorf("hints for %+v", kept)
 	}
 }
@@ -65,12 +65,12 @@ func TestLeavingNodeRefusesToBeAFallback(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.leave()
 	m := b.forwardOf()
-	m.Key, m.Fallback, m.Options.Quorum = core.NewKey(b.key(false)), true, core.QuorumSloppy
+	m.Key, m.Fallback, m.Options.Quorum = newKey(b.key(false)), true, core.QuorumSloppy
 	b.forward(m, 1)
 	if r, ok := b.take("e").Msg.(*core.Refused); !ok || r.Why != core.RefusedHintsFull {
 		t.Errorf("the answer is %+v", r)
 	}
-	if kept := b.hintOwners(m.Key.Bytes()); kept != nil {
+	if kept := b.hintOwners(m.Key.Name()); kept != nil {
 		t.Errorf("hints for %+v", kept)
 	}
 }
@@ -83,7 +83,7 @@ func TestDeleteEndsWhenTheNodeLeaves(t *testing.T) {
 	r.Op, r.Options.Overwrite = core.OpDelete, true
 	m := b.forwardOf()
 	m.Key, m.Op, m.Fallback, m.Options.Quorum, m.Options.Overwrite = r.Key, core.OpDelete, true, core.QuorumSloppy, true
-	owners, _ := b.preference(r.Key.Bytes())
+	owners, _ := b.preference(r.Key.Name())
 	b.forward(m, 1)
 	b.leave()
 	for _, n := range owners {
@@ -97,7 +97,7 @@ func TestDeleteEndsWhenTheNodeLeaves(t *testing.T) {
 	if !ok || answer.Result.Outcome != core.NotWritten {
 		t.Errorf("the answer is %+v", answer)
 	}
-	if kept := b.hintOwners(r.Key.Bytes()); kept != nil {
+	if kept := b.hintOwners(r.Key.Name()); kept != nil {
 		t.Errorf("hints for %+v", kept)
 	}
 }
@@ -124,7 +124,7 @@ func TestLeavingNodeStoresNoMarkers(t *testing.T) {
 	if b.Active() != 0 {
 		t.Fatal("the write has not ended")
 	}
-	if kept := b.hintOwners(r.Key.Bytes()); kept != nil {
+	if kept := b.hintOwners(r.Key.Name()); kept != nil {
 		t.Errorf("hints or markers for %+v", kept)
 	}
 }

@@ -49,7 +49,7 @@ func (b *bench) keysOf(like []byte, n int) (p ring.Partition, keys []core.Key) {
 	p = l.Partition(like)
 	for i := 0; len(keys) < n; i++ {
 		if key := fmt.Appendf(nil, "k%d", i); l.Partition(key) == p {
-			keys = append(keys, core.NewKey(key))
+			keys = append(keys, newKey(key))
 		}
 	}
 	slices.SortFunc(keys, core.Key.Compare)
@@ -259,7 +259,7 @@ func TestInvalidAnswerToAListDoesNotCount(t *testing.T) {
 	p, k := b.keysOf(b.key(true), 3)
 	_, other := b.keysOf(b.key(true), 1)
 	for i := 0; b.Coordinator.view.ReadLayout().At(other[0].Position()) == p; i++ {
-		other[0] = core.NewKey(fmt.Sprint("other-", i))
+		other[0] = newKey(fmt.Sprint("other-", i))
 	}
 	for what, m := range map[string]*core.Listed{
 		"unsorted":          listed(true, k[2], k[1]),

@@ -180,7 +180,7 @@ func TestOverwriteWaitsForROwnersWhileTheyMayAnswer(t *testing.T) {
 }
 
 func (b *bench) getOwned() core.Request {
-	return core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))}
+	return core.Request{Op: core.OpGet, Key: newKey(b.key(true))}
 }
 
 func (b *bench) mintedAtC(set version.Siblings, context version.Clock) version.Siblings {

@@ -20,7 +20,7 @@ func newQueueBench(t *testing.T, n int) *bench {
 // submitPut submits put number n with this timeout. All nodes own its key.
 func (b *bench) submitPut(n int, timeout time.Duration) {
 	b.submit(core.Request{
-		Req: core.ReqID(n), Op: core.OpPut, Key: core.NewKey(fmt.Appendf(nil, "key-%d", n)), Value: []byte("v"),
+		Req: core.ReqID(n), Op: core.OpPut, Key: newKey(fmt.Appendf(nil, "key-%d", n)), Value: []byte("v"),
 		Deadline: b.now.Mono + timeout,
 	})
 }
@@ -133,7 +133,7 @@ func TestAbandonedRequestIsNotStarted(t *testing.T) {
 	b.submitPut(2, 2*time.Second)
 	goes := new(client)
 	b.submit(core.Request{
-		Req: 3, Op: core.OpPut, Key: core.NewKey("key-3"), Value: []byte("v"), Deadline: b.now.Mono + 2*time.Second, Client: goes,
+		Req: 3, Op: core.OpPut, Key: newKey("key-3"), Value: []byte("v"), Deadline: b.now.Mono + 2*time.Second, Client: goes,
 	})
 	b.submitPut(4, 2*time.Second)
 	goes.gone = true
@@ -156,7 +156,7 @@ func TestForwardsDoNotWait(t *testing.T) {
 		From: "b", To: "a", Cluster: 1, Req: 9, Deadline: b.now.Mono + time.Second, Stamp: b.Coordinator.view.Stamp(),
 		Msg: &core.Forward{
 			Start: 1, Limit: b.now.Wall + time.Second, Timeout: time.Second, Attempt: 1, Op: core.OpPut,
-			Key: core.NewKey("key-3"), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{3}},
+			Key: newKey("key-3"), Value: []byte("v"), Options: core.Options{WriteID: version.WriteID{3}},
 		},
 	}, false, &b.out)
 	b.collect()

@@ -38,7 +38,7 @@ func TestReadDoesNotShowItsOwnCopyBeforeItIsDurable(t *testing.T) {
 			Self: "a", Cluster: 1, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone},
 			Peers: []core.Peer{{ID: "b", Status: core.Alive}, {ID: "c", Status: core.Alive}},
 		}, out)
-		c.Submit(core.Now{}, &core.Request{Req: 7, Op: core.OpGet, Key: core.NewKey("k"), Deadline: time.Second}, out)
+		c.Submit(core.Now{}, &core.Request{Req: 7, Op: core.OpGet, Key: newKey("k"), Deadline: time.Second}, out)
 		if durable {
 			c.Durable(core.Now{}, 1, out)
 		}
@@ -78,7 +78,7 @@ func TestReadOfALargeValueNeedsOneCopy(t *testing.T) {
 	b.setView(&core.View{Self: "a", Cluster: 1, Layouts: b.Coordinator.view.Layouts, Format: core.FormatNewest})
 	key, actor := b.key(true), version.Actor{Node: "b", Epoch: version.Epoch{Start: 1, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{ID: version.WriteID{1}, Data: make([]byte, digestBytes)})
-	b.replica.Apply(core.NewKey(key), set, &b.out)
+	b.replica.Apply(newKey(key), set, &b.out)
 	b.commit()
 	b.get(key, core.Options{})
 	asked := b.take(b.targets()[0])

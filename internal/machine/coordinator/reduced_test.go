@@ -53,7 +53,7 @@ func TestReducedWriteAfterOneTimeout(t *testing.T) {
 	b.silent()
 	b.pass(ms)
 	b.wantReduced(1, 0)
-	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != 2 || b.Active() != 0 {
+	if kept := b.hintOwners(r.Key.Name()); len(kept) != 2 || b.Active() != 0 {
 		t.Errorf("markers for %+v and %d requests under way; want markers for b and c, which deliver the write", kept, b.Active())
 	}
 }
@@ -61,7 +61,7 @@ func TestReducedWriteAfterOneTimeout(t *testing.T) {
 func TestReducedWriteAsksAllFallbacks(t *testing.T) {
 	b := newReducingBench(t, "a", 5)
 	r := b.put(true)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, owners...)
 	b.submit(r)
 	b.commit()
@@ -74,12 +74,12 @@ func TestReducedWriteAsksAllFallbacks(t *testing.T) {
 func TestFallbackWritesAlone(t *testing.T) {
 	b := newReducingBench(t, "f", 6)
 	r := b.put(false)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, append(owners, fallbacks...)...)
 	b.submit(r)
 	b.commit()
 	b.wantReduced(1, 1)
-	if kept := b.hintOwners(r.Key.Bytes()); len(kept) != 3 || !kept[0].Data {
+	if kept := b.hintOwners(r.Key.Name()); len(kept) != 3 || !kept[0].Data {
 		t.Errorf("hints for %+v, want all owners", kept)
 	}
 }
@@ -184,7 +184,7 @@ func TestReducedReadWithoutAnOwnCopy(t *testing.T) {
 func TestReducedOverwritingDelete(t *testing.T) {
 	b := newReducingBench(t, "a", 3)
 	b.believe(core.Dead, "b", "c")
-	b.submit(core.Request{Op: core.OpDelete, Key: core.NewKey(b.key(true)), Options: core.Options{Overwrite: true, WriteID: version.WriteID{8}}})
+	b.submit(core.Request{Op: core.OpDelete, Key: newKey(b.key(true)), Options: core.Options{Overwrite: true, WriteID: version.WriteID{8}}})
 	b.commit()
 	b.wantReduced(1, 0)
 }

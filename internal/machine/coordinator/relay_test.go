@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
 // newSiteBench returns the node a of a cluster with two datacentres: this one has a, b and c, and us has x, y and z. The
@@ -22,7 +23,7 @@ func newSiteBench(t *testing.T) *bench {
 		t.Fatal(err)
 	}
 	v := &core.View{
-		Self: "a", Cluster: 1, Layouts: core.LayoutState{Live: []*ring.Layout{own}, Phase: core.PhaseDone},
+		Self: "a", Cluster: 1, Agreed: coretest.Format(), Layouts: core.LayoutState{Live: []*ring.Layout{own}, Phase: core.PhaseDone},
 		Sites: []core.Site{core.NewSite("us", core.LayoutState{Live: []*ring.Layout{own, next}, Phase: core.PhaseCopy})},
 	}
 	for _, n := range []id.Node{"b", "c", "x", "y", "z"} {
@@ -65,7 +66,7 @@ func TestWriteGoesToTheOtherSiteOnce(t *testing.T) {
 	}
 	b.answer(again[0], &core.Relayed{})
 	b.commit()
-	if kept := b.hintOwners(r.Key.Bytes()); len(b.relays()) > 0 || slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.SiteOwner("us") }) {
+	if kept := b.hintOwners(r.Key.Name()); len(b.relays()) > 0 || slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.SiteOwner("us") }) {
 		t.Errorf("the other site has the write, and there is still a marker for it: %v", kept)
 	}
 }
@@ -78,7 +79,7 @@ func TestUnreachableSiteGetsMarker(t *testing.T) {
 	for sent := b.relays(); len(sent) > 0; sent = b.relays() {
 		b.refuse(sent[0])
 	}
-	kept := b.hintOwners(r.Key.Bytes())
+	kept := b.hintOwners(r.Key.Name())
 	if !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == core.SiteOwner("us") && o.Since != 0 }) {
 		t.Errorf("there is no marker for the other site: %v", kept)
 	}
@@ -88,7 +89,7 @@ func TestUnreachableSiteGetsMarker(t *testing.T) {
 func relayLost(t *testing.T) string {
 	b := newSiteBench(t)
 	b.believe(core.Dead, "c")
-	key := core.NewKey(b.key(true))
+	key := newKey(b.key(true))
 	e := core.Envelope{
 		From: "x", To: "a", Req: 1, Deadline: b.now.Mono + 600*ms,
 		Msg: &core.Relay{Key: key, Set: versionOf("x", 1, version.Clock{}, false)},
@@ -105,7 +106,7 @@ func relayLost(t *testing.T) string {
 		t.Fatalf("the answers are %v", b.held)
 	}
 	// The answer is sent when the marker for C is durable.
-	if kept := b.hintOwners(key.Bytes()); !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == "c" }) {
+	if kept := b.hintOwners(key.Name()); !slices.ContainsFunc(kept, func(o core.HintOwner) bool { return o.Node == "c" }) {
 		return fmt.Sprintf("A does not know that it must send the write to C: %v", kept)
 	}
 	return ""

@@ -36,7 +36,7 @@ func merged(t *testing.T, a, b version.Siblings) version.Siblings {
 
 func (b *bench) get(key []byte, o core.Options) {
 	b.t.Helper()
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key), Options: o})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key), Options: o})
 }
 
 // read takes the next read that was sent to an owner.
@@ -122,7 +122,7 @@ func TestReadRepairsTheOwnCopy(t *testing.T) {
 	b.get(key, core.Options{})
 	b.answer(b.read(), &core.ReadReply{Set: set})
 	b.result()
-	if own, batch := b.replica.Read(core.NewKey(key), &b.out); !own.Equal(set) || batch == 0 {
+	if own, batch := b.replica.Read(newKey(key), &b.out); !own.Equal(set) || batch == 0 {
 		t.Errorf("this node's copy is %v, and waits for batch %d", own, batch)
 	}
 	if b.commit(); b.Active() != 0 {

@@ -23,7 +23,7 @@ func restoreSlice(t *testing.T, owned bool, edit func(*core.View)) (*bench, []co
 	_, keys := b.keysOf(b.key(owned), 3)
 	q := &core.Request{Op: core.OpRestoreSlice, Key: keys[0], Arrived: b.now.Mono, Deadline: b.now.Mono + 20*time.Second}
 	for _, key := range keys {
-		q.Slice = append(q.Slice, core.RestoredKey{Key: key, Writes: []version.Write{{ID: version.WriteID{1}, Data: key.Bytes()}}})
+		q.Slice = append(q.Slice, core.RestoredKey{Key: key, Writes: []version.Write{{ID: version.WriteID{1}, Data: key.Name()}}})
 	}
 	b.SubmitBulk(q, &b.out)
 	b.collect()

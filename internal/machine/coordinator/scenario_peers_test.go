@@ -14,7 +14,7 @@ import (
 // stored returns what a place has of the key.
 func (s *scenario) stored(place string) version.Siblings {
 	if place == "a" {
-		set, _ := s.replica.Read(core.NewKey(s.key), &s.out)
+		set, _ := s.replica.Read(newKey(s.key), &s.out)
 		return set
 	}
 	return s.places[place]
@@ -23,7 +23,7 @@ func (s *scenario) stored(place string) version.Siblings {
 // store merges a set into a place.
 func (s *scenario) store(place string, set version.Siblings) {
 	if place == "a" {
-		s.replica.Apply(core.NewKey(s.key), set, &s.out)
+		s.replica.Apply(newKey(s.key), set, &s.out)
 		return
 	}
 	s.places[place] = merged(s.t, s.places[place], set)

@@ -243,7 +243,7 @@ func (s *scenario) request(d *datadriven.TestData) core.Request {
 	n := int(s.ids) + 1
 	d.MaybeScanArgs(s.t, "id", &n)
 	s.ids = byte(n)
-	q := core.Request{Op: core.OpGet, Key: core.NewKey(s.key)}
+	q := core.Request{Op: core.OpGet, Key: newKey(s.key)}
 	q.Options = core.Options{WriteID: version.WriteID{s.ids}, Overwrite: d.HasArg("overwrite"), Previous: d.HasArg("previous")}
 	switch d.Cmd {
 	case "put":

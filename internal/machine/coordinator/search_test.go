@@ -39,7 +39,7 @@ func (s stored) serve(b *bench) {
 // getSeen reads a key for a client that has seen a set.
 func (b *bench) getSeen(key []byte, seen version.Siblings, o core.Options) {
 	b.t.Helper()
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(key), Context: seen.Clock, HasContext: true, Options: o})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key), Context: seen.Clock, HasContext: true, Options: o})
 }
 
 // wantSeen checks that the only reply has what the client has seen.
@@ -225,7 +225,7 @@ func TestChangeWaitsForAMemberThatIsDown(t *testing.T) {
 	b := newBench(t, "a", 4)
 	b.typesView(b.Coordinator.view.ReadLayout())
 	r := b.increment()
-	_, fallbacks := b.preference(r.Key.Bytes())
+	_, fallbacks := b.preference(r.Key.Name())
 	b.believe(core.Dead, fallbacks[0])
 	r.Context = countAt(t, version.Siblings{}, "c", 5).Clock
 	b.submit(r)

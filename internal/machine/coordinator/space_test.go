@@ -83,7 +83,7 @@ func TestFallbackGetsTheWriteIfAllOwnersAreFull(t *testing.T) {
 	b := newBench(t, "a", 6)
 	b.fill(true)
 	r := b.put(true)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.submit(r)
 	for range owners {
 		b.refuseFull(b.take(b.sent[0].To))
@@ -104,7 +104,7 @@ func TestFallbackGetsTheWriteIfAllOwnersAreFull(t *testing.T) {
 func TestForwardsReturnToOwnersThatWereFull(t *testing.T) {
 	b := newBench(t, "f", 6)
 	r := b.put(false)
-	owners, _ := b.preference(r.Key.Bytes())
+	owners, _ := b.preference(r.Key.Name())
 	b.submit(r)
 	for range owners {
 		b.refuseFull(b.take(b.sent[0].To))
@@ -121,7 +121,7 @@ func TestForwardsReturnToOwnersThatWereFull(t *testing.T) {
 func TestFullReplicaIsReplacedByAFallback(t *testing.T) {
 	b := newBench(t, "a", 6)
 	r := b.put(true)
-	owners, fallbacks := b.preference(r.Key.Bytes())
+	owners, fallbacks := b.preference(r.Key.Name())
 	b.submit(r)
 	b.commit()
 	b.refuseFull(b.take(owners[0]))
@@ -205,7 +205,7 @@ func TestDeleteGoesToFullNodes(t *testing.T) {
 func TestLateRefusalOfAReadDoesNotRefuseTheForward(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.fill(true)
-	b.submit(core.Request{Op: core.OpDelete, Key: core.NewKey(b.key(true)), Options: core.Options{Overwrite: true, WriteID: version.WriteID{1}}})
+	b.submit(core.Request{Op: core.OpDelete, Key: newKey(b.key(true)), Options: core.Options{Overwrite: true, WriteID: version.WriteID{1}}})
 	b.pass(unknownP95)
 	slow, quick := b.read(), b.read()
 	b.answer(quick, &core.ReadReply{})
@@ -254,7 +254,7 @@ func TestFullFallbackRefusesAForward(t *testing.T) {
 	b := newBench(t, "f", 6)
 	b.fill(true)
 	m := b.forwardOf()
-	m.Key, m.Fallback = core.NewKey(b.key(false)), true
+	m.Key, m.Fallback = newKey(b.key(false)), true
 	b.forward(m, 1)
 	if got := b.take("e").Msg.(*core.Refused).Why; got != core.RefusedStorageFull {
 		t.Errorf("refused for %v", got)
@@ -265,7 +265,7 @@ func TestFullFallbackRefusesAForward(t *testing.T) {
 func TestFullOwnerReads(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.fill(true)
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true)), Deadline: b.now.Mono + time.Second})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true)), Deadline: b.now.Mono + time.Second})
 	b.answer(b.take(b.sent[0].To), &core.ReadReply{Set: versionOf("b", 1, version.Clock{}, false)})
 	if got := b.result(); got.Code != core.CodeOK || len(b.out.Writes) > 0 {
 		t.Errorf("%+v, %d records written", got, len(b.out.Writes))

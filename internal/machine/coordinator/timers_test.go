@@ -14,7 +14,7 @@ import (
 // for each request.
 func TestNoTimerAfterTheLastRequest(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.submit(core.Request{Op: core.OpGet, Key: core.NewKey(b.key(true))})
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(b.key(true))})
 	if _, ok := b.Next(); !ok {
 		t.Fatal("a request under way has no time limit")
 	}

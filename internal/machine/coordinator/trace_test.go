@@ -29,7 +29,7 @@ func TestSpansOfAPut(t *testing.T) {
 	b := newBench(t, "a", 3)
 	own := root.Child(0)
 	if left := b.spans(func() {
-		b.submit(core.Request{Req: 1, Op: core.OpPut, Key: core.NewKey(b.key(true)), Value: []byte("v"), Trace: &root})
+		b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Trace: &root})
 	}); len(left) != 0 {
 		t.Fatalf("spans before anything has ended: %+v", left)
 	}
@@ -68,7 +68,7 @@ func TestSpansOfAPut(t *testing.T) {
 // A put may end before this node's own copy is durable. It still has a span for the disk.
 func TestSpansOfAPutWithASlowDisk(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.submit(core.Request{Req: 1, Op: core.OpPut, Key: core.NewKey(b.key(true)), Value: []byte("v"), Trace: &root})
+	b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Trace: &root})
 	b.now.Mono += time.Millisecond
 	left := b.spans(func() {
 		for len(b.sent) > 0 {
@@ -91,7 +91,7 @@ func TestSpansOfAPutWithASlowDisk(t *testing.T) {
 // An attempt that fails has a span with the failure. The next attempt has another span.
 func TestSpansOfFailedAttempts(t *testing.T) {
 	b := newBench(t, "a", 3)
-	b.submit(core.Request{Req: 1, Op: core.OpPut, Key: core.NewKey(b.key(true)), Value: []byte("v"), Trace: &root, Options: core.Options{Quorum: core.QuorumStrict}})
+	b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v"), Trace: &root, Options: core.Options{Quorum: core.QuorumStrict}})
 	late, unsent := b.take("b"), b.take("c")
 	left := b.spans(func() { b.refuse(unsent) })
 	if len(left) != 1 || left[0].Failed != "not sent" || left[0].Peer != unsent.To {
@@ -114,7 +114,7 @@ func TestSpansOfFailedAttempts(t *testing.T) {
 func TestNoSpansWithoutATrace(t *testing.T) {
 	b := newBench(t, "a", 3)
 	left := b.spans(func() {
-		b.submit(core.Request{Req: 1, Op: core.OpPut, Key: core.NewKey(b.key(true)), Value: []byte("v")})
+		b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(true)), Value: []byte("v")})
 		for _, e := range b.sent {
 			if e.Trace != nil {
 				t.Errorf("%T has the trace %+v", e.Msg, e.Trace)
@@ -133,7 +133,7 @@ func TestNoSpansWithoutATrace(t *testing.T) {
 // A forwarded write has one trace on both nodes.
 func TestSpansOfAForward(t *testing.T) {
 	b := newBench(t, "a", 5)
-	b.submit(core.Request{Req: 1, Op: core.OpPut, Key: core.NewKey(b.key(false)), Value: []byte("v"), Trace: &root})
+	b.submit(core.Request{Req: 1, Op: core.OpPut, Key: newKey(b.key(false)), Value: []byte("v"), Trace: &root})
 	e := b.take(b.sent[0].To)
 	b.now.Mono += time.Millisecond
 	left := b.spans(func() {
@@ -151,7 +151,7 @@ func TestSpansOfAForward(t *testing.T) {
 func TestSpansOfAReadBeforeADelete(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.submit(core.Request{
-		Req: 1, Op: core.OpDelete, Key: core.NewKey(b.key(true)), Trace: &root, Options: core.Options{Overwrite: true},
+		Req: 1, Op: core.OpDelete, Key: newKey(b.key(true)), Trace: &root, Options: core.Options{Overwrite: true},
 	})
 	slow := b.take(b.sent[0].To)
 	b.pass(20 * time.Millisecond) // one more owner is asked

@@ -44,7 +44,7 @@ func (w *writer) write(d time.Duration) {
 		m := w.owners[w.n%len(w.owners)]
 		before, from := w.inFlight, w.from
 		r := m.replica.Write(core.LocalWrite{
-			Key: core.NewKey(w.key), Overwrite: true, Write: version.Write{ID: version.WriteID{1, byte(w.n >> 8), byte(w.n)}, Data: []byte("new")},
+			Key: newKey(w.key), Overwrite: true, Write: version.Write{ID: version.WriteID{1, byte(w.n >> 8), byte(w.n)}, Data: []byte("new")},
 		}, &m.out)
 		if r.Code != core.CodeOK {
 			w.t.Fatalf("write %d at %s: %v", w.n, m.id, r.Code)
@@ -116,8 +116,8 @@ func TestClockIsPrunedDespiteHintsAndLostMessages(t *testing.T) {
 	for range 16 {
 		w.storeHint(w.inFlight)
 		w.write(roundGap / 8)
-		hint, _ := w.other.replica.ReadHint(core.NewKey(w.key), &w.other.out)
-		w.other.replica.RemoveHint(core.NewKey(w.key), w.owners[2].id, hint, &w.other.out)
+		hint, _ := w.other.replica.ReadHint(newKey(w.key), &w.other.out)
+		w.other.replica.RemoveHint(newKey(w.key), w.owners[2].id, hint, &w.other.out)
 		w.collect(w.other)
 	}
 	w.write(2 * interval)
@@ -125,7 +125,7 @@ func TestClockIsPrunedDespiteHintsAndLostMessages(t *testing.T) {
 		t.Errorf("%d clock entries are left, %d messages were lost; want at most %d, and some lost", n, missed, len(w.owners))
 	}
 	m := w.owners[0]
-	r := m.replica.Write(core.LocalWrite{Key: core.NewKey(w.key), Context: old.Clock, Write: version.Write{ID: version.WriteID{9}}}, &m.out)
+	r := m.replica.Write(core.LocalWrite{Key: newKey(w.key), Context: old.Clock, Write: version.Write{ID: version.WriteID{9}}}, &m.out)
 	w.collect(m)
 	w.store(r.Set, w.owners...)
 	w.write(interval + roundGap + 2*interval)
@@ -142,7 +142,7 @@ func TestPruningKeepsOldSiblings(t *testing.T) {
 	for i := range 150 {
 		m := w.owners[i%3]
 		w.store(concurrent, w.owners...)
-		r := m.replica.Write(core.LocalWrite{Key: core.NewKey(w.key), Context: seen, Write: version.Write{ID: version.WriteID{2, byte(i)}, Data: []byte("new")}}, &m.out)
+		r := m.replica.Write(core.LocalWrite{Key: newKey(w.key), Context: seen, Write: version.Write{ID: version.WriteID{2, byte(i)}, Data: []byte("new")}}, &m.out)
 		seen = r.Context
 		w.collect(m)
 		w.store(r.Set, w.owners...)
@@ -162,7 +162,7 @@ func TestPruningDoesNotDelayDeletedKeys(t *testing.T) {
 	w, _ := newWriter(t)
 	w.write(roundGap / 2)
 	m := w.owners[0]
-	r := m.replica.Write(core.LocalWrite{Key: core.NewKey(w.key), Overwrite: true, Write: version.Write{ID: version.WriteID{9}, Tombstone: true}}, &m.out)
+	r := m.replica.Write(core.LocalWrite{Key: newKey(w.key), Overwrite: true, Write: version.Write{ID: version.WriteID{9}, Tombstone: true}}, &m.out)
 	w.collect(m)
 	w.store(r.Set, w.owners...)
 	w.run(ttl)
@@ -187,7 +187,7 @@ func (w *writer) restored() string {
 // deliverHint delivers the hint of the fallback to its owner.
 func (w *writer) deliverHint() {
 	w.t.Helper()
-	hint, _ := w.other.replica.ReadHint(core.NewKey(w.key), &w.other.out)
+	hint, _ := w.other.replica.ReadHint(newKey(w.key), &w.other.out)
 	if hint.IsEmpty() {
 		w.t.Fatal("the fallback has no hint")
 	}
@@ -197,7 +197,7 @@ func (w *writer) deliverHint() {
 // storeHint stores a hint for the third owner at the fallback.
 func (w *writer) storeHint(set version.Siblings) {
 	w.t.Helper()
-	if _, why := w.other.replica.Hint(w.Time(), &core.Hint{Key: core.NewKey(w.key), Set: set, Owner: w.owners[2].id}, false, &w.other.out); why != 0 {
+	if _, why := w.other.replica.Hint(w.Time(), &core.Hint{Key: newKey(w.key), Set: set, Owner: w.owners[2].id}, false, &w.other.out); why != 0 {
 		w.t.Fatal(why)
 	}
 	w.collect(w.other)

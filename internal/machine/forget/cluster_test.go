@@ -200,7 +200,7 @@ func (m *member) due() time.Duration {
 func (c *cluster) store(set version.Siblings, to ...*member) {
 	c.t.Helper()
 	for _, m := range to {
-		if _, why := m.replica.Apply(core.NewKey(c.key), set, &m.out); why != 0 {
+		if _, why := m.replica.Apply(newKey(c.key), set, &m.out); why != 0 {
 			c.t.Fatalf("%s refuses a set: %v", m.id, why)
 		}
 		c.collect(m)
@@ -210,8 +210,8 @@ func (c *cluster) store(set version.Siblings, to ...*member) {
 // remove removes the key from a member, as handoff does.
 func (c *cluster) remove(m *member) {
 	c.t.Helper()
-	set, _ := m.replica.Read(core.NewKey(c.key), &m.out)
-	if !m.replica.Remove(core.NewKey(c.key), set, &m.out) {
+	set, _ := m.replica.Read(newKey(c.key), &m.out)
+	if !m.replica.Remove(newKey(c.key), set, &m.out) {
 		c.t.Fatalf("%s does not remove the key", m.id)
 	}
 	c.collect(m)
@@ -225,7 +225,7 @@ func (c *cluster) restart(m *member, store *coretest.Store) {
 
 func (c *cluster) read(m *member) version.Siblings {
 	c.t.Helper()
-	set, _ := m.replica.Read(core.NewKey(c.key), &m.out)
+	set, _ := m.replica.Read(newKey(c.key), &m.out)
 	return set
 }
 
@@ -300,10 +300,10 @@ func (c *cluster) hint(m *member, key []byte, on bool) {
 	c.t.Helper()
 	v, _ := deleted()
 	if on {
-		if _, why := m.replica.Hint(c.Time(), &core.Hint{Key: core.NewKey(key), Set: v, Owner: c.owners[0].id}, false, &m.out); why != 0 {
+		if _, why := m.replica.Hint(c.Time(), &core.Hint{Key: newKey(key), Set: v, Owner: c.owners[0].id}, false, &m.out); why != 0 {
 			c.t.Fatal(why)
 		}
-	} else if !m.replica.RemoveHint(core.NewKey(key), c.owners[0].id, v, &m.out) {
+	} else if !m.replica.RemoveHint(newKey(key), c.owners[0].id, v, &m.out) {
 		c.t.Fatal("the hint is not removed")
 	}
 	c.collect(m)

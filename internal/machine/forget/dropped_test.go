@@ -15,13 +15,13 @@ func TestDroppedEntriesExpire(t *testing.T) {
 	two := version.DotClock(version.Dot{Actor: actor(2), Counter: 1})
 	has := func(key string, want version.Clock) {
 		t.Helper()
-		if got := d.clocks[string(core.NewKey(key).Data())].clock; !got.Equal(want) {
+		if got := d.clocks[string(newKey(key).Data())].clock; !got.Equal(want) {
 			t.Errorf("%s: %v is ignored; want %v", key, got, want)
 		}
 	}
-	d.add(0, core.NewKey("k"), one)
-	d.add(time.Second, core.NewKey("k"), two)
-	d.add(time.Second, core.NewKey("l"), one)
+	d.add(0, newKey("k"), one)
+	d.add(time.Second, newKey("k"), two)
+	d.add(time.Second, newKey("l"), one)
 	if d.next() != ignoreFor {
 		t.Errorf("the first entry expires at %v; want %v", d.next(), ignoreFor)
 	}
@@ -42,9 +42,9 @@ func TestDroppedEntriesExpire(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.add(0, core.NewKey("k"), long)
+	d.add(0, newKey("k"), long)
 	has("k", long)
-	d.add(0, core.NewKey("l"), one)
+	d.add(0, newKey("l"), one)
 	has("k", version.Clock{})
 	has("l", one)
 }

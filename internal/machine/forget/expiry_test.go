@@ -130,7 +130,7 @@ func TestForgettingKeepsUp(t *testing.T) {
 	const phase = int(removalTime / step)
 	for n := range 3 * phase {
 		for i := range keys {
-			key := core.NewKey(fmt.Sprint(n, "/", i))
+			key := newKey(fmt.Sprint(n, "/", i))
 			for _, owner := range c.layout.Owners(c.layout.At(key.Position())) {
 				m := c.member(owner)
 				m.replica.Apply(key, c.ending(n*keys+i, 10*time.Second), &m.out)
@@ -157,7 +157,7 @@ func TestEndedValuesAreDroppedGently(t *testing.T) {
 	c := newCluster(t)
 	for i := range keys {
 		m := c.owners[0]
-		m.replica.Apply(core.NewKey(fmt.Sprint("together-", i)), c.ending(i, time.Second), &m.out)
+		m.replica.Apply(newKey(fmt.Sprint("together-", i)), c.ending(i, time.Second), &m.out)
 		c.collect(m)
 	}
 	dropped := c.owners[0].replica.DroppedValues

@@ -15,7 +15,7 @@ func TestBatchWithLargeValuesIsFull(t *testing.T) {
 		if b.full() {
 			t.Fatalf("the batch is full with %d large values; want 4", len(b.keys))
 		}
-		b.add(core.Item{Key: core.NewKey("k"), Set: set}, 1)
+		b.add(core.Item{Key: newKey("k"), Set: set}, 1)
 	}
 	if !b.full() {
 		t.Errorf("the batch is not full with %d bytes of values", b.setBytes)

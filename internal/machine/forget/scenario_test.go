@@ -81,10 +81,10 @@ func TestHintsBlockReaping(t *testing.T) {
 		"marker at an owner": func(c *cluster, on bool) {
 			m := c.owners[1]
 			if on {
-				m.replica.Mark(c.Time(), core.NewKey(c.key), []id.Node{c.owners[2].id}, &m.out)
+				m.replica.Mark(c.Time(), newKey(c.key), []id.Node{c.owners[2].id}, &m.out)
 			} else {
-				set, _ := m.replica.Read(core.NewKey(c.key), &m.out)
-				m.replica.RemoveHint(core.NewKey(c.key), c.owners[2].id, set, &m.out)
+				set, _ := m.replica.Read(newKey(c.key), &m.out)
+				m.replica.RemoveHint(newKey(c.key), c.owners[2].id, set, &m.out)
 			}
 			c.collect(m)
 		},
@@ -376,7 +376,7 @@ func TestServeRefuses(t *testing.T) {
 		"not the first owner": {func(e *core.Envelope, _ *core.Confirm) { e.From = c.owners[2].id }, core.RefusedNotOwner},
 		"unknown partition":   {func(e *core.Envelope, _ *core.Confirm) { e.Partition = 8 }, core.RefusedInvalid},
 		"key of another partition": {func(_ *core.Envelope, m *core.Confirm) {
-			m.Keys = []core.KeyDigest{{Key: core.NewKey("of another partition")}}
+			m.Keys = []core.KeyDigest{{Key: newKey("of another partition")}}
 		}, core.RefusedInvalid},
 	} {
 		e, m := good, confirm
@@ -397,7 +397,7 @@ func TestClockEntriesArePruned(t *testing.T) {
 	c := newCluster(t)
 	set := value(c.read(c.owners[0]), 0)
 	c.store(set, c.owners[0])
-	minted := c.owners[0].replica.Write(core.LocalWrite{Key: core.NewKey(c.key), Context: set.Clock}, &c.owners[0].out)
+	minted := c.owners[0].replica.Write(core.LocalWrite{Key: newKey(c.key), Context: set.Clock}, &c.owners[0].out)
 	set = minted.Set
 	for i := 1; set.Clock.Len() < id.PruneClockEntries; i++ {
 		set = value(set, i)
@@ -422,7 +422,7 @@ func TestClockEntriesArePruned(t *testing.T) {
 			t.Errorf("%s has pruned %d entries; want %d", m.id, p.Pruned, id.PruneClockEntries)
 		}
 	}
-	again := c.owners[0].replica.Write(core.LocalWrite{Key: core.NewKey(c.key), Context: set.Clock}, &c.owners[0].out)
+	again := c.owners[0].replica.Write(core.LocalWrite{Key: newKey(c.key), Context: set.Clock}, &c.owners[0].out)
 	if len(again.Set.Versions) != 1 || len(minted.Set.Versions) != 1 || again.Set.Versions[0].Dot.Actor == minted.Set.Versions[0].Dot.Actor {
 		t.Errorf("%v has the same actor as %v, whose entry was removed", again.Set.Versions, minted.Set.Versions)
 	}
@@ -461,7 +461,7 @@ func TestRemovalsAreBatched(t *testing.T) {
 		}
 		stored++
 		for _, m := range c.owners {
-			m.replica.Apply(core.NewKey(key), set, &m.out)
+			m.replica.Apply(newKey(key), set, &m.out)
 		}
 	}
 	for _, m := range c.owners {
@@ -520,7 +520,7 @@ func TestUnconfirmedKeyIsIncludedAgain(t *testing.T) {
 	v, deletion := deleted()
 	other := otherKey(c)
 	for _, m := range c.owners {
-		if _, why := m.replica.Apply(core.NewKey(other), deletion, &m.out); why != 0 {
+		if _, why := m.replica.Apply(newKey(other), deletion, &m.out); why != 0 {
 			t.Fatal(why)
 		}
 		c.collect(m)
@@ -542,7 +542,7 @@ func TestOtherKeysDoNotBlock(t *testing.T) {
 	v, deletion := deleted()
 	c.run(2 * interval)
 	for _, m := range c.members {
-		if _, why := m.replica.Apply(core.NewKey(otherKey(c)), v, &m.out); why != 0 {
+		if _, why := m.replica.Apply(newKey(otherKey(c)), v, &m.out); why != 0 {
 			t.Fatal(why)
 		}
 		c.collect(m)

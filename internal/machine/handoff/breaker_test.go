@@ -56,7 +56,7 @@ func TestPushesWaitForTheBreaker(t *testing.T) {
 	f := newFallback(t)
 	p := ring.Partition(3)
 	key := keysIn(f.layout, p, 1)[0]
-	f.replica.Apply(core.NewKey(key), setOf("d", "unowned"), &f.out)
+	f.replica.Apply(newKey(key), setOf("d", "unowned"), &f.out)
 	f.circuit("c", core.CircuitOpen)
 	f.Stored(p)
 	f.advance(time.Second)

@@ -80,7 +80,7 @@ func (c *cluster) apply(key []byte, set version.Siblings, nodes ...id.Node) {
 	c.t.Helper()
 	for _, n := range nodes {
 		b := c.nodes[n]
-		if _, why := b.replica.Apply(core.NewKey(key), set, &b.out); why != 0 {
+		if _, why := b.replica.Apply(newKey(key), set, &b.out); why != 0 {
 			c.t.Fatal(why)
 		}
 		b.Stored(b.Handoff.view.ReadLayout().Partition(key))
@@ -160,6 +160,6 @@ func bytesOf(m core.Message) (n int) {
 
 // read returns a node's set of a key.
 func (c *cluster) read(n id.Node, key []byte) version.Siblings {
-	set, _ := c.nodes[n].replica.Read(core.NewKey(key), &c.nodes[n].out)
+	set, _ := c.nodes[n].replica.Read(newKey(key), &c.nodes[n].out)
 	return set
 }

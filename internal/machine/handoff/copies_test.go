@@ -56,7 +56,7 @@ func (l *lonely) write() {
 	l.t.Helper()
 	b := l.holder
 	for i, key := range l.keys {
-		w := core.LocalWrite{Key: core.NewKey(key), Write: version.Write{ID: version.WriteID{1}, Data: make([]byte, 10+i%10*10<<10)}}
+		w := core.LocalWrite{Key: newKey(key), Write: version.Write{ID: version.WriteID{1}, Data: make([]byte, 10+i%10*10<<10)}}
 		if !b.Owns(3) {
 			w.For = l.list[:3]
 		}
@@ -75,7 +75,7 @@ func (l *lonely) expectCopies(when string, want ...id.Node) {
 	l.t.Helper()
 	for _, n := range l.names {
 		for _, key := range l.keys {
-			hint, _ := l.nodes[n].replica.ReadHint(core.NewKey(key), &l.nodes[n].out)
+			hint, _ := l.nodes[n].replica.ReadHint(newKey(key), &l.nodes[n].out)
 			if has := !hint.IsEmpty() || !l.read(n, key).IsEmpty(); has != slices.Contains(want, n) {
 				l.t.Errorf("%s: %s has %s: %v; want copies at %v", when, n, key, has, want)
 				break

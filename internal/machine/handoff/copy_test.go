@@ -40,7 +40,7 @@ func TestLayoutChangeMovesEachKeyOnce(t *testing.T) {
 				writes++
 				for _, n := range c.nodes["d"].liveOwners(old.Partition(key(i))) {
 					if b := c.nodes[n]; int(n[0])%4 != writes%4 { // each write misses one node
-						b.replica.Apply(core.NewKey(key(i)), kilobyte(keys+writes), &b.out)
+						b.replica.Apply(newKey(key(i)), kilobyte(keys+writes), &b.out)
 					}
 				}
 			}
@@ -137,12 +137,12 @@ func TestSourceOmitsKnownKeys(t *testing.T) {
 	b := newBench(t, "a")
 	const keys = 5 * chunkKeys
 	sorted := keysIn(old, 0, keys)
-	slices.SortFunc(sorted, func(x, y []byte) int { return core.NewKey(x).Compare(core.NewKey(y)) })
+	slices.SortFunc(sorted, func(x, y []byte) int { return newKey(x).Compare(newKey(y)) })
 	m := &core.Pull{Layout: next.Name()}
 	for i, k := range sorted {
-		b.replica.Apply(core.NewKey(k), setOf("a", "v"), &b.out)
+		b.replica.Apply(newKey(k), setOf("a", "v"), &b.out)
 		if i != 700 {
-			m.Known = append(m.Known, b.replica.Hash(core.NewKey(k), setOf("a", "v"))[0])
+			m.Known = append(m.Known, b.replica.Hash(newKey(k), setOf("a", "v"))[0])
 		}
 	}
 	b.collect()
@@ -156,12 +156,12 @@ func TestSourceOmitsKnownKeys(t *testing.T) {
 	if r := ask(); !r.Done || len(r.Items) != 1 || r.Items[0].Key.String() != string(sorted[700]) {
 		t.Errorf("%d items, done %v; want the only one that is not known", len(r.Items), r.Done)
 	}
-	m.Until = core.NewKey(sorted[650])
+	m.Until = newKey(sorted[650])
 	if r := ask(); r.Done || len(r.Items) != 0 || !r.Through.Equal(m.Until) {
 		t.Errorf("%d items through %q, done %v; want none through %q", len(r.Items), r.Through, r.Done, m.Until)
 	}
-	m.After, m.Until, m.Known = core.NewKey(sorted[9]), core.Key{}, m.Known[:1]
-	if r := ask(); r.Done || len(r.Items) != chunkKeys || !r.Through.Equal(core.NewKey(sorted[9+chunkKeys])) {
+	m.After, m.Until, m.Known = newKey(sorted[9]), core.Key{}, m.Known[:1]
+	if r := ask(); r.Done || len(r.Items) != chunkKeys || !r.Through.Equal(newKey(sorted[9+chunkKeys])) {
 		t.Errorf("%d items through %q, done %v; want a full chunk", len(r.Items), r.Through, r.Done)
 	}
 }
@@ -172,7 +172,7 @@ func TestKnownKeysAreDurable(t *testing.T) {
 	old, next := layouts(t)
 	b := newBench(t, "d")
 	p := gained(t, next)
-	key := core.NewKey(keysIn(old, p, 1)[0])
+	key := newKey(keysIn(old, p, 1)[0])
 	b.replica.Apply(key, setOf("a", "v"), &b.out)
 	b.SetView(b.now, &core.View{Self: "d", Cluster: 1, Layouts: core.LayoutState{Live: []*ring.Layout{old, next}, Phase: core.PhaseCopy}}, &b.out)
 	early := slices.ContainsFunc(b.out.Sends, func(e core.Envelope) bool { return e.Partition == p })

@@ -196,7 +196,7 @@ func readGapPull(t *testing.T) string {
 		if e.Partition == p && first == "" {
 			first = e.To // it missed the write, which the second one has
 		} else if e.Partition == p && e.To != first {
-			reply.Items = []core.Item{{Key: core.NewKey(key), Set: setOf("a", "v")}}
+			reply.Items = []core.Item{{Key: newKey(key), Set: setOf("a", "v")}}
 		}
 		return reply
 	})
@@ -205,7 +205,7 @@ func readGapPull(t *testing.T) string {
 			return fmt.Sprintf("partition %d was pulled from %v, want N−W+1 = 2 owners", partition, from)
 		}
 	}
-	if set, _ := b.replica.Read(core.NewKey(key), &b.out); len(set.Versions) != 1 {
+	if set, _ := b.replica.Read(newKey(key), &b.out); len(set.Versions) != 1 {
 		return "the acknowledged write is missing"
 	}
 	if r := b.last(); r.PullsLeft != 0 || r.Synced != next.Name() {
@@ -226,7 +226,7 @@ func TestPullRefusesKeysOfOtherPartitions(t *testing.T) {
 		if e.Partition != p || !slices.Contains(owners, e.To) {
 			return nil
 		}
-		return &core.PullReply{Items: []core.Item{{Key: core.NewKey(foreign), Set: setOf("a", "v")}}, Done: true}
+		return &core.PullReply{Items: []core.Item{{Key: newKey(foreign), Set: setOf("a", "v")}}, Done: true}
 	})
 	if n := b.store.Len(); n != 0 {
 		t.Errorf("%d keys of another partition were stored", n)
@@ -259,7 +259,7 @@ func TestRefusedLateChunkEndsNoPull(t *testing.T) {
 		}
 	}
 	deliver := func(e core.Envelope, keyOf ring.Partition) {
-		chunk := &core.PullReply{Items: []core.Item{{Key: core.NewKey(keysIn(old, keyOf, 1)[0]), Set: setOf("a", "v")}}, Done: true}
+		chunk := &core.PullReply{Items: []core.Item{{Key: newKey(keysIn(old, keyOf, 1)[0]), Set: setOf("a", "v")}}, Done: true}
 		b.Deliver(b.now, &core.Envelope{From: e.To, To: e.From, Req: e.Req, Reply: true, Msg: chunk}, &b.out)
 	}
 	deliver(asked[2], p)
@@ -305,7 +305,7 @@ func TestPullContinuesAfterFailures(t *testing.T) {
 // chunkFrom returns the answer of an old owner that has these keys of a partition, in chunks
 // of two.
 func chunkFrom(keys [][]byte, after []byte) *core.PullReply {
-	sorted := slices.SortedFunc(slices.Values(keys), func(a, b []byte) int { return bytes.Compare(core.NewKey(a).Data(), core.NewKey(b).Data()) })
+	sorted := slices.SortedFunc(slices.Values(keys), func(a, b []byte) int { return bytes.Compare(newKey(a).Data(), newKey(b).Data()) })
 	from := 0
 	if after != nil {
 		from = slices.IndexFunc(sorted, func(k []byte) bool { return bytes.Equal(k, after) }) + 1
@@ -313,7 +313,7 @@ func chunkFrom(keys [][]byte, after []byte) *core.PullReply {
 	to := min(from+2, len(sorted))
 	reply := &core.PullReply{Done: to == len(sorted)}
 	for _, k := range sorted[from:to] {
-		reply.Items = append(reply.Items, core.Item{Key: core.NewKey(k), Set: setOf("a", "v")})
+		reply.Items = append(reply.Items, core.Item{Key: newKey(k), Set: setOf("a", "v")})
 	}
 	return reply
 }
@@ -389,7 +389,7 @@ func TestPullsWaitForLargeChunks(t *testing.T) {
 				return &core.PullReply{Done: true}
 			}
 			reply := core.Envelope{From: e.To, To: e.From, Req: e.Req, Reply: true}
-			reply.Msg = &core.PullReply{Items: []core.Item{{Key: core.NewKey(key), Set: setOf("a", "large")}}, Done: true}
+			reply.Msg = &core.PullReply{Items: []core.Item{{Key: newKey(key), Set: setOf("a", "large")}}, Done: true}
 			slow = append(slow, arrival{b.now.Mono + 10*time.Second, reply})
 			return nil
 		})
@@ -434,7 +434,7 @@ func TestServeSendsChunksAfterAdoption(t *testing.T) {
 	p := ring.Partition(0)
 	keys := keysIn(old, p, 2*chunkKeys+3)
 	for _, k := range keys {
-		b.replica.Apply(core.NewKey(k), setOf("a", "v"), &b.out)
+		b.replica.Apply(newKey(k), setOf("a", "v"), &b.out)
 	}
 	b.view(core.PhaseDone, old)
 	ask := func(after core.Key) core.Message {
@@ -470,7 +470,7 @@ func TestUnownedKeysArePushedUntilAcknowledged(t *testing.T) {
 	p := ring.Partition(3)
 	keys := keysIn(old, p, pushWindow+5)
 	for _, k := range keys {
-		b.replica.Apply(core.NewKey(k), setOf("d", "unowned"), &b.out)
+		b.replica.Apply(newKey(k), setOf("d", "unowned"), &b.out)
 	}
 	b.collect()
 	b.view(core.PhaseDone, old)
@@ -501,7 +501,7 @@ func TestChangedUnownedKeyIsPushedAgain(t *testing.T) {
 	old, _ := layouts(t)
 	b := newBench(t, "d")
 	key := keysIn(old, 3, 1)[0]
-	b.replica.Apply(core.NewKey(key), setOf("d", "1"), &b.out)
+	b.replica.Apply(newKey(key), setOf("d", "1"), &b.out)
 	b.collect()
 	b.view(core.PhaseDone, old)
 	changed := false
@@ -509,7 +509,7 @@ func TestChangedUnownedKeyIsPushedAgain(t *testing.T) {
 	answer := func(e core.Envelope) core.Message {
 		if !changed {
 			changed = true
-			b.replica.Apply(core.NewKey(key), setOf("e", "2"), &b.out)
+			b.replica.Apply(newKey(key), setOf("e", "2"), &b.out)
 			b.Stored(3)
 			b.collect()
 		}
@@ -537,13 +537,13 @@ func TestReturnedUnownedKeyIsPushedAgain(t *testing.T) {
 	b := newBench(t, "d")
 	keys := keysIn(old, 3, 2)
 	for _, key := range keys {
-		b.replica.Apply(core.NewKey(key), setOf("d", "1"), &b.out)
+		b.replica.Apply(newKey(key), setOf("d", "1"), &b.out)
 	}
 	b.collect()
 	b.view(core.PhaseDone, old)
 	first := keys[0]
 	b.answerAll(func(e core.Envelope) core.Message {
-		if !bytes.Equal(e.Msg.(*core.Apply).Key.Bytes(), first) {
+		if !bytes.Equal(e.Msg.(*core.Apply).Key.Name(), first) {
 			return nil
 		}
 		return &core.Applied{}
@@ -551,7 +551,7 @@ func TestReturnedUnownedKeyIsPushedAgain(t *testing.T) {
 	if b.store.Len() != 1 {
 		t.Fatalf("%d keys remain; want the one that no owner has acknowledged", b.store.Len())
 	}
-	b.replica.Apply(core.NewKey(first), setOf("d", "1"), &b.out)
+	b.replica.Apply(newKey(first), setOf("d", "1"), &b.out)
 	b.Stored(3)
 	b.collect()
 	for range 4 {
@@ -569,7 +569,7 @@ func TestPushesAreRepeated(t *testing.T) {
 	old, _ := layouts(t)
 	b := newBench(t, "d")
 	key := keysIn(old, 3, 1)[0]
-	b.replica.Apply(core.NewKey(key), setOf("d", "unowned"), &b.out)
+	b.replica.Apply(newKey(key), setOf("d", "unowned"), &b.out)
 	b.collect()
 	b.view(core.PhaseDone, old)
 	newer := core.Stamp{Layout: ring.Name{Number: 9}}

@@ -70,7 +70,7 @@ func (f *fallback) setStatus(n id.Node, status core.Status) {
 // storeHint stores a hint, whether or not it can be delivered.
 func (f *fallback) storeHint(key []byte, set version.Siblings, owner id.Node) {
 	f.t.Helper()
-	if _, why := f.replica.Hint(f.now, &core.Hint{Key: core.NewKey(key), Set: set, Owner: owner}, false, &f.out); why != 0 {
+	if _, why := f.replica.Hint(f.now, &core.Hint{Key: newKey(key), Set: set, Owner: owner}, false, &f.out); why != 0 {
 		f.t.Fatal(why)
 	}
 	f.collect()
@@ -128,7 +128,7 @@ func TestHintsAreDeliveredInOrder(t *testing.T) {
 			t.Errorf("%d keys are sent at once", len(f.sent)+1)
 		}
 		m := e.Msg.(*core.Apply)
-		if e.To != "b" || f.layout.Partition(m.Key.Bytes()) != e.Partition || !m.Set.Equal(setOf("a", "1")) {
+		if e.To != "b" || f.layout.Partition(m.Key.Name()) != e.Partition || !m.Set.Equal(setOf("a", "1")) {
 			t.Errorf("sent %+v", e)
 		}
 		order = append(order, m.Key.Hint())
@@ -212,6 +212,7 @@ func hintScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "stale-hint-ack", Bug: bug.StaleHintAck, Run: staleAcknowledgement},
 		{Name: "lost-delivery", Bug: bug.HintWithoutAck, Run: lostDelivery},
+		{Name: "large-row", Bug: bug.LargeRowAsKey, Run: largeRow},
 	}
 }
 
@@ -234,7 +235,7 @@ func TestOneOfTwoOwnersTakesHint(t *testing.T) {
 	if p := f.replica.Hints().Pending; len(p) != 1 || p[0].Target != "b" {
 		t.Errorf("the pending hints are %v", p)
 	}
-	if set, _ := f.replica.ReadHint(core.NewKey(f.key(1)), &f.out); !set.Equal(setOf("a", "1")) {
+	if set, _ := f.replica.ReadHint(newKey(f.key(1)), &f.out); !set.Equal(setOf("a", "1")) {
 		t.Errorf("the remaining hint is %v", set.Versions)
 	}
 }
@@ -384,7 +385,7 @@ func TestHintsFollowTheirPartition(t *testing.T) {
 		}
 	}
 	f.expectNoHints()
-	if set, _ := f.replica.Read(core.NewKey(ownKey), &f.out); !set.Equal(setOf("c", "1")) {
+	if set, _ := f.replica.Read(newKey(ownKey), &f.out); !set.Equal(setOf("c", "1")) {
 		t.Errorf("this node owns %s now, and its replica is %v", ownKey, set)
 	}
 }
@@ -449,9 +450,9 @@ func TestMarkersSendCurrentReplicaAndExpire(t *testing.T) {
 	f := newFallback(t)
 	key := f.key(1)
 	f.setStatus("b", core.Dead)
-	f.replica.Apply(core.NewKey(key), setOf("a", "1"), &f.out)
-	f.replica.Mark(f.now, core.NewKey(key), []id.Node{"b"}, &f.out)
-	f.replica.Apply(core.NewKey(key), setOf("c", "2"), &f.out)
+	f.replica.Apply(newKey(key), setOf("a", "1"), &f.out)
+	f.replica.Mark(f.now, newKey(key), []id.Node{"b"}, &f.out)
+	f.replica.Apply(newKey(key), setOf("c", "2"), &f.out)
 	f.collect()
 	f.setStatus("b", core.Alive)
 	f.advance(0)
@@ -466,7 +467,7 @@ func TestMarkersSendCurrentReplicaAndExpire(t *testing.T) {
 	}
 
 	f.setStatus("b", core.Dead)
-	f.replica.Mark(f.now, core.NewKey(key), []id.Node{"b"}, &f.out)
+	f.replica.Mark(f.now, newKey(key), []id.Node{"b"}, &f.out)
 	f.collect()
 	f.now.Wall += MarkerAge
 	f.advance(2 * sweepInterval)

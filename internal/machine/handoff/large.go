@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/machine/peercall"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -75,7 +76,9 @@ func (h *Handoff) canAddLarge(owner id.Node) bool {
 // the large set.
 func (h *Handoff) addLarge(k *largeKey) {
 	if !slices.ContainsFunc(h.large.keys, func(o *largeKey) bool { return o.owner == k.owner && o.key.Equal(k.key) }) {
-		k.key = k.key.Clone()
+		if k.key = k.key.Clone(); bug.On(bug.LargeRowAsKey) {
+			k.key = core.NewKey(k.key.Bytes())
+		}
 		h.large.keys = append(h.large.keys, k)
 	}
 }

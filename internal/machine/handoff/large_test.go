@@ -67,10 +67,10 @@ func (l *slowLink) advance(d time.Duration) {
 // missed it.
 func (f *fallback) storeMarker(key []byte, set version.Siblings, owner id.Node) {
 	f.t.Helper()
-	if _, why := f.replica.Apply(core.NewKey(key), set, &f.out); why != 0 {
+	if _, why := f.replica.Apply(newKey(key), set, &f.out); why != 0 {
 		f.t.Fatal(why)
 	}
-	f.replica.Mark(f.now, core.NewKey(key), []id.Node{owner}, &f.out)
+	f.replica.Mark(f.now, newKey(key), []id.Node{owner}, &f.out)
 	f.collect()
 }
 
@@ -212,7 +212,7 @@ func TestLateAcknowledgementOfAChangedSet(t *testing.T) {
 	old := f.sent[0]
 	f.sent = nil
 	f.advance(5 * time.Second) // until it times out
-	if _, why := f.replica.Apply(core.NewKey(f.key(0)), setOf("c", "2"), &f.out); why != 0 {
+	if _, why := f.replica.Apply(newKey(f.key(0)), setOf("c", "2"), &f.out); why != 0 {
 		t.Fatal(why)
 	}
 	f.collect()
@@ -286,7 +286,7 @@ func TestLargeMarkerWithoutReplicaIsRemoved(t *testing.T) {
 	f.advance(0)
 	f.answerAll(func(core.Envelope) core.Message { return &core.Refused{Why: core.RefusedStorageFull} })
 	f.advance(time.Second)
-	if !f.replica.Remove(core.NewKey(f.key(0)), set, &f.out) {
+	if !f.replica.Remove(newKey(f.key(0)), set, &f.out) {
 		t.Fatal("the replica is not removed")
 	}
 	f.collect()
@@ -327,7 +327,7 @@ func TestLargeUnownedKeysOverSlowLink(t *testing.T) {
 		if i%7 == 0 {
 			set = largeSet(16 << 20)
 		}
-		b.replica.Apply(core.NewKey(k), set, &b.out)
+		b.replica.Apply(newKey(k), set, &b.out)
 	}
 	b.collect()
 	b.view(core.PhaseDone, old)
@@ -352,13 +352,13 @@ func TestSmallHintsAcknowledgeNoLargeOne(t *testing.T) {
 	f.setStatus("b", core.Dead)
 	var keys []core.Key
 	for i := range 50 {
-		keys = append(keys, core.NewKey(f.key(i)))
+		keys = append(keys, newKey(f.key(i)))
 	}
 	slices.SortFunc(keys, core.Key.Compare)
 	f.storeHint(keys[0].Bytes(), setOf("a", strings.Repeat("x", id.LargeBytes+1)), "a")
 	for _, key := range keys[1:] {
-		f.storeHint(key.Bytes(), setOf("a", "1"), "a")
-		f.storeHint(key.Bytes(), setOf("a", "1"), "b")
+		f.storeHint(key.Name(), setOf("a", "1"), "a")
+		f.storeHint(key.Name(), setOf("a", "1"), "b")
 	}
 	f.peers[0].Status = core.Alive
 	f.setStatus("b", core.Alive)
@@ -376,4 +376,19 @@ func TestSmallHintsAcknowledgeNoLargeOne(t *testing.T) {
 	if held, _ := f.replica.HoldsHint(keys[0], &f.out); !held || f.hintCount() != 1 {
 		t.Errorf("%d hints are left, and the large one among them: %t; want only that one", f.hintCount(), held)
 	}
+}
+
+// largeRow is the scenario large-row: F has a hint for a row that is sent by itself, because it is large.
+func largeRow(t *testing.T) string {
+	f := newFallback(t)
+	row := core.NewCollection(8, "inbox").Row([]byte("video"))
+	if _, why := f.replica.Hint(f.now, &core.Hint{Key: row, Set: largeSet(id.LargeBytes + 1), Owner: "b"}, false, &f.out); why != 0 {
+		t.Fatal(why)
+	}
+	f.collect()
+	l := slowLink{bench: f.bench, rate: 5 << 20}
+	if l.advance(time.Minute); len(l.large) != 1 || f.hintCount() != 0 {
+		return "the row is not delivered"
+	}
+	return ""
 }

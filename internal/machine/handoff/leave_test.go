@@ -46,7 +46,7 @@ func (l *leaver) expectEmpty(when string) {
 // hint stores a hint at f.
 func (l *leaver) hint(key []byte, owner id.Node, size int) {
 	l.t.Helper()
-	m := &core.Hint{Key: core.NewKey(key), Set: setOf("a", string(make([]byte, size))), Owner: owner}
+	m := &core.Hint{Key: newKey(key), Set: setOf("a", string(make([]byte, size))), Owner: owner}
 	if _, why := l.f.replica.Hint(l.f.now, m, false, &l.f.out); why != 0 {
 		l.t.Fatal(why)
 	}
@@ -164,7 +164,7 @@ func TestPassedHintRemainsUntilStored(t *testing.T) {
 	if first.To != l.list[3] || second.To != l.list[4] {
 		t.Errorf("asked %s, then %s; the preference list is %v", first.To, second.To, l.list)
 	}
-	l.f.replica.Hint(l.f.now, &core.Hint{Key: core.NewKey(l.key), Set: setOf("c", "2"), Owner: l.list[0]}, false, &l.f.out)
+	l.f.replica.Hint(l.f.now, &core.Hint{Key: newKey(l.key), Set: setOf("c", "2"), Owner: l.list[0]}, false, &l.f.out)
 	l.f.collect()
 	l.f.reply(second, &core.Hinted{})
 	if l.f.replica.Hints().Records != 1 {
@@ -189,7 +189,7 @@ func TestMarkersNeedNoMessages(t *testing.T) {
 	l.update(dead)
 	for _, key := range keysIn(l.layout, 3, 20) {
 		l.apply(key, setOf("a", "v"), "f")
-		l.f.replica.Mark(l.f.now, core.NewKey(key), []id.Node{dead}, &l.f.out)
+		l.f.replica.Mark(l.f.now, newKey(key), []id.Node{dead}, &l.f.out)
 	}
 	large := keysIn(l.layout, 3, 21)[20]
 	l.apply(large, largeSet(1<<20), "f")

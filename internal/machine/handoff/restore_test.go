@@ -17,7 +17,7 @@ func restoreBench(t *testing.T) (*bench, *ring.Layout, []core.Item) {
 	b.view(core.PhaseDone, l)
 	var items []core.Item
 	for i := range 5 {
-		items = append(items, core.Item{Key: core.NewKey(fmt.Sprint("k", i)), Set: setOf("b", "x")})
+		items = append(items, core.Item{Key: newKey(fmt.Sprint("k", i)), Set: setOf("b", "x")})
 	}
 	slices.SortFunc(items, func(a, b core.Item) int { return a.Key.Compare(b.Key) })
 	return b, l, items

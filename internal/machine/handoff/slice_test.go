@@ -147,7 +147,7 @@ func pausedWithSlice(t *testing.T) string {
 	for _, n := range []id.Node{"b", "c"} {
 		b := s.nodes[n]
 		for _, key := range s.keys {
-			b.replica.Remove(core.NewKey(key), s.set, &b.out)
+			b.replica.Remove(newKey(key), s.set, &b.out)
 		}
 		b.collect()
 	}

@@ -116,7 +116,7 @@ func TestPushesHoldASlot(t *testing.T) {
 	old, _ := layouts(t)
 	b := newBench(t, "d")
 	key := keysIn(old, ring.Partition(3), 1)[0]
-	b.replica.Apply(core.NewKey(key), setOf("d", "unowned"), &b.out)
+	b.replica.Apply(newKey(key), setOf("d", "unowned"), &b.out)
 	b.collect()
 	b.slots(0)
 	b.view(core.PhaseDone, old)

@@ -41,7 +41,7 @@ func TestPullContinuesWithSpace(t *testing.T) {
 	chunk := func(e core.Envelope) core.Message {
 		reply := &core.PullReply{Done: true}
 		if e.Partition == p {
-			reply.Items = []core.Item{{Key: core.NewKey(key), Set: setOf("a", "v")}}
+			reply.Items = []core.Item{{Key: newKey(key), Set: setOf("a", "v")}}
 		}
 		return reply
 	}
@@ -87,12 +87,12 @@ func TestOwnHintWaitsForSpace(t *testing.T) {
 		}
 	}
 	pass()
-	if set, _ := f.replica.Read(core.NewKey(ownKey), &f.out); f.hintCount() == 0 || !set.IsEmpty() {
+	if set, _ := f.replica.Read(newKey(ownKey), &f.out); f.hintCount() == 0 || !set.IsEmpty() {
 		t.Errorf("a full node has %d hints, and %v in its own replica", f.hintCount(), set.Versions)
 	}
 	f.replica.SetSpace(&core.Space{Allowance: core.UnlimitedSpace, Measurement: 2})
 	pass()
-	if set, _ := f.replica.Read(core.NewKey(ownKey), &f.out); f.hintCount() != 0 || !set.Equal(setOf("c", "1")) {
+	if set, _ := f.replica.Read(newKey(ownKey), &f.out); f.hintCount() != 0 || !set.Equal(setOf("c", "1")) {
 		t.Errorf("with space again it has %d hints, and %v in its own replica", f.hintCount(), set.Versions)
 	}
 }

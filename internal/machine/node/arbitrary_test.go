@@ -283,7 +283,7 @@ func (c *chaos) deliver() {
 	}
 }
 
-func (c *chaos) key() core.Key { return core.NewKey(strconv.Itoa(c.IntN(24))) }
+func (c *chaos) key() core.Key { return newKey(strconv.Itoa(c.IntN(24))) }
 
 func (c *chaos) guardedKey() core.GuardedKey {
 	return core.NewGuardedKey(core.DefaultDatabase, c.key())

@@ -97,7 +97,7 @@ func TestControlRefusesDamagedRecord(t *testing.T) {
 // If the disk loses records of Control, a running node writes them again, so that the next start finds
 // them. Lost records of shards do not matter to Control.
 func TestControlRestoresLostRecords(t *testing.T) {
-	for _, lost := range []core.Damage{{Keys: [][]byte{core.NewKey("k").Data(), core.ControlKey("layouts")}}, {More: true}} {
+	for _, lost := range []core.Damage{{Keys: [][]byte{newKey("k").Data(), core.ControlKey("layouts")}}, {More: true}} {
 		d := coretest.NewStore()
 		c, err := node.NewControl(controlOptions("a:1"), d)
 		if err != nil {
@@ -108,7 +108,7 @@ func TestControlRestoresLostRecords(t *testing.T) {
 		records := d.Len()
 		*d = *coretest.NewStore() // the disk has lost them
 		drain(c, d, func(now core.Now, out *core.Out) {
-			c.Damaged(now, core.Damage{Keys: [][]byte{core.NewKey("k").Data(), core.NewKey("k").Hint()}}, out)
+			c.Damaged(now, core.Damage{Keys: [][]byte{newKey("k").Data(), newKey("k").Hint()}}, out)
 		})
 		if n := d.Len(); n != 0 {
 			t.Errorf("%d records of Control are written, though none was lost", n)

@@ -28,14 +28,14 @@ func TestSingleNodeDiscardsOnlyDerivedRecords(t *testing.T) {
 		refusal error
 		removed []string
 	}{
-		{core.NewKey("k").Data(), node.ErrOnlyCopy, nil},
-		{core.NewKey("k").Hint(), node.ErrOnlyCopy, nil},
+		{newKey("k").Data(), node.ErrOnlyCopy, nil},
+		{newKey("k").Hint(), node.ErrOnlyCopy, nil},
 		{core.ControlKey(stored.VotesRecord), node.ErrControlLost, nil},
 		{core.TreeKey(3), nil, nil},
 		{core.HintTallyKey(3), nil, nil},
 		{core.TenureKey(3), nil, nil}, // the cluster has never had guarded keys
 		{core.JournalKey{Shards: 2}.Bytes(), nil, trees},
-		{core.DueKey(3, core.DueEnd, 1, core.NewKey("k").Data()), nil, []string{string(core.DueKey(3, core.DueMark, 0, nil))}},
+		{core.DueKey(3, core.DueEnd, 1, newKey("k").Data()), nil, []string{string(core.DueKey(3, core.DueMark, 0, nil))}},
 	} {
 		plan, err := node.PlanDiscard(d, "n1", core.Lost{{From: one.key, To: append(one.key, 0)}}, 5)
 		var removed []string

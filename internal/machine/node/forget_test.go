@@ -20,7 +20,7 @@ func newSingleNode(t *testing.T) *testShard {
 func (b *testShard) forget(t *testing.T, key []byte) {
 	t.Helper()
 	b.Submit(b.now, &core.Request{
-		Req: 1, Op: core.OpDelete, Key: core.NewKey(key), Deadline: b.now.Mono + time.Second,
+		Req: 1, Op: core.OpDelete, Key: newKey(key), Deadline: b.now.Mono + time.Second,
 		Options: core.Options{Overwrite: true, WriteID: version.WriteID{1}},
 	}, &b.out)
 	b.commit()
@@ -63,7 +63,7 @@ func reapOldMessage(t *testing.T) string {
 	t.Helper()
 	s := newSingleNode(t)
 	key := []byte("k")
-	late := *s.request("n2", key, &core.Apply{Key: core.NewKey(key), Set: versionOf("n2", []byte("v"))})
+	late := *s.request("n2", key, &core.Apply{Key: newKey(key), Set: versionOf("n2", []byte("v"))})
 	first := late
 	s.Deliver(s.now, &first, &s.out)
 	s.commit()

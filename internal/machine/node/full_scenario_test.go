@@ -75,11 +75,11 @@ func (p *fullNode) command(t *testing.T, d *datadriven.TestData) {
 		p.now.Wall += time.Minute // a get would ask whether recent puts are finished
 		p.submit(d.Cmd, key, size)
 	case "apply":
-		p.deliver("b", []byte(key), &core.Apply{Key: core.NewKey(key), Set: versionOf(id.Node(of), make([]byte, size))})
+		p.deliver("b", []byte(key), &core.Apply{Key: newKey(key), Set: versionOf(id.Node(of), make([]byte, size))})
 	case "hint":
-		p.deliver("b", []byte(key), &core.Hint{Key: core.NewKey(key), Set: versionOf("b", make([]byte, size)), Owner: id.Node(owner)})
+		p.deliver("b", []byte(key), &core.Hint{Key: newKey(key), Set: versionOf("b", make([]byte, size)), Owner: id.Node(owner)})
 	case "read":
-		p.deliver("b", []byte(key), &core.Read{Key: core.NewKey(key)})
+		p.deliver("b", []byte(key), &core.Read{Key: newKey(key)})
 	case "answer":
 		p.answer(t, id.Node(key), d.CmdArgs[1].Key)
 	default:
@@ -103,7 +103,7 @@ func (p *fullNode) measure(t *testing.T, d *datadriven.TestData) {
 func (p *fullNode) submit(op, key string, size int) {
 	p.writes++
 	r := &core.Request{
-		Req: 1, Op: core.OpGet, Key: core.NewKey(key), Deadline: p.now.Mono + time.Second,
+		Req: 1, Op: core.OpGet, Key: newKey(key), Deadline: p.now.Mono + time.Second,
 		Options: core.Options{R: 1, WriteID: version.WriteID{p.writes}},
 	}
 	switch op {
@@ -139,7 +139,7 @@ func (p *fullNode) answer(t *testing.T, n id.Node, how string) {
 // settle makes all writes durable, and prints the effects.
 func (p *fullNode) settle() {
 	for {
-		writes, held := len(p.out.Writes), append(p.out.SendsHeld, p.out.Sends...)
+		writes, held := countRecords(p.out.Writes), append(p.out.SendsHeld, p.out.Sends...)
 		for i := range held {
 			p.sent(&held[i])
 		}
@@ -169,4 +169,14 @@ func (p *fullNode) sent(e *core.Envelope) {
 		p.asked[e.To] = *e
 	}
 	fmt.Fprintf(&p.output, "to %s: %s\n", e.To, message)
+}
+
+// countRecords counts the writes that are not for the index of rows.
+func countRecords(writes []core.Write) (n int) {
+	for i := range writes {
+		if _, _, _, isIndex := core.ParseRowIndexKey(writes[i].Key); !isIndex {
+			n++
+		}
+	}
+	return n
 }

@@ -32,7 +32,7 @@ func someSet(data string) version.Siblings { return versionOf("a", []byte(data))
 
 func TestHintIsAcknowledgedWhenDurable(t *testing.T) {
 	s := newFallback(t, 1<<20)
-	hint := &core.Hint{Key: core.NewKey("k"), Set: someSet("v"), Owner: "b"}
+	hint := &core.Hint{Key: newKey("k"), Set: someSet("v"), Owner: "b"}
 	sent, held := s.ask("k", hint)
 	if len(sent) != 0 || len(held) != 1 {
 		t.Fatalf("%d answers are sent at once, %d wait for the batch; want 0 and 1", len(sent), len(held))
@@ -40,10 +40,10 @@ func TestHintIsAcknowledgedWhenDurable(t *testing.T) {
 	if _, ok := held[0].Msg.(*core.Hinted); !ok || held[0].Req != 7 || !held[0].Reply {
 		t.Errorf("answered %+v; want Hinted", held[0])
 	}
-	if _, held := s.ask("k", &core.Read{Key: core.NewKey("k"), Hints: true}); len(held) != 1 {
+	if _, held := s.ask("k", &core.Read{Key: newKey("k"), Hints: true}); len(held) != 1 {
 		t.Error("a read of a hint does not wait until the hint is durable")
 	}
-	sent, _ = s.ask("k", &core.Read{Key: core.NewKey("k")})
+	sent, _ = s.ask("k", &core.Read{Key: newKey("k")})
 	if len(sent) != 1 || !sent[0].Msg.(*core.ReadReply).Set.IsEmpty() {
 		t.Errorf("a read of the node's own replica is answered with %+v; want an empty set", sent)
 	}
@@ -51,7 +51,7 @@ func TestHintIsAcknowledgedWhenDurable(t *testing.T) {
 
 func TestHintAboveLimitIsRefused(t *testing.T) {
 	s := newFallback(t, 10)
-	sent, held := s.ask("k", &core.Hint{Key: core.NewKey("k"), Set: someSet("v"), Owner: "b"})
+	sent, held := s.ask("k", &core.Hint{Key: newKey("k"), Set: someSet("v"), Owner: "b"})
 	if len(sent) != 1 || len(held) != 0 || len(s.out.Writes) != 0 {
 		t.Fatalf("%d answers are sent at once, %d wait for the batch, %d writes; want 1, 0 and 0", len(sent), len(held), len(s.out.Writes))
 	}
@@ -66,7 +66,7 @@ func TestHintOfAnotherPartitionIsRefused(t *testing.T) {
 	for i := byte(0); s.layout.Partition([]byte(other)) == s.layout.Partition([]byte("k")); i++ {
 		other = string([]byte{'o', i})
 	}
-	sent, _ := s.ask(other, &core.Hint{Key: core.NewKey("k"), Set: someSet("v"), Owner: "b"})
+	sent, _ := s.ask(other, &core.Hint{Key: newKey("k"), Set: someSet("v"), Owner: "b"})
 	if r, ok := sent[0].Msg.(*core.Refused); !ok || r.Why != core.RefusedInvalid {
 		t.Errorf("answered %+v; want RefusedInvalid", sent[0].Msg)
 	}
@@ -76,13 +76,13 @@ func TestInspectHint(t *testing.T) {
 	s := newFallback(t, 1<<20)
 	inspect := func(key string) (now, held []core.Reply) {
 		s.out.Reset()
-		s.Submit(s.now, &core.Request{Req: 1, Op: core.OpInspectHint, Key: core.NewKey(key)}, &s.out)
+		s.Submit(s.now, &core.Request{Req: 1, Op: core.OpInspectHint, Key: newKey(key)}, &s.out)
 		return s.out.Replies, s.out.RepliesHeld
 	}
 	if now, _ := inspect("k"); len(now) != 1 || now[0].Result.Code != core.CodeNotFound || now[0].Result.Hint != nil {
 		t.Errorf("without a hint: answered %+v", now)
 	}
-	s.ask("k", &core.Hint{Key: core.NewKey("k"), Set: someSet("w"), Owner: "b"})
+	s.ask("k", &core.Hint{Key: newKey("k"), Set: someSet("w"), Owner: "b"})
 	now, held := inspect("k")
 	if len(now) != 0 || len(held) != 1 || held[0].Request.Req != 1 {
 		t.Fatalf("%d answers are sent at once, %d wait for the batch; want 0 and 1", len(now), len(held))
@@ -95,7 +95,7 @@ func TestInspectHint(t *testing.T) {
 func TestInspectHintWithoutLayout(t *testing.T) {
 	s := node.NewShard(node.Options{Self: "f", Start: 1, Shards: 1, N: 3, Coordinator: coordinator.Config{R: 2, W: 2}}, 0, coretest.NewStore())
 	var out core.Out
-	s.Submit(core.Now{}, &core.Request{Req: 1, Op: core.OpInspectHint, Key: core.NewKey("k")}, &out)
+	s.Submit(core.Now{}, &core.Request{Req: 1, Op: core.OpInspectHint, Key: newKey("k")}, &out)
 	if len(out.Replies) != 1 || out.Replies[0].Result.Code != core.CodeNotReady {
 		t.Errorf("answered %+v; want CodeNotReady", out.Replies)
 	}

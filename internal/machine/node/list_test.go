@@ -17,7 +17,7 @@ func TestListIsAnsweredWhenDurable(t *testing.T) {
 		Coordinator: coordinator.Config{R: 2, W: 2, PeerTimeout: time.Second},
 	}, newLayout(t, "a", "b", "c"))
 	list := &core.List{ListOptions: core.ListOptions{}.Bounded()}
-	s.deliver("a", []byte("k"), &core.Apply{Key: core.NewKey("k"), Set: someSet("v")})
+	s.deliver("a", []byte("k"), &core.Apply{Key: newKey("k"), Set: someSet("v")})
 	s.deliver("a", []byte("k"), list)
 	held := s.out.SendsHeld
 	if len(s.out.Sends) != 0 || len(held) != 2 {
@@ -52,7 +52,7 @@ func TestListIsAnsweredWhenDurable(t *testing.T) {
 		other = string([]byte{'o', i})
 	}
 	s.out.Reset()
-	s.deliver("a", []byte("k"), &core.List{After: core.NewKey(other), ListOptions: list.ListOptions})
+	s.deliver("a", []byte("k"), &core.List{After: newKey(other), ListOptions: list.ListOptions})
 	unknown := s.request("a", []byte("k"), list)
 	unknown.Partition = 8
 	s.Deliver(s.now, unknown, &s.out)

@@ -149,7 +149,7 @@ func buildTrees(t *testing.T, budget *core.Budget) (took time.Duration, held int
 	const keys = 400
 	for i := range keys {
 		key := fmt.Append(nil, i)
-		s.deliver("n2", key, &core.Apply{Key: core.NewKey(key), Set: versionOf("n2", make([]byte, 100))})
+		s.deliver("n2", key, &core.Apply{Key: newKey(key), Set: versionOf("n2", make([]byte, 100))})
 		s.commit()
 	}
 	s.Shard = node.NewShard(s.options, 0, s.store) // there are no saved trees
@@ -201,7 +201,7 @@ func TestSlotsAreRestoredWithoutReports(t *testing.T) {
 
 func TestExpiredMessagesAreDropped(t *testing.T) {
 	s := newFallback(t, 1<<20)
-	e := s.request("a", []byte("k"), &core.Read{Key: core.NewKey("k")})
+	e := s.request("a", []byte("k"), &core.Read{Key: newKey("k")})
 	e.Deadline = s.now.Mono
 	s.Deliver(s.now, e, &s.out)
 	var c core.Counters
@@ -220,7 +220,7 @@ func TestExpiredRequestsAreRefused(t *testing.T) {
 		deadline := []time.Duration{11 * time.Second, 14 * time.Second, 10 * time.Second}[i]
 		out.Reset()
 		s.Submit(s.now, &core.Request{
-			Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Arrived: arrived, Deadline: deadline,
+			Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Arrived: arrived, Deadline: deadline,
 		}, out)
 		late := i > 0
 		if late != (len(out.Writes) == 0) || late != (len(out.Replies) == 1) {
@@ -241,7 +241,7 @@ func TestAnswersNameTheRate(t *testing.T) {
 	const rate = 1 << 20
 	l, key := newLayout(t, "n1", "n2", "n3"), []byte("k")
 	for from, want := range map[core.Machine]int64{core.MachineCoordinator: 0, core.MachineHandoff: rate, core.MachineAntiEntropy: rate} {
-		for _, m := range []core.Message{&core.Apply{Key: core.NewKey(key), Set: versionOf("n2", []byte("v"))}, &core.Read{Key: core.NewKey(key)}} {
+		for _, m := range []core.Message{&core.Apply{Key: newKey(key), Set: versionOf("n2", []byte("v"))}, &core.Read{Key: newKey(key)}} {
 			b, v := newTestShard(controlOptions("a:1"), l), stableView("n1", l)
 			v.Budget = &core.Budget{Shards: 2, Slots: 4, BytesPerSlot: rate}
 			b.SetView(b.now, v, &b.out)

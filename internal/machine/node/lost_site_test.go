@@ -26,7 +26,7 @@ func removedStranger(t *testing.T) string {
 	b.commit()
 	set := versionOf("n9", []byte("deleted long ago"))
 	for _, m := range []core.Message{
-		&core.Relay{Key: core.NewKey(key), Set: set}, &core.Apply{Key: core.NewKey(key), Set: set}, &core.Hint{Key: core.NewKey(key), Set: set, Owner: "n3"},
+		&core.Relay{Key: newKey(key), Set: set}, &core.Apply{Key: newKey(key), Set: set}, &core.Hint{Key: newKey(key), Set: set, Owner: "n3"},
 	} {
 		for _, sender := range []core.Envelope{{From: "n9", Instance: 4}, {From: "n2", Instance: 4}} {
 			e := b.request(sender.From, key, m)
@@ -38,7 +38,7 @@ func removedStranger(t *testing.T) string {
 			}
 		}
 	}
-	e := b.request("n2", key, &core.Apply{Key: core.NewKey(key), Set: set})
+	e := b.request("n2", key, &core.Apply{Key: newKey(key), Set: set})
 	e.Instance = 5
 	b.Deliver(b.now, e, &b.out)
 	if b.commit(); b.store.Len() == 0 {
@@ -69,7 +69,7 @@ func readGapDivision(t *testing.T) string {
 	b.SetView(b.now, v, &b.out)
 	b.commit()
 	for _, l := range []*ring.Layout{undivided, home} {
-		e := b.request("n2", []byte("k"), &core.Read{Key: core.NewKey([]byte("k"))})
+		e := b.request("n2", []byte("k"), &core.Read{Key: newKey([]byte("k"))})
 		e.Stamp.Layout = l.Name()
 		var out core.Out
 		b.Deliver(b.now, e, &out)

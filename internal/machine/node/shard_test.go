@@ -20,7 +20,7 @@ func startPut(t *testing.T, start uint64, w int) (*testShard, []core.Envelope) {
 	o.Start = start
 	b := newTestShard(o, newLayout(t, "n1", "n2", "n3"))
 	b.Submit(b.now, &core.Request{
-		Req: 5, Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second,
+		Req: 5, Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second,
 		Options: core.Options{W: w, WriteID: version.WriteID{1}},
 	}, &b.out)
 	sent := slices.Clone(b.out.Sends)
@@ -91,7 +91,7 @@ func readGapStamp(t *testing.T) string {
 			}
 			b := newTestShard(controlOptions("a:1"), old)
 			b.SetView(b.now, view, &b.out)
-			for _, m := range []core.Message{&core.Apply{Key: core.NewKey(key), Set: versionOf("n2", []byte("v"))}, &core.Read{Key: core.NewKey(key)}} {
+			for _, m := range []core.Message{&core.Apply{Key: newKey(key), Set: versionOf("n2", []byte("v"))}, &core.Read{Key: newKey(key)}} {
 				e := b.request("n2", key, m)
 				e.Stamp = sender
 				var out core.Out
@@ -115,7 +115,7 @@ func TestInspectWaitsUntilDurable(t *testing.T) {
 	b := newTestShard(controlOptions("a:1"), newLayout(t, "n1", "n2", "n3"))
 	inspect := func() (now, held []core.Reply) {
 		b.out.Reset()
-		b.Submit(b.now, &core.Request{Req: 1, Op: core.OpInspect, Key: core.NewKey("k")}, &b.out)
+		b.Submit(b.now, &core.Request{Req: 1, Op: core.OpInspect, Key: newKey("k")}, &b.out)
 		if len(b.out.Sends) > 0 {
 			t.Errorf("an inspection sends %+v", b.out.Sends)
 		}
@@ -124,7 +124,7 @@ func TestInspectWaitsUntilDurable(t *testing.T) {
 	if now, _ := inspect(); len(now) != 1 || now[0].Result.Code != core.CodeNotFound {
 		t.Errorf("a missing key is answered with %+v", now)
 	}
-	b.Submit(b.now, &core.Request{Req: 5, Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second}, &b.out)
+	b.Submit(b.now, &core.Request{Req: 5, Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second}, &b.out)
 	if now, held := inspect(); len(now) != 0 || len(held) != 1 || len(held[0].Result.Set.Versions) != 1 {
 		t.Errorf("before the batch a key is answered with %+v, held %+v; want one held answer", now, held)
 	}
@@ -138,7 +138,7 @@ func TestLeavingNodeStoresNothing(t *testing.T) {
 	b.SetView(b.now, &core.View{Self: "n1", Cluster: cluster, Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}, Leaving: true}, &b.out)
 	key := []byte("k")
 	set := versionOf("n2", []byte("v"))
-	for _, m := range []core.Message{&core.Apply{Key: core.NewKey(key), Set: set}, &core.Hint{Key: core.NewKey(key), Owner: "n3", Set: set}} {
+	for _, m := range []core.Message{&core.Apply{Key: newKey(key), Set: set}, &core.Hint{Key: newKey(key), Owner: "n3", Set: set}} {
 		e := b.request("n2", key, m)
 		e.Stamp = core.Stamp{Layout: l.Name(), Phase: core.PhaseDone}
 		var out core.Out
@@ -163,7 +163,7 @@ func TestWaitingRequestIsReported(t *testing.T) {
 	b.SetView(b.now, v, &b.out)
 	b.commit()
 	b.Submit(b.now, &core.Request{
-		Op: core.OpPut, Key: core.NewKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second,
+		Op: core.OpPut, Key: newKey("k"), Value: []byte("v"), Deadline: b.now.Mono + time.Second,
 		Options: core.Options{Expires: int64(time.Hour)},
 	}, &b.out)
 	b.commit()
@@ -175,10 +175,10 @@ func TestWaitingRequestIsReported(t *testing.T) {
 // An owner says what it had beside an overwrite, and which writes were replaced within the last minute.
 func TestOwnerAnswersWithWhatTheCoordinatorMisses(t *testing.T) {
 	b := newTestShard(controlOptions("a:1"), newLayout(t, "n1", "n2", "n3"))
-	key := core.NewKey("k")
+	key := newKey("k")
 	ask := func(m core.Message) core.Message {
 		var out core.Out
-		b.Deliver(b.now, b.request("n2", key.Bytes(), m), &out)
+		b.Deliver(b.now, b.request("n2", key.Name(), m), &out)
 		return append(out.Sends, out.SendsHeld...)[0].Msg
 	}
 	put := func(set version.Siblings, n id.Node, write byte) version.Siblings {

@@ -86,19 +86,19 @@ func TestFullNode(t *testing.T) {
 		s.SetView(s.now, v, &s.out)
 	}
 	key := []byte("k")
-	if m, ok := ask(&core.Hint{Key: core.NewKey(key), Set: someSet("v"), Owner: "b"}).(*core.Hinted); !ok {
+	if m, ok := ask(&core.Hint{Key: newKey(key), Set: someSet("v"), Owner: "b"}).(*core.Hinted); !ok {
 		t.Fatalf("a hint is answered with %+v, though there is space", m)
 	}
 	setSpace(1, core.Space{State: core.SpaceFull})
 	for _, m := range []core.Message{
-		&core.Apply{Key: core.NewKey(key), Set: someSet("v")},
-		&core.Hint{Key: core.NewKey(key), Set: someSet("v"), Owner: "c"},
+		&core.Apply{Key: newKey(key), Set: someSet("v")},
+		&core.Hint{Key: newKey(key), Set: someSet("v"), Owner: "c"},
 	} {
 		if r, ok := ask(m).(*core.Refused); !ok || r.Why != core.RefusedStorageFull {
 			t.Errorf("%T is answered with %+v; want RefusedStorageFull", m, r)
 		}
 	}
-	if m, ok := ask(&core.Read{Key: core.NewKey(key), Hints: true}).(*core.ReadReply); !ok || len(m.Set.Versions) != 1 {
+	if m, ok := ask(&core.Read{Key: newKey(key), Hints: true}).(*core.ReadReply); !ok || len(m.Set.Versions) != 1 {
 		t.Errorf("a read is answered with %+v", m)
 	}
 	var counted core.Counters
@@ -110,7 +110,7 @@ func TestFullNode(t *testing.T) {
 		t.Error("Stop saves hash trees on a full disk")
 	}
 	setSpace(2, core.Space{Allowance: core.UnlimitedSpace})
-	if m, ok := ask(&core.Apply{Key: core.NewKey(key), Set: someSet("v")}).(*core.Applied); !ok {
+	if m, ok := ask(&core.Apply{Key: newKey(key), Set: someSet("v")}).(*core.Applied); !ok {
 		t.Errorf("Apply is answered with %+v, though there is space again", m)
 	}
 }

@@ -16,7 +16,7 @@ import (
 func (b *testShard) applyKeys(keys int) {
 	for i := range keys {
 		key := fmt.Append(nil, "key-", i)
-		b.deliver("n2", key, &core.Apply{Key: core.NewKey(key), Set: versionOf("n2", key)})
+		b.deliver("n2", key, &core.Apply{Key: newKey(key), Set: versionOf("n2", key)})
 	}
 	b.commit()
 }
@@ -72,7 +72,7 @@ func TestSumIsTheRootOfTheTree(t *testing.T) {
 		t.Errorf("the sum with a list of %d keys is %x; want %x. Without a list there are %d keys", len(listed.Keys), listed.Sum, root, len(after.Keys))
 	}
 	for i, key := range listed.Keys {
-		if at := ring.Hash(key.Bytes()); at < first || at > last || i > 0 && ring.Hash(listed.Keys[i-1].Bytes()) > at {
+		if at := ring.Hash(key.Name()); at < first || at > last || i > 0 && ring.Hash(listed.Keys[i-1].Bytes()) > at {
 			t.Fatalf("key %d, %q, is outside the range or not in order", i, key)
 		}
 	}

@@ -35,8 +35,8 @@ func TestCachedReads(t *testing.T) {
 		}
 		h.commit()
 	}
-	set, _ := h.Read(core.NewKey("k"), &h.out)
-	if !h.Remove(core.NewKey("k"), set, &h.out) {
+	set, _ := h.Read(newKey("k"), &h.out)
+	if !h.Remove(newKey("k"), set, &h.out) {
 		t.Error("the key is not removed")
 	}
 	h.commit()
@@ -61,7 +61,7 @@ func TestReadsFillTheCache(t *testing.T) {
 	}{{1 << 20, 2}, {0, 0}} {
 		r := New(Config{Self: "a", Start: 2, Shard: 0, Shards: 4, CacheBytes: c.bytes}, h.store)
 		for range 3 {
-			if set, _ := r.Read(core.NewKey("k"), &h.out); len(set.Versions) != 1 {
+			if set, _ := r.Read(newKey("k"), &h.out); len(set.Versions) != 1 {
 				t.Fatalf("read %v", set)
 			}
 		}
@@ -165,12 +165,12 @@ func BenchmarkReadCached(b *testing.B) {
 	for _, bytes := range []int{0, 1 << 20} {
 		b.Run(fmt.Sprintf("cache=%d", bytes), func(b *testing.B) {
 			store := coretest.NewStore()
-			store.Commit([]core.Write{{Key: core.NewKey("k").Data(), Value: encodedRecord(1 << 10)}})
+			store.Commit([]core.Write{{Key: newKey("k").Data(), Value: encodedRecord(1 << 10)}})
 			r := New(Config{Self: "a", Start: 2, Shard: 0, Shards: 4, CacheBytes: bytes}, store)
 			var out core.Out
 			b.ReportAllocs()
 			for b.Loop() {
-				if set, _ := r.Read(core.NewKey("k"), &out); len(set.Versions) != 1 {
+				if set, _ := r.Read(newKey("k"), &out); len(set.Versions) != 1 {
 					b.Fatal("the key is missing")
 				}
 			}

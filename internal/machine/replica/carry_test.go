@@ -17,7 +17,7 @@ func TestCarryOver(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	put := func(key, value string) {
 		h.ids++
-		h.Write(core.LocalWrite{Key: core.NewKey(key), Write: version.Write{ID: version.WriteID{h.ids}, Data: []byte(value)}}, &h.out)
+		h.Write(core.LocalWrite{Key: newKey(key), Write: version.Write{ID: version.WriteID{h.ids}, Data: []byte(value)}}, &h.out)
 	}
 	put("old", "before")
 	put("both", "before")
@@ -68,7 +68,7 @@ func TestCarryOverReturnsReadErrors(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	h.store.Broken = nil
-	h.store.Commit([]core.Write{{Key: core.NewKey("k").Data(), Value: []byte("?")}})
+	h.store.Commit([]core.Write{{Key: newKey("k").Data(), Value: []byte("?")}})
 	if err := CarryOver(h.store, "f", 1, nil, nil); err == nil {
 		t.Error("no error for a record that cannot be decoded")
 	}

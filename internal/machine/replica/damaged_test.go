@@ -19,7 +19,7 @@ func TestLostRecordGetsNewEpoch(t *testing.T) {
 	h := newHarness(t)
 	before := h.put("k", "one", version.Clock{})
 	h.commit()
-	h.store.Damage(core.NewKey("k").Data())
+	h.store.Damage(newKey("k").Data())
 	if set := h.read(); !set.IsEmpty() {
 		t.Fatalf("the lost record reads as %v", set)
 	}
@@ -27,7 +27,7 @@ func TestLostRecordGetsNewEpoch(t *testing.T) {
 	if a, b := actorOf(t, before.Set, "one"), actorOf(t, after.Set, "two"); a == b {
 		t.Errorf("the actor %v of the lost record minted again", a)
 	}
-	if _, why := h.Apply(core.NewKey("k"), before.Set, &h.out); why != 0 {
+	if _, why := h.Apply(newKey("k"), before.Set, &h.out); why != 0 {
 		t.Fatal("the set of another owner is refused")
 	}
 	h.commit()
@@ -61,10 +61,10 @@ func TestLostRecordIsRemovedFromTree(t *testing.T) {
 			h.shutdown()
 			h.restart()
 		}
-		lost := core.NewKey(keys[0]).Data()
+		lost := newKey(keys[0]).Data()
 		delete(h.log.pairs, string(lost)) // scans skip it
 		h.store.base = damagedStore{h.log, string(lost)}
-		if set, _ := h.Read(core.NewKey(keys[0]), &h.out); !set.IsEmpty() || h.out.Failed != nil {
+		if set, _ := h.Read(newKey(keys[0]), &h.out); !set.IsEmpty() || h.out.Failed != nil {
 			t.Fatalf("the lost record reads as %v, error %v", set, h.out.Failed)
 		}
 		h.build(t)
@@ -73,7 +73,7 @@ func TestLostRecordIsRemovedFromTree(t *testing.T) {
 			t.Errorf("saved %v: the tree still includes the lost record", saved)
 		}
 		built := h.Trees().Built
-		h.Read(core.NewKey(keys[0]), &h.out)
+		h.Read(newKey(keys[0]), &h.out)
 		h.build(t)
 		if h.Trees().Built != built {
 			t.Error("reading the lost record again has rebuilt the tree again")
@@ -99,10 +99,10 @@ func TestInvalidTreeIsNotSaved(t *testing.T) {
 			h.shutdown()
 			h.restart()
 			h.build(t)
-			lost := core.NewKey(keys[0]).Data()
+			lost := newKey(keys[0]).Data()
 			delete(h.log.pairs, string(lost))
 			h.store.base = damagedStore{h.log, string(lost)}
-			h.Read(core.NewKey(keys[0]), &h.out)
+			h.Read(newKey(keys[0]), &h.out)
 			if c.built {
 				h.build(t)
 			}
@@ -125,7 +125,7 @@ func TestLostSavedTreeIsRebuilt(t *testing.T) {
 		h.putAndBuild(t, key)
 		h.shutdown()
 		h.restart()
-		p := h.trees.partitionAt(core.DataPosition(core.NewKey(key).Data()))
+		p := h.trees.partitionAt(core.DataPosition(newKey(key).Data()))
 		treeKey := string(core.TreeKey(p))
 		if _, ok := h.log.pairs[treeKey]; !ok {
 			t.Fatal("the tree was not saved")
@@ -167,7 +167,7 @@ func TestReportedLossIsRemovedFromTree(t *testing.T) {
 		h.build(t) // loads the saved tree
 		p := h.layout.Partition([]byte(keys[0]))
 		before := h.Tree(p).Root()
-		h.damage(core.NewKey(keys[0]).Data())
+		h.damage(newKey(keys[0]).Data())
 		if rebuilt {
 			h.build(t)
 			if got, want := h.Tree(p).Root(), h.expectedTree(t, p).Root(); got != want || got == before {
@@ -192,7 +192,7 @@ func TestRecordIsLostTwice(t *testing.T) {
 	h := newTreeHarness(t)
 	key := h.keys()[0]
 	h.putAndBuild(t, key)
-	dataKey := core.NewKey(key).Data()
+	dataKey := newKey(key).Data()
 	for range 2 {
 		built := h.Trees().Built
 		h.damage(dataKey)
@@ -209,7 +209,7 @@ func TestRecordIsLostTwice(t *testing.T) {
 	for i := 0; int(h.layout.Partition([]byte(other)))%h.shards == h.shard; i++ {
 		other = fmt.Sprint("other-", i)
 	}
-	h.Damaged(core.Damage{Keys: [][]byte{dataKey, core.NewKey(other).Data(), core.ControlKey("x"), core.TreeKey(0)}}, &h.out)
+	h.Damaged(core.Damage{Keys: [][]byte{dataKey, newKey(other).Data(), core.ControlKey("x"), core.TreeKey(0)}}, &h.out)
 	h.build(t)
 	if h.Trees().Built != built || h.out.Failed != nil {
 		t.Errorf("%d trees were built, want 0; error %v", h.Trees().Built-built, h.out.Failed)
@@ -219,7 +219,7 @@ func TestRecordIsLostTwice(t *testing.T) {
 // TestCachedCopyIsNotDurable checks that a set is not acknowledged as durable if the
 // disk has lost the record and only the cache has it.
 func TestCachedCopyIsNotDurable(t *testing.T) {
-	for _, d := range []core.Damage{{Keys: [][]byte{core.NewKey("k").Data()}}, {More: true}} {
+	for _, d := range []core.Damage{{Keys: [][]byte{newKey("k").Data()}}, {More: true}} {
 		h := newHarness(t)
 		h.Replica = New(Config{Self: "a", Start: 1, Shard: 0, Shards: 1, CacheBytes: 1 << 20}, h.store)
 		l, err := ring.Form(8, 1, []ring.Member{{ID: "a", Weight: 1}})
@@ -229,9 +229,9 @@ func TestCachedCopyIsNotDurable(t *testing.T) {
 		h.SetView(&core.View{Self: "a", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseCopy}})
 		set := h.put("k", "1", version.Clock{}).Set
 		h.commit()
-		h.store.Damage(core.NewKey("k").Data())
+		h.store.Damage(newKey("k").Data())
 		h.Damaged(d, &h.out)
-		if batch, why := h.Apply(core.NewKey("k"), set, &h.out); batch == 0 || why != 0 || h.out.Failed != nil {
+		if batch, why := h.Apply(newKey("k"), set, &h.out); batch == 0 || why != 0 || h.out.Failed != nil {
 			t.Errorf("%+v: a set that is not on the disk is reported as durable (refusal %v, error %v)", d, why, h.out.Failed)
 		}
 	}
@@ -248,13 +248,13 @@ func TestCachedCopyIsWrittenAgain(t *testing.T) {
 		h.OpenHints(h.layout.Partitions(), &h.out)
 		key := h.keys()[0]
 		h.put(t, key)
-		if _, why := h.Hint(core.Now{Wall: 5}, &core.Hint{Key: core.NewKey(key), Set: setOf("c", "hinted"), Owner: "b"}, false, &h.out); why != 0 {
+		if _, why := h.Hint(core.Now{Wall: 5}, &core.Hint{Key: newKey(key), Set: setOf("c", "hinted"), Owner: "b"}, false, &h.out); why != 0 {
 			t.Fatal(why)
 		}
 		h.commit(true)
 		h.build(t)
 		p := h.layout.Partition([]byte(key))
-		for _, storeKey := range [][]byte{core.NewKey(key).Data(), core.NewKey(key).Hint()} {
+		for _, storeKey := range [][]byte{newKey(key).Data(), newKey(key).Hint()} {
 			was := h.log.pairs[string(storeKey)]
 			delete(h.log.pairs, string(storeKey))
 			h.store.base = damagedStore{h.log, string(storeKey)}
@@ -298,13 +298,13 @@ func TestUnknownLossRebuildsAllTrees(t *testing.T) {
 func TestLostHintIsRemoved(t *testing.T) {
 	set := setOf("c", "for b")
 	methods := map[string]func(h *harness){
-		"Damaged":       func(h *harness) { h.Damaged(core.Damage{Keys: [][]byte{core.NewKey("k").Hint()}}, &h.out) },
-		"ReadHint":      func(h *harness) { h.ReadHint(core.NewKey("k"), &h.out) },
-		"HoldsHint":     func(h *harness) { h.HoldsHint(core.NewKey("k"), &h.out) },
-		"RemoveHint":    func(h *harness) { h.RemoveHint(core.NewKey("k"), "b", set, &h.out) },
-		"Mark":          func(h *harness) { h.Mark(core.Now{Wall: 5}, core.NewKey("k"), nil, &h.out) },
-		"ExpireMarkers": func(h *harness) { h.ExpireMarkers(core.Now{Wall: 5}, 0, core.NewKey("k"), &h.out) },
-		"InspectHint":   func(h *harness) { h.InspectHint(core.NewKey("k"), &h.out) },
+		"Damaged":       func(h *harness) { h.Damaged(core.Damage{Keys: [][]byte{newKey("k").Hint()}}, &h.out) },
+		"ReadHint":      func(h *harness) { h.ReadHint(newKey("k"), &h.out) },
+		"HoldsHint":     func(h *harness) { h.HoldsHint(newKey("k"), &h.out) },
+		"RemoveHint":    func(h *harness) { h.RemoveHint(newKey("k"), "b", set, &h.out) },
+		"Mark":          func(h *harness) { h.Mark(core.Now{Wall: 5}, newKey("k"), nil, &h.out) },
+		"ExpireMarkers": func(h *harness) { h.ExpireMarkers(core.Now{Wall: 5}, 0, newKey("k"), &h.out) },
+		"InspectHint":   func(h *harness) { h.InspectHint(newKey("k"), &h.out) },
 	}
 	for name, call := range methods {
 		t.Run(name, func(t *testing.T) {
@@ -313,9 +313,9 @@ func TestLostHintIsRemoved(t *testing.T) {
 			h.mustHint("k", set, "b")
 			h.mustHint(other, setOf("c", "for d"), "d")
 			h.commit()
-			h.store.Damage(core.NewKey("k").Hint())
+			h.store.Damage(newKey("k").Hint())
 			call(h)
-			held, batch := h.HoldsHint(core.NewKey("k"), &h.out)
+			held, batch := h.HoldsHint(newKey("k"), &h.out)
 			if h.out.Failed != nil || held || batch == 0 {
 				t.Fatalf("error %v, hint exists %v, batch %d; want no error, no hint, and a batch for its removal", h.out.Failed, held, batch)
 			}
@@ -333,7 +333,7 @@ func TestLostHintIsRemoved(t *testing.T) {
 			if after.Bytes != report.Bytes || after.Records != 1 {
 				t.Errorf("totals after a restart: %+v, want %+v", after, report)
 			}
-			if !h.RemoveHint(core.NewKey(other), "d", setOf("c", "for d"), &h.out) {
+			if !h.RemoveHint(newKey(other), "d", setOf("c", "for d"), &h.out) {
 				t.Error("the other hint cannot be removed")
 			}
 			if r := h.Hints(); r.Bytes != 0 || r.Records != 0 || len(r.Pending) != 0 {
@@ -362,8 +362,8 @@ func TestLostHintMakesPartitionDirty(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	h.mustHint("k", setOf("c", "1"), "b")
 	h.commit()
-	h.store.Damage(core.NewKey("k").Hint())
-	h.ReadHint(core.NewKey("k"), &h.out)
+	h.store.Damage(newKey("k").Hint())
+	h.ReadHint(newKey("k"), &h.out)
 	if p, ok := h.TakeDirty(); !ok || p != ring.Partition(ring.Hash([]byte("k"))>>60) {
 		t.Errorf("dirty partition: %d, %v", p, ok)
 	}

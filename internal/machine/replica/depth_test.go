@@ -28,7 +28,7 @@ func newGrowingHarness(t *testing.T) *treeHarness {
 func (h *treeHarness) items(n int) (items []core.Item) {
 	set, _ := version.Siblings{}.Put(version.Clock{}, peerActor("b", 1), version.Write{Data: []byte("x")})
 	for i := 0; len(items) < n; i++ {
-		if key := core.NewKey(fmt.Sprint("key-", i)); h.layout.At(key.Position()) == growing {
+		if key := newKey(fmt.Sprint("key-", i)); h.layout.At(key.Position()) == growing {
 			items = append(items, core.Item{Key: key, Set: set})
 		}
 	}

@@ -23,28 +23,28 @@ func TestDroppedEntriesDoNotReturn(t *testing.T) {
 	h.Replica = New(Config{Self: "a", Start: 1, Shard: 0, Shards: 4, Watch: &watch}, h.store)
 	key := []byte("k")
 	old := setOf("b", "old")
-	if _, why := h.Apply(core.NewKey(key), old, &h.out); why != 0 {
+	if _, why := h.Apply(newKey(key), old, &h.out); why != 0 {
 		t.Fatal(why)
 	}
 	write := func() version.Siblings {
-		return h.Write(core.LocalWrite{Key: core.NewKey(key), Context: old.Clock, Write: version.Write{Data: []byte("new")}}, &h.out).Set
+		return h.Write(core.LocalWrite{Key: newKey(key), Context: old.Clock, Write: version.Write{Data: []byte("new")}}, &h.out).Set
 	}
 	set := write()
-	if h.Drop(core.NewKey(key), version.DotClock(set.Versions[0].Dot), &h.out) != 0 || !h.read().Equal(set) {
+	if h.Drop(newKey(key), version.DotClock(set.Versions[0].Dot), &h.out) != 0 || !h.read().Equal(set) {
 		t.Errorf("dropped the clock entry of an existing version: %v", h.read().Clock)
 	}
-	if h.Drop(core.NewKey(key), old.Clock, &h.out) != 1 || h.read().Clock.Len() != 1 {
+	if h.Drop(newKey(key), old.Clock, &h.out) != 1 || h.read().Clock.Len() != 1 {
 		t.Errorf("clock %v, want one entry left", h.read().Clock)
 	}
 	watch.clock = old.Clock
-	if batch, why := h.Apply(core.NewKey(key), set, &h.out); why != 0 || batch == 0 || h.read().Clock.Len() != 1 {
+	if batch, why := h.Apply(newKey(key), set, &h.out); why != 0 || batch == 0 || h.read().Clock.Len() != 1 {
 		t.Errorf("after the set of a peer the clock is %v", h.read().Clock)
 	}
 	if write(); h.read().Clock.Len() != 1 {
 		t.Errorf("after the context of a client the clock is %v", h.read().Clock)
 	}
 	watch.clock = version.Clock{}
-	if h.Apply(core.NewKey(key), set, &h.out); h.read().Clock.Len() != 2 {
+	if h.Apply(newKey(key), set, &h.out); h.read().Clock.Len() != 2 {
 		t.Errorf("clock %v, want the peer's entry again", h.read().Clock)
 	}
 }

@@ -46,13 +46,13 @@ func (h *harness) drop(until int64) {
 func droppedCopy(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
 	set := ending(50)
-	h.Apply(core.NewKey("k"), set, &h.out)
+	h.Apply(newKey("k"), set, &h.out)
 	h.commit()
 	h.drop(60)
 	if live := h.read().Live(); len(live) > 0 {
 		return fmt.Sprintf("a dropped value reads as %q", live[0].Data)
 	}
-	if _, why := h.Apply(core.NewKey("k"), set, &h.out); why != 0 {
+	if _, why := h.Apply(newKey("k"), set, &h.out); why != 0 {
 		return fmt.Sprintf("the whole copy is refused: %v", why)
 	}
 	if !h.read().Equal(set) {
@@ -68,7 +68,7 @@ func endedSiblings(t *testing.T) string {
 	put := func(wall, expires int64) core.LocalResult {
 		h.ids++
 		return h.Write(core.LocalWrite{
-			Key: core.NewKey("k"), Wall: wall, ReplaceEnded: true,
+			Key: newKey("k"), Wall: wall, ReplaceEnded: true,
 			Write: version.Write{ID: version.WriteID{h.ids}, Data: []byte("v"), Expires: expires},
 		}, &h.out)
 	}
@@ -98,7 +98,7 @@ func endedHint(t *testing.T) string {
 	h.commit()
 	size := h.Hints().Bytes
 	h.drop(60)
-	hint, _ := h.ReadHint(core.NewKey("k"), &h.out)
+	hint, _ := h.ReadHint(newKey("k"), &h.out)
 	owner, err := version.Merge(old, hint)
 	if err != nil || len(owner.Live()) > 0 {
 		return fmt.Sprintf("the owner has the replaced value again: %v, %v", owner, err)
@@ -106,7 +106,7 @@ func endedHint(t *testing.T) string {
 	if h.Hints().Bytes >= size {
 		t.Errorf("the hint has %d bytes without its value, and had %d", h.Hints().Bytes, size)
 	}
-	if !h.RemoveHint(core.NewKey("k"), "a", set, &h.out) {
+	if !h.RemoveHint(newKey("k"), "a", set, &h.out) {
 		t.Error("the hint stays, though the owner has the whole set")
 	}
 	return ""
@@ -128,7 +128,7 @@ func TestDueIndex(t *testing.T) {
 		restart(1)
 		var keys []core.Key
 		for i := 0; len(keys) < 8; i++ {
-			if k := core.NewKey(fmt.Sprint("k", i)); int(h.hints.partitionOf(k))%2 == 1 {
+			if k := newKey(fmt.Sprint("k", i)); int(h.hints.partitionOf(k))%2 == 1 {
 				keys = append(keys, k)
 			}
 		}
@@ -227,7 +227,7 @@ func TestLostDueEntries(t *testing.T) {
 	} {
 		h := newHintHarness(t, largeLimit)
 		h.due.since = 1
-		key := core.NewKey("k")
+		key := newKey("k")
 		h.Apply(key, ending(50), &h.out)
 		h.commit()
 		entry := core.DueKey(h.hints.partitionOf(key), core.DueEnd, 50, key.Data())
@@ -244,7 +244,7 @@ func TestLostDueEntries(t *testing.T) {
 // TestDropFreesSpace checks that a storage engine learns how much data an ended value leaves behind.
 func TestDropFreesSpace(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
-	h.Apply(core.NewKey("k"), ending(50), &h.out)
+	h.Apply(newKey("k"), ending(50), &h.out)
 	h.commit()
 	h.DropEnded(60, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
 	frees := 0
@@ -272,7 +272,7 @@ func (s *scans) Scan(from, to []byte, limit core.Limit, f func(key, value []byte
 func TestDropEndedSkipsRemovedEntries(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	for i := range int64(5) {
-		h.Apply(core.NewKey(fmt.Sprint("k", i)), ending(50+i), &h.out)
+		h.Apply(newKey(fmt.Sprint("k", i)), ending(50+i), &h.out)
 	}
 	h.commit()
 	h.drop(1) // finds out what there is

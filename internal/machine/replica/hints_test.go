@@ -46,7 +46,7 @@ func setOf(node id.Node, data string) version.Siblings {
 }
 
 func (h *harness) hint(key string, set version.Siblings, owner id.Node) (uint64, core.Refusal) {
-	return h.Hint(core.Now{Wall: 5}, &core.Hint{Key: core.NewKey(key), Set: set, Owner: owner}, false, &h.out)
+	return h.Hint(core.Now{Wall: 5}, &core.Hint{Key: newKey(key), Set: set, Owner: owner}, false, &h.out)
 }
 
 // mustHint stores a hint that must not be refused.
@@ -61,7 +61,7 @@ func (h *harness) mustHint(key string, set version.Siblings, owner id.Node) {
 func (h *harness) fallbackPut(key, value string, owners ...id.Node) core.LocalResult {
 	h.ids++
 	return h.Write(core.LocalWrite{
-		Key: core.NewKey(key), For: owners, Write: version.Write{ID: version.WriteID{h.ids}, Data: []byte(value)},
+		Key: newKey(key), For: owners, Write: version.Write{ID: version.WriteID{h.ids}, Data: []byte(value)},
 	}, &h.out)
 }
 
@@ -94,14 +94,14 @@ func TestHintReturnsItsBatch(t *testing.T) {
 	if again, _ := h.hint("k", set, "b"); again != first {
 		t.Errorf("the repeated hint has batch %d, the first one %d", again, first)
 	}
-	if _, batch := h.ReadHint(core.NewKey("k"), &h.out); batch != first {
+	if _, batch := h.ReadHint(newKey("k"), &h.out); batch != first {
 		t.Errorf("a read of the hint has batch %d", batch)
 	}
 	h.commit()
 	if again, _ := h.hint("k", set, "b"); again != 0 {
 		t.Errorf("the durable hint has batch %d", again)
 	}
-	if got, batch := h.ReadHint(core.NewKey("k"), &h.out); !got.Equal(set) || batch != 0 {
+	if got, batch := h.ReadHint(newKey("k"), &h.out); !got.Equal(set) || batch != 0 {
 		t.Errorf("read %v, batch %d", got, batch)
 	}
 }
@@ -128,13 +128,13 @@ func TestRemoveHint(t *testing.T) {
 	older := setOf("a", "1")
 	h.mustHint("k", older, "b")
 	h.mustHint("k", older, "c")
-	if !h.RemoveHint(core.NewKey("k"), "b", older, &h.out) || len(h.onlyHint().Owners) != 1 {
+	if !h.RemoveHint(newKey("k"), "b", older, &h.out) || len(h.onlyHint().Owners) != 1 {
 		t.Errorf("the acknowledged hint is still there: %v", h.onlyHint().Owners)
 	}
-	if !h.RemoveHint(core.NewKey("k"), "b", older, &h.out) {
+	if !h.RemoveHint(newKey("k"), "b", older, &h.out) {
 		t.Error("removing the hint again returns false")
 	}
-	if !h.RemoveHint(core.NewKey("k"), "c", older, &h.out) {
+	if !h.RemoveHint(newKey("k"), "c", older, &h.out) {
 		t.Error("the hint of the last owner is not removed")
 	}
 	if r := h.Hints(); r.Bytes != 0 || r.Records != 0 || len(r.Pending) != 0 || r.Delivered != 2 || r.Stored != 2 {
@@ -149,23 +149,23 @@ func TestRemoveHint(t *testing.T) {
 func TestMarkersDeliverTheReplica(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	first := h.put("k", "1", version.Clock{})
-	h.Mark(core.Now{Wall: 7}, core.NewKey("k"), []id.Node{"b", "c"}, &h.out)
-	h.Mark(core.Now{Wall: 9}, core.NewKey("k"), []id.Node{"b"}, &h.out)
+	h.Mark(core.Now{Wall: 7}, newKey("k"), []id.Node{"b", "c"}, &h.out)
+	h.Mark(core.Now{Wall: 9}, newKey("k"), []id.Node{"b"}, &h.out)
 	item := h.onlyHint()
 	if !item.Set.Equal(first.Set) || len(item.Owners) != 2 || item.Owners[0] != (core.HintOwner{Node: "b", Since: 7}) {
 		t.Errorf("%+v", item)
 	}
-	if held, _ := h.HoldsHint(core.NewKey("k"), &h.out); !held {
+	if held, _ := h.HoldsHint(newKey("k"), &h.out); !held {
 		t.Error("HoldsHint returns false for a marker")
 	}
-	if set, _ := h.ReadHint(core.NewKey("k"), &h.out); !set.IsEmpty() {
+	if set, _ := h.ReadHint(newKey("k"), &h.out); !set.IsEmpty() {
 		t.Errorf("ReadHint returns %v for a marker", set)
 	}
 	newer := h.put("k", "2", first.Context)
-	if h.RemoveHint(core.NewKey("k"), "b", first.Set, &h.out) {
+	if h.RemoveHint(newKey("k"), "b", first.Set, &h.out) {
 		t.Error("an acknowledgement of the old replica removes the marker")
 	}
-	if !h.RemoveHint(core.NewKey("k"), "b", newer.Set, &h.out) || !h.RemoveHint(core.NewKey("k"), "c", newer.Set, &h.out) {
+	if !h.RemoveHint(newKey("k"), "b", newer.Set, &h.out) || !h.RemoveHint(newKey("k"), "c", newer.Set, &h.out) {
 		t.Error("an acknowledgement of the current replica does not remove the marker")
 	}
 	if len(h.allHints()) != 0 {
@@ -176,9 +176,9 @@ func TestMarkersDeliverTheReplica(t *testing.T) {
 func TestMarkerOfRemovedKey(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	first := h.put("k", "1", version.Clock{})
-	h.Mark(core.Now{Wall: 7}, core.NewKey("k"), []id.Node{"b"}, &h.out)
+	h.Mark(core.Now{Wall: 7}, newKey("k"), []id.Node{"b"}, &h.out)
 	h.commit()
-	h.Remove(core.NewKey("k"), first.Set, &h.out)
+	h.Remove(newKey("k"), first.Set, &h.out)
 	if item := h.onlyHint(); !item.Set.IsEmpty() || !h.RemoveHint(item.Key, "b", item.Set, &h.out) {
 		t.Errorf("%+v", item)
 	}
@@ -187,17 +187,17 @@ func TestMarkerOfRemovedKey(t *testing.T) {
 func TestMarkersExpireAndLeaveTheirPartitionDirty(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	h.put("k", "1", version.Clock{})
-	h.Mark(core.Now{Wall: 7}, core.NewKey("k"), []id.Node{"b"}, &h.out)
-	h.Mark(core.Now{Wall: 9}, core.NewKey("k"), []id.Node{"c"}, &h.out)
-	h.Mark(core.Now{Wall: 23}, core.NewKey("k"), []id.Node{"d"}, &h.out) // the clock was ahead
-	h.ExpireMarkers(core.Now{Wall: 15}, 7, core.NewKey("k"), &h.out)
+	h.Mark(core.Now{Wall: 7}, newKey("k"), []id.Node{"b"}, &h.out)
+	h.Mark(core.Now{Wall: 9}, newKey("k"), []id.Node{"c"}, &h.out)
+	h.Mark(core.Now{Wall: 23}, newKey("k"), []id.Node{"d"}, &h.out) // the clock was ahead
+	h.ExpireMarkers(core.Now{Wall: 15}, 7, newKey("k"), &h.out)
 	if item := h.onlyHint(); len(item.Owners) != 1 || item.Owners[0].Node != "c" {
 		t.Errorf("remaining owners: %v", item.Owners)
 	}
 	if h.Hints().Expired != 2 {
 		t.Errorf("%d markers expired, want 2", h.Hints().Expired)
 	}
-	if p, ok := h.TakeDirty(); !ok || p != h.hints.partitionOf(core.NewKey("k")) {
+	if p, ok := h.TakeDirty(); !ok || p != h.hints.partitionOf(newKey("k")) {
 		t.Errorf("partition %d is dirty: %v", p, ok)
 	}
 	if p, ok := h.TakeDirty(); ok {
@@ -209,7 +209,7 @@ func TestMarkersExpireAndLeaveTheirPartitionDirty(t *testing.T) {
 // the siblings of a hint. Neither may change if the fallback has an older set.
 func TestPassedOn(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
-	key := core.NewKey("k")
+	key := newKey("k")
 	for _, write := range []func(value string) version.Siblings{
 		func(value string) version.Siblings { return h.fallbackPut("k", value, "b", "c").Set },
 		func(value string) version.Siblings {
@@ -241,7 +241,7 @@ func TestPassedOn(t *testing.T) {
 func TestHintAtOwnerBecomesMarker(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	set := setOf("a", "1")
-	m := &core.Hint{Key: core.NewKey("k"), Set: set, Owner: "b"}
+	m := &core.Hint{Key: newKey("k"), Set: set, Owner: "b"}
 	batch, why := h.Hint(core.Now{Wall: 5}, m, true, &h.out)
 	if batch == 0 || why != 0 {
 		t.Fatalf("batch %d, refusal %v", batch, why)
@@ -275,14 +275,14 @@ func TestHintsAreLimitedInBytesAndNeverEvicted(t *testing.T) {
 		t.Errorf("a write at the hint limit: %v", res.Code)
 	}
 	h.put("other", "own", version.Clock{})
-	h.Mark(core.Now{Wall: 1}, core.NewKey("other"), []id.Node{"a-long-name-of-an-owner-that-needs-some-space", "another-long-name-of-an-owner-that-needs-some-space"}, &h.out)
+	h.Mark(core.Now{Wall: 1}, newKey("other"), []id.Node{"a-long-name-of-an-owner-that-needs-some-space", "another-long-name-of-an-owner-that-needs-some-space"}, &h.out)
 	if _, ok := h.TakeDirty(); !ok {
 		t.Error("the partition of a refused marker is not dirty")
 	}
 	if h.HasHintSpace(200) {
 		t.Error("HasHintSpace is true at the limit")
 	}
-	if !h.RemoveHint(core.NewKey("key-0"), "b", setOf("a", "0123456789"), &h.out) {
+	if !h.RemoveHint(newKey("key-0"), "b", setOf("a", "0123456789"), &h.out) {
 		t.Error("a hint cannot be removed at the limit")
 	}
 }
@@ -293,7 +293,7 @@ func TestHintTotalsAfterRestart(t *testing.T) {
 	for i := range 40 {
 		h.mustHint(fmt.Sprintf("key-%d", i), setOf("a", fmt.Sprint(i)), id.Node([]string{"b", "c"}[i%2]))
 	}
-	h.RemoveHint(core.NewKey("key-3"), "c", setOf("a", "3"), &h.out)
+	h.RemoveHint(newKey("key-3"), "c", setOf("a", "3"), &h.out)
 	before := h.Hints()
 	h.commit()
 	h.restartHints(2, largeLimit)
@@ -312,12 +312,12 @@ func TestFallbackMintsVersions(t *testing.T) {
 	if first.Code != core.CodeOK || first.Batch == 0 || len(first.Set.Versions) != 1 {
 		t.Fatalf("%+v", first)
 	}
-	again := h.Write(core.LocalWrite{Key: core.NewKey("k"), For: []id.Node{"a"}, Write: version.Write{ID: version.WriteID{1}, Data: []byte("1")}}, &h.out)
+	again := h.Write(core.LocalWrite{Key: newKey("k"), For: []id.Node{"a"}, Write: version.Write{ID: version.WriteID{1}, Data: []byte("1")}}, &h.out)
 	if len(again.Set.Versions) != 1 || !again.Context.Equal(first.Context) {
 		t.Errorf("the repeated write was minted again: %+v", again)
 	}
 	second := h.Write(core.LocalWrite{
-		Key: core.NewKey("k"), For: []id.Node{"a"}, Context: first.Context, Write: version.Write{ID: version.WriteID{2}, Data: []byte("2")},
+		Key: newKey("k"), For: []id.Node{"a"}, Context: first.Context, Write: version.Write{ID: version.WriteID{2}, Data: []byte("2")},
 	}, &h.out)
 	if actorOf(t, second.Set, "2") != actorOf(t, first.Set, "1") || len(second.Set.Versions) != 1 {
 		t.Errorf("%v", second.Set.Versions)
@@ -352,8 +352,8 @@ func TestTalliesEqualModel(t *testing.T) {
 				}
 				model[k][o] = version.Siblings{}
 			case 1:
-				set, _ := h.ReadHint(core.NewKey(k), &h.out)
-				if !h.RemoveHint(core.NewKey(k), o, set, &h.out) {
+				set, _ := h.ReadHint(newKey(k), &h.out)
+				if !h.RemoveHint(newKey(k), o, set, &h.out) {
 					t.Fatalf("the hint of %s for %s is not removed by its own set", k, o)
 				}
 				delete(model[k], o)
@@ -453,7 +453,7 @@ func TestHintChunkLimitIncludesReplicas(t *testing.T) {
 	for i := range 10 {
 		key := fmt.Sprint("key-", i)
 		h.put(key, strings.Repeat("v", 1000), version.Clock{})
-		h.Mark(core.Now{Wall: 7}, core.NewKey(key), []id.Node{"b"}, &h.out)
+		h.Mark(core.Now{Wall: 7}, newKey(key), []id.Node{"b"}, &h.out)
 	}
 	var at core.Key
 	seen, chunks := 0, 0
@@ -486,22 +486,22 @@ func TestWatcherSeesHints(t *testing.T) {
 		if want := []ring.Position{ring.Hash(key)}; !slices.Equal(seen, want) {
 			t.Errorf("%s: the watcher got %v, want %v", what, seen, want)
 		}
-		one, batch := h.HoldsHint(core.NewKey(key), &h.out)
+		one, batch := h.HoldsHint(newKey(key), &h.out)
 		all, commitAll := h.HoldsHints(0, ^ring.Position(0), &h.out)
 		if one != held || all != held || batch == 0 || batch != commitAll {
 			t.Errorf("%s: HoldsHint returns %v and batch %d, HoldsHints %v and batch %d", what, one, batch, all, commitAll)
 		}
 	}
 	step("hint", true, func() { h.mustHint("k", set, "b") })
-	step("marker", true, func() { h.Mark(core.Now{Wall: 5}, core.NewKey(key), []id.Node{"c"}, &h.out) })
-	step("removed for one owner", true, func() { h.RemoveHint(core.NewKey(key), "b", set, &h.out) })
-	step("removed for all owners", false, func() { h.RemoveHint(core.NewKey(key), "c", version.Siblings{}, &h.out) })
+	step("marker", true, func() { h.Mark(core.Now{Wall: 5}, newKey(key), []id.Node{"c"}, &h.out) })
+	step("removed for one owner", true, func() { h.RemoveHint(newKey(key), "b", set, &h.out) })
+	step("removed for all owners", false, func() { h.RemoveHint(newKey(key), "c", version.Siblings{}, &h.out) })
 	step("minted hint", true, func() { h.fallbackPut("k", "w", "b") })
 	h.commit()
-	if held, batch := h.HoldsHint(core.NewKey(key), &h.out); !held || batch != 0 {
+	if held, batch := h.HoldsHint(newKey(key), &h.out); !held || batch != 0 {
 		t.Errorf("after the batch: HoldsHint returns %v and batch %d", held, batch)
 	}
-	if held, batch := h.HoldsHint(core.NewKey("other"), &h.out); held || batch != 0 {
+	if held, batch := h.HoldsHint(newKey("other"), &h.out); held || batch != 0 {
 		t.Errorf("another key: HoldsHint returns %v and batch %d", held, batch)
 	}
 }
@@ -510,7 +510,7 @@ func TestWatcherSeesHints(t *testing.T) {
 // is stored for all of them, because the fallback votes for each.
 func TestRepeatedFallbackWriteAddsOwners(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
-	w := core.LocalWrite{Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{7}, Data: []byte("v")}, For: []id.Node{"a"}}
+	w := core.LocalWrite{Key: newKey("k"), Write: version.Write{ID: version.WriteID{7}, Data: []byte("v")}, For: []id.Node{"a"}}
 	h.Write(w, &h.out)
 	h.commit()
 	w.For = []id.Node{"a", "b"}
@@ -519,8 +519,8 @@ func TestRepeatedFallbackWriteAddsOwners(t *testing.T) {
 		t.Errorf("%+v", again)
 	}
 	h.commit()
-	h.RemoveHint(core.NewKey("k"), "a", again.Set, &h.out)
-	if set, _ := h.ReadHint(core.NewKey("k"), &h.out); !set.Equal(again.Set) {
+	h.RemoveHint(newKey("k"), "a", again.Set, &h.out)
+	if set, _ := h.ReadHint(newKey("k"), &h.out); !set.Equal(again.Set) {
 		t.Error("the hint was removed with its first owner")
 	}
 	if third := h.Write(w, &h.out); third.Code != core.CodeOK {

@@ -23,7 +23,7 @@ func newJournalHarness(t *testing.T) *treeHarness {
 // overwrite overwrites some keys in turn, in one batch each.
 func (h *treeHarness) overwrite(keys []string, batches int) {
 	for i := range batches {
-		key := core.NewKey(keys[i%len(keys)])
+		key := newKey(keys[i%len(keys)])
 		set, _ := h.Read(key, &h.out)
 		h.Write(core.LocalWrite{Key: key, Context: set.Clock, Write: version.Write{Data: []byte("x")}}, &h.out)
 		h.commit(true)
@@ -72,7 +72,7 @@ func TestOlderProgramInvalidatesTheCheckpointsThatItWritesTo(t *testing.T) {
 	h := newJournalHarness(t)
 	h.overwrite(h.keys(), 50)
 	// It knows nothing of checkpoints, but removes the record of the tree with its first write.
-	key := core.NewKey(h.keys()[0])
+	key := newKey(h.keys()[0])
 	h.log.commit([]core.Write{{Key: core.TreeKey(h.layout.At(key.Position())), Delete: true}, {Key: key.Data(), Delete: true}})
 	if r := h.startAgain(t); r.Built != 1 || r.Loaded != 3 {
 		t.Errorf("%+v", r)

@@ -50,7 +50,7 @@ func (o *owner) do(w core.LocalWrite) version.Siblings {
 	o.t.Helper()
 	o.ids++
 	o.wall++
-	w.Key, w.Wall, w.ReplaceEnded, w.Lives = core.NewKey("k"), o.wall, !o.unsure, !o.old
+	w.Key, w.Wall, w.ReplaceEnded, w.Lives = newKey("k"), o.wall, !o.unsure, !o.old
 	w.Write.ID, w.Write.Timestamp = version.WriteID{o.ids}, o.wall
 	res := o.Write(w, &o.out)
 	if res.Code != core.CodeOK {
@@ -338,7 +338,7 @@ func TestDataIsDroppedAtTheEndOfItsLife(t *testing.T) {
 		t.Errorf("before the end: %v, the next end is %d", a.read(), a.NextEnd())
 	}
 	a.drop(200)
-	if d := dueOf(core.NewKey("k").Data(), a.read()); len(a.read().Live()) != 0 || d != (due{never, never, 200, never, never}) {
+	if d := dueOf(newKey("k").Data(), a.read()); len(a.read().Live()) != 0 || d != (due{never, never, 200, never, never}) {
 		t.Errorf("after the end: %v, due %+v", a.read(), d)
 	}
 }
@@ -382,7 +382,7 @@ func TestOverwriteBesideEnds(t *testing.T) {
 	a, _ := twoOwners(t)
 	a.set("x", 0)
 	a.expire(100)
-	w := core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, RefuseParts: true, Write: version.Write{ID: version.WriteID{99}, Data: []byte("y")}}
+	w := core.LocalWrite{Key: newKey("k"), Overwrite: true, RefuseParts: true, Write: version.Write{ID: version.WriteID{99}, Data: []byte("y")}}
 	first := a.Write(w, &a.out)
 	if again := a.Write(w, &a.out); first.Code != core.CodeOK || !again.Context.Equal(first.Context) {
 		t.Errorf("%v with the context %v, and %v when it is repeated", first.Code, first.Context, again.Context)

@@ -48,7 +48,7 @@ func (o mapOwners) delete(node int) {
 	h := o[node]
 	h.t.Helper()
 	h.ids++
-	w := core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Wall: 1, Write: version.Write{ID: version.WriteID{h.ids}, Tombstone: true}}
+	w := core.LocalWrite{Key: newKey("k"), Overwrite: true, Wall: 1, Write: version.Write{ID: version.WriteID{h.ids}, Tombstone: true}}
 	r := h.Write(w, &h.out)
 	if r.Code != core.CodeOK {
 		h.t.Fatal(r.Code)
@@ -100,7 +100,7 @@ func TestLargeWritesCopyLittle(t *testing.T) {
 	h := newHarness(t)
 	for _, name := range []string{"a restore", "a repeated restore"} {
 		check(name, func() {
-			w := core.LocalWrite{Key: core.NewKey("k"), Write: writes[0], More: writes[1:]}
+			w := core.LocalWrite{Key: newKey("k"), Write: writes[0], More: writes[1:]}
 			if r := h.Write(w, &h.out); r.Code != core.CodeOK || len(r.Set.Versions) != len(writes) {
 				t.Errorf("%s: %s, %d versions", name, r.Code, len(r.Set.Versions))
 			}
@@ -115,7 +115,7 @@ func TestMapOverTheLimit(t *testing.T) {
 	o[1].update(types.Map, addTo("one more", 1))
 	o[2].apply(o[0].read(), o[1].read())
 	w := core.LocalWrite{
-		Key: core.NewKey("k"), Overwrite: true, Known: o[2].read(), Wall: 1, Write: version.Write{ID: version.WriteID{255}},
+		Key: newKey("k"), Overwrite: true, Known: o[2].read(), Wall: 1, Write: version.Write{ID: version.WriteID{255}},
 		Update: &types.Update{Type: types.Map, Changes: []types.Change{addTo("one more", 1)}},
 	}
 	if r := o[0].Write(w, &o[0].out); r.Code != core.CodeOK || r.Number != 2 {
@@ -204,7 +204,7 @@ func TestRemnantsOfEarlierStarts(t *testing.T) {
 			t.Fatalf("start %d: %d versions remain", start, n)
 		}
 		if set.Clock.Len() > id.PruneClockEntries {
-			h.Prune(core.NewKey("k"), set, &h.out)
+			h.Prune(newKey("k"), set, &h.out)
 			h.commit()
 		}
 		h.restart(uint64(start + 2))

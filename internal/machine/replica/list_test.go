@@ -32,10 +32,10 @@ func (h *harness) listed(p ring.Partition, keys int, m core.List) (items []core.
 
 func TestList(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
-	p := h.hints.partitionOf(core.NewKey("a"))
+	p := h.hints.partitionOf(newKey("a"))
 	var replicas, hints []core.Key // in p
 	for i := range 1000 {
-		key := core.NewKey(fmt.Sprint([]string{"a", "b"}[i%2], i))
+		key := newKey(fmt.Sprint([]string{"a", "b"}[i%2], i))
 		h.Apply(key, setOf("n", "value"), &h.out)
 		if h.hints.partitionOf(key) != p {
 			continue

@@ -35,10 +35,10 @@ func TestLongClocks(t *testing.T) {
 			}
 			h := newHintHarness(t, largeLimit)
 			h.mustHint("k", old, "b")
-			if _, why := h.Apply(core.NewKey("k"), old, &h.out); why != 0 {
+			if _, why := h.Apply(newKey("k"), old, &h.out); why != 0 {
 				t.Fatal(why)
 			}
-			c.w.Key, c.w.For, c.w.Write.ID = core.NewKey("k"), hintFor, version.WriteID{9}
+			c.w.Key, c.w.For, c.w.Write.ID = newKey("k"), hintFor, version.WriteID{9}
 			if got := h.Write(c.w, &h.out).Code; got != c.want {
 				t.Errorf("hint for %v, %s: %v, want %v", hintFor, c.name, got, c.want)
 			}

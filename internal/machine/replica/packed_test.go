@@ -91,7 +91,7 @@ func newPackingHarness(t *testing.T) *harness {
 
 // evict writes other keys until "k" has no decoded record.
 func (h *harness) evict() {
-	for h.Replica.store.cache.find(core.NewKey("k").Data()) != nil {
+	for h.Replica.store.cache.find(newKey("k").Data()) != nil {
 		h.put(fmt.Sprint("other-", h.epochs), "v", version.Clock{})
 		h.commit()
 	}
@@ -113,7 +113,7 @@ func TestEvictedRecordsStayCached(t *testing.T) {
 		}
 		h.store.Broken = nil
 	}
-	if !h.Remove(core.NewKey("k"), h.read(), &h.out) {
+	if !h.Remove(newKey("k"), h.read(), &h.out) {
 		t.Fatal("the key is not removed")
 	}
 	h.commit()
@@ -124,17 +124,17 @@ func TestEvictedRecordsStayCached(t *testing.T) {
 
 // A set is not acknowledged as durable if the disk has lost it, and only its packed record is left.
 func TestPackedCopyIsNotDurable(t *testing.T) {
-	for _, d := range []core.Damage{{Keys: [][]byte{core.NewKey("k").Data()}}, {More: true}} {
+	for _, d := range []core.Damage{{Keys: [][]byte{newKey("k").Data()}}, {More: true}} {
 		h := newPackingHarness(t)
 		set := h.put("k", "1", version.Clock{}).Set
 		h.commit()
 		h.evict()
-		h.store.Damage(core.NewKey("k").Data())
+		h.store.Damage(newKey("k").Data())
 		h.Damaged(d, &h.out)
 		if got := h.read(); !d.More && !got.Equal(set) {
 			t.Errorf("the record was not written again from the cache: %v", got)
 		}
-		if batch, why := h.Apply(core.NewKey("k"), set, &h.out); batch == 0 || why != 0 || h.out.Failed != nil {
+		if batch, why := h.Apply(newKey("k"), set, &h.out); batch == 0 || why != 0 || h.out.Failed != nil {
 			t.Errorf("%+v: a set that is not on the disk is reported as durable (refusal %v, error %v)", d, why, h.out.Failed)
 		}
 	}

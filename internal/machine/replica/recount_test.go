@@ -13,7 +13,7 @@ import (
 func (h *harness) keysOfOnePartition(n int) (keys []string) {
 	for i := 0; len(keys) < n; i++ {
 		k := fmt.Sprint("key-", i)
-		if len(keys) == 0 || h.hints.partitionOf(core.NewKey(k)) == h.hints.partitionOf(core.NewKey(keys[0])) {
+		if len(keys) == 0 || h.hints.partitionOf(newKey(k)) == h.hints.partitionOf(newKey(keys[0])) {
 			keys = append(keys, k)
 		}
 	}
@@ -28,8 +28,8 @@ func TestHintChunkDetectsLostHint(t *testing.T) {
 	h.mustHint(keys[0], setOf("a", "1"), "b")
 	h.mustHint(keys[1], setOf("a", "2"), "d")
 	h.commit()
-	h.store.Damage(core.NewKey(keys[0]).Hint())
-	first, last := h.hints.span(h.hints.partitionOf(core.NewKey(keys[0])))
+	h.store.Damage(newKey(keys[0]).Hint())
+	first, last := h.hints.span(h.hints.partitionOf(newKey(keys[0])))
 	items, next := h.HintChunk(first, last, core.Key{}, core.Limit{Keys: 64, Bytes: 1 << 16}, &h.out)
 	if len(items) != 1 || !next.IsZero() || h.out.Failed != nil {
 		t.Fatalf("%d hints, next %q, error %v", len(items), next, h.out.Failed)
@@ -42,9 +42,9 @@ func TestHintChunkDetectsLostHint(t *testing.T) {
 	h.restartHints(2, largeLimit)
 	h.requireCounts(t, 1, "d")
 	h.mustHint(keys[0], setOf("a", "3"), "b")
-	h.RemoveHint(core.NewKey(keys[1]), "d", setOf("a", "2"), &h.out)
+	h.RemoveHint(newKey(keys[1]), "d", setOf("a", "2"), &h.out)
 	h.requireCounts(t, 1, "b")
-	h.RemoveHint(core.NewKey(keys[0]), "b", setOf("a", "3"), &h.out)
+	h.RemoveHint(newKey(keys[0]), "b", setOf("a", "3"), &h.out)
 	h.requireCounts(t, 0)
 	h.commit()
 	if n := h.store.Len(); n != 0 {
@@ -72,10 +72,10 @@ func TestLostHintIsHandledOnce(t *testing.T) {
 	h.mustHint(keys[0], setOf("a", "1"), "b")
 	h.mustHint(keys[1], setOf("a", "2"), "b")
 	h.commit()
-	h.store.Damage(core.NewKey(keys[0]).Hint())
-	h.ReadHint(core.NewKey(keys[0]), &h.out)
+	h.store.Damage(newKey(keys[0]).Hint())
+	h.ReadHint(newKey(keys[0]), &h.out)
 	h.commit()
-	h.ReadHint(core.NewKey(keys[0]), &h.out)
+	h.ReadHint(newKey(keys[0]), &h.out)
 	if n := len(h.out.Writes); n > 0 {
 		t.Errorf("the second read writes %d records", n)
 	}
@@ -157,10 +157,10 @@ func TestForgedOwnersAreLimited(t *testing.T) {
 			}
 			h.commit()
 			h.restartHints(2, largeLimit)
-			if set, _ := h.ReadHint(core.NewKey(keys[0]), &h.out); set.IsEmpty() || h.out.Failed != nil {
+			if set, _ := h.ReadHint(newKey(keys[0]), &h.out); set.IsEmpty() || h.out.Failed != nil {
 				t.Errorf("after a restart the hint is %v, error %v", set, h.out.Failed)
 			}
-			if !h.RemoveHint(core.NewKey(keys[1]), "n0", set, &h.out) {
+			if !h.RemoveHint(newKey(keys[1]), "n0", set, &h.out) {
 				t.Error("a hint cannot be removed")
 			}
 		})

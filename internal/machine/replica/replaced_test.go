@@ -13,7 +13,7 @@ import (
 
 // TestReplacedWritesAreKeptForTwoGenerations checks both ends of a generation: its size and its age.
 func TestReplacedWritesAreKeptForTwoGenerations(t *testing.T) {
-	r, key := new(Replica), core.NewKey("k")
+	r, key := new(Replica), newKey("k")
 	dot := version.Dot{Actor: version.Actor{Node: "a", Epoch: version.Epoch{Start: 1, Seq: 1}}, Counter: 1}
 	clock := version.DotClock(dot)
 	write := func(n int) (w version.WriteID) {
@@ -33,7 +33,7 @@ func TestReplacedWritesAreKeptForTwoGenerations(t *testing.T) {
 		r.replaced.add(key.Data(), []version.Version{{Dot: dot, WriteID: write(n)}}, nil)
 	}
 	expect("after two full generations", map[int]bool{maxReplaced: false, maxReplaced + 1: true, last: true, last + 1: false})
-	if r.FindReplaced(core.NewKey("other"), write(last), clock) != nil {
+	if r.FindReplaced(newKey("other"), write(last), clock) != nil {
 		t.Error("the write counts for another key")
 	}
 	r.ForgetReplaced(core.Now{})
@@ -66,7 +66,7 @@ func TestDotOfReplacedWrite(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, key, write := new(Replica), core.NewKey("k"), version.WriteID{1}
+		r, key, write := new(Replica), newKey("k"), version.WriteID{1}
 		r.replaced.add(key.Data(), []version.Version{{Dot: c.replaced, WriteID: write}}, nil)
 		got := r.FindReplaced(key, write, clock)
 		if (got != nil) != c.covered || c.covered && !got.Equal(version.DotClock(c.replaced)) {
@@ -85,7 +85,7 @@ func TestRepeatOfReplacedWrite(t *testing.T) {
 		"change":    {Update: &types.Update{Type: types.Set, Changes: members}},
 	} {
 		h := newHarness(t)
-		w.Key, w.Write.ID, w.Earlier = core.NewKey("k"), version.WriteID{9}, core.EarlierPossible
+		w.Key, w.Write.ID, w.Earlier = newKey("k"), version.WriteID{9}, core.EarlierPossible
 		first := h.Write(w, &h.out)
 		later := h.put("k", "later", first.Context)
 		want := first.Context
@@ -103,7 +103,7 @@ func TestRepeatOfReplacedWrite(t *testing.T) {
 func TestRepeatIntoAHintThatLacksTheWrite(t *testing.T) {
 	h := newHintHarness(t, largeLimit)
 	h.fallbackPut("k", "earlier", "a")
-	w := core.LocalWrite{Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{9}}, Earlier: core.EarlierPossible}
+	w := core.LocalWrite{Key: newKey("k"), Write: version.Write{ID: version.WriteID{9}}, Earlier: core.EarlierPossible}
 	h.put("k", "later", h.Write(w, &h.out).Context)
 	w.For = []id.Node{"a"}
 	if again := h.Write(w, &h.out); again.Context.IsEmpty() || !again.Set.Clock.Dominates(again.Context) {

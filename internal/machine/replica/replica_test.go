@@ -46,7 +46,7 @@ func (h *harness) commit() {
 func (h *harness) put(key, value string, ctx version.Clock) core.LocalResult {
 	h.t.Helper()
 	h.ids++
-	res := h.Write(core.LocalWrite{Key: core.NewKey(key), Context: ctx, Write: version.Write{ID: version.WriteID{h.ids}, Data: []byte(value)}}, &h.out)
+	res := h.Write(core.LocalWrite{Key: newKey(key), Context: ctx, Write: version.Write{ID: version.WriteID{h.ids}, Data: []byte(value)}}, &h.out)
 	if res.Code != core.CodeOK {
 		h.t.Fatalf("put %s=%s: %v", key, value, res.Code)
 	}
@@ -55,7 +55,7 @@ func (h *harness) put(key, value string, ctx version.Clock) core.LocalResult {
 
 func (h *harness) read() version.Siblings {
 	h.t.Helper()
-	set, _ := h.Read(core.NewKey("k"), &h.out)
+	set, _ := h.Read(newKey("k"), &h.out)
 	if h.out.Failed != nil {
 		h.t.Fatal(h.out.Failed)
 	}
@@ -107,26 +107,26 @@ func TestReasonsForNewEpoch(t *testing.T) {
 			// The replica is removed, and a late hint brings the node's first version
 			// back (scenario epoch-from-hint).
 			set := h.read()
-			if !h.Remove(core.NewKey("k"), set, &h.out) {
+			if !h.Remove(newKey("k"), set, &h.out) {
 				t.Fatal("Remove kept an unchanged key")
 			}
 			h.commit()
-			h.Apply(core.NewKey("k"), foreign(a, 1, "1"), &h.out)
+			h.Apply(newKey("k"), foreign(a, 1, "1"), &h.out)
 			h.commit()
 		}},
 		{"own entry pruned", func(h *harness, a version.Actor, ctx version.Clock) {
 			// A version of another node replaces this node's, whose clock entry is then
 			// pruned.
 			set, _ := version.Siblings{Clock: ctx}.Put(ctx, other, version.Write{ID: version.WriteID{50}, Data: []byte("b")})
-			h.Apply(core.NewKey("k"), set, &h.out)
+			h.Apply(newKey("k"), set, &h.out)
 			h.commit()
-			if n := h.Prune(core.NewKey("k"), set, &h.out); n != 1 || h.read().Clock.Max(a) != 0 {
+			if n := h.Prune(newKey("k"), set, &h.out); n != 1 || h.read().Clock.Max(a) != 0 {
 				t.Fatalf("Prune removed %d entries and left %v", n, h.read().Clock)
 			}
 			h.commit()
 		}},
 		{"higher counter in a set", func(h *harness, a version.Actor, _ version.Clock) {
-			h.Apply(core.NewKey("k"), foreign(a, 5, "from the future"), &h.out)
+			h.Apply(newKey("k"), foreign(a, 5, "from the future"), &h.out)
 			h.commit()
 			if h.Alarms().LostData != 1 {
 				t.Errorf("LostData = %d, want 1", h.Alarms().LostData)
@@ -171,7 +171,7 @@ func TestForgedEpochsAreSkipped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, why := h.Apply(core.NewKey("k"), version.Siblings{Clock: forged}, &h.out); why != 0 {
+	if _, why := h.Apply(newKey("k"), version.Siblings{Clock: forged}, &h.out); why != 0 {
 		t.Fatalf("refused: %v", why)
 	}
 	context, _ := version.NewClock([]version.Dot{next(16)}, nil)
@@ -186,7 +186,7 @@ func TestPruneKeepsEntriesOfVersions(t *testing.T) {
 	h := newHarness(t)
 	set := h.put("k", "1", version.Clock{}).Set
 	h.commit()
-	if n := h.Prune(core.NewKey("k"), set, &h.out); n != 0 || !h.read().Equal(set) {
+	if n := h.Prune(newKey("k"), set, &h.out); n != 0 || !h.read().Equal(set) {
 		t.Error("pruned the entry of an existing version")
 	}
 }
@@ -195,25 +195,25 @@ func TestPruneKeepsEntriesOfVersions(t *testing.T) {
 func TestDuplicateWaitsForDurability(t *testing.T) {
 	h := newHarness(t)
 	set, _ := version.Siblings{}.Put(version.Clock{}, version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}, version.Write{ID: version.WriteID{1}, Data: []byte("v")})
-	first, _ := h.Apply(core.NewKey("k"), set, &h.out)
+	first, _ := h.Apply(newKey("k"), set, &h.out)
 	n := h.EndBatch()
 	h.store.Commit(h.out.Writes)
 	h.out.Reset()
-	second, why := h.Apply(core.NewKey("k"), set, &h.out)
+	second, why := h.Apply(newKey("k"), set, &h.out)
 	if why != 0 || first != n || second != n {
 		t.Errorf("the sets have batches %d and %d, want %d", first, second, n)
 	}
 	if len(h.out.Writes) != 0 {
 		t.Errorf("a duplicate wrote %d records", len(h.out.Writes))
 	}
-	if _, batch := h.Read(core.NewKey("k"), &h.out); batch != n {
+	if _, batch := h.Read(newKey("k"), &h.out); batch != n {
 		t.Errorf("a read has batch %d, want %d", batch, n)
 	}
 	h.Durable(n)
-	if batch, _ := h.Apply(core.NewKey("k"), set, &h.out); batch != 0 {
+	if batch, _ := h.Apply(newKey("k"), set, &h.out); batch != 0 {
 		t.Errorf("a duplicate of durable data has batch %d", batch)
 	}
-	if _, batch := h.Read(core.NewKey("k"), &h.out); batch != 0 {
+	if _, batch := h.Read(newKey("k"), &h.out); batch != 0 {
 		t.Errorf("a read of durable data has batch %d", batch)
 	}
 }
@@ -223,9 +223,9 @@ func TestVersionArrivesAfterItsDelete(t *testing.T) {
 	h := newHarness(t)
 	b := version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}
 	set, dot := version.Siblings{}.Put(version.Clock{}, b, version.Write{ID: version.WriteID{1}, Data: []byte("v")})
-	h.Write(core.LocalWrite{Key: core.NewKey("k"), Context: version.DotClock(dot), Write: version.Write{ID: version.WriteID{2}, Tombstone: true}}, &h.out)
+	h.Write(core.LocalWrite{Key: newKey("k"), Context: version.DotClock(dot), Write: version.Write{ID: version.WriteID{2}, Tombstone: true}}, &h.out)
 	h.commit()
-	h.Apply(core.NewKey("k"), set, &h.out)
+	h.Apply(newKey("k"), set, &h.out)
 	if live := h.read().Live(); len(live) != 0 {
 		t.Errorf("%q is visible after its delete", live[0].Data)
 	}
@@ -241,7 +241,7 @@ func TestContextsAreExact(t *testing.T) {
 	if second.Context.Dominates(first.Context) {
 		t.Error("the context of a put without a context covers a sibling that the writer has not read")
 	}
-	overwrite := core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Write: version.Write{ID: version.WriteID{77}, Data: []byte("3")}}
+	overwrite := core.LocalWrite{Key: newKey("k"), Overwrite: true, Write: version.Write{ID: version.WriteID{77}, Data: []byte("3")}}
 	over := h.Write(overwrite, &h.out)
 	if !over.Context.Dominates(first.Context) || !over.Context.Dominates(second.Context) {
 		t.Error("the context of an overwrite does not cover the stored clock")
@@ -256,7 +256,7 @@ func TestContextsAreExact(t *testing.T) {
 
 func TestWriteIDIsMintedOnce(t *testing.T) {
 	h := newHarness(t)
-	w := core.LocalWrite{Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{5}, Data: []byte("v")}}
+	w := core.LocalWrite{Key: newKey("k"), Write: version.Write{ID: version.WriteID{5}, Data: []byte("v")}}
 	first := h.Write(w, &h.out)
 	second := h.Write(w, &h.out)
 	if len(second.Set.Versions) != 1 || !second.Context.Equal(first.Context) || second.Batch != first.Batch {
@@ -270,7 +270,7 @@ func TestWriteIDIsMintedOnce(t *testing.T) {
 func TestRepeatedOverwrite(t *testing.T) {
 	h := newHarness(t)
 	before := h.put("k", "1", version.Clock{})
-	w := core.LocalWrite{Key: core.NewKey("k"), Context: before.Context, Overwrite: true, Write: version.Write{ID: version.WriteID{9}, Tombstone: true}}
+	w := core.LocalWrite{Key: newKey("k"), Context: before.Context, Overwrite: true, Write: version.Write{ID: version.WriteID{9}, Tombstone: true}}
 	first := h.Write(w, &h.out)
 	if !first.Context.Dominates(before.Context) {
 		t.Error("the context of an overwrite does not cover that of the quorum read")
@@ -291,19 +291,19 @@ func TestLimitsOfPuts(t *testing.T) {
 	for i := range id.MaxSiblings {
 		h.put("k", fmt.Sprint(i), version.Clock{})
 	}
-	over := core.LocalWrite{Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{200}, Data: []byte("one more")}}
+	over := core.LocalWrite{Key: newKey("k"), Write: version.Write{ID: version.WriteID{200}, Data: []byte("one more")}}
 	if got := h.Write(over, &h.out).Code; got != core.CodeTooManySiblings {
 		t.Errorf("put number %d: %v", id.MaxSiblings+1, got)
 	}
 	b := version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}
 	set, _ := version.Siblings{}.Put(version.Clock{}, b, version.Write{ID: version.WriteID{201}, Data: []byte("merged")})
-	if _, why := h.Apply(core.NewKey("k"), set, &h.out); why != 0 || len(h.read().Versions) != id.MaxSiblings+1 {
+	if _, why := h.Apply(newKey("k"), set, &h.out); why != 0 || len(h.read().Versions) != id.MaxSiblings+1 {
 		t.Error("a merge above the limit was refused")
 	}
 	if res := h.put("k", "resolved", h.read().Clock); len(res.Set.Versions) != 1 {
 		t.Errorf("a put with the whole context left %d versions", len(res.Set.Versions))
 	}
-	big := core.LocalWrite{Key: core.NewKey("big"), Write: version.Write{ID: version.WriteID{202}, Data: bytes.Repeat([]byte{1}, id.MaxSetBytes)}}
+	big := core.LocalWrite{Key: newKey("big"), Write: version.Write{ID: version.WriteID{202}, Data: bytes.Repeat([]byte{1}, id.MaxSetBytes)}}
 	if got := h.Write(big, &h.out).Code; got != core.CodeSetTooLarge {
 		t.Errorf("a set above %d bytes: %v", id.MaxSetBytes, got)
 	}
@@ -314,7 +314,7 @@ func TestEqualDotsWithDifferentDataAreRefused(t *testing.T) {
 	res := h.put("k", "v", version.Clock{})
 	forged := version.Siblings{Clock: res.Set.Clock, Versions: []version.Version{res.Set.Versions[0]}}
 	forged.Versions[0].Data = []byte("forged")
-	if _, why := h.Apply(core.NewKey("k"), forged, &h.out); why != core.RefusedInvalid {
+	if _, why := h.Apply(newKey("k"), forged, &h.out); why != core.RefusedInvalid {
 		t.Error("the forged set was not refused")
 	}
 	if h.Alarms().Conflicts != 1 || string(h.read().Versions[0].Data) != "v" {
@@ -325,16 +325,16 @@ func TestEqualDotsWithDifferentDataAreRefused(t *testing.T) {
 func TestRemoveKeepsChangedKeys(t *testing.T) {
 	h := newHarness(t)
 	res := h.put("k", "1", version.Clock{})
-	if h.Remove(core.NewKey("k"), res.Set, &h.out) {
+	if h.Remove(newKey("k"), res.Set, &h.out) {
 		t.Error("removed a key that is not durable")
 	}
 	h.commit()
 	h.put("k", "2", version.Clock{})
 	h.commit()
-	if h.Remove(core.NewKey("k"), res.Set, &h.out) {
+	if h.Remove(newKey("k"), res.Set, &h.out) {
 		t.Error("removed a key that has changed")
 	}
-	if !h.Remove(core.NewKey("k"), h.read(), &h.out) {
+	if !h.Remove(newKey("k"), h.read(), &h.out) {
 		t.Error("did not remove an unchanged key")
 	}
 	if !h.read().IsEmpty() {
@@ -397,12 +397,12 @@ func TestChunksSkipPendingRemovals(t *testing.T) {
 func TestBrokenStoreStopsTheNode(t *testing.T) {
 	h := newHarness(t)
 	h.store.Broken = errors.New("disk error")
-	h.Read(core.NewKey("k"), &h.out)
+	h.Read(newKey("k"), &h.out)
 	if !errors.Is(h.out.Failed, h.store.Broken) {
 		t.Errorf("Failed = %v", h.out.Failed)
 	}
 	h.out.Reset()
-	if res := h.Write(core.LocalWrite{Key: core.NewKey("k")}, &h.out); res.Code != core.CodeStopped || h.out.Failed == nil {
+	if res := h.Write(core.LocalWrite{Key: newKey("k")}, &h.out); res.Code != core.CodeStopped || h.out.Failed == nil {
 		t.Errorf("Write: %v, Failed = %v", res.Code, h.out.Failed)
 	}
 }
@@ -454,17 +454,17 @@ func TestWatcherSeesChanges(t *testing.T) {
 	set := h.put("k", "v", version.Clock{}).Set
 	expect("a put", true)
 	h.commit()
-	h.Apply(core.NewKey("k"), set, &h.out)
+	h.Apply(newKey("k"), set, &h.out)
 	h.read()
 	expect("an apply that changes nothing, and a read", false)
 	other, _ := set.Put(set.Clock, version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}, version.Write{ID: version.WriteID{9}})
-	h.Apply(core.NewKey("k"), other, &h.out)
+	h.Apply(newKey("k"), other, &h.out)
 	expect("an apply", true)
 	h.commit()
-	h.Prune(core.NewKey("k"), other, &h.out)
+	h.Prune(newKey("k"), other, &h.out)
 	expect("pruning", true)
 	h.commit()
-	if !h.Remove(core.NewKey("k"), h.read(), &h.out) {
+	if !h.Remove(newKey("k"), h.read(), &h.out) {
 		t.Error("Remove kept an unchanged key")
 	}
 	expect("a removal", true)

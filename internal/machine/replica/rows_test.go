@@ -54,7 +54,7 @@ func TestRowTreeIsSorted(t *testing.T) {
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		store, model := coretest.NewStore(), map[string]bool{}
-		trees := rowTrees{store: store, maxKeys: rapid.SampledFrom([]int{2, 3, pageKeys}).Draw(t, "keys of a page")}
+		trees := rowTrees{get: store.Get, cache: new(pageCache), maxKeys: rapid.SampledFrom([]int{2, 3, pageKeys}).Draw(t, "keys of a page")}
 		must := func(err error) {
 			if err != nil {
 				t.Fatal(err)

@@ -35,7 +35,7 @@ func twoHintRecords(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
 	h.fallbackPut("k", "1", "a", "b")
 	first := h.fallbackPut("k", "2", "a", "b")
-	h.RemoveHint(core.NewKey("k"), "a", first.Set, &h.out)
+	h.RemoveHint(newKey("k"), "a", first.Set, &h.out)
 	again := h.fallbackPut("k", "3", "a", "b")
 	return sameDots(first.Set, again.Set)
 }
@@ -47,11 +47,11 @@ func epochFromHint(t *testing.T) string {
 	old := h.put("k", "1", version.Clock{})
 	both := h.put("k", "2", old.Context)
 	h.commit()
-	if !h.Remove(core.NewKey("k"), both.Set, &h.out) {
+	if !h.Remove(newKey("k"), both.Set, &h.out) {
 		t.Fatal("the replica is not removed")
 	}
 	h.commit()
-	h.Apply(core.NewKey("k"), old.Set, &h.out)
+	h.Apply(newKey("k"), old.Set, &h.out)
 	again := h.put("k", "3", version.Clock{})
 	return sameDots(both.Set, again.Set)
 }
@@ -61,8 +61,8 @@ func expiredHint(t *testing.T) string {
 	h := newHintHarness(t, largeLimit)
 	res := h.fallbackPut("k", "1", "a", "b")
 	h.commit()
-	h.ExpireMarkers(core.Now{Wall: 1 << 62}, 0, core.NewKey("k"), &h.out)
-	if set, _ := h.ReadHint(core.NewKey("k"), &h.out); !set.Equal(res.Set) {
+	h.ExpireMarkers(core.Now{Wall: 1 << 62}, 0, newKey("k"), &h.out)
+	if set, _ := h.ReadHint(newKey("k"), &h.out); !set.Equal(res.Set) {
 		return "the only copy of a write has expired"
 	}
 	return ""
@@ -76,8 +76,8 @@ func staleHintAck(t *testing.T) string {
 	h.mustHint("k", older, "a")
 	sent := h.onlyHint().Set
 	h.mustHint("k", setOf("c", "2"), "a")
-	h.RemoveHint(core.NewKey("k"), "a", sent, &h.out)
-	if set, _ := h.ReadHint(core.NewKey("k"), &h.out); len(set.Versions) != 2 {
+	h.RemoveHint(newKey("k"), "a", sent, &h.out)
+	if set, _ := h.ReadHint(newKey("k"), &h.out); len(set.Versions) != 2 {
 		return "the acknowledgement of the older set has removed the newer one"
 	}
 	return ""
@@ -106,9 +106,9 @@ func prunedOwnEntry(t *testing.T) string {
 	h.commit()
 	b := version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}
 	newer, _ := first.Set.Put(first.Context, b, version.Write{ID: version.WriteID{50}, Data: []byte("b")})
-	h.Apply(core.NewKey("k"), newer, &h.out)
+	h.Apply(newKey("k"), newer, &h.out)
 	h.commit()
-	if h.Prune(core.NewKey("k"), newer, &h.out) != 1 {
+	if h.Prune(newKey("k"), newer, &h.out) != 1 {
 		t.Fatal("the clock entry is not pruned")
 	}
 	h.commit()
@@ -121,8 +121,8 @@ func prunedOwnEntry(t *testing.T) string {
 func noopAcknowledged(t *testing.T) string {
 	h := newHarness(t)
 	set := setOf("b", "1")
-	first, _ := h.Apply(core.NewKey("k"), set, &h.out)
-	second, _ := h.Apply(core.NewKey("k"), set, &h.out)
+	first, _ := h.Apply(newKey("k"), set, &h.out)
+	second, _ := h.Apply(newKey("k"), set, &h.out)
 	if second != first {
 		return "a duplicate is acknowledged before the set is durable"
 	}
@@ -133,9 +133,9 @@ func noopAcknowledged(t *testing.T) string {
 func contextNotJoined(t *testing.T) string {
 	h := newHarness(t)
 	deleted := setOf("b", "1")
-	h.Write(core.LocalWrite{Key: core.NewKey("k"), Context: deleted.Clock, Write: version.Write{ID: version.WriteID{2}, Tombstone: true}}, &h.out)
+	h.Write(core.LocalWrite{Key: newKey("k"), Context: deleted.Clock, Write: version.Write{ID: version.WriteID{2}, Tombstone: true}}, &h.out)
 	h.commit()
-	h.Apply(core.NewKey("k"), deleted, &h.out)
+	h.Apply(newKey("k"), deleted, &h.out)
 	if len(h.read().Live()) > 0 {
 		return "a version is visible after its delete"
 	}
@@ -148,10 +148,10 @@ func overwriteContext(t *testing.T) string {
 	a, b := newHarness(t), newHarness(t)
 	replaced := setOf("c", "1")
 	for _, h := range []*harness{a, b} {
-		h.Apply(core.NewKey("k"), replaced, &h.out)
+		h.Apply(newKey("k"), replaced, &h.out)
 	}
-	over := a.Write(core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Write: version.Write{ID: version.WriteID{3}, Data: []byte("2")}}, &a.out)
-	b.Write(core.LocalWrite{Key: core.NewKey("k"), Context: over.Context, Write: version.Write{ID: version.WriteID{4}, Tombstone: true}}, &b.out)
+	over := a.Write(core.LocalWrite{Key: newKey("k"), Overwrite: true, Write: version.Write{ID: version.WriteID{3}, Data: []byte("2")}}, &a.out)
+	b.Write(core.LocalWrite{Key: newKey("k"), Context: over.Context, Write: version.Write{ID: version.WriteID{4}, Tombstone: true}}, &b.out)
 	if len(b.read().Live()) > 0 {
 		return "a version that an overwrite has replaced is visible after the delete"
 	}
@@ -162,7 +162,7 @@ func overwriteContext(t *testing.T) string {
 func lostObservedRead(t *testing.T) string {
 	h := newHarness(t)
 	h.put("k", "1", version.Clock{})
-	if _, batch := h.Read(core.NewKey("k"), &h.out); batch != 0 {
+	if _, batch := h.Read(newKey("k"), &h.out); batch != 0 {
 		return "" // the answer waits for the batch
 	}
 	h.restart(2)
@@ -185,10 +185,10 @@ func sameDots(a, b version.Siblings) string {
 func TestContextOfHintAtOwner(t *testing.T) {
 	f := newHintHarness(t, largeLimit)
 	f.fallbackPut("k", "1", "a")
-	shown, _ := f.ReadHint(core.NewKey("k"), &f.out)
+	shown, _ := f.ReadHint(newKey("k"), &f.out)
 	a := newHarness(t)
 	res := a.put("k", "2", shown.Clock) // before the hint arrives
-	a.Apply(core.NewKey("k"), shown, &a.out)
+	a.Apply(newKey("k"), shown, &a.out)
 	if set := a.read(); len(set.Versions) != 1 || !set.Equal(res.Set) {
 		t.Errorf("the hint returned as a sibling: %v", set.Versions)
 	}

@@ -22,7 +22,7 @@ func (h *harness) write(value string, ctx version.Clock, tombstone bool) core.Co
 	if !tombstone {
 		w.Data = []byte(value)
 	}
-	return h.Write(core.LocalWrite{Key: core.NewKey("k"), Context: ctx, Write: w}, &h.out).Code
+	return h.Write(core.LocalWrite{Key: newKey("k"), Context: ctx, Write: w}, &h.out).Code
 }
 
 // TestFullReplica checks that a full replica refuses data that needs space, and nothing
@@ -38,14 +38,14 @@ func TestFullReplica(t *testing.T) {
 	if code := h.write("w", first.Context, false); code != core.CodeStorageFull {
 		t.Errorf("a smaller value: %v", code)
 	}
-	if _, why := h.Apply(core.NewKey("k"), first.Set, &h.out); why != 0 {
+	if _, why := h.Apply(newKey("k"), first.Set, &h.out); why != 0 {
 		t.Errorf("a set that is already stored: %v", why)
 	}
 	more, _ := first.Set.Put(version.Clock{}, version.Actor{Node: "b", Epoch: version.Epoch{Start: 7, Seq: 1}}, version.Write{Data: []byte("x")})
-	if _, why := h.Apply(core.NewKey("k"), more, &h.out); why != core.RefusedStorageFull {
+	if _, why := h.Apply(newKey("k"), more, &h.out); why != core.RefusedStorageFull {
 		t.Errorf("another sibling: %v", why)
 	}
-	if set, _ := h.Read(core.NewKey("k"), &h.out); !set.Equal(first.Set) || len(h.out.Writes) != 0 {
+	if set, _ := h.Read(newKey("k"), &h.out); !set.Equal(first.Set) || len(h.out.Writes) != 0 {
 		t.Fatalf("after the refusals the key has %v, and there are %d writes", set, len(h.out.Writes))
 	}
 	if code := h.write("", version.Clock{}, true); code != core.CodeStorageFull {
@@ -56,7 +56,7 @@ func TestFullReplica(t *testing.T) {
 	}
 	h.commit()
 	tombstone := h.read()
-	if !h.Remove(core.NewKey("k"), tombstone, &h.out) {
+	if !h.Remove(newKey("k"), tombstone, &h.out) {
 		t.Error("the tombstone is not removed")
 	}
 	if got := h.SpaceRefusals(); got != 3 {
@@ -88,15 +88,15 @@ func TestFullReplicaRefusesHints(t *testing.T) {
 	if h.HasHintSpace(1) || h.Hints().Refused != 0 {
 		t.Errorf("HasHintSpace returns %v; %d hints were refused because of the hint limit", h.HasHintSpace(1), h.Hints().Refused)
 	}
-	res := h.Write(core.LocalWrite{Key: core.NewKey("l"), For: []id.Node{"a"}, Write: version.Write{ID: version.WriteID{9}, Data: []byte("v")}}, &h.out)
+	res := h.Write(core.LocalWrite{Key: newKey("l"), For: []id.Node{"a"}, Write: version.Write{ID: version.WriteID{9}, Data: []byte("v")}}, &h.out)
 	if res.Code != core.CodeStorageFull {
 		t.Errorf("a write to a hint: %v", res.Code)
 	}
-	h.Mark(core.Now{Wall: 5}, core.NewKey("m"), []id.Node{"b"}, &h.out)
+	h.Mark(core.Now{Wall: 5}, newKey("m"), []id.Node{"b"}, &h.out)
 	if _, ok := h.TakeDirty(); !ok || len(h.out.Writes) != 0 {
 		t.Errorf("a marker was stored (%d writes), or its partition is not dirty", len(h.out.Writes))
 	}
-	if !h.RemoveHint(core.NewKey("k"), "a", set, &h.out) || h.Hints().Records != 0 {
+	if !h.RemoveHint(newKey("k"), "a", set, &h.out) || h.Hints().Records != 0 {
 		t.Errorf("the delivered hint is still there: %+v", h.Hints())
 	}
 }
@@ -111,7 +111,7 @@ func TestAllowance(t *testing.T) {
 	ctx := version.Clock{}
 	for h.write(strings.Repeat("v", 1000), ctx, false) == core.CodeOK {
 		stored++
-		set, _ := h.Read(core.NewKey("k"), &h.out)
+		set, _ := h.Read(newKey("k"), &h.out)
 		ctx = set.Clock
 	}
 	if stored < 5 || stored > 10 {

@@ -211,24 +211,24 @@ func peerActor(n id.Node, start uint64) version.Actor {
 // randomStep makes one random change.
 func (h *treeHarness) randomStep(t *rapid.T, keys []string) {
 	key := []byte(rapid.SampledFrom(keys).Draw(t, "key"))
-	set, _ := h.Read(core.NewKey(key), &h.out)
+	set, _ := h.Read(newKey(key), &h.out)
 	switch rapid.IntRange(0, 11).Draw(t, "step") {
 	case 0, 1, 2:
 		ctx := version.Clock{}
 		if rapid.Bool().Draw(t, "has read the key") {
 			ctx = set.Clock
 		}
-		h.Write(core.LocalWrite{Key: core.NewKey(key), Context: ctx, Write: version.Write{Tombstone: rapid.Bool().Draw(t, "tombstone")}}, &h.out)
+		h.Write(core.LocalWrite{Key: newKey(key), Context: ctx, Write: version.Write{Tombstone: rapid.Bool().Draw(t, "tombstone")}}, &h.out)
 	case 3, 4:
 		start := rapid.Uint64Range(1, 3).Draw(t, "start")
 		newer, _ := set.Put(version.Clock{}, peerActor("b", start), version.Write{Data: []byte("x")})
-		h.Apply(core.NewKey(key), newer, &h.out)
+		h.Apply(newKey(key), newer, &h.out)
 	case 5:
-		h.Apply(core.NewKey(key), set, &h.out) // changes nothing
+		h.Apply(newKey(key), set, &h.out) // changes nothing
 	case 6:
-		h.Remove(core.NewKey(key), set, &h.out)
+		h.Remove(newKey(key), set, &h.out)
 	case 7:
-		h.Prune(core.NewKey(key), set, &h.out)
+		h.Prune(newKey(key), set, &h.out)
 	case 8:
 		h.commit(rapid.Bool().Draw(t, "durable"))
 	default:
@@ -273,7 +273,7 @@ func TestTreesMatchTheData(t *testing.T) {
 
 func (h *treeHarness) put(tb testing.TB, key string) {
 	tb.Helper()
-	if r := h.Write(core.LocalWrite{Key: core.NewKey(key)}, &h.out); r.Code != core.CodeOK {
+	if r := h.Write(core.LocalWrite{Key: newKey(key)}, &h.out); r.Code != core.CodeOK {
 		tb.Fatal(r.Code)
 	}
 }
@@ -402,7 +402,7 @@ func TestWrongTreeIsRebuilt(t *testing.T) {
 	keys := h.keys()
 	h.putAndBuild(t, keys...)
 	p := h.layout.Partition([]byte(keys[0]))
-	leaf := merkle.SpanAt(h.trees.offset(core.NewKey(keys[0]).Data()), 0)
+	leaf := merkle.SpanAt(h.trees.offset(newKey(keys[0]).Data()), 0)
 	h.trees.find(p).tree.Add(leaf.First, merkle.Hash{7, 7})
 
 	limit := core.Limit{Keys: 100, Bytes: 1 << 20}
@@ -496,7 +496,7 @@ func TestBucketContinues(t *testing.T) {
 		t.Errorf("%d keys are listed, want %d", listed, want)
 	}
 	limit := core.Limit{Keys: 1, Bytes: 1}
-	if found, more := h.Bucket(p, merkle.LeafSpan(0), core.NewKey("\xff"), &limit, &h.out); len(found) > 1 || more && len(found) == 0 {
+	if found, more := h.Bucket(p, merkle.LeafSpan(0), newKey("\xff"), &limit, &h.out); len(found) > 1 || more && len(found) == 0 {
 		t.Errorf("%d keys after a key behind the leaf", len(found))
 	}
 }
@@ -525,7 +525,7 @@ func BenchmarkTreeUpdate(b *testing.B) {
 	h := newTreeHarness(b)
 	key := []byte(h.keys()[0])
 	h.build(b)
-	dataKey := core.NewKey(key).Data()
+	dataKey := newKey(key).Data()
 	for _, actors := range []int{1, 3, 10} {
 		var before version.Siblings
 		for i := range actors {
@@ -548,7 +548,7 @@ func (h *treeHarness) chunk() (items []core.Item) {
 	for _, k := range keys {
 		if h.layout.Partition([]byte(k)) == h.layout.Partition([]byte(keys[0])) {
 			set, _ := version.Siblings{}.Put(version.Clock{}, peerActor("b", 1), version.Write{Data: []byte(k)})
-			items = append(items, core.Item{Key: core.NewKey(k), Set: set})
+			items = append(items, core.Item{Key: newKey(k), Set: set})
 		}
 	}
 	slices.SortFunc(items, func(a, b core.Item) int { return a.Key.Compare(b.Key) })

@@ -30,7 +30,7 @@ func (h *harness) update(typ types.Type, changes ...types.Change) version.Siblin
 	h.t.Helper()
 	h.ids++
 	w := core.LocalWrite{
-		Key: core.NewKey("k"), Overwrite: true, Wall: 1, Write: version.Write{ID: version.WriteID{h.ids}},
+		Key: newKey("k"), Overwrite: true, Wall: 1, Write: version.Write{ID: version.WriteID{h.ids}},
 		Update: &types.Update{Type: typ, Changes: changes},
 	}
 	res := h.Write(w, &h.out)
@@ -43,7 +43,7 @@ func (h *harness) update(typ types.Type, changes ...types.Change) version.Siblin
 func (h *harness) apply(sets ...version.Siblings) {
 	h.t.Helper()
 	for _, set := range sets {
-		if _, why := h.Apply(core.NewKey("k"), set, &h.out); why != 0 {
+		if _, why := h.Apply(newKey("k"), set, &h.out); why != 0 {
 			h.t.Fatal(why)
 		}
 	}
@@ -74,7 +74,7 @@ func lostShare(t *testing.T) string {
 func TestRepeatedUpdateHasAllItsVersions(t *testing.T) {
 	h := newHarness(t)
 	w := core.LocalWrite{
-		Key: core.NewKey("k"), Write: version.Write{ID: version.WriteID{1}},
+		Key: newKey("k"), Write: version.Write{ID: version.WriteID{1}},
 		Update: &types.Update{Type: types.Set, Changes: []types.Change{{Action: types.Put, Field: []byte("a")}, {Action: types.Put, Field: []byte("b")}}},
 	}
 	first := h.Write(w, &h.out)
@@ -96,7 +96,7 @@ func halfDeletedSet(t *testing.T) string {
 		added = append(added, a.update(types.Set, members...))
 	}
 	b.apply(added[1])
-	remove := core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Wall: 1, Write: version.Write{ID: version.WriteID{99}, Tombstone: true}}
+	remove := core.LocalWrite{Key: newKey("k"), Overwrite: true, Wall: 1, Write: version.Write{ID: version.WriteID{99}, Tombstone: true}}
 	deleted := a.Write(remove, &a.out)
 	b.apply(deleted.Set, added[0], added[2])
 	for _, h := range []*harness{a, b} {

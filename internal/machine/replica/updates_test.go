@@ -11,7 +11,7 @@ import (
 
 func (h *harness) change(typ types.Type, changes ...types.Change) core.LocalResult {
 	h.ids++
-	w := core.LocalWrite{Key: core.NewKey("k"), Overwrite: true, Write: version.Write{ID: version.WriteID{h.ids}}, Wall: int64(h.ids), Update: &types.Update{Type: typ, Changes: changes}}
+	w := core.LocalWrite{Key: newKey("k"), Overwrite: true, Write: version.Write{ID: version.WriteID{h.ids}}, Wall: int64(h.ids), Update: &types.Update{Type: typ, Changes: changes}}
 	return h.Write(w, &h.out)
 }
 
@@ -86,11 +86,11 @@ func TestUpdateWithoutEffect(t *testing.T) {
 func TestWithoutEffectByOthers(t *testing.T) {
 	other, h := newHarness(t), newHarness(t)
 	other.change(types.Set, members(0, 1000)...)
-	h.Apply(core.NewKey("k"), other.read(), &h.out)
+	h.Apply(newKey("k"), other.read(), &h.out)
 	removal := types.Change{Action: types.Remove, Field: []byte("member-1")}
 	other.change(types.Set, removal)
 	w := core.LocalWrite{
-		Key: core.NewKey("k"), Overwrite: true, Known: other.read(), Wall: 3,
+		Key: newKey("k"), Overwrite: true, Known: other.read(), Wall: 3,
 		Write: version.Write{ID: version.WriteID{3}}, Update: &types.Update{Type: types.Set, Changes: []types.Change{removal}},
 	}
 	if r := h.Write(w, &h.out); r.Code != core.CodeOK || r.Number != 0 || !r.Set.Equal(other.read()) {

@@ -350,6 +350,8 @@ const (
 	GuardedEndUnstored Bug = "guarded-end-unstored"
 	// RangeWithoutTombstones: owners leave deleted rows out of a range.
 	RangeWithoutTombstones Bug = "range-without-tombstones"
+	// LargeRowAsKey: handoff copies a large row by its bytes, which makes it an ordinary key.
+	LargeRowAsKey Bug = "large-row-as-key"
 	// RangeWithoutHints: the index of rows lacks the hints.
 	RangeWithoutHints Bug = "range-without-hints"
 	// CarryWithoutIndex: the hints from a disk that was set aside are in no index of rows.

@@ -41,8 +41,15 @@ func (s *Store) Damage(key []byte) {
 	s.damaged[string(key)] = true
 }
 
-// Len returns the number of keys.
-func (s *Store) Len() int { return len(s.pairs) }
+// Len returns the number of keys, without those of the index of rows.
+func (s *Store) Len() (n int) {
+	for key := range s.pairs {
+		if _, _, _, isIndex := core.ParseRowIndexKey([]byte(key)); !isIndex {
+			n++
+		}
+	}
+	return n
+}
 
 // Clone returns an independent copy.
 func (s *Store) Clone() *Store {

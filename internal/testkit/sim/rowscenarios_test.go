@@ -27,6 +27,9 @@ func rowScenarios() []coretest.Scenario {
 		{Name: "watch-refilled", Bug: bug.WatchAfterLoss, Run: watchRefilled},
 		{Name: "watch-lost-source", Bug: bug.KeepOtherSources, Run: watchLostSource},
 		{Name: "watch-dropped-elsewhere", Bug: bug.CompareWithoutEnds, Run: watchDroppedElsewhere},
+		{Name: "range-deleted-beside-put", Run: rangeDeletedBesidePut},
+		{Name: "watch-begins-at-source", Run: watchBeginsAtSource},
+		{Name: "watch-behind-source", Run: watchBehindSource},
 		{Name: "watch-late-row", Run: watchLateRow},
 		{Name: "watch-moves", Run: watchMoves},
 		{Name: "watch-lone-source", Run: watchLoneSource},
@@ -41,19 +44,20 @@ type rowStage struct {
 	watch  core.Watch
 	has    map[string]bool // the sort keys of the watcher's rows
 	resets int
+	value  string // of puts
 }
 
 func newRowStage(t *testing.T, nodes int) *rowStage {
 	t.Helper()
 	plan := manualPlan(1, nodes).WithRows()
-	return &rowStage{fillStage: newFillStage(t, plan), watch: core.Watch{Collection: core.NewCollection(plan.Partitions, "k")}}
+	return &rowStage{fillStage: newFillStage(t, plan), watch: core.Watch{Collection: core.NewCollection(plan.Partitions, "k")}, value: "x"}
 }
 
 // write puts or deletes a row through a node that does not reach some others. It needs all other owners.
 func (s *rowStage) write(node int, op core.Op, row string, missing ...int) {
 	s.t.Helper()
 	s.cut(node, missing, true)
-	if code := s.do(Request{Node: node, Op: op, Key: "k/" + row, Value: "x", Strict: true, Quorum: Replicas - len(missing)}); code != core.CodeOK {
+	if code := s.do(Request{Node: node, Op: op, Key: "k/" + row, Value: s.value, Strict: true, Quorum: Replicas - len(missing)}); code != core.CodeOK {
 		s.t.Fatalf("the write ends with %v", code)
 	}
 	s.run(3 * time.Second)
@@ -106,21 +110,28 @@ func differ(who string, got []string, want string) string {
 	return fmt.Sprintf("%s has the rows %v; want [%s]", who, got, want)
 }
 
+// step lets the watcher ask a node once, and reports whether it is current.
+func (s *rowStage) step(node int) bool {
+	s.t.Helper()
+	e := s.ask(node, &core.Request{Op: core.OpWatch, Watch: new(s.watch)}).Events
+	if e.Reset {
+		s.has, s.resets = map[string]bool{}, s.resets+1
+	}
+	for _, it := range e.Items {
+		row := string(it.Key.SortKey())
+		if s.has[row] = true; !slices.ContainsFunc(it.Set.Live(), func(v version.Version) bool { return !v.Dropped }) {
+			delete(s.has, row)
+		}
+	}
+	s.watch.Cursor = e.Cursor
+	return e.Current
+}
+
 // catchUp lets the watcher ask a node until it is current, and says how its rows differ from some.
 func (s *rowStage) catchUp(node int, want string) string {
 	s.t.Helper()
 	for current := false; !current; {
-		e := s.ask(node, &core.Request{Op: core.OpWatch, Watch: new(s.watch)}).Events
-		if e.Reset {
-			s.has, s.resets = map[string]bool{}, s.resets+1
-		}
-		for _, it := range e.Items {
-			row := string(it.Key.SortKey())
-			if s.has[row] = true; !slices.ContainsFunc(it.Set.Live(), func(v version.Version) bool { return !v.Dropped }) {
-				delete(s.has, row)
-			}
-		}
-		s.watch.Cursor, current = e.Cursor, e.Current
+		current = s.step(node)
 	}
 	return differ("the watcher", slices.Sorted(maps.Keys(s.has)), want)
 }
@@ -266,6 +277,45 @@ func watchDroppedElsewhere(t *testing.T) string {
 	s.cutPower(s.w.nodes[s.a])
 	s.run(time.Minute)
 	return s.catchUp(s.b, "")
+}
+
+// rangeDeletedBesidePut: A deletes all rows that it finds, while B adds one between them. That one stays.
+func rangeDeletedBesidePut(t *testing.T) string {
+	t.Helper()
+	s := newRowStage(t, 3)
+	s.write(s.a, core.OpPut, "1")
+	s.write(s.a, core.OpPut, "3")
+	s.write(s.b, core.OpPut, "2", s.a, s.c)
+	s.write(s.a, core.OpDelete, "1", s.b)
+	s.write(s.a, core.OpDelete, "3", s.b)
+	s.noRepairs = false
+	s.run(5 * time.Minute)
+	return s.read(s.a, "2") + s.read(s.b, "2")
+}
+
+// watchBeginsAtSource: only A has a row when the watch begins there. A list from B and C would lack it, and A would never report it.
+func watchBeginsAtSource(t *testing.T) string {
+	t.Helper()
+	s := newRowStage(t, 3)
+	s.write(s.a, core.OpPut, "1", s.b, s.c)
+	return s.catchUp(s.a, "1")
+}
+
+// watchBehindSource: A dies when the watcher has read only a part of its changes. B has the same rows as A, but the watcher does not.
+func watchBehindSource(t *testing.T) string {
+	t.Helper()
+	s := newRowStage(t, 3)
+	s.write(s.a, core.OpPut, "1")
+	s.follow(s.a, "1", true)
+	s.value = strings.Repeat("x", core.MaxListBytes)
+	s.write(s.a, core.OpPut, "2")
+	s.write(s.a, core.OpPut, "3")
+	if s.watch.Idle = true; s.step(s.a) {
+		t.Fatal("one step has read all changes")
+	}
+	s.cutPower(s.w.nodes[s.a])
+	s.run(time.Minute)
+	return s.catchUp(s.b, "1 2 3")
 }
 
 // watchLateRow: row 1 reaches A after row 2. A reader that asks for the rows after 2 would never see it.

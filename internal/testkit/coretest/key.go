@@ -1,0 +1,27 @@
+package coretest
+
+import (
+	"os"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// withRows reports whether the environment variable DYNAMO_ROWS asks for rows in place of ordinary keys, so that the same
+// scenarios test both.
+func withRows() bool { return os.Getenv("DYNAMO_ROWS") != "" }
+
+// Format returns the format of messages that the results of Key need, or 0.
+func Format() core.Format {
+	if withRows() {
+		return core.FormatRows
+	}
+	return 0
+}
+
+// Key returns the key with a name, or else a row. Its collection has the name, which puts it into the partition of that key.
+func Key[T string | []byte](partitions int, name T) core.Key {
+	if !withRows() {
+		return core.NewKey(name)
+	}
+	return core.NewCollection(partitions, name).Row([]byte("row"))
+}
