@@ -87,7 +87,7 @@ func TestGuardedKeysAreListedOnce(t *testing.T) {
 			t.Errorf("limit %d: %d keys are listed, want each of %d once", limit, len(got), len(keys))
 		}
 		got, inCursors := b.list(t, KeysQuery{Database: 2, Limit: limit, Prefix: []byte("a/"), Private: true})
-		if !slices.Equal(got, keys[:100]) || slices.ContainsFunc(inCursors, func(key string) bool { return !slices.Contains(got, key) }) {
+		if !slices.Equal(got, keys[:100]) || slices.ContainsFunc(inCursors, func(key string) bool { return slices.Contains(keys[100:], key) }) {
 			t.Errorf("limit %d: the private list has %d keys, and its cursors have %q", limit, len(got), inCursors)
 		}
 	}

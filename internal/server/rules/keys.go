@@ -2,6 +2,8 @@ package rules
 
 import (
 	"context"
+	"encoding/binary"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -26,6 +28,9 @@ const (
 	maxAhead = 32
 	// maxAheadValues is this limit for a list with values, of which each partition can fill a page.
 	maxAheadValues = 8
+
+	// inventTries limits the hashes of inventKey, to some tens of milliseconds.
+	inventTries = 1 << 22
 )
 
 // KeysQuery asks for a page of the keys that exist. The caller has checked its Options and its Timeout.
@@ -249,8 +254,8 @@ func (w *walk) begin(ctx context.Context, at place) <-chan stretch {
 	out, left := make(chan stretch, 1), w.room
 	w.reading.Go(func() {
 		s := w.read(ctx, at, left)
-		if w.query.Private {
-			w.hide(&s, at)
+		if w.query.Private && !s.done {
+			s.mark = w.privateMark(&s, at)
 		}
 		out <- s
 	})
@@ -278,7 +283,10 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 		for i := had; i < len(s.Keys); i++ {
 			left.take(s.SizeAt(i))
 		}
-		if s.result.Code != core.CodeOK || s.done || left.isFull() || !w.query.Private && time.Now().After(w.until) {
+		if s.result.Code != core.CodeOK || s.done || left.isFull() {
+			return s
+		}
+		if time.Now().After(w.until) && (!w.query.Private || !w.privateMark(&s, at).equal(at.mark)) {
 			return s
 		}
 	}
@@ -330,15 +338,37 @@ func (w *walk) readGuarded(ctx context.Context, q *core.Request, s *stretch) {
 	}
 }
 
-// hide makes a stretch of a private list that began at a place end with a key that it has.
-func (w *walk) hide(s *stretch, from place) {
-	if s.done {
-		return
-	}
-	s.mark = from.mark
+// privateMark returns where a private list continues after a stretch that began at a place. That is the last key of the stretch,
+// or else an invented one among those that were read, so that the list gets past millions of rows or of other users' keys.
+func (w *walk) privateMark(s *stretch, from place) mark {
 	if n := len(s.Keys); n > 0 {
-		s.mark = w.markAt(s.Keys[n-1])
+		return w.markAt(s.Keys[n-1])
 	}
+	first, _ := w.layout.Range(from.partition)
+	if !from.after.IsZero() {
+		first = from.after.Position()
+	}
+	if !s.after.IsZero() {
+		last := s.after.Position()
+		if key := inventKey(last-(last-first)/2, last); key != nil {
+			return w.markAt(key)
+		}
+	}
+	return from.mark
+}
+
+// inventKey returns a key whose position is in [from, to), or nil if it would take too long to find one.
+func inventKey(from, to ring.Position) []byte {
+	if to-from < math.MaxUint64/inventTries*4 {
+		return nil
+	}
+	key := make([]byte, 4)
+	for i := range uint32(inventTries) {
+		if binary.BigEndian.PutUint32(key, i); ring.Hash(key)-from < to-from {
+			return key
+		}
+	}
+	return nil
 }
 
 // limit returns the limit of a request. It is for the keys that nodes read, and most of them may lack

@@ -266,7 +266,7 @@ func TestPrivateCursors(t *testing.T) {
 				got = append(got, string(key))
 			}
 			if cursor = page.Cursor; cursor != "" {
-				if body, _, ok := decodeCursor(cursor); !ok || len(body) > cursorHead && !strings.HasPrefix(string(body[cursorHead:]), "a/") {
+				if body, _, ok := decodeCursor(cursor); !ok || len(body) > cursorHead && !strings.HasPrefix(string(body[cursorHead:]), "a/") && slices.Contains(keys, string(body[cursorHead:])) {
 					t.Fatalf("a cursor has %q", body)
 				}
 			}
@@ -279,10 +279,34 @@ func TestPrivateCursors(t *testing.T) {
 	}
 }
 
-// A private list that finds nothing in time fails, because its cursor would stay the same for ever.
+// A private list gets past more rows than a page can read, and its cursors have none of them.
+func TestPrivateListPassesRows(t *testing.T) {
+	b, inbox := newLister(t, 64, "a/1", "a/2", "inbox"), core.NewCollection(64, "inbox")
+	for i := range 3000 {
+		b.items = append(b.items, core.Item{Key: inbox.Row(fmt.Append(nil, "secret", i)), Set: b.items[0].Set})
+	}
+	b.sort()
+	var got []string
+	for cursor, pages := "", 0; pages == 0 || cursor != ""; pages++ {
+		b.asked, b.fails = 0, 20 // like a timeout
+		page, result, err := ListKeys(t.Context(), b, KeysQuery{Prefix: []byte("a/"), Cursor: cursor, Timeout: time.Minute, Private: true})
+		if body, _, _ := decodeCursor(page.Cursor); err != nil || result.Code != core.CodeOK || strings.Contains(string(body), "inbox") || pages > 1000 {
+			t.Fatalf("page %d ends with %v, %v and the cursor %q", pages, result.Code, err, body)
+		}
+		for _, key := range page.Keys {
+			got = append(got, string(key))
+		}
+		cursor = page.Cursor
+	}
+	if slices.Sort(got); !slices.Equal(got, []string{"a/1", "a/2"}) {
+		t.Errorf("the list has %q", got)
+	}
+}
+
+// A private list that makes no progress fails, because its cursor would stay the same for ever.
 func TestPrivateListInTime(t *testing.T) {
-	b := newLister(t, 1, "b/1", "b/2", "b/3")
-	b.widest, b.fails = 1, 3
+	b := newLister(t, 1, "b/1")
+	b.fails = 1
 	_, result, err := ListKeys(t.Context(), b, KeysQuery{Prefix: []byte("a/"), Timeout: time.Minute, Private: true})
 	if err != nil || result.Code != core.CodeQuorum {
 		t.Errorf("the list ends with %v, %v", result.Code, err)
