@@ -44,11 +44,11 @@ func WaitWhile(last *GetResult, most time.Duration) Option { return store.WaitWh
 func (n *Node) Collection(name string, options ...Option) *Collection {
 	out := new(Collection)
 	content := opaque.Open(out)
-	content.Source, content.Name, content.Options = rowSource{n}, name, options
+	content.Source, content.Values, content.Name, content.Options = rowSource{n}, rowSource{n}, name, options
 	return out
 }
 
-// rowSource is what a store.Collection needs.
+// rowSource executes the requests of a store.Collection.
 type rowSource struct{ *Node }
 
 // request returns the options of a range or a watch, and the node's watches.

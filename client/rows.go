@@ -7,13 +7,15 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
-// watchWait is for how long a node may delay the reply to a watch: 5 s without a change, and the time to give up an owner.
+// watchWait is for how long a node may delay the reply to a watch: 5 s without a change, and the time to give up one owner. If
+// it needs longer, another node may be closer to the owners that answer.
 const watchWait = 8 * time.Second
 
 // The types for collections.
@@ -48,11 +50,11 @@ func WaitWhile(last *GetResult, most time.Duration) Option { return store.WaitWh
 func (c *Client) Collection(name string, options ...Option) *Collection {
 	out := new(Collection)
 	content := opaque.Open(out)
-	content.Source, content.Name, content.Options = rowSource{c}, name, options
+	content.Source, content.Values, content.Name, content.Options = rowSource{c}, rowSource{c}, name, options
 	return out
 }
 
-// rowSource is what a store.Collection needs.
+// rowSource executes the requests of a store.Collection.
 type rowSource struct{ *Client }
 
 // RangePage returns the page of a range at a cursor.
@@ -105,22 +107,26 @@ func entriesOfRows(r *request, rows []*dynamov1.Row) (out []Entry, err error) {
 
 // checkRow returns an error if no node would accept the collection or the sort key.
 func (r *request) checkRow() *Error {
-	name := len(*r.Collection)
-	switch {
-	case name == 0:
-		return invalid("the name of the collection is empty; it must have 1 to %d bytes", id.MaxCollectionBytes)
-	case name > id.MaxCollectionBytes:
-		return &Error{Kind: ErrTooLarge, Detail: fmt.Sprintf("the name of the collection has %d bytes; at most %d are allowed", name, id.MaxCollectionBytes)}
-	case r.rows != nil && r.rows.SizeVT() > maxRowsRequest:
+	switch err := checkRowPart(contract.CollectionName, *r.Collection); {
+	case err != nil:
+		return err
+	case r.rows == nil:
+		return cmp.Or(checkRowPart(contract.SortKey, r.key), r.checkSizes())
+	case r.rows.SizeVT() > maxRowsRequest:
 		return &Error{Kind: ErrTooLarge, Detail: fmt.Sprintf("a bound, the prefix or the cursor is too long; sort keys have at most %d bytes", id.MaxSortKeyBytes)}
-	case r.rows != nil:
-		return nil
-	case len(r.key) == 0:
-		return invalid("the sort key of the row is empty; it must have 1 to %d bytes", id.MaxSortKeyBytes)
-	case len(r.key) > id.MaxSortKeyBytes:
-		return &Error{Kind: ErrTooLarge, Detail: fmt.Sprintf("the sort key of the row has %d bytes; at most %d are allowed", len(r.key), id.MaxSortKeyBytes)}
 	}
-	return r.checkSizes()
+	return nil
+}
+
+func checkRowPart[T string | []byte](what string, part T) *Error {
+	switch err := contract.CheckRowPart(what, len(part), 1); {
+	case err == nil:
+		return nil
+	case len(part) == 0:
+		return invalid("%v", err)
+	default:
+		return &Error{Kind: ErrTooLarge, Detail: err.Error()}
+	}
 }
 
 // maxRowsRequest is more bytes than any valid request for a range or a watch has.

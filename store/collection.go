@@ -23,24 +23,28 @@ type RowStore interface {
 // A collection needs no creation, and is separate from a key with the same name. All its rows are on the same N nodes, so it
 // should stay below a million rows and 1 GiB.
 //
-// [RowStore.Collection] returns one. It is safe for concurrent use.
+// [RowStore.Collection] and [Session.Collection] return one. It is safe for concurrent use.
 type Collection struct{ collectionBox }
 
 // rowSource is a node or a client. Its methods for keys take the sort key of a row, if the options name a collection.
 type rowSource interface {
 	Store
-	Update(ctx context.Context, key string, change func(siblings []Version) ([]byte, error), options ...Option) (*Context, error)
 	Expiry(key string, options ...Option) *Expiry
-	PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote]
-	DeleteMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote]
-
-	// RangePage returns the page of a range at a cursor, and the cursor of the next one.
-	RangePage(ctx context.Context, r Range, cursor string, options []Option) (rows []Entry, next string, err error)
 	// NextEvents returns the events after a cursor, and the cursor after them. With wait it waits a few seconds for a change.
 	NextEvents(ctx context.Context, prefix, cursor string, wait bool, options []Option) (events []Event, next string, err error)
 }
 
+// rowValues is the same node or client, or a session of it.
+type rowValues interface {
+	values
+	PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote]
+	DeleteMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote]
+	// RangePage returns the page of a range at a cursor, and the cursor of the next one.
+	RangePage(ctx context.Context, r Range, cursor string, options []Option) (rows []Entry, next string, err error)
+}
+
 func (c *Collection) source() rowSource { return opaque.Content(c.collectionBox).Source }
+func (c *Collection) values() rowValues { return opaque.Content(c.collectionBox).Values }
 
 // with returns the options of a request.
 func (c *Collection) with(ofCall []Option) []Option {
@@ -50,33 +54,33 @@ func (c *Collection) with(ofCall []Option) []Option {
 
 // Get reads a row, like [Store.Get].
 func (c *Collection) Get(ctx context.Context, row string, options ...Option) (*GetResult, error) {
-	return c.source().Get(ctx, row, c.with(options)...)
+	return c.values().Get(ctx, row, c.with(options)...)
 }
 
 // Put stores a value in a row, like [Store.Put].
 func (c *Collection) Put(ctx context.Context, row string, value []byte, seen *Context, options ...Option) (*Context, error) {
-	return c.source().Put(ctx, row, value, seen, c.with(options)...)
+	return c.values().Put(ctx, row, value, seen, c.with(options)...)
 }
 
 // Delete deletes values of a row, like [Store.Delete].
 func (c *Collection) Delete(ctx context.Context, row string, seen *Context, options ...Option) (*Context, error) {
-	return c.source().Delete(ctx, row, seen, c.with(options)...)
+	return c.values().Delete(ctx, row, seen, c.with(options)...)
 }
 
 // Update reads a row, calls change with all siblings, and writes the result in their place, like Update of a node or client.
 func (c *Collection) Update(ctx context.Context, row string, change func(siblings []Version) ([]byte, error), options ...Option) (*Context, error) {
-	return c.source().Update(ctx, row, change, c.with(options)...)
+	return c.values().Update(ctx, row, change, c.with(options)...)
 }
 
 // PutMany writes many rows, like PutMany of a node or client. The key of an item is its sort key. Each write succeeds or
 // fails by itself, and nothing is written unless you iterate over the results.
 func (c *Collection) PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
-	return c.source().PutMany(ctx, items, c.with(options)...)
+	return c.values().PutMany(ctx, items, c.with(options)...)
 }
 
 // DeleteMany is [Collection.PutMany] for deletes.
 func (c *Collection) DeleteMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
-	return c.source().DeleteMany(ctx, items, c.with(options)...)
+	return c.values().DeleteMany(ctx, items, c.with(options)...)
 }
 
 // Counter returns a row as a counter, like [Store.Counter].
@@ -126,7 +130,7 @@ func (c *Collection) Range(ctx context.Context, r Range, options ...Option) iter
 	return func(yield func(Entry, error) bool) {
 		cursor, left := cursorOf(options), r
 		for more := true; more; {
-			rows, next, err := c.source().RangePage(ctx, left, *cursor, options)
+			rows, next, err := c.values().RangePage(ctx, left, *cursor, options)
 			if err != nil {
 				yield(Entry{}, err)
 				return
@@ -160,7 +164,7 @@ func cursorOf(all []Option) *string {
 // meanwhile may stay. It stops at the first error. The options apply to the reads and to the deletes.
 func (c *Collection) DeleteRange(ctx context.Context, r Range, options ...Option) (deleted int, err error) {
 	for cursor, left := "", r; ; {
-		rows, next, err := c.source().RangePage(ctx, left, cursor, c.with(options))
+		rows, next, err := c.values().RangePage(ctx, left, cursor, c.with(options))
 		if err != nil {
 			return deleted, err
 		}

@@ -23,11 +23,18 @@ type sessionBox = opaque.Box[session]
 
 // session is the content of a Session. Package multi implements it.
 type session interface {
+	values
+	Forget(key string)
+	Collection(name string, options ...Option) *Collection
+	ForgetRows(collection string)
+}
+
+// values has the requests for single values.
+type values interface {
 	Get(ctx context.Context, key string, options ...Option) (*GetResult, error)
 	Put(ctx context.Context, key string, value []byte, seen *Context, options ...Option) (*Context, error)
 	Delete(ctx context.Context, key string, seen *Context, options ...Option) (*Context, error)
 	Update(ctx context.Context, key string, change func([]Version) ([]byte, error), options ...Option) (*Context, error)
-	Forget(key string)
 }
 
 // Get reads key like the Get of a [Store]. The result covers what the session has seen of the key.
@@ -56,3 +63,13 @@ func (s *Session) Update(
 // Forget forgets what the session has seen of key, so that the next read can return an older state. Use it
 // after [ErrStale] to go on without the writes that cannot be reached.
 func (s *Session) Forget(key string) { opaque.Content(s.sessionBox).Forget(key) }
+
+// Collection returns a collection whose values the session covers like those of other keys. A range has at least what the
+// session has written or got of its rows, which may need a get for each of them. The session does not remember the other rows of
+// a range, and does not cover counters, sets, maps and watches.
+func (s *Session) Collection(name string, options ...Option) *Collection {
+	return opaque.Content(s.sessionBox).Collection(name, options...)
+}
+
+// ForgetRows is [Session.Forget] for all rows of a collection.
+func (s *Session) ForgetRows(collection string) { opaque.Content(s.sessionBox).ForgetRows(collection) }

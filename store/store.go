@@ -45,6 +45,6 @@ type (
 	clockBox      = opaque.Box[version.Clock]
 	keyBox        = opaque.Box[opaque.Key]
 	expiryBox     = opaque.Box[opaque.Expiry]
-	collectionBox = opaque.Box[opaque.Collection[rowSource, Option]]
+	collectionBox = opaque.Box[opaque.Collection[rowSource, rowValues, Option]]
 	guardedBox    = opaque.Box[opaque.Guarded[Option]]
 )

@@ -2,8 +2,10 @@ package library
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"net/http"
 	"os"
@@ -112,6 +114,54 @@ func TestRowsOfAllTypes(t *testing.T) {
 		wantError(t, errorOf(s.Collection("").Get(ctx, "r")), store.ErrInvalidRequest)
 		must(c.DeleteRange(ctx, store.Range{}))(t)
 		wantRange(t, c, store.Range{}, nil)
+	})
+}
+
+// More deleted rows than a page may read lead to an empty page with a cursor.
+func TestRangeOverTombstones(t *testing.T) {
+	n, all := startNode(t, "n1", memoryConfig(1)), numberedRows(10_300)
+	c := n.Collection("queue")
+	putRows(t, c, all...)
+	must(c.DeleteRange(t.Context(), store.Range{To: all[len(all)-1]}))(t)
+	get := func(path string) []byte {
+		answer, err := http.DefaultClient.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addr()+path, http.NoBody))(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = answer.Body.Close() }()
+		return must(io.ReadAll(answer.Body))(t)
+	}
+	var page struct {
+		Rows    []any
+		Cursor  string
+		Skipped int
+	}
+	if err := json.Unmarshal(get("/v1/rows/queue?limit=1"), &page); err != nil || len(page.Rows) > 0 || page.Cursor == "" || page.Skipped == 0 {
+		t.Errorf("the first page is %+v, %v", page, err)
+	}
+	metrics := string(get("/metrics"))
+	for _, want := range []string{fmt.Sprintln("dynamo_range_skipped_rows_total", page.Skipped), fmt.Sprintln("dynamo_partition_keys_max", len(all))} {
+		if !strings.Contains(metrics, want) {
+			t.Errorf("the metrics lack %q", want)
+		}
+	}
+	wantRange(t, c, store.Range{Limit: 1}, all[len(all)-1:], store.WithCursor(&page.Cursor))
+}
+
+func TestRowsOfASession(t *testing.T) {
+	onBothRows(t, func(t *testing.T, s store.RowStore) {
+		ctx, session := t.Context(), s.(interface{ NewSession() *store.Session }).NewSession()
+		c := session.Collection("inbox")
+		must(session.Put(ctx, "a", nil, nil))(t) // its context does not belong to the row
+		putRows(t, c, "a", "b", "c")
+		first := must(c.Get(ctx, "a"))(t)
+		must(c.Get(ctx, "a", store.WithSeen(first.Context)))(t)
+		wantError(t, errorOf(c.Get(ctx, "b", store.WithSeen(first.Context))), store.ErrInvalidContext)
+		must(c.DeleteRange(ctx, store.Range{Prefix: "b"}))(t)
+		if err := errors.Join(errorOf(c.Delete(ctx, "c", nil, store.Overwrite())), c.Set("c").Add(ctx, "x")); err != nil {
+			t.Fatal(err)
+		}
+		wantRange(t, c, store.Range{}, []string{"a", "c"}, store.WithCursor(new(string)))
 	})
 }
 

@@ -48,6 +48,9 @@ func (c Context) For(keyHash uint64) error {
 	return fmt.Errorf("%w; use the context that a read or write of this key returned", ErrContextKey)
 }
 
+// SameKey reports whether two contexts can belong to the same key.
+func (c Context) SameKey(o Context) bool { return o.IsZero() || c.For(o.key) == nil }
+
 // contextVersion is the first byte of a token.
 const contextVersion = 1
 

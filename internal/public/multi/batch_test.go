@@ -184,7 +184,7 @@ func TestBatchesMeetTheirTimeout(t *testing.T) {
 
 // gate is a node that runs a limited number of requests at a time, and refuses the others.
 type gate struct {
-	store.Store
+	store.RowStore
 	limit            int64
 	running, refused atomic.Int64
 }

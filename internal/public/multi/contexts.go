@@ -21,26 +21,30 @@ type contexts struct {
 	maxBytes int
 
 	mu    sync.Mutex // guards the fields below
-	keys  map[string]*list.Element
+	keys  map[name]*list.Element
 	order *list.List // of *keyContext, the least recently used last
 	bytes int
 }
 
+// name names an ordinary key, or a row by its collection and its sort key.
+type name struct{ collection, key string }
+
 type keyContext struct {
-	key     string
+	name
 	context *store.Context // covers at least one write
+	absent  bool           // a read that covers the context has found no value
 }
 
 func (k *keyContext) size() int {
-	return keyBytes + len(k.key) + clockEntryBytes*wrap.Inner(k.context).Clock.Len()
+	return keyBytes + len(k.collection) + len(k.key) + clockEntryBytes*wrap.Inner(k.context).Clock.Len()
 }
 
 func newContexts(maxBytes int) *contexts {
-	return &contexts{maxBytes: maxBytes, keys: map[string]*list.Element{}, order: list.New()}
+	return &contexts{maxBytes: maxBytes, keys: map[name]*list.Element{}, order: list.New()}
 }
 
 // of returns the context of a key, or nil if there is none.
-func (c *contexts) of(key string) *store.Context {
+func (c *contexts) of(key name) *store.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.keys[key]
@@ -56,7 +60,7 @@ func (c *contexts) of(key string) *store.Context {
 //
 // The result of a read replaces what was known before. It lacks only writes that the whole cluster has
 // forgotten. If the context kept them, each later read would search all nodes for them.
-func (c *contexts) replace(key string, old, seen *store.Context) {
+func (c *contexts) replace(key name, old, seen *store.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.keys[key]; e != nil {
@@ -68,7 +72,7 @@ func (c *contexts) replace(key string, old, seen *store.Context) {
 	if wrap.Inner(seen).Clock.IsEmpty() {
 		return
 	}
-	k := &keyContext{key, seen}
+	k := &keyContext{name: key, context: seen}
 	c.keys[key] = c.order.PushFront(k)
 	c.bytes += k.size()
 	for c.bytes > c.maxBytes && c.order.Len() > 1 {
@@ -76,8 +80,29 @@ func (c *contexts) replace(key string, old, seen *store.Context) {
 	}
 }
 
+// markAbsent notes that the read which has returned the context of a key has found no value.
+func (c *contexts) markAbsent(key name, seen *store.Context) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.keys[key]; e != nil && e.Value.(*keyContext).context == seen {
+		e.Value.(*keyContext).absent = true
+	}
+}
+
+// rowsOf returns the contexts of a collection's rows.
+func (c *contexts) rowsOf(collection string) (rows []keyContext) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, e := range c.keys {
+		if key.collection == collection && collection != "" {
+			rows = append(rows, *e.Value.(*keyContext))
+		}
+	}
+	return rows
+}
+
 // forget removes the context of a key.
-func (c *contexts) forget(key string) {
+func (c *contexts) forget(key name) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.keys[key]; e != nil {
@@ -88,7 +113,7 @@ func (c *contexts) forget(key string) {
 // remove removes an element. The caller holds mu.
 func (c *contexts) remove(e *list.Element) {
 	k := c.order.Remove(e).(*keyContext)
-	delete(c.keys, k.key)
+	delete(c.keys, k.name)
 	c.bytes -= k.size()
 }
 

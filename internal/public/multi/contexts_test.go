@@ -22,23 +22,23 @@ func TestContextsAreBounded(t *testing.T) {
 	c := newContexts(limit)
 	for i := range 100 {
 		key := fmt.Sprint("key-", i)
-		c.replace(key, nil, covering(key))
-		if c.of("key-0") == nil {
+		c.replace(name{key: key}, nil, covering(key))
+		if c.of(name{key: "key-0"}) == nil {
 			t.Fatalf("a key that is used again and again is dropped after %d others", i)
 		}
 		if c.bytes > limit || len(c.keys) != c.order.Len() {
 			t.Fatalf("%d bytes; %d and %d keys", c.bytes, len(c.keys), c.order.Len())
 		}
 	}
-	if n := len(c.keys); n < 10 || c.of("key-99") == nil || c.of("key-50") != nil {
+	if n := len(c.keys); n < 10 || c.of(name{key: "key-99"}) == nil || c.of(name{key: "key-50"}) != nil {
 		t.Errorf("%d keys are left, not the latest ones", n)
 	}
 	large := strings.Repeat("k", limit)
-	c.replace(large, nil, covering(large))
-	if c.of(large) == nil || len(c.keys) != 1 {
+	c.replace(name{key: large}, nil, covering(large))
+	if c.of(name{key: large}) == nil || len(c.keys) != 1 {
 		t.Errorf("%d keys are left after one that is larger than the limit", len(c.keys))
 	}
-	c.forget(large)
+	c.forget(name{key: large})
 	if c.bytes != 0 || len(c.keys) != 0 {
 		t.Errorf("%d bytes and %d keys are left after the last key", c.bytes, len(c.keys))
 	}
@@ -48,11 +48,11 @@ func TestContextsAreBounded(t *testing.T) {
 func TestSeenNothing(t *testing.T) {
 	c := newContexts(SessionBytes)
 	nothing := wrap.Context(version.NewContext([]byte("k"), version.Clock{}))
-	c.replace("k", nil, nothing)
+	c.replace(name{key: "k"}, nil, nothing)
 	seen := covering("k")
-	c.replace("k", nil, seen)
-	c.replace("k", seen, nothing) // the cluster has forgotten the deleted key
-	if len(c.keys) != 0 || c.of("k") != nil {
+	c.replace(name{key: "k"}, nil, seen)
+	c.replace(name{key: "k"}, seen, nothing) // the cluster has forgotten the deleted key
+	if len(c.keys) != 0 || c.of(name{key: "k"}) != nil {
 		t.Errorf("%d keys are left", len(c.keys))
 	}
 }

@@ -25,11 +25,18 @@ func (t Target) PutMany(ctx context.Context, items iter.Seq[store.Item], options
 
 // DeleteMany deletes the keys of items, and yields the results in their order.
 func (t Target) DeleteMany(ctx context.Context, items iter.Seq[store.Item], options []store.Option) iter.Seq[store.Wrote] {
+	return t.deleteMany(ctx, t.Store.Delete, items, options)
+}
+
+// deleteFunc is a delete.
+type deleteFunc func(ctx context.Context, key string, seen *store.Context, options ...store.Option) (*store.Context, error)
+
+func (t Target) deleteMany(ctx context.Context, deleteKey deleteFunc, items iter.Seq[store.Item], options []store.Option) iter.Seq[store.Wrote] {
 	withoutValues := func(yield func(store.Item) bool) {
 		items(func(i store.Item) bool { return yield(store.Item{Key: i.Key, Context: i.Context}) })
 	}
 	remove := func(ctx context.Context, key string, _ []byte, seen *store.Context, options ...store.Option) (*store.Context, error) {
-		return t.Store.Delete(ctx, key, seen, options...)
+		return deleteKey(ctx, key, seen, options...)
 	}
 	return t.writeMany(ctx, remove, withoutValues, options)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 	"github.com/dynamo-kv/dynamo/store"
@@ -26,20 +25,31 @@ func (t Target) NewSession(maxBytes int) *store.Session {
 	return out
 }
 
+// nameOf returns the name of a request's key.
+func nameOf(key string, options []store.Option) name {
+	if collection := wrap.Apply(options).Collection; collection != nil {
+		return name{*collection, key}
+	}
+	return name{key: key}
+}
+
 func (s *session) Get(ctx context.Context, key string, options ...store.Option) (*store.GetResult, error) {
-	seen := s.seen.of(key)
-	result, err := s.target.Store.Get(ctx, key, append(slices.Clip(options), alsoSeen(key, seen))...)
+	n := nameOf(key, options)
+	seen := s.seen.of(n)
+	result, err := s.target.Store.Get(ctx, key, append(slices.Clip(options), alsoSeen(seen))...)
 	if result != nil {
-		s.seen.replace(key, seen, result.Context)
+		if s.seen.replace(n, seen, result.Context); len(result.Values) == 0 {
+			s.seen.markAbsent(n, result.Context)
+		}
 	}
 	return result, err
 }
 
 // alsoSeen makes a read cover seen, beside the context of an earlier WithSeen. If that one belongs to another key, it
 // stays as it is, so that the read is refused.
-func alsoSeen(key string, seen *store.Context) store.Option {
+func alsoSeen(seen *store.Context) store.Option {
 	return func(o *wrap.Options) {
-		if o.Seen == nil || wrap.Inner(o.Seen).For(uint64(ring.Hash([]byte(key)))) == nil {
+		if o.Seen == nil || seen != nil && wrap.Inner(o.Seen).SameKey(wrap.Inner(seen)) {
 			o.Seen = join(seen, o.Seen)
 		}
 	}
@@ -48,7 +58,7 @@ func alsoSeen(key string, seen *store.Context) store.Option {
 func (s *session) Put(ctx context.Context, key string, value []byte, seen *store.Context, options ...store.Option) (*store.Context, error) {
 	written, err := s.target.Store.Put(ctx, key, value, seen, options...)
 	if err == nil {
-		s.seen.replace(key, nil, written)
+		s.seen.replace(nameOf(key, options), nil, written)
 	}
 	return written, err
 }
@@ -56,7 +66,7 @@ func (s *session) Put(ctx context.Context, key string, value []byte, seen *store
 func (s *session) Delete(ctx context.Context, key string, seen *store.Context, options ...store.Option) (*store.Context, error) {
 	deleted, err := s.target.Store.Delete(ctx, key, seen, options...)
 	if err == nil {
-		s.seen.replace(key, nil, deleted)
+		s.seen.replace(nameOf(key, options), nil, deleted)
 	}
 	return deleted, err
 }
@@ -67,4 +77,4 @@ func (s *session) Update(
 	return s.target.update(ctx, s, key, change, options)
 }
 
-func (s *session) Forget(key string) { s.seen.forget(key) }
+func (s *session) Forget(key string) { s.seen.forget(name{key: key}) }

@@ -14,7 +14,7 @@ import (
 
 // Target is the node or client that gets the requests.
 type Target struct {
-	Store   store.Store
+	Store   store.RowStore
 	Timeout time.Duration // of a request without WithTimeout
 	Attempt time.Duration // after which Store sends a request or a message again
 }

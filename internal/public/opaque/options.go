@@ -57,8 +57,9 @@ type Wait struct {
 }
 
 // Collection is the content of a store.Collection.
-type Collection[Source, Option any] struct {
+type Collection[Source, Values, Option any] struct {
 	Source  Source
+	Values  Values // gets the requests that a session covers: the source, or a session of it
 	Name    string
 	Options []Option // of each request
 }

@@ -3,15 +3,10 @@ package rules
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
-	"encoding/binary"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -22,13 +17,11 @@ const (
 	MaxPageRows = 1000
 	// maxExamined limits the rows that are read for a page, with the deleted ones.
 	maxExamined = 10_000
-	// maxCursorBytes is more than the longest cursor of a range or a watch has, as text.
-	maxCursorBytes = 4 << 10
 )
 
 // CollectionOf returns the collection of a client's request, or a *Refused. A name may have any bytes.
 func (l Limits) CollectionOf(name string) (core.Collection, error) {
-	if err := checkLength("the name of the collection", len(name), 1); err != nil {
+	if err := checkLength(contract.CollectionName, len(name), 1); err != nil {
 		return core.Collection{}, err
 	}
 	partitions := l.Partitions()
@@ -41,22 +34,22 @@ func (l Limits) CollectionOf(name string) (core.Collection, error) {
 // RowOf returns the row of a client's request, or a *Refused.
 func (l Limits) RowOf(collection string, sortKey []byte) (core.Key, error) {
 	c, err := l.CollectionOf(collection)
-	if err = cmp.Or(checkLength("the sort key of the row", len(sortKey), 1), err); err != nil {
+	if err = cmp.Or(checkLength(contract.SortKey, len(sortKey), 1), err); err != nil {
 		return core.Key{}, err
 	}
 	return c.Row(sortKey), nil
 }
 
-// checkLength checks a name or a sort key.
+// checkLength returns a *Refused if contract.CheckRowPart fails.
 func checkLength(what string, n, least int) error {
-	const most = min(id.MaxCollectionBytes, id.MaxSortKeyBytes)
-	if n < least {
-		return Invalidf("%s is empty; it must have %d to %d bytes", what, least, most)
+	switch err := contract.CheckRowPart(what, n, least); {
+	case err == nil:
+		return nil
+	case n == 0:
+		return Invalidf("%v", err)
+	default:
+		return &Refused{Code: core.CodeTooLarge, Message: err.Error()}
 	}
-	if n > most {
-		return &Refused{Code: core.CodeTooLarge, Message: fmt.Sprintf("%s has %d bytes; at most %d are allowed", what, n, most)}
-	}
-	return nil
 }
 
 // RangeQuery asks for a page of a collection's rows. The caller has checked its Timeout.
@@ -103,7 +96,7 @@ func (q *RangeQuery) rows(l Limits) (core.RowRange, error) {
 	case q.Cursor == "":
 		return rows, nil
 	}
-	last, ok := unseal(q.Cursor, q.cursorScope())
+	last, ok := contract.DecodeCursor(q.Cursor, contract.RangeScope(q.Collection, q.Reverse))
 	if !ok || len(last) < 1 || len(last) > id.MaxSortKeyBytes {
 		return rows, Invalidf("the cursor is damaged, or belongs to another collection or direction; use it as it was returned")
 	}
@@ -111,33 +104,6 @@ func (q *RangeQuery) rows(l Limits) (core.RowRange, error) {
 		return rows, Invalidf("the cursor belongs to another range; use it with the same from, to and prefix")
 	}
 	return rows.Behind(last), nil
-}
-
-// cursorScope returns what the cursors of a query are valid for. Such a cursor has the last sort key that was read.
-func (q *RangeQuery) cursorScope() string {
-	if q.Reverse {
-		return "<" + q.Collection
-	}
-	return ">" + q.Collection
-}
-
-// seal returns a cursor: base64url of its body and a checksum, which also covers what it is valid for.
-func seal(body []byte, scope string) string {
-	sum := uint32(xxhash.Sum64(body) ^ xxhash.Sum64String(scope))
-	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(slices.Clip(body), sum))
-}
-
-// unseal is the reverse of seal.
-func unseal(cursor, scope string) (body []byte, ok bool) {
-	if cursor = strings.TrimSpace(cursor); len(cursor) > maxCursorBytes {
-		return nil, false
-	}
-	b, err := base64.RawURLEncoding.DecodeString(cursor)
-	if err != nil || len(b) < cursorTail {
-		return nil, false
-	}
-	body = b[:len(b)-cursorTail]
-	return body, seal(body, scope) == cursor
 }
 
 // ReadRange returns a page of rows. If the code of the result is not CodeOK, there is none. If a request fails after others
@@ -162,7 +128,7 @@ func ReadRange(ctx context.Context, b Backend, l Limits, q RangeQuery) (page Row
 		if page.Cursor = ""; last.IsZero() {
 			break
 		}
-		if page.Cursor = seal(last.SortKey(), q.cursorScope()); full {
+		if page.Cursor = contract.EncodeCursor(last.SortKey(), contract.RangeScope(q.Collection, q.Reverse)); full {
 			break
 		}
 		rows, examined = rows.Behind(last.SortKey()), examined+list.Limit.Keys

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decode"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
@@ -79,7 +80,7 @@ func (q *WatchQuery) watch(l Limits) (w core.Watch, err error) {
 	if err = cmp.Or(err, checkLength("the prefix", len(q.Prefix), 0)); err != nil || q.Cursor == "" {
 		return core.Watch{Collection: w.Collection, Prefix: q.Prefix}, err
 	}
-	body, ok := unseal(q.Cursor, q.cursorScope())
+	body, ok := contract.DecodeCursor(q.Cursor, q.cursorScope())
 	if w.Cursor, err = decodeWatchCursor(body); !ok || err != nil {
 		return w, Invalidf("the cursor is damaged, or belongs to another collection or prefix; use it as it was returned")
 	}
@@ -187,7 +188,7 @@ func batchOf(e *core.Events, scope string) *Batch {
 	if e == nil {
 		return nil
 	}
-	b := &Batch{Reset: e.Reset, Current: e.Current, Owners: e.Owners, Cursor: seal(encodeWatchCursor(e.Cursor), scope)}
+	b := &Batch{Reset: e.Reset, Current: e.Current, Owners: e.Owners, Cursor: contract.EncodeCursor(encodeWatchCursor(e.Cursor), scope)}
 	now := time.Now().UnixNano()
 	for _, it := range e.Items {
 		if c := contentOf(it.Set, false, now); c.Type != types.None || !e.Listing {

@@ -1,0 +1,105 @@
+package multi
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/contract"
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+	"github.com/dynamo-kv/dynamo/internal/public/wrap"
+	"github.com/dynamo-kv/dynamo/store"
+)
+
+// sessionRows reads and writes the values of a session's collection.
+type sessionRows struct {
+	*session
+	collection string
+	// readPage reads a page without the session.
+	readPage func(ctx context.Context, r store.Range, cursor string, options []store.Option) ([]store.Entry, string, error)
+}
+
+func (s *session) Collection(name string, options ...store.Option) *store.Collection {
+	c := s.target.Store.Collection(name, options...)
+	content := opaque.Open(c)
+	content.Values = sessionRows{s, name, content.Values.RangePage}
+	return c
+}
+
+func (s *session) ForgetRows(collection string) {
+	for _, row := range s.seen.rowsOf(collection) {
+		s.seen.forget(row.name)
+	}
+}
+
+func (s sessionRows) PutMany(ctx context.Context, items iter.Seq[store.Item], options ...store.Option) iter.Seq[store.Wrote] {
+	return s.target.writeMany(ctx, s.Put, items, options)
+}
+
+func (s sessionRows) DeleteMany(ctx context.Context, items iter.Seq[store.Item], options ...store.Option) iter.Seq[store.Wrote] {
+	return s.target.deleteMany(ctx, s.Delete, items, options)
+}
+
+// RangePage reads a page, and then gets each row that the session has seen in a newer state.
+func (s sessionRows) RangePage(ctx context.Context, r store.Range, cursor string, options []store.Option) (rows []store.Entry, next string, err error) {
+	known := s.seen.rowsOf(s.collection)
+	if rows, next, err = s.readPage(ctx, r, cursor, options); err != nil {
+		return nil, "", err
+	}
+	scope := contract.RangeScope(s.collection, r.Reverse)
+	after, _ := contract.DecodeCursor(cursor, scope)
+	through, _ := contract.DecodeCursor(next, scope)
+	forGet := append(slices.Clip(options), func(o *wrap.Options) { o.Cursor = nil })
+	for _, k := range known {
+		if !isInRange(k.key, r) || cursor != "" && order(r, k.key, string(after)) <= 0 || next != "" && order(r, k.key, string(through)) > 0 {
+			continue
+		}
+		if rows, err = s.refresh(ctx, r, rows, k, forGet); err != nil {
+			return nil, "", err
+		}
+	}
+	if r.Limit > 0 && len(rows) > r.Limit {
+		return rows[:r.Limit], contract.EncodeCursor([]byte(rows[r.Limit-1].Key), scope), nil
+	}
+	return rows, next, nil
+}
+
+func isInRange(row string, r store.Range) bool {
+	return strings.HasPrefix(row, r.Prefix) && row >= r.From && (r.To == "" || row < r.To)
+}
+
+// order compares two sort keys as a range reads them.
+func order(r store.Range, a, b string) int {
+	if r.Reverse {
+		a, b = b, a
+	}
+	return strings.Compare(a, b)
+}
+
+// refresh returns a page with at least what the session has seen of one row.
+func (s sessionRows) refresh(ctx context.Context, r store.Range, rows []store.Entry, k keyContext, options []store.Option) ([]store.Entry, error) {
+	i, listed := slices.BinarySearchFunc(rows, k.key, func(e store.Entry, key string) int { return order(r, e.Key, key) })
+	if listed && rows[i].Context != nil && wrap.Inner(rows[i].Context).Clock.Dominates(wrap.Inner(k.context).Clock) {
+		s.seen.replace(k.name, k.context, rows[i].Context)
+		return rows, nil
+	}
+	if !listed && k.absent || listed && rows[i].Omitted {
+		return rows, nil
+	}
+	got, err := s.Get(ctx, k.key, options...)
+	switch {
+	case errors.Is(err, store.ErrWrongType): // it has become a set or a map
+		return rows, nil
+	case err != nil && !errors.Is(err, store.ErrKeyNotFound):
+		return nil, err
+	case listed:
+		rows = slices.Delete(rows, i, i+1)
+	}
+	if len(got.Values) == 0 {
+		return rows, nil
+	}
+	newest := slices.MaxFunc(got.Values, func(a, b store.Version) int { return a.Timestamp.Compare(b.Timestamp) })
+	return slices.Insert(rows, i, store.Entry{Key: k.key, Type: store.TypeValue, Values: got.Values, Context: got.Context, Expires: newest.Expires}), nil
+}
