@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -126,31 +127,38 @@ func watchReplyOf(b *rules.Batch) *dynamov1.WatchReply {
 	return &dynamov1.WatchReply{Anew: b.Reset, Rows: rowsOf(b.Rows), Current: b.Current, Owners: uint32(b.Owners), Cursor: []byte(b.Cursor)}
 }
 
-// Watch serves a watch. It ends with the failure of the first read that fails.
+// Watch serves a watch. No message can say that the owners do not answer, so it ends with the first read that fails.
 func (v rowsService) Watch(m *dynamov1.WatchRequest, stream grpc.ServerStreamingServer[dynamov1.WatchReply]) error {
 	s, ctx := v.service, stream.Context()
 	defer s.markIdle(s.markBusy(ctx))
 	q, access := watchQueryOf(m), s.sessionOf(ctx)
-	for q.Wait = false; ; {
-		err := s.check(ctx, access, pathOf(core.OpWatch), q.Collection)
-		var b *rules.Batch
-		var r core.Result
-		if err == nil {
-			b, r, err = s.Watches.Next(ctx, s.Limits, q)
-		}
-		if b != nil && !s.memory.Reserve(0, int64(b.Bytes)) {
-			r = overloaded()
-		}
-		if f := rowsFailure(core.OpWatch, r, err); f != nil {
-			o, _ := incoming(ctx)
-			return s.fail(ctx, &o, &core.Request{Op: core.OpWatch}, f)
-		}
-		err = stream.Send(watchReplyOf(b))
-		if s.memory.Release(int64(b.Bytes)); err != nil {
-			return err
-		}
-		q.Cursor, q.Wait = b.Cursor, b.Current
+	q.Wait = false
+	check := func(r core.Result) *failure {
+		return rowsFailure(core.OpWatch, r, s.check(ctx, access, pathOf(core.OpWatch), q.Collection))
 	}
+	var sent error
+	f := check(core.Result{Code: core.CodeOK})
+	send := func(b *rules.Batch, r core.Result) bool {
+		if f = check(r); f != nil {
+			return false
+		}
+		if !s.memory.Reserve(0, int64(b.Bytes)) {
+			f = failed(core.OpWatch, overloaded())
+			return false
+		}
+		defer s.memory.Release(int64(b.Bytes))
+		sent = stream.Send(watchReplyOf(b))
+		return sent == nil
+	}
+	if f == nil {
+		r, err := s.Watches.Stream(ctx, s.Limits, q, send)
+		f = cmp.Or(f, rowsFailure(core.OpWatch, r, err))
+	}
+	if f != nil {
+		o, _ := incoming(ctx)
+		return s.fail(ctx, &o, &core.Request{Op: core.OpWatch}, f)
+	}
+	return cmp.Or(sent, status.FromContextError(ctx.Err()).Err())
 }
 
 // acceptRows starts a range or the next batch of a watch.

@@ -2,9 +2,9 @@ package httpapi
 
 import (
 	"net/http"
-	"unicode/utf8"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/ops/backup"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -70,11 +70,9 @@ func keysOf(page rules.KeysPage) keysJSON {
 	return out
 }
 
-func keyOf(key []byte) keyJSON {
-	if utf8.Valid(key) {
-		return keyJSON{Key: string(key)}
-	}
-	return keyJSON{KeyBase64: key}
+func keyOf(key []byte) (k keyJSON) {
+	k.Key, k.KeyBase64 = backup.TextOrBytes(key)
+	return k
 }
 
 // parseKeysParam adds a parameter to the query of a list of keys.
