@@ -47,6 +47,7 @@ type command struct {
 	volume         string
 	manyKeys       int
 	rows, watchers int
+	keyFile        string
 	serve          string
 	server         config
 	sizes          string
@@ -78,6 +79,7 @@ func main() {
 	flag.IntVar(&c.manyKeys, "many-keys", 10_000_000, "number of keys for the goal with many keys; 0 leaves it out")
 	flag.StringVar(&c.volume, "volume", "", "measure requests and the moving of data with so many keys of 1 KiB; several numbers are separated by commas")
 	flag.IntVar(&c.rows, "rows", 0, "measure ranges and writes with so many rows of 200 bytes, beside ordinary keys")
+	flag.StringVar(&c.keyFile, "encryption-key-file", "", "with -rows: encrypt the disks with the key in this file")
 	flag.IntVar(&c.watchers, "watchers", 0, "measure so many watchers at a node, and a watch while two datacentres are cut")
 	flag.BoolVar(&c.list, "list", false, "list the stores")
 	flag.StringVar(&c.serve, "serve", "", "internal: run a server of this store")

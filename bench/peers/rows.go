@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,7 +22,6 @@ const (
 	rangeRows  = 100
 	latestRows = 20
 	besideRate = 200 // overwrites of rows a second, beside each phase
-	rowCallers = 16
 	partitions = 1024
 	rowsPerKey = 10 // for each ordinary key
 )
@@ -138,7 +139,11 @@ func (c *command) measureRows() error {
 			return m.restoreKeys(keys)
 		}
 	}
-	err := m.withCluster(nil,
+	var flags []string
+	if c.keyFile != "" {
+		flags = []string{"--encryption-key-file", c.keyFile}
+	}
+	err := m.withCluster(flags,
 		restore(l.keys, func(i int) core.Key { return core.NewKey(keyOf(i)) }), timeRefill(&keys),
 		restore(c.rows, func(i int) core.Key {
 			return core.NewCollection(partitions, rowCaller{rows: c.rows}.collectionOf(i)).Row([]byte(keyOf(i)))
@@ -182,17 +187,30 @@ func (l load) addRowCosts(r *readings, store string, c rowCaller) error {
 		beside, written := l, make(chan result)
 		beside.rate = besideRate
 		go func() { written <- beside.run(repeated(c, manyCallers), "overwrite", l.warm+l.phase) }()
-		f, err := l.measurePhase(c, repeated(c, rowCallers), rowCallers, phase.op)
-		if f.Errors += (<-written).errors; err != nil {
+		f, err := l.measurePhase(c, repeated(c, manyCallers), manyCallers, phase.op)
+		writes := <-written
+		if err != nil {
 			return err
 		}
-		text := fmt.Sprintf("%.0f µs, %.0f a second, %d errors", f.Servers, f.Rate, f.Errors)
+		text := fmt.Sprintf("%.0f µs, %.0f a second, %d errors; writes beside: p99 %v, %d errors", f.Servers, f.Rate, f.Errors, p99Of(writes), writes.errors)
+		if f.Error != "" {
+			fmt.Fprintf(os.Stderr, "%s%s: %s\n", store, phase.op, f.Error)
+		}
 		if costs[phase.op] = f.Servers; phase.than != "" {
 			text = fmt.Sprintf("%.2f × %s; %s", f.Servers/costs[phase.than], phase.than, text)
 		}
 		r.add(store+phase.op, phase.goal, 0, "%s", text)
 	}
 	return nil
+}
+
+// p99Of returns the p99 of the operations that have succeeded.
+func p99Of(r result) time.Duration {
+	if len(r.done) == 0 {
+		return 0
+	}
+	slices.SortFunc(r.done, func(a, b done) int { return cmp.Compare(a.took, b.took) })
+	return r.done[len(r.done)*99/100].took.Round(time.Millisecond)
 }
 
 // print prints the results as a table.
