@@ -142,6 +142,9 @@ func (c *Client) attemptTimeout(r *request) time.Duration {
 	if r.op.lists() {
 		return max(c.cfg.AttemptTimeout, listAttempt)
 	}
+	if r.op == opRange { // a node may read for so long, and a second one would double the work of a busy cluster
+		return max(c.cfg.AttemptTimeout, c.timeout(r)/2)
+	}
 	if r.hedged {
 		return hedgeAfter << r.unanswered
 	}
