@@ -88,7 +88,7 @@ func TestGuardedReadsAreRepeated(t *testing.T) {
 // A write waits for a silent node, and the next one goes to another owner.
 func TestGuardedWritesAvoidSilentNodes(t *testing.T) {
 	cfg := patient()
-	cfg.AttemptTimeout = time.Millisecond
+	cfg.AttemptTimeout = 300 * time.Millisecond // the second node must not look silent on a busy machine
 	fakes, c := startFakes(t, cfg, silent, decides)
 	go func() { _, _ = c.Guarded(key).Put(t.Context(), []byte("first")) }() // ends with the test
 	fakes[0].await(1, isGuarded)

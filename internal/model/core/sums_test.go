@@ -50,13 +50,14 @@ func filled[T any](factor int) (v T) {
 	return v
 }
 
-// TestCountersAdd checks that Counters.Add adds every field.
+// TestCountersAdd checks that Counters.Add adds every field, or takes the maximum.
 func TestCountersAdd(t *testing.T) {
 	var sum core.Counters
 	for times := 1; times <= 2; times++ {
 		one := filled[core.Counters](1)
 		sum.Add(&one)
-		if want := filled[core.Counters](times); !reflect.DeepEqual(sum, want) {
+		want := filled[core.Counters](times)
+		if want.LargestPartition = one.LargestPartition; !reflect.DeepEqual(sum, want) {
 			t.Errorf("added %d times:\n%+v\nwant\n%+v", times, sum, want)
 		}
 	}
