@@ -116,6 +116,8 @@ type write struct {
 	found     audit.Set // the mints of a mixed key that it has certainly found
 	// firstReplaced is set if another write of a mixed key has replaced its first version.
 	firstReplaced bool
+	// builtOn is set if a node that had its first version has changed a counter, set or map, or the expiry.
+	builtOn bool
 	// missedNewer is set if its first version of a mixed key has missed an earlier one that has a later timestamp.
 	missedNewer bool
 }
@@ -300,7 +302,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	var past audit.Set
 	switch {
 	case k.mixed != nil: // its clocks say what was replaced
-		k.noteReplacedWrites(wr, set)
+		k.noteReplacedWrites(wr, v.Kind, set)
 		if len(wr.mints) == 0 {
 			wr.missedNewer = slices.ContainsFunc(k.mints, func(o mint) bool { return o.timestamp > m.timestamp && !set.Clock.Covers(o.dot) })
 		}

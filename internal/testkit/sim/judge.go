@@ -205,7 +205,7 @@ func (h *history) noteFound(o *operation, r *core.Result) {
 	switch {
 	case wr.change.OnlySeen: // see noteEarlier
 	case o.reverts != h.w.reverts, o.answeredIn != o.site, isReduced(r), h.w.plan.MinR > 0 && h.w.mayReduce(o):
-	case o.mayNotRead() && (wr.firstReplaced || (wr.attempts > 1 || wr.forwarded) && wr.isFollowed()):
+	case o.mayNotRead() && (wr.firstReplaced || wr.builtOn || (wr.attempts > 1 || wr.forwarded) && wr.isFollowed()):
 		// This case and the next are the limits in docs/design.md, "Overwrites".
 	case h.w.excuseNamedRepeat(o):
 	default:
@@ -223,13 +223,17 @@ func (wr *write) isFollowed() bool {
 	return len(wr.mints) > 0 && slices.ContainsFunc(wr.key.mints[wr.mints[0]:], func(m mint) bool { return m.write != wr })
 }
 
-// noteReplacedWrites marks the other writes whose first version a write has replaced. set is the key after that write.
-func (k *keyHistory) noteReplacedWrites(by *write, set *version.Siblings) {
+// noteReplacedWrites marks the other writes whose first version a write has replaced, or has built on with a version of a kind.
+// set is the key after that write.
+func (k *keyHistory) noteReplacedWrites(by *write, kind version.Kind, set *version.Siblings) {
 	for _, wr := range k.mixed.writes {
-		if wr == by || len(wr.mints) != 1 {
+		if wr == by || len(wr.mints) == 0 {
 			continue
 		}
 		first := k.mints[wr.mints[0]].dot
+		if wr.builtOn = wr.builtOn || kind != version.Value && set.Clock.Covers(first); len(wr.mints) > 1 {
+			continue
+		}
 		stays := slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Dot == first })
 		wr.firstReplaced = wr.firstReplaced || set.Clock.Covers(first) && !stays
 	}

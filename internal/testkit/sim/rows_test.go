@@ -30,3 +30,9 @@ func TestRows(t *testing.T) {
 func TestPrunedAtSomeOwners(t *testing.T) {
 	check(t, sim.Run(sim.NewPlan(200000111, time.Hour).WithRestores().WithRows().WithDamage(), nil))
 }
+
+// TestExpiryFollowsOverwrite runs a seed in which a client sets a TTL between the first version of an overwrite and its answer.
+// A second version would undo that, so the increments that the overwrite has missed stay.
+func TestExpiryFollowsOverwrite(t *testing.T) {
+	check(t, sim.Run(sim.NewPlan(240000066, time.Hour).WithRows(), nil))
+}
