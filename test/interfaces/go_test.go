@@ -52,12 +52,13 @@ type goDriver struct {
 type goCall struct {
 	goDriver
 	*request
-	keys    goKeys
-	with    []store.Option
-	context *store.Context
-	cursor  string
-	met     store.QuorumMet
-	answer  answer
+	keys       goKeys
+	collection string // of the option row
+	with       []store.Option
+	context    *store.Context
+	cursor     string
+	met        store.QuorumMet
+	answer     answer
 }
 
 func (d goDriver) do(ctx context.Context, q *request) ([]answer, error) {
@@ -104,7 +105,7 @@ func (c *goCall) addOption(name, value string) (err error) {
 	case "wait", "from", "to", "prefix", "reverse", "most":
 		return nil // chooses the method, or is its argument
 	case "row":
-		c.keys, c.key = c.store.Collection(c.key), value
+		c.keys, c.collection, c.key = c.store.Collection(c.key), c.key, value
 		return nil
 	case "seen":
 		var seen *store.Context
@@ -150,7 +151,9 @@ func (c *goCall) value(ctx context.Context) (err error) {
 		s       goValues = c.keys
 		written *store.Context
 	)
-	if c.request.session {
+	if c.request.session && c.has("row") {
+		s = c.goDriver.session.Collection(c.collection)
+	} else if c.request.session {
 		s = c.goDriver.session
 	}
 	switch c.op {
@@ -172,7 +175,11 @@ func (c *goCall) value(ctx context.Context) (err error) {
 			return store.Union("+")(append(siblings, store.Version{Data: []byte(c.args[0])}))
 		}, c.with...)
 	case "forget":
-		c.goDriver.session.Forget(c.key)
+		if c.has("row") {
+			c.goDriver.session.ForgetRows(c.collection)
+		} else {
+			c.goDriver.session.Forget(c.key)
+		}
 	default:
 		return noWay(c.op)
 	}
