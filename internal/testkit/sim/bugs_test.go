@@ -58,7 +58,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.NeverClose, 10, []string{"breaker"}, []uint64{1}},
 		{bug.DropWithoutMark, 10, []string{"equal dots"}, nil},
 		{bug.RemoveEndedHints, 20, []string{"hints"}, []uint64{3}},
-		{bug.ForgetByOneClock, 200, []string{"forgetting"}, []uint64{15}},
+		{bug.ForgetByOneClock, 40, []string{"forgetting"}, []uint64{15, 24}}, // the second one with rows
 		{bug.ReduceAtOnce, 10, []string{"reduced quorum"}, []uint64{5}},
 		{bug.IgnoreSeen, 10, []string{"session"}, []uint64{6}},
 		{bug.ForgetCounts, 80, []string{"types"}, []uint64{9}},
