@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -31,8 +32,16 @@ func TestPrunedAtSomeOwners(t *testing.T) {
 	check(t, sim.Run(sim.NewPlan(200000111, time.Hour).WithRestores().WithRows().WithDamage(), nil))
 }
 
-// TestExpiryFollowsOverwrite runs a seed in which a client sets a TTL between the first version of an overwrite and its answer.
-// A second version would undo that, so the increments that the overwrite has missed stay.
-func TestExpiryFollowsOverwrite(t *testing.T) {
-	check(t, sim.Run(sim.NewPlan(240000066, time.Hour).WithRows(), nil))
+// TestRowRegressions runs the seeds that have failed once.
+func TestRowRegressions(t *testing.T) {
+	for seed, what := range map[uint64]string{
+		240000066: "the checker expected an overwrite to replace the increments that it had missed, although a new TTL had followed it",
+		270000045: "the checker left too little time to repair 31 rows of one partition between two datacentres",
+	} {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			t.Log(what)
+			check(t, sim.Run(sim.NewPlan(seed, time.Hour).WithRows(), nil))
+		})
+	}
 }

@@ -122,11 +122,15 @@ func (w *world) checkTrees(p *process) {
 // sends what it has directly to the others. That takes one interval of anti-entropy, and up to
 // a second for each peer. An exchange with a peer that was down is repeated until it times out.
 // Hash trees that are not ready, and peers that do not count as alive yet, cause one retry
-// each.
+// each. Rows share two partitions, so one exchange may repair all of them, at the low rate of some plans.
 func (w *world) convergeTimeout() time.Duration {
 	const timeouts, retry, exchange = 3 * 2 * time.Second, 2 * time.Second, time.Second
 	peers := time.Duration(w.startedNodes)
-	return w.plan.AntiEntropy + timeouts + 2*retry + peers*exchange + 10*w.plan.Gossip
+	d := w.plan.AntiEntropy + timeouts + 2*retry + peers*exchange + 10*w.plan.Gossip
+	if w.plan.Rows {
+		d += time.Duration(len(w.history.keys)) * exchange / 2
+	}
+	return d
 }
 
 // waitUntilConverged runs until the owners of all keys are equal, and reports a violation after
