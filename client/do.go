@@ -142,7 +142,7 @@ func (c *Client) attemptTimeout(r *request) time.Duration {
 	if r.op.lists() {
 		return max(c.cfg.AttemptTimeout, listAttempt)
 	}
-	if r.op == opRange { // a node may read for so long, and a second one would double the work of a busy cluster
+	if r.op == opRange { // a node may need half of the timeout for a page; asking a second one earlier doubles the work
 		return max(c.cfg.AttemptTimeout, c.timeout(r)/2)
 	}
 	if r.hedged {

@@ -98,10 +98,12 @@ const (
 	// again, from its cache or that of the operating system.
 	maxRecordBytes = 8 << 10
 
-	// maxPrefetchedBytes is the memory of a shard's prefetched records at which all are dropped. Most of them are then
-	// records that no request needs, because the machine has them in memory. Each counts with recordBytes more.
+	// maxPrefetchedBytes limits the memory of a shard's prefetched records. Above it, the shard drops all of them. Records pile
+	// up if the machine has them in its own cache, and so never asks for them.
 	maxPrefetchedBytes = 4 << 20
-	recordBytes        = 128
+
+	// recordOverhead is the memory of a prefetched record without its key and value.
+	recordOverhead = 128
 )
 
 // shardStore is the store of a shard's machine. It returns prefetched records, and measures all
@@ -123,6 +125,8 @@ type record struct {
 	durable uint64 // shardStore.durable before the read
 }
 
+func (r record) size(key []byte) int { return len(key) + len(r.value) + recordOverhead }
+
 // records has prefetched records until they are used.
 type records struct {
 	mu    sync.Mutex
@@ -137,10 +141,10 @@ func (rs *records) put(key []byte, r record) {
 		rs.byKey, rs.bytes = make(map[string]record), 0
 	}
 	if old, found := rs.byKey[string(key)]; found {
-		rs.bytes -= len(key) + len(old.value) + recordBytes
+		rs.bytes -= old.size(key)
 	}
 	rs.byKey[string(key)] = r
-	rs.bytes += len(key) + len(r.value) + recordBytes
+	rs.bytes += r.size(key)
 }
 
 func (rs *records) take(key []byte) (r record, found bool) {
@@ -148,7 +152,7 @@ func (rs *records) take(key []byte) (r record, found bool) {
 	defer rs.mu.Unlock()
 	if r, found = rs.byKey[string(key)]; found {
 		delete(rs.byKey, string(key))
-		rs.bytes -= len(key) + len(r.value) + recordBytes
+		rs.bytes -= r.size(key)
 	}
 	return r, found
 }

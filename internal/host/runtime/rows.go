@@ -116,9 +116,9 @@ func (l *loop) rowsToPrefetch(r rowRead) core.Prefetch {
 	case !l.store.slow():
 		return nil
 	case r.request != nil:
-		return l.shard.RowsForClient(r.request)
+		return l.shard.PrefetchForClient(r.request)
 	}
-	return l.shard.RowsForPeer(r.message)
+	return l.shard.PrefetchForPeer(r.message)
 }
 
 // requeue queues a prefetched read like any other request.
@@ -132,11 +132,11 @@ func (l *loop) requeue(r rowRead, list *rowList) {
 	l.wake()
 }
 
-// prefetchPages reads the pages of the index that a new row needs. Only the loop knows which of them are in memory, so it must
-// not call this itself.
+// prefetchPages reads the pages of the index that a new row needs. It waits for the loop to say which of them are not in memory,
+// so it must run on another goroutine.
 func (l *loop) prefetchPages(row core.Key) {
 	pages := make(chan core.Prefetch, 1)
-	if !l.do(func(core.Now, *core.Out) { pages <- l.shard.PagesFor(row) }) {
+	if !l.do(func(core.Now, *core.Out) { pages <- l.shard.PrefetchForNewRow(row) }) {
 		return
 	}
 	select {

@@ -2,8 +2,8 @@ package node
 
 import "github.com/dynamo-kv/dynamo/internal/model/core"
 
-// RowsForClient returns what Submit would probably read from the engine for a range or a watch, or nil.
-func (s *Shard) RowsForClient(q *core.Request) core.Prefetch {
+// PrefetchForClient returns what Submit would probably read from the engine for a range or a watch, or nil.
+func (s *Shard) PrefetchForClient(q *core.Request) core.Prefetch {
 	if l := s.view.ReadLayout(); l == nil || q.Collection().Partitions() != l.Partitions() {
 		return nil
 	}
@@ -16,8 +16,8 @@ func (s *Shard) RowsForClient(q *core.Request) core.Prefetch {
 	return nil
 }
 
-// RowsForPeer is RowsForClient for a message.
-func (s *Shard) RowsForPeer(e *core.Envelope) core.Prefetch {
+// PrefetchForPeer is PrefetchForClient for a message.
+func (s *Shard) PrefetchForPeer(e *core.Envelope) core.Prefetch {
 	if s.view.ReadLayout() == nil {
 		return nil
 	}
@@ -34,8 +34,8 @@ func (s *Shard) RowsForPeer(e *core.Envelope) core.Prefetch {
 	return nil
 }
 
-// PagesFor is RowsForClient for the write of a new row.
-func (s *Shard) PagesFor(row core.Key) core.Prefetch {
+// PrefetchForNewRow is PrefetchForClient for the write of a new row.
+func (s *Shard) PrefetchForNewRow(row core.Key) core.Prefetch {
 	if s.view.ReadLayout() == nil {
 		return nil
 	}

@@ -38,7 +38,7 @@ func (r *Replica) PrefetchRange(of core.RowRange, most int) core.Prefetch {
 	}
 }
 
-// PrefetchFollow returns what the list needs with which Follow would answer. The changes that it reads instead are mostly recent.
+// PrefetchFollow returns what Follow needs if it answers with a list. It leaves changes out, because most of them are in memory.
 func (r *Replica) PrefetchFollow(m *core.Follow) core.Prefetch {
 	rows := core.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix)
 	switch a := r.rows.arrivals[r.hints.partitionAt(m.Collection.Position())]; {

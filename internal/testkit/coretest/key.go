@@ -18,7 +18,8 @@ func Format() core.Format {
 	return 0
 }
 
-// Key returns the key with a name, or else a row. Its collection has the name, which puts it into the partition of that key.
+// Key returns the ordinary key with a name. With DYNAMO_ROWS it returns a row of the collection with that name, which is in the
+// same partition.
 func Key[T string | []byte](partitions int, name T) core.Key {
 	if !withRows() {
 		return core.NewKey(name)

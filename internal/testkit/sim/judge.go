@@ -223,8 +223,8 @@ func (wr *write) isFollowed() bool {
 	return len(wr.mints) > 0 && slices.ContainsFunc(wr.key.mints[wr.mints[0]:], func(m mint) bool { return m.write != wr })
 }
 
-// noteReplacedWrites marks the other writes whose first version a write has replaced, or has built on with a version of a kind.
-// set is the key after that write.
+// noteReplacedWrites marks the other writes whose first version a write has replaced or built on. kind is that of the version
+// that this write has minted, and set is the key after it.
 func (k *keyHistory) noteReplacedWrites(by *write, kind version.Kind, set *version.Siblings) {
 	for _, wr := range k.mixed.writes {
 		if wr == by || len(wr.mints) == 0 {
