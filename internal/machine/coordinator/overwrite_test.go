@@ -212,6 +212,27 @@ func TestGetWaitsForTheSecondVersion(t *testing.T) {
 	}
 }
 
+// The get has searched all members for what its client has seen, and finds the first version meanwhile.
+func TestGetWaitsForTheSecondVersionAfterASearch(t *testing.T) {
+	b := newBench(t, "a", 3)
+	key, old := b.key(true), setOf("old")
+	both := b.mintedAtC(old, version.Clock{})
+	b.getSeen(key, old, core.Options{})
+	for range 4 { // the other owners, and then their hints
+		b.answer(b.take(b.sent[0].To), &core.ReadReply{})
+	}
+	b.take("b")
+	b.answer(b.take("c"), &core.ReadReply{Set: both, Comparing: true})
+	b.silent()
+	b.answer(b.take("c"), &core.ReadReply{Set: both, Comparing: true})
+	b.pass(firstPause)
+	second := b.mintedAtC(both, both.Clock)
+	b.answer(b.take("c"), &core.ReadReply{Set: second})
+	if got := b.result(); !got.Set.Equal(second) {
+		t.Errorf("the get shows %+v", got.Set)
+	}
+}
+
 // A value that has expired is no third sibling, because the get does not show it.
 func TestGetWaitsBesideAnExpiredValue(t *testing.T) {
 	b := newBench(t, "a", 3)

@@ -100,7 +100,7 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 		return finishWith(votes.Result(core.CodeQuorum, core.NotWritten))
 	case r.lacksSeen():
 		return t.findSeen(now, votes, out)
-	case t.awaitsSecondVersion(now, votes, out):
+	case t.unfinished.awaits(now, r, votes, out):
 		return then(wait)
 	}
 	return r.conclude(now, votes, out)

@@ -43,6 +43,9 @@ type searching struct {
 	counted bool
 	// readAgainAt is the Mono at which the pause ends. It is core.Never while members are asked.
 	readAgainAt time.Duration
+	// ended is set when the search has its result, and only waits for the second version of an overwrite.
+	ended      bool
+	unfinished unfinished
 }
 
 func newSearching(r *request, votes quorum.Tally) *searching {
@@ -84,7 +87,7 @@ func (s *searching) askMembers(now core.Now, out *core.Out) outcome {
 	return then(settle)
 }
 
-func (s *searching) asksForHints() bool { return s.question%2 == 0 }
+func (s *searching) asksForHints() bool { return s.question%2 == 0 && !s.ended }
 
 func (s *searching) message(core.Now, *peer) (core.Message, int) {
 	return &core.Read{Key: s.r.Key, Hints: s.asksForHints()}, s.r.found.merged.Size()
@@ -100,8 +103,12 @@ func (s *searching) durable() { s.r.mergeOwn() }
 func (s *searching) settle(now core.Now, out *core.Out) outcome {
 	switch {
 	case s.readAgainAt != core.Never:
+	case s.ended:
+		if !s.unfinished.awaits(now, s.r, s.votes, out) {
+			return s.r.conclude(now, s.votes, out)
+		}
 	case !s.r.lacksSeen():
-		return s.conclude(now, out)
+		return s.end(now, out)
 	case !s.r.awaitsAnswer():
 		return s.afterQuestion(now, out)
 	}
@@ -115,7 +122,7 @@ func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
 	last := lastQuestion()
 	switch {
 	case s.complete && s.question >= last && !bug.On(bug.SeekForgotten):
-		return s.conclude(now, out)
+		return s.end(now, out)
 	case s.complete && s.question < last, s.question == 0:
 		s.question++
 		return s.askMembers(now, out)
@@ -134,12 +141,13 @@ func lastQuestion() int {
 	return searchSteps - 1
 }
 
-// conclude ends the read with what was found.
-func (s *searching) conclude(now core.Now, out *core.Out) outcome {
+// end ends the search with what was found, and turns to the owners again.
+func (s *searching) end(now core.Now, out *core.Out) outcome {
 	s.endQuestions(now, out)
 	s.r.renew()
 	s.r.listOwners(now, out)
-	return s.r.conclude(now, s.votes, out)
+	s.ended = true
+	return then(settle)
 }
 
 // pause has the read begin again some time later.
@@ -149,7 +157,7 @@ func (s *searching) pause(now core.Now, out *core.Out) outcome {
 	return then(wait)
 }
 
-func (s *searching) due() time.Duration { return s.readAgainAt }
+func (s *searching) due() time.Duration { return min(s.readAgainAt, s.unfinished.due()) }
 
 // tick begins the read again if it is time to.
 func (s *searching) tick(now core.Now, _ *core.Out) outcome {

@@ -53,12 +53,11 @@ func (u *unfinished) due() time.Duration {
 // IsComparing reports whether an overwrite of the key may still get a second version from this node.
 func (c *Coordinator) IsComparing(key core.Key) bool { return c.comparing[key.Position()] > 0 }
 
-// awaitsSecondVersion reports whether a read that has its quorum must go on, and asks the next question if that is due.
-func (t *reading) awaitsSecondVersion(now core.Now, votes quorum.Tally, out *core.Out) bool {
-	r := t.r
-	for t.chooseAwaited(now, votes) {
-		minter := t.unfinished.put.Actor.Node
-		if !t.unfinished.takeTurn(now, r.stateOf(minter) == quorum.Asked) {
+// awaits reports whether a read that has its quorum must go on, and asks the next question if that is due.
+func (u *unfinished) awaits(now core.Now, r *request, votes quorum.Tally, out *core.Out) bool {
+	for u.choose(now, r, votes) {
+		minter := u.put.Actor.Node
+		if !u.takeTurn(now, r.stateOf(minter) == quorum.Asked) {
 			return true
 		}
 		if minter != r.c.shard.Self {
@@ -70,13 +69,12 @@ func (t *reading) awaitsSecondVersion(now core.Now, votes quorum.Tally, out *cor
 	return false
 }
 
-// chooseAwaited chooses the put for which the get waits, and reports whether there is one.
-func (t *reading) chooseAwaited(now core.Now, votes quorum.Tally) bool {
-	r, u := t.r, &t.unfinished
+// choose chooses the put for which the get waits, and reports whether there is one.
+func (u *unfinished) choose(now core.Now, r *request, votes quorum.Tally) bool {
 	if u.puts > 0 && u.until <= now.Mono {
 		return false
 	}
-	put, ok := t.findUnfinished(now)
+	put, ok := r.findUnfinished(now)
 	switch {
 	case !ok, put != u.put && u.puts == maxAwaited:
 		return false
@@ -101,8 +99,7 @@ func (u *unfinished) takeTurn(now core.Now, unanswered bool) bool {
 }
 
 // findUnfinished returns a recent put that a get has found beside something else, and that may get a second version.
-func (t *reading) findUnfinished(now core.Now) (version.Dot, bool) {
-	r := t.r
+func (r *request) findUnfinished(now core.Now) (version.Dot, bool) {
 	// Of several whole values, a typed get shows only the newest.
 	if r.Op != core.OpGet || len(r.found.merged.Versions) < 2 || r.Options.Typed && !r.found.merged.HasCounts() ||
 		!showsTwoLives(r.found.merged, now) || bug.On(bug.ShowFirstVersion) {
@@ -110,7 +107,7 @@ func (t *reading) findUnfinished(now core.Now) (version.Dot, bool) {
 	}
 	for i := range r.found.merged.Versions {
 		v := &r.found.merged.Versions[i]
-		if v.IsPut() && (now.Wall-time.Duration(v.Timestamp)).Abs() < core.MaxClockError && t.mayBeUnfinished(v.Dot) {
+		if v.IsPut() && (now.Wall-time.Duration(v.Timestamp)).Abs() < core.MaxClockError && r.mayBeUnfinished(v.Dot) {
 			return v.Dot, true
 		}
 	}
@@ -135,8 +132,7 @@ func hasTwoLives(set version.Siblings) bool {
 
 // mayBeUnfinished reports whether the node that has minted a version can be asked, and has not said that its write is
 // finished. An answer from before the version says nothing.
-func (t *reading) mayBeUnfinished(d version.Dot) bool {
-	r := t.r
+func (r *request) mayBeUnfinished(d version.Dot) bool {
 	minter := d.Actor.Node
 	if minter == r.c.shard.Self {
 		return r.ownsRead() && (r.own.State == quorum.Asked || r.found.ownComparing || !r.found.own.Clock.Covers(d))
