@@ -374,12 +374,13 @@ func (v *verdicts) isOfEarlierLife(end, write int) bool {
 	return false
 }
 
-// isLifted reports whether a later write has certainly removed an end from what a write has added, before it passed.
+// isLifted reports whether the reader must find a later write that has removed an end from what a write has added, before it passed.
 // After a put or delete it may concern another life of the key, unless one of the two writes has found the other.
 func (v *verdicts) isLifted(end, write int) bool {
 	e := v.Changes[end]
 	for n, o := range v.Changes {
-		if o.Outcome != Done || !o.SetsEnd || o.OnlySeen || v.mayHavePassed(o.End) || !o.Seen.Has(end) || !e.precedes(o) || o.Ended >= e.End-v.ClockError {
+		inTime := o.Outcome == Done && o.Seen.Has(end) && e.precedes(o) && o.Ended < e.End-v.ClockError
+		if !inTime || !v.certain.Has(n) || !o.SetsEnd || o.OnlySeen || v.mayHavePassed(o.End) {
 			continue
 		}
 		oneLife := !slices.ContainsFunc(v.Changes, func(r *Change) bool {

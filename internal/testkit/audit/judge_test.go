@@ -135,3 +135,12 @@ func TestJudgeConcurrentWrites(t *testing.T) {
 		t.Error(p)
 	}
 }
+
+// A reader that need not find the removal of an end may go by that end, as in another datacentre during a cut.
+func TestJudgeRemovedEndThatTheReaderMayMiss(t *testing.T) {
+	j := Judge{ClockError: time.Second, Changes: sequence(
+		Change{Type: types.Value, Adds: []Item{{Sum: true}}}, Change{SetsEnd: true, End: ended}, Change{SetsEnd: true})}
+	if p := j.Check(time.Hour, seen(0, 1), types.None, nil); len(p) > 0 {
+		t.Error(p)
+	}
+}
