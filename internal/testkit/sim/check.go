@@ -44,7 +44,7 @@ func (h *history) getDone(o *operation, r *core.Result) {
 		h.w.fail("reply", "a get of %s answers %v with live versions: %v", k.key, r.Code, live)
 	}
 	h.checkCovered(o, r, covered)
-	if !h.w.excuseOldDisk() {
+	if !h.w.excuseOldDisk() && !h.w.excuseRemoved(o) {
 		h.checkNotForgotten("a get", k, shown)
 	}
 	k.observed.AddAll(shown)
@@ -65,7 +65,7 @@ func (h *history) checkCovered(o *operation, r *core.Result, covered audit.Set) 
 
 // checkStrictRead checks that an operation has seen the writes that it must see.
 func (h *history) checkStrictRead(who string, o *operation, seen audit.Set) {
-	if o.answeredIn != o.site || !o.mustSee.IsEmpty() && h.w.excuseRevert(o) {
+	if o.answeredIn != o.site || !o.mustSee.IsEmpty() && (h.w.excuseRevert(o) || h.w.excuseRemoved(o)) {
 		return
 	}
 	must := o.mustSee

@@ -69,6 +69,7 @@ type operation struct {
 	site                int  // whose owners had to answer when it began
 	answeredIn          int  // the site that has answered
 	byWrongClock        bool // see readsByWrongClock
+	byOutsider          bool // the node that has answered was removed, and did not know it
 	// via and done are set for a request of a Cluster: the node that gets it, and who gets its result.
 	via  *process
 	done func(*core.Result)
@@ -490,6 +491,7 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 // answerAttempt checks the result of an attempt and sends it to the client.
 func (w *world) answerAttempt(p *process, a *attempt, r *core.Result) {
 	a.operation.answeredIn, a.operation.byWrongClock = w.readSite(p), w.readsByWrongClock(p, a.operation)
+	a.operation.byOutsider = p.outsider
 	a.operation.listed(r)
 	w.checkDurable(p, a.operation, r)
 	w.checkBlockingRead(p, a.operation, r)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
@@ -22,6 +23,8 @@ type ExcuseStats struct {
 	OlderLayout uint64
 	// OldDisk: a read may show a deleted value, while a node has an old copy and the clock that was restored with it.
 	OldDisk uint64
+	// Removed: a get with R below the configured W may show old data, because its node does not know that it was removed.
+	Removed uint64
 	// JustLost: a tombstone is removed although an owner lacks it, because that owner lost its disk after it had confirmed.
 	JustLost uint64
 	// LostSite: a read of each datacentre need not find a write of one that was lost during the read.
@@ -36,8 +39,8 @@ type ExcuseStats struct {
 // String lists the counts.
 func (s *ExcuseStats) String() string {
 	return fmt.Sprintf("%d writes below W; after old copies %d missing writes, %d requests under way, %d older layouts, %d restored clocks; "+
-		"%d tombstones just lost, %d reads of a lost datacentre, %d removals beside a moved end, %d repeats with a wrong clock",
-		s.BelowW, s.Reverted, s.DuringRevert, s.OlderLayout, s.OldDisk, s.JustLost, s.LostSite, s.EarlierEnd, s.NamedRepeat)
+		"%d gets at removed nodes, %d tombstones just lost, %d reads of a lost datacentre, %d removals beside a moved end, %d repeats with a wrong clock",
+		s.BelowW, s.Reverted, s.DuringRevert, s.OlderLayout, s.OldDisk, s.Removed, s.JustLost, s.LostSite, s.EarlierEnd, s.NamedRepeat)
 }
 
 // excuse returns must without the excused mints, and counts if there are any.
@@ -74,6 +77,12 @@ func (w *world) excuseOldDisk() bool {
 	return counted(slices.ContainsFunc(w.nodes, func(p *process) bool {
 		return (p.lostDisk.provablyOld || p.lostDisk.revertedOld) && p.lostDisk.wrongClock
 	}), &w.report.Stats.Excuses.OldDisk)
+}
+
+// excuseRemoved reports whether removed nodes alone may have answered a get. Fewer than W owners of a key are removed, unless the
+// operator forces it, and these never run again.
+func (w *world) excuseRemoved(o *operation) bool {
+	return counted(o.byOutsider && o.op == core.OpGet && o.r < w.plan.W, &w.report.Stats.Excuses.Removed)
 }
 
 // excuseNamedRepeat reports whether the repeat of an overwrite takes an earlier version for one that followed its answer.

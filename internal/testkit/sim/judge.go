@@ -182,7 +182,7 @@ func (h *history) judgeFinal(who string, k *keyHistory, final *version.Siblings)
 func (h *history) mixedGetDone(o *operation, r *core.Result) {
 	k := o.key
 	covered, _ := k.CoveredBy(r.Context)
-	if r.Code == core.CodeOK && !h.w.excuseOldDisk() && !o.byWrongClock {
+	if r.Code == core.CodeOK && !h.w.excuseOldDisk() && !h.w.excuseRemoved(o) && !o.byWrongClock {
 		var found audit.Set
 		if !isReduced(r) && o.reverts == h.w.reverts && o.answeredIn == o.site {
 			found = k.writesOf(o.mustSee)

@@ -350,10 +350,14 @@ func (w *world) returnOldDisk(o *operator) {
 	p.created = !p.outsider
 }
 
-// isDiskRemoved reports whether any running node knows that a disk was removed.
+// isDiskRemoved reports whether any node knows that a disk was removed, or knew it when it stopped.
 func (w *world) isDiskRemoved(instance uint64) bool {
 	return slices.ContainsFunc(w.nodes, func(p *process) bool {
-		return p.up && p.ctl != nil && slices.ContainsFunc(p.ctl.control.Status().Decisions.Removed, func(r decision.Removal) bool { return r.Instance == instance })
+		removed := p.knewRemoved
+		if p.up && p.ctl != nil {
+			removed = p.ctl.control.Status().Decisions.Removed
+		}
+		return slices.ContainsFunc(removed, func(r decision.Removal) bool { return r.Instance == instance })
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -50,6 +51,7 @@ type process struct {
 	// outsider is set while the process runs on a disk that was removed from the cluster, and
 	// nextInstance is the instance of its next disk.
 	outsider     bool
+	knewRemoved  []decision.Removal // the removals that it knew when it ended
 	nextInstance uint64
 	stamp        core.Stamp // the newest one that the node has used since its disk was last lost
 	lostDisk     lostDiskState
@@ -268,6 +270,9 @@ func (w *world) endProcess(p *process) {
 		if l.ingest != nil {
 			w.report.Stats.Ingests.Lost++
 		}
+	}
+	if p.ctl != nil {
+		p.knewRemoved = p.ctl.control.Status().Decisions.Removed
 	}
 	p.up, p.downSince = false, w.now
 	p.gen++
