@@ -28,7 +28,7 @@ const (
 	// early or a hash tree was missing.
 	retryPause = 2 * time.Second
 
-	// yieldAfter is the time after which an exchange ends if another one is due.
+	// yieldAfter is the time after which an exchange may end if another one is due.
 	yieldAfter = 5 * time.Second
 
 	// minIntervalShare is the smallest part of the interval between two rounds with a peer. The

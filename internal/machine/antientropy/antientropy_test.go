@@ -517,6 +517,21 @@ func TestLongExchangeYields(t *testing.T) {
 	c.requireEqual(keys + 1)
 }
 
+// At a low rate the search of a partition takes longer than yieldAfter, and another exchange is always due.
+func TestSlowSearchesDoNotEndEachOther(t *testing.T) {
+	const keysOfEach = 8
+	c := newCluster(t, 1, 3, 1, 1, 1)
+	c.run(2 * interval)
+	for n, h := range c.nodes {
+		h.shards[0].pool.Limit(c.Now, slots, admission.MessageCost/4)
+		for i := range keysOfEach {
+			c.put(n, fmt.Sprint("key-", n, i), "x")
+		}
+	}
+	c.run(20 * interval)
+	c.requireEqual(3 * keysOfEach)
+}
+
 func TestEachPairIsComparedWithinTheInterval(t *testing.T) {
 	c := newCluster(t, 32, 3, 2, 2, 2)
 	c.run(interval + time.Second)

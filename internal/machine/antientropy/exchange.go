@@ -18,6 +18,8 @@ type exchange struct {
 	began    time.Duration // Mono
 	compares bool          // at least one partition has a hash tree, so that the peer is asked
 	peerFull bool          // the peer has refused a set because its disk is full
+	advanced bool          // a key was repaired, or a partition was searched to its end
+	searched time.Duration // the time that it took until then
 
 	// partitions lists all partitions of the exchange in ascending order. The following lists
 	// are parts of it.
@@ -224,10 +226,21 @@ func (a *AntiEntropy) advance(now core.Now, out *core.Out) {
 	}
 }
 
+// yields reports whether the exchange ends early, because another one is due. The next one searches the partition from its
+// root again, which may take longer than yieldAfter at a low rate. So the exchange must first achieve something, and then gets
+// as much time again.
+func (a *AntiEntropy) yields(now core.Now) bool {
+	x := a.exchange
+	if !x.advanced {
+		x.searched = now.Mono - x.began
+	}
+	return x.advanced && a.due <= now.Mono && now.Mono-x.began >= max(yieldAfter, 2*x.searched)
+}
+
 // step does the next step of the exchange, and returns false if it must wait.
 func (a *AntiEntropy) step(now core.Now, out *core.Out) bool {
 	x := a.exchange
-	if a.due <= now.Mono && now.Mono-x.began >= yieldAfter {
+	if a.yields(now) {
 		if x.inFlight() {
 			a.paused = false
 			return false

@@ -134,7 +134,7 @@ func (a *AntiEntropy) endKey(n int) {
 	it := &a.exchange.keys[n]
 	if it.repaired {
 		a.totals.Repaired++
-		a.changed = true
+		a.changed, a.exchange.advanced = true, true
 	}
 	*it = keyExchange{}
 }

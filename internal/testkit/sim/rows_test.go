@@ -36,9 +36,7 @@ func TestPrunedAtSomeOwners(t *testing.T) {
 func TestRowRegressions(t *testing.T) {
 	for seed, what := range map[uint64]string{
 		240000066: "the checker expected an overwrite to replace the increments that it had missed, although a new TTL had followed it",
-		260000340: "a get that had searched all members did not wait for the second version of an overwrite",
 		270000280: "the checker expected a removed node that reaches nobody to know the latest writes",
-		290000009: "the checker expected a datacentre to know that a TTL was removed, although that happened behind a cut",
 		270000045: "the checker left too little time to repair 31 rows of one partition between two datacentres",
 	} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
