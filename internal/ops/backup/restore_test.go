@@ -252,6 +252,22 @@ func TestLookups(t *testing.T) {
 	}
 }
 
+// Each slice becomes a table, so the keys that a partition already has must not divide a restore into small slices.
+func TestSlicesBesideOtherKeys(t *testing.T) {
+	from, to := newCluster(t, 1, 1), newCluster(t, 2, 1)
+	from.page, to.page, to.slices = 1000, 100, true
+	for i := range 2000 {
+		from.overwrite(fmt.Sprint("key-", i), "v")
+		to.overwrite(fmt.Sprint("other-", i), "v")
+	}
+	path := filepath.Join(t.TempDir(), "all")
+	from.take(path)
+	wantCounts(t, to.restore(&backup.RestoreOptions{Paths: []string{path}}), 2000, 0, 0)
+	if n := to.count(core.OpRestoreSlice); n < 1 || n > 2 {
+		t.Errorf("the restore has %d slices", n)
+	}
+}
+
 // TestInterruptedBackup checks that a backup continues after an interrupt, and keeps what it has.
 func TestInterruptedBackup(t *testing.T) {
 	from, to := newCluster(t, 1, 16), newCluster(t, 2, 4)

@@ -33,13 +33,15 @@ type target struct {
 // lookUp yields the records in parts, with what their keys have in the cluster. It lists neighbouring keys, which takes a
 // fraction of the time of single gets. If most keys there are not in the backup, gets are faster. It sorts the records.
 //
-// The keys of a part belong to one partition. It has up to most() of them.
+// The keys of a part belong to one partition. It has up to most() of them. New keys of several lists form one part, because
+// each part becomes a table at its owners, and many small tables make all reads slow.
 func (w *Writer) lookUp(ctx context.Context, records []backup.Record, most func() int, yield func([]target)) {
 	slices.SortFunc(records, func(a, b backup.Record) int { return a.Name().Compare(b.Name()) })
 	for ; len(records) > 0 && records[len(records)-1].Database != 0; records = records[:len(records)-1] {
 		yield([]target{{Record: &records[len(records)-1]}}) // guarded keys are always read
 	}
 	layout := w.Backend.Status().Layouts.Reading()
+	var part []target
 	for i, dense := 0, layout != nil; i < len(records); {
 		var after core.Key // zero at the start of a partition
 		listed := dense && i > 0
@@ -52,10 +54,15 @@ func (w *Writer) lookUp(ctx context.Context, records []backup.Record, most func(
 			continue
 		}
 		page := w.list(ctx, layout, records[i].Key, after, len(records)-i)
-		near := covered(page, layout, records[i:min(len(records), i+most())])
+		near := covered(page, layout, records[i:min(len(records), i+max(1, most()-len(part)))])
 		dense = len(near) > 0 && len(page.Items) <= listedPerGet*len(near)
-		yield(targetsOf(near, page.Items))
-		i += len(near)
+		targets := targetsOf(near, page.Items)
+		part, i = append(part, targets...), i+len(near)
+		areNew := !slices.ContainsFunc(targets, func(t target) bool { return !t.stored.IsEmpty() })
+		if !dense || !areNew || len(part) >= most() || !sharePartition(layout, records, i-1, i) {
+			yield(part)
+			part = nil
+		}
 	}
 }
 
