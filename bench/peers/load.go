@@ -281,14 +281,17 @@ func (f *figures) fill(r result) {
 	for i := range f.Thirds {
 		f.Thirds[i] = round(f.Thirds[i] * 3 / r.took.Seconds())
 	}
-	slices.Sort(times)
-	at := func(part float64) float64 {
-		if len(times) == 0 {
-			return 0
-		}
-		return float64(times[int(float64(len(times)-1)*part)].Microseconds()) / 1e3
-	}
+	at := func(part float64) float64 { return float64(percentile(times, part).Microseconds()) / 1e3 }
 	f.P50, f.P99, f.P999, f.Max = at(.5), at(.99), at(.999), at(1)
+}
+
+// percentile sorts times, and returns the one that a part of them does not exceed.
+func percentile(times []time.Duration, part float64) time.Duration {
+	if len(times) == 0 {
+		return 0
+	}
+	slices.Sort(times)
+	return times[int(float64(len(times)-1)*part)].Round(time.Microsecond)
 }
 
 func round(f float64) float64 { return float64(int(f*10+.5)) / 10 }

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -188,11 +186,12 @@ func (l load) addRowCosts(r *readings, store string, c rowCaller) error {
 		beside.rate = besideRate
 		go func() { written <- beside.run(repeated(c, manyCallers), "overwrite", l.warm+l.phase) }()
 		f, err := l.measurePhase(c, repeated(c, manyCallers), manyCallers, phase.op)
-		writes := <-written
+		var writes figures
+		writes.fill(<-written)
 		if err != nil {
 			return err
 		}
-		text := fmt.Sprintf("%.0f µs, %.0f a second, %d errors; writes beside: p99 %v, %d errors", f.Servers, f.Rate, f.Errors, p99Of(writes), writes.errors)
+		text := fmt.Sprintf("%.0f µs, %.0f a second, %d errors; writes beside: p99 %.0f ms, %d errors", f.Servers, f.Rate, f.Errors, writes.P99, writes.Errors)
 		if f.Error != "" {
 			fmt.Fprintf(os.Stderr, "%s%s: %s\n", store, phase.op, f.Error)
 		}
@@ -202,15 +201,6 @@ func (l load) addRowCosts(r *readings, store string, c rowCaller) error {
 		r.add(store+phase.op, phase.goal, 0, "%s", text)
 	}
 	return nil
-}
-
-// p99Of returns the p99 of the operations that have succeeded.
-func p99Of(r result) time.Duration {
-	if len(r.done) == 0 {
-		return 0
-	}
-	slices.SortFunc(r.done, func(a, b done) int { return cmp.Compare(a.took, b.took) })
-	return r.done[len(r.done)*99/100].took.Round(time.Millisecond)
 }
 
 // print prints the results as a table.

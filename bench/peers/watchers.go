@@ -125,8 +125,7 @@ func (s *watching) grow(n int) error {
 		puts, delays = append(puts, answered.Sub(began)), append(delays, max(0, at.Sub(answered)))
 	}
 	for what, times := range map[string][]time.Duration{"a put": puts, "from its answer to the event": delays} {
-		slices.Sort(times)
-		s.results.add(fmt.Sprint(n, " watchers: ", what), "", 0, "p50 %v, p99 %v", times[len(times)/2].Round(time.Microsecond), times[len(times)*99/100].Round(time.Microsecond))
+		s.results.add(fmt.Sprint(n, " watchers: ", what), "", 0, "p50 %v, p99 %v", percentile(times, .5), percentile(times, .99))
 	}
 	return errors.Join(err, errAfter)
 }
