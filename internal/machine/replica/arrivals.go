@@ -207,16 +207,16 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 		return nil, 0
 	}
 	answer, a.baseIsNew = &core.Followed{Through: m.After, Full: !r.HasSpace()}, false
-	rows := core.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix)
+	rows, lists, reset := a.rowsFor(m)
 	switch root, _ := r.Content(p); {
 	case m.Root != core.TreeHash{}:
 		// Roots do not show whose data was dropped. This node must not have dropped what the source has yet to report.
 		answer.Through, answer.Current = a.latest(), root == m.Root && (int64(now.Wall) < m.NextEnd || bug.On(bug.CompareWithoutEnds))
-	case !m.Continues || !a.continues(m.Collection, m.After):
+	case reset:
 		answer.Reset, answer.Through = true, a.latest()
 		r.followList(rows, answer, out)
-	case len(m.Listed) > 0:
-		r.followList(rows.Behind(m.Listed), answer, out)
+	case lists:
+		r.followList(rows, answer, out)
 	case m.After.Number < a.last:
 		r.followChanges(p, &rows, answer, out)
 	}
@@ -231,6 +231,20 @@ func (r *Replica) Follow(now core.Now, m *core.Follow, out *core.Out) (answer *c
 		return nil, 0
 	}
 	return answer, batch
+}
+
+// rowsFor returns the rows that a watcher asks about, whether it gets a list of them, and whether that begins anew. a is nil if
+// it is not loaded yet.
+func (a *arrivals) rowsFor(m *core.Follow) (rows core.RowRange, lists, reset bool) {
+	rows = core.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix)
+	switch {
+	case m.Root != core.TreeHash{}:
+	case !m.Continues || a != nil && !a.continues(m.Collection, m.After):
+		return rows, true, true
+	case len(m.Listed) > 0:
+		return rows.Behind(m.Listed), true, false
+	}
+	return rows, false, false
 }
 
 func followLimit() core.Limit { return core.Limit{Keys: core.MaxRangeRows, Bytes: core.MaxListBytes} }

@@ -40,13 +40,8 @@ func (r *Replica) PrefetchRange(of core.RowRange, most int) core.Prefetch {
 
 // PrefetchFollow returns what Follow needs if it answers with a list. It leaves changes out, because most of them are in memory.
 func (r *Replica) PrefetchFollow(m *core.Follow) core.Prefetch {
-	rows := core.RowRange{Collection: m.Collection}.WithPrefix(m.Prefix)
-	switch a := r.rows.arrivals[r.hints.partitionAt(m.Collection.Position())]; {
-	case m.Root != core.TreeHash{}:
-	case !m.Continues || a != nil && !a.continues(m.Collection, m.After):
+	if rows, lists, _ := r.rows.arrivals[r.hints.partitionAt(m.Collection.Position())].rowsFor(m); lists {
 		return r.PrefetchRange(rows, core.MaxRangeRows)
-	case len(m.Listed) > 0:
-		return r.PrefetchRange(rows.Behind(m.Listed), core.MaxRangeRows)
 	}
 	return nil
 }
