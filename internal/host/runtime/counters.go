@@ -117,7 +117,7 @@ func (r *Runtime) allLoops() []*loop {
 // Queued has the numbers of requests that wait for the loops.
 type Queued struct {
 	Clients, Peers           int // in all loops together
-	MostClients, MostPeers   int // the highest number in one loop
+	MostClients, MostPeers   int // the highest number in one loop, without reads of rows, which have another limit
 	ClientsLimit, PeersLimit int // of each loop
 }
 
@@ -125,9 +125,9 @@ type Queued struct {
 func (r *Runtime) Queued() Queued {
 	q := Queued{ClientsLimit: maxClients, PeersLimit: maxPeers}
 	for _, l := range r.allLoops() {
-		n := l.queue.length()
-		q.Clients += n.clients
-		q.Peers += n.peers
+		n, rows := l.queue.length(), l.queue.rowsLength()
+		q.Clients += n.clients + rows.clients
+		q.Peers += n.peers + rows.peers
 		q.MostClients, q.MostPeers = max(q.MostClients, n.clients), max(q.MostPeers, n.peers)
 	}
 	return q

@@ -1,7 +1,9 @@
 package runtime
 
 import (
+	"bytes"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +18,9 @@ const (
 	// few microseconds.
 	slowRead = 100 * time.Microsecond
 
+	// slowRowRead is slowRead for the rows of a range. A hundred such reads take rowTime.
+	slowRowRead = rowTime / 100
+
 	// copyTime is subtracted from the duration of a read for each byte, so that large records do not count as a slow disk.
 	// Prefetching would only read them twice.
 	copyTime = 2 * time.Nanosecond
@@ -24,7 +29,7 @@ const (
 	// once.
 	maxPrefetches = 64
 
-	// rowReaders is the number of concurrent reads for one range. Together they count as one prefetch.
+	// rowReaders limits the concurrent reads for one range. Together they count as one prefetch.
 	rowReaders = 8
 )
 
@@ -112,10 +117,8 @@ type shardStore struct {
 	*prefetcher
 	durable atomic.Uint64 // the engine has this batch of the shard and all earlier ones
 	records records
-	// written has the latest batch that wrote a key of each slot. While reads are fast it is not
-	// kept, and unknown is the latest such batch. Only the shard's loop uses both.
+	// written has the latest batch that wrote a key of each slot. Only the shard's loop uses it.
 	written [writeSlots]uint64
-	unknown uint64
 }
 
 // record is the prefetched record of a key.
@@ -134,7 +137,11 @@ type records struct {
 	bytes int
 }
 
+// put keeps a record, unless it is large or its read has failed.
 func (rs *records) put(key []byte, r record) {
+	if len(r.value) > maxRecordBytes || r.err != nil && !errors.Is(r.err, core.ErrNotFound) {
+		return
+	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if rs.byKey == nil || rs.bytes > maxPrefetchedBytes {
@@ -174,23 +181,29 @@ func (l *loop) prefetch(key core.Key, writes bool, then func()) bool {
 func (s *shardStore) keep(key []byte) ([]byte, error) {
 	r := record{durable: s.durable.Load()}
 	r.value, r.err = s.read(key)
-	if len(r.value) <= maxRecordBytes && (r.err == nil || errors.Is(r.err, core.ErrNotFound)) {
-		s.records.put(key, r)
-	}
+	s.records.put(key, r)
 	return r.value, r.err
 }
 
-// fetch executes a prefetch. Like a range, it stops after core.MaxListBytes.
+// fetch executes a prefetch. A range ends after core.MaxListBytes, so the size of its first row says how many are needed. They
+// are read in the order of the store, by more readers the slower the disk is.
 func (s *shardStore) fetch(f core.Prefetch) {
 	keys := f(s.keep)
-	var next, bytes atomic.Int64
+	if len(keys) == 0 {
+		return
+	}
+	first, _ := s.keep(keys[0]) // the machine gets the error when it reads the key
+	keys = keys[1:min(len(keys), 1+core.MaxListBytes/max(1, len(first)))]
+	slices.SortFunc(keys, bytes.Compare)
+	var size atomic.Int64
 	var readers sync.WaitGroup
-	for range min(rowReaders, len(keys)) {
+	for part := range slices.Chunk(keys, 1+len(keys)/min(rowReaders, 1+int(s.average.Load()/int64(slowRead)))) {
 		readers.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(keys)) && bytes.Load() < core.MaxListBytes; i = next.Add(1) - 1 {
-				value, _ := s.keep(keys[i]) // the machine gets the error when it reads the key
-				bytes.Add(int64(len(value)))
-			}
+			durable := s.durable.Load()
+			core.GetEach(s.engine, part, func(i int, value []byte, err error) bool {
+				s.records.put(part[i], record{value: value, err: err, durable: durable})
+				return size.Add(int64(len(value))) < core.MaxListBytes
+			})
 		})
 	}
 	readers.Wait()
@@ -198,20 +211,14 @@ func (s *shardStore) fetch(f core.Prefetch) {
 
 // Get implements core.Store.
 func (s *shardStore) Get(key []byte) ([]byte, error) {
-	if s.slow() {
-		if r, found := s.records.take(key); found && max(s.written[slotOf(key)], s.unknown) <= r.durable {
-			return r.value, r.err
-		}
+	if r, found := s.records.take(key); found && s.written[slotOf(key)] <= r.durable {
+		return r.value, r.err
 	}
 	return s.read(key)
 }
 
 // committing records the keys of a batch, whose prefetched records are outdated.
 func (s *shardStore) committing(batch uint64, writes []core.Write) {
-	if !s.slow() {
-		s.unknown = batch
-		return
-	}
 	for i := range writes {
 		s.written[slotOf(writes[i].Key)] = batch
 	}

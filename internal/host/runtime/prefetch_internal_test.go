@@ -2,7 +2,6 @@ package runtime
 
 import (
 	"testing"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
@@ -20,18 +19,15 @@ func TestPrefetchedRecords(t *testing.T) {
 	key := core.NewKey("k")
 	for name, test := range map[string]struct {
 		before, written uint64 // batches that are durable at the prefetch, and that write the key
-		fast            bool   // reads are fast when the key is written
 		want            string
 	}{
 		"not written":             {before: 3, want: "old"},
 		"written before":          {before: 3, written: 3, want: "old"},
 		"written, but not stored": {before: 3, written: 4, want: "new"},
-		"written while fast":      {before: 3, written: 4, fast: true, want: "new"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			engine := &oneKey{value: "old"}
 			s := &shardStore{prefetcher: newPrefetcher(engine)}
-			s.average.Store(int64(time.Second))
 			s.durable.Store(test.before)
 			done := make(chan struct{})
 			if !(&loop{store: s}).prefetch(key, false, func() { close(done) }) {
@@ -39,11 +35,7 @@ func TestPrefetchedRecords(t *testing.T) {
 			}
 			<-done
 			engine.value = "new"
-			if test.fast {
-				s.average.Store(0)
-			}
 			s.committing(test.written, []core.Write{{Key: key.Data()}})
-			s.average.Store(int64(time.Second))
 			for _, want := range []string{test.want, "new"} { // each prefetched record is used once
 				if got, err := s.Get(key.Data()); string(got) != want || err != nil {
 					t.Errorf("the record is %q, %v; want %q", got, err, want)

@@ -72,6 +72,13 @@ func (q *queue) takeRows(list *rowList) (r rowRead, ok bool) {
 	return r, ok
 }
 
+// rowsLength returns how many reads of rows wait.
+func (q *queue) rowsLength() inputs {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return inputs{clients: len(q.clientRows.waiting), peers: len(q.peerRows.waiting)}
+}
+
 func (q *queue) rowsDone(list *rowList) {
 	q.mu.Lock()
 	list.free++
@@ -113,7 +120,7 @@ func isLateForPrefetch(now core.Now, q *core.Request) bool {
 // rowsToPrefetch returns what a read needs from a slow disk, or nil.
 func (l *loop) rowsToPrefetch(r rowRead) core.Prefetch {
 	switch {
-	case !l.store.slow():
+	case l.store.average.Load() <= int64(slowRowRead):
 		return nil
 	case r.request != nil:
 		return l.shard.PrefetchForClient(r.request)

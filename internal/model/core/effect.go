@@ -51,6 +51,26 @@ type Store interface {
 	Scan(from, to []byte, limit Limit, f func(key, value []byte) bool) (next []byte, err error)
 }
 
+// EachGetter is a Store that reads neighbouring keys faster together than one by one.
+type EachGetter interface {
+	// GetEach calls f with what Get would return for each key, until f returns false or the engine fails. There must be a key,
+	// and f must not use the store.
+	GetEach(keys [][]byte, f func(i int, value []byte, err error) bool)
+}
+
+// GetEach is EachGetter.GetEach for any store. Sorted keys are the fastest.
+func GetEach(s Store, keys [][]byte, f func(i int, value []byte, err error) bool) {
+	if g, ok := s.(EachGetter); ok {
+		g.GetEach(keys, f)
+		return
+	}
+	for i, key := range keys {
+		if value, err := s.Get(key); !f(i, value, err) {
+			return
+		}
+	}
+}
+
 // Limit ends a scan at a number of keys or bytes, whichever is reached first. A scan returns at
 // least one key if there is one.
 type Limit struct {

@@ -41,6 +41,16 @@ func (e *engine) Get(key []byte) ([]byte, error) {
 	return decode(key, value)
 }
 
+// GetEach implements core.EachGetter.
+func (e *engine) GetEach(keys [][]byte, f func(i int, value []byte, err error) bool) {
+	core.GetEach(e.Engine, keys, func(i int, value []byte, err error) bool {
+		if err == nil {
+			value, err = decode(keys[i], value)
+		}
+		return f(i, value, err)
+	})
+}
+
 // Scan implements core.Store. Its limit is for the decompressed records.
 func (e *engine) Scan(from, to []byte, limit core.Limit, f func(key, value []byte) bool) (next []byte, err error) {
 	budget := storage.NewBudget(limit)

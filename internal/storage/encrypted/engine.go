@@ -34,6 +34,28 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 	defer e.calls.End()
 	stored := e.keys.seal(key)
 	b, err := e.base.Get(stored)
+	return e.openValue(stored, b, err)
+}
+
+// GetEach implements core.EachGetter.
+func (e *Engine) GetEach(keys [][]byte, f func(i int, value []byte, err error) bool) {
+	if err := e.calls.BeginRead(e.failure.Err); err != nil {
+		f(0, nil, err)
+		return
+	}
+	defer e.calls.End()
+	stored := make([][]byte, len(keys))
+	for i, key := range keys {
+		stored[i] = e.keys.seal(key)
+	}
+	core.GetEach(e.base, stored, func(i int, b []byte, err error) bool {
+		value, err := e.openValue(stored[i], b, err)
+		return f(i, value, err)
+	})
+}
+
+// openValue decrypts what the engine below has returned for a stored key.
+func (e *Engine) openValue(stored, b []byte, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,38 @@ func (e *Engine) Get(key []byte) ([]byte, error) {
 	return value, nil
 }
 
+// GetEach implements core.EachGetter. One iterator keeps the tables and their indexes open, which halves the time of sorted keys
+// that are not in the cache.
+func (e *Engine) GetEach(keys [][]byte, f func(i int, value []byte, err error) bool) {
+	for _, key := range keys {
+		e.ingester.awaitKey(key)
+	}
+	if err := e.calls.BeginRead(e.failed); err != nil {
+		f(0, nil, err)
+		return
+	}
+	defer e.calls.End()
+	iter, err := e.db.NewIter(nil)
+	if err != nil {
+		f(0, nil, e.stopEngine(err))
+		return
+	}
+	defer func() { _ = iter.Close() }() // it repeats the error of a seek
+	for i, key := range keys {
+		value, err := seek(iter, toPebbleKey(key))
+		if err != nil {
+			f(i, nil, e.stopEngine(err))
+			return
+		}
+		if value == nil {
+			err = core.ErrNotFound
+		}
+		if !f(i, value, err) {
+			return
+		}
+	}
+}
+
 // getExisting returns the value of a key, or nil. It stops at the first level that has the key. It ignores the filters of the
 // last level, so a missing key costs the read of a block.
 func getExisting(db *pebble.DB, key []byte) ([]byte, error) {
@@ -50,11 +82,17 @@ func getFiltered(db *pebble.DB, key []byte) (value []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if iter.SeekPrefixGE(key) {
-		value, err = iter.ValueAndErr()
-		value = clone(value)
-	}
+	value, err = seek(iter, key)
 	return value, cmp.Or(err, iter.Close())
+}
+
+// seek returns the value of a key, or nil.
+func seek(iter *pebble.Iterator, key []byte) ([]byte, error) {
+	if !iter.SeekPrefixGE(key) {
+		return nil, iter.Error()
+	}
+	value, err := iter.ValueAndErr()
+	return clone(value), err
 }
 
 const (

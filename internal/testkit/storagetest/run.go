@@ -2,6 +2,7 @@ package storagetest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -23,6 +24,7 @@ func Run(t *testing.T, open Open) {
 		{"Empty", testEmpty},
 		{"VisibleAtReturn", testVisibleAtReturn},
 		{"OverwriteAndDelete", testOverwriteAndDelete},
+		{"GetEach", testGetEach},
 		{"OrderWithinBatch", testOrderWithinBatch},
 		{"EmptyKeysAndValues", testEmptyKeysAndValues},
 		{"EmptyKeyAlone", testEmptyKeyAlone},
@@ -93,6 +95,29 @@ func testOverwriteAndDelete(t *testing.T, e storage.Engine) {
 	}
 	put(t, e, set("b", "3"))
 	checkAll(t, e, []pair{{"a", "2"}, {"b", "3"}})
+}
+
+func testGetEach(t *testing.T, e storage.Engine) {
+	long := strings.Repeat("compressible", 100)
+	put(t, e, set("", "0"), set("a", ""), set("b", "2"), set("c", long), set("d", "4"))
+	put(t, e, remove("b"))
+	keys := bytes.Split([]byte("c,,a,aa,b,c,d"), []byte(","))
+	var found []pair
+	core.GetEach(e, keys, func(i int, value []byte, err error) bool {
+		if !errors.Is(err, core.ErrNotFound) {
+			check(t, "GetEach", err)
+			found = append(found, pair{string(keys[i]), string(value)})
+		}
+		return i < len(keys)-2
+	})
+	check(t, "all keys but the last", equal(found, []pair{{"c", long}, {"", "0"}, {"a", ""}, {"c", long}}))
+	mustClose(t, e)
+	var closed error
+	core.GetEach(e, keys, func(_ int, _ []byte, err error) bool {
+		closed = err
+		return true
+	})
+	isClosed(t, "GetEach", closed)
 }
 
 func testOrderWithinBatch(t *testing.T, e storage.Engine) {
