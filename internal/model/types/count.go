@@ -127,31 +127,39 @@ func (t *tally) add(actor version.Actor, delta int64, clock version.Clock) share
 // seen.
 func (t *tally) replaced(clock version.Clock) []amount {
 	var room [fewAmounts]amount
-	return prune(appendAmountsOf(append(room[:0], t.seen...), t.live), nil, clock)
+	return prune(appendAmountsOf(append(room[:0], t.seen...), t.live), t.live, clock)
 }
 
-// prune returns the latest amount of each actor, in order. It leaves out those that cannot appear any more: the
-// clock has no entry for the actor, and no share carries an amount of it. But other nodes may forget the entry later,
-// and have a later share of the same node that still carries the amount. So the latest few of each node stay.
-// It modifies all.
-func prune(all []amount, live []share, clock version.Clock) (kept []amount) {
-	var node id.Node
-	later := 0 // kept amounts of the node
+// prune returns the latest amount of each actor, in order. It leaves out those that cannot appear any more. An amount is
+// needed if the clock has an entry for its actor, or if one of the shares carries it. While a node has such an amount, a share
+// of it may go on elsewhere and carry forgotten ones, so up to id.PruneClockEntries of these stay too. Nothing says which of
+// them are the latest, because the numbers of starts are random. It modifies all.
+func prune(all []amount, shares []share, clock version.Clock) (kept []amount) {
+	isCarried := func(a amount) bool {
+		return slices.ContainsFunc(shares, func(s share) bool {
+			return slices.ContainsFunc(s.carried, func(c amount) bool { return c.actor == a.actor })
+		})
+	}
 	all = latestOfActors(all)
 	kept = slices.Grow(kept, len(all))
-	for _, a := range slices.Backward(all) {
-		if a.actor.Node != node {
-			node, later = a.actor.Node, 0
+	for len(all) > 0 {
+		n, spare, needed := 0, id.PruneClockEntries, false
+		for ; n < len(all) && all[n].actor.Node == all[0].actor.Node; n++ {
+			if clock.Max(all[n].actor) > 0 {
+				needed = true
+			} else if isCarried(all[n]) {
+				needed, spare = true, spare-1
+			}
 		}
-		carries := func(s share) bool {
-			return slices.ContainsFunc(s.carried, func(c amount) bool { return c.actor == a.actor })
+		for _, a := range all[:n] {
+			if clock.Max(a.actor) > 0 || isCarried(a) {
+				kept = append(kept, a)
+			} else if needed && spare > 0 {
+				kept, spare = append(kept, a), spare-1
+			}
 		}
-		if clock.Max(a.actor) > 0 || slices.ContainsFunc(live, carries) || later > 0 && later <= id.PruneClockEntries {
-			kept = append(kept, a)
-			later++
-		}
+		all = all[n:]
 	}
-	slices.Reverse(kept)
 	return kept
 }
 

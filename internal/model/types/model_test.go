@@ -3,6 +3,7 @@ package types
 import (
 	"fmt"
 	"maps"
+	"math/bits"
 	"slices"
 	"strconv"
 	"testing"
@@ -72,9 +73,10 @@ func (c *counted) actor(n *countedNode) version.Actor {
 	return version.Actor{Node: n.name, Epoch: version.Epoch{Start: n.start, Seq: 1}}
 }
 
+// restart gives a node a new start. Like random ones, later starts have lower and higher numbers.
 func (c *counted) restart(n *countedNode) {
 	c.starts++
-	n.start = c.starts
+	n.start = bits.Reverse64(c.starts)
 }
 
 func (c *counted) merged() state {

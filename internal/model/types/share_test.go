@@ -75,6 +75,39 @@ func TestDeleteAfterForgetting(t *testing.T) {
 	c.check(t)
 }
 
+// A share carries amounts whose clock entries are forgotten, and one that still has its entry. Its node goes on counting
+// while another one deletes the counter twice. The numbers of the starts do not say which of them are the latest.
+func TestDeletesOfCarriedAmounts(t *testing.T) {
+	for restarts := range 4 * id.PruneClockEntries {
+		c := newCounted()
+		n0, n1 := &c.nodes[0], &c.nodes[1]
+		for range restarts { // the list of what deletes have seen fills up
+			c.restart(n0)
+			c.add(t, n0, 1)
+			c.delete(n0)
+			c.settle()
+		}
+		for range 4 {
+			c.restart(n0)
+			c.add(t, n0, 10)
+		}
+		c.agree()
+		c.restart(n0)
+		c.add(t, n0, 100)
+		n0.forget()
+		n1.state = n0.state
+		for range 2 {
+			c.add(t, n1, 1000)
+			c.delete(n1)
+		}
+		c.add(t, n0, 10_000)
+		c.agree()
+		c.check(t)
+		c.settle()
+		c.check(t)
+	}
+}
+
 // A node that has only the latest change of a counter keeps what earlier deletes have seen.
 func TestDeleteAfterDelta(t *testing.T) {
 	c := newCounted()
