@@ -391,13 +391,14 @@ func (h *history) checkSiblings(who string, k *keyHistory, shown, certain audit.
 }
 
 // checkMoved checks the new owners when they begin to answer reads. Any R of them must durably
-// have the acknowledged writes. A node that has lost its disk is left out until it has joined and is
+// have the acknowledged writes. A node that has lost its disk, or a part of it, is left out until it has joined and is
 // filled, because reads do not count it.
 func (w *world) checkMoved(l siteLayout) {
 	for _, k := range w.history.keys {
 		var covered []audit.Set
 		for _, owner := range l.Owners(l.At(k.position())) {
-			if p := w.nodes[peerIndex(owner)]; p.joined && !p.isFilling() {
+			p := w.nodes[peerIndex(owner)]
+			if willFill := !p.up && p.lostDisk.notRestored; p.joined && !p.isFilling() && !willFill {
 				c, _ := k.CoveredBy(p.durable[k.index].Clock)
 				covered = append(covered, c)
 			}

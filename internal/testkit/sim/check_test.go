@@ -268,7 +268,10 @@ func TestNewOwnersMustHaveAcknowledgedWrites(t *testing.T) {
 	n2.durable[0], n2.joined = version.Siblings{}, false
 	s.w.checkMoved(s.layouts()[0])
 	s.expect()
-	n2.joined, n2.up, n2.shards = true, true, []*loop{{filling: true}}
+	n2.joined, n2.lostDisk.notRestored = true, true // it is down, and has discarded damaged keys
+	s.w.checkMoved(s.layouts()[0])
+	s.expect()
+	n2.up, n2.shards = true, []*loop{{filling: true}}
 	s.w.checkMoved(s.layouts()[0])
 	s.expect()
 	n2.shards[0].filling = false
