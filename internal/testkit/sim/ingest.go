@@ -30,6 +30,9 @@ func (p *Plan) drawSlices(rng *rand.Rand) {
 		return
 	}
 	p.SlicePlan = SlicePlan{SliceBytes: pick(rng, 1<<10, 2<<10, 4<<10), ChunkKeys: pick(rng, 1, 2, 0)}
+	if p.HintsOnly {
+		return
+	}
 	for range p.times(ingestCrashesPerHour) {
 		f := Fault{At: drawTime(rng, p.Length), For: drawTime(rng, 5*time.Second), Kind: Crash, Nodes: 1 << rng.IntN(p.Nodes), On: onIngest}
 		f.For = min(f.For, p.Length-f.At)
