@@ -375,7 +375,7 @@ func (v *verdicts) isOfEarlierLife(end, write int) bool {
 }
 
 // isLifted reports whether the reader must find a later write that has removed an end from what a write has added, before it passed.
-// After a put or delete it may concern another life of the key, unless one of the two writes has found the other.
+// After a put, delete or removal it may concern another life of the key, or none, unless one of the two writes has found the other.
 func (v *verdicts) isLifted(end, write int) bool {
 	e := v.Changes[end]
 	for n, o := range v.Changes {
@@ -384,7 +384,8 @@ func (v *verdicts) isLifted(end, write int) bool {
 			continue
 		}
 		oneLife := !slices.ContainsFunc(v.Changes, func(r *Change) bool {
-			return r != e && r.All && r.Outcome != NotWritten && !r.precedes(e) && !o.precedes(r)
+			removes := r.All || len(r.Fields) > 0 && len(r.Adds) == 0
+			return r != e && removes && r.Outcome != NotWritten && !r.precedes(e) && !o.precedes(r)
 		})
 		if oneLife || o.Seen.Has(write) || v.Changes[write].Seen.Has(n) {
 			return true

@@ -144,3 +144,14 @@ func TestJudgeRemovedEndThatTheReaderMayMiss(t *testing.T) {
 		t.Error(p)
 	}
 }
+
+// The removal of an end finds no key after the last member was removed, so the end still holds for a concurrent addition.
+func TestJudgeRemovedEndOfAnEmptySet(t *testing.T) {
+	member := func(name string) Change { return Change{Type: types.Set, Adds: []Item{{Field: name, Digit: -1}}} }
+	changes := sequence(member("a"), Change{SetsEnd: true, End: ended}, Change{Fields: []string{"a"}}, Change{SetsEnd: true}, member("b"))
+	changes[4].Seen = seen(0)
+	j := Judge{Changes: changes, ClockError: time.Second}
+	if p := j.Check(time.Hour, seen(0, 1, 2, 3, 4), types.None, nil); len(p) > 0 {
+		t.Error(p)
+	}
+}
