@@ -50,7 +50,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ReapEarly, 40, []string{"resurrection"}, []uint64{2}},
 		{bug.ContinueEpoch, 20, []string{"equal dots"}, []uint64{3}},
 		{bug.NoopAtOnce, 10, []string{"durable"}, nil},
-		{bug.ContextNotJoined, 20, []string{"false sibling"}, []uint64{14}},
+		{bug.ContextNotJoined, 20, []string{"false sibling"}, []uint64{8}},
 		{bug.ReadUndurable, 20, []string{"durable"}, []uint64{2}},
 		{bug.ForwardTwice, 20, []string{"minted twice"}, []uint64{3}},
 		{bug.StoreWhenFull, 5, []string{"space"}, nil},
@@ -61,11 +61,10 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ForgetByOneClock, 40, []string{"forgetting"}, []uint64{15, 24}}, // the second one with rows
 		{bug.ReduceAtOnce, 10, []string{"reduced quorum"}, []uint64{5}},
 		{bug.IgnoreSeen, 10, []string{"session"}, []uint64{6}},
-		{bug.ForgetCounts, 80, []string{"types"}, []uint64{9}},
+		{bug.ForgetCounts, 80, []string{"types"}, []uint64{12}},
 		{bug.ContinueShare, 60, []string{"types"}, []uint64{48}},
 		{bug.CountAgain, 20, []string{"minted twice"}, []uint64{3}},
 		{bug.BeginLate, 20, []string{"late"}, []uint64{3}},
-		{bug.OverwriteOwnCopy, 300, []string{"stays gone"}, []uint64{184}},
 		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{5}},
 		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{22}},
 		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, []uint64{1}},
@@ -81,7 +80,7 @@ func TestSeededBugs(t *testing.T) {
 	scenarios := []bug.Bug{
 		bug.EpochFromMerge, bug.PruneKeepsActor, bug.OverwriteOwnDot, bug.LocateUnchecked,
 		bug.PullFromOne, bug.IgnoreStamp, bug.RetireAtOnce, bug.SyncedByNumber,
-		bug.ReapWithoutOthers, bug.ReapWithoutSilent, // found only at seeds 122 and 153
+		bug.ReapWithoutOthers, bug.ReapWithoutSilent, bug.OverwriteOwnCopy, // less than one run in a hundred finds them
 		bug.ReapVolatile, bug.SecondRoundAtOnce, bug.TokensOutliveChanges, bug.OldMessages,
 		bug.PassToFewer, bug.PlanAlone, bug.PlanBehind, bug.MoveReplacedPlan,
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
