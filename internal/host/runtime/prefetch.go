@@ -18,7 +18,7 @@ const (
 	// few microseconds.
 	slowRead = 100 * time.Microsecond
 
-	// slowRowRead is slowRead for the rows of a range. A hundred such reads take rowTime.
+	// slowRowRead is the average duration above which ranges are prefetched. A hundred such reads take rowTime.
 	slowRowRead = rowTime / 100
 
 	// copyTime is subtracted from the duration of a read for each byte, so that large records do not count as a slow disk.
@@ -185,8 +185,8 @@ func (s *shardStore) keep(key []byte) ([]byte, error) {
 	return r.value, r.err
 }
 
-// fetch executes a prefetch. A range ends after core.MaxListBytes, so the size of its first row says how many are needed. They
-// are read in the order of the store, by more readers the slower the disk is.
+// fetch executes a prefetch. A range ends after core.MaxListBytes, so the size of its first row says how many rows are
+// needed. It reads them in the order of the store. A slower disk gets more readers.
 func (s *shardStore) fetch(f core.Prefetch) {
 	keys := f(s.keep)
 	if len(keys) == 0 {

@@ -19,7 +19,7 @@ type exchange struct {
 	compares bool          // at least one partition has a hash tree, so that the peer is asked
 	peerFull bool          // the peer has refused a set because its disk is full
 	advanced bool          // a key was repaired, or a partition was searched to its end
-	searched time.Duration // the time that it took until then
+	searched time.Duration // from began until advanced was set
 
 	// partitions lists all partitions of the exchange in ascending order. The following lists
 	// are parts of it.
@@ -227,8 +227,8 @@ func (a *AntiEntropy) advance(now core.Now, out *core.Out) {
 }
 
 // yields reports whether the exchange ends early, because another one is due. The next one searches the partition from its
-// root again, which may take longer than yieldAfter at a low rate. So the exchange must first achieve something, and then gets
-// as much time again.
+// root again, which may take longer than yieldAfter at a low rate. So the exchange must first repair a key or finish a
+// partition. It may then run for as long as that took.
 func (a *AntiEntropy) yields(now core.Now) bool {
 	x := a.exchange
 	if !x.advanced {

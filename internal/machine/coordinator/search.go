@@ -141,7 +141,7 @@ func lastQuestion() int {
 	return searchSteps - 1
 }
 
-// end ends the search with what was found, and turns to the owners again.
+// end ends the search with what was found, and makes the owners the peers of the request again.
 func (s *searching) end(now core.Now, out *core.Out) outcome {
 	s.endQuestions(now, out)
 	s.r.renew()

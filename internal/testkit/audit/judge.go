@@ -374,8 +374,9 @@ func (v *verdicts) isOfEarlierLife(end, write int) bool {
 	return false
 }
 
-// isLifted reports whether the reader must find a later write that has removed an end from what a write has added, before it passed.
-// After a put, delete or removal it may concern another life of the key, or none, unless one of the two writes has found the other.
+// isLifted reports whether an end no longer holds for what a write has added. A later write must have removed the end before it
+// passed, and the reader must find that write. If a put, delete or removal lies between them, the later write may have found
+// another life of the key, or no key. It then counts only if it has found the adding write, or was found by it.
 func (v *verdicts) isLifted(end, write int) bool {
 	e := v.Changes[end]
 	for n, o := range v.Changes {
