@@ -16,10 +16,33 @@ func (h *Monitor) compareClock(now core.Now, p *Peer, trip time.Duration, wall i
 		return
 	}
 	p.clockOrigin, p.clockKnown, h.compared = time.Duration(wall)+trip/2-now.Mono, true, true
-	// Writes of keys that end wait until the clock is right. The first answers may have come from clocks that are wrong too.
-	if h.Clock.At(now) != core.ClockRight || (now.Wall-now.Mono-p.clockOrigin).Abs() > core.MaxClockError {
+	// Writes of keys that end wait until the clock is right, so this does not wait for the next round of gossip if it need not.
+	if right := h.Clock.At(now) == core.ClockRight; right && !p.hasSameClock(now) || !right && h.knowsEnoughClocks(now) {
 		h.JudgeClock(now)
 	}
+}
+
+func (p *Peer) hasSameClock(now core.Now) bool {
+	return (now.Wall - now.Mono - p.clockOrigin).Abs() <= core.MaxClockError
+}
+
+// knowsEnoughClocks reports whether further answers cannot change the result. The first ones may come from clocks that are
+// wrong too, and a node that trusts its clock drops expired values at once.
+func (h *Monitor) knowsEnoughClocks(now core.Now) bool {
+	members, same, other := 1, 1, 0
+	for _, p := range h.peers {
+		switch {
+		case p.Status == core.Dead:
+			continue
+		case !p.clockKnown:
+		case p.hasSameClock(now):
+			same++
+		default:
+			other++
+		}
+		members++
+	}
+	return 2*same > members || 2*other >= members
 }
 
 // JudgeClock compares this node's wall clock with the median of all that it knows. A node that is alone is

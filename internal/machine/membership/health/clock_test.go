@@ -10,7 +10,7 @@ import (
 )
 
 // TestEachAnswerCanShowAWrongClock starts a node whose clock is as wrong as that of the peer that answers first. It must
-// not trust its clock until the next round of gossip.
+// not trust its clock at any time.
 func TestEachAnswerCanShowAWrongClock(t *testing.T) {
 	n := membertest.Start(t, "a", "b", "c", "d", "e")
 	now := core.Now{Mono: time.Millisecond, Wall: 100 * time.Hour}
@@ -21,7 +21,9 @@ func TestEachAnswerCanShowAWrongClock(t *testing.T) {
 		}
 		n.Hear(now, peer, func(*core.Member) {})
 		p, _ := n.Roster.Peer(peer)
-		n.Health.RoundTrip(now, p.Health, 0, int64(wall))
+		if n.Health.RoundTrip(now, p.Health, 0, int64(wall)); n.Health.Clock.At(now) == core.ClockRight {
+			t.Errorf("after the answer of %s the node trusts its clock, and would drop values that have not expired", peer)
+		}
 	}
 	if state := n.Health.Clock.At(now); state != core.ClockWrong {
 		t.Errorf("three of five clocks differ from this one, and it is %v", state)
