@@ -18,8 +18,7 @@ type exchange struct {
 	began    time.Duration // Mono
 	compares bool          // at least one partition has a hash tree, so that the peer is asked
 	peerFull bool          // the peer has refused a set because its disk is full
-	advanced bool          // a key was repaired, or a partition was searched to its end
-	searched time.Duration // from began until advanced was set
+	mayEnd   time.Duration // Mono from which it yields to another exchange; 0: it has made no progress yet
 
 	// partitions lists all partitions of the exchange in ascending order. The following lists
 	// are parts of it.
@@ -226,15 +225,18 @@ func (a *AntiEntropy) advance(now core.Now, out *core.Out) {
 	}
 }
 
-// yields reports whether the exchange ends early, because another one is due. The next one searches the partition from its
-// root again, which may take longer than yieldAfter at a low rate. So the exchange must first repair a key or finish a
-// partition. It may then run for as long as that took.
-func (a *AntiEntropy) yields(now core.Now) bool {
-	x := a.exchange
-	if !x.advanced {
-		x.searched = now.Mono - x.began
+// progressed records that the exchange has repaired a key, or searched a partition to its end. It must not yield before,
+// because the next exchange searches the partition from its root again, which may take longer than yieldAfter at a low rate.
+// It may go on for as long as its first progress took.
+func (x *exchange) progressed(now core.Now) {
+	if x.mayEnd == 0 {
+		x.mayEnd = x.began + max(yieldAfter, 2*(now.Mono-x.began))
 	}
-	return x.advanced && a.due <= now.Mono && now.Mono-x.began >= max(yieldAfter, 2*x.searched)
+}
+
+// yields reports whether the exchange ends early, because another one is due.
+func (a *AntiEntropy) yields(now core.Now) bool {
+	return a.exchange.mayEnd != 0 && now.Mono >= max(a.exchange.mayEnd, a.due)
 }
 
 // step does the next step of the exchange, and returns false if it must wait.
@@ -320,7 +322,7 @@ func (a *AntiEntropy) answered(now core.Now, r *request, e *core.Envelope, out *
 			a.completed(now, r, out)
 			a.slot.SetRemoteRate(m.Rate)
 			x.keys[n].repaired = true
-			a.endKey(n)
+			a.endKey(now, n)
 		}
 	}
 }
@@ -341,10 +343,10 @@ func (a *AntiEntropy) refused(now core.Now, n int, m *core.Refused, e *core.Enve
 	switch {
 	case n >= 0 && m.Why == core.RefusedInvalid:
 		a.local.Conflict()
-		a.endKey(n)
+		a.endKey(now, n)
 	case n >= 0 && m.Why == core.RefusedStorageFull:
 		a.exchange.peerFull = true
-		a.endKey(n)
+		a.endKey(now, n)
 	default:
 		a.end(now, retryPause)
 	}

@@ -88,12 +88,12 @@ func (a *AntiEntropy) push(now core.Now, n int, out *core.Out) {
 	it := &a.exchange.keys[n]
 	set, _ := a.local.Read(it.key, out)
 	if set.IsEmpty() || a.exchange.peerFull && len(set.Live()) > 0 {
-		a.endKey(n)
+		a.endKey(now, n)
 		return
 	}
 	if set.Size() > id.LargeBytes && a.exchange.sendsLarge() {
 		a.exchange.large = append(a.exchange.large, difference{key: it.key, push: true})
-		a.endKey(n)
+		a.endKey(now, n)
 		return
 	}
 	a.pool.ChargeRemote(now.Mono, &a.slot, set.Size())
@@ -118,23 +118,24 @@ func (a *AntiEntropy) fetched(now core.Now, n int, m *core.ReadReply, out *core.
 			set, _ = a.local.Read(it.key, out)
 		case core.RefusedStorageFull: // the peer may still lack something
 		default:
-			a.endKey(n) // one dot with different data, which Apply has counted
+			a.endKey(now, n) // one dot with different data, which Apply has counted
 			return
 		}
 	}
 	if m.Set.Covers(set) {
-		a.endKey(n)
+		a.endKey(now, n)
 		return
 	}
 	a.push(now, n, out)
 }
 
 // endKey ends the exchange of one key.
-func (a *AntiEntropy) endKey(n int) {
+func (a *AntiEntropy) endKey(now core.Now, n int) {
 	it := &a.exchange.keys[n]
 	if it.repaired {
 		a.totals.Repaired++
-		a.changed, a.exchange.advanced = true, true
+		a.changed = true
+		a.exchange.progressed(now)
 	}
 	*it = keyExchange{}
 }

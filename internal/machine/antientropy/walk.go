@@ -66,7 +66,8 @@ func (a *AntiEntropy) stepWalk(now core.Now, out *core.Out) bool {
 	case len(w.nodes) > 0:
 		return a.searchLeaves(now, out)
 	case x.keysDone():
-		x.walk, x.differing, x.advanced = nil, x.differing[1:], true
+		x.walk, x.differing = nil, x.differing[1:]
+		x.progressed(now)
 		return true
 	}
 	return false
