@@ -130,37 +130,48 @@ func (t *tally) replaced(clock version.Clock) []amount {
 	return prune(appendAmountsOf(append(room[:0], t.seen...), t.live), t.live, clock)
 }
 
-// prune returns the latest amount of each actor, in order. It leaves out those that cannot appear any more. An amount is
-// needed if the clock has an entry for its actor, or if one of the shares carries it. While a node has such an amount, a share
-// of it may go on elsewhere and carry forgotten ones, so up to id.PruneClockEntries of these stay too. Nothing says which of
-// them are the latest, because the numbers of starts are random. It modifies all.
+// prune returns the latest amount of each actor, in order. It leaves out those that cannot appear any more. It modifies all.
 func prune(all []amount, shares []share, clock version.Clock) (kept []amount) {
-	isCarried := func(a amount) bool {
-		return slices.ContainsFunc(shares, func(s share) bool {
-			return slices.ContainsFunc(s.carried, func(c amount) bool { return c.actor == a.actor })
-		})
-	}
 	all = latestOfActors(all)
 	kept = slices.Grow(kept, len(all))
 	for len(all) > 0 {
-		n, spare, needed := 0, id.PruneClockEntries, false
-		for ; n < len(all) && all[n].actor.Node == all[0].actor.Node; n++ {
-			if clock.Max(all[n].actor) > 0 {
-				needed = true
-			} else if isCarried(all[n]) {
-				needed, spare = true, spare-1
-			}
+		n := 1
+		for n < len(all) && all[n].actor.Node == all[0].actor.Node {
+			n++
 		}
-		for _, a := range all[:n] {
-			if clock.Max(a.actor) > 0 || isCarried(a) {
-				kept = append(kept, a)
-			} else if needed && spare > 0 {
-				kept, spare = append(kept, a), spare-1
-			}
-		}
-		all = all[n:]
+		kept, all = appendNeeded(kept, all[:n], shares, clock), all[n:]
 	}
 	return kept
+}
+
+// appendNeeded appends those amounts of one node that can still appear. An amount is needed if the clock has an entry for its
+// actor, or if one of the shares carries it. While a node has such an amount, a share of it may go on elsewhere and carry
+// forgotten ones, so up to id.PruneClockEntries of these stay too. Nothing says which of them are the latest, because the numbers
+// of starts are random.
+func appendNeeded(kept, ofNode []amount, shares []share, clock version.Clock) []amount {
+	var room [fewAmounts]amount
+	forgotten, spare, first := room[:0], id.PruneClockEntries, len(kept)
+	for _, a := range ofNode {
+		switch {
+		case clock.Max(a.actor) > 0:
+			kept = append(kept, a)
+		case isCarried(a.actor, shares):
+			kept, spare = append(kept, a), spare-1
+		default:
+			forgotten = append(forgotten, a)
+		}
+	}
+	if len(kept) > first && len(forgotten) > 0 && spare > 0 {
+		kept = append(kept, forgotten[:min(spare, len(forgotten))]...)
+		slices.SortFunc(kept[first:], func(a, b amount) int { return a.actor.Compare(b.actor) })
+	}
+	return kept
+}
+
+func isCarried(actor version.Actor, shares []share) bool {
+	return slices.ContainsFunc(shares, func(s share) bool {
+		return slices.ContainsFunc(s.carried, func(c amount) bool { return c.actor == actor })
+	})
 }
 
 func (s *share) carries(a *amount) bool {
