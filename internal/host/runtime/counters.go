@@ -125,7 +125,7 @@ type Queued struct {
 func (r *Runtime) Queued() Queued {
 	q := Queued{ClientsLimit: maxClients, PeersLimit: maxPeers}
 	for _, l := range r.allLoops() {
-		n, rows := l.queue.length(), l.queue.rowsLength()
+		n, rows := l.queue.lengths()
 		q.Clients += n.clients + rows.clients
 		q.Peers += n.peers + rows.peers
 		q.MostClients, q.MostPeers = max(q.MostClients, n.clients), max(q.MostPeers, n.peers)

@@ -72,11 +72,11 @@ func (q *queue) takeRows(list *rowList) (r rowRead, ok bool) {
 	return r, ok
 }
 
-// rowsLength returns how many reads of rows wait.
-func (q *queue) rowsLength() inputs {
+// lengths returns the same as length, and how many reads of rows wait.
+func (q *queue) lengths() (n, rows inputs) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return inputs{clients: len(q.clientRows.waiting), peers: len(q.peerRows.waiting)}
+	return q.waiting, inputs{clients: len(q.clientRows.waiting), peers: len(q.peerRows.waiting)}
 }
 
 func (q *queue) rowsDone(list *rowList) {
