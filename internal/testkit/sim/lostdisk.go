@@ -135,6 +135,9 @@ func (w *world) loseDisk(i int, f *Fault, p *process) bool {
 		return false
 	}
 	seeds, provable := knownAddrs(p), w.isProvablyOld(p, f.By)
+	if seeds == nil { // the first node has crashed before it stored a peer; operators give it --join, as the manual says
+		seeds = w.memberAddrs(p)
+	}
 	if withGuarded && w.guarded != nil && f.Kind == Restore {
 		w.guarded.noteRestore(i, p, f.By)
 	}

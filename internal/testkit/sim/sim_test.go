@@ -122,6 +122,12 @@ func TestOverwriteReplacedEarly(t *testing.T) {
 	check(t, sim.Run(sim.NewPlan(48500419, time.Hour), nil))
 }
 
+// TestFirstNodeWipedEarly runs a seed in which the first node loses its disk before it has stored a peer. It must get seeds, or
+// it forms a second cluster.
+func TestFirstNodeWipedEarly(t *testing.T) {
+	check(t, sim.Run(sim.NewPlan(430000082, time.Hour).WithRows(), nil))
+}
+
 // TestSeed runs one seed and prints a summary.
 func TestSeed(t *testing.T) {
 	plan := only(t, newPlan(*seedFlag), *onlyFlag)
