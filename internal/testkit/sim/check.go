@@ -398,7 +398,7 @@ func (w *world) checkMoved(l siteLayout) {
 		var covered []audit.Set
 		for _, owner := range l.Owners(l.At(k.position())) {
 			p := w.nodes[peerIndex(owner)]
-			if willFill := !p.up && p.lostDisk.notRestored; p.joined && !p.isFilling() && !willFill {
+			if p.joined && !p.isFilling() && !p.willFill() {
 				c, _ := k.CoveredBy(p.durable[k.index].Clock)
 				covered = append(covered, c)
 			}

@@ -274,7 +274,10 @@ func TestNewOwnersMustHaveAcknowledgedWrites(t *testing.T) {
 	n2.up, n2.shards = true, []*loop{{filling: true}}
 	s.w.checkMoved(s.layouts()[0])
 	s.expect()
-	n2.shards[0].filling = false
+	n2.shards[0] = &loop{copying: true} // its new disk copies again, and a peer has only heard the old one
+	s.w.checkMoved(s.layouts()[0])
+	s.expect()
+	n2.shards[0].copying = false
 	s.w.checkMoved(s.layouts()[0])
 	s.expect("strict quorum")
 }

@@ -53,6 +53,7 @@ type loop struct {
 	ingest    *ingest // nil: none runs
 
 	filling         bool   // the shard has reported partitions that are not filled
+	copying         bool   // it has reported partitions that it must copy for a layout change
 	cancelledRounds uint64 // of forgetting, in the latest report
 	slotWaits       uint64 // in the latest report
 }
@@ -278,7 +279,7 @@ func (w *world) carryOut(p *process, l *loop) {
 		}
 		w.report.Stats.Cancelled += r.Forgetting.Cancelled - l.cancelledRounds
 		l.cancelledRounds = r.Forgetting.Cancelled
-		w.noteFill(l, r.Fill)
+		w.noteFill(l, &r)
 		w.input(p, controlLoop, r)
 	}
 	for _, r := range out.Loads {

@@ -145,6 +145,12 @@ func (p *process) isFilling() bool {
 	return p.up && slices.ContainsFunc(p.shards, func(l *loop) bool { return l.filling })
 }
 
+// willFill reports whether a node has lost its disk, or a part of it, and does not report its unfilled partitions yet. It is
+// down, or still copies them for a layout change that its old disk has let move on.
+func (p *process) willFill() bool {
+	return p.lostDisk.notRestored && (!p.up || slices.ContainsFunc(p.shards, func(l *loop) bool { return l.copying }))
+}
+
 // fillTimeout returns how long the pulls of one node may take without faults. Each partition needs two messages for each
 // member and a few for its keys, and a busy node has only one slot.
 func (w *world) fillTimeout() time.Duration {
@@ -156,12 +162,12 @@ func (w *world) fillTimeout() time.Duration {
 	return time.Duration(cost) * time.Second / time.Duration(cmp.Or(p.Admission.BytesPerSecond, 32<<20)/int64(p.Admission.MaxSlots))
 }
 
-// noteFill handles a shard's report of its refills.
-func (w *world) noteFill(l *loop, f core.Fill) {
-	if l.filling || f.IsFilling() {
+// noteFill handles a shard's report of its pulls.
+func (w *world) noteFill(l *loop, r *core.ShardReport) {
+	if l.filling || r.Fill.IsFilling() {
 		w.lastFilling = w.now
 	}
-	l.filling = f.IsFilling()
+	l.filling, l.copying = r.Fill.IsFilling(), r.PullsLeft > 0
 }
 
 // mayLackFilled reports whether a strict request may fail without a fault: an owner was not filled meanwhile, and reads
