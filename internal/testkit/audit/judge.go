@@ -29,6 +29,8 @@ type Change struct {
 	Seen Set
 	// Partly has the changes that were executed twice, and of which the write may have found only one version.
 	Partly Set
+	// DroppedWithout has the changes that a node lacked when it dropped the data of this one, because that had ended.
+	DroppedWithout Set
 
 	// SetsEnd says that the write sets when the key ends: what it adds itself or, if it adds nothing, what it finds.
 	SetsEnd bool
@@ -85,7 +87,7 @@ type Judge struct {
 	ClockError time.Duration
 	// OnlyNewest says that the reader sees only the newest of several siblings.
 	OnlyNewest bool
-	// EarlierEnds counts the removals that Check has not insisted on, because they may have found the key ended.
+	// EarlierEnds counts the removals and additions that Check has not insisted on, because a later end was hidden from them.
 	EarlierEnds uint64
 }
 
@@ -146,7 +148,7 @@ func withEnds(changes []*Change, certain Set) ([]*Change, Set) {
 	all := make([]*Change, 0, len(changes)+len(first))
 	for _, c := range changes {
 		copied := *c
-		copied.Seen, copied.Partly = both(c.Seen), both(c.Partly)
+		copied.Seen, copied.Partly, copied.DroppedWithout = both(c.Seen), both(c.Partly), both(c.DroppedWithout)
 		all = append(all, &copied)
 	}
 	for _, i := range first {
@@ -388,7 +390,23 @@ func (v *verdicts) isLifted(end, write int) bool {
 			removes := r.All || len(r.Fields) > 0 && len(r.Adds) == 0
 			return r != e && removes && r.Outcome != NotWritten && !r.precedes(e) && !o.precedes(r)
 		})
-		if oneLife || o.Seen.Has(write) || v.Changes[write].Seen.Has(n) {
+		if (oneLife || o.Seen.Has(write) || v.Changes[write].Seen.Has(n)) && !v.wasDroppedWithout(write, n) {
+			return true
+		}
+	}
+	return false
+}
+
+// wasDroppedWithout reports whether a node has dropped what a write has added before it heard of a later end, whose writer had
+// no copy of it (docs/design.md, "Expiry"). An increment, or a further addition of a member, replaces the versions of earlier ones.
+func (v *verdicts) wasDroppedWithout(write, laterEnd int) bool {
+	c := v.Changes[write]
+	replaces := func(item Item) bool {
+		return slices.ContainsFunc(c.Adds, func(of Item) bool { return of == item || of.Field == item.Field && of.Sum && item.Sum })
+	}
+	for n, d := range v.Changes {
+		if d.DroppedWithout.Has(laterEnd) && !v.Changes[laterEnd].Seen.Has(n) && !d.precedes(c) && slices.ContainsFunc(d.Adds, replaces) {
+			v.EarlierEnds++
 			return true
 		}
 	}

@@ -120,6 +120,28 @@ func TestJudgeHiddenEnd(t *testing.T) {
 	}
 }
 
+// A counter is to end. One side of a cut removes the end, and the other one counts. The increment may only be missing if its data
+// was dropped there, and the first side has no copy.
+func TestJudgeAdditionBesideAHiddenEnd(t *testing.T) {
+	for name, tt := range map[string]struct {
+		droppedWithout, seenByRemoval Set
+		missing                       int
+	}{
+		"it was not dropped":        {nil, seen(0, 1), 1},
+		"it was dropped":            {seen(3), seen(0, 1), 0},
+		"the first side has it":     {seen(3), seen(0, 1, 2), 1},
+		"another change was hidden": {seen(1), seen(0, 1), 1},
+	} {
+		changes := sequence(Change{Type: types.Value, Adds: []Item{{}}, All: true, SetsEnd: true}, Change{SetsEnd: true, End: ended},
+			Change{Type: types.Value, Adds: []Item{{Digit: 1, Sum: true}}}, Change{SetsEnd: true})
+		changes[2].DroppedWithout, changes[3].Seen = tt.droppedWithout, tt.seenByRemoval
+		j := Judge{Changes: changes, ClockError: time.Second}
+		if p := j.Check(time.Hour, seen(0, 1, 2, 3), types.Value, text(1)); len(p) != tt.missing {
+			t.Errorf("%s: %v", name, p)
+		}
+	}
+}
+
 // Writes at the same time need not have found each other.
 func TestJudgeConcurrentWrites(t *testing.T) {
 	changes := sequence(Change{Type: types.Set, Adds: []Item{{Field: "a", Digit: -1}}}, Change{All: true})

@@ -29,7 +29,7 @@ type ExcuseStats struct {
 	JustLost uint64
 	// LostSite: a read of each datacentre need not find a write of one that was lost during the read.
 	LostSite uint64
-	// EarlierEnd: a removal of members or fields need not work, because it may have missed a write that moved the key's end.
+	// EarlierEnd: a removal need not work, or an addition need not stay, because a write that moved the key's end was hidden.
 	EarlierEnd uint64
 	// NamedRepeat: an overwrite that is repeated with an idempotency key need not replace what its first version has missed, if
 	// a wrong clock has given that a later timestamp.
@@ -39,7 +39,7 @@ type ExcuseStats struct {
 // String lists the counts.
 func (s *ExcuseStats) String() string {
 	return fmt.Sprintf("%d writes below W; after old copies %d missing writes, %d requests under way, %d older layouts, %d restored clocks; "+
-		"%d gets at removed nodes, %d tombstones just lost, %d reads of a lost datacentre, %d removals beside a moved end, %d repeats with a wrong clock",
+		"%d gets at removed nodes, %d tombstones just lost, %d reads of a lost datacentre, %d changes beside a moved end, %d repeats with a wrong clock",
 		s.BelowW, s.Reverted, s.DuringRevert, s.OlderLayout, s.OldDisk, s.Removed, s.JustLost, s.LostSite, s.EarlierEnd, s.NamedRepeat)
 }
 

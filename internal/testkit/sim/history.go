@@ -215,6 +215,7 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 		v := &set.Versions[i]
 		if v.Dropped {
 			h.w.report.Stats.Dropped++
+			k.noteDropped(v.Dot, set.Clock)
 		}
 		if at, ok := k.At(v.Dot); !ok {
 			h.noteMint(p, k, &set, v)

@@ -239,5 +239,18 @@ func (k *keyHistory) noteReplacedWrites(by *write, kind version.Kind, set *versi
 	}
 }
 
+// noteDropped records the writes of a mixed key that a node lacks when it stores a version without its data.
+func (k *keyHistory) noteDropped(dot version.Dot, clock version.Clock) {
+	at, ok := k.At(dot)
+	if !ok || k.mixed == nil {
+		return
+	}
+	for i, wr := range k.mixed.writes {
+		if slices.ContainsFunc(wr.mints, func(n int) bool { return !clock.Covers(k.mints[n].dot) }) {
+			k.mints[at].write.change.DroppedWithout.Add(i)
+		}
+	}
+}
+
 // countKeys returns the number of keys of a run.
 func (p *Plan) countKeys() int { return p.Keys + p.TypedKeys + p.MixedKeys }
