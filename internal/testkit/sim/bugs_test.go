@@ -37,7 +37,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.TreeOutlivesWrite, 5, []string{"trees"}, nil},
 		{bug.JournalOverwritten, 5, []string{"trees"}, nil},
 		{bug.ReplayWholeLap, 5, []string{"trees"}, nil},
-		{bug.DigestUnchecked, 20, []string{"strict quorum", "blocking reads"}, []uint64{0, 1}},
+		{bug.DigestUnchecked, 40, []string{"strict quorum", "blocking reads"}, []uint64{0, 15, 22}}, // the third one with rows
 		{bug.IngestOverLocal, 20, []string{"ingest"}, []uint64{2}},
 		{bug.JournalOnlyLeaves, 5, []string{"trees"}, []uint64{1}},
 		{bug.RepairOneWay, 150, []string{"convergence"}, []uint64{20}},
@@ -45,7 +45,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.CountFallbackTwice, 40, []string{"durable"}, []uint64{5}},
 		{bug.HintWithoutAck, 80, []string{"hints", "lost write", "convergence"}, []uint64{3, 7}},
 		{bug.HintsExpire, 20, []string{"hints", "lost write"}, []uint64{2, 3}},
-		{bug.TwoHintRecords, 20, []string{"equal dots"}, []uint64{10}},
+		{bug.TwoHintRecords, 40, []string{"equal dots"}, []uint64{25}},
 		{bug.AnswerBeforeRepair, 40, []string{"blocking reads"}, []uint64{1}},
 		{bug.ReapEarly, 40, []string{"resurrection"}, []uint64{2}},
 		{bug.ContinueEpoch, 20, []string{"equal dots"}, []uint64{3}},
@@ -58,14 +58,14 @@ func TestSeededBugs(t *testing.T) {
 		{bug.NeverClose, 10, []string{"breaker"}, []uint64{1}},
 		{bug.DropWithoutMark, 10, []string{"equal dots"}, nil},
 		{bug.RemoveEndedHints, 20, []string{"hints"}, []uint64{3}},
-		{bug.ForgetByOneClock, 40, []string{"forgetting"}, []uint64{15, 24}}, // the second one with rows
+		{bug.ForgetByOneClock, 40, []string{"forgetting"}, []uint64{34, 3}}, // the second one with rows
 		{bug.ReduceAtOnce, 10, []string{"reduced quorum"}, []uint64{5}},
 		{bug.IgnoreSeen, 10, []string{"session"}, []uint64{6}},
 		{bug.ForgetCounts, 80, []string{"types"}, []uint64{12}},
-		{bug.ContinueShare, 60, []string{"types"}, []uint64{48}},
+		{bug.ContinueShare, 60, []string{"types"}, []uint64{3}},
 		{bug.CountAgain, 20, []string{"minted twice"}, []uint64{3}},
 		{bug.BeginLate, 20, []string{"late"}, []uint64{3}},
-		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{5}},
+		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{18}},
 		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{22}},
 		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, []uint64{1}},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
@@ -163,7 +163,7 @@ func rowBugs() []seeded {
 // swapBugs returns the bugs that runs must find in which operators replace disks. They have scenarios, too.
 func swapBugs() []seeded {
 	return []seeded{
-		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, []uint64{4}},
+		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, []uint64{4, 2}},
 		{bug.CountUnfilled, 40, []string{"strict quorum"}, []uint64{17}},
 		{bug.StopBesideUnfilled, 20, []string{"lost write"}, []uint64{4}},
 	}
