@@ -59,7 +59,12 @@ type Options struct {
 	// an engine that still has them, and it must not read them. It makes the consequences
 	// durable, and returns the ranges to remove, which include the damaged ones. After a
 	// crash it is called again. If it returns an error, the engine opens with the damage.
-	Discard func(e Engine, damaged core.Lost) (core.Lost, error)
+	Discard func(e Engine, damaged core.Discarded) (core.Lost, error)
+	// OnKept, if not nil, is called by Open if the engine keeps the files of discarded keys. Its error is that of Open.
+	OnKept func(*Kept) error
+	// Salvage, if not nil, says that an operator accepts damage. Each failed read of a table then counts as damage. Unless
+	// the engine keeps files already, Open verifies all tables, and calls Salvage with its progress. An error of Salvage ends Open.
+	Salvage func(verified, tables int) error
 	// ScrubInterval is the time in which the engine reads and verifies all its sealed
 	// data once. 0 turns this off. Only lss and pebble do it; other engines verify data
 	// when they read it.

@@ -44,8 +44,8 @@ func (s *Service) startPartsDespiteDamage(addr, forRedis string, seeds []string)
 }
 
 // discard implements storage.Options.Discard.
-func (s *Service) discard(e storage.Engine, lost core.Lost) (core.Lost, error) {
-	d, err := node.PlanDiscard(e, s.id, lost, random())
+func (s *Service) discard(e storage.Engine, damaged core.Discarded) (core.Lost, error) {
+	d, err := node.PlanDiscard(e, s.id, damaged.Lost, random())
 	if err != nil {
 		return nil, err
 	}

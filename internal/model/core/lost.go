@@ -11,6 +11,15 @@ type Lost []LostRange
 // LostRange has the store keys from From up to, but not including, To. The bounds need not be valid keys.
 type LostRange struct{ From, To []byte }
 
+// Discarded has the ranges of keys that a store gives up because of damage, and the records in them that can still be read.
+type Discarded struct {
+	Lost Lost
+	// Each calls f with the readable records of one kind, such as AllData, until f returns an error. If the newest record of a
+	// key or its removal is damaged, f gets an older record. A key that was discarded several times comes as often, the latest
+	// discard first.
+	Each func(from, to []byte, f func(key, value []byte) error) error
+}
+
 // With returns l with a further range, which may be empty.
 func (l Lost) With(from, to []byte) Lost {
 	if bytes.Compare(from, to) >= 0 {
@@ -32,6 +41,22 @@ func (l Lost) With(from, to []byte) Lost {
 		to = l[end-1].To
 	}
 	return slices.Replace(slices.Clone(l), first, end, LostRange{from, to})
+}
+
+// Join returns the keys that are in l or in o.
+func (l Lost) Join(o Lost) Lost {
+	for _, r := range o {
+		l = l.With(r.From, r.To)
+	}
+	return l
+}
+
+// Within returns the lost keys in [from, to).
+func (l Lost) Within(from, to []byte) (part Lost) {
+	for _, r := range l {
+		part = part.With(slices.MaxFunc([][]byte{from, r.From}, bytes.Compare), slices.MinFunc([][]byte{to, r.To}, bytes.Compare))
+	}
+	return part
 }
 
 // Overlaps reports whether a key of [from, to) is lost.

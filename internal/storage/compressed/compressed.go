@@ -14,7 +14,7 @@ func Add(d storage.Driver) storage.Driver {
 	plain := d
 	d.Compresses = true
 	d.Open = func(dir string, create bool, o storage.Options) (storage.Engine, error) {
-		e, err := plain.Open(dir, create, o)
+		e, err := plain.Open(dir, create, o.DecodeDiscarded(decodePair))
 		if err != nil {
 			return nil, err
 		}
@@ -24,6 +24,11 @@ func Add(d storage.Driver) storage.Driver {
 		return plain.Check(dir, o, examiner{x})
 	}
 	return d
+}
+
+func decodePair(key, stored []byte) (sameKey, value []byte, err error) {
+	value, err = decode(key, stored)
+	return key, value, err
 }
 
 // engine is an engine with compressed records.

@@ -57,8 +57,9 @@ func open(plain storage.Driver, dir string, create bool, o storage.Options, l li
 			}
 		}
 	}
+	o = o.DecodeDiscarded(e.openPair)
 	if discard := o.Discard; discard != nil { // the bounds are stored keys, whose headers are plain
-		o.Discard = func(base storage.Engine, damaged core.Lost) (core.Lost, error) {
+		o.Discard = func(base storage.Engine, damaged core.Discarded) (core.Lost, error) {
 			return discard(&Engine{ciphers: e.ciphers, base: base}, damaged)
 		}
 	}
@@ -83,6 +84,14 @@ func newCiphers(r *keyring) (ciphers, error) {
 	keys, keysErr := newKeyCipher(r.Names)
 	values, valuesErr := newValueCipher(r)
 	return ciphers{keys, values}, cmp.Or(keysErr, valuesErr)
+}
+
+// openPair decrypts a key and its value. If only the value cannot be decrypted, it returns the key with the error.
+func (c ciphers) openPair(storedKey, storedValue []byte) (key, value []byte, err error) {
+	if key, err = c.keys.open(storedKey); err == nil {
+		value, err = c.values.open(storedKey, storedValue)
+	}
+	return key, value, err
 }
 
 // openKeyring creates the keyring of a store, or reads it. It then belongs to the first key
@@ -146,10 +155,7 @@ func (c *examiner) Note(file, what string) { c.Examiner.Note(c.folder+"/"+file, 
 
 // Pair implements storage.Examiner.
 func (c *examiner) Pair(stored, b []byte) {
-	key, err := c.keys.open(stored)
-	if err == nil {
-		b, err = c.values.open(stored, b)
-	}
+	key, b, err := c.openPair(stored, b)
 	if err != nil {
 		c.Examiner.Fault(storage.Fault{Offset: -1, Key: key, What: err.Error(), Cost: storage.CostStore})
 		return

@@ -3,18 +3,14 @@ package pebble
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"math"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -31,65 +27,12 @@ const (
 type damageState struct {
 	discarding bool     // the store is open only to discard keys
 	found      uint64   // damaged tables
-	kept       []string // the tables whose damage stays
+	staying    []string // the tables whose damage stays
 	refusal    error    // why it stays
 }
 
-// watchTables makes a failed read of a table stop the engine. Pebble itself ignores some of these errors: an excise would
-// take them for the end of the table.
-func (o Options) watchTables(p *pebble.Options, disk *vfs.FailStop) {
-	failed := func(path string, cause error) { o.failTable(disk, path, cause) }
-	p.FS = &watchedFS{p.FS, failed} // a pointer, because an ingest compares file systems
-	p.EventListener.DataCorruption = func(i pebble.DataCorruptionInfo) { failed(i.Path, i.Details) }
-	if o.damage.discarding { // background work would read the damage
-		p.DisableAutomaticCompactions, p.DisableTableStats, p.L0StopWritesThreshold = true, true, math.MaxInt32
-	}
-}
-
-// failTable stops the engine because of a table. If the next start can discard the damage, it first writes a note for it.
-func (o Options) failTable(disk *vfs.FailStop, path string, cause error) {
-	err := fmt.Errorf("%s: %w", path, cause)
-	switch {
-	case o.Discard == nil || disk.Err() != nil:
-	case slices.Contains(o.damage.kept, o.FS.PathBase(path)):
-		err = fmt.Errorf("%w; %w", err, o.damage.refusal)
-	case vfs.WriteFile(o.FS, strings.TrimSuffix(path, tableSuffix)+noteSuffix, nil) == nil && vfs.SyncDir(o.FS, o.Folder) == nil:
-		err = fmt.Errorf("%w: %w", storage.ErrReopen, err)
-	}
-	disk.Fail(err)
-}
-
-// watchedFS reports the errors of reading tables.
-type watchedFS struct {
-	vfs.FS
-	failed func(path string, cause error)
-}
-
-// Open implements vfs.FS.
-func (w *watchedFS) Open(path string, options ...pebblevfs.OpenOption) (vfs.File, error) {
-	f, err := w.FS.Open(path, options...)
-	if err != nil || !strings.HasSuffix(path, tableSuffix) {
-		return f, err
-	}
-	return &watchedFile{f, path, w.failed}, nil
-}
-
-// Unwrap returns the underlying file system.
-func (w *watchedFS) Unwrap() vfs.FS { return w.FS }
-
-type watchedFile struct {
-	vfs.File
-	path   string
-	failed func(path string, cause error)
-}
-
-// ReadAt implements vfs.File.
-func (f *watchedFile) ReadAt(p []byte, off int64) (int, error) {
-	n, err := f.File.ReadAt(p, off)
-	if err != nil && !errors.Is(err, io.EOF) {
-		f.failed(f.path, err)
-	}
-	return n, err
+func (o Options) notePath(table string) string {
+	return o.FS.PathJoin(o.Folder, strings.TrimSuffix(table, tableSuffix)+noteSuffix)
 }
 
 // discardDamage handles the tables that have a note, before the store is opened for use. The notes are removed last, so that
@@ -102,51 +45,79 @@ func (o *Options) discardDamage() error {
 	if err != nil {
 		return err
 	}
-	var tables []string
-	for _, name := range names {
-		if number, ok := strings.CutSuffix(name, noteSuffix); ok {
-			tables = append(tables, number+tableSuffix)
-		}
-	}
-	if len(tables) == 0 {
-		return nil
+	noted, err := o.notedTables(names)
+	verifyAll := o.Salvage != nil && !slices.Contains(names, keptFolder)
+	if err != nil || len(noted) == 0 && !verifyAll {
+		return err
 	}
 	quiet := *o
-	quiet.damage.discarding, quiet.ScrubInterval = true, 0
+	quiet.damage.discarding, quiet.ScrubInterval, quiet.OnKept = true, 0, nil
 	e, err := Open(quiet)
 	if err != nil {
 		return err
+	}
+	tables := noted
+	if verifyAll {
+		tables = slices.Sorted(maps.Keys(usedKeys(e.db)))
 	}
 	err = o.discardFrom(e, tables)
 	if err = cmp.Or(e.Close(), err); err != nil || o.damage.refusal != nil {
 		return err
 	}
-	for _, table := range tables {
-		if err := o.FS.Remove(o.FS.PathJoin(o.Folder, strings.TrimSuffix(table, tableSuffix)+noteSuffix)); err != nil {
+	for _, table := range noted {
+		if err := o.FS.Remove(o.notePath(table)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// notedTables returns the tables that have a note among some file names. It creates an empty file for each that is missing,
+// because pebble could not list its tables without it.
+func (o *Options) notedTables(names []string) (tables []string, err error) {
+	for _, name := range names {
+		number, isNote := strings.CutSuffix(name, noteSuffix)
+		if !isNote {
+			continue
+		}
+		tables = append(tables, number+tableSuffix)
+		f, err := o.FS.OpenReadWrite(o.FS.PathJoin(o.Folder, number+tableSuffix), "") // it does not truncate
+		if err != nil {
+			return nil, err
+		}
+		if err := f.Close(); err != nil {
+			return nil, err
+		}
+	}
+	return tables, nil
+}
+
 // discardFrom removes the keys of the damaged blocks of some tables. It does so in all levels, because older versions would
-// otherwise come back.
+// otherwise come back. The tables with these keys are kept.
 func (o *Options) discardFrom(e *Engine, tables []string) error {
 	ctx := context.Background()
-	lost, err := o.confirmDamage(ctx, e.db, tables)
-	if err != nil || len(lost) == 0 {
+	damaged, err := o.confirmDamage(ctx, e.db, tables)
+	if err != nil {
+		return o.leaveDamage(e, tables, fmt.Errorf("nothing is discarded, because the error may pass: %w; "+
+			"if it stays, replace the disk, or use dynamo salvage if no other node has the data", err))
+	}
+	if len(damaged) == 0 {
+		return nil
+	}
+	x, err := newExcerpt(*o, e.db, damaged)
+	if err != nil {
 		return err
 	}
-	if lost, err = o.Discard(e, lost); err != nil {
-		if e.failed() == nil {
-			o.damage.kept, o.damage.refusal = tables, err
-			o.Logger.Error("the damage stays, and the node will stop when it reads it", "reason", err)
-		}
-		return e.failed()
+	lost, err := o.Discard(e, core.Discarded{Lost: damaged, Each: x.each})
+	if err != nil {
+		return o.leaveDamage(e, tables, err)
 	}
 	// An excise that overlaps a memtable goes to the log. If it then failed, it would fail at each start.
-	if err := e.db.Flush(); err != nil {
+	if err := diskError(e.disk, e.db.Flush()); err != nil {
 		return err
+	}
+	if err := (keptTables{*o}).add(x); err != nil {
+		return fmt.Errorf("keep the damaged tables: %w", err)
 	}
 	for _, r := range lost {
 		if err := e.db.Excise(ctx, pebble.KeyRange{Start: r.From, End: r.To}); err != nil {
@@ -156,29 +127,43 @@ func (o *Options) discardFrom(e *Engine, tables []string) error {
 	return nil
 }
 
-// confirmDamage reads some tables again from the disk, and returns the keys that their damage affects.
-func (o *Options) confirmDamage(ctx context.Context, db *pebble.DB, tables []string) (lost core.Lost, err error) {
+// leaveDamage lets the store open with damaged tables, unless the engine has failed or an operator wants to salvage them.
+func (o *Options) leaveDamage(e *Engine, tables []string, reason error) error {
+	if e.failed() != nil || o.Salvage != nil {
+		return cmp.Or(e.failed(), reason)
+	}
+	o.damage.staying, o.damage.refusal = tables, reason
+	o.Logger.Error("the damage stays, and the node will stop when it reads it", "reason", reason)
+	return nil
+}
+
+// confirmDamage reads some tables again from the disk, and returns the keys that their damage affects. It returns an error if
+// a read fails without proving damage.
+func (o *Options) confirmDamage(ctx context.Context, db *pebble.DB, tables []string) (lost core.Lost, unproven error) {
 	used := usedKeys(db)
-	for _, name := range tables {
+	for i, name := range tables {
 		if used[name] == nil {
 			continue
 		}
 		path := o.FS.PathJoin(o.Folder, name)
-		f, err := o.FS.Open(path)
+		f, err := o.openTable(path, &unproven)
 		if err != nil {
 			return nil, err
 		}
 		vfs.DropCache(f, 0, maxTableBytes)
 		ranges, cause := verifyTable(ctx, f, used[name])
-		if cause == nil {
-			o.Logger.Warn("a read of a table had failed, but the table is intact", "table", path)
-			continue
+		if cause != nil {
+			o.damage.found++
+			o.Logger.Error("a table cannot be read; check the disk", "table", path, "error", cause.Error()) // without its stack trace
+			lost = lost.Join(ranges)
 		}
-		o.damage.found++
-		o.Logger.Error("a table is damaged; check the disk", "table", path, "error", cause.Error()) // without its stack trace
-		for _, r := range ranges {
-			lost = lost.With(r.From, r.To)
+		if o.Salvage != nil {
+			if err := o.Salvage(i+1, len(tables)); err != nil {
+				return nil, err
+			}
+		} else if cause == nil {
+			o.Logger.Warn("a read of a table had failed, but the table is intact", "table", path)
 		}
 	}
-	return lost, nil
+	return lost, unproven
 }

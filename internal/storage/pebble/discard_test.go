@@ -41,11 +41,9 @@ func layeredValue(layer byte, i int) []byte {
 func discarding(fs vfs.FS, lost *core.Lost) pebble.Options {
 	o := options(fs, false)
 	o.MemTableBytes = 4 << 20
-	o.Discard = func(e storage.Engine, damaged core.Lost) (core.Lost, error) {
-		for _, r := range damaged {
-			*lost = lost.With(r.From, r.To)
-		}
-		return damaged, storage.Commit(e, core.Sync, core.Write{Key: []byte("mark")})
+	o.Discard = func(e storage.Engine, damaged core.Discarded) (core.Lost, error) {
+		*lost = lost.Join(damaged.Lost)
+		return damaged.Lost, storage.Commit(e, core.Sync, core.Write{Key: []byte("mark")})
 	}
 	return o
 }
@@ -224,7 +222,8 @@ func compactAway(t *testing.T, fs vfs.FS, table string, lost core.Lost) {
 	mustClose(t, e)
 }
 
-// TestPowerCutWhileDiscarding cuts the power before each change of the disk. No key may be missing without the mark.
+// TestPowerCutWhileDiscarding cuts the power before each change of the disk. No key may be missing without the mark, or
+// without its kept tables.
 func TestPowerCutWhileDiscarding(t *testing.T) {
 	disk, table := twoLayers(t)
 	flip(t, disk.FS(), table, 50_000, 300_000)
@@ -244,7 +243,8 @@ func TestPowerCutWhileDiscarding(t *testing.T) {
 	mustClose(t, mustOpen(t, discarding(watched, &lost)))
 	close(cuts)
 	for cut := range cuts {
-		e := mustOpen(t, discarding(cut.FS(), new(core.Lost)))
+		e, kept := openKeeping(t, discarding(cut.FS(), new(core.Lost)))
+		checkKept(t, kept, 20)
 		if _, err := e.Get([]byte("mark")); err != nil || checkLayers(t, e, lost) == 0 {
 			t.Fatalf("the mark: %v", err)
 		}
@@ -252,27 +252,32 @@ func TestPowerCutWhileDiscarding(t *testing.T) {
 	}
 }
 
-// TestReadErrors lets the disk refuse reads of a table. Only an error that stays costs keys.
+// TestReadErrors lets the disk refuse reads of a table during several starts. That proves no damage, and costs no key.
 func TestReadErrors(t *testing.T) {
-	for _, stays := range []bool{false, true} {
-		disk, table := twoLayers(t)
-		var failed atomic.Bool
-		fs := faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
-			if op.Kind == errorfs.OpFileReadAt && op.Path == table && op.Offset/20_000 == 5 && (!failed.Swap(true) || stays) {
-				return syscall.EIO
-			}
-			return nil
-		})
-		var lost core.Lost
-		if err := readAll(discarding(fs, &lost)); !errors.Is(err, storage.ErrReopen) {
-			t.Fatal(err)
-		}
-		e := mustOpen(t, discarding(fs, &lost))
-		if missing := checkLayers(t, e, lost); missing > 0 != stays || missing > 60 || len(filesOf(t, fs, ".damaged")) > 0 {
-			t.Errorf("the error stays: %v; %d keys are lost, and the notes are %v", stays, missing, filesOf(t, fs, ".damaged"))
-		}
-		mustClose(t, e)
+	disk, table := twoLayers(t)
+	var lost core.Lost
+	o := discarding(withBadSector(disk.FS(), table), &lost)
+	if err := readAll(o); !errors.Is(err, storage.ErrReopen) {
+		t.Fatal(err)
 	}
+	if err := readAll(o); !errors.Is(err, syscall.EIO) || errors.Is(err, storage.ErrReopen) {
+		t.Fatalf("the second start ends with %v", err)
+	}
+	e := mustOpen(t, discarding(disk.FS(), &lost))
+	if missing, notes := checkLayers(t, e, lost), filesOf(t, disk.FS(), ".damaged"); missing > 0 || len(notes) > 0 {
+		t.Errorf("%d keys are lost, and the notes are %v", missing, notes)
+	}
+	mustClose(t, e)
+}
+
+// withBadSector returns a file system that cannot read a few blocks of a table, or of a link to it.
+func withBadSector(fs vfs.FS, table string) vfs.FS {
+	return faultfs.Watch(fs, func(op faultfs.Op) error {
+		if op.Kind == errorfs.OpFileReadAt && fs.PathBase(op.Path) == fs.PathBase(table) && op.Offset/20_000 == 5 {
+			return syscall.EIO
+		}
+		return nil
+	})
 }
 
 // TestExciseMeetsReadError: pebble takes an error for the end of the older table, and would drop its other keys.
@@ -308,7 +313,7 @@ func TestRefusedDiscard(t *testing.T) {
 		flip(t, disk.FS(), table, 180_000)
 		refusal, failures := errors.New("the only copy"), make(chan error, 1)
 		o := discarding(disk.FS(), nil)
-		o.Discard = func(storage.Engine, core.Lost) (core.Lost, error) { return nil, refusal }
+		o.Discard = func(storage.Engine, core.Discarded) (core.Lost, error) { return nil, refusal }
 		o.ScrubInterval, o.OnFailure = scrubInterval, func(err error) { failures <- err }
 		e := mustOpen(t, o)
 		if err := <-failures; !errors.Is(err, storage.ErrReopen) || e.Close() == nil {

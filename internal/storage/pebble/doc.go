@@ -37,6 +37,13 @@
 // The file stays until compactions have rewritten its other parts, so scrubbing and Check
 // read only the blocks that are in use.
 //
+// Only a wrong checksum, or a file that stays short or missing, proves damage. After any other error
+// the engine excises nothing, and fails if it meets the error again.
+//
+// An excise also removes intact entries. So the engine first links all tables with these keys into
+// the folder "kept" (kept.go). The caller can read their intact blocks (excerpt.go), and decides when
+// they go.
+//
 // # Decisions
 //
 //   - Tables use BalancedCompression. In BenchmarkCompression, with blocks of 16 KiB, a JSON

@@ -38,6 +38,9 @@ func Open(o Options) (*Engine, error) {
 	if err := o.discardDamage(); err != nil {
 		return nil, err
 	}
+	if err := (keptTables{o}).report(); err != nil {
+		return nil, err
+	}
 	disk := vfs.NewFailStop(o.FS, o.ReportFailure, o.Buckets...)
 	// Both calls of open share one cache. Pebble also reserves the memory of memtables in it.
 	cache := pebble.NewCache(o.CacheBytes)
@@ -49,7 +52,7 @@ func Open(o Options) (*Engine, error) {
 	stalls, reclaims := new(stallCounter), new(atomic.Bool)
 	db, err := open(o, disk, cache, stalls, reclaims)
 	if err != nil {
-		return nil, err
+		return nil, o.noteWrongSizes(err)
 	}
 	e := &Engine{db: db, disk: disk, stalls: stalls}
 	e.completer = newCompleter(e.failed)

@@ -108,7 +108,7 @@ func (s *scrubber) scrubTable(ctx context.Context, name string) {
 		return
 	}
 	s.count(func(c *storage.Scrub) { c.Found++ })
-	if s.o.Discard != nil && !slices.Contains(s.o.damage.kept, name) && !errors.Is(err, fs.ErrNotExist) {
+	if s.o.Discard != nil && !slices.Contains(s.o.damage.staying, name) && !errors.Is(err, fs.ErrNotExist) {
 		s.o.failTable(s.disk, path, err)
 		return
 	}

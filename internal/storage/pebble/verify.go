@@ -24,7 +24,7 @@ const maxDamagedBlocks = 32
 // parts of the file.
 func usedKeys(db *pebble.DB) map[string]core.Lost {
 	used := map[string]core.Lost{}
-	levels, _ := db.SSTables() // only its options can cause an error
+	levels, _ := db.SSTables() // it fails only if a table is missing, which noteWrongSizes handles
 	for _, level := range levels {
 		for i := range level {
 			t := &level[i]
@@ -40,20 +40,29 @@ func allKeys() core.Lost { return core.Lost{{To: []byte{0xff, 0xff}}} }
 
 func keyAfter(key []byte) []byte { return append(slices.Clip(key), 0) }
 
-// verifyTable verifies the blocks of a table that the used keys need, and closes it. It returns the keys whose reads may fail,
-// and the first error. If ctx ends, the result means nothing.
-func verifyTable(ctx context.Context, f vfs.File, used core.Lost) (lost core.Lost, cause error) {
+// newTableReader returns a reader that closes the file. After an error the file is closed.
+func newTableReader(ctx context.Context, f vfs.File) (*sstable.Reader, error) {
 	readable, err := sstable.NewSimpleReadable(f)
 	if err != nil {
-		return used, errors.Join(err, f.Close())
+		return nil, errors.Join(err, f.Close())
 	}
 	r, err := sstable.NewReader(ctx, readable, pebble.DefaultOptions().MakeReaderOptions())
 	if err != nil {
-		return used, errors.Join(err, readable.Close())
+		return nil, errors.Join(err, readable.Close())
+	}
+	return r, nil
+}
+
+// verifyTable verifies the blocks of a table that the used keys need, and closes it. It returns the keys whose reads may fail,
+// and the first error. If ctx ends, the result means nothing.
+func verifyTable(ctx context.Context, f vfs.File, used core.Lost) (lost core.Lost, cause error) {
+	r, err := newTableReader(ctx, f)
+	if err != nil {
+		return used, err
 	}
 	defer func() { _ = r.Close() }() // it was only read
 	blocks, err := dataBlocks(ctx, r)
-	if err != nil {
+	if err = cmp.Or(err, verifyOtherBlocks(ctx, r)); err != nil {
 		return used, err
 	}
 	damaged := 0
@@ -70,9 +79,7 @@ func verifyTable(ctx context.Context, f vfs.File, used core.Lost) (lost core.Los
 		if damaged++; damaged == maxDamagedBlocks {
 			return used, cause
 		}
-		for _, u := range used {
-			lost = lost.With(slices.MaxFunc([][]byte{from, u.From}, bytes.Compare), slices.MinFunc([][]byte{to, u.To}, bytes.Compare))
-		}
+		lost = lost.Join(used.Within(from, to))
 	}
 	return lost, cause
 }
@@ -92,11 +99,11 @@ func reach(blocks []dataBlock, i int) (from, to []byte) {
 	return from, keyAfter(blocks[min(i+1, len(blocks)-1)].limit)
 }
 
-// dataBlocks verifies all blocks of a table but those with its data, and returns these.
-func dataBlocks(ctx context.Context, r *sstable.Reader) (blocks []dataBlock, err error) {
+// verifyOtherBlocks verifies the blocks of a table that have neither its keys nor its index.
+func verifyOtherBlocks(ctx context.Context, r *sstable.Reader) error {
 	l, err := r.Layout()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	others := append([]block.Handle{l.RangeDel, l.RangeKey}, l.ValueBlock...)
 	for _, filter := range l.Filter {
@@ -104,8 +111,17 @@ func dataBlocks(ctx context.Context, r *sstable.Reader) (blocks []dataBlock, err
 	}
 	for _, h := range others {
 		if err := readBlock(ctx, r, h, nil); err != nil {
-			return nil, err
+			return err
 		}
+	}
+	return nil
+}
+
+// dataBlocks verifies the index of a table, and returns its entries.
+func dataBlocks(ctx context.Context, r *sstable.Reader) (blocks []dataBlock, err error) {
+	l, err := r.Layout()
+	if err != nil {
+		return nil, err
 	}
 	for _, h := range l.Index {
 		err := readBlock(ctx, r, h, func(index []byte) error {

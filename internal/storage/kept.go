@@ -1,0 +1,40 @@
+package storage
+
+import "github.com/dynamo-kv/dynamo/internal/model/core"
+
+// Kept has the files with the keys that an engine has discarded because of damage. They stay until the caller gives them up.
+// Only one goroutine at a time may use them.
+type Kept struct {
+	core.Discarded
+	// Folder has the files. If an operator removes it, Each finds nothing.
+	Folder string
+	// Remove removes the files.
+	Remove func() error
+	// SetAside renames the folder, so that the engine ignores it, and returns its new path.
+	SetAside func() (string, error)
+}
+
+// DecodeDiscarded returns options whose hooks Discard and OnKept see decoded pairs. It is for the layers above an engine.
+func (o Options) DecodeDiscarded(decode func(storedKey, storedValue []byte) (key, value []byte, err error)) Options {
+	decoded := func(d core.Discarded) core.Discarded {
+		return core.Discarded{Lost: d.Lost, Each: func(from, to []byte, f func(key, value []byte) error) error {
+			return d.Each(from, to, func(key, value []byte) error {
+				key, value, err := decode(key, value)
+				if err != nil {
+					return err
+				}
+				return f(key, value)
+			})
+		}}
+	}
+	if discard := o.Discard; discard != nil {
+		o.Discard = func(e Engine, d core.Discarded) (core.Lost, error) { return discard(e, decoded(d)) }
+	}
+	if report := o.OnKept; report != nil {
+		o.OnKept = func(k *Kept) error {
+			k.Discarded = decoded(k.Discarded)
+			return report(k)
+		}
+	}
+	return o
+}
