@@ -45,24 +45,35 @@ func testBackup(t *testing.T, release, dir string) {
 	if released.HasGuarded(release) {
 		files = append(files, filepath.Join(dir, released.GuardedBackup), filepath.Join(dir, released.LaterGuardedBackup))
 	}
+	if released.HasRows(release) {
+		files = append(files, filepath.Join(dir, released.RowsBackup), filepath.Join(dir, released.LaterRowsBackup))
+	}
 	run(append([]string{"backup", "--check", "--json"}, files...)...)
 	written := run(append([]string{"restore", "--addr", c[0].Addr, "--json"}, files...)...).Written
 	exist := compareRestoredGuarded(t, c[1].Addr, guardedOf(t, release, dir).Keys)
+	rows := 0
 	for i := range keys {
 		k := &keys[i]
-		now, err := released.Read(t.Context(), c[i%len(c)].Addr, k.Type, string(k.Key))
+		now, err := released.Read(t.Context(), c[i%len(c)].Addr, k.Type, k.Name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if changed := k.Changed(&now); changed != "" {
 			t.Errorf("release %s, backup: %s: %s", release, k, changed)
 		}
-		if len(k.Values)+len(k.Fields) > 0 {
+		switch {
+		case !exists(k):
+		case k.IsRow():
+			rows++
+		default:
 			exist++
 		}
 	}
-	if written != exist {
-		t.Errorf("release %s, backup: %d keys were restored; %d had values", release, written, exist)
+	if err := compareCollections(t.Context(), release, c[2].Addr, keys); err != nil {
+		t.Errorf("release %s, backup: %v", release, err)
+	}
+	if written != exist+rows {
+		t.Errorf("release %s, backup: %d keys were restored; %d had values", release, written, exist+rows)
 	}
 	if again := run("restore", streamed, "--addr", c[0].Addr, "--json"); again.Written != 0 || again.Present != exist {
 		t.Errorf("release %s, backup: the one from standard output has other values: %+v", release, again)

@@ -6,6 +6,7 @@
 //	stores_test.go    the data directories of each engine
 //	backup_test.go    backups
 //	guarded_test.go   the guarded keys in both
+//	rows_test.go      the ranges and watches of the rows in both
 //	users_test.go     the file of users
 //	formats_test.go   the table of format versions in the manual
 //

@@ -65,7 +65,7 @@ func missingValue(where string, older, newer any, hasEnd bool) string {
 // isEnd reports whether a decoded value is a version that says when a key expires.
 func isEnd(value any) bool {
 	fields, _ := value.(map[string]any)
-	return fields["kind"] == "end"
+	return fields["kind"] == "end" || fields["sets_end"] == true
 }
 
 // maxText limits the length of a value that is printed.

@@ -31,7 +31,7 @@ func releases(t *testing.T) (all []string) {
 	for _, f := range folders {
 		all = append(all, f.Name())
 	}
-	for _, commit := range []string{released.FirstCommit, released.SecondCommit, released.LatestCommit()} {
+	for _, commit := range []string{released.FirstCommit, released.SecondCommit, released.ThirdCommit, released.LatestCommit()} {
 		if !slices.Contains(all, released.Short(commit)) {
 			t.Fatalf("the data of release %s is not recorded; run `make released RELEASE=%[1]s`", released.Short(commit))
 		}
@@ -82,6 +82,7 @@ func TestStores(t *testing.T) {
 				})
 			})
 		}
+		all.Wait() // the nodes of all releases together would overload a small machine
 	}
 }
 
@@ -123,8 +124,15 @@ func (s *openedStore) test() {
 		})
 	}
 	for i := range s.keys {
-		s.compareOwners(&s.keys[i])
+		if k := &s.keys[i]; k.IsRow() {
+			s.compareRowOwners(k)
+		} else {
+			s.compareOwners(k)
+		}
 		s.read(s.nodes[i%len(s.nodes)], &s.keys[i])
+	}
+	for _, n := range s.nodes {
+		s.fatal(compareCollections(s.t.Context(), s.release, n.Addr(), s.keys))
 	}
 	s.stopAfterFaults()
 	for i := range s.keys {
@@ -184,7 +192,9 @@ func (s *openedStore) examine(ids ...string) (reports []*doctor.Report) {
 	s.t.Helper()
 	names := make(map[string]string, len(s.keys))
 	for i := range s.keys {
-		names[strconv.Quote(string(s.keys[i].Key))] = s.keys[i].String()
+		if k := &s.keys[i]; !k.IsRow() {
+			names[strconv.Quote(string(k.Key))] = k.String()
+		}
 	}
 	for _, id := range ids {
 		report, err := doctor.Check(doctor.Options{Dir: filepath.Join(s.dir, id), KeyFile: s.keyFile()})
@@ -275,17 +285,17 @@ func (s *openedStore) compareCopies(n *dynamo.Node) {
 	hints := 0
 	for i := range s.keys {
 		k := &s.keys[i]
-		own, err := released.Own(s.t.Context(), n.Addr(), string(k.Key))
+		own, err := released.Own(s.t.Context(), n.Addr(), k.Name)
 		if err != nil {
 			s.fatal(fmt.Errorf("%s on %s: %w", k, n.ID(), err))
 		}
-		if !s.compareContent(n, k, own) {
+		if !k.IsRow() && !s.compareContent(n, k, own) {
 			continue
 		}
 		if lost := missing(k.Own[n.ID()], own); lost != "" {
 			s.errorf("%s on %s: %s", k, n.ID(), lost)
 		}
-		hint, err := released.HintOf(s.t.Context(), n.Addr(), string(k.Key))
+		hint, err := released.HintOf(s.t.Context(), n.Addr(), k.Name)
 		s.fatal(err)
 		if old, ok := k.Hint[n.ID()]; ok {
 			if hints++; s.store.Datacentres != nil {
@@ -325,7 +335,7 @@ func (s *openedStore) compareOwners(k *released.Key) {
 	var owners []string
 	var first version.Siblings
 	for _, n := range s.nodes {
-		own, err := released.Own(s.t.Context(), n.Addr(), string(k.Key))
+		own, err := released.Own(s.t.Context(), n.Addr(), k.Name)
 		s.fatal(err)
 		set, err := setOf(own)
 		s.fatal(err)
@@ -339,19 +349,23 @@ func (s *openedStore) compareOwners(k *released.Key) {
 			s.errorf("%s has other versions on %s than on %s", k, n.ID(), owners[0])
 		}
 	}
-	want := 2
-	if s.store.Datacentres != nil {
-		want = 3
-	}
-	if len(owners) != want {
+	if want := s.replicas(); len(owners) != want {
 		s.errorf("%s is complete on %q, and not on %d nodes", k, owners, want)
 	}
+}
+
+// replicas returns the number of owners of each key.
+func (s *openedStore) replicas() int {
+	if s.store.Datacentres != nil {
+		return 3
+	}
+	return 2
 }
 
 // read checks that clients of a node still get the recorded content and context of a key.
 func (s *openedStore) read(n *dynamo.Node, k *released.Key) {
 	s.t.Helper()
-	now, err := released.Read(s.t.Context(), n.Addr(), k.Type, string(k.Key))
+	now, err := released.Read(s.t.Context(), n.Addr(), k.Type, k.Name)
 	s.fatal(err)
 	if changed := k.Changed(&now); changed != "" {
 		s.errorf("%s, read through %s: %s", k, n.ID(), changed)
@@ -379,7 +393,7 @@ func (s *openedStore) change(i int, k *released.Key) {
 	}
 	at, other := nodes[i%len(nodes)].Addr(), nodes[(i+1)%len(nodes)]
 	want := released.Content{Type: k.Type, Values: slices.Clone(k.Values), Fields: slices.Clone(k.Fields), Expires: k.Expires}
-	what, key := "", string(k.Key)
+	what, key := "", k.Name
 	var err error
 	switch {
 	case k.Type == released.Value:

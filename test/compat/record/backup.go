@@ -11,8 +11,8 @@ import (
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
-// recordBackup records a backup, later ones that are based on it, and one with all data that was written to standard
-// output. The first has only values and the second no guarded keys, so that each format occurs.
+// recordBackup records a backup, later ones that are based on it, and one with all data except rows that was written to standard
+// output. The first has only values, and later ones add the other types, guarded keys and rows, so that each format occurs.
 func recordBackup(ctx context.Context, program, folder, archive string) error {
 	c := &recording{ctx: ctx, nodes: released.NewCluster(program, folder, "--engine", "memory")}
 	defer c.nodes.Close()
@@ -46,13 +46,16 @@ func recordBackup(ctx context.Context, program, folder, archive string) error {
 	if err := os.WriteFile(filepath.Join(files, released.StreamedBackup), []byte(stream), 0o600); err != nil {
 		return err
 	}
+	if err := c.backupRows(files); err != nil { // after the stream, because release 0.4 cannot write rows to one
+		return err
+	}
 	var keys []released.Key
 	for _, k := range c.keys {
 		found, err := released.Read(ctx, c.nodes[0].Addr, k.kind.typ, k.name)
 		if err != nil {
 			return err
 		}
-		keys = append(keys, released.Key{Key: []byte(k.name), Content: found})
+		keys = append(keys, released.Key{Name: k.name, Content: found})
 	}
 	return errors.Join(released.WriteKeys(files, keys), released.Pack(archive, files))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
-// kind is a kind of keys that every recording has. The name is the beginning of the keys.
+// kind is a kind of keys that every recording has. The name is the beginning of the keys, and the sort key of the rows.
 type kind struct {
 	name string
 	typ  string
@@ -46,6 +47,9 @@ func in(round int, write func(w *writer)) func(w *writer) {
 
 // farEnd is an end that tests will not live to see. Nodes accept up to 100 years.
 func farEnd() time.Time { return time.Date(2126, 1, 1, 0, 0, 0, 0, time.UTC) }
+
+// allKinds returns the kinds of all types.
+func allKinds() []kind { return slices.Concat(valueKinds(), counterKinds(), setKinds(), mapKinds()) }
 
 // valueKinds returns the kinds of values.
 func valueKinds() []kind {
@@ -112,6 +116,9 @@ func counterKinds() []kind {
 		}},
 		{name: "deleted counter", typ: released.Counter, write: func(w *writer) { count(w); w.delete("") }},
 		{name: "ending counter", typ: released.Counter, write: func(w *writer) { count(w); w.end(farEnd()) }},
+		{name: "counter with a TTL", typ: released.Counter, write: func(w *writer) {
+			w.err = released.Change(w.ctx, w.addr(w.round), w.typ, w.key, "expires="+farEnd().Format(time.RFC3339), `{"add":1}`)
+		}},
 		{name: "ended counter", typ: released.Counter, write: func(w *writer) { count(w); w.endSoon() }},
 	}
 }
@@ -189,7 +196,7 @@ type writer struct {
 	nodes procs.Cluster
 	round int
 	typ   string
-	key   string
+	key   released.Name
 	err   error
 }
 
@@ -221,7 +228,7 @@ func (w *writer) change(at int, body string, args ...any) {
 	if w.err == nil {
 		query := ""
 		if w.round == byN3 {
-			query = "?r=1&w=1"
+			query = "r=1&w=1"
 		}
 		w.err = released.Change(w.ctx, w.addr(at), w.typ, w.key, query, fmt.Sprintf(body, args...))
 	}
@@ -237,7 +244,7 @@ func (w *writer) delete(token string) {
 // overwrite writes a value in place of all others. Each further parameter begins with an ampersand.
 func (w *writer) overwrite(at int, parameters, value string) {
 	if w.err == nil {
-		path := released.Path(w.key) + "?overwrite" + parameters
+		path := w.key.Path(released.Value, "overwrite"+parameters)
 		_, w.err = testclient.At(w.addr(at)).Want(w.ctx, http.StatusNoContent, http.MethodPut, path, []byte(value), nil)
 	}
 }
@@ -254,7 +261,7 @@ func (w *writer) endSoon() {
 	if w.end(time.Now().Add(200 * time.Millisecond)); w.err != nil {
 		return
 	}
-	w.err = released.Await(w.ctx, w.key+" to end", func() error {
+	w.err = released.Await(w.ctx, w.key.String()+" to end", func() error {
 		found, err := released.Read(w.ctx, w.addr(0), w.typ, w.key)
 		if err == nil && len(found.Values)+len(found.Fields) > 0 {
 			err = errors.New("it still has a content")

@@ -31,7 +31,7 @@ type recording struct {
 }
 
 type recordedKey struct {
-	name string
+	name released.Name
 	kind kind
 }
 
@@ -76,7 +76,7 @@ const diskKeys = `# Keys of recorded data, which are no secret.
 2026 Hx4dHBsaGRgXFhUUExIREA8ODQwLCgkIBwYFBAMCAQA=
 `
 
-// fill writes keys of every kind. Each kind has a key for each pair of owners.
+// fill writes keys of every kind. Each kind has a key and a row for each pair of owners.
 func (c *recording) fill() error {
 	if err := c.writeEarlyGuarded(); err != nil {
 		return err
@@ -84,7 +84,7 @@ func (c *recording) fill() error {
 	if err := c.chooseQuorum(); err != nil {
 		return err
 	}
-	if err := errors.Join(c.place(slices.Concat(valueKinds(), counterKinds(), setKinds(), mapKinds())), c.placeGuarded()); err != nil {
+	if err := errors.Join(c.place(allKinds()), c.placeRows(), c.placeGuarded()); err != nil {
 		return err
 	}
 	c.addStrangeKeys()
@@ -142,7 +142,7 @@ func (c *recording) place(kinds []kind) error {
 			return err
 		}
 		for _, name := range names {
-			c.keys = append(c.keys, recordedKey{name, k})
+			c.keys = append(c.keys, recordedKey{released.Name{Key: []byte(name)}, k})
 		}
 	}
 	return nil
@@ -184,8 +184,13 @@ func strangeKeys() map[string]string {
 // addStrangeKeys adds the strange keys as ordinary ones.
 func (c *recording) addStrangeKeys() {
 	for key, value := range strangeKeys() {
-		c.keys = append(c.keys, recordedKey{key, kind{typ: released.Value, write: in(first, func(w *writer) { w.put(0, value) })}})
+		c.keys = append(c.keys, recordedKey{released.Name{Key: []byte(key)}, writtenOnce(value)})
 	}
+}
+
+// writtenOnce returns the kind of a value that never changes.
+func writtenOnce(value string) kind {
+	return kind{typ: released.Value, write: in(first, func(w *writer) { w.put(0, value) })}
 }
 
 // write writes all keys through these nodes.

@@ -18,6 +18,9 @@ const FirstCommit = "b9af4daa0f9bd7dfe3f68b385729a5bdadc20b52"
 // SecondCommit is the commit of the second release, which is the last one without guarded keys.
 const SecondCommit = "d80f058eaea7103fcd974b8b9da7098d23cd2383"
 
+// ThirdCommit is the commit of the third release, which is the last one without rows.
+const ThirdCommit = "b90881a7c4e0e6f456752e995999fec6fe63fbeb"
+
 //go:embed latest.txt
 var latest string
 

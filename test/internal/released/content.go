@@ -11,10 +11,10 @@ import (
 	"hash/crc32"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
@@ -127,21 +127,9 @@ func quote(text []byte) string {
 	return fmt.Sprintf("%q… (%d bytes, CRC-32 %08x)", text[:maxQuoted/2], len(text), crc32.ChecksumIEEE(text))
 }
 
-// path returns the URL path of a key in the API for clients.
-func path(typ, key string) string {
-	folder := "kv"
-	if typ != Value {
-		folder = typ + "s"
-	}
-	return "/v1/" + folder + "/" + url.PathEscape(key)
-}
-
-// Path returns the URL path of a value in the API for clients.
-func Path(key string) string { return path(Value, key) }
-
 // Read reads a key through the API for clients.
-func Read(ctx context.Context, addr, typ, key string) (c Content, err error) {
-	a, err := testclient.At(addr).Do(ctx, http.MethodGet, path(typ, key)+"?timeout=1m", nil, nil)
+func Read(ctx context.Context, addr, typ string, key Name) (c Content, err error) {
+	a, err := testclient.At(addr).Do(ctx, http.MethodGet, key.Path(typ, "timeout=1m"), nil, nil)
 	if err != nil {
 		return c, err
 	}
@@ -164,7 +152,7 @@ func Read(ctx context.Context, addr, typ, key string) (c Content, err error) {
 			c.AddSibling(s.Data, s.Timestamp)
 		}
 	default:
-		err = fmt.Errorf("reading %s: status %d: %s", path(typ, key), a.Status, a.Body)
+		err = fmt.Errorf("reading %s: status %d: %s", key.Path(typ, ""), a.Status, a.Body)
 	}
 	c.Sort()
 	return c, err
@@ -203,20 +191,27 @@ func (c *Content) parse(body []byte) error {
 }
 
 // Put writes a value and returns the new context. An empty token means no context.
-func Put(ctx context.Context, addr, key string, value []byte, token string) (string, error) {
-	a, err := send(ctx, addr, http.StatusNoContent, http.MethodPut, Path(key), value, token)
+func Put(ctx context.Context, addr string, key Name, value []byte, token string) (string, error) {
+	a, err := send(ctx, addr, http.StatusNoContent, http.MethodPut, key.Path(Value, ""), value, token)
 	return a.Header.Get("Dynamo-Context"), err
 }
 
-// Change changes a counter, a set or a map. The body says how, and the query begins with a question mark or is empty.
-func Change(ctx context.Context, addr, typ, key, query, body string) error {
-	_, err := send(ctx, addr, http.StatusOK, http.MethodPost, path(typ, key)+query, []byte(body), "")
+// Change changes a counter, a set or a map. The body says how. The query may be empty.
+func Change(ctx context.Context, addr, typ string, key Name, query, body string) error {
+	_, err := send(ctx, addr, http.StatusOK, http.MethodPost, key.Path(typ, query), []byte(body), "")
 	return err
 }
 
 // Delete deletes a key of any type. An empty token means no context.
-func Delete(ctx context.Context, addr, typ, key, token string) error {
-	_, err := send(ctx, addr, http.StatusNoContent, http.MethodDelete, path(typ, key), nil, token)
+func Delete(ctx context.Context, addr, typ string, key Name, token string) error {
+	_, err := send(ctx, addr, http.StatusNoContent, http.MethodDelete, key.Path(typ, ""), nil, token)
+	return err
+}
+
+// End makes a key of any type expire at a time.
+func End(ctx context.Context, addr string, key Name, at time.Time) error {
+	path := key.pathIn("ttl", "expires="+at.UTC().Format(time.RFC3339Nano))
+	_, err := send(ctx, addr, http.StatusNoContent, http.MethodPut, path, nil, "")
 	return err
 }
 

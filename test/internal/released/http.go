@@ -3,7 +3,6 @@ package released
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -140,7 +139,7 @@ func (o Features) askOne(ctx context.Context, addr string, known map[string]stri
 	for name, value := range q.header {
 		header[name] = values.Replace(value)
 	}
-	a, err := testclient.At(addr).Do(ctx, q.method, values.Replace(q.path), []byte(values.Replace(q.body)), header)
+	a, err := exchange(ctx, testclient.At(addr), q.method, values.Replace(q.path), []byte(values.Replace(q.body)), header)
 	if err != nil {
 		return err
 	}
@@ -154,17 +153,19 @@ func (o Features) askOne(ctx context.Context, addr string, known map[string]stri
 	if strings.HasPrefix(q.path, "/metrics") {
 		o.add("metrics", series(string(a.Body))...)
 	}
-	if a.Header.Get("Content-Type") != "application/json" || len(a.Body) == 0 {
+	if !slices.Contains([]string{"application/json", "application/x-ndjson"}, a.Header.Get("Content-Type")) || len(a.Body) == 0 {
 		return nil
 	}
-	var body map[string]any
-	if err := json.Unmarshal(a.Body, &body); err != nil {
-		return err
+	objects := jsonValues(a.Body)
+	if len(objects) == 0 {
+		return fmt.Errorf("the answer is no JSON: %s", a.Body)
 	}
-	if cursor, ok := body["cursor"].(string); ok {
-		known["{cursor}"] = cursor
+	for _, object := range objects {
+		if cursor, ok := object["cursor"].(string); ok {
+			known["{cursor}"] = cursor
+		}
+		o.fields("http", name, object)
 	}
-	o.fields("http", name, body)
 	return nil
 }
 

@@ -14,12 +14,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
-// Key describes a key and its copies at the time when the data directories were packed. The file
+// Key describes a key or a row and its copies at the time when the data directories were packed. The file
 // KeysFile of an archive has a list of them.
 type Key struct {
-	Key []byte `json:"key"`
+	Name
 	Content
-	// Own has each node's replica, as /rpc/get returns it, and Hint each node's hints, as
+	// Own has each node's replica, as the function Own returns it, and Hint each node's hints, as
 	// /v1/explain returns them. Both are indexed by node ID.
 	Own  map[string]json.RawMessage `json:"own,omitempty"`
 	Hint map[string]json.RawMessage `json:"hint,omitempty"`
@@ -55,12 +55,12 @@ func (k *Key) String() string {
 	default:
 		what = "sibling set"
 	}
-	return fmt.Sprintf("the %s %s", what, quote(k.Key))
+	return fmt.Sprintf("the %s %s", what, k.Name)
 }
 
 // Describe returns the result of a read of a key, and the copies of the nodes.
-func Describe(ctx context.Context, nodes procs.Cluster, typ, key string) (k Key, err error) {
-	k = Key{Key: []byte(key), Own: map[string]json.RawMessage{}, Hint: map[string]json.RawMessage{}}
+func Describe(ctx context.Context, nodes procs.Cluster, typ string, key Name) (k Key, err error) {
+	k = Key{Name: key, Own: map[string]json.RawMessage{}, Hint: map[string]json.RawMessage{}}
 	if k.Content, err = Read(ctx, nodes[0].Addr, typ, key); err != nil {
 		return k, err
 	}
@@ -79,17 +79,23 @@ func Describe(ctx context.Context, nodes procs.Cluster, typ, key string) (k Key,
 	return k, nil
 }
 
-// Own returns a node's replica of a key, without hints.
-func Own(ctx context.Context, addr, key string) (replica json.RawMessage, err error) {
-	body := fmt.Appendf(nil, `{"key_base64":%q}`, base64.StdEncoding.EncodeToString([]byte(key)))
+// Own returns a node's replica of a key, without hints, as /rpc/get returns it. That route knows no rows, so their
+// replicas are those of /v1/explain, which have a digest instead of the data.
+func Own(ctx context.Context, addr string, key Name) (replica json.RawMessage, err error) {
+	if key.IsRow() {
+		var own struct{ Copy json.RawMessage }
+		err = testclient.At(addr).JSON(ctx, http.MethodGet, key.pathIn("explain", "own=true"), nil, &own)
+		return own.Copy, err
+	}
+	body := fmt.Appendf(nil, `{"key_base64":%q}`, base64.StdEncoding.EncodeToString(key.Key))
 	err = testclient.At(addr).JSON(ctx, http.MethodPost, "/rpc/get", body, &replica)
 	return replica, err
 }
 
 // HintOf returns a node's hint for a key, or nil if there is none.
-func HintOf(ctx context.Context, addr, key string) (json.RawMessage, error) {
+func HintOf(ctx context.Context, addr string, key Name) (json.RawMessage, error) {
 	var own struct{ Hint json.RawMessage }
-	err := testclient.At(addr).JSON(ctx, http.MethodGet, "/v1/explain/"+url.PathEscape(key)+"?own=true", nil, &own)
+	err := testclient.At(addr).JSON(ctx, http.MethodGet, key.pathIn("explain", "own=true"), nil, &own)
 	return own.Hint, err
 }
 

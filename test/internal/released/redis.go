@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
@@ -104,20 +103,6 @@ func sendText(ctx context.Context, addr, data string) (string, error) {
 	}
 	text, err := io.ReadAll(c.in)
 	return string(text), err
-}
-
-// End lets a key of any type end at a time. Only clients of Redis can do that for sets and maps.
-func End(ctx context.Context, addr, key string, at time.Time) error {
-	c, err := dialRedis(ctx, addr)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	reply, err := c.do("PEXPIREAT", key, fmt.Sprint(at.UnixMilli()))
-	if err == nil && reply.String() != ":1" {
-		err = fmt.Errorf("the reply to PEXPIREAT %q is %s", key, reply)
-	}
-	return err
 }
 
 // redisCommands adds the reply to COMMAND INFO for each supported command, and to the command without arguments if it

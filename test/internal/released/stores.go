@@ -46,13 +46,15 @@ const (
 	DiskKeyFile = "disk.key"     // the keys of encrypted data
 )
 
-// The recorded backups. The streamed one has everything, and each of the others is based on those before it. Only
-// releases with guarded keys have the two that are named after them.
+// The recorded backups. The streamed one has everything except rows, and each of the others is based on those before it. Only
+// releases with guarded keys or rows have those that are named after them.
 const (
 	FullBackup         = "full.bak"
 	LaterBackup        = "later.bak"
 	GuardedBackup      = "guarded.bak"
 	LaterGuardedBackup = "later-guarded.bak"
+	RowsBackup         = "rows.bak"
+	LaterRowsBackup    = "later-rows.bak"
 	StreamedBackup     = "streamed.bak"
 )
 

@@ -41,6 +41,16 @@ func requests() []string {
 		"GET /v1/guarded/user/1?db=2",
 		"PUT /v1/guarded/cart/1",
 		"DELETE /v1/guarded/user/1?db=2",
+		"GET /v1/rows/cart/1",
+		"GET /v1/rows/user/1?prefix=cart/",
+		"GET /v1/rows/cart/1?row=user/1",
+		"PUT /v1/rows/cart/1?row=user/1&overwrite",
+		"DELETE /v1/rows/user/1?row=cart/1&overwrite",
+		"POST /v1/counters/cart/1?row=visits",
+		"GET /v1/watch/cart/1",
+		"GET /v1/watch/user/1",
+		"GET /v1/ttl/user/1",
+		"DELETE /v1/ttl/cart/1",
 		"GET /v1/explain/cart/1",
 		"GET /v1/backup?partition=0",
 		"POST /v1/may-stop?node=n1",
@@ -101,7 +111,7 @@ func Access(ctx context.Context, program, folder, scratch string) (lines []strin
 func tryRequests(ctx context.Context, node testclient.Client, user string, header map[string]string) (lines []string, err error) {
 	for _, request := range requests() {
 		method, path, _ := strings.Cut(request, " ")
-		switch a, err := node.Do(ctx, method, path, nil, header); {
+		switch a, err := exchange(ctx, node, method, path, nil, header); {
 		case err != nil:
 			return nil, err
 		case a.Status == http.StatusUnauthorized:
