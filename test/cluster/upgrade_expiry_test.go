@@ -17,7 +17,7 @@ import (
 // the expiry of a key can be set while it is a member.
 func TestUpgradeToChangesWithTTL(t *testing.T) {
 	t.Parallel()
-	both := build(t, releasedProgram("b90881a7"), presentProgram)
+	both := build(t, thirdProgram, presentProgram)
 	u := newUpgrade(t, 3, both[0])
 	want := func(node int, method, path, body string, status int, text string) {
 		t.Helper()

@@ -17,9 +17,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 )
 
-// thirdProgram is the last release that counts an empty disk as a copy, and leaves it to anti-entropy.
-var thirdProgram = releasedProgram("b90881a7c4e0e6f456752e995999fec6fe63fbeb")
-
 const refillValueBytes = 1024
 
 // refillValue returns a value that does not compress, and is always the same for a number.

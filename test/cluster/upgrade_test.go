@@ -29,6 +29,7 @@ type upgrade struct {
 	events  []event         // starts and ends of nodes
 	writers *writers        // nil if the release does not know what they use
 	guarded *guardedClients // nil if the release does not know guarded keys
+	rows    *rowClients     // nil if the release does not know rows
 }
 
 // How a node has ended.
@@ -213,6 +214,9 @@ func (u *upgrade) replace(i int, p program, kill bool) {
 	if u.guarded != nil {
 		u.guarded.check()
 	}
+	if u.rows != nil {
+		u.rows.checkRanges()
+	}
 	u.start(i, p)
 	u.settle()
 }
@@ -253,6 +257,11 @@ func (u *upgrade) settle() {
 		u.guarded.check()
 		u.guarded.change()
 	}
+	if u.rows != nil {
+		u.rows.awaitChanges()
+		u.rows.checkRanges()
+		u.rows.checkWatches()
+	}
 }
 
 // typedFormat is the format of messages since which nodes know counters, sets and maps. All releases with
@@ -281,6 +290,9 @@ func upgradeAndBack(t *testing.T, oldProgram programBuild) {
 	format := u.format(u.all[0])
 	if format >= guardedFormat {
 		u.startGuarded()
+	}
+	if format >= rowsFormat {
+		u.startRows()
 	}
 	if format >= typedFormat {
 		u.startWriters()
@@ -333,6 +345,9 @@ func (u *upgrade) whileClientsWork(steps func()) {
 
 // TestUpgrade upgrades a cluster of the latest release, and downgrades it.
 func TestUpgrade(t *testing.T) { upgradeAndBack(t, latestProgram) }
+
+// TestUpgradeFromThird does the same with the third release, which has no rows.
+func TestUpgradeFromThird(t *testing.T) { upgradeAndBack(t, thirdProgram) }
 
 // TestUpgradeFromSecond does the same with the second release, which has no guarded keys.
 func TestUpgradeFromSecond(t *testing.T) { upgradeAndBack(t, secondProgram) }
