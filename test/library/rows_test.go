@@ -1,6 +1,7 @@
 package library
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -252,6 +253,18 @@ func TestBackupOfRows(t *testing.T) {
 			break
 		}
 	}
+}
+
+// A stream cannot change the version in its head when it meets the first row.
+func TestStreamedBackupOfRows(t *testing.T) {
+	from, to, ctx := startNode(t, "n1", memoryConfig(1)), startNode(t, "n2", memoryConfig(1)), t.Context()
+	putRows(t, from.Collection("inbox"), "a", "b")
+	var stream bytes.Buffer
+	nodes, st := nodesOf(t, from)
+	must(backup.Take(ctx, &backup.TakeOptions{Nodes: nodes, Status: st, Out: &stream, Progress: func(backup.Progress) {}}))(t)
+	nodes, _ = nodesOf(t, to)
+	must(backup.Restore(ctx, &backup.RestoreOptions{Nodes: nodes, In: &stream, Progress: func(uint64, int64, int64) {}}))(t)
+	wantRange(t, to.Collection("inbox"), store.Range{}, []string{"a", "b"})
 }
 
 // Rights apply to the name of a collection, and not to sort keys. A watch ends when its user loses the right.

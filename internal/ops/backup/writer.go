@@ -101,7 +101,9 @@ func (w *writer) note(f *frame, b *Block, counts []int, p ring.Partition) error 
 	if err := w.parts[p].add(b, p, len(w.parts)); err != nil {
 		return err
 	}
-	w.format = max(w.format, f.kind.format())
+	if streamedRows := w.stream && f.kind == kindRows; !streamedRows { // see formatRows
+		w.format = max(w.format, f.kind.format())
+	}
 	if b.Last() {
 		w.left--
 	}
