@@ -179,6 +179,8 @@ type Member struct {
 	// Incomplete counts the partitions that it has copied from too few filled owners since its start. They may lack
 	// acknowledged writes.
 	Incomplete int
+	// DiskHangs means that the member has last reported that its disk does not answer. The others count it as dead.
+	DiskHangs bool
 }
 
 // Layout is the newest assignment of partitions to nodes.
@@ -243,7 +245,7 @@ func statusOf(st core.ClusterStatus) Status {
 	for i, m := range s.Members {
 		out.Members[i] = Member{
 			ID: m.ID, Address: m.Address, Zone: m.Zone, Datacentre: m.Datacentre, Status: m.Status, State: m.State, Breaker: m.Breaker,
-			Refill: refillOf(m.Refill), Incomplete: m.Incomplete,
+			Refill: refillOf(m.Refill), Incomplete: m.Incomplete, DiskHangs: m.DiskHangs,
 		}
 	}
 	for _, p := range s.Hints.Pending {

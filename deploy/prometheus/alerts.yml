@@ -330,6 +330,14 @@ groups:
         annotations:
           summary: "Commits on {{ $labels.instance }} wait for the storage engine {{ $value | humanizePercentage }} of the time."
           runbook_url: docs/runbook.md#dynamostoragestalls
+      - alert: DynamoDiskHangs
+        expr: >-
+          dynamo_storage_disk_hangs == 1
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} hangs. The node does not serve."
+          runbook_url: docs/runbook.md#dynamodiskhangs
       - alert: DynamoStorageFull
         expr: >-
           dynamo_storage_room_state{state="full"} == 1

@@ -112,6 +112,20 @@ tests:
               summary: "n1 reaches no other member."
               runbook_url: docs/runbook.md#dynamoisolated
 
+  - name: a disk that hangs for some minutes
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_storage_disk_hangs{instance="n1"}', values: "0x4 1x4 0x4"}
+    alert_rule_test:
+      - alertname: DynamoDiskHangs
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {instance: n1, severity: critical}
+            exp_annotations:
+              summary: "The disk of n1 hangs. The node does not serve."
+              runbook_url: docs/runbook.md#dynamodiskhangs
+      - {alertname: DynamoDiskHangs, eval_time: 11m, exp_alerts: []}
+
   - name: a clock that is behind, and one that is nearly right
     interval: 1m
     input_series:

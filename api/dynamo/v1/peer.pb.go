@@ -5824,8 +5824,10 @@ type Member struct {
 	Compared uint64 `protobuf:"fixed64,23,opt,name=compared,proto3" json:"compared,omitempty"`
 	// Lacks is the number of guarded keys of which other owners have a newer value. Comparing says
 	// that the member was away, and has not compared all of them since.
-	Lacks         uint64 `protobuf:"varint,24,opt,name=lacks,proto3" json:"lacks,omitempty"`
-	Comparing     bool   `protobuf:"varint,25,opt,name=comparing,proto3" json:"comparing,omitempty"`
+	Lacks     uint64 `protobuf:"varint,24,opt,name=lacks,proto3" json:"lacks,omitempty"`
+	Comparing bool   `protobuf:"varint,25,opt,name=comparing,proto3" json:"comparing,omitempty"`
+	// Disk_hangs says that the member's disk does not answer, so that it counts as dead. Older releases ignore it.
+	DiskHangs     bool `protobuf:"varint,26,opt,name=disk_hangs,json=diskHangs,proto3" json:"disk_hangs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6031,6 +6033,13 @@ func (x *Member) GetLacks() uint64 {
 func (x *Member) GetComparing() bool {
 	if x != nil {
 		return x.Comparing
+	}
+	return false
+}
+
+func (x *Member) GetDiskHangs() bool {
+	if x != nil {
+		return x.DiskHangs
 	}
 	return false
 }
@@ -6721,7 +6730,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\x06R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x04R\achanged\x12\x1c\n" +
-	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xdb\x05\n" +
+	"\theartbeat\x18\x04 \x01(\x04R\theartbeat\"\xfa\x05\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\x12\x12\n" +
@@ -6750,7 +6759,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04fill\x18\x16 \x01(\v2\x0f.dynamo.v1.FillR\x04fill\x12\x1a\n" +
 	"\bcompared\x18\x17 \x01(\x06R\bcompared\x12\x14\n" +
 	"\x05lacks\x18\x18 \x01(\x04R\x05lacks\x12\x1c\n" +
-	"\tcomparing\x18\x19 \x01(\bR\tcomparing\"\xc0\x01\n" +
+	"\tcomparing\x18\x19 \x01(\bR\tcomparing\x12\x1d\n" +
+	"\n" +
+	"disk_hangs\x18\x1a \x01(\bR\tdiskHangs\"\xc0\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +

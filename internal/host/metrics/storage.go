@@ -24,6 +24,7 @@ func storageFamilies(r *Reading) []family {
 					emit(boolValue(r.Status.Space.State == s), s.String())
 				}
 			}),
+		gauge("storage_disk_hangs", boolValue(r.Status.DiskHangs), "1 while this node does not serve because a read, write or sync has not ended for 15 s, otherwise 0."),
 		counter("storage_refused_writes_total", r.Counters.Limits[core.LimitStorage], "Writes, hints and messages of peers that were refused because the node was full."),
 		gauge("storage_memory_bytes", r.Storage.MemoryBytes, "Memory that the engine uses for data and caches."),
 		counter("storage_commits_total", r.Storage.Commits, "Batches that the storage engine has written."),

@@ -40,6 +40,8 @@
 //     client.
 //   - A drain does not touch the records of all its inputs first, so that the processor's cache misses would overlap. With
 //     a million cached keys in a node and 25 inputs, that saves 0.6 µs of a read and 0.8 µs of a write: 2 % of a request.
+//   - A node whose disk hangs stops serving and waits: see watchedEngine. If it ended its process instead, a short failure
+//     of shared storage would end all nodes, and programs that embed one.
 //   - The message to the last owner does not wait for others. Waiting up to 5 ms saves a tenth of
 //     the CPU time with one caller, but makes no put faster.
 package runtime

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
 )
 
@@ -17,6 +18,8 @@ import (
 type storeEngine struct{ *coretest.Store }
 
 func (storeEngine) Commit([]core.Write, core.Durability, func(error)) {}
+
+func (storeEngine) Stats() storage.Stats { return storage.Stats{} }
 
 // The estimate is exact for a few keys, and close for many, whichever share of them the node owns.
 func TestKeysAreEstimated(t *testing.T) {
@@ -44,7 +47,7 @@ func TestKeysAreEstimated(t *testing.T) {
 			}
 		}
 		store.Commit(out.Writes)
-		node := &Runtime{self: "n1", engine: storeEngine{store}}
+		node := &Runtime{self: "n1", engine: newWatchedEngine(storeEngine{store})}
 		node.view.Store(&core.View{Self: "n1", Layouts: core.LayoutState{Live: []*ring.Layout{l}, Phase: core.PhaseDone}})
 		keys, err := node.estimateKeys(core.DataRange)
 		got := keys[0]

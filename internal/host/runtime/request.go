@@ -65,7 +65,7 @@ func (r *Runtime) shardOf(at ring.Position) (*loop, core.Code) {
 	switch {
 	case r.draining.Load():
 		return nil, core.CodeStopped
-	case l == nil || !r.status.Load().Serving:
+	case l == nil || !r.status.Load().Serving || r.engine.hangs.Load():
 		return nil, core.CodeNotReady
 	}
 	shard := r.shards[int(l.At(at))%len(r.shards)]
@@ -137,6 +137,9 @@ func (r *Runtime) Change(ctx context.Context, c *core.Change, timeout time.Durat
 
 // askControl runs a request that Control answers.
 func (r *Runtime) askControl(ctx context.Context, q *core.Request, timeout time.Duration) core.Reply {
+	if r.engine.hangs.Load() {
+		return core.Reply{Result: core.Result{Code: core.CodeNotReady}, Detail: "this node waits for " + waitsForDisk}
+	}
 	w, now := r.waiters.get(), r.clock.mono()
 	q.To, q.Arrived, q.Deadline = w, now, now+timeout
 	if !r.control.submit(q) {

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
 // Engine stores a node's data. Commit applies a batch atomically. It calls done once, from any
@@ -22,6 +23,7 @@ import (
 type Engine interface {
 	core.Store
 	Commit(batch []core.Write, d core.Durability, done func(error))
+	Stats() storage.Stats
 }
 
 // Transport sends envelopes to other nodes. Queue queues e for the node at addr and reports
@@ -74,7 +76,7 @@ type Options struct {
 type Runtime struct {
 	self      id.Node
 	instance  uint64 // of the data directory
-	engine    Engine
+	engine    *watchedEngine
 	work      *EngineWork // nil: the engine has no background work
 	damage    *Damage     // nil: the engine does not report damage
 	transport Transport
@@ -112,13 +114,14 @@ type Runtime struct {
 // New starts a node. Its loops run, and it forms, rejoins or looks for its cluster. If New
 // returns an error, nothing is left running.
 func New(o Options) (*Runtime, error) {
+	engine := newWatchedEngine(o.Engine)
 	r := &Runtime{
-		self: o.Node.Self, instance: o.Node.Instance, engine: o.Engine, work: o.EngineWork, damage: o.Damage, logger: o.Logger, tracer: o.Tracer,
+		self: o.Node.Self, instance: o.Node.Instance, engine: engine, work: o.EngineWork, damage: o.Damage, logger: o.Logger, tracer: o.Tracer,
 		clock: newClock(o.Clocks), stop: make(chan struct{}), changed: make(chan struct{}), asks: newAsks(),
-		meter: newMeter(o.Space), reads: newPrefetcher(o.Engine), compares: o.Node.AntiEntropyInterval > 0,
+		meter: newMeter(o.Space), reads: newPrefetcher(engine), compares: o.Node.AntiEntropyInterval > 0,
 		steps: steps{awaited: map[*loop]chan struct{}{}}, watches: o.Watches,
 	}
-	control, err := node.NewControl(o.Node, o.Engine)
+	control, err := node.NewControl(o.Node, engine)
 	if err != nil {
 		return nil, fmt.Errorf("reading the stored state of the cluster: %w", err)
 	}
@@ -149,6 +152,7 @@ func New(o Options) (*Runtime, error) {
 		r.loops.Go(l.run)
 	}
 	r.loops.Go(func() { r.clock.beat(r.stop) })
+	r.loops.Go(r.watchDisk)
 	if o.Space != nil {
 		r.loops.Go(r.watchSpace)
 	}
@@ -194,6 +198,11 @@ func (r *Runtime) publish() {
 		r.logger.Error("this node, or a peer, has lost data that it had acknowledged, or sends what breaks an invariant",
 			"lost_data", status.Alarms.LostData, "conflicts", status.Alarms.Conflicts)
 	}
+	r.announceStatus()
+}
+
+// announceStatus wakes those who wait for a change of the status.
+func (r *Runtime) announceStatus() {
 	r.mu.Lock()
 	close(r.changed)
 	r.changed = make(chan struct{})
@@ -242,9 +251,15 @@ func (r *Runtime) noticeStandstill(suspended, jump time.Duration) {
 // Mono returns the time of the clock on which core.Request.BeginBy is.
 func (r *Runtime) Mono() time.Duration { return r.clock.mono() }
 
-// Status returns the status that Control had after its latest drain. The caller must not modify
-// it.
-func (r *Runtime) Status() core.ClusterStatus { return *r.status.Load() }
+// Status returns the status that Control had after its latest drain, with the present state of the disk. The caller must not
+// modify it.
+func (r *Runtime) Status() core.ClusterStatus {
+	st := *r.status.Load()
+	if r.engine.hangs.Load() {
+		st.DiskHangs, st.Serving, st.WaitsFor = true, false, waitsForDisk
+	}
+	return st
+}
 
 // Changed returns a channel that is closed when the status may have changed. Get the channel
 // before you read the status, so that you miss no change.

@@ -64,6 +64,6 @@ func (p *Parts) partitionBytes(st *core.ClusterStatus) int64 {
 	if load == 0 {
 		return -1
 	}
-	stats := p.Engine.Stats()
+	stats := p.Runtime.StorageStats()
 	return cmp.Or(stats.DiskBytes, stats.MemoryBytes) / int64(load)
 }

@@ -27,7 +27,7 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 		Status:    p.Runtime.Status(),
 		Counters:  p.Runtime.Counters(),
 		Queued:    p.Runtime.Queued(),
-		Storage:   p.Engine.Stats(),
+		Storage:   p.Runtime.StorageStats(),
 		Transport: p.Peers.Stats(),
 		Build:     metrics.ReadBuild(),
 		Process:   metrics.ReadProcess(),

@@ -269,6 +269,15 @@ func (m *Machine) AnnounceStop(now core.Now, out *core.Out) {
 	m.finishStep(now, out)
 }
 
+// AnnounceDisk tells the peers whether this node's disk hangs. While it does, they count the node as dead.
+func (m *Machine) AnnounceDisk(now core.Now, hangs bool, out *core.Out) {
+	m.gossip.DetectStall(now)
+	self := m.roster.Self
+	self.DiskHangs = hangs
+	m.roster.SetSelf(self)
+	m.finishStep(now, out)
+}
+
 // Count adds this machine's counters to the given ones.
 func (m *Machine) Count(to *core.Counters) {
 	own := core.Counters{Gossip: m.counters}

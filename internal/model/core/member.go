@@ -84,6 +84,7 @@ type Member struct {
 	Synced      ring.Name // the layout whose gained partitions this member has all copied
 	Delivered   bool      // it stores nothing for others: no hints and no unowned keys
 	Stopped     bool      // the process has announced its end
+	DiskHangs   bool      // its disk does not answer, so peers count it as dead
 	// Renewed is a random number with which the member votes on guarded keys in place of Instance, because its disk has lost
 	// votes; 0: it has lost none.
 	Renewed uint64
@@ -369,8 +370,9 @@ type ClusterStatus struct {
 	Quorums ring.Quorums
 	// Serving reports whether the node answers clients. Otherwise WaitsFor says what is
 	// missing.
-	Serving  bool
-	WaitsFor string
+	Serving   bool
+	WaitsFor  string
+	DiskHangs bool // this node's disk does not answer; the runtime sets it, because the disk may block Control
 	// Reachable counts the other members that have answered this node recently. Isolated
 	// reports whether there are other members and none of them is reachable.
 	Reachable int

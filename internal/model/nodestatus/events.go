@@ -65,6 +65,8 @@ func memberEvents(before, after *core.ClusterStatus, m *core.MemberStatus) (even
 		add("has started with an empty disk", false)
 	case m.Start != old.Start:
 		add("has restarted", false)
+	case m.DiskHangs && !old.DiskHangs:
+		add("has a disk that hangs", true)
 	case m.Status == old.Status:
 	case m.Status == core.Dead && m.Stopped:
 		add("has stopped", true)

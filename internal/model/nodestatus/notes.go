@@ -58,7 +58,8 @@ func (n *noteList) addCluster(st *Status) {
 	n.when(t.Left > 0, "this node copies partitions of the new layout: %d of %s left", t.Left, plural(t.Pulls, "partition"))
 	n.urgentWhen(len(t.Blocked) > 0, "the layout change waits for these nodes: %s", strings.Join(t.Blocked, ", "))
 	for _, m := range st.Members {
-		n.urgentWhen(m.State != "left" && m.Status == "dead", "%s is dead; %s", m.ID, st.Advice.ForDead(m.ID))
+		n.urgentWhen(m.DiskHangs, "the disk of %s hangs; check it and the kernel's log, and if it does not recover, restart the machine or replace the disk", m.ID)
+		n.urgentWhen(m.State != "left" && m.Status == "dead" && !m.DiskHangs, "%s is dead; %s", m.ID, st.Advice.ForDead(m.ID))
 		n.when(m.State == "left" && m.Status == "alive", "%s has left and may be stopped", m.ID)
 		n.urgentWhen(m.TooOld, "%s runs a release that is too old for this cluster, and is refused; install the release of the other nodes", m.ID)
 	}

@@ -92,6 +92,8 @@ type Member struct {
 	// Breaker is the state of this node's circuit breaker for the member: closed, open or
 	// half-open. It is absent for this node itself.
 	Breaker string `json:"breaker,omitempty"`
+	// DiskHangs means that the member has last reported that its disk does not answer. The others count it as dead.
+	DiskHangs bool `json:"disk_hangs,omitzero"`
 	// TooOld means that the member's release is too old for the cluster, so the others refuse it.
 	TooOld bool    `json:"too_old,omitzero"`
 	Refill *Refill `json:"refill,omitempty"` // absent unless it copies its partitions to an empty disk
@@ -283,9 +285,11 @@ func membersOf(st *core.ClusterStatus) []Member {
 		out[i] = Member{
 			ID: string(m.ID), Address: m.Addr, Zone: m.Zone, Datacentre: m.Datacentre,
 			Status: m.Status.String(), State: stateOf(st, &m.Member), Partitions: loads[m.ID], TooOld: m.Older,
-			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete),
+			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete), DiskHangs: m.DiskHangs,
 		}
-		if m.ID != st.Self {
+		if m.ID == st.Self {
+			out[i].DiskHangs = st.DiskHangs
+		} else {
 			out[i].Breaker = m.Circuit.State.String()
 		}
 	}

@@ -66,7 +66,7 @@ func (s *Service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreaming
 // sameTopology reports whether two statuses of a node have the same topology. It may return
 // false for equal topologies.
 func sameTopology(a, b *core.ClusterStatus) bool {
-	return a.Cluster == b.Cluster && a.Decisions.Home == b.Decisions.Home && slices.Equal(a.Layouts.Live, b.Layouts.Live) &&
+	return a.Cluster == b.Cluster && a.DiskHangs == b.DiskHangs && a.Decisions.Home == b.Decisions.Home && slices.Equal(a.Layouts.Live, b.Layouts.Live) &&
 		a.Layouts.Reading() == b.Layouts.Reading() &&
 		slices.EqualFunc(a.Members, b.Members, func(a, b core.MemberStatus) bool {
 			return a.ID == b.ID && a.Addr == b.Addr && a.Zone == b.Zone && a.Datacentre == b.Datacentre && a.Site == b.Site &&
@@ -98,7 +98,7 @@ func topologyOf(st core.ClusterStatus) *dynamov1.TopologyReply {
 	for i := range st.Members {
 		if m := &st.Members[i]; m.State != core.Left {
 			add(&dynamov1.TopologyNode{
-				Id: string(m.ID), Address: m.Addr, Zone: m.Zone, Health: healthOf(m.ID == st.Self, m.Status),
+				Id: string(m.ID), Address: m.Addr, Zone: m.Zone, Health: healthOf(&st, m),
 				Datacentre: servedBy(m, self, st.Decisions.Home),
 			})
 		}
@@ -124,9 +124,13 @@ func servedBy(m, self *core.MemberStatus, own string) string {
 	return m.Datacentre
 }
 
-func healthOf(self bool, s core.Status) dynamov1.NodeHealth {
-	if self {
-		s = core.Alive
+func healthOf(st *core.ClusterStatus, m *core.MemberStatus) dynamov1.NodeHealth {
+	s := core.Alive
+	switch {
+	case m.ID != st.Self:
+		s = m.Status
+	case st.DiskHangs:
+		s = core.Dead
 	}
 	return dynamov1.NodeHealth(s) // the numbers are the same
 }

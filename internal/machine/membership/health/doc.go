@@ -53,6 +53,6 @@
 //
 // A node has one breaker for each peer, since one in each shard would open later. Client requests
 // are no probes, because they would wait. Nor does all gossip count as success, or the breaker
-// would never stay open. So if a peer gossips while its disk hangs, its breaker closes every 30 s,
+// would never stay open. So if a peer gossips but answers no calls, its breaker closes every 30 s,
 // and five calls fail.
 package health

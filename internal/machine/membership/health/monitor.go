@@ -194,7 +194,7 @@ func (h *Monitor) Advance(now core.Now, out *core.Out) {
 
 func (h *Monitor) updateStatus(now core.Now, p *Peer) {
 	h.updateOlder(p)
-	if p.record.Stopped || p.Older {
+	if p.record.Stopped || p.record.DiskHangs || p.Older {
 		h.setStatus(p, core.Dead) // it has said so, or is refused, and need not be waited for
 		return
 	}

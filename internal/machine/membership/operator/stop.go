@@ -29,6 +29,8 @@ func (a *applier) stop(n id.Node) {
 	}
 	permission := decision.Stop{Node: n, Start: m.Start, Until: int64(a.wall + stopTime)}
 	switch {
+	case m.DiskHangs:
+		a.refuse("the disk of %s hangs, so the cluster already works without it; if the disk does not recover, stop the node without this check", n)
 	case m.Status != core.Alive && !m.Stopped:
 		a.refuse("%s does not answer", n)
 	case m.Fill.IsFilling():
@@ -108,6 +110,8 @@ func (a *applier) hasQuorumsWithout(n id.Node) bool {
 		for _, o := range l.Owners(p) {
 			switch m := a.st.Member(o); {
 			case o == n:
+			case m != nil && m.DiskHangs:
+				reasons = append(reasons, fmt.Sprintf("the disk of %s hangs", o))
 			case m == nil || m.Status != core.Alive:
 				silent = append(silent, string(o))
 			case bug.On(bug.StopBesideUnfilled):

@@ -538,6 +538,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 		Changed:     in.Changed,
 		Delivered:   in.Delivered,
 		Stopped:     in.Stopped,
+		DiskHangs:   in.DiskHangs,
 		Renewed:     in.Renewed,
 		Copied:      in.Copied,
 		Lag:         core.Lag{Keys: in.Lacks, Comparing: in.Comparing},

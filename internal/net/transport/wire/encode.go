@@ -317,6 +317,7 @@ func member(m *core.Member) *dynamov1.Member {
 		Changed:      m.Changed,
 		Delivered:    m.Delivered,
 		Stopped:      m.Stopped,
+		DiskHangs:    m.DiskHangs,
 		Site:         m.Site,
 		Renewed:      m.Renewed,
 		Copied:       m.Copied,
