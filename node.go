@@ -101,6 +101,9 @@ func (n *Node) Start() error {
 // Stop stops the node. If clients are connected, it tells them that it stops, and still answers
 // them for Config.StopDelay and up to a second more. Then it accepts no more requests, and gives
 // those that run another second. Stop is idempotent, and further callers wait for the first one.
+//
+// If the disk hangs, Stop returns an error, at most 90 s after Config.StopDelay. The data directory
+// then stays locked until the disk answers.
 func (n *Node) Stop() error {
 	if err := n.service.Stop(); err != nil {
 		return fmt.Errorf("dynamo: stop: %w", err)

@@ -64,6 +64,8 @@ type host struct {
 	node  *dynamo.Node  // nil without power; lab.mu guards it while clients work
 	life  int           // number of power cuts; guarded by lab.mu
 	ended chan struct{} // closed when the node before the last power cut has stopped
+
+	hung atomic.Pointer[chan struct{}] // syncs wait until it is closed; nil: they do not
 }
 
 // inLab runs a test with a cluster on machines in memory, in virtual time. change may be nil.
@@ -172,6 +174,9 @@ const slowLogBytes = 64 << 10
 // slowed returns a file system that needs syncTime to sync a log while slow is true.
 func (h *host) slowed(fs vfs.FS, slow *atomic.Bool) vfs.FS {
 	return faultfs.Watch(fs, func(op faultfs.Op) error {
+		if hung := h.hung.Load(); hung != nil && faultfs.Syncs(op) {
+			<-*hung
+		}
 		if !slow.Load() || !faultfs.Syncs(op) || !strings.HasSuffix(op.Path, ".log") {
 			return nil
 		}

@@ -246,7 +246,7 @@ func (p *Parts) sync(ctx context.Context) {
 	for {
 		select {
 		case <-ticker.C:
-			p.Engine.Commit(nil, core.Sync, func(error) {})
+			p.Runtime.Sync()
 		case <-ctx.Done():
 			return
 		}

@@ -167,7 +167,7 @@ func (s *Service) restart(p *Parts, reason error) error {
 			seeds = append(seeds, m.Addr)
 		}
 	}
-	if err := p.stop(); err != nil && !damaged { // a failed engine returns its failure
+	if err := p.stopInTime(); err != nil && !damaged { // a failed engine returns its failure
 		return fmt.Errorf("stop the node to restart it: %w", err)
 	}
 	if errors.Is(reason, core.ErrOldDisk) || errors.Is(reason, core.ErrRemoved) {
@@ -224,7 +224,7 @@ func (s *Service) Stop() error {
 	defer close(s.done)
 	if p := s.parts.Load(); p != nil {
 		defer s.users.Close()
-		return errors.Join(p.stop(), s.monitor.stop())
+		return errors.Join(p.stopInTime(), s.monitor.stop())
 	}
 	return nil
 }
