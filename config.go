@@ -91,11 +91,11 @@ type Config struct {
 	// A record needs about 180 bytes besides its key and value. Close to the limit the node is full,
 	// as Room describes. Other engines do not use it.
 	MaxMemoryBytes int64
-	// Time in which pebble and lss read and check all stored data once, between 1m and 8760h, or
-	// 0 (off) (default 168h0m0s).
+	// Time in which the node reads and checks all stored data once, between 1m and 8760h, or 0
+	// (off) (default 168h0m0s).
 	//
-	// This finds damage on the disk before anybody reads it. With lss the other owners replace the
-	// lost records; pebble only reports them. It is background work, which Admission limits.
+	// This finds damage on the disk before anybody reads it. The other owners replace the lost
+	// records. It is background work, which Admission limits.
 	ScrubInterval time.Duration
 	// When a write counts as stored: always or interval; always means when it is on the disk,
 	// interval means up to a second earlier (default always).

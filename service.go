@@ -58,7 +58,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	}
 	n.GossipInterval = c.GossipInterval
 	n.SuspectPhi, n.DeadPhi = c.SuspectPhi, c.DeadPhi
-	n.AntiEntropyInterval = c.AntiEntropyInterval
+	n.AntiEntropyInterval, n.ScrubInterval = c.AntiEntropyInterval, c.ScrubInterval
 	n.LayoutAuto, n.LayoutDelay, n.ForceServe, n.Spare = c.LayoutAuto, c.LayoutDelay, c.ForceServe, c.Spare
 	n.Expect = c.Expect
 	n.TombstoneTTL, n.TombstoneInterval = c.TombstoneTTL, c.TombstoneInterval

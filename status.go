@@ -179,6 +179,10 @@ type Member struct {
 	// Incomplete counts the partitions that it has copied from too few filled owners since its start. They may lack
 	// acknowledged writes.
 	Incomplete int
+	// KeepsTables means that the member keeps damaged tables until it has copied their data again.
+	KeepsTables bool
+	// NeedsSalvage means that it could not copy all of their data. An operator must salvage or remove the tables.
+	NeedsSalvage bool
 	// DiskHangs means that the member has last reported that its disk does not answer. The others count it as dead.
 	DiskHangs bool
 }
@@ -245,7 +249,7 @@ func statusOf(st core.ClusterStatus) Status {
 	for i, m := range s.Members {
 		out.Members[i] = Member{
 			ID: m.ID, Address: m.Address, Zone: m.Zone, Datacentre: m.Datacentre, Status: m.Status, State: m.State, Breaker: m.Breaker,
-			Refill: refillOf(m.Refill), Incomplete: m.Incomplete, DiskHangs: m.DiskHangs,
+			Refill: refillOf(m.Refill), Incomplete: m.Incomplete, DiskHangs: m.DiskHangs, KeepsTables: m.KeepsTables, NeedsSalvage: m.NeedsSalvage,
 		}
 	}
 	for _, p := range s.Hints.Pending {

@@ -97,6 +97,14 @@ groups:
         annotations:
           summary: "Data may be lost: {{ $labels.instance }} has copied partitions from too few filled owners."
           runbook_url: docs/runbook.md#dynamopartitionsincomplete
+      - alert: DynamoSalvageNeeded
+        expr: >-
+          dynamo_salvage_needed == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} keeps damaged tables with data that it could not copy again."
+          runbook_url: docs/runbook.md#dynamosalvageneeded
       - alert: DynamoGuardedUnavailable
         expr: >-
           dynamo_guarded_partitions_unavailable > 0

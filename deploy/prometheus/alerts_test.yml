@@ -267,6 +267,14 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname=~"DynamoRefill.*"})', eval_time: 15m, exp_samples: []}
 
+  - name: kept tables fire until they are salvaged
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_salvage_needed{instance="n1"}', values: "0x4 1x9 0x9"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DynamoSalvageNeeded",alertstate="firing"})', eval_time: 10m, exp_samples: [{labels: "{}", value: 1}]}
+      - {expr: 'count(ALERTS{alertname="DynamoSalvageNeeded"})', eval_time: 20m, exp_samples: []}
+
   - name: incomplete partitions fire, also if they were copied before the first scrape
     interval: 1m
     input_series:

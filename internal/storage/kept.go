@@ -16,23 +16,12 @@ type Kept struct {
 
 // DecodeDiscarded returns options whose hooks Discard and OnKept see decoded pairs. It is for the layers above an engine.
 func (o Options) DecodeDiscarded(decode func(storedKey, storedValue []byte) (key, value []byte, err error)) Options {
-	decoded := func(d core.Discarded) core.Discarded {
-		return core.Discarded{Lost: d.Lost, Each: func(from, to []byte, f func(key, value []byte) error) error {
-			return d.Each(from, to, func(key, value []byte) error {
-				key, value, err := decode(key, value)
-				if err != nil {
-					return err
-				}
-				return f(key, value)
-			})
-		}}
-	}
 	if discard := o.Discard; discard != nil {
-		o.Discard = func(e Engine, d core.Discarded) (core.Lost, error) { return discard(e, decoded(d)) }
+		o.Discard = func(e Engine, d core.Discarded) (core.Lost, error) { return discard(e, d.Through(decode)) }
 	}
 	if report := o.OnKept; report != nil {
 		o.OnKept = func(k *Kept) error {
-			k.Discarded = decoded(k.Discarded)
+			k.Discarded = k.Through(decode)
 			return report(k)
 		}
 	}

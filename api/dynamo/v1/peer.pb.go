@@ -2878,7 +2878,9 @@ type ReadReply struct {
 	// Same is the known digest of the Read, if the set has it too. The set is then left out.
 	Same uint64 `protobuf:"fixed64,6,opt,name=same,proto3" json:"same,omitempty"`
 	// Rate is the same as in Applied.
-	Rate          int64 `protobuf:"varint,7,opt,name=rate,proto3" json:"rate,omitempty"`
+	Rate int64 `protobuf:"varint,7,opt,name=rate,proto3" json:"rate,omitempty"`
+	// Kept says that the sender may keep a discarded record of the key with further versions.
+	Kept          bool `protobuf:"varint,8,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2960,6 +2962,13 @@ func (x *ReadReply) GetRate() int64 {
 		return x.Rate
 	}
 	return 0
+}
+
+func (x *ReadReply) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
 }
 
 // Forward asks an owner to coordinate a write.
@@ -3272,7 +3281,9 @@ type PullReply struct {
 	// Unfilled is the same as in ReadReply.
 	Unfilled bool `protobuf:"varint,4,opt,name=unfilled,proto3" json:"unfilled,omitempty"`
 	// Pause is how long the receiver should wait before its next request, in nanoseconds.
-	Pause         int64 `protobuf:"varint,5,opt,name=pause,proto3" json:"pause,omitempty"`
+	Pause int64 `protobuf:"varint,5,opt,name=pause,proto3" json:"pause,omitempty"`
+	// Kept says that the sender keeps discarded records of the partition, which may have further versions.
+	Kept          bool `protobuf:"varint,6,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3340,6 +3351,13 @@ func (x *PullReply) GetPause() int64 {
 		return x.Pause
 	}
 	return 0
+}
+
+func (x *PullReply) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
 }
 
 // Slice asks an owner to store restored keys of a partition, in the order of the store. It needs format 13. Reply: Applied.
@@ -6057,7 +6075,9 @@ type Fill struct {
 	// Incomplete is the number of partitions that were copied from too few filled owners.
 	Incomplete uint32 `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// Waits_for is a member that must answer and does not, or empty.
-	WaitsFor      string `protobuf:"bytes,7,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	WaitsFor string `protobuf:"bytes,7,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	// Kept is 1 while the node keeps records that it has discarded, and 2 if an operator must salvage or remove them.
+	Kept          uint32 `protobuf:"varint,8,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6139,6 +6159,13 @@ func (x *Fill) GetWaitsFor() string {
 		return x.WaitsFor
 	}
 	return ""
+}
+
+func (x *Fill) GetKept() uint32 {
+	if x != nil {
+		return x.Kept
+	}
+	return 0
 }
 
 // Options are the options of a request. A zero value means the node's setting.
@@ -6508,7 +6535,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05hints\x18\x02 \x01(\bR\x05hints\x12\x19\n" +
 	"\bwrite_id\x18\x03 \x01(\fR\awriteId\x12\x14\n" +
-	"\x05known\x18\x04 \x01(\x06R\x05known\"\xc0\x01\n" +
+	"\x05known\x18\x04 \x01(\x06R\x05known\"\xd4\x01\n" +
 	"\tReadReply\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\fR\x03set\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\bR\breplaced\x12#\n" +
@@ -6516,7 +6543,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x1c\n" +
 	"\tcomparing\x18\x05 \x01(\bR\tcomparing\x12\x12\n" +
 	"\x04same\x18\x06 \x01(\x06R\x04same\x12\x12\n" +
-	"\x04rate\x18\a \x01(\x03R\x04rate\"\xc0\x02\n" +
+	"\x04rate\x18\a \x01(\x03R\x04rate\x12\x12\n" +
+	"\x04kept\x18\b \x01(\bR\x04kept\"\xc0\x02\n" +
 	"\aForward\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x06R\x05start\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +
@@ -6543,13 +6571,14 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05known\x18\x04 \x03(\x06R\x05known\x12\x14\n" +
 	"\x05until\x18\x05 \x01(\fR\x05until\x12\x14\n" +
 	"\x05hints\x18\x06 \x01(\bR\x05hints\x12\x12\n" +
-	"\x04root\x18\a \x01(\fR\x04root\"\x92\x01\n" +
+	"\x04root\x18\a \x01(\fR\x04root\"\xa6\x01\n" +
 	"\tPullReply\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x18\n" +
 	"\athrough\x18\x03 \x01(\fR\athrough\x12\x1a\n" +
 	"\bunfilled\x18\x04 \x01(\bR\bunfilled\x12\x14\n" +
-	"\x05pause\x18\x05 \x01(\x03R\x05pause\".\n" +
+	"\x05pause\x18\x05 \x01(\x03R\x05pause\x12\x12\n" +
+	"\x04kept\x18\x06 \x01(\bR\x04kept\".\n" +
 	"\x05Slice\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\"*\n" +
 	"\x04Item\x12\x10\n" +
@@ -6761,7 +6790,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05lacks\x18\x18 \x01(\x04R\x05lacks\x12\x1c\n" +
 	"\tcomparing\x18\x19 \x01(\bR\tcomparing\x12\x1d\n" +
 	"\n" +
-	"disk_hangs\x18\x1a \x01(\bR\tdiskHangs\"\xc0\x01\n" +
+	"disk_hangs\x18\x1a \x01(\bR\tdiskHangs\"\xd4\x01\n" +
 	"\x04Fill\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\rR\n" +
@@ -6774,7 +6803,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\x06 \x01(\rR\n" +
 	"incomplete\x12\x1b\n" +
-	"\twaits_for\x18\a \x01(\tR\bwaitsFor\"\xea\x01\n" +
+	"\twaits_for\x18\a \x01(\tR\bwaitsFor\x12\x12\n" +
+	"\x04kept\x18\b \x01(\rR\x04kept\"\xea\x01\n" +
 	"\aOptions\x12\f\n" +
 	"\x01r\x18\x01 \x01(\rR\x01r\x12\f\n" +
 	"\x01w\x18\x02 \x01(\rR\x01w\x12)\n" +

@@ -79,3 +79,8 @@ func (d *damage) take() core.Damage {
 	d.found = core.Damage{}
 	return found
 }
+
+// SetKept tells the node the result of a comparison of its kept records.
+func (r *Runtime) SetKept(k core.Kept) {
+	r.control.do(func(now core.Now, out *core.Out) { r.machine.SetKept(now, k, out) })
+}

@@ -194,6 +194,9 @@ func (r *Runtime) publish() {
 		r.logger.Warn("this node does not join the cluster of a seed", "reason", status.NotJoined)
 	}
 	r.logSpace(before.Space, status.Space)
+	if status.Trees.Wrong > before.Trees.Wrong {
+		r.logger.Error("a hash tree or an index of rows did not match the stored records; the node repairs it; check the disk")
+	}
 	if before.Alarms != status.Alarms {
 		r.logger.Error("this node, or a peer, has lost data that it had acknowledged, or sends what breaks an invariant",
 			"lost_data", status.Alarms.LostData, "conflicts", status.Alarms.Conflicts)

@@ -89,7 +89,7 @@ func storing() []Setting {
 		setting("MaxMemoryBytes", "max-memory-bytes", int64(0), orZero("no limit", atLeast[int64](1<<20)),
 			"limit for the data in the memory engine, in bytes, %s"),
 		setting("ScrubInterval", "scrub-interval", 7*day, orZero("off", between(time.Minute, 365*day)),
-			"time in which pebble and lss read and check all stored data once, %s"),
+			"time in which the node reads and checks all stored data once, %s"),
 		setting("Sync", "sync", "always", oneOf("always", "interval"),
 			"when a write counts as stored: %s; always means when it is on the disk, interval means up to a second earlier"),
 	}

@@ -49,7 +49,7 @@ func (s *Service) discard(e storage.Engine, damaged core.Discarded) (core.Lost, 
 	if err != nil {
 		return nil, err
 	}
-	s.logger.Warn("the node discards the records around the damage, and gets them again from the other owners",
+	s.logger.Warn("the node discards the records around the damage, and keeps their tables until it has copied them from the other owners",
 		"partitions", d.Data, "partitions_of_hints", d.Hints, "guarded_keys", d.Vote)
 	return d.Lost, storage.Commit(e, core.Sync, d.Writes...)
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -55,6 +56,7 @@ type Parts struct {
 	forRedis string             // the same of the additional address for clients of Redis; empty: none
 	start    uint64             // names this start
 	delay    time.Duration      // for which stop still answers clients
+	kept     *storage.Kept      // the tables that were kept at the start; nil: none
 	tracer   *tracing.Tracer    // nil if tracing is off
 	http     *httpapi.Server    // for clients
 	console  *httpapi.Console   // nil if it is off
@@ -66,6 +68,7 @@ type Parts struct {
 	replaced chan struct{}      // closed when other parts have replaced these
 	failed   chan error         // the first failure outside of the runtime
 	cancel   context.CancelFunc // ends syncing, the history, the log of a refill and the checks of the certificate and the seeds
+	stopped  atomic.Bool        // stop was called
 	routines sync.WaitGroup     // servers, and what cancel ends
 }
 
@@ -108,6 +111,10 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 	}
 	volatile := s.options.Storage.Engine == "memory" && s.options.Runtime.Node.Expect > 1
 	p.routines.Go(func() { p.logRefill(ctx, s.logger, volatile) })
+	if p.kept != nil {
+		k := keeper{parts: p, logger: s.logger.With("folder", p.kept.Folder), latest: core.Kept{Lost: p.kept.Lost}}
+		p.routines.Go(func() { k.run(ctx) })
+	}
 	if s.certs != nil {
 		p.routines.Go(func() { s.watchValidity(ctx) })
 	}
@@ -135,6 +142,9 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 		return err
 	}
 	p.Engine = engine
+	if p.kept != nil {
+		o.Node.Kept = p.kept.Lost
+	}
 	o.Engine, o.Space = engine, s.spaceMeter(engine)
 	if p.tracer != nil {
 		o.Tracer = p.tracer
@@ -158,7 +168,7 @@ func (s *Service) open(p *Parts, seeds []string) (err error) {
 func (s *Service) storageOptions(p *Parts, r *runtime.Options) storage.Options {
 	o := s.options.Storage
 	o.OnFailure, o.OnDamage, o.Background, o.Throttled = p.Fail, r.Damage.Found, r.EngineWork, s.Throttled
-	o.Discard = s.discard
+	o.Discard, o.OnKept = s.discard, p.noteKept
 	return o
 }
 
@@ -254,8 +264,11 @@ func (p *Parts) sync(ctx context.Context) {
 }
 
 // stop stops everything: first the servers for clients, whose requests need the runtime, then the
-// runtime with its connections to peers, and then the storage.
+// runtime with its connections to peers, and then the storage. Further calls do nothing.
 func (p *Parts) stop() error {
+	if p.stopped.Swap(true) { // by a restart that has failed
+		return nil
+	}
 	p.announceStop()
 	var httpErr error // valid when stopped is closed
 	stopped := make(chan struct{})

@@ -60,6 +60,8 @@ type Local interface {
 	Bucket(p ring.Partition, span merkle.Span, after core.Key, limit *core.Limit, out *core.Out) (keys []core.KeyHash, more bool)
 	// BuildTrees does the next step of building trees. It returns how many trees are not ready.
 	BuildTrees(limit core.Limit, out *core.Out) (left int)
+	// Scrub lets BuildTrees compare the tree of a partition with its records.
+	Scrub(p ring.Partition)
 	Trees() core.TreeReport
 }
 
@@ -71,9 +73,11 @@ type Config struct {
 	// Interval is the maximum time between two rounds with a peer that is alive. If it is 0,
 	// this node starts no exchanges, and only answers those of its peers.
 	Interval time.Duration
-	Retry    backoff.Policy
-	Seed     uint64
-	Buckets  []time.Duration // bounds of the histogram of durations; empty: no histogram
+	// ScrubInterval is the time in which each partition is scrubbed once; 0: never.
+	ScrubInterval time.Duration
+	Retry         backoff.Policy
+	Seed          uint64
+	Buckets       []time.Duration // bounds of the histogram of durations; empty: no histogram
 }
 
 // AntiEntropy compares and repairs the partitions of one shard.
@@ -93,7 +97,8 @@ type AntiEntropy struct {
 	slot       admission.Slot // of the exchange
 	paused     bool           // the exchange waits only for its slot
 	buildSlot  admission.Slot // of building trees
-	disks      uint64         // the View.Disks for which the partitions are being compared, or were
+	scrub      scrubPlan
+	disks      uint64 // the View.Disks for which the partitions are being compared, or were
 
 	counters core.AntiEntropyCounters
 	totals   core.TreeReport // only Exchanges, Differing and Repaired
@@ -115,6 +120,7 @@ func New(c Config, local Local, pool *admission.SlotPool) *AntiEntropy {
 		caller: peercall.New(c.Retry, rng),
 		view:   &core.View{Self: c.Self},
 		due:    core.Never,
+		scrub:  scrubPlan{due: core.Never},
 
 		counters: core.AntiEntropyCounters{Durations: histogram.New(c.Buckets)},
 	}
@@ -142,6 +148,7 @@ func (a *AntiEntropy) SetView(now core.Now, v *core.View, out *core.Out) {
 		a.end(now, 0)
 	}
 	a.compareAfterLoss()
+	a.planScrubbing(now)
 	a.schedule()
 	a.Tick(now, out)
 }
@@ -200,6 +207,7 @@ func (a *AntiEntropy) MarkDirty(p ring.Partition) {
 
 // Tick does the work that is due, with at most one step of building trees.
 func (a *AntiEntropy) Tick(now core.Now, out *core.Out) {
+	a.scrubIfDue(now)
 	a.build(now, out)
 	if a.exchange != nil {
 		a.expireRequests(now, out)
@@ -227,7 +235,7 @@ func (a *AntiEntropy) build(now core.Now, out *core.Out) {
 
 // Next returns when Tick is due, and false if it is not needed.
 func (a *AntiEntropy) Next() (time.Duration, bool) {
-	at := core.Never
+	at := a.scrub.due
 	if a.local.Trees().Building > 0 {
 		at = a.pool.RetryAt(&a.buildSlot)
 	}

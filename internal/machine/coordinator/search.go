@@ -39,6 +39,8 @@ type searching struct {
 	question int
 	// complete is set as long as every member has answered every question.
 	complete bool
+	// kept is set if a member may have a version in a record that it has discarded. A salvage would bring it back.
+	kept bool
 	// counted is set while the search counts in Coordinator.searches.
 	counted bool
 	// readAgainAt is the Mono at which the pause ends. It is core.Never while members are asked.
@@ -65,6 +67,7 @@ func (s *searching) begin(now core.Now, out *core.Out) outcome {
 	}
 	r.c.searches++
 	s.counted, s.complete = true, true
+	s.kept = r.c.view.Kept.MayHaveMoreOf(r.partition, r.Key)
 	return s.askMembers(now, out)
 }
 
@@ -94,6 +97,9 @@ func (s *searching) message(core.Now, *peer) (core.Message, int) {
 }
 
 func (s *searching) answered(now core.Now, p *peer, m core.Message, out *core.Out) outcome {
+	if reply, ok := m.(*core.ReadReply); ok && reply.Kept {
+		s.kept = true
+	}
 	return s.r.mergeAnswer(now, p, m, out)
 }
 
@@ -119,6 +125,9 @@ func (s *searching) settle(now core.Now, out *core.Out) outcome {
 func (s *searching) afterQuestion(now core.Now, out *core.Out) outcome {
 	r := s.r
 	s.complete = s.complete && r.own.State == quorum.Done && r.calls.first(func(p *peer) bool { return p.State != quorum.Done }) == nil
+	if s.kept && !bug.On(bug.SearchBesideKept) {
+		s.complete = false
+	}
 	last := lastQuestion()
 	switch {
 	case s.complete && s.question >= last && !bug.On(bug.SeekForgotten):

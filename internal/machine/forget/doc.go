@@ -67,6 +67,7 @@
 //     the wait. Other code that keeps sets for longer must become part of Local.
 //   - Layout changes copy sets for longer, but they cancel all removals. A new disk does so too, and
 //     confirms nothing for a partition until it is filled.
+//   - A node that keeps discarded records confirms nothing for their partitions.
 //   - Data that was set aside is not served. If its disk is put back, the node notices that it is
 //     an old copy. A node that checks its disk has no view and does not answer, so it blocks
 //     removals as a dead node does.

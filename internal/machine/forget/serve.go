@@ -83,6 +83,9 @@ func (f *Forget) grantTokens(now core.Now, p ring.Partition, removal uint64, key
 	if owner && !f.local.IsFilled(p) && !bug.On(bug.ReapUnfilled) {
 		return // a chunk with a replaced version may still arrive (scenario reap-unfilled)
 	}
+	if f.view.Kept.Touches(f.layout, p) && !bug.On(bug.ReapBesideKept) {
+		return // a salvage may still bring a replaced version back (scenario reap-beside-kept)
+	}
 	if !owner && f.holdsNothing(p, out) {
 		f.tokens.grantAll(p, removal)
 	}

@@ -115,7 +115,8 @@ type Handoff struct {
 	toStore        []sliceHolder               // their slices wait for Ingest, the first one first
 	ingesting      bool                        // the first of them is being ingested
 	durable        uint64                      // the latest batch that is durable
-	blocked        []*pull                     // wait for nodes that cannot be reached
+	blocked        []*pull                     // wait for nodes that cannot be reached, or are held
+	askedKeptAt    time.Duration               // when the held pulls last asked their sources again
 	progress       map[ring.Partition]progress // as stored; never iterated
 	oldVotesEnd    time.Duration               // Mono until which a member may count a vote of this node's earlier disk; 0: that is over
 	fill           refills
@@ -294,6 +295,7 @@ func (h *Handoff) sendReport(now core.Now, out *core.Out) {
 	invariant.Check(left <= h.plannedPulls, "a layout change waits only for pulls that were planned")
 	out.Shards = append(out.Shards, core.ShardReport{
 		Shard: h.config.Shard, Stamp: h.view.Stamp(), Synced: h.synced,
-		Pulls: h.plannedPulls, PullsLeft: left, Fill: h.fillReport(), Moved: h.moved, UnownedPartitions: len(h.pushes.partitions), Alarms: h.reportedAlarms, Hints: h.reportedHints,
+		Pulls: h.plannedPulls, PullsLeft: left, Fill: h.fillReport(), Copying: h.countCopying(), Moved: h.moved,
+		UnownedPartitions: len(h.pushes.partitions), Alarms: h.reportedAlarms, Hints: h.reportedHints,
 	})
 }

@@ -94,7 +94,7 @@ func (h *Handoff) reviewPulls(now core.Now, before *core.View, out *core.Out) {
 	h.endPulls(now, out)
 }
 
-// block lets a pull wait for the next view, because none of the nodes that it needs can be reached.
+// block lets a pull wait for the next view, because it is held or none of the nodes that it needs can be reached.
 func (h *Handoff) block(now core.Now, p *pull) {
 	invariant.Check(p.state == waiting && !p.call.Pending(), "a blocked pull waits for no chunk")
 	h.releaseSlot(now, p)

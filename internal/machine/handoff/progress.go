@@ -36,6 +36,7 @@ type cursor struct {
 	After          []byte
 	Row            bool `json:",omitempty"` // After is a row
 	Done, Unfilled bool
+	Kept           bool `json:",omitempty"`
 }
 
 // CheckProgress returns an error if a value is no valid record at core.PullKey.
@@ -91,7 +92,7 @@ func (h *Handoff) resume(p *pull) {
 		s := &p.sources[i]
 		if j := slices.IndexFunc(stored.Cursors, func(c cursor) bool { return c.Node == s.node }); j >= 0 {
 			c := stored.Cursors[j]
-			s.done, s.unfilled = c.Done, c.Unfilled
+			s.done, s.unfilled, s.kept = c.Done, c.Unfilled, c.Kept
 			s.after, _ = core.ParseKeyOrRow(c.After, c.Row) // none if it is empty
 			p.share = max(p.share, p.shareOf(s))
 		}
@@ -108,7 +109,7 @@ func (h *Handoff) saveCursors(p *pull, out *core.Out) {
 	stored := progress{Filled: h.progress[p.partition].Filled}
 	for i := range p.sources {
 		s := &p.sources[i]
-		stored.Cursors = append(stored.Cursors, cursor{Node: s.node, After: s.after.Bytes(), Row: s.after.IsRow(), Done: s.done, Unfilled: s.unfilled})
+		stored.Cursors = append(stored.Cursors, cursor{Node: s.node, After: s.after.Bytes(), Row: s.after.IsRow(), Done: s.done, Unfilled: s.unfilled, Kept: s.kept})
 	}
 	h.saveProgress(p, stored, out)
 }

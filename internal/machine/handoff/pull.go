@@ -19,6 +19,7 @@ type pull struct {
 	from      *ring.Layout // whose owners have the partition
 	gain      ring.Name    // the next layout, if its change waits for this pull; otherwise zero
 	refill    bool         // this node answers reads for the partition, and is not filled
+	held      bool         // it has read all its sources once, and waits for kept records (kept.go)
 	stage     stage
 	sources   []source // of the stage; the first one is asked
 	share     float64  // of the partition that was copied at least once, from 0 to 1
@@ -53,9 +54,9 @@ func (h *Handoff) startedPulls() []*pull { return h.pulls[:min(len(h.pulls), max
 
 // nextPull returns when a pull is due.
 func (h *Handoff) nextPull() time.Duration {
-	at := core.Never
+	at := h.nextKeptQuestion()
 	if h.oldVotesEnd != 0 && len(h.blocked) > 0 {
-		at = h.oldVotesEnd
+		at = min(at, h.oldVotesEnd)
 	}
 	for i, p := range h.startedPulls() {
 		switch {
@@ -73,6 +74,9 @@ func (h *Handoff) tickPulls(now core.Now, out *core.Out) {
 	if h.oldVotesEnd != 0 && h.oldVotesEnd <= now.Mono {
 		h.oldVotesEnd = 0
 		h.reviewPulls(now, h.view, out)
+	}
+	if h.nextKeptQuestion() <= now.Mono {
+		h.askAboutKept(now, out)
 	}
 	limit := h.pullLimit
 	for i, p := range slices.Clone(h.startedPulls()) {
@@ -333,6 +337,7 @@ func (h *Handoff) takeChunk(now core.Now, p *pull, from int, e *core.Envelope, i
 	s := &p.sources[0]
 	invariant.Check(!s.done, "a source that was read to its end adds no chunk")
 	s.unfilled = s.unfilled || m.Unfilled
+	s.kept, s.keeps = s.kept || m.Kept, m.Kept
 	if cost < chunkBytes/4 {
 		s.equal = min(s.equal+1, maxEqual)
 	} else {

@@ -59,7 +59,7 @@ func (h *Handoff) hintsFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk
 func (h *Handoff) chunkFor(p ring.Partition, m *core.Pull, out *core.Out) (chunk *core.PullReply, batch uint64) {
 	first, last := h.view.ReadLayout().Range(p)
 	known := slices.Sorted(slices.Values(m.Known))
-	chunk = &core.PullReply{Through: m.After, Unfilled: !h.local.IsFilled(p)}
+	chunk = &core.PullReply{Through: m.After, Unfilled: !h.local.IsFilled(p), Kept: h.view.Kept.MayHaveMore(h.view.ReadLayout(), p)}
 	if root, _ := h.local.Content(p); root == m.Root && root != (core.TreeHash{}) {
 		chunk.Done = true
 		return chunk, 0

@@ -26,6 +26,8 @@ type source struct {
 	after      core.Key // all keys that it has up to this one are stored here
 	done       bool     // it has no keys after that one
 	unfilled   bool     // it was not filled when it sent one of its chunks
+	kept       bool     // one of its chunks had core.PullReply.Kept
+	keeps      bool     // its latest chunk had it
 	equal      int      // how often its latest answers had few keys in a row, at most maxEqual
 }
 
@@ -101,7 +103,11 @@ func (h *Handoff) addSource(p *pull, n id.Node, kind sourceKind) {
 func (h *Handoff) advance(p *pull) (complete bool) {
 	for !slices.ContainsFunc(p.sources, func(s source) bool { return h.needs(p, &s) }) {
 		if p.stage == replicas {
-			return true
+			held := h.mustHold(p)
+			if held && !p.held {
+				p.held, h.changed = true, true
+			}
+			return !held
 		}
 		h.beginStage(p, p.stage+1)
 	}

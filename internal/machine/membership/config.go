@@ -63,6 +63,8 @@ type Config struct {
 
 	// AntiEntropy says that the shards compare their partitions with other owners.
 	AntiEntropy bool
+	// Kept has the ranges of the store whose discarded records the node keeps.
+	Kept core.Lost
 
 	GossipInterval time.Duration
 	// SuspectPhi and DeadPhi are the thresholds of failure detection. 0 means the

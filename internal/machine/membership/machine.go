@@ -77,7 +77,7 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 		s.Left, m.topology, m.health, m.roster, count)
 	m.voting = voting.New(s.Votes, m.topology, m.roster, m.gossip, m.rng, count)
 	m.guarding = guarding.New(s.Guard, m.topology, m.roster, m.disk)
-	m.filling = filling.New(s.Fill, cfg.AntiEntropy, m.topology, m.roster)
+	m.filling = filling.New(s.Fill, cfg.Kept, cfg.AntiEntropy, m.topology, m.roster)
 	m.upkeep = upkeep.New(m.topology, m.health, m.roster, m.disk, m.planner, m.voting, m.guarding)
 	m.joiner = joining.New(joining.Config{GossipInterval: cfg.GossipInterval, Seeds: cfg.Seeds, Expect: cfg.Expect, Spare: cfg.Spare},
 		store, m.topology, m.health, m.roster, m.gossip, m.rng, count)
@@ -203,6 +203,13 @@ func (m *Machine) Shard(now core.Now, r core.ShardReport, out *core.Out) {
 			m.upkeep.RequestWaits()
 		}
 	}
+	m.finishStep(now, out)
+}
+
+// SetKept takes the result of a comparison of the kept records with the store.
+func (m *Machine) SetKept(now core.Now, k core.Kept, out *core.Out) {
+	m.gossip.DetectStall(now)
+	m.filling.SetKept(k)
 	m.finishStep(now, out)
 }
 

@@ -28,7 +28,7 @@ func (m *Machine) View() *core.View {
 		Leaving: t.Decisions.IsLeaving(r.Self.Disk()), Indexed: m.written.indexed.Base, Removed: t.RemovedInstances(),
 		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedSites) > 0 }),
 		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
-		Joined: m.filling.Disk.Joined, Disks: m.filling.Disks(), Compared: r.Self.Compared,
+		Joined: m.filling.Disk.Joined, Kept: m.filling.Kept, Disks: m.filling.Disks(), Compared: r.Self.Compared,
 		Peers: make([]core.Peer, 0, len(r.Peers)),
 	}
 	for _, l := range t.Published.Live {
@@ -89,6 +89,7 @@ func (m *Machine) Status() core.ClusterStatus {
 	}
 	for _, r := range m.planner.Reports {
 		s.Pulls += r.Pulls
+		s.Copying += r.Copying
 		s.Moved += r.Moved
 		s.PullsLeft += r.PullsLeft
 		s.UnownedPartitions += r.UnownedPartitions

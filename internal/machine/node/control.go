@@ -52,6 +52,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		ForceServe:     o.ForceServe,
 		Buckets:        o.Buckets,
 		AntiEntropy:    o.AntiEntropyInterval > 0,
+		Kept:           o.Kept,
 		Seeds:          o.Seeds,
 	}, store)
 	if err != nil {

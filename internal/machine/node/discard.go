@@ -14,8 +14,8 @@ import (
 
 // The reasons why PlanDiscard refuses. The node then keeps all its records.
 var (
-	ErrControlLost = errors.New("the damage is among the node's records of its cluster; replace its disk")
-	ErrOnlyCopy    = errors.New("no other node has a copy, and discarding would also remove intact keys beside the damage; restore a backup")
+	ErrControlLost = errors.New("the damage is among the node's records of its cluster; replace its disk, or use dynamo salvage if the cluster has no other node")
+	ErrOnlyCopy    = errors.New("no other node has a copy; use dynamo salvage to recover what can be read, or restore a backup")
 )
 
 // Discard says how a node that does not run gives up the damaged ranges of its store. Writes must be durable before any key of
@@ -26,6 +26,8 @@ type Discard struct {
 
 	Data, Hints []ring.Partition // the partitions that lose such records, sorted
 	Vote        bool             // the disk loses its vote on guarded keys, until it has copied them again
+
+	onlyCopy bool // no other node has these records
 }
 
 // PlanDiscard decides what follows from the loss of some keys of a store. It reads only control records, and only if none
@@ -34,6 +36,15 @@ func PlanDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (D
 	if lost.Overlaps(core.AllControl()) {
 		return Discard{}, ErrControlLost
 	}
+	d, err := planDiscard(store, self, lost, name)
+	if d.onlyCopy {
+		return Discard{}, ErrOnlyCopy
+	}
+	return d, err
+}
+
+// planDiscard is PlanDiscard for a store whose control records can be read. It also gives up the only copy.
+func planDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (Discard, error) {
 	s, err := stored.Load(withoutScans{store})
 	if err != nil {
 		return Discard{}, err
@@ -49,10 +60,9 @@ func PlanDiscard(store core.Store, self id.Node, lost core.Lost, name uint64) (D
 	for p := range ring.Partition(l.Partitions()) {
 		d.planPartition(l, p)
 	}
-	if l.OwnerCount() == 1 && (len(d.Data) > 0 || len(d.Hints) > 0 || d.Vote) {
-		return Discard{}, ErrOnlyCopy
-	}
-	return d, d.planControl(store, s, self, name)
+	d.onlyCopy = l.OwnerCount() == 1 && (len(d.Data) > 0 || len(d.Hints) > 0 || d.Vote)
+	err = d.planControl(store, s, self, name)
+	return d, err
 }
 
 // planPartition notes what a partition loses, and removes what was derived from that. A node builds these records again if

@@ -53,6 +53,10 @@ type Options struct {
 	// AntiEntropyInterval is the maximum time between two comparisons with a peer. If it is 0, this node
 	// starts none.
 	AntiEntropyInterval time.Duration
+	// ScrubInterval is the time in which all hash trees and indexes of rows are compared with the records; 0: never.
+	ScrubInterval time.Duration
+	// Kept has the ranges of the store whose discarded records the node keeps, until Control.SetKept says otherwise.
+	Kept core.Lost
 
 	Buckets []time.Duration // bounds of the histograms of durations; empty: no histograms
 

@@ -55,7 +55,7 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 		SliceBytes: o.SliceBytes, ChunkKeys: o.ChunkKeys,
 	}, r, pool)
 	s.antientropy = antientropy.New(antientropy.Config{
-		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Interval: o.AntiEntropyInterval,
+		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Interval: o.AntiEntropyInterval, ScrubInterval: o.ScrubInterval,
 		Retry: o.Coordinator.Retry, Seed: o.Seed, Buckets: o.Buckets,
 	}, r, pool)
 	s.forget = forget.New(forget.Config{
@@ -196,7 +196,7 @@ func (s *Shard) read(now core.Now, e *core.Envelope, m *core.Read, out *core.Out
 	answer := &core.ReadReply{
 		Set: set, Replaced: s.replica.FindReplaced(m.Key, m.Write, set.Clock),
 		Unfilled: !m.Hints && !s.replica.IsFilled(e.Partition), Comparing: s.coordinator.IsComparing(m.Key),
-		Rate: s.load.rateFor(now, e.Req, set),
+		Rate: s.load.rateFor(now, e.Req, set), Kept: s.view.Kept.MayHaveMoreOf(e.Partition, m.Key),
 	}
 	if m.Known != 0 && (m.Known == core.DigestOf(set) || bug.On(bug.DigestUnchecked)) {
 		answer.Set, answer.Same = version.Siblings{}, m.Known

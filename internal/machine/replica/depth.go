@@ -68,14 +68,14 @@ func (r *Replica) fitDepth(p ring.Partition, pt *partitionTree) {
 	case pt.unfinished != nil:
 		pt.unfinished.Fold(r.trees.maxDepth)
 	case pt.tree != nil && r.isTooSmall(pt.tree, pt.tree.Keys()):
-		r.growTree(p, pt, pt.tree.Depth()+1)
+		r.replaceTree(p, pt, pt.tree.Depth()+1)
 	}
 }
 
-// growTree begins to build a tree of at least the given depth. The current one is used and journaled until then.
-func (r *Replica) growTree(p ring.Partition, pt *partitionTree, depth uint8) {
+// replaceTree begins to build a tree of at least the given depth. The current one is used and journaled until then.
+func (r *Replica) replaceTree(p ring.Partition, pt *partitionTree, depth uint8) {
 	r.trees.beginTree(p, pt, depth)
-	pt.growing = true
+	pt.trusted = true
 	r.trees.buildQueue = append(r.trees.buildQueue, p)
 }
 
@@ -99,7 +99,7 @@ func (r *Replica) buildBefore(copies []core.Copy, out *core.Out) {
 	case pt.tree == nil:
 		t.beginTree(p, pt, r.depthFor(keys))
 	case r.isTooSmall(pt.tree, keys):
-		r.growTree(p, pt, r.depthFor(keys))
+		r.replaceTree(p, pt, r.depthFor(keys))
 	default:
 		return
 	}

@@ -39,13 +39,13 @@ type partitionTree struct {
 	unfinished *merkle.Tree // the tree that is being built; covers the data keys before cursor
 	cursor     []byte
 	ingesting  bool   // the tree has the keys of an ingest, which a crash may lose; it must not be saved
-	growing    bool   // unfinished is built only because tree is too small
+	trusted    bool   // unfinished is built only because tree is too small, or to scrub it
 	changedIn  uint32 // the first lap of the journal with a change that the saved tree needs; 0: none
 }
 
 // isComplete reports whether there is a tree that is not in doubt.
 func (pt *partitionTree) isComplete() bool {
-	return pt.tree != nil && (pt.unfinished == nil || pt.growing)
+	return pt.tree != nil && (pt.unfinished == nil || pt.trusted)
 }
 
 // isWorthSaving reports whether the tree is complete and has keys.
@@ -261,7 +261,7 @@ func (r *Replica) BuildTrees(limit core.Limit, out *core.Out) (left int) {
 
 // beginTree begins to build a tree of at least the given depth.
 func (t *trees) beginTree(p ring.Partition, pt *partitionTree, depth uint8) {
-	pt.unfinished, pt.growing = merkle.New(depth), false
+	pt.unfinished, pt.trusted = merkle.New(depth), false
 	pt.cursor, _ = core.DataRange(t.span(p))
 }
 
@@ -289,6 +289,7 @@ func (r *Replica) buildTree(p ring.Partition, pt *partitionTree, limit *core.Lim
 		e := &found[i]
 		key := core.ClientKey(e.key)
 		pt.unfinished.Add(t.offset(e.key), t.hash(key, e.record.set))
+		r.verifyIndexed(p, e, out)
 		limit.Keys--
 		limit.Bytes -= len(e.key) + e.record.set.Size()
 	}
@@ -296,9 +297,7 @@ func (r *Replica) buildTree(p ring.Partition, pt *partitionTree, limit *core.Lim
 		pt.cursor = next
 		return false
 	}
-	if pt.tree != nil && !pt.tree.Agrees(pt.unfinished) {
-		t.counts.Wrong++
-	}
+	wrong := pt.tree != nil && !pt.tree.Agrees(pt.unfinished)
 	pt.tree, pt.unfinished, pt.cursor = pt.unfinished, nil, nil
 	if r.mayJournal(pt) && pt.isWorthSaving() {
 		r.writeCheckpoint(p, pt, out)
@@ -306,6 +305,10 @@ func (r *Replica) buildTree(p ring.Partition, pt *partitionTree, limit *core.Lim
 		pt.removeSaved(p, out)
 	}
 	t.counts.Built++
+	if wrong {
+		t.counts.Wrong++
+		r.repairLoss(p, out)
+	}
 	r.fitDepth(p, pt)
 	return true
 }

@@ -244,6 +244,18 @@ const (
 	DiscardFilled Bug = "discard-filled"
 	// DiscardKeepsVote: a disk keeps its vote although the node has discarded damaged records of guarded keys.
 	DiscardKeepsVote Bug = "discard-keeps-vote"
+	// RemoveKeptEarly: a node removes its kept records after the refill, whatever it has copied.
+	RemoveKeptEarly Bug = "remove-kept-early"
+	// ForgetKeptTombstone: a node that is not filled removes a kept tombstone that it could not copy again.
+	ForgetKeptTombstone Bug = "forget-kept-tombstone"
+	// SearchBesideKept: a read takes what its client has seen for forgotten, although a member may keep it.
+	SearchBesideKept Bug = "search-beside-kept"
+	// FillBesideKept: a partition becomes filled from too few filled owners although an owner keeps further records of it.
+	FillBesideKept Bug = "fill-beside-kept"
+	// ReapBesideKept: a node confirms tombstones of a partition of which it keeps discarded records.
+	ReapBesideKept Bug = "reap-beside-kept"
+	// StopWithKept: a node that keeps discarded records may stop or leave.
+	StopWithKept Bug = "stop-with-kept"
 	// CountUnfilled: the answer of an owner that is not filled counts for a read like any other.
 	CountUnfilled Bug = "count-unfilled"
 	// CompareUnfilled: an overwrite is complete when owners that are not filled have answered.

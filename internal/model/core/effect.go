@@ -219,6 +219,8 @@ type ShardReport struct {
 	// PullsLeft those that it has not copied yet.
 	Pulls, PullsLeft int
 	Fill             Fill
+	// Copying counts the partitions, gained or not filled, whose sources the shard has not all read yet.
+	Copying int
 	// Compared is the View.Disks for which the shard has compared its partitions, or 0.
 	Compared uint64
 	// Moved counts the bytes of keys and values that this shard has fetched as a new owner, or

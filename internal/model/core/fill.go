@@ -29,6 +29,8 @@ type Fill struct {
 	Incomplete uint32
 	// WaitsFor is a member that must answer and does not; empty: there is none.
 	WaitsFor id.Node
+	// Kept says whether the node keeps records that it has discarded. Reports of shards do not say it.
+	Kept KeptState
 }
 
 // IsFilling reports whether the disk has partitions that are not filled.

@@ -14,10 +14,24 @@ type LostRange struct{ From, To []byte }
 // Discarded has the ranges of keys that a store gives up because of damage, and the records in them that can still be read.
 type Discarded struct {
 	Lost Lost
-	// Each calls f with the readable records of one kind, such as AllData, until f returns an error. If the newest record of a
+	// Each calls f with the readable records in [from, to), until f returns an error. The bounds must not be longer than
+	// HeaderLen. If the newest record of a
 	// key or its removal is damaged, f gets an older record. A key that was discarded several times comes as often, the latest
 	// discard first.
 	Each func(from, to []byte, f func(key, value []byte) error) error
+}
+
+// Through returns d with a function that sees or converts each record first. Its error ends Each.
+func (d Discarded) Through(convert func(key, value []byte) ([]byte, []byte, error)) Discarded {
+	return Discarded{Lost: d.Lost, Each: func(from, to []byte, f func(key, value []byte) error) error {
+		return d.Each(from, to, func(key, value []byte) error {
+			key, value, err := convert(key, value)
+			if err != nil {
+				return err
+			}
+			return f(key, value)
+		})
+	}}
 }
 
 // With returns l with a further range, which may be empty.

@@ -264,6 +264,8 @@ type View struct {
 	// Joined is set if this node's disk has joined a cluster that could have data. Only the partitions that it has copied
 	// are filled then.
 	Joined bool
+	// Kept describes the discarded records that this node keeps.
+	Kept Kept
 	// Disks is the DisksDigest of the members, and Compared that of this node's record.
 	Disks, Compared uint64
 	// Guard says who votes on guarded keys; nil: the cluster has had none. Acceptor is the disk with which this node
@@ -380,8 +382,10 @@ type ClusterStatus struct {
 	// Pulls counts the partitions that this node gains in the current layout change, PullsLeft
 	// those that it has not copied yet, and UnownedPartitions the partitions with unowned keys.
 	Pulls, PullsLeft, UnownedPartitions int
-	Moved                               uint64 // see ShardReport
-	Alarms                              Alarms // of all shards
+	// Copying is the sum of ShardReport.Copying.
+	Copying int
+	Moved   uint64 // see ShardReport
+	Alarms  Alarms // of all shards
 	// Blocking lists the suspected and dead members that the current layout change waits for.
 	Blocking []id.Node
 	Trees    TreeReport

@@ -126,6 +126,8 @@ type (
 		Unfilled bool
 		// Comparing says that the sender coordinates an overwrite of the key that may get a second version.
 		Comparing bool
+		// Kept says that the sender may keep a discarded record of the key with further versions.
+		Kept bool
 		// Same is Read.Known if the sender has that set, which it then leaves out. Otherwise it is 0.
 		Same uint64
 		Rate int64 // as in Applied
@@ -179,6 +181,8 @@ type (
 		// Through is the last key that the reply covers, if the request had Known.
 		Through  Key
 		Unfilled bool // as in ReadReply
+		// Kept says that the sender keeps discarded records of the partition, which may have further versions.
+		Kept bool
 		// Pause is how long the receiver should wait before its next request, for the sake of the sender's clients.
 		Pause time.Duration
 	}

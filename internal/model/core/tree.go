@@ -126,7 +126,7 @@ func DataPosition(dataKey []byte) ring.Position {
 
 // TreeReport is the progress of anti-entropy at a shard or a node.
 type TreeReport struct {
-	// Building counts the owned partitions whose hash tree is not ready.
+	// Building counts the owned partitions whose hash tree is not ready, or is being built again.
 	Building int
 	// Pairs counts the comparisons that this node is responsible for: one for each partition
 	// and other owner. Compared counts those that were done since the latest layout change or
@@ -142,7 +142,7 @@ type TreeReport struct {
 	Repaired  uint64 // keys that were changed, here or at the peer
 	Built     uint64 // trees that were computed from the data
 	Loaded    uint64 // trees that were loaded from the store
-	Wrong     uint64 // trees that did not match their data; only bugs and damaged disks cause them
+	Wrong     uint64 // trees and indexes of rows that did not match their data; only bugs and damaged disks cause them
 }
 
 // Plus returns the sum of r and o.

@@ -80,6 +80,10 @@ func TestRefillNotes(t *testing.T) {
 		{Text: "n3 refills its disk: 16 of 16 partitions left; it waits for n2, which does not answer", Urgent: true}: {
 			core.Fill{Partitions: 16, Left: 16, WaitsFor: "n2"}, core.Alive,
 		},
+		{Text: "n3 keeps damaged tables until it has copied their data again"}: {core.Fill{Kept: core.KeptWaiting}, core.Alive},
+		{Text: "n3 keeps damaged tables with data that it could not copy again; stop it, use 'dynamo salvage DIR', and start it with the same disk", Urgent: true}: {
+			core.Fill{Kept: core.KeptNeeded}, core.Alive,
+		},
 		{Text: "data may be lost: n3 has copied 1 partition from too few filled owners", Urgent: true}: {core.Fill{Partitions: 16, Incomplete: 1}, core.Alive},
 	} {
 		st := coretest.Status(t, "aaa")

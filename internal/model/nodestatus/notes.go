@@ -66,12 +66,14 @@ func (n *noteList) addCluster(st *Status) {
 	n.urgentWhen(st.Advice.Force, "%s", st.Advice.ByForce())
 }
 
-// addRefills adds the notes about members with new disks.
+// addRefills adds the notes about members with new or damaged disks.
 func (n *noteList) addRefills(members []Member) {
 	for _, m := range members {
 		if m.Refill != nil {
 			*n = append(*n, Note{Text: m.ID + " " + m.Refill.Doing(), Urgent: m.Refill.WaitsFor != ""})
 		}
+		n.when(m.KeepsTables && !m.NeedsSalvage, "%s keeps damaged tables until it has copied their data again", m.ID)
+		n.urgentWhen(m.NeedsSalvage, "%s keeps damaged tables with data that it could not copy again; stop it, use 'dynamo salvage DIR', and start it with the same disk", m.ID)
 		n.urgentWhen(m.Incomplete > 0, "data may be lost: %s has copied %s from too few filled owners", m.ID, plural(m.Incomplete, "partition"))
 	}
 }

@@ -92,6 +92,10 @@ type Member struct {
 	// Breaker is the state of this node's circuit breaker for the member: closed, open or
 	// half-open. It is absent for this node itself.
 	Breaker string `json:"breaker,omitempty"`
+	// KeepsTables means that the member keeps damaged tables until it has copied their data again.
+	KeepsTables bool `json:"keeps_tables,omitzero"`
+	// NeedsSalvage means that it could not copy all of their data. An operator must salvage or remove the tables.
+	NeedsSalvage bool `json:"needs_salvage,omitzero"`
 	// DiskHangs means that the member has last reported that its disk does not answer. The others count it as dead.
 	DiskHangs bool `json:"disk_hangs,omitzero"`
 	// TooOld means that the member's release is too old for the cluster, so the others refuse it.
@@ -286,6 +290,7 @@ func membersOf(st *core.ClusterStatus) []Member {
 			ID: string(m.ID), Address: m.Addr, Zone: m.Zone, Datacentre: m.Datacentre,
 			Status: m.Status.String(), State: stateOf(st, &m.Member), Partitions: loads[m.ID], TooOld: m.Older,
 			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete), DiskHangs: m.DiskHangs,
+			KeepsTables: m.Fill.Kept != core.KeptNone, NeedsSalvage: m.Fill.Kept == core.KeptNeeded,
 		}
 		if m.ID == st.Self {
 			out[i].DiskHangs = st.DiskHangs

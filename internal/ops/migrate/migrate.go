@@ -119,7 +119,7 @@ func Run(ctx context.Context, o Options, drivers ...storage.Driver) (_ Result, e
 	if err := r.validate(); err != nil {
 		return Result{}, err
 	}
-	if r.dir, err = storage.HoldOffline(storage.Options{Dir: o.Dir, KeyFile: o.KeyFile, FS: o.FS, Logger: o.Logger}, drivers...); err != nil {
+	if r.dir, err = storage.HoldOffline(storage.Options{Dir: o.Dir, KeyFile: o.KeyFile, FS: o.FS, Logger: o.Logger, OnKept: refuseKept}, drivers...); err != nil {
 		return Result{}, err
 	}
 	r.from = r.dir.Identity().Engine
@@ -133,6 +133,11 @@ func Run(ctx context.Context, o Options, drivers ...storage.Driver) (_ Result, e
 	r.result.Identity = r.dir.Identity()
 	return r.result, nil
 }
+
+// errKept says that a migration would remove tables that may have the only copy of some keys.
+var errKept = errors.New("the node keeps damaged tables; start it, and migrate when dynamo status does not name them any more")
+
+func refuseKept(*storage.Kept) error { return errKept }
 
 // validate checks the options without reading the directory.
 func (r *migration) validate() error {

@@ -169,7 +169,7 @@ func quoted(key []byte) string {
 // readError adds the engine and advice to an error of reading.
 func (r *migration) readError(engine string, err error) error {
 	switch {
-	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case err == nil, errors.Is(err, errKept), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err
 	case engine == r.from:
 		return fmt.Errorf("cannot read the data of the engine %q: %w; check it with dynamo doctor %s", engine, err, shell.Word(r.dir.Path()))

@@ -99,6 +99,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.CompareUnfilled, bug.UnfilledSource, bug.SkipUnfilled, bug.SkipOtherSite, bug.SkipHints, bug.SkipDeadHints,
 		bug.PullBesideOldVote, bug.CursorAhead, bug.CursorBeforeIngest, bug.TreeBeforeIngest, bug.OldSlice, bug.SliceOldLayout, bug.ReapUnfilled, bug.StopUncompared, bug.RemoveBesideUnfilled,
 		bug.LeaveBesideUnfilled, bug.ShrinkWithoutCopy, bug.SkipNextOwners, bug.DiscardFilled,
+		bug.RemoveKeptEarly, bug.FillBesideKept, bug.ReapBesideKept, bug.StopWithKept, bug.ForgetKeptTombstone, bug.SearchBesideKept,
 		bug.RangeWithoutHints, bug.CarryWithoutIndex, bug.DiscardKeepsIndex, bug.WatchBelowFloor, bug.WatchAnyRun, bug.WatchAfterLoss,
 		bug.KeepOtherSources, bug.CompareWithoutEnds, bug.LargeRowAsKey,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,

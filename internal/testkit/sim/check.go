@@ -163,6 +163,9 @@ func (w *world) checkAvailable(p *process, a *attempt, r *core.Result) {
 	if p.view == nil || !w.undisturbedSince(a.began) || !p.joined || p.joinedAt+time.Second > a.began || w.plan.Noise.Share > 0 {
 		return
 	}
+	if w.awaitsKept(a, r.Code) {
+		return
+	}
 	w.report.Stats.Undisturbed++
 	if succeeded(r) || r.Code == core.CodeTooManySiblings || r.Code == core.CodeQuorum && w.mayLackFilled(a) ||
 		r.Code == core.CodeWrongClock || r.Code == core.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil) ||
@@ -252,6 +255,9 @@ func (w *world) whyUnfinished() string {
 			if l, key := p.view.Layouts.Live[0], core.ClientKey(row.key); !l.Owns(p.id, l.At(core.DataPosition(row.key))) {
 				return fmt.Sprintf("%v still has %s, which it does not own", p.id, key)
 			}
+		}
+		if p.lostDisk.kept.exist() {
+			return fmt.Sprintf("%v keeps discarded records", p.id)
 		}
 		if p.isFilling() {
 			return fmt.Sprintf("%v is not filled", p.id)

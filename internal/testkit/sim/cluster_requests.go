@@ -20,6 +20,7 @@ type Request struct {
 	Strict     bool // only owners vote
 	Blind      bool // the write has no context
 	Overwrite  bool // the write has no context, and replaces what a quorum stores
+	Seen       bool // the get must cover the client's context
 }
 
 // Submit sends a request. done gets the result when the client has it, or has given up.
@@ -38,6 +39,9 @@ func (c *Cluster) Submit(r Request, done func(*core.Result)) error {
 	}
 	if r.Strict {
 		o.options.Quorum = core.QuorumStrict
+	}
+	if r.Seen {
+		o.seen = o.client.contexts[k.index]
 	}
 	if r.Op == core.OpGet {
 		o.options.R, o.r = r.Quorum, cmp.Or(r.Quorum, o.r)

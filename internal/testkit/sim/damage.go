@@ -10,8 +10,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// A node with a damaged block discards a range of its store. The checkers treat the keys in this range like those of a wiped
-// disk, and excuse nothing for other keys.
+// A node with a damaged block discards a range of its store. It keeps the readable records of this range (kept.go). The
+// checkers treat the others like those of a wiped disk.
+
+// scrubInterval is so short that scrubbing meets other faults.
+const scrubInterval = 5 * time.Minute
 
 // discardState is what the simulator knows about the latest range that a node has discarded.
 type discardState struct {
@@ -45,6 +48,9 @@ func (p *Plan) addDamage(rng *rand.Rand) {
 		if len(p.Faults) > 0 && rng.IntN(2) == 0 { // it meets another fault, or the layout change that follows
 			f.At = min(p.Length, p.Faults[rng.IntN(len(p.Faults))].At+drawTime(rng, 20*time.Second))
 		}
+		if rng.IntN(3) == 0 { // several nodes at once
+			f.Nodes |= uint32(rng.IntN(1 << p.Nodes))
+		}
 		f.For = min(f.For, p.Length-f.At)
 		p.Faults = append(p.Faults, f)
 		for _, at := range []time.Duration{f.At - drawTime(rng, 2*time.Second), f.At + f.For} {
@@ -53,20 +59,25 @@ func (p *Plan) addDamage(rng *rand.Rand) {
 	}
 }
 
-// damageDisk ends a node, and lets it discard a range of its store. It returns false if the node may not lose data now.
+// damageDisk ends a node, and lets it discard a range of its store. The nodes of one fault discard the same range. If the
+// node may not lose data now, all its records stay readable, like those beside a damaged block of another table.
 func (w *world) damageDisk(i int, p *process) bool {
-	if !p.up || !p.joined || !w.mayLoseDisk(p) {
+	if !p.up || !p.joined || !w.allJoined() && !w.plan.Swaps {
 		return false
 	}
+	mayLose := w.mayLoseDisk(p)
 	w.crash(p)
 	p.downBy = i
 	p.disk.Recover()
 	w.loadDisk(p)
-	w.discard(p, w.drawRange(p.disk.data))
+	if w.damagedRanges[i] == nil {
+		w.damagedRanges[i] = w.drawRange(p.disk.data)
+	}
+	w.discard(p, w.damagedRanges[i], func(row) bool { return mayLose && w.rng.IntN(2) == 0 })
 	return true
 }
 
-// drawRange draws some neighbouring records. Each kind of record is equally likely to be the first.
+// drawRange draws some neighbouring records. They often begin with replicas, and otherwise with any kind of record.
 func (w *world) drawRange(data table) core.Lost {
 	var kinds []int // the index of the first record of each kind
 	for i := range data {
@@ -74,14 +85,14 @@ func (w *world) drawRange(data table) core.Lost {
 			kinds = append(kinds, i)
 		}
 	}
-	kind := w.rng.IntN(len(kinds))
+	kind := max(0, w.rng.IntN(len(kinds)+2)-2)
 	first := kinds[kind] + w.rng.IntN(append(kinds, len(data))[kind+1]-kinds[kind])
 	last := min(len(data)-1, first+w.rng.IntN(pick(w.rng, 1, 8, 64)))
 	return core.Lost{{From: data[first].key, To: append(slices.Clip(data[last].key), 0)}}
 }
 
 // discard removes some ranges from the disk of a process that has ended, unless the node refuses that.
-func (w *world) discard(p *process, lost core.Lost) {
+func (w *world) discard(p *process, lost core.Lost, unreadable func(row) bool) {
 	data := slices.Clone(p.disk.data)
 	var d node.Discard
 	for range 1 + w.rng.IntN(2) { // a crash before the keys are removed repeats it
@@ -98,6 +109,7 @@ func (w *world) discard(p *process, lost core.Lost) {
 	w.report.Stats.LostDisks.Damaged++
 	own, hinted := p.durable, p.hints.durable
 	guarded := slices.ContainsFunc(data, func(r row) bool { return core.IsGuardedKey(r.key) && d.Lost.Has(r.key) })
+	w.keep(p, lost, slices.DeleteFunc(slices.Clone(data), func(r row) bool { return !lost.Has(r.key) || unreadable(r) }))
 	p.disk.replace(slices.DeleteFunc(data, func(r row) bool { return d.Lost.Has(r.key) }))
 	w.loadDisk(p)
 	p.lostDisk.discard = discardState{start: p.start, hints: p.lostDisk.discard.hints && p.lostDisk.notRestored || len(d.Hints) > 0}

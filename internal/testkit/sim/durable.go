@@ -69,9 +69,9 @@ func (w *world) countHolders(k *keyHistory, d version.Dot) (nodes int) {
 // that have not heard of the removal may still use it.
 func (p *process) takesPart() bool { return p.created || p.up }
 
-// holds reports whether the process durably has a dot, in its replica or in a hint.
+// holds reports whether the process durably has a dot, in its replica, in a hint or in a kept record.
 func (p *process) holds(k *keyHistory, d version.Dot) bool {
-	return p.durable[k.index].Clock.Covers(d) || p.hints.durable[k.index].Clock.Covers(d)
+	return p.durable[k.index].Clock.Covers(d) || p.hints.durable[k.index].Clock.Covers(d) || p.lostDisk.kept.clocks[k.index].Covers(d)
 }
 
 // durableClock returns the durable clock of a key, of the replica and the hint together.

@@ -172,6 +172,8 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 		l.control.Load(now, in)
 	case core.SpaceReport:
 		l.control.MeasuredSpace(now, in)
+	case core.Kept:
+		l.control.SetKept(now, in, out)
 	case begin:
 		l.control.Begin(now, out)
 		w.noteDiskCheck(p)

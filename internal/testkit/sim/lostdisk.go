@@ -30,6 +30,7 @@ type lostDiskState struct {
 	planned     bool            // an operator has replaced the latest lost disk, when the node was allowed to stop
 	notRestored bool            // some lost data is not restored
 	discard     discardState
+	kept        keptRecords
 	// provablyOld is set if the process runs on an old copy that other nodes can certainly
 	// recognize. wrongClock is set if the wall clock was wrong at its start, so that it may not
 	// show the age of the disk.
@@ -48,6 +49,7 @@ type LostDiskStats struct {
 	Wiped           uint64 // disks replaced by empty ones
 	Swapped         uint64 // disks that operators have replaced when their nodes were allowed to stop
 	Damaged         uint64 // ranges that nodes have discarded
+	Salvaged        uint64 // times that an operator has salvaged kept records
 	YoungCopies     uint64 // restored copies up to id.MaxDiskAge old
 	OldCopies       uint64 // restored copies that were older
 	EarlierInstance uint64 // restored copies from before the disk was last empty
@@ -293,6 +295,7 @@ func (w *world) replaceDisk(p *process, data table) {
 	oldCopy := slices.ContainsFunc(data, func(r row) bool { return core.IsControlKey(r.key) })
 	p.disk.replace(data)
 	w.loadDisk(p)
+	w.loseKept(p)
 	if p.lostDisk.covered == nil {
 		p.lostDisk.covered = make([]version.Clock, len(w.history.keys))
 	}
@@ -486,6 +489,6 @@ func (p *process) waitsForDiskCheck() bool {
 
 // String lists the counts.
 func (s *LostDiskStats) String() string {
-	return fmt.Sprintf("%d wiped, %d replaced by operators, %d damaged, %d young copies restored, %d old ones, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept; %d versions were on lost disks, %d acknowledged ones are lost",
-		s.Wiped, s.Swapped, s.Damaged, s.YoungCopies, s.OldCopies, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.Versions, s.VersionsGone)
+	return fmt.Sprintf("%d wiped, %d replaced by operators, %d damaged, %d salvaged, %d young copies restored, %d old ones, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept; %d versions were on lost disks, %d acknowledged ones are lost",
+		s.Wiped, s.Swapped, s.Damaged, s.Salvaged, s.YoungCopies, s.OldCopies, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.Versions, s.VersionsGone)
 }

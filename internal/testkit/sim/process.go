@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -185,6 +186,7 @@ func (w *world) start(p *process) {
 	w.trace.printf(w.now, "%v starts (start %d, address %s)", p.id, p.starts, p.addr)
 	w.sendSpaceReport(p)
 	w.input(p, controlLoop, begin{})
+	w.compareKeptSoon(p)
 }
 
 // The sizes of a shard's caches for decoded and for packed records. Each has space for about ten, which is less than most
@@ -219,7 +221,10 @@ func (w *world) options(p *process) node.Options {
 		AntiEntropyInterval: w.plan.AntiEntropy,
 		TombstoneTTL:        w.plan.TTL, TombstoneInterval: w.plan.ReapInterval,
 		Admit: w.plan.LimitBackground, Admission: w.plan.Admission,
-		Breaker: w.plan.Breaker, Coordinator: w.plan.Calls,
+		Breaker: w.plan.Breaker, Coordinator: w.plan.Calls, Kept: p.lostDisk.kept.lost,
+	}
+	if slices.ContainsFunc(w.plan.Faults, func(f Fault) bool { return f.Kind == Damage }) {
+		o.ScrubInterval = scrubInterval
 	}
 	c := &o.Coordinator
 	c.R, c.W, c.MinR, c.MinW, c.Strict = w.plan.R, w.plan.W, w.plan.MinR, w.plan.MinW, w.plan.Strict

@@ -154,7 +154,7 @@ func (s *rowStage) loseIndex(kind core.RowIndexKind) {
 	s.cutPower(a)
 	a.disk.Recover()
 	s.w.loadDisk(a)
-	s.w.discard(a, core.Lost{{From: core.RowIndexKey(p, kind), To: core.RowIndexKey(p, kind+1)}})
+	s.w.discard(a, core.Lost{{From: core.RowIndexKey(p, kind), To: core.RowIndexKey(p, kind+1)}}, unreadable)
 	s.w.start(a)
 	s.run(time.Minute)
 }

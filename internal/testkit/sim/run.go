@@ -72,11 +72,13 @@ type faultState struct {
 	clocksMislead   bool              // see noteClock
 	healing         bool              // no new fault begins
 	diskCopies      map[int]*diskCopy // copies that faults will restore, by index of the fault
+	damagedRanges   map[int]core.Lost // by index of the fault
 	lossEvents      int               // grows when a disk is lost
 	// reverts grows when a node goes back to an old copy of its disk, has its old layout again after that, or changes its site.
 	// Strict reads and writes that are under way then are outside the promise.
 	reverts     int
 	lastFilling time.Duration // when a shard last had partitions that were not filled
+	lastKeeping time.Duration // when a running node last kept discarded records
 	healedAt    time.Duration // when healing began
 }
 
@@ -103,7 +105,7 @@ func newWorld(plan *Plan, trace io.Writer) *world {
 		queue: eventQueue{seed: plan.Seed}, net: newNetwork(plan),
 		rng: core.Stream(plan.Seed, "sim/world"), clientRng: core.Stream(plan.Seed, "sim/replies"),
 		clients: newClients(plan), finalReads: make(map[int]audit.Set), violationCounts: make(map[string]int),
-		faultState:    faultState{faultStarted: make([]bool, len(plan.Faults)), diskCopies: make(map[int]*diskCopy)},
+		faultState:    faultState{faultStarted: make([]bool, len(plan.Faults)), diskCopies: make(map[int]*diskCopy), damagedRanges: make(map[int]core.Lost)},
 		layoutsChange: plan.NoWarmup || plan.Nodes > plan.Initial || plan.Datacentres != nil,
 		sites:         make([]siteState, 1),
 	}

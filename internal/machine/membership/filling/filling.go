@@ -30,7 +30,8 @@ const (
 // Filling has the state of this node's disk. Only its methods change the fields.
 type Filling struct {
 	Disk     stored.Fill
-	Revision uint64 // counts the changes of Disk
+	Kept     core.Kept
+	Revision uint64 // counts the changes of Disk and Kept
 
 	compares bool // anti-entropy is on
 	topology *topology.Topology
@@ -39,9 +40,9 @@ type Filling struct {
 	beganAt, shownAt time.Duration // when the first bytes were copied, and when the record got its progress
 }
 
-// New returns a Filling with what a store has. compares says that anti-entropy is on.
-func New(s stored.Fill, compares bool, t *topology.Topology, r *roster.Roster) *Filling {
-	f := &Filling{Disk: s, compares: compares, topology: t, roster: r}
+// New returns a Filling with what a store has, and the ranges whose discarded records it keeps. compares says that anti-entropy is on.
+func New(s stored.Fill, kept core.Lost, compares bool, t *topology.Topology, r *roster.Roster) *Filling {
+	f := &Filling{Disk: s, Kept: core.Kept{Lost: kept}, compares: compares, topology: t, roster: r}
 	f.presume()
 	return f
 }
@@ -55,14 +56,20 @@ func (f *Filling) Reset(joined bool) {
 	f.presume()
 }
 
+// SetKept takes the result of a comparison of the kept records.
+func (f *Filling) SetKept(k core.Kept) {
+	f.Kept = k
+	f.Revision++
+}
+
 // presume sets this node's record before the shards have reported, so that its first gossip does not call an empty disk
 // filled.
 func (f *Filling) presume() {
 	self := &f.roster.Self
-	self.Fill, self.Compared = core.Fill{}, f.compared()
+	self.Fill, self.Compared = core.Fill{Kept: f.Kept.State()}, f.compared()
 	if l := f.topology.Layouts.Reading(); l != nil && f.Disk.Filling {
 		owned := uint32(l.Load(self.ID))
-		self.Fill = core.Fill{Partitions: owned, Left: owned}
+		self.Fill.Partitions, self.Fill.Left = owned, owned
 	}
 }
 
@@ -109,6 +116,7 @@ func (f *Filling) Advance(now core.Now, reports []core.ShardReport) {
 		sum.Rate = f.rate(now, self.Fill, sum)
 		self.Fill, f.shownAt = sum, now.Mono
 	}
+	self.Fill.Kept = f.Kept.State()
 	f.roster.SetSelf(self)
 }
 

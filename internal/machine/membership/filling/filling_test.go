@@ -13,7 +13,7 @@ import (
 // TestRecordShowsTheRefill follows the record of a new disk whose two shards copy 1,000 bytes a second each.
 func TestRecordShowsTheRefill(t *testing.T) {
 	n := membertest.Start(t, "a", "b", "c")
-	f := filling.New(stored.Fill{}, true, n.Topology, n.Roster)
+	f := filling.New(stored.Fill{}, nil, true, n.Topology, n.Roster)
 	self := &n.Roster.Self
 	if self.Fill.IsFilling() || self.Compared != core.NeverCompared {
 		t.Fatalf("the disk of an older release: %+v", self)

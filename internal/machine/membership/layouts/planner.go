@@ -207,7 +207,8 @@ func (pl *Planner) UpdateSelf(votes bool) {
 	self.Delivered = all(func(r core.ShardReport) bool {
 		return r.Stamp == stamp && r.UnownedPartitions == 0 && r.Hints.Records == 0
 	})
-	pl.HasLeft = pl.finishedLeaving(self.Delivered, votes)
+	keeps := self.Fill.Kept != core.KeptNone && !bug.On(bug.StopWithKept)
+	pl.HasLeft = pl.finishedLeaving(self.Delivered && !keeps, votes)
 	self.State = pl.ownState(self.Stamp)
 	pl.roster.SetSelf(self)
 }

@@ -14,11 +14,14 @@ import (
 func (a *applier) acceptLoss() {
 	g, lost := a.state.Guard, a.st.Guarded().Lost
 	self := a.st.Member(a.st.Self)
+	keeper := slices.IndexFunc(a.st.Members, func(m core.MemberStatus) bool { return m.Fill.Kept != core.KeptNone })
 	switch {
 	case lost == 0:
 		a.note("no partition has lost its guarded keys; nothing was changed")
 	case self == nil || len(a.st.Sites) > 0 && a.st.Sites[0].Name < self.Site:
 		a.refuse("datacentre %s decides about guarded keys; ask one of its nodes", a.st.Sites[0].Datacentre())
+	case keeper >= 0:
+		a.refuse("%s keeps damaged tables, which may have guarded keys; stop it and use 'dynamo salvage' first", a.st.Members[keeper].ID)
 	case !a.change.Force:
 		a.refuse("%d partitions have lost too many disks: their guarded keys may get older values back or be missing, so a lock "+
 			"may get a second holder; stop the programs that hold locks, and use --force", lost)

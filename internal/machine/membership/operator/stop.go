@@ -33,6 +33,8 @@ func (a *applier) stop(n id.Node) {
 		a.refuse("the disk of %s hangs, so the cluster already works without it; if the disk does not recover, stop the node without this check", n)
 	case m.Status != core.Alive && !m.Stopped:
 		a.refuse("%s does not answer", n)
+	case m.Fill.Kept != core.KeptNone && !bug.On(bug.StopWithKept):
+		a.refuse("%s keeps damaged tables, which may have the only copy of some writes; 'dynamo status' says what to do", n)
 	case m.Fill.IsFilling():
 		if a.isOnlyUnfilled(n) && a.hasMajoritiesWithout(n) {
 			a.state.Stop = permission

@@ -18,6 +18,7 @@ import (
 // PhaseDone, the layout is as operators have decided, guarded keys have followed it, and nodes that have left may stop.
 func Waits(st *core.ClusterStatus) []core.Wait {
 	w := waits{st: st}
+	w.keeping()
 	switch st.Layouts.Phase {
 	case core.PhaseCopy:
 		w.copying(st.Layouts.Live[0], st.Layouts.Live[1])
@@ -32,6 +33,17 @@ func Waits(st *core.ClusterStatus) []core.Wait {
 	case core.PhaseNone:
 	}
 	return w.all
+}
+
+// keeping adds the members whose kept records can hold up the copies of new owners, or their own leave.
+func (w *waits) keeping() {
+	const why = "keeps damaged tables that an operator must salvage; 'dynamo status' says how"
+	for i := range w.st.Members {
+		m := &w.st.Members[i]
+		if awaited := w.st.Layouts.Phase == core.PhaseCopy || m.State == core.Leaving; awaited && m.Fill.Kept == core.KeptNeeded {
+			w.add(m, "it "+why, why)
+		}
+	}
 }
 
 // waits collects the members that the cluster waits for, each once.

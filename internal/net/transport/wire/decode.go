@@ -226,7 +226,7 @@ func hint(in *dynamov1.Hint) (core.Message, error) {
 
 func readReply(in *dynamov1.ReadReply) (core.Message, error) {
 	s, err := set(in.Set)
-	m := &core.ReadReply{Set: s, Unfilled: in.Unfilled, Comparing: in.Comparing, Same: in.Same, Rate: in.Rate}
+	m := &core.ReadReply{Set: s, Unfilled: in.Unfilled, Comparing: in.Comparing, Same: in.Same, Rate: in.Rate, Kept: in.Kept}
 	if err != nil || !in.Replaced {
 		return m, err
 	}
@@ -364,7 +364,7 @@ func pull(in *dynamov1.Pull) (core.Message, error) {
 func pullReply(in *dynamov1.PullReply) (core.Message, error) {
 	through, throughErr := after(in.Through)
 	all, itemsErr := items(in.Items)
-	return &core.PullReply{Items: all, Done: in.Done, Through: through, Unfilled: in.Unfilled, Pause: time.Duration(in.Pause)}, cmp.Or(throughErr, itemsErr)
+	return &core.PullReply{Items: all, Done: in.Done, Through: through, Unfilled: in.Unfilled, Kept: in.Kept, Pause: time.Duration(in.Pause)}, cmp.Or(throughErr, itemsErr)
 }
 
 func slice(in *dynamov1.Slice) (core.Message, error) {
@@ -554,7 +554,7 @@ func memberOf(in *dynamov1.Member) (core.Member, error) {
 func fillOf(in *dynamov1.Fill) (core.Fill, error) {
 	f := core.Fill{
 		Partitions: in.GetPartitions(), Left: in.GetLeft(), Bytes: in.GetBytes(), BytesLeft: in.GetBytesLeft(), Rate: in.GetRate(),
-		Incomplete: in.GetIncomplete(), WaitsFor: id.Node(in.GetWaitsFor()),
+		Incomplete: in.GetIncomplete(), WaitsFor: id.Node(in.GetWaitsFor()), Kept: core.KeptState(in.GetKept()),
 	}
 	return f, f.Check()
 }

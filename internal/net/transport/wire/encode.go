@@ -185,7 +185,7 @@ func (c *Encoder) set(s version.Siblings) []byte {
 // readReply sets all fields of out, which an earlier message may have used.
 func (c *Encoder) readReply(out *dynamov1.ReadReply, m *core.ReadReply) {
 	out.Set, out.Replaced, out.ReplacedDots, out.Unfilled = c.set(m.Set), m.Replaced != nil, nil, m.Unfilled
-	out.Comparing, out.Same, out.Rate = m.Comparing, m.Same, m.Rate
+	out.Comparing, out.Same, out.Rate, out.Kept = m.Comparing, m.Same, m.Rate, m.Kept
 	if m.Replaced != nil {
 		out.ReplacedDots = c.clock(*m.Replaced)
 	}
@@ -251,7 +251,7 @@ func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
 }
 
 func (c *Encoder) pullReply(m *core.PullReply) *dynamov1.PullReply {
-	return &dynamov1.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items), Unfilled: m.Unfilled, Pause: int64(m.Pause)}
+	return &dynamov1.PullReply{Done: m.Done, Through: m.Through.Bytes(), Items: c.items(m.Items), Unfilled: m.Unfilled, Kept: m.Kept, Pause: int64(m.Pause)}
 }
 
 func (c *Encoder) items(items []core.Item) []*dynamov1.Item {
@@ -334,6 +334,6 @@ func fill(f *core.Fill) *dynamov1.Fill {
 	}
 	return &dynamov1.Fill{
 		Partitions: f.Partitions, Left: f.Left, Bytes: f.Bytes, BytesLeft: f.BytesLeft, Rate: f.Rate,
-		Incomplete: f.Incomplete, WaitsFor: string(f.WaitsFor),
+		Incomplete: f.Incomplete, WaitsFor: string(f.WaitsFor), Kept: uint32(f.Kept),
 	}
 }

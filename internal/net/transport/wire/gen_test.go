@@ -517,7 +517,7 @@ func samples(tb testing.TB) []core.Message {
 			Incarnation: 4, Heartbeat: 5, Changed: 3, State: core.Active,
 			Stamp: core.Stamp{Layout: name, Phase: core.PhaseDone}, Synced: name,
 			Delivered: true, Stopped: true, DiskHangs: true, Site: "us", Renewed: 6, Copied: 7, Compared: 8, Lag: core.Lag{Keys: 9, Comparing: true},
-			Fill: core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2"},
+			Fill: core.Fill{Partitions: 9, Left: 8, Bytes: 7, BytesLeft: 6, Rate: 5, Incomplete: 4, WaitsFor: "n2", Kept: core.KeptNeeded},
 		}},
 		Layouts: core.LayoutState{Live: liveLayouts(tb, 2, 3), Phase: core.PhaseCopy},
 		Digest: core.Digest{
@@ -534,7 +534,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.Apply{Key: core.NewKey("key"), Set: set, Compare: true},
 		&core.Applied{Unfilled: true, Rate: 8},
 		&core.Read{Key: core.NewKey("key"), Hints: true, Write: w.ID, Known: 7},
-		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Same: 7, Rate: 8},
+		&core.ReadReply{Set: set, Replaced: new(version.DotClock(dot)), Unfilled: true, Comparing: true, Kept: true, Same: 7, Rate: 8},
 		&core.Forward{
 			Start: 1, BeginBy: time.Minute, Limit: time.Hour, Timeout: time.Second, Attempt: 2, Fallback: true, Op: core.OpPut, Key: core.NewKey("key"),
 			Value: []byte("value"), Context: version.DotClock(dot),
@@ -544,7 +544,7 @@ func samples(tb testing.TB) []core.Message {
 			Code: core.CodeQuorum, Outcome: core.Unknown, Acknowledged: 1, Fallbacks: 1, Required: 2, Set: set, Context: set.Clock, Number: -1,
 		}, Clock: time.Minute},
 		&core.Pull{Layout: name, After: core.NewKey("key"), Known: []uint64{1, 1 << 63}, Until: core.NewKey("kez"), Hints: true, Root: core.TreeHash{1, 2}},
-		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez"), Unfilled: true, Pause: time.Second},
+		&core.PullReply{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Done: true, Through: core.NewKey("kez"), Unfilled: true, Kept: true, Pause: time.Second},
 		&core.List{After: core.NewKey("key"), Hints: true, Root: core.TreeHash{1, 2}, ListOptions: core.ListOptions{Prefix: []byte("k"), Limit: core.Limit{Keys: 5, Bytes: 6}, Data: true}},
 		&core.Listed{Same: true, Unfilled: true, Page: core.Page{Items: []core.Item{{Key: core.NewKey("key"), Set: set}}, Through: core.NewKey("kez"), Done: true}},
 		&core.Refused{Why: core.RefusedBehind, Attempt: 2, Clock: time.Minute},

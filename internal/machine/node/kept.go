@@ -1,0 +1,85 @@
+package node
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// MayCompareKept reports whether a node has copied all that the other owners can give it.
+func MayCompareKept(st *core.ClusterStatus) bool {
+	return st.Serving && st.Copying == 0 && st.Member(st.Self).Stamp == st.Layouts.Stamp()
+}
+
+// CompareKept compares the records that a running node has discarded with its store. It calls missing with each key of which the
+// store lacks a version. If the result is zero, the kept records may be removed as soon as the store is durable.
+func CompareKept(store core.Store, d core.Discarded, st *core.ClusterStatus, wall time.Duration, missing func(core.Key)) (core.Kept, error) {
+	result, l := core.Kept{Lost: d.Lost, Compared: true}, st.Layouts.Reading()
+	filled := !st.Member(st.Self).Fill.IsFilling() || bug.On(bug.ForgetKeptTombstone)
+	expiredBy := int64(0)
+	if st.Clock == core.ClockRight {
+		expiredBy = int64(wall - core.MaxClockError)
+	}
+	err := eachUncovered(store, d, func(key []byte, r *replica.KeptRecord) error {
+		p := l.At(core.DataPosition(key))
+		// Damage can uncover a tombstone that was removed. Only filled owners prove that (scenario last-tombstone-kept).
+		if copied := filled && core.IsDataKey(key) && l.Owns(st.Self, p); copied && r.IsForgotten(expiredBy) {
+			return nil
+		}
+		missing(core.KeyAt(key))
+		if i, found := slices.BinarySearch(result.Missing, p); !found {
+			result.Missing = slices.Insert(result.Missing, i, p)
+		}
+		return nil
+	})
+	keepsGuarded := false
+	if err == nil && lacksVote(st) {
+		err = eachGuarded(d, func(_, _ []byte) error {
+			keepsGuarded = true
+			return nil
+		})
+	}
+	result.Guarded = keepsGuarded && st.Guarded().Lost > 0
+	if replaced := err == nil && len(result.Missing) == 0 && !keepsGuarded; replaced || bug.On(bug.RemoveKeptEarly) {
+		return core.Kept{}, nil
+	}
+	return result, err
+}
+
+// lacksVote reports whether guarded keys still count on a disk that this node had before. Afterwards their owners have copied
+// all that was decided.
+func lacksVote(st *core.ClusterStatus) bool {
+	if st.Guard == nil {
+		return false
+	}
+	voter := st.Guard.Live[0].DiskOf(st.Self)
+	return voter.Instance != 0 && voter != st.Member(st.Self).Acceptor()
+}
+
+// eachUncovered calls f with the discarded replicas and hints of which a store lacks a version.
+func eachUncovered(store core.Store, d core.Discarded, f func(storeKey []byte, r *replica.KeptRecord) error) error {
+	for _, kind := range []func() (from, to []byte){core.AllData, core.AllHints} {
+		from, to := kind()
+		err := d.Each(from, to, func(key, value []byte) error {
+			r, err := replica.LoadKept(store, key, value)
+			if err != nil || r.IsCovered() {
+				return err
+			}
+			return f(key, &r)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachGuarded calls f with the discarded records of guarded keys.
+func eachGuarded(d core.Discarded, f func(key, value []byte) error) error {
+	from, to := core.GuardedRange(0, ^ring.Position(0))
+	return d.Each(from, to, f)
+}

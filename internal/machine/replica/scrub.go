@@ -1,0 +1,49 @@
+package replica
+
+import (
+	"bytes"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// Scrub begins to compare the hash tree and the index of rows of a partition with its records. BuildTrees does the work. A
+// tree that counts lost records would hide the loss from anti-entropy, and no checksum shows it.
+func (r *Replica) Scrub(p ring.Partition) {
+	if pt := r.trees.find(p); pt != nil && pt.tree != nil && pt.unfinished == nil {
+		r.replaceTree(p, pt, pt.tree.Depth())
+	}
+}
+
+// verifyIndexed builds the index of a partition's rows again if it lacks the row of a record.
+func (r *Replica) verifyIndexed(p ring.Partition, e *keyedRecord, out *core.Out) {
+	if !core.IsRowRecord(e.key) || e.record.set.IsEmpty() || !r.HasRowIndex(p) {
+		return
+	}
+	_, found, err := r.rows.trees.find(pageName{p, rootPage}, entryOf(e.key))
+	if r.checkIndex(p, err, out) && !found {
+		r.trees.counts.Wrong++
+		r.reindex(p, out)
+	}
+}
+
+// repairLoss handles a partition whose records have changed without a write. Cached records are written again: they may be
+// the only copies, and would make the node ignore a repair. Anti-entropy gets the others from the other owners.
+func (r *Replica) repairLoss(p ring.Partition, out *core.Out) {
+	r.store.cache.dropPacked()
+	for _, key := range r.store.cache.keys() {
+		cached := r.store.cache.find(key)
+		if cached.batch != 0 || !core.IsDataKey(key) || r.trees.partitionAt(core.DataPosition(key)) != p {
+			continue
+		}
+		if stored, _ := r.store.base.Get(key); !bytes.Equal(stored, cached.value) { // a failure appears at the next read
+			r.store.put(key, cached.record, out)
+			r.rebuildTree(p)
+			r.trees.find(p).removeSaved(p, out)
+		}
+	}
+	if r.hasRows(p) {
+		r.resetWatchers(p, out)
+	}
+	r.hints.markDirty(p)
+}

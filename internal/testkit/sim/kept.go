@@ -1,0 +1,133 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/node"
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// keptRecords has the readable records that a node has discarded. Their versions do not count as lost.
+type keptRecords struct {
+	lost   core.Lost
+	tables []table               // one for each discard, the latest first
+	clocks map[int]version.Clock // of the replicas and hints, by index of the key; never iterated
+}
+
+func (k *keptRecords) exist() bool { return len(k.lost) > 0 }
+
+// discarded returns the records as an engine shows them.
+func (k *keptRecords) discarded() core.Discarded {
+	return core.Discarded{Lost: k.lost, Each: func(from, to []byte, f func(key, value []byte) error) error {
+		for _, t := range k.tables {
+			for _, r := range t.between(from, to) {
+				if err := f(r.key, r.value); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}}
+}
+
+// keep adds the readable records of some ranges to those that a node keeps.
+func (w *world) keep(p *process, lost core.Lost, readable table) {
+	kept := &p.lostDisk.kept
+	*kept = keptRecords{kept.lost.Join(lost), slices.Insert(kept.tables, 0, readable), map[int]version.Clock{}}
+	w.eachKeptSet(kept, func(k *keyHistory, set version.Siblings) { kept.clocks[k.index] = kept.clocks[k.index].Join(set.Clock) })
+}
+
+// eachKeptSet calls f with each kept replica and hint.
+func (w *world) eachKeptSet(kept *keptRecords, f func(*keyHistory, version.Siblings)) {
+	for _, r := range slices.Concat(kept.tables...) {
+		if !core.IsDataKey(r.key) && !core.IsHintKey(r.key) {
+			continue
+		}
+		if set, err := replica.StoredSet(r.value); err == nil {
+			f(w.history.byKey[string(core.ClientKey(r.key))], set)
+		}
+	}
+}
+
+// compareKeptSoon lets a process compare its kept records with its durable ones each second, as a real node does.
+func (w *world) compareKeptSoon(p *process) {
+	if !p.lostDisk.kept.exist() {
+		return
+	}
+	w.lastKeeping = w.now
+	w.inProcess(p, w.now+time.Second, func() {
+		w.compareKeptSoon(p)
+		if st := p.ctl.control.Status(); p.lostDisk.kept.exist() && w.now >= p.stalledUntil && node.MayCompareKept(&st) {
+			w.compareKept(p, &st)
+		}
+	})
+}
+
+// awaitsKept reports whether a request may have failed because damage is not repaired yet: a strict one for lack of filled
+// owners, or one whose client has seen a kept version.
+func (w *world) awaitsKept(a *attempt, code core.Code) bool {
+	damaged := w.lastKeeping > 0 && a.began <= w.lastKeeping+w.recoveryTime()
+	return damaged && (code == core.CodeStale || code == core.CodeQuorum && a.operation.strict)
+}
+
+// compareKept compares once. If the status asks for a salvage, an operator does it after some time.
+func (w *world) compareKept(p *process, st *core.ClusterStatus) {
+	if st.Member(p.id).Fill.Kept == core.KeptNeeded && (w.healing || !w.manual && w.rng.IntN(20) == 0) {
+		w.salvage(p)
+		return
+	}
+	result, err := node.CompareKept(&Disk{data: p.disk.durable()}, p.lostDisk.kept.discarded(), st, w.wall(p), func(core.Key) {})
+	if err != nil {
+		w.fail("store", "%v cannot compare its kept records: %v", p.id, err)
+	}
+	if result.State() == core.KeptNone {
+		w.removeKept(p)
+	}
+	w.input(p, controlLoop, result)
+}
+
+// salvage stops a node, puts its kept records back, and starts it again.
+func (w *world) salvage(p *process) {
+	w.stop(p)
+	disk := &Disk{data: slices.Clone(p.disk.data)}
+	s := node.Salvage{Store: disk, Self: p.id, Name: w.rng.Uint64() | 1, Commit: func(batch ...core.Write) error {
+		_, err := disk.Append(batch)
+		return err
+	}}
+	var count node.Salvaged
+	if err := s.Restore(p.lostDisk.kept.discarded(), &count); err != nil {
+		w.fail("store", "%v cannot be salvaged: %v", p.id, err)
+	}
+	w.trace.printf(w.now, "an operator salvages %v: %+v", p.id, count)
+	w.report.Stats.LostDisks.Salvaged++
+	p.disk.replace(disk.data)
+	w.loadDisk(p)
+	w.removeKept(p)
+	w.lastDisturbance = w.now
+	w.start(p)
+}
+
+// removeKept removes the kept records of a node. It reports each value among them that no disk has any more, whether or not it
+// was acknowledged, unless it has expired.
+func (w *world) removeKept(p *process) {
+	w.trace.printf(w.now, "%v removes its kept records", p.id)
+	kept := w.loseKept(p)
+	w.eachKeptSet(&kept, func(k *keyHistory, set version.Siblings) {
+		for _, v := range set.Versions {
+			if !p.outsider && w.countHolders(k, v.Dot) == 0 && !set.IsGone(int64(epoch+w.endedBy())) {
+				w.fail("kept records", "%v destroys the last copy of %v of %s", p.id, v.Dot, k.key)
+			}
+		}
+	})
+}
+
+// loseKept takes the kept records away from a node, and returns them.
+func (w *world) loseKept(p *process) keptRecords {
+	kept := p.lostDisk.kept
+	p.lostDisk.kept = keptRecords{}
+	w.eachKeptSet(&kept, func(k *keyHistory, set version.Siblings) { w.history.markLost(k, set.Clock) })
+	return kept
+}
