@@ -60,7 +60,7 @@ func groups() []group {
 		{"Read and write keys", []string{"get", "put", "delete", "keys", "rows", "watch", "ttl", "counter", "set", "map", "lock"}},
 		{"Copy data in and out", []string{"export", "import", "backup", "restore"}},
 		{"Check and change the cluster", []string{"status", "explain", "layout", "leave", "replace", "remove"}},
-		{"Work on a stopped node", []string{"doctor", "migrate"}},
+		{"Work on a stopped node", []string{"doctor", "salvage", "migrate"}},
 		{"Set up access", []string{"cert", "user", "profile"}},
 		{"Plan and measure", []string{"size", "bench"}},
 		{"About this program", []string{"help", "exit-codes", "version", "completion"}},

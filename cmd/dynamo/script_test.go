@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -73,17 +74,18 @@ func TestScripts(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"start":      cmdStart,
-			"unread":     cmdUnread,
-			"interrupt":  cmdInterrupt,
-			"ends":       cmdEnds,
-			"crash":      cmdCrash,
-			"exits":      cmdExits,
-			"eventually": cmdEventually,
-			"context":    cmdField("context"),
-			"version":    cmdField("version"),
-			"json":       cmdJSON,
-			"listener":   cmdListener,
+			"start":       cmdStart,
+			"unread":      cmdUnread,
+			"remove-last": removeLast,
+			"interrupt":   cmdInterrupt,
+			"ends":        cmdEnds,
+			"crash":       cmdCrash,
+			"exits":       cmdExits,
+			"eventually":  cmdEventually,
+			"context":     cmdField("context"),
+			"version":     cmdField("version"),
+			"json":        cmdJSON,
+			"listener":    cmdListener,
 
 			"certificate": cmdCertificate,
 		},
@@ -350,4 +352,13 @@ func cmdUnread(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(p.cmd.Start())
 	ts.Check(errors.Join(w.Close(), inherited.Close()))
 	p.collect(ts, args[0], alive)
+}
+
+// removeLast removes the last file whose name matches a pattern: remove-last PATTERN.
+func removeLast(ts *testscript.TestScript, _ bool, args []string) {
+	paths, err := filepath.Glob(ts.MkAbs(args[0]))
+	if len(paths) == 0 {
+		ts.Fatalf("no file matches %s: %v", args[0], err)
+	}
+	ts.Check(os.Remove(paths[len(paths)-1]))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // blockKeys is the number of keys in these tests. With their values, a block of pebble has about four.
@@ -48,8 +49,25 @@ func (l *lab) writeTwoTables() {
 	}
 }
 
-// flipTable changes a byte in the data of the first node's newest large table. folder is that of the engine.
-func (l *lab) flipTable(folder string) {
+// secondValues returns the values that writeTwoTables leaves for a key.
+func secondValues(key int) []string {
+	if key%3 == 0 {
+		return nil
+	}
+	return []string{blockValue(key, 1)}
+}
+
+// pebbleFolders returns the folders of a plain and of an encrypted store, with their key files.
+func pebbleFolders() map[string]string {
+	return map[string]string{"pebble": "", "pebble-encrypted/pebble": "../../internal/storage/engines/testdata/disk.key"}
+}
+
+// inData and inFooter return offsets in a table of some size.
+func inData(size int) int   { return size / 3 }
+func inFooter(size int) int { return size - 20 }
+
+// flipTable changes a byte of the first node's newest large table. folder is that of the engine.
+func (l *lab) flipTable(folder string, at func(size int) int) {
 	l.t.Helper()
 	fs, dir := l.hosts[0].disk.FS(), filepath.Join("dynamo-data", "n1", folder)
 	names, err := fs.List(dir)
@@ -65,7 +83,7 @@ func (l *lab) flipTable(folder string) {
 		b, err := io.ReadAll(f)
 		found := strings.HasSuffix(name, ".sst") && len(b) > 500<<10
 		if found {
-			_, err = f.WriteAt([]byte{b[len(b)/3] ^ 1}, int64(len(b)/3))
+			_, err = f.WriteAt([]byte{b[at(len(b))] ^ 1}, int64(at(len(b))))
 		}
 		if err = errors.Join(err, f.Close()); err != nil {
 			l.t.Fatal(err)
@@ -80,7 +98,7 @@ func (l *lab) flipTable(folder string) {
 // A disk changes a byte in a table of a running node. Scrubbing finds it, and the node starts again by itself and copies a few
 // partitions. No value is lost, and none that was replaced or deleted returns.
 func TestDamagedBlockCostsFewPartitions(t *testing.T) {
-	for folder, keyFile := range map[string]string{"pebble": "", "pebble-encrypted/pebble": "../../internal/storage/engines/testdata/disk.key"} {
+	for folder, keyFile := range pebbleFolders() {
 		t.Run(folder, func(t *testing.T) {
 			log := new(output)
 			change := func(c *dynamo.Config) {
@@ -92,7 +110,7 @@ func TestDamagedBlockCostsFewPartitions(t *testing.T) {
 				n := l.hosts[0].node
 				l.hosts[0].slow.Store(false)
 				before := testaccess.Service(n).Parts()
-				l.flipTable(folder)
+				l.flipTable(folder, inData)
 				l.pass(3 * time.Minute)
 				after := testaccess.Service(n).Parts()
 				status := after.Runtime.Status()
@@ -100,13 +118,13 @@ func TestDamagedBlockCostsFewPartitions(t *testing.T) {
 					t.Fatalf("the node has copied %+v: %v\n%s", f, n.Err(), log)
 				}
 				for i := range blockKeys {
-					want := []string{blockValue(i, 1)}
-					if i%3 == 0 {
-						want = nil
-					}
+					want := secondValues(i)
 					if got := own(t, n, fmt.Sprint("k", i)); !slices.Equal(got, want) {
 						t.Errorf("key %d has %d values, want %d others", i, len(got), len(want))
 					}
+				}
+				if _, err := l.hosts[0].disk.FS().Stat(filepath.Join("dynamo-data", "n1", folder, "kept")); err == nil || fillOf(n).Kept != core.KeptNone {
+					t.Errorf("the tables are still kept:\n%s", log)
 				}
 				if n := strings.Count(log.String(), "the node discards"); n != 1 || after.Engine.Stats().Scrub.Passes == 0 {
 					t.Errorf("the node has discarded %d times, want once before a whole scrub:\n%s", n, log)
@@ -127,7 +145,7 @@ func TestDamagedBlockOfOnlyCopy(t *testing.T) {
 		l.writeTwoTables()
 		h := l.hosts[0]
 		h.slow.Store(false)
-		l.flipTable("pebble")
+		l.flipTable("pebble", inData)
 		l.pass(3 * time.Minute)
 		for i := range blockKeys {
 			_, _ = h.node.Get(t.Context(), fmt.Sprint("k", i))

@@ -21,7 +21,7 @@ import (
 
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{newBackup(), newRestore(), newExport(), newImport(), newDoctor(), newMigrate()}
+	return []*cobra.Command{newBackup(), newRestore(), newExport(), newImport(), newDoctor(), newSalvage(), newMigrate()}
 }
 
 // stdStream is the name of standard input and output in place of a file.

@@ -186,6 +186,7 @@ func advice(worst doctor.Cost) string {
 		return `The node cannot start with this directory, or fails when it reads the damage.
 Move the directory away and start the node with an empty one, as after the loss
 of a disk. The other owners copy the data back. The hints of the node are lost.
+If no other node has the data, 'dynamo salvage' recovers what pebble can read.
 See docs/runbook.md.`
 	case doctor.CostRecord:
 		return `Start the node. When it reads a lost record, it gets the record from the other
