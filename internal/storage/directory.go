@@ -191,7 +191,11 @@ func (d directory) read(name string) (Identity, error) {
 	if err != nil {
 		return Identity{}, fmt.Errorf("identity of the data directory: %w", err)
 	}
-	return decodeIdentity(b)
+	i, err := decodeIdentity(b)
+	if errors.Is(err, ErrDamaged) {
+		return i, fmt.Errorf("%w; put back a copy of %s, or %s", err, name, ReplaceDirectory)
+	}
+	return i, err
 }
 
 // readFile reads a small file of the directory.

@@ -117,13 +117,13 @@ func (d directory) reopen(found contents, driver Driver, o Options) (Engine, err
 	}
 	wrote, _ := PlainName(i.Engine)
 	if configured, _ := PlainName(driver.Name); wrote != configured {
-		return nil, fmt.Errorf("%w: it was written by the engine %q, and %q is configured; configure that engine, or another directory", ErrForeign, wrote, configured)
+		return nil, fmt.Errorf("%w: it was written by the engine %q, and %q is configured; configure that engine, or another directory (see %s)", ErrForeign, wrote, configured, identityName)
 	}
 	if err := i.checkKeyFile(o); err != nil {
 		return nil, err
 	}
 	if i.Node != o.Node {
-		return nil, fmt.Errorf("%w: it belongs to the node %q, and this is %q; start the node under that ID, or give it another directory", ErrForeign, i.Node, o.Node)
+		return nil, fmt.Errorf("%w: it belongs to the node %q, and this is %q; start the node under that ID, or give it another directory (see %s)", ErrForeign, i.Node, o.Node, identityName)
 	}
 	if !found.folders[driver.Name] {
 		return nil, fmt.Errorf("%w: the engine's folder %q is missing; put it back, or start with another directory as a node whose disk was lost", ErrDamaged, driver.Name)

@@ -75,13 +75,16 @@ func newKeyring(fs vfs.FS, dir string, keys []keyfile.Key) *keyring {
 // encrypted it, and an ErrDamaged if the file is missing or damaged.
 func readKeyring(fs vfs.FS, dir string, keys []keyfile.Key) (*keyring, error) {
 	b, err := vfs.ReadFile(fs, fs.PathJoin(dir, keyringName), maxKeyringBytes)
-	if errors.Is(err, os.ErrPermission) {
-		return nil, err
-	}
-	if err != nil {
+	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: the keys of its data: %w; put back the file, or start with another directory as a node whose disk was lost", storage.ErrDamaged, err)
 	}
+	if err != nil {
+		return nil, fmt.Errorf("the keys of the data: %w", err)
+	}
 	f, err := decodeKeyringFile(b)
+	if errors.Is(err, storage.ErrDamaged) {
+		return nil, fmt.Errorf("%w; put back a copy, or %s", err, storage.ReplaceDirectory)
+	}
 	if err != nil {
 		return nil, err
 	}
