@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -25,6 +26,9 @@ func Check(files vfs.FS, dir string, x storage.Examiner) error {
 	if err != nil || !ok {
 		return err
 	}
+	if c.marks, err = synced.Read(files, dir, x.Note); err != nil {
+		return fmt.Errorf("lss: %w", err)
+	}
 	if err := c.checkFiles(m); err != nil {
 		return err
 	}
@@ -40,6 +44,7 @@ func Check(files vfs.FS, dir string, x storage.Examiner) error {
 type checker struct {
 	folder  folder
 	x       storage.Examiner
+	marks   synced.Marks
 	durable map[uint32]uint32 // up to where each segment was durable, by its ID
 
 	done, total int64
@@ -103,7 +108,7 @@ func (c *checker) checkFiles(m manifest) error {
 		switch {
 		case err == nil && listed[name]:
 			c.total += info.Size()
-		case !listed[name] && !isOwnFile(name):
+		case !listed[name] && !isOwnFile(name) && name != synced.FileName:
 			c.x.Note(name, "the file does not belong to this engine")
 		}
 	}
@@ -128,11 +133,15 @@ func (c *checker) checkSegment(u manifestEntry) {
 	for _, p := range positions {
 		c.durable[p.segment] = max(c.durable[p.segment], p.off)
 	}
-	durable := max(u.end, c.durable[u.id])
+	durable := max(u.syncedEnd(c.marks), c.durable[u.id])
 	if u.end == 0 {
 		found = reparseEnd(found, b, newSalt(u.salt), durable)
 	}
 	s := c.checkFrames(u, found, durable)
+	if end := u.syncedEnd(c.marks); s.end < end {
+		s.intact, s.keysUnknown = false, true
+		c.fault(storage.CostNothing, name, int64(s.end), fmt.Sprintf("the bytes up to offset %d are missing", end))
+	}
 	c.checkHint(u, &s)
 	if len(s.records) > 0 {
 		slices.SortFunc(s.records, byKey)
@@ -143,14 +152,15 @@ func (c *checker) checkSegment(u manifestEntry) {
 // checkedSegment is the result of checkFrames.
 type checkedSegment struct {
 	records     []record
-	intact      bool // no frame is damaged
-	keysUnknown bool // the keys of a part of it are lost
+	end         uint32 // offset after the last span that is not a torn write
+	intact      bool   // no frame is damaged
+	keysUnknown bool   // the keys of a part of it are lost
 }
 
 // checkFrames checks the frames of a segment as recoverRecords does. But it continues
 // after unreadable bytes, where recoverRecords returns an error.
 func (c *checker) checkFrames(u manifestEntry, found []span, durable uint32) checkedSegment {
-	s := checkedSegment{intact: true}
+	s := checkedSegment{intact: true, end: segmentHeaderBytes}
 	for i := range found {
 		f := &found[i]
 		switch {
@@ -165,6 +175,7 @@ func (c *checker) checkFrames(u manifestEntry, found []span, durable uint32) che
 		default:
 			c.checkFrame(u, f, &s)
 		}
+		s.end = f.end
 	}
 	return s
 }

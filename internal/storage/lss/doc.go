@@ -30,6 +30,7 @@
 //	XXXXXXXX.seg   a segment of 32 MiB, or larger for a single larger batch; its ID in hexadecimal
 //	XXXXXXXX.hint  the keys of a sealed segment, without values
 //	XXXXXXXX.free  a file that a later segment will reuse
+//	SYNCED         the offsets up to which the latest segments are durable; see package synced
 //
 // All have version 1. Below, each line has the size of a field in bytes, and its content. Numbers
 // are little-endian, and uvarint is that of encoding/binary. Checksums are CRC-32C. A checksum
@@ -99,7 +100,7 @@
 //  1. Read the first valid copy of the manifest.
 //  2. For each sealed segment, read the frames from offset 64 to the end offset, or the hint file.
 //  3. For each other segment, read the frames from offset 64 to the first invalid one. If a later
-//     frame says that the log was durable beyond it, the frame is damaged. Otherwise it is an
+//     frame or SYNCED says that the log was durable beyond it, the frame is damaged. Otherwise it is an
 //     incomplete write.
 //  4. The record with the largest sequence number is the current one of its key, in whichever
 //     segment it is. If it is a deletion, the key does not exist.
@@ -130,8 +131,10 @@
 //   - The store does not open if the keys of a frame are unknown, because several of its parts and
 //     the hint file are damaged: older values could appear. Nor does it open if both copies of the
 //     manifest are damaged, or a segment is missing.
-//   - Damage in the last batch before a crash looks like an incomplete write. The batch is lost
-//     without a message.
+//   - Nor does it open if a segment lacks frames that SYNCED lists. After a power cut that file may be
+//     old. Damage in the last batch then looks like an incomplete write.
+//   - A value counts as damaged only if its checksum is wrong or its file is too short. Other errors
+//     of a read may pass, and stop the engine.
 //
 // # Decisions
 //

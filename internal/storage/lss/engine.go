@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -19,6 +20,7 @@ type Engine struct {
 	o       Options
 	disk    *vfs.FailStop
 	folder  folder
+	marks   *synced.Writer
 	calls   storage.CallTracker
 	commits atomic.Uint64
 	merges  atomic.Uint64
@@ -283,7 +285,7 @@ func (e *Engine) bufferedValue(s *segment, l location) ([]byte, bool) {
 	panic("lss: a record is neither in its segment nor in the flusher's queue")
 }
 
-// read reads a value from its segment. If it cannot, it marks the key as damaged.
+// read reads a value from its segment. If it cannot, it marks the key as damaged or stops the engine.
 func (e *Engine) read(set *segmentSet, i indexEntry) ([]byte, error) {
 	if i.damaged() {
 		return nil, fmt.Errorf("%w: an earlier read found the record in segment %08x damaged", core.ErrDamaged, i.seg)
@@ -304,8 +306,12 @@ func (e *Engine) read(set *segmentSet, i indexEntry) ([]byte, error) {
 // markDamaged writes a damage mark for a key, if the unreadable record is still its
 // current one. The mark is a record of its own. So the old value does not return if the
 // disk can read it again later, when other nodes have already replaced it. markDamaged
-// returns false if the key has another record by now.
+// returns false if the key has another record by now. If the cause may pass, it stops the engine instead.
 func (e *Engine) markDamaged(i indexEntry, cause error) bool {
+	if !errors.Is(cause, errChecksum) && !errors.Is(cause, errTruncated) {
+		e.disk.Fail(fmt.Errorf("read %s at offset %d: %w", segmentName(i.seg), i.off, cause))
+		return true
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	mark := []write{{record: record{key: strings.Clone(i.key), kind: kindDamaged}}}
@@ -398,6 +404,7 @@ func (e *Engine) shutDown() error {
 	<-e.flushed
 	e.files.stop()
 	e.closeFiles()
+	_ = e.marks.Close() // a failure is recorded by e.disk
 	if err := e.failed(); err != nil {
 		return fmt.Errorf("lss: %w", err)
 	}

@@ -1,6 +1,10 @@
 package lss
 
-import "runtime"
+import (
+	"runtime"
+
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
+)
 
 // group is a list of frames that the flusher writes to one segment with one write.
 type group struct {
@@ -34,6 +38,7 @@ func (g *group) urgent() bool {
 func (e *Engine) runFlusher() {
 	defer close(e.flushed)
 	var durable position // the log is durable up to here
+	name := ""           // of the segment of durable
 	dirty := false       // there are writes after the last sync
 	for {
 		g := e.nextGroup()
@@ -49,7 +54,11 @@ func (e *Engine) runFlusher() {
 		if (g.sync || g.endsSegment) && dirty {
 			_ = g.segment.file.SyncData() // a failure is recorded by e.disk
 			dirty = false
+			if g.segment.id != durable.segment {
+				name = segmentName(g.segment.id)
+			}
 			durable = position{g.segment.id, end}
+			_ = e.marks.Set(synced.Mark{Name: name, End: uint64(end)}) // a failure is recorded by e.disk
 		}
 		e.completeGroup(g, end)
 	}

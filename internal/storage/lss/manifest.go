@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -26,6 +27,23 @@ type manifestEntry struct {
 	id   uint32
 	end  uint32 // offset of the end of a sealed segment; 0 if it is not sealed
 	salt uint64 // random number for the checksums of the segment
+}
+
+// syncedEnd returns the offset up to which the segment must have valid frames.
+func (u manifestEntry) syncedEnd(marks synced.Marks) uint32 {
+	if u.end != 0 {
+		return u.end
+	}
+	return uint32(marks.Of(segmentName(u.id)).End)
+}
+
+// lostFrom returns the refusal for a segment whose keys are known only up to an offset.
+func (u manifestEntry) lostFrom(off uint32) error {
+	if u.end == 0 {
+		return storage.LostEnd(segmentName(u.id), int64(off))
+	}
+	what := fmt.Sprintf("the bytes after %d are unreadable, so the keys that were written there are unknown", off)
+	return &storage.Refusal{File: segmentName(u.id), What: what, Remedy: storage.ReplaceDirectory}
 }
 
 // manifest lists all segments in log order. The file is always replaced as a whole.

@@ -2,10 +2,12 @@ package lss
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
 // merger reclaims the space of replaced records, and scrubs when there is nothing to
@@ -107,6 +109,9 @@ func (e *Engine) recordsOf(s *segment) ([]record, error) {
 	}
 	found, _ := parseFrames(b, s.seed, s.size)
 	c, err := recoverRecords(found, s.size)
+	if err == nil && c.end < s.size {
+		err = fmt.Errorf("%w: %s ends after %d of %d bytes", storage.ErrDamaged, segmentName(s.id), c.end, s.size)
+	}
 	return c.records, err
 }
 

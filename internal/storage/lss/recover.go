@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -74,12 +75,18 @@ func (e *Engine) start() error {
 	e.setSegments(e.segments.with(e.active))
 	e.writeManifest(nil)
 	e.releaseUnused()
+	if e.marks, err = synced.Open(e.disk, e.o.Folder); err != nil {
+		return err
+	}
 	return e.failed()
 }
 
 // release closes the files after a failed start. It does not recycle any, because the
 // manifest may still list them.
 func (e *Engine) release() {
+	if e.marks != nil {
+		_ = e.marks.Close() // the disk has failed
+	}
 	if e.segments != nil {
 		e.segments.release()
 		e.closeUnused()
@@ -103,23 +110,23 @@ func (e *Engine) create() error {
 func (e *Engine) load() error {
 	b, err := e.folder.read(manifestName)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: %s is missing", storage.ErrDamaged, manifestName)
+		return fmt.Errorf("%w: %s is missing; %s", storage.ErrDamaged, manifestName, storage.ReplaceDirectory)
 	}
 	if err != nil {
 		return err
 	}
 	m, damaged, err := decodeManifest(b)
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w", storage.ErrDamaged, manifestName, err)
+		return fmt.Errorf("%w: %s: %w; %s", storage.ErrDamaged, manifestName, err, storage.ReplaceDirectory)
 	}
 	if damaged {
 		e.o.Logger.Error("one copy of the manifest is damaged; using the other")
 	}
-	if err := e.removeUnknownFiles(m); err != nil {
-		return err
-	}
 	loaded, err := e.loadSegments(m)
 	if err != nil {
+		return err
+	}
+	if err := e.removeUnknownFiles(m); err != nil {
 		return err
 	}
 	e.buildIndex(loaded)
@@ -158,6 +165,7 @@ type loadedSegment struct {
 	spans   []span     // of a segment without a hint file
 	bytes   []byte     // content of the file, if the segment was not sealed
 	durable []position // from the frame headers; the log was durable up to them
+	valid   contents   // of a segment without a hint file
 }
 
 // minLoaders is the smallest number of segments that are read at once. So one can be
@@ -232,7 +240,11 @@ func (e *Engine) openSegment(name string, sealed bool) (vfs.File, error) {
 	f, err := e.folder.fs.Open(e.folder.join(name))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%w: %s is missing", storage.ErrDamaged, name)
+		remedy := storage.ReplaceDirectory
+		if !sealed {
+			remedy = storage.AcceptLoss + ", and create the file empty"
+		}
+		return nil, &storage.Refusal{File: name, What: "the file is missing", Remedy: remedy}
 	case err != nil || sealed:
 		return f, err
 	}
@@ -253,15 +265,22 @@ func (e *Engine) loadHint(u manifestEntry) (hint, bool) {
 }
 
 // recoverSegments finds out up to where each segment was durable, and recovers those
-// without hint files. It marks empty segments as retired.
+// without hint files. It marks empty segments as retired. It writes nothing unless all segments can be recovered.
 func (e *Engine) recoverSegments(all []*loadedSegment) error {
+	marks, err := synced.Read(e.disk, e.o.Folder, e.o.LogNote)
+	if err != nil {
+		return err
+	}
 	durable := make(map[uint32]uint32)
 	for _, l := range all {
 		for _, p := range l.durable {
 			durable[p.segment] = max(durable[p.segment], p.off)
 		}
-		if l.segment.end != 0 {
-			durable[l.segment.id] = l.segment.end
+		durable[l.segment.id] = max(durable[l.segment.id], l.segment.syncedEnd(marks))
+	}
+	for _, l := range all {
+		if err := l.findRecords(durable[l.segment.id], marks); err != nil {
+			return err
 		}
 	}
 	for _, l := range all {
@@ -281,24 +300,32 @@ func (e *Engine) recoverSegments(all []*loadedSegment) error {
 	return e.failed()
 }
 
-// recoverSegment determines the valid records of a segment without a hint file, and
-// writes the hint file.
+// findRecords determines the valid records of a segment that has no hint file. It returns a storage.Refusal if the keys of
+// synced records are unknown.
+func (l *loadedSegment) findRecords(durable uint32, marks synced.Marks) (err error) {
+	if l.hasHint {
+		return nil
+	}
+	if l.bytes != nil {
+		l.spans = reparseEnd(l.spans, l.bytes, l.segment.seed, durable)
+	}
+	l.valid, err = recoverRecords(l.spans, durable)
+	if err != nil || l.valid.end < l.segment.syncedEnd(marks) {
+		return l.segment.lostFrom(l.valid.end)
+	}
+	l.spans = nil
+	return nil
+}
+
+// recoverSegment makes the valid records of a segment durable, and writes its hint file.
 //
 // All recovered records must be durable afterwards. After a crash of the process alone,
 // some may only be in the page cache. A sync is not enough: after a failed sync, the
 // system may treat unwritten pages as written. So recoverSegment first writes
 // everything again that is not known to be durable.
 func (e *Engine) recoverSegment(l *loadedSegment, durable uint32) error {
-	s := l.segment
-	if l.bytes != nil {
-		l.spans = reparseEnd(l.spans, l.bytes, s.seed, durable)
-	}
-	c, err := recoverRecords(l.spans, durable)
-	if err != nil {
-		return err
-	}
-	bytes := l.bytes
-	l.spans, l.bytes = nil, nil
+	s, c, bytes := l.segment, l.valid, l.bytes
+	l.bytes = nil
 	if c.damaged > 0 {
 		e.damaged += uint64(c.damaged)
 		e.o.Logger.Error("records are damaged; their keys have no value until they are written again",

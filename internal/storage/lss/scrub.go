@@ -386,11 +386,7 @@ func (r *scrubReader) read(off, n uint32) error {
 	r.dropCache(int64(off) + int64(n))
 	r.start = off
 	r.window = slices.Grow(r.window[:0], int(n))[:n]
-	got, err := r.segment.file.ReadAt(r.window, int64(off))
-	if got == int(n) {
-		return nil
-	}
-	return cmp.Or(err, io.ErrUnexpectedEOF)
+	return r.segment.readAt(r.window, off)
 }
 
 // dropCache drops the segment's data up to end from the page cache, so that it is read

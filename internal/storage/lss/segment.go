@@ -48,10 +48,8 @@ func (s *segment) grow(end int64) {
 // read reads a value and verifies its checksum.
 func (s *segment) read(i location) ([]byte, error) {
 	b := make([]byte, i.size)
-	if i.size > 0 {
-		if n, err := s.file.ReadAt(b, int64(i.off)); n < len(b) {
-			return nil, cmp.Or(err, io.ErrUnexpectedEOF)
-		}
+	if err := s.readAt(b, i.off); err != nil {
+		return nil, err
 	}
 	if s.seed.sum(i.off, b) != i.sum {
 		return nil, errChecksum
@@ -59,7 +57,23 @@ func (s *segment) read(i location) ([]byte, error) {
 	return b, nil
 }
 
-var errChecksum = errors.New("the checksum of the value is wrong")
+// readAt fills b. It returns errTruncated only if the size of the file confirms a short read.
+func (s *segment) readAt(b []byte, off uint32) error {
+	n, err := s.file.ReadAt(b, int64(off))
+	if n == len(b) {
+		return nil
+	}
+	if info, err := s.file.Stat(); err == nil && info.Size() < int64(off)+int64(len(b)) {
+		return errTruncated
+	}
+	return cmp.Or(err, io.ErrUnexpectedEOF)
+}
+
+// The errors that prove that a value is lost. All others may pass.
+var (
+	errChecksum  = errors.New("the checksum of the value is wrong")
+	errTruncated = errors.New("the file ends before the value does")
+)
 
 // close closes the file of a segment that is in no set. s may be nil.
 func (s *segment) close() error {
