@@ -7,9 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
+	"math"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -20,7 +21,7 @@ import (
 // read outside of the map, loop forever, or allocate too much memory.
 func Check(dir string, o storage.CheckOptions, x storage.Examiner) error {
 	f, size, err := openToRead(o.FS, o.FS.PathJoin(dir, fileName))
-	c := checker{x: x, file: f, size: size}
+	c := checker{x: x, file: f, size: size, limit: math.MaxInt64}
 	if err != nil {
 		c.fault(storage.CostStore, -1, "cannot read the file: "+err.Error())
 		return nil
@@ -33,7 +34,11 @@ func Check(dir string, o storage.CheckOptions, x storage.Examiner) error {
 		return fmt.Errorf("bolt: %w", err)
 	}
 	x.Progress(c.size, c.size)
-	return nil
+	marks, err := synced.Read(o.FS, dir, x.Note)
+	if err != nil {
+		return fmt.Errorf("bolt: %w", err)
+	}
+	return storage.ReportRefusal(x, c.checkSynced(marks))
 }
 
 // openToRead opens a file and returns its size.
@@ -49,12 +54,13 @@ func openToRead(fs vfs.FS, path string) (f vfs.File, size int64, err error) {
 }
 
 type checker struct {
-	x    storage.Examiner
-	file vfs.File
-	size int64
-	meta meta
-	used []uint64 // a bit for each page that was already read
-	done int64    // size of these pages in bytes
+	x     storage.Examiner
+	file  vfs.File
+	size  int64
+	meta  meta
+	used  []uint64 // a bit for each page that was already read
+	done  int64    // size of these pages in bytes
+	limit int64    // bytes after which the rest of the tree is skipped
 }
 
 func (c *checker) fault(cost storage.Cost, off int64, what string) {
@@ -103,29 +109,6 @@ func (c *checker) reportLostMeta(off int64) {
 		return
 	}
 	c.fault(storage.CostRecord, off, "one of the two meta pages is damaged, maybe the newer one; the next start uses the other, and may lose the last transaction")
-}
-
-// logMetaFaults logs damaged meta pages of a store before it is opened, because bbolt
-// does not report them.
-func logMetaFaults(path string, log *slog.Logger) error {
-	f, size, err := openToRead(vfs.OS(), path)
-	if err != nil {
-		return err
-	}
-	c := checker{x: faultLogger{log: log}, file: f, size: size}
-	_ = c.checkMetas() // if both are damaged, bbolt returns an error
-	return f.Close()
-}
-
-// faultLogger is an Examiner that logs faults. Its other methods must not be called.
-type faultLogger struct {
-	storage.Examiner
-	log *slog.Logger
-}
-
-// Fault implements storage.Examiner.
-func (l faultLogger) Fault(f storage.Fault) {
-	l.log.Error("store is damaged", "file", f.File, "offset", f.Offset, "what", f.What)
 }
 
 func (c *checker) readMeta(off int64) (m meta, intact bool) {
@@ -192,6 +175,9 @@ const maxDepth = 64
 // the offset of the leaf. All keys must be at least low and below high. nil means no
 // bound.
 func (c *checker) checkTree(n uint64, low, high []byte, depth int, f func(off int64, e element)) {
+	if c.done >= c.limit {
+		return
+	}
 	p, off, err := c.readPage(n)
 	if err == nil && depth > maxDepth {
 		err = errors.New("the tree is too deep")
@@ -307,6 +293,9 @@ func (c *checker) checkFreelist() {
 	if err != nil {
 		c.fault(storage.CostStore, off, fmt.Sprintf("the list of free pages is damaged: %v", err))
 		return
+	}
+	if c.done >= c.limit {
+		return // skipped pages are not marked
 	}
 	lost, first := 0, uint64(0)
 	for n := range c.meta.pages {

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 )
 
 // newLargeStore creates and closes a store with some large values, and returns its
@@ -225,8 +226,25 @@ func TestDamagedValue(t *testing.T) {
 	}
 }
 
-// TestDamagedMeta damages one of the two meta pages. bbolt uses the other one without
-// an error, although the newer one may be lost. So the engine must log it.
+// TestDamagedKey changes a key so that the keys stay in order. A get must not report it as missing.
+func TestDamagedKey(t *testing.T) {
+	for _, damaged := range []string{"the kex", "the kez"} {
+		dir := newLargeStore(t)
+		e := mustOpen(t, options(dir, false))
+		if err := errors.Join(commit(e, core.Write{Key: []byte("the key")}), e.Close()); err != nil {
+			t.Fatal(err)
+		}
+		overwrite(t, dir, "the key", damaged)
+		e = mustOpen(t, options(dir, false))
+		_, err := e.Get([]byte("the key"))
+		if closeErr := e.Close(); !errors.Is(err, storage.ErrDamaged) || !errors.Is(closeErr, storage.ErrFailed) {
+			t.Errorf("%s: Get returns %v, and Close %v; want ErrDamaged and ErrFailed", damaged, err, closeErr)
+		}
+	}
+}
+
+// TestDamagedMeta damages one of the two meta pages of a store that has no record of its syncs. bbolt uses the other one
+// without an error, although the newer one may be lost. So the engine must log it.
 func TestDamagedMeta(t *testing.T) {
 	for page := range 2 {
 		dir := newLargeStore(t)
@@ -236,7 +254,7 @@ func TestDamagedMeta(t *testing.T) {
 			t.Fatal(err)
 		}
 		b[page*os.Getpagesize()+20] ^= 1
-		if err := os.WriteFile(path, b, 0o600); err != nil {
+		if err := errors.Join(os.WriteFile(path, b, 0o600), os.Remove(filepath.Join(dir, synced.FileName))); err != nil {
 			t.Fatal(err)
 		}
 		var log strings.Builder

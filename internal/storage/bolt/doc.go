@@ -20,9 +20,10 @@
 // bbolt has checksums only for its two meta pages. So the engine stores a CRC-32C of
 // key and value before each value. If a value or a page is damaged, the engine stops
 // when it reads it. A read cannot know that a damaged page has lost a key. Only Check
-// can, which verifies the links between all pages and the checksums of all pairs. If
-// one meta page is damaged, bbolt uses the other, which may lack the last transaction.
-// The engine logs this at the start, and Check reports it. The name of the bucket has
+// can, which verifies the links between all pages and the checksums of all pairs. Open
+// does the same for storage.StartCheckBytes of the tree. If one meta page is damaged,
+// bbolt uses the other, which may lack the last transaction. So the engine records the
+// number of each transaction (package synced), and Open compares it. The name of the bucket has
 // the format of its content (format.go). A store of another format is refused.
 //
 // # The file system

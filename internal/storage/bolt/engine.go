@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/grouped"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -29,10 +30,8 @@ func Open(o Options) (*grouped.Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bolt: %w", err)
 	}
-	if o.Create {
-		if err := vfs.SyncDir(vfs.OS(), o.Folder); err != nil {
-			return nil, errors.Join(fmt.Errorf("bolt: %w", err), l.Close())
-		}
+	if l.marks, err = synced.Open(vfs.OS(), o.Folder); err != nil { // also makes a new file durable
+		return nil, errors.Join(fmt.Errorf("bolt: %w", err), l.closeFile())
 	}
 	return grouped.New(Name, l, o.Options), nil
 }
@@ -43,20 +42,13 @@ func (o Options) prepare() error {
 	if o.Create {
 		return os.Mkdir(o.Folder, 0o700)
 	}
-	path := filepath.Join(o.Folder, fileName)
-	info, err := os.Stat(path)
-	if err == nil && info.Size() == 0 {
-		err = fmt.Errorf("%w: %s is empty", storage.ErrDamaged, fileName)
-	}
-	if err != nil {
-		return err
-	}
-	return logMetaFaults(path, o.Logger)
+	return o.checkStart()
 }
 
 // library implements grouped.Library.
 type library struct {
-	db *bbolt.DB
+	db    *bbolt.DB
+	marks *synced.Writer
 	// deadlocked is set when bbolt panicked on damage and kept its locks. This happens
 	// at the start of a transaction, and during writes.
 	deadlocked atomic.Bool
@@ -86,7 +78,7 @@ func open(path string, o Options) (*library, error) {
 	}
 	l.db.AllocSize = growBytes
 	if err := l.initBucket(o.Create); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), l.Close())
+		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), l.closeFile())
 	}
 	return l, nil
 }
@@ -144,9 +136,10 @@ func (l *library) Get(key []byte) (value []byte, found bool, err error) {
 		at := toBoltKey(key)
 		// Damage can turn a value into a bucket. Bucket.Get would treat that as a missing
 		// key. Seek returns it, so that its checksum is verified.
-		k, stored := tx.Bucket(bucketName).Cursor().Seek(at)
+		c := tx.Bucket(bucketName).Cursor()
+		k, stored := c.Seek(at)
 		if found = bytes.Equal(k, at); !found {
-			return nil
+			return checkGap(c, k, stored)
 		}
 		v, err := removeChecksum(k, stored)
 		value = append(make([]byte, 0, len(v)), v...)
@@ -155,9 +148,29 @@ func (l *library) Get(key []byte) (value []byte, found bool, err error) {
 	return value, found, err
 }
 
+// checkGap verifies the pairs around a key that a seek has not found, because one of them may be this key with a damaged
+// byte. The cursor stands at the pair next, or at the end if next is nil.
+func checkGap(c *bbolt.Cursor, next, stored []byte) error {
+	back := c.Last
+	if next != nil {
+		if _, err := removeChecksum(next, stored); err != nil {
+			return err
+		}
+		back = c.Prev
+	}
+	previous, stored := back()
+	if previous == nil {
+		return nil
+	}
+	_, err := removeChecksum(previous, stored)
+	return err
+}
+
 // Apply implements grouped.Library. It uses one transaction.
 func (l *library) Apply(batches [][]core.Write) error {
-	return l.update(func(tx *bbolt.Tx) error {
+	mark := synced.Mark{Name: fileName}
+	err := l.update(func(tx *bbolt.Tx) error {
+		mark.End = uint64(tx.ID())
 		b := tx.Bucket(bucketName)
 		for _, batch := range batches {
 			for _, w := range batch {
@@ -168,6 +181,10 @@ func (l *library) Apply(batches [][]core.Write) error {
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	return l.marks.Set(mark)
 }
 
 func write(b *bbolt.Bucket, w core.Write) error {
@@ -224,9 +241,12 @@ func (l *library) Stats() storage.Stats {
 	return s
 }
 
-// Close implements grouped.Library. After a deadlock the file stays open until the
+// Close implements grouped.Library.
+func (l *library) Close() error { return errors.Join(l.closeFile(), l.marks.Close()) }
+
+// closeFile closes the store. After a deadlock the file stays open until the
 // process ends, because closing it would block forever.
-func (l *library) Close() error {
+func (l *library) closeFile() error {
 	if l.deadlocked.Load() {
 		return nil
 	}
