@@ -8,7 +8,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"strings"
 
 	badger "github.com/dgraph-io/badger/v4"
 
@@ -34,41 +33,39 @@ func Check(dir string, o storage.CheckOptions, x storage.Examiner) error {
 		return errors.New("badger: only the file system of the operating system is supported")
 	}
 	c := &checker{dir: dir, x: x, log: &badgerLogger{log: slog.New(slog.DiscardHandler)}}
-	if err := c.checkFiles(); err != nil {
+	if _, err := checkStart(dir, math.MaxInt64, x.Note); err != nil {
+		if err := storage.ReportRefusal(x, err); err != nil {
+			x.Fault(storage.Fault{File: ".", Offset: -1, What: "cannot read the whole store: " + err.Error(), Cost: storage.CostStore})
+		}
+		return nil
+	}
+	if err := c.listFiles(); err != nil {
 		return fmt.Errorf("badger: %w", err)
+	}
+	if c.hasLog {
+		return errors.New("badger: the node had no clean shutdown, so its log must be recovered first; start the node, stop it, and check again")
 	}
 	links, err := c.linkFiles()
 	if err != nil {
 		return fmt.Errorf("badger: the check needs a temporary folder; set TMPDIR to one that this user can write to: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(links) }() // it has only links
-	err = c.checkStore(links)
-	if err != nil && strings.Contains(err.Error(), badger.ErrTruncateNeeded.Error()) { // badger does not wrap this error
-		return errors.New("badger: the node had no clean shutdown, so its log must be recovered first; start the node, stop it, and check again")
-	}
-	if err != nil {
+	if err := c.checkStore(links); err != nil {
 		x.Fault(storage.Fault{File: ".", Offset: -1, What: "cannot read the whole store: " + err.Error(), Cost: storage.CostStore})
 	}
 	return nil
 }
 
 type checker struct {
-	dir   string
-	x     storage.Examiner
-	log   *badgerLogger
-	total int64
+	dir    string
+	x      storage.Examiner
+	log    *badgerLogger
+	total  int64
+	hasLog bool // a log has data that may be in no table
 }
 
-// checkFiles checks that there is a manifest, which badger would otherwise create, and
-// adds up the sizes of all files.
-func (c *checker) checkFiles() error {
-	info, err := os.Stat(filepath.Join(c.dir, badger.ManifestFilename))
-	if err == nil && info.Size() == 0 {
-		err = errors.New("the file is empty")
-	}
-	if err != nil {
-		c.x.Fault(storage.Fault{File: badger.ManifestFilename, Offset: -1, What: "cannot read the manifest: " + err.Error(), Cost: storage.CostStore})
-	}
+// listFiles adds up the sizes of all files, and looks for logs.
+func (c *checker) listFiles() error {
 	return filepath.WalkDir(c.dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -76,6 +73,7 @@ func (c *checker) checkFiles() error {
 		info, err := entry.Info()
 		if err == nil {
 			c.total += info.Size()
+			c.hasLog = c.hasLog || filepath.Ext(info.Name()) == memLog
 		}
 		return err
 	})
@@ -96,6 +94,9 @@ func (c *checker) linkFiles() (dir string, err error) {
 		}
 	}
 	for _, e := range entries {
+		if info, err := e.Info(); err == nil && unusable(info) {
+			continue
+		}
 		if err := os.Symlink(filepath.Join(c.dir, e.Name()), filepath.Join(dir, e.Name())); err != nil {
 			return "", errors.Join(err, os.RemoveAll(dir))
 		}
@@ -112,33 +113,12 @@ func (c *checker) checkStore(dir string) (err error) {
 		}
 	}()
 	o := Options{Options: storage.Options{CacheBytes: checkCacheBytes}, Folder: dir}.badgerOptions(c.log)
-	if err := c.checkManifest(o); err != nil {
-		return err
-	}
 	db, err := badger.OpenManaged(o.WithReadOnly(true).WithNumCompactors(0))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, db.Close(), c.log.err()) }()
-	if err := db.VerifyChecksum(); err != nil {
-		c.x.Fault(storage.Fault{File: ".", Offset: -1, What: "a table is damaged: " + err.Error(), Cost: storage.CostStore})
-	}
 	return c.reportPairs(db)
-}
-
-// checkManifest reports tables that the manifest does not list.
-func (c *checker) checkManifest(o badger.Options) error {
-	m, err := readManifest(c.dir, o)
-	if err != nil {
-		return err
-	}
-	if m.end < m.size || m.tables > m.listed {
-		c.x.Fault(storage.Fault{
-			File: badger.ManifestFilename, Offset: m.end, Cost: storage.CostStore,
-			What: fmt.Sprintf("the manifest lists only %d of %d tables; a start would remove the others", m.listed, m.tables),
-		})
-	}
-	return nil
 }
 
 // reportPairs reports all stored pairs. If a value cannot be read, it reports a fault

@@ -18,9 +18,11 @@
 //
 // If badger cannot open a store, it leaves two idle goroutines behind.
 //
-// If the manifest ends with an invalid record, badger treats this as a torn write, and
-// removes all tables that are not in the part before it. If there are such tables, the
-// engine does not open the store (manifest.go).
+// badger treats an invalid record as the end of its log or manifest. So the engine records the timestamp of each transaction
+// (package synced), and Open verifies that none is missing before badger changes a file (start.go).
+//
+// If a block of a table has a wrong checksum, badger skips the rest of that table and does not even log it. Only Check finds
+// all such blocks, and Open those in the newest storage.StartCheckBytes.
 //
 // badger does not sync its folder after it has created a log. The engine does this
 // before it reports data in that log as durable.

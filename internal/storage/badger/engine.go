@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/grouped"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -49,29 +51,26 @@ func (o Options) prepare() error {
 	if o.Create {
 		return os.Mkdir(o.Folder, 0o700)
 	}
-	info, err := os.Stat(filepath.Join(o.Folder, badger.ManifestFilename))
-	if err == nil && info.Size() == 0 {
-		err = fmt.Errorf("%w: %s is empty", storage.ErrDamaged, badger.ManifestFilename)
-	}
+	manifestBytes, err := checkStart(o.Folder, storage.StartCheckBytes, o.LogNote)
 	if err != nil {
 		return err
 	}
-	return removeEmptyLogs(o.Folder)
+	// badger refuses some torn records.
+	if err := os.Truncate(filepath.Join(o.Folder, badger.ManifestFilename), manifestBytes); err != nil {
+		return err
+	}
+	return removeUnusable(o.Folder)
 }
 
-// removeEmptyLogs removes empty log files. If a process ends while badger creates a
-// log, an empty file remains, and badger cannot open the store.
-func removeEmptyLogs(dir string) error {
+// removeUnusable removes the files with which badger cannot open the store.
+func removeUnusable(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	for _, entry := range entries {
-		if ext := filepath.Ext(entry.Name()); ext != memLog && ext != valueLog {
-			continue
-		}
 		info, err := entry.Info()
-		if err == nil && info.Size() == 0 {
+		if err == nil && unusable(info) {
 			err = os.Remove(filepath.Join(dir, entry.Name()))
 		}
 		if err != nil {
@@ -79,6 +78,16 @@ func removeEmptyLogs(dir string) error {
 		}
 	}
 	return nil
+}
+
+// unusable reports whether a file has no data, and would make badger fail. An empty log remains if a process ends while badger
+// creates it. badger panics if its statistics of garbage are truncated.
+func unusable(info fs.FileInfo) bool {
+	const statistics, statisticsBytes = "DISCARD", 1 << 20
+	if ext := filepath.Ext(info.Name()); ext == memLog || ext == valueLog {
+		return info.Size() == 0
+	}
+	return info.Name() == statistics && info.Size() < statisticsBytes
 }
 
 // File name extensions of the logs of memtables, and of the value log.
@@ -94,31 +103,31 @@ type library struct {
 	db         *badger.DB
 	log        *badgerLogger
 	timestamps *timestamps
+	marks      *synced.Writer
 	collector  *collector
 	tombstones atomic.Int64 // tombstones after the last sweep, and all that were written since
 
 	applyMu sync.Mutex // held during transactions; guards logs
-	logs    [2]string  // names of the newest logs that exist durably
+	logs    logNames   // the newest logs that exist durably
 }
+
+// logNames are the names of the log of a memtable, and of a file of the value log.
+type logNames struct{ memory, values string }
 
 var _ grouped.Library = (*library)(nil)
 
 func open(o Options) (*library, error) {
 	log := &badgerLogger{log: o.Logger}
-	options := o.badgerOptions(log)
-	if !o.Create {
-		m, err := readManifest(o.Folder, options)
-		if err = errors.Join(err, m.check()); err != nil {
-			return nil, fmt.Errorf("%s: %w", o.Folder, err)
-		}
-	}
-	db, err := badger.OpenManaged(options)
+	db, err := badger.OpenManaged(o.badgerOptions(log))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.Folder, err)
 	}
 	l := &library{dir: o.Folder, disk: vfs.OS(), db: db, log: log}
 	l.timestamps = newTimestamps(db.MaxVersion(), db.SetDiscardTs)
 	if err := l.syncNewLogs(); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	if l.marks, err = synced.Open(l.disk, l.dir); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	l.collector = newCollector(l, o.Background, o.Collect)
@@ -173,9 +182,6 @@ func (l *library) Apply(batches [][]core.Write) error {
 		}
 		batches = batches[n:]
 	}
-	if err := l.syncNewLogs(); err != nil {
-		return err
-	}
 	return l.log.err()
 }
 
@@ -226,7 +232,26 @@ func (l *library) commit(batches [][]core.Write) error {
 		return err
 	}
 	l.timestamps.advance(ts)
-	return nil
+	return l.markDurable(ts, slices.ContainsFunc(batches, usesValueLog))
+}
+
+func usesValueLog(batch []core.Write) bool {
+	return slices.ContainsFunc(batch, func(w core.Write) bool { return !w.Delete && len(w.Value) >= valueThreshold })
+}
+
+// markDurable makes the logs of a committed transaction durable, and records its timestamp. If badger has begun another file
+// of the value log, it is unknown which one has the values.
+func (l *library) markDurable(ts uint64, inValueLog bool) error {
+	values := l.logs.values
+	if err := errors.Join(l.syncNewLogs(), l.log.err()); err != nil {
+		return err
+	}
+	if inValueLog && values == l.logs.values {
+		if err := l.marks.Set(synced.Mark{Name: values, End: ts}); err != nil {
+			return err
+		}
+	}
+	return l.marks.Set(synced.Mark{Name: allMemLogs, End: ts})
 }
 
 // tombstoneMeta is the flag of tombstones. See "Deletions" in the package
@@ -251,13 +276,13 @@ func (l *library) syncNewLogs() error {
 	if err != nil {
 		return err
 	}
-	var logs [2]string
+	var logs logNames
 	for _, name := range names {
 		switch filepath.Ext(name) {
 		case memLog:
-			logs[0] = max(logs[0], name)
+			logs.memory = slices.MaxFunc([]string{logs.memory, name}, compareNames)
 		case valueLog:
-			logs[1] = max(logs[1], name)
+			logs.values = slices.MaxFunc([]string{logs.values, name}, compareNames)
 		}
 	}
 	if logs == l.logs {
@@ -356,7 +381,7 @@ func (l *library) Close() error {
 	l.collector.close()
 	if l.log.retrying.Load() {
 		go func() { _ = l.db.Close() }() // it may never end; see the package documentation
-		return nil
+		return l.marks.Close()
 	}
-	return l.db.Close()
+	return errors.Join(l.db.Close(), l.marks.Close())
 }

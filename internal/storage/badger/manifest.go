@@ -1,49 +1,60 @@
 package badger
 
 import (
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
+	"bytes"
+	"encoding/binary"
 
-	badger "github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/pb"
+	"google.golang.org/protobuf/proto"
 
-	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 )
 
-// manifestInfo has what the engine must know of a manifest.
-type manifestInfo struct {
-	end, size      int64 // offset after the last valid record, and size of the file
-	listed, tables int   // number of tables in the manifest, and of table files
+const (
+	// manifestHeader has badger's magic text and the version of its format.
+	manifestHeader = "Bdgr\x00\x00\x00\x08"
+	// changeHeaderBytes is the size of the length and the checksum before each record.
+	changeHeaderBytes = 8
+)
+
+// manifest is the valid part of badger's list of tables.
+type manifest struct {
+	tables map[uint64]bool // by their IDs
+	end    int             // offset after the last valid record; 0 if the header is invalid
 }
 
-// readManifest reads the whole manifest.
-func readManifest(dir string, o badger.Options) (m manifestInfo, err error) {
-	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
-	if err != nil {
-		return m, err
+// decodeManifest decodes the records up to the first invalid one. badger's own function returns nothing if a torn record has
+// a wrong checksum.
+func decodeManifest(b []byte) manifest {
+	m := manifest{tables: map[uint64]bool{}}
+	rest, valid := bytes.CutPrefix(b, []byte(manifestHeader))
+	for valid {
+		m.end = len(b) - len(rest)
+		rest, valid = m.apply(rest)
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	info, err := f.Stat()
-	if err != nil {
-		return m, err
-	}
-	read, end, err := badger.ReplayManifestFile(f, o.ExternalMagicVersion, o)
-	if err != nil {
-		return m, fmt.Errorf("%w: %s: %w", storage.ErrDamaged, badger.ManifestFilename, err)
-	}
-	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
-	return manifestInfo{end: end, size: info.Size(), listed: len(read.Tables), tables: len(tables)}, err
+	return m
 }
 
-// check returns an error if the manifest ends with an invalid record, and there are
-// tables that it does not list. badger would treat the record as a torn write and
-// remove these tables. But torn writes of such small records are very unlikely, so this
-// is damage, and the tables have durable data.
-func (m manifestInfo) check() error {
-	if m.end == m.size || m.tables <= m.listed {
-		return nil
+// apply applies the first record of b, and returns the others.
+func (m *manifest) apply(b []byte) (rest []byte, valid bool) {
+	if len(b) < changeHeaderBytes {
+		return nil, false
 	}
-	return fmt.Errorf("%w: %s has an invalid record at byte %d of %d and lists only %d of %d tables; a start would remove the others; move the folder away, and start the node as one whose disk was lost",
-		storage.ErrDamaged, badger.ManifestFilename, m.end, m.size, m.listed, m.tables)
+	size, sum, b := binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]), b[changeHeaderBytes:]
+	var set pb.ManifestChangeSet
+	if uint64(size) > uint64(len(b)) || synced.Checksum(0, b[:size]) != sum || proto.Unmarshal(b[:size], &set) != nil {
+		return nil, false
+	}
+	// Only a new store has an empty record. Later ones are zeroed bytes, which badger would skip.
+	if size == 0 && m.end > len(manifestHeader) {
+		return nil, false
+	}
+	for _, change := range set.GetChanges() {
+		if change.GetOp() == pb.ManifestChange_CREATE {
+			m.tables[change.GetId()] = true
+		} else {
+			delete(m.tables, change.GetId())
+		}
+	}
+	return b[size:], true
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	badger "github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
@@ -99,6 +100,7 @@ func (o Options) badgerOptions(l badger.Logger) badger.Options {
 		WithSyncWrites(true).
 		WithDetectConflicts(false). // there is one writer
 		WithVerifyValueChecksum(true).
+		WithChecksumVerificationMode(options.OnBlockRead).
 		WithMetricsEnabled(false). // badger's metrics are global to the process
 		WithNumVersionsToKeep(1).
 		WithMemTableSize(cmp.Or(o.MemTableBytes, memTableBytes)).

@@ -110,6 +110,10 @@ func (l *library) scanTombstones(from []byte) (s sweepStep, err error) {
 	return s, l.log.err()
 }
 
+// sweptKey is written with each transaction of deletes. Compactions drop deletes, and a start would miss a transaction of which
+// no entry is left. It does not begin with keyPrefix, so reads ignore it.
+const sweptKey = "swept"
+
 // deleteTombstoned deletes keys in badger if their newest entry is still the given
 // tombstone. It returns the number of deleted keys. If a transaction or the disk is
 // full, the rest waits for the next sweep.
@@ -122,6 +126,9 @@ func (l *library) deleteTombstoned(marks []tombstone) (dropped int64, err error)
 	ts := l.timestamps.next()
 	txn := l.db.NewTransactionAt(l.timestamps.now(), true)
 	defer txn.Discard()
+	if err := txn.Set([]byte(sweptKey), nil); err != nil {
+		return 0, fmt.Errorf("removing tombstones: %w", err)
+	}
 	for _, m := range marks {
 		item, err := txn.Get(m.key)
 		if errors.Is(err, badger.ErrKeyNotFound) || err == nil && item.Version() != m.version {
