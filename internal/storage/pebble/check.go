@@ -5,17 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/record"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -30,11 +28,9 @@ const progressSteps = 500
 // the logs and all pairs. It changes nothing. It has the log data in memory that is in
 // no table yet.
 //
-// If a log or a manifest ends with an invalid record, pebble treats this as a torn
-// write. For a log, Check reports a note. For the manifest it reports damage, because a
-// start would lose the tables that are listed after that point, and torn writes are
-// unlikely in a file that is written so rarely. The file OPTIONS and the names of
-// marker files have no checksum.
+// It reports as damage what a start would refuse. An invalid record after the synced part of a log or manifest is only a
+// note. If that part of the manifest is unknown, it is damage: torn writes are unlikely in a file that is written so rarely.
+// The file OPTIONS and the names of marker files have no checksum.
 func Check(dir string, o storage.CheckOptions, x storage.Examiner) error {
 	c := checker{dir: dir, fs: o.FS, x: x}
 	names, err := c.files()
@@ -70,7 +66,7 @@ type checker struct {
 // pebbleOptions returns the options for a read-only store.
 func (c *checker) pebbleOptions() *pebble.Options {
 	c.disk = vfs.NewFailStop(c.fs, nil)
-	o := Options{Options: storage.Options{}.WithDefaults()}
+	o := Options{Options: storage.Options{FS: c.fs}.WithDefaults()}
 	library := o.pebbleOptions(c.disk, pebble.NewCache(checkCacheBytes), new(stallCounter), new(atomic.Bool))
 	library.FS = c.fs
 	library.ReadOnly = true
@@ -118,6 +114,13 @@ func (c *checker) checkTables(names []string, used map[string]core.Lost) {
 
 // checkLogs verifies the records of the logs and manifests.
 func (c *checker) checkLogs(names []string) error {
+	marks, err := synced.Read(c.fs, c.dir, c.x.Note)
+	if err != nil {
+		return err
+	}
+	if err := (startCheck{fs: c.fs, dir: c.dir, marks: marks}).run(); err != nil {
+		return storage.ReportRefusal(c.x, err)
+	}
 	current := ""
 	for _, name := range names { // the last marker is valid
 		if rest, ok := strings.CutPrefix(name, markerPrefix+"manifest."); ok {
@@ -125,8 +128,7 @@ func (c *checker) checkLogs(names []string) error {
 		}
 	}
 	for _, name := range names {
-		manifest := strings.HasPrefix(name, "MANIFEST-")
-		if !manifest && !strings.HasSuffix(name, ".log") {
+		if !strings.HasPrefix(name, manifestPrefix) && logNumber(name) == 0 {
 			continue
 		}
 		off, intact, err := c.checkLog(name)
@@ -134,7 +136,7 @@ func (c *checker) checkLogs(names []string) error {
 		case err != nil:
 			return err
 		case intact:
-		case manifest && name == current:
+		case name == current && marks.Of(name).End == 0:
 			c.x.Fault(storage.Fault{
 				File: name, Offset: off, Cost: storage.CostStore,
 				What: "the manifest ends with an invalid record, so a start would lose tables: damage, or a torn write",
@@ -149,57 +151,12 @@ func (c *checker) checkLogs(names []string) error {
 // checkLog reads a log or manifest, and returns the offset after its last valid record.
 // intact reports that nothing follows.
 func (c *checker) checkLog(name string) (off int64, intact bool, err error) {
-	f, err := c.fs.Open(c.fs.PathJoin(c.dir, name))
+	b, err := vfs.ReadFile(c.fs, c.fs.PathJoin(c.dir, name), maxRecordFileBytes)
 	if err != nil {
 		return 0, false, err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	number := uint64(0) // of the log; its records contain it
-	if log, ok := strings.CutSuffix(name, ".log"); ok {
-		digits, _, _ := strings.Cut(log, "-")
-		if number, err = strconv.ParseUint(digits, 10, 64); err != nil {
-			return 0, false, fmt.Errorf("%s is not a valid log name: %w", name, err)
-		}
-	}
-	r := newRecordReader(record.NewReader, f, number)
-	for {
-		off = r.Offset()
-		one, err := r.Next()
-		if err == nil {
-			_, err = io.Copy(io.Discard, one)
-		}
-		if errors.Is(err, io.EOF) {
-			return off, true, nil
-		}
-		if err != nil {
-			intact, err = onlyZerosFrom(f, off)
-			return off, intact, err
-		}
-	}
-}
-
-// newRecordReader calls reader with the number of a log. It is generic because the type
-// of the number is internal to pebble.
-func newRecordReader[N ~uint64](reader func(io.Reader, N) *record.Reader, f io.Reader, number uint64) *record.Reader {
-	return reader(f, N(number))
-}
-
-// onlyZerosFrom reports whether a file has only zeros from offset off on.
-func onlyZerosFrom(f vfs.File, off int64) (bool, error) {
-	b := make([]byte, 64<<10)
-	for {
-		n, err := f.ReadAt(b, off)
-		if len(bytes.Trim(b[:n], "\x00")) > 0 {
-			return false, nil
-		}
-		if errors.Is(err, io.EOF) {
-			return true, nil
-		}
-		if err != nil {
-			return false, err
-		}
-		off += int64(n)
-	}
+	off, invalid := readRecords(name, b, func([]byte) {})
+	return off, invalid == nil || len(bytes.Trim(b[off:], "\x00")) == 0, nil
 }
 
 // reportPairs reports all stored pairs.

@@ -28,6 +28,11 @@
 // Everything else that pebble reports as fatal or as a background error, such as damage
 // that a compaction finds, stops the engine in the same way.
 //
+// # Starts
+//
+// The engine records the length and the checksum of each log and manifest when it is synced (marking.go, package synced).
+// Open compares the files with this record before pebble reads them (start.go).
+//
 // # Damaged tables
 //
 // If a read, a compaction or scrubbing cannot read a table, the engine writes a note and fails

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 )
 
@@ -19,6 +20,7 @@ import (
 type Engine struct {
 	db        *pebble.DB
 	disk      *vfs.FailStop
+	marks     *synced.Writer
 	stalls    *stallCounter
 	calls     storage.CallTracker
 	completer *completer
@@ -35,6 +37,9 @@ var _ storage.Engine = (*Engine)(nil)
 // Open opens the engine in its folder.
 func Open(o Options) (*Engine, error) {
 	o.Options = o.WithDefaults()
+	if err := o.checkStart(); err != nil {
+		return nil, fmt.Errorf("pebble: %w", err)
+	}
 	if err := o.discardDamage(); err != nil {
 		return nil, err
 	}
@@ -50,11 +55,18 @@ func Open(o Options) (*Engine, error) {
 	}
 	o.Create = false
 	stalls, reclaims := new(stallCounter), new(atomic.Bool)
-	db, err := open(o, disk, cache, stalls, reclaims)
+	marks, err := synced.Open(disk, o.Folder)
 	if err != nil {
+		return nil, fmt.Errorf("pebble: %w", err)
+	}
+	library := o.pebbleOptions(disk, cache, stalls, reclaims)
+	library.FS = markingFS{library.FS, marks}
+	db, err := openOrAbandon(o.Folder, library, disk)
+	if err != nil {
+		_ = marks.Close() // a failure is recorded by disk
 		return nil, o.noteWrongSizes(err)
 	}
-	e := &Engine{db: db, disk: disk, stalls: stalls}
+	e := &Engine{db: db, disk: disk, marks: marks, stalls: stalls}
 	e.completer = newCompleter(e.failed)
 	e.ingester = newIngester(db, o, disk)
 	e.reclaimer = newReclaimer(db, o.Background, cmp.Or(o.MinGarbage, minGarbage), reclaims)
@@ -97,7 +109,7 @@ func create(o Options, disk *vfs.FailStop, cache *pebble.Cache) error {
 	if !o.Create {
 		return nil
 	}
-	db, err := open(o, disk, cache, new(stallCounter), new(atomic.Bool))
+	db, err := open(o.Folder, o.pebbleOptions(disk, cache, new(stallCounter), new(atomic.Bool)), disk)
 	if err != nil {
 		return err
 	}
@@ -107,9 +119,9 @@ func create(o Options, disk *vfs.FailStop, cache *pebble.Cache) error {
 	return nil
 }
 
-// open opens the store, or creates it if o.Create is set.
-func open(o Options, disk *vfs.FailStop, cache *pebble.Cache, stalls *stallCounter, reclaims *atomic.Bool) (*pebble.DB, error) {
-	db, err := pebble.Open(o.Folder, o.pebbleOptions(disk, cache, stalls, reclaims))
+// open opens or creates the store.
+func open(folder string, library *pebble.Options, disk *vfs.FailStop) (*pebble.DB, error) {
+	db, err := pebble.Open(folder, library)
 	if err := diskError(disk, err); err != nil {
 		if db != nil {
 			_ = db.Close() // the disk has failed, so nothing is written
@@ -265,7 +277,7 @@ func (e *Engine) shutDown(stopWork func()) error {
 	e.ingester.close()
 	e.completer.close()
 	stopWork()
-	if err := diskError(e.disk, e.db.Close()); err != nil {
+	if err := diskError(e.disk, cmp.Or(e.db.Close(), e.marks.Close())); err != nil {
 		return fmt.Errorf("pebble: %w", err)
 	}
 	return nil

@@ -127,6 +127,8 @@ func (o Options) pebbleOptions(disk *vfs.FailStop, cache *pebble.Cache, stalls *
 			WriteStallEnd:   stalls.end,
 		},
 	}
+	// An ingest waits for the memtables that it overlaps. In the log it could make each start fail (abandon.go).
+	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	for i := range p.Levels {
 		p.Levels[i] = pebble.LevelOptions{
 			BlockSize:      blockBytes,
