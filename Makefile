@@ -190,6 +190,10 @@ metamorphic-long: ## do so with one seed after another: make metamorphic-long MI
 	@$(GO) test ./internal/storage/engines -run '^TestMetamorphic$$' -count=1 -timeout 24h -v \
 		-metamorphic.seed=$(SEED) -metamorphic.ops=$(OPS) -metamorphic.minutes=$(MINUTES)
 
+.PHONY: damage
+damage: ## damage each file of a data directory on all engines, and print the outcomes: make damage SEED=42 SEEDS=10
+	@$(GO) test ./internal/storage/engines -run '^TestDamage$$' -count=1 -timeout 24h -v -damage.seed=$(SEED) -damage.seeds=$(or $(SEEDS),1)
+
 .PHONY: kill-loops
 kill-loops: ## kill -9 processes that write to a storage engine, and check the data: make kill-loops KILLS=1000
 	@$(GO) test ./internal/storage/engines -run '^TestKill$$' -count=1 -timeout 24h -v -storage.kills=$(KILLS)
