@@ -232,11 +232,22 @@ func (l *library) commit(batches [][]core.Write) error {
 		return err
 	}
 	l.timestamps.advance(ts)
-	return l.markDurable(ts, slices.ContainsFunc(batches, usesValueLog))
+	return l.markDurable(ts, usesValueLog(batches))
 }
 
-func usesValueLog(batch []core.Write) bool {
-	return slices.ContainsFunc(batch, func(w core.Write) bool { return !w.Delete && len(w.Value) >= valueThreshold })
+// usesValueLog reports whether a transaction writes to the value log. badger stores only the last write of each key.
+func usesValueLog(batches [][]core.Write) bool {
+	large := map[string]bool{}
+	for _, batch := range batches {
+		for _, w := range batch {
+			if !w.Delete && len(w.Value) >= valueThreshold {
+				large[string(w.Key)] = true
+			} else {
+				delete(large, string(w.Key))
+			}
+		}
+	}
+	return len(large) > 0
 }
 
 // markDurable makes the logs of a committed transaction durable, and records its timestamp. If badger has begun another file

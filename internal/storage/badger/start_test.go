@@ -25,6 +25,17 @@ func TestStartAfterSweep(t *testing.T) {
 	}
 }
 
+// TestStartAfterReplacedValue replaces a large value within its transaction. A start must not miss it in the value log.
+func TestStartAfterReplacedValue(t *testing.T) {
+	o := collectOptions(filepath.Join(t.TempDir(), "badger"), nil, nil)
+	e := mustOpen(t, o)
+	key := []byte("key")
+	err := storage.Commit(e, core.Sync, core.Write{Key: key, Value: make([]byte, valueThreshold)}, core.Write{Key: key})
+	if err := errors.Join(err, reopen(t, e, o).Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestStartBudget damages the first block of a table. A start must read it only within its budget.
 func TestStartBudget(t *testing.T) {
 	o := collectOptions(filepath.Join(t.TempDir(), "badger"), nil, nil)
