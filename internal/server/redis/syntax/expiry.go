@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"math"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -76,7 +77,7 @@ func ParseEnd(arg []byte, u Unit, command string, now int64) (End, string) {
 
 func invalidEnd(command string) string { return "ERR invalid expire time in '" + command + "' command" }
 
-// ParseAnyEnd is ParseEnd for any number. Those below 1 are past.
+// ParseAnyEnd is ParseEnd for any number. Those below 1 are past, unless they overflow as milliseconds, which Redis refuses.
 func ParseAnyEnd(arg []byte, u Unit, command string, now int64) (End, string) {
 	n, ok := types.Number(arg)
 	if !ok {
@@ -87,6 +88,8 @@ func ParseAnyEnd(arg []byte, u Unit, command string, now int64) (End, string) {
 		from = 0
 	}
 	switch {
+	case n < math.MinInt64/u.size.Milliseconds():
+		return End{}, invalidEnd(command)
 	case n <= 0:
 		return End{Given: true, At: Past}, ""
 	case n > (latest-from)/int64(u.size):
