@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// thirdPartyLicenses returns the licences and notices of Go and of all modules in the program, and of the code that
-// was translated from C. Most of them require that they come with each copy of it.
+// thirdPartyLicenses returns the licences and notices of Go and of all modules in the program.
+// Most of them require that they come with each copy of it.
 func (s *source) thirdPartyLicenses(ctx context.Context, p platform) ([]byte, error) {
 	const format = "{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}\t{{.Dir}}{{end}}{{end}}"
 	list, err := run(ctx, s.root, goEnv(p), "go", "list", "-deps", "-f", format, mainPackage)
@@ -23,8 +23,7 @@ func (s *source) thirdPartyLicenses(ctx context.Context, p platform) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	lua := s.path("internal/server/redis/script/lua")
-	modules := slices.Compact(slices.Sorted(strings.SplitSeq(list+"\nGo\t"+goRoot+"\nLua\t"+lua, "\n")))
+	modules := slices.Compact(slices.Sorted(strings.SplitSeq(list+"\nGo\t"+goRoot, "\n")))
 	var out bytes.Buffer
 	for _, line := range modules {
 		name, folder, ok := strings.Cut(line, "\t")

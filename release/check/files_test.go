@@ -31,7 +31,7 @@ func TestArchive(t *testing.T) {
 	r.checkVersion(folder+"/dynamo", newVersion) // without any library
 	licenses, err := os.ReadFile(r.path(folder + "/THIRD-PARTY-LICENSES"))
 	must(t, err)
-	for _, name := range []string{"Go\n", "Lua\n", "github.com/cockroachdb/pebble/v2 "} {
+	for _, name := range []string{"Go\n", "github.com/cockroachdb/pebble/v2 "} {
 		if !strings.Contains(string(licenses), "======== "+name) {
 			t.Errorf("the licence of %q is missing", name)
 		}

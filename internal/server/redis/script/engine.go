@@ -23,25 +23,22 @@ const (
 	maxTime  = time.Second
 	maxBytes = 64 << 20
 
-	// maxSourceBytes limits a script, whose bytecode each run loads.
+	// maxSourceBytes limits a script, and with it the time and memory to compile it.
 	maxSourceBytes = 64 << 10
 
 	// The cache has at most maxScripts, and maxCachedBytes of their sources. Compiled, they need up to 10 times as much.
 	maxScripts     = 1000
 	maxCachedBytes = 2 << 20
 
-	// chunkName is the name of a script in errors.
-	chunkName = "@user_script"
-
 	errBusy = "TRYAGAIN the node runs too many scripts; nothing was written"
 )
 
 // Engine compiles scripts, and keeps those that were used last. It is safe for concurrent use.
 type Engine struct {
-	commands onekey.Table
-	limits   lua.Limits
-	image    func() *lua.Image // the first script creates it
-	turns    chan struct{}     // has an element for each script that runs or is compiled; this limits their memory
+	commands    onekey.Table
+	limits      lua.Limits
+	environment func() *lua.Environment // the first script creates it
+	turns       chan struct{}           // has an element for each script that runs or is compiled; this limits their memory
 
 	mu     sync.Mutex
 	cached map[string]*list.Element // by SHA
@@ -53,8 +50,8 @@ type Engine struct {
 func NewEngine(commands onekey.Table) *Engine {
 	return &Engine{
 		commands: commands, limits: lua.Limits{Steps: maxSteps, Time: maxTime, Bytes: maxBytes},
-		image: sync.OnceValue(func() *lua.Image { return lua.NewImage(openLibrary) }),
-		turns: make(chan struct{}, min(max(2, runtime.GOMAXPROCS(0)), 8)), cached: map[string]*list.Element{},
+		environment: sync.OnceValue(func() *lua.Environment { return lua.NewEnvironment(lua.Fields{"redis": redisLibrary()}) }),
+		turns:       make(chan struct{}, min(max(2, runtime.GOMAXPROCS(0)), 8)), cached: map[string]*list.Element{},
 	}
 }
 
@@ -63,7 +60,7 @@ type Script struct {
 	SHA string // of its source, in hexadecimal digits
 
 	engine   *Engine
-	code     []byte
+	code     *lua.Code
 	size     int  // of its source, in bytes
 	readOnly bool // its first line has the flag no-writes
 }
@@ -95,8 +92,8 @@ func (e *Engine) Load(source []byte) (*Script, string) {
 	}
 	defer e.endTurn()
 	s := &Script{SHA: sha, engine: e, size: len(source)}
-	if message := s.compile(source); message != "" {
-		return nil, "ERR Error compiling script (new function): " + message[:min(len(message), maxErrorBytes)]
+	if err := s.compile(source); err != nil {
+		return nil, "ERR Error compiling script (new function): " + shorten(err.Error())
 	}
 	e.add(s)
 	return s, ""
@@ -151,17 +148,14 @@ func (e *Engine) takeTurn() bool {
 func (e *Engine) endTurn() { <-e.turns }
 
 // compile sets the code of the script, or returns what is wrong with its source.
-func (s *Script) compile(source []byte) (message string) {
+func (s *Script) compile(source []byte) (err error) {
 	if first, _, _ := bytes.Cut(source, []byte("\n")); bytes.HasPrefix(first, []byte("#!lua")) {
 		_, flags, _ := strings.Cut(strings.TrimSpace(string(first)), "flags=")
 		s.readOnly = slices.Contains(strings.Split(flags, ","), "no-writes")
 		source = source[len(first):]
 	}
-	err := s.engine.image().Run(s.engine.limits, nil, func(l *lua.State) { s.code, message = l.Compile(source, chunkName) })
-	if err != nil {
-		return err.Error()
-	}
-	return message
+	s.code, err = lua.Compile(string(source))
+	return err
 }
 
 // Command returns the command that runs the script. key may be nil. The command keeps key and args.

@@ -13,93 +13,80 @@ import (
 
 const errArguments = "ERR wrong number or type of arguments"
 
-// pushRedis pushes the table redis.
-func pushRedis(l *lua.State) {
-	l.NewTable()
-	setFunction(l, "call", redisCall)
-	setFunction(l, "pcall", redisPcall)
-	setFunction(l, "error_reply", errorReply)
-	setFunction(l, "status_reply", statusReply)
-	setFunction(l, "sha1hex", sha1hex)
-	setFunction(l, "log", func(*lua.State) int { return 0 })
-	setFunction(l, "replicate_commands", func(l *lua.State) int {
-		l.PushBoolean(true)
-		return 1
-	})
-	for level, name := range []string{"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"} {
-		l.PushNumber(float64(level))
-		l.SetField(name)
-	}
+func redisLibrary() *lua.Table {
+	return lua.NewLibrary("redis", lua.Functions{
+		"call": redisCall, "pcall": redisPcall, "error_reply": errorReply, "status_reply": statusReply, "sha1hex": sha1hex,
+		"log":                func(*lua.State) int { return 0 },
+		"replicate_commands": func(l *lua.State) int { return l.Return(lua.Boolean(true)) },
+	}, lua.Fields{"LOG_DEBUG": lua.Number(0), "LOG_VERBOSE": lua.Number(1), "LOG_NOTICE": lua.Number(2), "LOG_WARNING": lua.Number(3)})
 }
 
 func redisCall(l *lua.State) int {
-	if !runOf(l).call(l) {
-		return l.Raise()
+	result, ok := runOf(l).call(l)
+	if !ok {
+		l.Raise(result)
 	}
-	return 1
+	return l.Return(result)
 }
 
 func redisPcall(l *lua.State) int {
-	runOf(l).call(l)
-	return 1
+	result, _ := runOf(l).call(l)
+	return l.Return(result)
 }
 
 func errorReply(l *lua.State) int {
-	if l.Top() != 1 || l.Type(1) != lua.String {
-		return pushWrapped(l, "err", errArguments)
+	line, ok := l.Arg(1).(*lua.String)
+	if !ok || len(l.Args()) != 1 {
+		return l.Return(wrap(l, "err", errArguments))
 	}
-	code, text, ok := strings.Cut(strings.TrimPrefix(string(untilZero(l.Bytes(1))), "-"), " ")
+	code, text, ok := strings.Cut(strings.TrimPrefix(lua.UntilZero(line.Text()), "-"), " ")
 	if !ok {
 		code, text = "ERR", code
 	}
-	return pushWrapped(l, "err", code+" "+strings.Trim(text, "\r\n"))
+	return l.Return(wrap(l, "err", code+" "+strings.Trim(text, "\r\n")))
 }
 
 func statusReply(l *lua.State) int {
-	if l.Top() != 1 || l.Type(1) != lua.String {
-		return pushWrapped(l, "err", errArguments)
+	line, ok := l.Arg(1).(*lua.String)
+	if !ok || len(l.Args()) != 1 {
+		return l.Return(wrap(l, "err", errArguments))
 	}
-	return pushWrapped(l, "ok", string(l.Bytes(1)))
+	return l.Return(wrap(l, "ok", line.Text()))
 }
 
 func sha1hex(l *lua.State) int {
-	if l.Top() != 1 {
-		pushWrapped(l, "err", "ERR wrong number of arguments")
-		return l.Raise()
+	if len(l.Args()) != 1 {
+		l.Raise(wrap(l, "err", "ERR wrong number of arguments"))
 	}
-	l.PushString(shaOf(l.Bytes(1)))
-	return 1
+	text, _ := lua.ToText(l.Arg(1))
+	return l.Return(l.NewString(shaOf([]byte(text))))
 }
 
-// call executes the command on the stack, and pushes its reply. It returns false if that is an error.
-func (r *run) call(l *lua.State) bool {
+// call executes the command in the arguments, and returns its reply. ok is false if that is an error.
+func (r *run) call(l *lua.State) (result lua.Value, ok bool) {
 	args, line := arguments(l)
 	if line != "" {
-		pushWrapped(l, "err", line)
-		return false
+		return wrap(l, "err", line), false
 	}
 	reply := r.command(args)
-	l.CheckTime()
-	pushReply(l, reply)
-	return reply.Kind != onekey.KindError
+	return fromReply(l, reply), reply.Kind != onekey.KindError
 }
 
-// arguments returns copies of the values on the stack, or an error line. A number keeps all its digits.
+// arguments returns copies of the arguments, or an error line. A number keeps all its digits.
 func arguments(l *lua.State) (args [][]byte, line string) {
-	if l.Top() == 0 {
+	if len(l.Args()) == 0 {
 		return nil, "ERR Please specify at least one argument for this redis lib call"
 	}
-	args = make([][]byte, l.Top())
+	args = make([][]byte, len(l.Args()))
 	size := 0
-	for i := range args {
-		switch l.Type(i + 1) {
+	for i, arg := range l.Args() {
+		switch arg := arg.(type) {
 		case lua.Number:
-			args[i] = formatNumber(l, l.Number(i+1))
-		case lua.String:
-			arg := l.Bytes(i + 1)
-			size += len(arg)
+			args[i] = formatNumber(float64(arg))
+		case *lua.String:
+			size += len(arg.Text())
 			l.CheckBytes(int64(size))
-			args[i] = bytes.Clone(arg)
+			args[i] = []byte(arg.Text())
 		default:
 			return nil, "ERR Lua redis lib command arguments must be strings or integers"
 		}

@@ -1,138 +1,141 @@
 package script
 
 import (
-	"bytes"
-	"fmt"
 	"math"
-	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/number"
 )
 
 // maxNesting limits the levels of a reply.
 const maxNesting = 64
 
-// pushReply pushes the reply of a command, as Redis does for RESP2.
-func pushReply(l *lua.State, reply onekey.Reply) {
+// fromReply converts the reply of a command, as Redis does for RESP2.
+func fromReply(l *lua.State, reply onekey.Reply) lua.Value {
 	switch reply.Kind {
 	case onekey.KindNull, onekey.KindNullArray:
-		l.PushBoolean(false)
+		return lua.Boolean(false)
 	case onekey.KindInteger:
-		l.PushNumber(float64(reply.Number))
+		return lua.Number(reply.Number)
 	case onekey.KindBulk:
-		l.PushBytes(reply.Data)
+		return l.NewString(string(reply.Data))
 	case onekey.KindStatus:
-		pushWrapped(l, "ok", string(reply.Data))
+		return wrap(l, "ok", string(reply.Data))
 	case onekey.KindError:
-		pushWrapped(l, "err", string(reply.Data))
-		l.PushBoolean(true)
-		l.SetField("ignore_error_stats_update") // scripts see this field in Redis
+		t := wrap(l, "err", string(reply.Data))
+		l.SetField(t, "ignore_error_stats_update", lua.Boolean(true)) // scripts see this field in Redis
+		return t
 	default:
-		l.NewTable()
+		list := l.NewTable(0, 0)
+		l.Keep(list)
 		for i, item := range reply.Items {
-			pushReply(l, item)
-			l.SetItem(i + 1)
+			l.SetItem(list, i+1, fromReply(l, item))
 		}
+		return list
 	}
 }
 
-// pushWrapped pushes a table with one field, and returns 1.
-func pushWrapped(l *lua.State, name, text string) int {
-	l.NewTable()
-	l.PushString(text)
-	l.SetField(name)
-	return 1
+// wrap returns a table with one field.
+func wrap(l *lua.State, name, text string) *lua.Table {
+	t := l.NewTable(0, 1)
+	l.SetField(t, name, l.NewString(text))
+	return t
 }
 
-// popReply pops a result of the script, and returns it as a reply.
-func (r *run) popReply(l *lua.State, depth int) (reply onekey.Reply) {
-	top := l.Top()
-	switch l.Type(top) {
-	case lua.String:
-		reply = onekey.Bulk(bytes.Clone(l.Bytes(top)))
+// toReply converts a result of the script.
+func (r *run) toReply(l *lua.State, v lua.Value, depth int) (reply onekey.Reply) {
+	l.CheckTime()
+	switch v := v.(type) {
+	case *lua.String:
+		reply = onekey.Bulk([]byte(v.Text()))
 	case lua.Number:
-		reply = onekey.Integer(math.MinInt64) // as in Redis, for numbers out of range
-		if f := l.Number(top); math.Abs(f) < 1<<63 {
-			reply = onekey.Integer(int64(f))
-		}
+		reply = onekey.Integer(number.Int64(float64(v)))
 	case lua.Boolean:
-		if l.Boolean(top) { // false is null, also in RESP3
+		if v { // false is null, also in RESP3
 			reply = onekey.Integer(1)
 		}
-	case lua.Table:
-		if depth >= maxNesting || !l.CheckStack(16) {
-			l.Stop(fmt.Errorf("the tables in the reply of the script are nested in more than %d levels", maxNesting))
+	case *lua.Table:
+		if depth >= maxNesting {
+			l.Stop("the tables in the reply of the script are nested in more than %d levels", maxNesting)
 		}
-		reply = r.tableReply(l, top, depth+1)
-	default:
+		reply = r.tableReply(l, v, depth+1)
 	}
-	l.Pop(l.Top() - top + 1)
 	if r.replyBytes += onekey.ItemBytes + len(reply.Data); r.replyBytes > onekey.MaxReplyBytes {
-		l.Stop(fmt.Errorf("the reply of the script has more than %d MiB", onekey.MaxReplyBytes>>20))
+		l.Stop("the reply of the script has more than %d MiB", onekey.MaxReplyBytes>>20)
 	}
 	return reply
 }
 
-// tableReply returns the table at the index t as a reply. Some fields choose its type. It leaves values on the stack.
-func (r *run) tableReply(l *lua.State, t, depth int) onekey.Reply {
-	switch {
-	case l.RawField(t, "err") == lua.String:
-		return onekey.Error(string(bytes.TrimRight(untilZero(l.Bytes(-1)), "\r\n")))
-	case l.RawField(t, "ok") == lua.String:
-		return onekey.Status(string(untilZero(l.Bytes(-1))))
-	case l.RawField(t, "double") == lua.Number:
-		return onekey.Reply{Kind: onekey.KindDouble, Data: formatDouble(l, l.Number(-1))}
-	case l.RawField(t, "big_number") == lua.String:
-		digits := bytes.ReplaceAll(bytes.ReplaceAll(l.Bytes(-1), []byte("\r"), []byte(" ")), []byte("\n"), []byte(" "))
-		return onekey.Reply{Kind: onekey.KindBigNumber, Data: digits}
-	case l.RawField(t, "verbatim_string") == lua.Table && l.RawField(l.Top(), "format") == lua.String && l.RawField(l.Top()-1, "string") == lua.String:
-		format := []byte("   :")
-		copy(format[:3], untilZero(l.Bytes(-2)))
-		return onekey.Reply{Kind: onekey.KindVerbatim, Data: slices.Concat(format, l.Bytes(-1))}
-	case l.RawField(t, "map") == lua.Table:
-		return r.entries(l, onekey.KindMap, depth)
-	case l.RawField(t, "set") == lua.Table:
-		return r.entries(l, onekey.KindSet, depth)
+// tableReply converts a table. Some fields choose the type of the reply.
+func (r *run) tableReply(l *lua.State, t *lua.Table, depth int) onekey.Reply {
+	if reply, ok := unwrap(t); ok {
+		return reply
 	}
 	reply := onekey.Array()
-	for i := 1; l.RawItem(t, i) != lua.Nil; i++ {
-		reply.Items = append(reply.Items, r.popReply(l, depth))
+	add := func(v lua.Value) { reply.Items = append(reply.Items, r.toReply(l, v, depth)) }
+	if entries, ok := t.Field("map").(*lua.Table); ok {
+		reply.Kind = onekey.KindMap
+		for key, value := range entries.All() {
+			add(key)
+			add(value)
+		}
+	} else if members, ok := t.Field("set").(*lua.Table); ok {
+		reply.Kind = onekey.KindSet
+		for member := range members.All() {
+			add(member)
+		}
+	} else {
+		for i := 1; t.Item(i) != nil; i++ {
+			add(t.Item(i))
+		}
 	}
 	return reply
 }
 
-// entries returns the table on top of the stack as a map, or its keys as a set.
-func (r *run) entries(l *lua.State, kind onekey.Kind, depth int) onekey.Reply {
-	reply, t := onekey.Reply{Kind: kind}, l.Top()
-	for l.PushNil(); l.Next(t); {
-		l.PushValue(-2)
-		reply.Items = append(reply.Items, r.popReply(l, depth))
-		if kind == onekey.KindMap {
-			reply.Items = append(reply.Items, r.popReply(l, depth))
-		} else {
-			l.Pop(1)
-		}
+// unwrap converts a table that stands for a reply without items.
+func unwrap(t *lua.Table) (reply onekey.Reply, ok bool) {
+	if line, ok := t.Field("err").(*lua.String); ok {
+		return onekey.Error(strings.TrimRight(lua.UntilZero(line.Text()), "\r\n")), true
 	}
-	return reply
+	if line, ok := t.Field("ok").(*lua.String); ok {
+		return onekey.Status(lua.UntilZero(line.Text())), true
+	}
+	if f, ok := t.Field("double").(lua.Number); ok {
+		return onekey.Reply{Kind: onekey.KindDouble, Data: formatDouble(float64(f))}, true
+	}
+	if digits, ok := t.Field("big_number").(*lua.String); ok {
+		line := strings.NewReplacer("\r", " ", "\n", " ").Replace(digits.Text())
+		return onekey.Reply{Kind: onekey.KindBigNumber, Data: []byte(line)}, true
+	}
+	verbatim, _ := t.Field("verbatim_string").(*lua.Table)
+	format, hasFormat := verbatim.Field("format").(*lua.String)
+	text, hasText := verbatim.Field("string").(*lua.String)
+	if !hasFormat || !hasText {
+		return reply, false
+	}
+	data := []byte("   :" + text.Text())
+	copy(data[:3], lua.UntilZero(format.Text()))
+	return onekey.Reply{Kind: onekey.KindVerbatim, Data: data}, true
 }
 
 // formatNumber returns a number as the argument of a command.
-func formatNumber(l *lua.State, f float64) []byte {
+func formatNumber(f float64) []byte {
 	if f == math.Trunc(f) && math.Abs(f) <= 1<<62 {
 		return strconv.AppendInt(nil, int64(f), 10)
 	}
-	return l.Digits(f)
+	return []byte(number.Digits(f))
 }
 
 // formatDouble returns a number as a reply.
-func formatDouble(l *lua.State, f float64) []byte {
+func formatDouble(f float64) []byte {
 	switch {
 	case math.IsNaN(f):
 		return []byte("nan")
 	case f == 0 && math.Signbit(f):
 		return []byte("-0")
 	}
-	return formatNumber(l, f)
+	return formatNumber(f)
 }

@@ -2,6 +2,7 @@ package script
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -53,12 +54,12 @@ func TestLimits(t *testing.T) {
 		"t.map = t return t":                                                    "nested in more than 64 levels",
 		"t[1] = t cjson.encode(t)":                                              "excessive nesting (1001)",
 		"cjson.decode(('['):rep(9999))":                                         "too many nested data structures (1001)",
-		"cjson.decode_max_depth(1e6) cjson.decode(('['):rep(9999))":             "nested too deeply",
+		"cjson.decode_max_depth(1e6) cjson.decode(('['):rep(20001))":            "nested in more than 20000 levels",
 		"local function f() error(select(2, pcall(f)), 0) end f()":              "C stack overflow",
 		"t.__index = function() return t.x end return setmetatable(t, t).x":     "C stack overflow",
-		"cjson.encode_max_depth(1e6) t[1] = t pcall(cjson.encode, t)":           "nested too deeply",
+		"cjson.encode_max_depth(1e6) t[1] = t pcall(cjson.encode, t)":           "nested in more than 20000 levels",
 		"local function f() ('x'):gsub('x', f) end f()":                         "C stack overflow",
-		"s:find(('x?'):rep(2^16))":                                              "a pattern that needs more than 10000 nested calls",
+		"s:find(('x?'):rep(2^16))":                                              memory,
 		"unpack(t, 1, 1e8)":                                                     "too many results",
 		"unpack(t, -2, 2^31 - 1)":                                               "too many results",
 		"s:byte(1, -1)":                                                         "string slice too long",
@@ -99,23 +100,21 @@ func TestGarbageDoesNotCount(t *testing.T) {
 	}
 }
 
-// The time also ends inside functions of the library, where no steps pass.
+// The time also ends inside functions of the library, where no steps pass. Without the limit, each script would take seconds.
 func TestTimeLimit(t *testing.T) {
 	e := NewEngine(onekey.NewTable())
-	e.limits.Time = -time.Second
+	e.limits.Time, e.limits.Steps = 20*time.Millisecond, math.MaxInt
+	const many = "local s, t = (' '):rep(2^22) .. 1, {} for i = 1, 7000 do t[i] = s end "
 	for _, source := range []string{
-		"while true do end",
+		"while true do redis.pcall('set', KEYS[1], 1) end",
 		"pcall(string.find, ('x'):rep(999), '.-.-.-.-.-y')",
+		"('x'):rep(2^22):find(('x'):rep(2^21) .. 'y', 1, true)",
 		"table.insert({1}, -2^31, 1)",
-		"redis.pcall('set', KEYS[1], 1)",
-		// These handle many bytes in few calls.
-		"('x'):rep(2^20)",
-		"local s = ('x'):rep(2^14) for i = 1, 40 do redis.sha1hex(s) end",
-		"local s = 'a ' .. ('\\n'):rep(2^14) for i = 1, 40 do redis.error_reply(s) end",
-		"local s = ('x'):rep(2^14) for i = 1, 40 do s:sub(i) end",
-		"local e, t = {err = ('\\n'):rep(2^14)}, {} for i = 1, 40 do t[i] = e end return t",
+		many + "math.max(unpack(t))",
+		many + "s = s .. 2 for i = 1, 7000, 2 do t[i] = s end table.sort(t)",
+		"local e, t = {err = ('\\n'):rep(2^22)}, {} for i = 1, 7000 do t[i] = e end return t",
 	} {
-		if v, got := evaluate(e, source); got != "ERR the script needs more than -1s; nothing was written" || v.Exists() {
+		if v, got := evaluate(e, source); got != "ERR the script needs more than 20ms; nothing was written" || v.Exists() {
 			t.Errorf("%s: %s", source, got)
 		}
 	}
@@ -192,8 +191,7 @@ func TestScriptsAreIsolated(t *testing.T) {
 			t.Error(got)
 		}
 	}
-	compiled, _ := e.Load([]byte("return 'bytecode'"))
-	if _, got := evaluate(e, string(compiled.code)); !strings.HasPrefix(got, "ERR Error compiling script") {
+	if _, got := evaluate(e, "\x1bLuaQ"); !strings.HasPrefix(got, "ERR Error compiling script") {
 		t.Error(got)
 	}
 	if _, got := evaluate(e, "#!lua flags=no-writes\n\nredis.call('del', KEYS[1])"); !strings.Contains(got, "read-only") || !strings.HasSuffix(got, ":3.") {

@@ -1,12 +1,18 @@
-// Package lua is the interpreter that Redis has, Lua 5.1 with cjson, translated from C to Go.
+// Package lua is an interpreter of Lua 5.1 with cjson, which computes what Redis 7.2 computes.
 //
-// `make lua` compiles the C sources to WebAssembly, and translates that to machine.go. All memory of C is one slice of bytes,
-// and Go checks each access to it. The code can call nothing but the functions in host.go. So even a fault in the C code cannot
-// reach anything outside the run. Each function and loop of C also counts for the host, which thus can end a run anywhere.
+// Compile turns a source into instructions for a machine with registers. Environment.Run gives them a new State, and enforces
+// the limits of the run. Programs and libraries are immutable, so all runs share them.
 //
-//	image.go      runs, each of which begins with a copy of the same memory
-//	state.go      the API of Lua
-//	host.go       what the C code calls, and the limits of a run
-//	machine.go    the translated code; NOTICE has its licences
-//	build/        the script that generates it, and our own C code
+// An error of Lua is a panic that State.Try recovers. A limit is a panic that only Environment.Run recovers.
+//
+//	value.go, table.go     values
+//	code.go                the instructions
+//	compile*.go            from the syntax tree of package parse to instructions
+//	state.go               a run and its limits
+//	memory.go              the count of memory, and weak tables
+//	execute.go, call.go    the machine
+//	operators.go           operators and metamethods
+//	errors.go              raising and catching errors
+//	native.go              what functions in Go use: arguments, results and buffers
+//	lib_*.go               the libraries
 package lua

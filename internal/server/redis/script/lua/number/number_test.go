@@ -1,0 +1,65 @@
+package number
+
+import (
+	"fmt"
+	"math"
+	"math/big"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestDigitsAreThoseOfRedis(t *testing.T) {
+	for f, want := range map[float64]string{
+		0.1: "0.1", -1700000000.25: "-1700000000.25", 1e-6: "0.000001", 1e-7: "1e-7", 1e21: "1e+21", 5e-324: "5e-324",
+		1 << 63: "9223372036854776000", 6.55e-11: "6.550000000000001e-11",
+	} {
+		if got := Digits(f); got != want {
+			t.Errorf("%v gives %s; want %s", f, got, want)
+		}
+	}
+}
+
+func TestDigitsCanBeReadBack(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 20_000 {
+		f := math.Float64frombits(random.Uint64())
+		if got, _ := Parse(Digits(f)); got != f && !math.IsNaN(f) {
+			t.Fatalf("%v gives %s", f, Digits(f))
+		}
+	}
+}
+
+func TestPowIsCorrectlyRounded(t *testing.T) {
+	for _, x := range []float64{0.999, -1.1, 1 + 1e-9, 0.6, 2} {
+		exact := big.NewFloat(1).SetPrec(300)
+		for y := range 1000 {
+			if want, _ := exact.Float64(); Pow(x, float64(y)) != want {
+				t.Fatalf("%v^%d is %v; want %v", x, y, Pow(x, float64(y)), want)
+			}
+			exact.Mul(exact, big.NewFloat(x))
+		}
+	}
+}
+
+func TestPowersOfTen(t *testing.T) {
+	for i := -300.0; i <= 300; i++ {
+		power, _ := Parse(fmt.Sprint("1e", i))
+		if isHalfway := i == 23; Pow(10, i) != power && !isHalfway {
+			t.Errorf("10^%v is %v", i, Pow(10, i))
+		}
+		if Log10(power) != i {
+			t.Errorf("log10(%v) is %v", power, Log10(power))
+		}
+	}
+}
+
+func TestFmodIsExact(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 20_000 {
+		y := random.NormFloat64()
+		x := y * math.Round(math.Ldexp(random.NormFloat64(), random.IntN(70))) // close to a multiple, where rounding matters
+		if got, want := Fmod(x, y), math.Mod(x, y); got != want {
+			t.Fatalf("fmod(%v, %v) is %v; want %v", x, y, got, want)
+		}
+	}
+}
