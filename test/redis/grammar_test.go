@@ -25,7 +25,10 @@ func readGrammar(t *testing.T, path string) grammar {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := grammar{"empty": {[][]string{{""}}, 1}, "dollar": {[][]string{{"$"}}, 1}, "line_feed": {[][]string{{"\n"}}, 1}}
+	g := grammar{}
+	for name, text := range map[string]string{"empty": "", "dollar": "$", "line_feed": "\n", "carriage_return": "\r"} {
+		g[name] = &rule{[][]string{{text}}, 1}
+	}
 	reference := regexp.MustCompile(`\$\{(\w+)\}|\$(\w+)`)
 	var r *rule
 	for line := range strings.SplitSeq(string(content), "\n") {
