@@ -13,7 +13,7 @@ import (
 type Files map[string][]byte
 
 // Build bundles a TypeScript file and all that it imports into name.js, and the CSS that it imports into name.css.
-// Equal sources give equal bytes. Warnings count as errors.
+// Equal sources give equal bytes. Warnings count as errors, and so does the import of a package.
 func Build(entry, name string) (Files, error) {
 	result := api.Build(api.BuildOptions{
 		EntryPointsAdvanced: []api.EntryPoint{{InputPath: entry, OutputPath: name}},
@@ -26,6 +26,7 @@ func Build(entry, name string) (Files, error) {
 		MinifyIdentifiers:   true,
 		MinifySyntax:        true,
 		LineLimit:           500, // for tools that show lines, such as git grep
+		Plugins:             []api.Plugin{{Name: "own sources", Setup: refusePackages}},
 	})
 	if problems := append(result.Errors, result.Warnings...); len(problems) > 0 {
 		return nil, fmt.Errorf("bundle %s:\n%s", entry, strings.Join(api.FormatMessages(problems, api.FormatMessagesOptions{}), ""))
@@ -35,6 +36,13 @@ func Build(entry, name string) (Files, error) {
 		files[filepath.Base(file.Path)] = file.Contents
 	}
 	return files, nil
+}
+
+// refusePackages keeps other people's code out of the bundles, one of which is committed.
+func refusePackages(build api.PluginBuild) {
+	build.OnLoad(api.OnLoadOptions{Filter: `[/\\]node_modules[/\\]`}, func(file api.OnLoadArgs) (api.OnLoadResult, error) {
+		return api.OnLoadResult{}, fmt.Errorf("%s belongs to a package; a bundle may have only our own sources", file.Path)
+	})
 }
 
 // Write writes the files into a folder, which it creates if necessary.

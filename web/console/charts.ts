@@ -1,8 +1,8 @@
 // Draws the history of the nodes, with a chart for each figure.
 
-import uPlot from "uplot";
-import { byId, colourClass, el, fill } from "../shared/dom.ts";
+import { byId, colourClass, el, fill, svg } from "../shared/dom.ts";
 import type { Figure } from "./api.ts";
+import { Axes } from "./axes.ts";
 import { clock, short } from "./format.ts";
 import type { History } from "./history.ts";
 
@@ -12,122 +12,142 @@ export interface Line {
   colour: number;
 }
 
-const height = 130;
+/** A line with a value, or null, for each time. */
+interface Series extends Line {
+  values: (number | null)[];
+}
+
 /** The legend of a chart has room for the highest values of so many nodes. */
 const maxInLegend = 5;
+/** More lines than these are drawn thinner. */
+const maxThickLines = 8;
 
 class Chart {
   readonly element: HTMLElement;
   private readonly legend = el("div", { class: "legend" });
-  private readonly area = el("div", { class: "plot" });
-  private plot: uPlot | undefined;
-  private lines: Line[] = [];
-  /** What the plot was created for. uPlot cannot change its lines and colours. */
-  private style = "";
+  private readonly picture = svg("svg");
+  /** The cursor has its own layer, so that moving it does not paint the lines again. */
+  private readonly overlay = svg("svg", { class: "cursor" });
+  private readonly area = el("div", { class: "plot", "aria-hidden": "true" }, this.picture, this.overlay);
+  private axes = new Axes(this.area, [], 0);
+  private times: number[] = [];
+  private series: Series[] = [];
+  /** The time at the cursor. */
+  private cursor: number | undefined;
 
+  /** choose moves the cursors of all charts to a time, or hides them. */
   constructor(
     private readonly figure: Figure,
     title: string,
+    private readonly choose: (time?: number) => void,
   ) {
     const label = `${title}; the arrow keys choose a time`;
     const attributes = { id: `chart-${figure}`, class: "chart", tabindex: 0, role: "group", "aria-label": label };
     this.element = el("div", attributes, el("h3", {}, title), this.area, this.legend);
-    this.element.addEventListener("keydown", (event) => this.moveCursor(event));
+    this.element.addEventListener("keydown", (event) => this.followKey(event));
     this.element.addEventListener("blur", () => {
-      if (!document.querySelector(".u-over:hover")) this.plot?.setCursor({ left: -10, top: -10 }); // hides it
+      if (!document.querySelector(".plot:hover")) choose();
     });
-    // A change of the size within the observer's own call would be an error.
-    new ResizeObserver(() => requestAnimationFrame(() => this.plot?.setSize(this.size()))).observe(this.area);
+    this.area.addEventListener("mousemove", (event) => this.followMouse(event));
+    this.area.addEventListener("mouseleave", () => choose());
+    new ResizeObserver(() => this.drawLines()).observe(this.area);
   }
 
   draw(history: History, times: number[], lines: Line[]): void {
-    const data: uPlot.AlignedData = [times, ...lines.map(({ id }) => times.map((time) => history.value(id, this.figure, time)))];
-    const style = JSON.stringify([lines, colourOf("muted")]);
-    this.lines = lines;
-    if (style !== this.style) {
-      this.style = style;
-      this.plot?.destroy();
-      this.plot = new uPlot(this.options(), data, this.area);
-    } else {
-      this.plot?.setData(data);
-    }
+    this.times = times;
+    this.series = lines.map((line) => ({ ...line, values: times.map((time) => history.value(line.id, this.figure, time)) }));
+    this.drawLines();
+  }
+
+  setCursor(time: number | undefined): void {
+    this.cursor = time;
+    fill(this.overlay, time !== undefined && this.times.includes(time) && this.drawCursor(time));
     this.drawLegend();
   }
 
-  private size() {
-    return { width: this.area.clientWidth, height };
+  /** Returns the index of the time at the cursor, or else of the latest time. */
+  private shownIndex(): number {
+    const at = this.times.indexOf(this.cursor ?? Number.NaN);
+    return at < 0 ? this.times.length - 1 : at;
   }
 
-  private options(): uPlot.Options {
-    const axis = { stroke: colourOf("muted"), font: `11px ${getComputedStyle(this.area).fontFamily}`, ticks: { show: false } };
-    const width = this.lines.length > 8 ? 1 : 1.6;
-    const timesOf = (seconds: number[], step: number) =>
-      seconds.map((s) => clock(new Date(s * 1000)).slice(0, step < 60 ? 8 : 5));
-    return {
-      ...this.size(),
-      legend: { show: false },
-      cursor: { y: false, drag: { x: false, y: false }, sync: { key: "time" } },
-      scales: {
-        x: { range: (_, min, max) => (max ? [Math.min(min, max - 60), max] : [null, null]) },
-        y: { range: (_, __, max) => [0, (max || 1) * 1.15] },
-      },
-      axes: [
-        { ...axis, size: 24, space: 64, grid: { show: false }, values: (_, at, __, ___, step) => timesOf(at, step) },
-        { ...axis, size: 46, space: 26, grid: { stroke: colourOf("grid"), width: 1 }, values: (_, at) => at.map(short) },
-      ],
-      series: [
-        {},
-        ...this.lines.map(({ colour }) => ({ stroke: colourOf(colourClass(colour)), width, points: { show: false } })),
-      ],
-      hooks: { setCursor: [() => this.drawLegend()] },
-    };
+  private drawLines(): void {
+    const highest = Math.max(0, ...this.series.map(({ values }) => Math.max(...values.map((value) => value ?? 0))));
+    this.axes = new Axes(this.area, this.times, highest);
+    const width = this.series.length > maxThickLines ? 1 : 1.6;
+    const paths = this.series.map(({ colour, values }) =>
+      svg("path", { class: colourClass(colour), "stroke-width": width, d: this.pathOf(values) }),
+    );
+    fill(this.picture, this.times.length > 0 && [this.axes.draw(), paths]);
+    this.setCursor(this.cursor);
   }
 
-  /** Shows the values at the cursor, or else the latest ones. */
+  /** A missing value leaves a gap. Each part begins with a step of no length, so that a single value shows as a dot. */
+  private pathOf(values: Series["values"]): string {
+    const steps = this.times.map((time, i) => {
+      const value = values[i];
+      if (typeof value !== "number") return "";
+      const point = `${this.axes.x(time)} ${this.axes.y(value)}`;
+      return typeof values[i - 1] === "number" ? `L${point}` : `M${point}h0`;
+    });
+    return steps.join("");
+  }
+
+  /** Returns the nodes of the legend with their values. A missing value is -1. */
+  private shownValues(): (Line & { value: number })[] {
+    const at = this.shownIndex();
+    const shown = this.series.map(({ id, colour, values }) => ({ id, colour, value: values[at] ?? -1 }));
+    return shown.length > maxInLegend ? shown.sort((a, b) => b.value - a.value).slice(0, maxInLegend) : shown;
+  }
+
+  private drawCursor(time: number): SVGElement[] {
+    const x = this.axes.x(time);
+    const dots = this.shownValues()
+      .filter(({ value }) => value >= 0)
+      .map(({ colour, value }) => svg("circle", { class: colourClass(colour), cx: x, cy: this.axes.y(value), r: 3.5 }));
+    return [svg("line", { x1: x, x2: x, y1: this.axes.top, y2: this.axes.bottom }), ...dots];
+  }
+
   private drawLegend(): void {
-    const [times = [], ...columns] = this.plot?.data ?? [];
-    const at = this.plot?.cursor.idx ?? times.length - 1;
-    const time = times[at];
+    const time = this.times[this.shownIndex()];
     if (time === undefined) {
       fill(this.legend, "The first values come in a few seconds.");
       return;
     }
-    const values = this.lines.map((line, i) => ({ ...line, value: columns[i]?.[at] ?? -1 }));
-    if (values.length > maxInLegend) values.sort((a, b) => b.value - a.value).splice(maxInLegend);
     fill(
       this.legend,
       el("time", {}, clock(new Date(time * 1000))),
-      values.map(({ id, colour, value }) =>
+      this.shownValues().map(({ id, colour, value }) =>
         el("span", { class: colourClass(colour) }, el("b", {}, id), " ", value < 0 ? "–" : short(value)),
       ),
     );
   }
 
-  private moveCursor(event: KeyboardEvent): void {
+  private followKey(event: KeyboardEvent): void {
     const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
-    if (!step || !this.plot) return;
+    if (!step) return;
     event.preventDefault();
-    const times = this.plot.data[0];
-    const time = times[(this.plot.cursor.idx ?? times.length - 1) + step];
-    if (time !== undefined) this.plot.setCursor({ left: this.plot.valToPos(time, "x"), top: 0 });
+    this.choose(this.times[this.shownIndex() + step] ?? this.cursor);
+  }
+
+  private followMouse(event: MouseEvent): void {
+    const x = event.clientX - this.area.getBoundingClientRect().left;
+    const distances = this.times.map((time) => Math.abs(this.axes.x(time) - x));
+    this.choose(this.times[distances.indexOf(Math.min(...distances))]);
   }
 }
 
-/** Returns the colour of a class in the style sheet, because a canvas cannot use variables of CSS. */
-function colourOf(className: string): string {
-  const probe = document.body.appendChild(el("span", { class: `probe ${className}` }));
-  const colour = getComputedStyle(probe).color;
-  probe.remove();
-  return colour;
-}
-
 export class Charts {
+  private readonly choose = (time?: number): void => {
+    for (const chart of this.charts) chart.setCursor(time);
+  };
+
   private readonly charts = [
-    new Chart("requests", "Requests a second"),
-    new Chart("p50_ms", "Latency p50, in ms"),
-    new Chart("p99_ms", "Latency p99, in ms"),
-    new Chart("failures", "Failures a second"),
-    new Chart("repairs", "Repaired copies a second"),
+    new Chart("requests", "Requests a second", this.choose),
+    new Chart("p50_ms", "Latency p50, in ms", this.choose),
+    new Chart("p99_ms", "Latency p99, in ms", this.choose),
+    new Chart("failures", "Failures a second", this.choose),
+    new Chart("repairs", "Repaired copies a second", this.choose),
   ];
 
   constructor() {

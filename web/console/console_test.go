@@ -99,9 +99,11 @@ func TestCluster(t *testing.T) {
 		chart.dispatchEvent(new KeyboardEvent("keydown", {key: "ArrowLeft"}));
 		return ` + shownTime + ` !== before;
 	})(document.querySelector("#chart-requests"))`)
-	p.Click("#chart-failures .u-over")
+	p.Click("#chart-failures .plot")
 	p.Wait(shownTime + ` === document.querySelector("#chart-failures time").textContent &&
-		!document.querySelector("#chart-failures .u-cursor-x").classList.contains("u-off")`)
+		document.querySelectorAll(".cursor line").length === 5`)
+	p.Click("#availability")
+	p.Wait(`!document.querySelector(".cursor line")`)
 
 	p.Run(chromedp.EmulateViewport(360, 740))
 	p.Wait(`document.documentElement.scrollWidth <= 360`)

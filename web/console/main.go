@@ -22,19 +22,15 @@ func main() {
 	}
 }
 
-// build returns all files of the console. The bundles begin with the licence of uPlot, which they contain.
+// build returns all files of the console.
 func build() (bundle.Files, error) {
-	licence, err := os.ReadFile("../node_modules/uplot/LICENSE")
-	if err != nil {
-		return nil, fmt.Errorf("%w; make web installs uPlot", err)
-	}
 	files, err := bundle.Build("main.ts", "console")
 	if err != nil {
 		return nil, err
 	}
-	const generated = "/*! Generated from web/console by make web. DO NOT EDIT.\n\nThis file contains uPlot:\n\n"
+	const generated = "/*! Generated from web/console by make web. DO NOT EDIT. */\n"
 	for name, content := range files {
-		files[name] = slices.Concat([]byte(generated), licence, []byte("\n*/\n"), content)
+		files[name] = slices.Concat([]byte(generated), content)
 	}
 	for _, name := range []string{"index.html", "icon.svg"} {
 		if files[name], err = os.ReadFile(name); err != nil {

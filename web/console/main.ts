@@ -1,6 +1,5 @@
 // The console: asks the node at intervals, and draws the views.
 
-import "uplot/dist/uPlot.min.css";
 import "./console.css";
 import { ClusterDrawing } from "../shared/cluster.ts";
 import { byId, el, fill } from "../shared/dom.ts";
@@ -30,7 +29,6 @@ class Console {
   constructor() {
     byId("ring", HTMLElement).append(this.ring.element);
     this.choice.addEventListener("change", () => this.select(this.choice.value));
-    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.draw());
     document.addEventListener("visibilitychange", () => void this.refresh());
   }
 
