@@ -26,7 +26,7 @@ const (
 	// maxSourceBytes limits a script, and with it the time and memory to compile it.
 	maxSourceBytes = 64 << 10
 
-	// The cache has at most maxScripts, and maxCachedBytes of their sources. Compiled, they need up to 10 times as much.
+	// The cache has at most maxScripts, and maxCachedBytes of their sources. Compiled, they need up to 40 times as much.
 	maxScripts     = 1000
 	maxCachedBytes = 2 << 20
 

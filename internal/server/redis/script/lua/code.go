@@ -1,12 +1,16 @@
 package lua
 
-import "github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/parse"
+import (
+	"unique"
+
+	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/parse"
+)
 
 // Code is a compiled function. It is immutable.
 type Code struct {
 	instructions []instruction
 	constants    []Value
-	origins      []origin
+	origins      []unique.Handle[origin] // handles, because most origins repeat
 	functions    []*Code
 	upvalues     []operand // the cells that a new closure takes from the function that creates it
 	registers    int

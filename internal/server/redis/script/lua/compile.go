@@ -3,6 +3,7 @@ package lua
 import (
 	"fmt"
 	"slices"
+	"unique"
 
 	"github.com/dynamo-kv/dynamo/internal/server/redis/script/lua/parse"
 )
@@ -57,7 +58,9 @@ func (c *compiler) emit(in instruction) operand {
 // emitAt adds an instruction that can raise an error about values with some origins.
 func (c *compiler) emitAt(line int, in instruction, origins ...origin) {
 	in.line, in.origins = int32(line), int32(len(c.code.origins))
-	c.code.origins = append(c.code.origins, origins...)
+	for _, from := range origins {
+		c.code.origins = append(c.code.origins, unique.Make(from))
+	}
 	c.emit(in)
 }
 

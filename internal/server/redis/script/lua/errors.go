@@ -115,7 +115,7 @@ func (f *frame) line() int32 {
 
 func (f *frame) origin(which int) origin {
 	if in := f.running(); in != nil && which != unnamed {
-		return f.code.origins[int(in.origins)+which]
+		return f.code.origins[int(in.origins)+which].Value()
 	}
 	return origin{}
 }
