@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 )
@@ -124,9 +125,22 @@ func (c *connection) evaluate(first uint64, sources []string) (outcomes []outcom
 		commands = append(commands, steps(first+uint64(i), source)...)
 	}
 	for replies := range slices.Chunk(c.do(commands...)[1:], len(steps(0, ""))) {
-		outcomes = append(outcomes, outcome{replies[2], strings.Join(replies[3:], "")})
+		outcomes = append(outcomes, outcome{printable(replies[2]), strings.Join(replies[3:], "")})
 	}
 	return outcomes
+}
+
+// printable replaces the control characters in a syntax error, which quotes the source, as a node does in every error.
+func printable(reply string) string {
+	if !strings.HasPrefix(reply, "-ERR Error compiling script") {
+		return reply
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, reply)
 }
 
 // nothing returns outcome.stored for a script that stores nothing.
