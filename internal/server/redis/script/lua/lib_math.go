@@ -24,10 +24,10 @@ func mathLibrary() *Table {
 	} {
 		functions[name] = func(s *State) int { return s.Return(Number(f(s.numberArg(1)))) }
 	}
-	for name, f := range map[string]func(x, y float64) float64{"atan2": math.Atan2, "fmod": number.Fmod, "mod": number.Fmod, "pow": number.Pow} {
+	for name, f := range map[string]func(x, y float64) float64{"atan2": math.Atan2, "fmod": number.Fmod, "pow": number.Pow} {
 		functions[name] = func(s *State) int { return s.Return(Number(f(s.numberArg(1), s.numberArg(2)))) }
 	}
-	return NewLibrary("math", functions, Fields{"pi": Number(math.Pi), "huge": Number(math.Inf(1))})
+	return NewLibrary("math", functions, Fields{"pi": Number(math.Pi), "huge": Number(math.Inf(1))}).withAlias("mod", "fmod")
 }
 
 func mathBest(isBetter func(x, best float64) bool) Native {

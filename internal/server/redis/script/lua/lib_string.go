@@ -8,10 +8,10 @@ import (
 func stringLibrary() *Table {
 	return NewLibrary("string", Functions{
 		"byte": stringByte, "char": stringChar, "format": stringFormat, "rep": stringRepeat, "reverse": stringReverse, "sub": stringSub,
-		"find": stringFind, "match": stringMatch, "gmatch": stringGmatch, "gfind": stringGmatch, "gsub": stringGsub,
+		"find": stringFind, "match": stringMatch, "gmatch": stringGmatch, "gsub": stringGsub,
 		"lower": changeCase('A', 'a'), "upper": changeCase('a', 'A'),
 		"len": func(s *State) int { return s.Return(Number(len(s.textArg(1)))) },
-	}, nil)
+	}, nil).withAlias("gfind", "gmatch")
 }
 
 // offset returns the number of bytes before a position, which counts from 1, or from the end if it is negative. The result is

@@ -25,6 +25,14 @@ func NewLibrary(name string, functions Functions, fields Fields) *Table {
 	return t
 }
 
+// withAlias gives a function of a new library a second name.
+func (t *Table) withAlias(alias, name string) *Table {
+	if !t.insert(sharedString(alias), t.Field(name)) {
+		panic("lua: the library has no free node for " + alias)
+	}
+	return t
+}
+
 // fill gives an empty table its entries, always in the same order.
 func (t *Table) fill(functions Functions, fields Fields, wrap func(key string, f Native) *Function) {
 	t.makeNodes(len(functions) + len(fields))

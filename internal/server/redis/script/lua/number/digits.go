@@ -38,13 +38,13 @@ func Digits(f float64) string {
 // strconv finds other digits, so a script would store another value than in Redis.
 func grisu2(f float64) (n uint64, exponent int) {
 	low, exact, high, binary := roundingInterval(f)
-	scale := scaleFor(binary)
-	low, exact, high = scale.times(low)+1, scale.times(exact), scale.times(high)-1
+	power := scaleFor(binary)
+	low, exact, high = power.times(low)+1, power.times(exact), power.times(high)-1
 	width, distance := high-low, high-exact
 
 	// The scaled numbers have a fixed point. Cut high after as few decimal digits as keep it in the interval.
-	unit := uint64(1) << -(binary + scale.binary + 64)
-	exponent = -scale.decimal
+	unit := uint64(1) << -(binary + power.binary + 64)
+	exponent = -power.decimal
 	for unit <= high/10 && high%(10*unit) <= width {
 		unit *= 10
 		exponent++

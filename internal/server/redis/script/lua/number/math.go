@@ -77,6 +77,8 @@ func Pow(x, y float64) float64 {
 		return math.Sqrt(x)
 	case x == 2 && y == math.Trunc(y) && math.Abs(y) <= 1<<10:
 		return math.Ldexp(1, int(y))
+	case x == 10 && y == 23: // exactly halfway between two numbers; Redis has the upper one
+		return 1.0000000000000001e23
 	case x < 0 && Fmod(y, 2) != 0:
 		return -Pow(-x, y)
 	}
@@ -97,7 +99,7 @@ func Exp(x float64) float64 {
 
 func roundedExp(x wide) float64 {
 	mantissa, exponent := x.exp()
-	return math.Ldexp(mantissa.high, exponent)
+	return scale(mantissa.high, exponent)
 }
 
 // Log returns the natural logarithm, as exactly as Pow.

@@ -53,6 +53,12 @@ func TestPowersOfTen(t *testing.T) {
 	}
 }
 
+func BenchmarkPow(b *testing.B) {
+	for x := 1.0; b.Loop(); x++ {
+		Pow(x, 1.5)
+	}
+}
+
 func TestFmodIsExact(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {

@@ -74,20 +74,30 @@ func (x wide) exp() (mantissa wide, exponent int) {
 	rest := x.plus(timesLn2(-n / steps))
 	r := rest.high
 	series := product(r, r/2)
-	series.low += r*rest.low + r*r*r*(1.0/6+r*(1.0/24+r*(1.0/120+r*(1.0/720+r/5040))))
+	series.low += r*rest.low + r*r*r*(1.0/6+r*(1.0/24+r*(1.0/120+r*(1.0/720+r*(1.0/5040)))))
 	root := rootsOfTwo()[int(n)&(steps-1)]
 	return root.plus(root.times(rest.plus(series))), int(n) >> stepBits
 }
 
-// wideLog returns the natural logarithm of a positive, finite number. One step of Newton's method improves that of package math.
+// wideLog returns the natural logarithm of a positive, finite number. The table brings x so close to 1 that a short series is enough.
 func wideLog(x float64) wide {
-	switch d := x - 1; {
-	case math.Abs(d) < 0x1p-26: // the step would lose digits here
-		return sum(d, d*d*(d/3-0.5))
-	case x < 0x1p-1022: // on some processors, math.Log is wrong for subnormal numbers
+	if x < 0x1p-1022 { // on some processors, math.Log is wrong for subnormal numbers
 		return wideLog(x * 0x1p64).plus(timesLn2(-64))
 	}
-	guess := math.Log(x)
-	power, exponent := wide{high: guess}.exp()
-	return sum(guess, (math.Ldexp(x, -exponent)-power.high-power.low)/power.high)
+	n := math.RoundToEven(math.Log(x) * (steps / math.Ln2))
+	nearOne := rootsOfTwo()[int(-n)&(steps-1)].times(wide{high: scale(x, int(-n)>>stepBits)})
+	rest := orderedSum(nearOne.high-1, nearOne.low)
+	r := rest.high
+	series := product(r, -r/2)
+	series.low += -r*rest.low + r*r*r*(1.0/3-r*(1.0/4-r*(1.0/5-r*(1.0/6-r*(1.0/7-r/8)))))
+	return timesLn2(n / steps).plus(rest.plus(series))
+}
+
+// scale is math.Ldexp, but faster for the exponents of normal numbers.
+func scale(x float64, exponent int) float64 {
+	const bias = 1023
+	if -bias < exponent && exponent <= bias {
+		return x * math.Float64frombits(uint64(exponent+bias)<<52)
+	}
+	return math.Ldexp(x, exponent)
 }
