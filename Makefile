@@ -231,10 +231,6 @@ generate: ## generate the protobuf code and the documentation of settings; the f
 	@$(BUF) generate
 	@$(MAKE) docs
 
-.PHONY: lua
-lua: ## translate the interpreter of scripts from C to Go; needs Debian 12
-	@internal/server/redis/script/lua/build/generate
-
 # Folders with modules of their own bring their targets.
 include $(wildcard */*.mk)
 
