@@ -45,7 +45,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.CountFallbackTwice, 40, []string{"durable"}, []uint64{5}},
 		{bug.HintWithoutAck, 80, []string{"hints", "lost write", "convergence"}, []uint64{3, 7}},
 		{bug.HintsExpire, 20, []string{"hints", "lost write"}, []uint64{2, 3}},
-		{bug.TwoHintRecords, 40, []string{"equal dots"}, []uint64{25}},
+		{bug.TwoHintRecords, 40, []string{"equal dots"}, []uint64{24}},
 		{bug.AnswerBeforeRepair, 40, []string{"blocking reads"}, []uint64{1}},
 		{bug.ReapEarly, 40, []string{"resurrection"}, []uint64{2}},
 		{bug.ContinueEpoch, 20, []string{"equal dots"}, []uint64{3}},
