@@ -112,10 +112,6 @@ func (o *Options) discardFrom(e *Engine, tables []string) error {
 	if err != nil {
 		return o.leaveDamage(e, tables, err)
 	}
-	// An excise that overlaps a memtable goes to the log. If it then failed, it would fail at each start.
-	if err := diskError(e.disk, e.db.Flush()); err != nil {
-		return err
-	}
 	if err := (keptTables{*o}).add(x); err != nil {
 		return fmt.Errorf("keep the damaged tables: %w", err)
 	}
