@@ -6,13 +6,16 @@ import (
 	"maps"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
 	library "github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
@@ -82,4 +85,25 @@ func TestIngestInLogOnFullDisk(t *testing.T) {
 		t.Fatalf("the next start has %v, %v; want %v", got, err, want)
 	}
 	fmt.Println(success)
+}
+
+// TestFolderCannotBeOpened fails each opening of the folder from the first table of a start on. The start must end.
+func TestFolderCannotBeOpened(t *testing.T) {
+	disk := faultfs.NewDisk()
+	e := mustOpen(t, options(disk.FS(), true))
+	mustCommit(t, e, "k", nil, core.Sync)
+	mustClose(t, e)
+	var flushes atomic.Bool
+	fs := faultfs.Watch(disk.FS(), func(op faultfs.Op) error {
+		if strings.HasSuffix(op.Path, ".sst") {
+			flushes.Store(true)
+		}
+		if op.Kind == errorfs.OpOpenDir && flushes.Load() {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if _, err := pebble.Open(options(fs, false)); !errors.Is(err, syscall.EIO) {
+		t.Errorf("the start ends with %v, want EIO", err)
+	}
 }

@@ -22,5 +22,16 @@ func (l listFS) List(dir string) ([]string, error) {
 	return names, nil
 }
 
+// OpenDir implements vfs.FS. It hides an error in the same way, because pebble would repeat a flush for ever if the folder
+// cannot be synced for a new manifest.
+func (l listFS) OpenDir(dir string) (vfs.File, error) {
+	f, err := l.FailStop.OpenDir(dir)
+	if err != nil {
+		l.Fail(fmt.Errorf("open %s: %w", dir, err))
+		return l.Create(dir, "") // after the failure this touches nothing, and returns a file that drops all calls
+	}
+	return f, nil
+}
+
 // Unwrap returns the underlying file system.
 func (l listFS) Unwrap() vfs.FS { return l.FailStop }
