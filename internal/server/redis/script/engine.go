@@ -20,8 +20,11 @@ import (
 const (
 	// The limits of a run. Lua itself limits the depth of calls.
 	maxSteps = 5_000_000
-	maxTime  = time.Second
+	maxTime  = 3 * time.Second // enough for each script that needed a second with release 0.4
 	maxBytes = 64 << 20
+
+	// maxWait limits how long a script waits for its turn.
+	maxWait = time.Second
 
 	// maxSourceBytes limits a script, and with it the time and memory to compile it.
 	maxSourceBytes = 64 << 10
@@ -140,7 +143,7 @@ func (e *Engine) takeTurn() bool {
 	select {
 	case e.turns <- struct{}{}:
 		return true
-	case <-time.After(maxTime):
+	case <-time.After(maxWait):
 		return false
 	}
 }

@@ -154,7 +154,7 @@ func TestScriptsWaitForTheirTurn(t *testing.T) {
 		if _, got := evaluate(e, "return 'done'"); got != errBusy {
 			t.Errorf("without a turn: %s", got)
 		}
-		time.AfterFunc(maxTime/2, e.endTurn)
+		time.AfterFunc(maxWait/2, e.endTurn)
 		if _, got := evaluate(e, "return 'done'"); got != "done" {
 			t.Errorf("with a turn: %s", got)
 		}
