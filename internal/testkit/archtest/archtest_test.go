@@ -46,9 +46,9 @@ const lastWithoutIO = "internal/machine"
 // importers lists the only folders that may import some packages.
 func importers() map[string][]string {
 	return map[string][]string{
-		"internal/machine/node":    {"internal/host/runtime", "internal/host/wholenode", "internal/testkit/sim"}, // so the simulator runs the same code
-		"internal/server/httpapi":  {"internal/host/wholenode"},                                                  // what other protocols need too is in rules
-		"internal/host/testaccess": {"."},                                                                        // and tests
+		"internal/machine/node":    {"internal/host/runtime", "internal/host/wholenode", "internal/ops/salvage", "internal/testkit/sim"}, // so the simulator runs the same code
+		"internal/server/httpapi":  {"internal/host/wholenode"},                                                                          // what other protocols need too is in rules
+		"internal/host/testaccess": {"."},                                                                                                // and tests
 		"internal/public/opaque":   {"internal/public", "store", "client", "."},
 		"api/dynamo/v1":            {"internal/net/transport", "internal/server", "client", "internal/testkit", "test", "examples"},
 	}

@@ -19,7 +19,7 @@ func newSalvage() *cobra.Command {
 	var log cli.Logging
 	cmd := &cobra.Command{
 		Use:   "salvage DIR",
-		Short: "Recover what can be read from the damaged tables of a stopped node",
+		Short: "Recover data from the damaged tables of a stopped node",
 		Long: `Recover what can be read from the damaged tables of a stopped node with the
 engine pebble. DIR is the data directory of the node.
 
