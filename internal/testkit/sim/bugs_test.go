@@ -65,7 +65,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.ContinueShare, 60, []string{"types"}, []uint64{3}},
 		{bug.CountAgain, 20, []string{"minted twice"}, []uint64{3}},
 		{bug.BeginLate, 20, []string{"late"}, []uint64{3}},
-		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{18}},
+		{bug.ShowFirstVersion, 100, []string{"first version"}, []uint64{27}},
 		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{22}},
 		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, []uint64{1}},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
