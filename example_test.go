@@ -86,6 +86,7 @@ func ExampleNode_Leave() {
 	config := dynamo.DefaultConfig()
 	config.N, config.R, config.W = 2, 1, 2
 	config.StorageEngine = "memory"
+	config.Partitions = 64
 	config.LayoutDelay = 0
 	config.GossipInterval = 20 * time.Millisecond
 
