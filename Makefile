@@ -73,7 +73,7 @@ PURE := model|calc|machine
 
 # Long computations in few goroutines. The race detector would make them ten times slower, and other
 # tests of their packages cover the same goroutines.
-COMPUTED := Everywhere$$|^TestEveryByte$$|^TestCheck|^TestReadOnlyDisk$$|^TestRefused$$|^TestMemory|^TestBounded$$|^TestEngine$$/^memory$$/^LargeValues$$|^TestConformance$$/^OutboxIsBounded$$|^TestFiguresOf|^TestAdmissionKeepsRequestsFast$$|^TestGoodputUnderOverload$$|^TestCallersThatWaitAreServed$$|^TestEveryMetricMoves$$|^TestDamage$$|^TestKeptTables$$|^TestSalvageOf
+COMPUTED := Everywhere$$|^TestEveryByte$$|^TestCheck|^TestReadOnlyDisk$$|^TestRefused$$|^TestMemory|^TestBounded$$|^TestEngine$$/^memory$$/^LargeValues$$|^TestConformance$$/^OutboxIsBounded$$|^TestFiguresOf|^TestAdmissionKeepsRequestsFast$$|^TestGoodputUnderOverload$$|^TestCallersThatWaitAreServed$$|^TestEveryMetricMoves$$|^TestKeptTables$$|^TestSalvageOf
 
 .PHONY: race
 race: ## test packages with goroutines in random order, with the race detector; needs a C compiler
@@ -192,7 +192,7 @@ metamorphic-long: ## do so with one seed after another: make metamorphic-long MI
 
 .PHONY: damage
 damage: ## damage each file of a data directory on all engines, and print the outcomes: make damage SEED=42 SEEDS=10
-	@$(GO) test ./internal/storage/engines -run '^TestDamage$$' -count=1 -timeout 24h -v -damage.seed=$(SEED) -damage.seeds=$(or $(SEEDS),1)
+	@$(GO) test ./internal/storage/engines -run '^TestDamageEverywhere$$' -count=1 -timeout 24h -v -damage.seed=$(SEED) -damage.seeds=$(or $(SEEDS),1)
 
 .PHONY: kill-loops
 kill-loops: ## kill -9 processes that write to a storage engine, and check the data: make kill-loops KILLS=1000

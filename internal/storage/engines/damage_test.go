@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	damageSeed  = flag.Uint64("damage.seed", 1, "first seed of TestDamage")
-	damageSeeds = flag.Uint64("damage.seeds", 1, "number of seeds of TestDamage")
+	damageSeed  = flag.Uint64("damage.seed", 1, "first seed of TestDamageEverywhere")
+	damageSeeds = flag.Uint64("damage.seeds", 1, "number of seeds of TestDamageEverywhere")
 )
 
 // harm is what happens to a file.
@@ -64,10 +64,10 @@ func (h harm) apply(files faultfs.Image, name string, rng *rand.Rand) faultfs.Im
 	return files
 }
 
-// TestDamage harms each file of a data directory in each way, on each durable engine, plain and encrypted, after an orderly
+// TestDamageEverywhere harms each file of a data directory in each way, on each durable engine, plain and encrypted, after an orderly
 // stop and after a kill. The engine must have all acknowledged data, know what it lacks, or refuse to start and change nothing.
 // The seed determines the data and the damage, but not the encryption keys or the timing of background work.
-func TestDamage(t *testing.T) {
+func TestDamageEverywhere(t *testing.T) {
 	table := &damageTable{rows: map[string]map[harm][]outcome{}}
 	for seed := *damageSeed; seed < *damageSeed+*damageSeeds && !t.Failed(); seed++ {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
