@@ -71,7 +71,7 @@ func (s *story) acked(o *operation, dot version.Dot) *clientContext {
 	if o.write.context != nil {
 		c = o.write.context.clock
 	}
-	s.w.history.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: c.With(dot), Required: o.write.required, Acknowledged: o.write.required})
+	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: c.With(dot), Required: o.write.required, Acknowledged: o.write.required})
 	return s.w.clients[0].contexts[0]
 }
 
@@ -99,10 +99,10 @@ func TestCorrectHistoryPasses(t *testing.T) {
 	s.acked(second, dot2)
 	blind, both, dot3 := s.put(newer, nil)
 	s.acked(blind, dot3)
-	s.w.checkKey(s.layouts(), s.k, copies(both, both, set))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(both, both, set))
 	get := s.w.clients[0].get(s.w, s.k)
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
-	s.w.history.getDone(get, &core.Result{Code: core.CodeOK, Set: both, Context: both.Clock})
+	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeOK, Set: both, Context: both.Clock})
 	s.expect()
 }
 
@@ -111,15 +111,15 @@ func TestLostWrite(t *testing.T) {
 	o, set, dot := s.put(version.Siblings{}, nil)
 	s.acked(o, dot)
 	s.put(set, nil) // another write at the same node, not acknowledged
-	s.w.checkKey(s.layouts(), s.k, nil)
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("lost write", "strict quorum")
 }
 
 func TestReadVersionIsLost(t *testing.T) {
 	s := newStory(t)
 	_, set, _ := s.put(version.Siblings{}, nil)
-	s.w.history.getDone(s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock})
-	s.w.checkKey(s.layouts(), s.k, nil)
+	resultChecker{s.w.facts}.getDone(s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock})
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("lost write")
 }
 
@@ -131,7 +131,7 @@ func TestFalseSibling(t *testing.T) {
 	s.acked(second, dot2)
 	v, _ := newer.Find(second.write.id)
 	forgetful := version.Siblings{Clock: version.DotClock(dot2), Versions: []version.Version{v}}
-	s.w.checkKey(s.layouts(), s.k, copies(set, forgetful, forgetful))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(set, forgetful, forgetful))
 	s.expect("false sibling")
 }
 
@@ -139,12 +139,12 @@ func TestPhantoms(t *testing.T) {
 	s := newStory(t)
 	a := version.Actor{Node: "n2", Epoch: version.Epoch{Start: 2, Seq: 1}}
 	unwritten, _ := version.Siblings{}.Put(version.Clock{}, a, version.Write{ID: version.WriteID{1}, Data: []byte("nobody wrote this")})
-	s.w.checkKey(s.layouts(), s.k, copies(unwritten, unwritten, unwritten))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(unwritten, unwritten, unwritten))
 	s.expect("phantom", "context") // the clock covers a dot that was never minted
 
 	s = newStory(t)
 	o, _, _ := s.put(version.Siblings{}, nil)
-	s.w.history.writeDone(o, &core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten})
+	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: core.CodeQuorum, Outcome: core.NotWritten})
 	s.expect("phantom")
 }
 
@@ -154,7 +154,7 @@ func TestStrictQuorum(t *testing.T) {
 	s.acked(o, dot)
 	get := s.w.clients[0].get(s.w, s.k)
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
-	s.w.history.getDone(get, &core.Result{Code: core.CodeNotFound})
+	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeNotFound})
 	s.expect("strict quorum")
 	if must := s.w.history.mustBeRead(s.k, 0, 1); !must.IsEmpty() {
 		t.Errorf("a get with R=1 must find %v; want nothing, because the put had W=2 of 3 owners", must)
@@ -178,13 +178,13 @@ func TestSessions(t *testing.T) {
 	o, _, dot := s.put(version.Siblings{}, nil)
 	get := s.w.clients[0].get(s.w, s.k)
 	get.seen = s.acked(o, dot)
-	s.w.history.getDone(get, &core.Result{Code: core.CodeStale})
+	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeStale})
 	s.expect()
 	s.k.forgotten.Add(0)
-	s.w.history.getDone(get, &core.Result{Code: core.CodeNotFound})
+	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeNotFound})
 	s.expect()
 	s.k.forgotten = nil
-	s.w.history.getDone(get, &core.Result{Code: core.CodeNotFound})
+	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeNotFound})
 	s.expect("session")
 }
 
@@ -197,18 +197,18 @@ func TestReducedQuorums(t *testing.T) {
 	n1.view = s.view()
 	a := &attempt{operation: o, began: s.w.now}
 	s.w.lastDisturbance = 1
-	s.w.checkReduced(n1, a, reduced)
+	availabilityChecker{s.w.facts}.checkReduced(n1, a, reduced)
 	s.expect("reduced quorum") // the cluster does not allow it
 
 	s.w.report.Violations = nil
 	s.w.plan.MinW = 1
-	s.w.checkReduced(n1, a, reduced)
+	availabilityChecker{s.w.facts}.checkReduced(n1, a, reduced)
 	n1.durable[0] = set
-	s.w.checkDurable(n1, o, reduced)
-	s.w.history.writeDone(o, reduced)
-	s.w.checkKey(s.layouts(), s.k, copies(set))
+	durabilityChecker{s.w.facts}.checkDurable(n1, o, reduced)
+	resultChecker{s.w.facts}.writeDone(o, reduced)
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(set))
 	s.expect()
-	s.w.checkKey(s.layouts(), s.k, nil)
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("lost write")
 }
 
@@ -217,12 +217,12 @@ func TestContexts(t *testing.T) {
 	_, set, _ := s.put(version.Siblings{}, nil)
 	second, newer, _ := s.put(set, nil)
 	// The blind second put has not seen the first one.
-	s.w.history.writeDone(second, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: newer.Clock})
+	resultChecker{s.w.facts}.writeDone(second, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: newer.Clock})
 	s.expect("context")
 
 	s = newStory(t)
 	o, _, _ := s.put(version.Siblings{}, nil)
-	s.w.history.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written})
+	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written})
 	s.expect("reply")
 }
 
@@ -231,7 +231,7 @@ func TestEqualDots(t *testing.T) {
 	_, set, _ := s.put(version.Siblings{}, nil)
 	other := version.Siblings{Clock: set.Clock, Versions: slices.Clone(set.Versions)}
 	other.Versions[0].Timestamp++
-	s.w.checkKey(s.layouts(), s.k, copies(set, other, set))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(set, other, set))
 	s.expect("equal dots")
 }
 
@@ -242,14 +242,14 @@ func TestAnswersMustBeDurable(t *testing.T) {
 	n1.view = &core.View{Layouts: core.LayoutState{Live: []*ring.Layout{s.layout}, Phase: core.PhaseDone}}
 	get := s.w.clients[0].get(s.w, s.k)
 	n1.durable[0] = set
-	s.w.checkDurable(n1, get, &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock})
+	durabilityChecker{s.w.facts}.checkDurable(n1, get, &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock})
 	s.expect()
 	ok := &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: version.DotClock(dot)}
 	n2.durable[0] = set
-	s.w.checkDurable(n1, o, ok)
+	durabilityChecker{s.w.facts}.checkDurable(n1, o, ok)
 	s.expect()
 	n2.durable[0] = version.Siblings{}
-	s.w.checkDurable(n1, o, ok)
+	durabilityChecker{s.w.facts}.checkDurable(n1, o, ok)
 	s.expect("durable")
 }
 
@@ -262,23 +262,23 @@ func TestNewOwnersMustHaveAcknowledgedWrites(t *testing.T) {
 	}
 	n2 := s.w.nodes[1]
 	s.w.nodes[0].durable[0], n2.durable[0] = set, set
-	s.w.checkMoved(s.layouts()[0])
+	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
 	s.expect()
 
 	n2.durable[0], n2.joined = version.Siblings{}, false
-	s.w.checkMoved(s.layouts()[0])
+	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
 	s.expect()
 	n2.joined, n2.lostDisk.notRestored = true, true // it is down, and has discarded damaged keys
-	s.w.checkMoved(s.layouts()[0])
+	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
 	s.expect()
 	n2.up, n2.shards = true, []*loop{{filling: true}}
-	s.w.checkMoved(s.layouts()[0])
+	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
 	s.expect()
 	n2.shards[0] = &loop{copying: true} // its new disk copies again, and a peer has only heard the old one
-	s.w.checkMoved(s.layouts()[0])
+	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
 	s.expect()
 	n2.shards[0].copying = false
-	s.w.checkMoved(s.layouts()[0])
+	replicaChecker{s.w.facts}.checkMoved(s.layouts()[0])
 	s.expect("strict quorum")
 }
 
@@ -322,7 +322,7 @@ func TestCorrectReapingPasses(t *testing.T) {
 	}
 	again, newer, dot2 := s.put(version.Siblings{}, nil)
 	s.acked(again, dot2)
-	s.w.checkKey(s.layouts(), s.k, copies(newer, newer, newer))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(newer, newer, newer))
 	s.expect()
 	if n := s.w.report.Stats; n.Reaped != 3 || n.Recreated != 1 {
 		t.Errorf("%d removals, %d keys written again", n.Reaped, n.Recreated)
@@ -336,14 +336,14 @@ func TestResurrection(t *testing.T) {
 	s.remove(set, 0, 1, 2)
 	s.removeRecord(0)
 	s.expect()
-	s.w.history.getDone(s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock})
+	resultChecker{s.w.facts}.getDone(s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock})
 	s.expect("resurrection")
 
 	s = newStory(t) // without a removal
 	o, set, dot = s.put(version.Siblings{}, nil)
 	s.acked(o, dot)
 	s.remove(set)
-	s.w.checkKey(s.layouts(), s.k, copies(set, set, set))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(set, set, set))
 	s.expect("lost write", "resurrection", "strict quorum")
 }
 
@@ -366,12 +366,12 @@ func TestIncorrectReaping(t *testing.T) {
 	tombstone := s.remove(set, 0, 1, 2)
 	s.w.nodes[1].latest[0] = set // only in memory
 	s.w.nodes[1].up = true
-	s.w.checkReplacedGone(s.w.nodes[0], s.k, tombstone)
+	forgetChecker{s.w.facts}.checkReplacedGone(s.w.nodes[0], s.k, tombstone)
 	s.expect("forgetting")
 	s = newStory(t)
 	_, set, _ = s.put(version.Siblings{}, nil)
 	tombstone = s.remove(set, 0, 1, 2)
-	s.w.history.checkPruned(s.w.nodes[0], s.k, tombstone, version.Siblings{Clock: version.Clock{}})
+	forgetChecker{s.w.facts}.checkPruned(s.w.nodes[0], s.k, tombstone, version.Siblings{Clock: version.Clock{}})
 	s.expect("forgetting") // the tombstone's own entry
 }
 
@@ -383,7 +383,7 @@ func TestSloppyWriteMayBeMissed(t *testing.T) {
 	o, set, dot := s.put(version.Siblings{}, nil)
 	o.strict = false
 	s.acked(o, dot)
-	s.w.checkKey(s.layouts(), s.k, copies(set))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(set))
 	s.expect()
 }
 
@@ -406,11 +406,11 @@ func TestRemovedHintMustBeDurableAtItsOwner(t *testing.T) {
 		_, set, _ := s.put(version.Siblings{}, nil)
 		n1, n2 := s.w.nodes[0], s.w.nodes[1]
 		l := &loop{view: &core.View{Layouts: core.LayoutState{Live: []*ring.Layout{s.layout}, Phase: core.PhaseDone}}}
-		s.w.hintChanged(n1, l, s.k, s.hintRecord(set))
+		hintChecker{s.w.facts}.hintChanged(n1, l, s.k, s.hintRecord(set))
 		if durable {
 			n2.hints.everDurable[0] = set.Clock
 		}
-		s.w.hintChanged(n1, l, s.k, nil)
+		hintChecker{s.w.facts}.hintChanged(n1, l, s.k, nil)
 		if durable {
 			s.expect()
 		} else {
@@ -438,7 +438,7 @@ func TestWrongTally(t *testing.T) {
 	if _, err := s.w.nodes[0].disk.Append([]core.Write{{Key: core.NewKey(s.k.key).Hint(), Value: s.hintRecord(set)}}); err != nil {
 		t.Fatal(err)
 	}
-	s.w.checkTallies()
+	hintChecker{s.w.facts}.checkTallies()
 	s.expect("hints")
 }
 
@@ -448,12 +448,12 @@ func TestOwnersMustBeEqualByHints(t *testing.T) {
 	s.w.plan.HintsOnly = true
 	_, set, _ := s.put(version.Siblings{}, nil)
 	_, newer, _ := s.put(set, nil)
-	s.w.checkEqualByHints(s.layout, s.k, copies(newer, newer, newer))
+	hintChecker{s.w.facts}.checkEqualByHints(s.layout, s.k, copies(newer, newer, newer))
 	s.expect()
-	s.w.checkEqualByHints(s.layout, s.k, copies(newer, set, newer))
+	hintChecker{s.w.facts}.checkEqualByHints(s.layout, s.k, copies(newer, set, newer))
 	s.expect("convergence")
 	s.w.report.Violations = nil
-	s.w.checkEqualByHints(s.layout, s.k, copies(newer, newer))
+	hintChecker{s.w.facts}.checkEqualByHints(s.layout, s.k, copies(newer, newer))
 	s.expect("convergence")
 }
 
@@ -475,11 +475,11 @@ func TestMonotonicReads(t *testing.T) {
 		}
 		_, set, _ := s.put(version.Siblings{}, nil)
 		tombstone := s.remove(set)
-		h.getDone(get(), &core.Result{Code: core.CodeNotFound, Set: tombstone, Context: tombstone.Clock})
+		resultChecker{h.facts}.getDone(get(), &core.Result{Code: core.CodeNotFound, Set: tombstone, Context: tombstone.Clock})
 		if forgotten {
 			h.markForgotten(s.k, tombstone)
 		}
-		h.getDone(get(), &core.Result{Code: core.CodeNotFound})
+		resultChecker{h.facts}.getDone(get(), &core.Result{Code: core.CodeNotFound})
 		if forgotten {
 			s.expect()
 		} else {

@@ -22,6 +22,15 @@ const (
 	answerGrace = 250 * time.Millisecond
 )
 
+// workload runs the clients of ordinary keys.
+type workload struct {
+	*world
+	latestBurst   Burst
+	clientRng     *rand.Rand // for replies to clients
+	oldestAttempt int        // all attempts before this index are done
+	watchers      []*watcher
+}
+
 // client is a client. It has one operation at a time, or up to maxOutstanding.
 type client struct {
 	index       int
@@ -102,9 +111,9 @@ func newClients(p *Plan) (all []*client) {
 }
 
 // startBurst lets all clients work for a while.
-func (w *world) startBurst(b Burst) {
+func (w *workload) startBurst(b Burst) {
 	w.latestBurst = b
-	w.checkServing()
+	w.emit(burstBegan{})
 	if withGuarded && w.guarded != nil {
 		w.guarded.startBurst(b)
 	}
@@ -120,7 +129,7 @@ func (w *world) startBurst(b Burst) {
 	}
 }
 
-func (w *world) wakeClient(c *client, after time.Duration) {
+func (w *workload) wakeClient(c *client, after time.Duration) {
 	if c.scheduled {
 		return
 	}
@@ -129,7 +138,7 @@ func (w *world) wakeClient(c *client, after time.Duration) {
 }
 
 // runClient begins the client's next operation, unless its burst is over.
-func (w *world) runClient(c *client) {
+func (w *workload) runClient(c *client) {
 	c.scheduled = false
 	if w.now >= c.busyUntil && c.blindPuts == 0 || w.healing {
 		return
@@ -145,7 +154,7 @@ func (w *world) runClient(c *client) {
 	case withRows && w.plan.Rows && c.blindPuts == 0 && c.ranges.Float64() < rangeShare:
 		w.startRange(c)
 	default:
-		w.startOperation(c.drawOperation(w))
+		w.startOperation(c.drawOperation(w.world))
 	}
 	if c.pipelined {
 		w.wakeClient(c, c.drawPause())
@@ -153,13 +162,13 @@ func (w *world) runClient(c *client) {
 }
 
 // useBurstTarget decides whether a request uses the key or node of a focused burst.
-func (w *world) useBurstTarget(rng *rand.Rand) bool {
+func (w *workload) useBurstTarget(rng *rand.Rand) bool {
 	return w.latestBurst.Focused && w.now < w.latestBurst.At+w.plan.Warmup+w.latestBurst.For && rng.IntN(2) == 0
 }
 
 // isKeyIdle reports whether clients do not use a key now. The keys take turns, and each is idle
 // for long enough to be forgotten.
-func (w *world) isKeyIdle(key int) bool {
+func (w *workload) isKeyIdle(key int) bool {
 	if w.plan.noIdleKeys {
 		return false
 	}
@@ -181,10 +190,10 @@ func (c *client) drawPause() time.Duration {
 
 // drawOperation chooses the next operation.
 func (c *client) drawOperation(w *world) *operation {
-	w.moveClient(c)
+	w.load.moveClient(c)
 	if c.blindPuts > 0 {
 		c.blindPuts--
-		return c.put(w, w.history.keys[w.latestBurst.Key], nil, false)
+		return c.put(w, w.history.keys[w.load.latestBurst.Key], nil, false)
 	}
 	p := w.plan
 	if p.MixedShare > 0 && c.commands.Float64() < p.MixedShare {
@@ -197,10 +206,10 @@ func (c *client) drawOperation(w *world) *operation {
 	if p.Skewed && c.rng.IntN(3) > 0 {
 		i = c.rng.IntN(min(p.Keys, 3))
 	}
-	if w.useBurstTarget(c.rng) {
-		i = w.latestBurst.Key
+	if w.load.useBurstTarget(c.rng) {
+		i = w.load.latestBurst.Key
 	}
-	for w.isKeyIdle(i) {
+	for w.load.isKeyIdle(i) {
 		i = (i + 1) % p.Keys
 	}
 	k := w.history.keys[i]
@@ -232,7 +241,7 @@ func (c *client) newOperation(w *world, k *keyHistory, op core.Op) *operation {
 		o.options.Quorum = core.QuorumStrict // the judge knows more of these
 	}
 	o.strict = o.options.Quorum == core.QuorumStrict || o.options.Quorum == core.QuorumDefault && w.plan.Strict
-	w.drawEach(o)
+	w.load.drawEach(o)
 	return o
 }
 
@@ -289,7 +298,7 @@ func (c *client) newWrite(w *world, k *keyHistory, remove bool) *operation {
 		}
 		wr.value = audit.NewValue(wr.number, k.key, padding)
 		if !w.healing {
-			o.options.Expires = expiresOf(w.drawEnd(c.ends))
+			o.options.Expires = expiresOf(w.load.drawEnd(c.ends))
 		}
 	}
 	if remove || k.isTyped() || c.rng.Float64() >= w.plan.ZeroIDShare {
@@ -310,14 +319,14 @@ func newWriteID(rng *rand.Rand) (w version.WriteID) {
 
 // startOperation begins an operation. A strict read must see the writes that are acknowledged
 // by now.
-func (w *world) startOperation(o *operation) {
+func (w *workload) startOperation(o *operation) {
 	w.noteBegin(o)
 	o.site = w.readSite(w.startAttempt(o).node)
 	w.noteEarlier(o)
 }
 
 // noteBegin counts an operation that begins, and notes the state of the world.
-func (w *world) noteBegin(o *operation) {
+func (w *workload) noteBegin(o *operation) {
 	o.client.outstanding++
 	if m := o.key.mixed; m != nil {
 		m.running++
@@ -327,7 +336,7 @@ func (w *world) noteBegin(o *operation) {
 }
 
 // noteEarlier records what an operation must find.
-func (w *world) noteEarlier(o *operation) {
+func (w *workload) noteEarlier(o *operation) {
 	switch {
 	case o.write == nil || o.key.mixed == nil:
 	case o.write.context != nil:
@@ -348,7 +357,7 @@ func (w *world) noteEarlier(o *operation) {
 }
 
 // startAttempt sends a request for an operation to some node, which may not be an owner.
-func (w *world) startAttempt(o *operation) *attempt {
+func (w *workload) startAttempt(o *operation) *attempt {
 	p := o.via
 	if p == nil {
 		p = w.chooseNode(o.client)
@@ -362,7 +371,7 @@ func (w *world) startAttempt(o *operation) *attempt {
 }
 
 // newAttempt records a request for an operation, which arrives at a node at a point in time.
-func (w *world) newAttempt(o *operation, p *process, arrives time.Duration) *attempt {
+func (w *workload) newAttempt(o *operation, p *process, arrives time.Duration) *attempt {
 	o.attempts++
 	if o.write != nil {
 		o.write.attempts++
@@ -374,7 +383,7 @@ func (w *world) newAttempt(o *operation, p *process, arrives time.Duration) *att
 
 // chooseNode draws a node that clients know: one that has joined or, less often, one that still
 // tries to join without a cluster of its own.
-func (w *world) chooseNode(c *client) *process {
+func (w *workload) chooseNode(c *client) *process {
 	rng := c.rng
 	away := func(p *process) bool { return c.datacentre != "" && w.datacentre(p.id) != c.datacentre }
 	if p := w.nodes[w.latestBurst.Node]; p.joined && !away(p) && w.useBurstTarget(rng) {
@@ -396,7 +405,7 @@ func (w *world) chooseNode(c *client) *process {
 }
 
 // submit delivers the request of an attempt to its node.
-func (w *world) submit(a *attempt) {
+func (w *workload) submit(a *attempt) {
 	p, o := a.node, a.operation
 	if !p.up { // the connection is refused
 		w.finishAttempt(a, &core.Result{Code: core.CodeStopped, Outcome: core.NotWritten})
@@ -450,7 +459,7 @@ func (c *client) limitWrite(r *core.Request, a *attempt, p *process) {
 }
 
 // handleReply checks a node's reply and sends it to the client.
-func (w *world) handleReply(p *process, r *core.Reply) {
+func (w *workload) handleReply(p *process, r *core.Reply) {
 	if r.Request.Req == joinReq {
 		w.trace.printf(w.now, "%v join: %v %s", p.id, r.Result.Code, r.Detail)
 		return
@@ -464,7 +473,7 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 		return
 	}
 	if r.Request.Op == core.OpChange {
-		w.changeAnswered(p, r)
+		w.crew.changeAnswered(p, r)
 		return
 	}
 	if int(r.Request.Req) >= len(w.attempts) || w.attempts[r.Request.Req].node != p || w.attempts[r.Request.Req].gen != p.gen {
@@ -489,16 +498,11 @@ func (w *world) handleReply(p *process, r *core.Reply) {
 }
 
 // answerAttempt checks the result of an attempt and sends it to the client.
-func (w *world) answerAttempt(p *process, a *attempt, r *core.Result) {
+func (w *workload) answerAttempt(p *process, a *attempt, r *core.Result) {
 	a.operation.answeredIn, a.operation.byWrongClock = w.readSite(p), w.readsByWrongClock(p, a.operation)
 	a.operation.byOutsider = p.outsider
 	a.operation.listed(r)
-	w.checkDurable(p, a.operation, r)
-	w.checkBlockingRead(p, a.operation, r)
-	w.checkEnds(p, a.operation, r)
-	w.checkAvailable(p, a, r)
-	w.checkReduced(p, a, r)
-	w.noteSiblings(p, a, r)
+	w.emit(answered{p, a, r})
 	if w.continueCommand(p, a, r) {
 		return
 	}
@@ -511,22 +515,18 @@ func (w *world) answerAttempt(p *process, a *attempt, r *core.Result) {
 	w.queue.push(w.now+after, func() { w.finishAttempt(a, &result) })
 }
 
-// expireAttempt ends an attempt at the client's timeout. A node that was up all the time must
-// have answered.
-func (w *world) expireAttempt(a *attempt) {
+// expireAttempt ends an attempt at the client's timeout.
+func (w *workload) expireAttempt(a *attempt) {
 	if a.done {
 		return
 	}
-	p := a.node
-	if a.sent && !a.answered && p.up && p.gen == a.gen && p.lastStallEnd < a.deadline-a.operation.timeout {
-		w.fail("deadline", "%v has not answered %v of %s, request %d, by its deadline", p.id, a.operation.op, a.operation.key.key, a.number)
-	}
+	w.emit(timedOut{a})
 	w.finishAttempt(a, &core.Result{Code: core.CodeTimeout, Outcome: core.Unknown})
 }
 
 // breakConnections ends the clients' connections to a process that has ended. Half of the
 // clients notice it at once, the others at their timeouts.
-func (w *world) breakConnections(p *process) {
+func (w *workload) breakConnections(p *process) {
 	for n := w.oldestAttempt; n < len(w.attempts); n++ {
 		a := w.attempts[n]
 		if a.done && n == w.oldestAttempt {
@@ -540,7 +540,7 @@ func (w *world) breakConnections(p *process) {
 
 // finishAttempt ends an attempt. It ends the operation too, unless the operation is tried
 // again.
-func (w *world) finishAttempt(a *attempt, r *core.Result) {
+func (w *workload) finishAttempt(a *attempt, r *core.Result) {
 	if a.done {
 		return
 	}
@@ -560,17 +560,13 @@ func (w *world) finishAttempt(a *attempt, r *core.Result) {
 		m.running--
 	}
 	w.report.Stats.result(o, r)
-	if o.write == nil {
-		w.history.getDone(o, r)
-	} else {
-		w.history.writeDone(o, r)
-	}
+	w.emit(finished{o, r})
 	w.continueClient(o, r)
 }
 
 // shouldRetry decides whether a write is sent again with the same write ID. Only writes that
 // were possibly executed are, and the keys of each slice that has failed.
-func (w *world) shouldRetry(o *operation, r *core.Result) bool {
+func (w *workload) shouldRetry(o *operation, r *core.Result) bool {
 	if o.isSliced() && r.Outcome != core.Written && !w.healing {
 		return true
 	}
@@ -582,7 +578,7 @@ func (w *world) shouldRetry(o *operation, r *core.Result) bool {
 
 // continueClient plans the client's next operation. The write of a read-modify-write follows at
 // once, other operations after a pause.
-func (w *world) continueClient(o *operation, r *core.Result) {
+func (w *workload) continueClient(o *operation, r *core.Result) {
 	c := o.client
 	if o.done != nil {
 		o.done(r)
@@ -592,8 +588,11 @@ func (w *world) continueClient(o *operation, r *core.Result) {
 		return
 	}
 	if o.readModifyWrite && succeeded(r) && !w.healing {
-		w.startOperation(c.put(w, o.key, c.contexts[o.key.index], c.rng.IntN(8) == 0))
+		w.startOperation(c.put(w.world, o.key, c.contexts[o.key.index], c.rng.IntN(8) == 0))
 		return
 	}
 	w.wakeClient(c, c.drawPause())
 }
+
+// succeeded reports whether a read has a result, which may be that there is no value, or a write is acknowledged.
+func succeeded(r *core.Result) bool { return r.Code == core.CodeOK || r.Code == core.CodeNotFound }

@@ -9,7 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // The size of a Cluster.
@@ -90,13 +89,12 @@ func (c *Cluster) After(d time.Duration, f func()) { c.w.queue.push(c.w.now+d, f
 func (c *Cluster) Check() {
 	w := c.w
 	defer w.reportPanic()
-	w.heal()
+	w.faults.heal()
 	w.waitUntilSettled()
 	w.waitUntilConverged()
 	clear(w.finalReads)
 	w.readAll()
 	w.checkEnd()
-	w.checkMinted()
 	w.healing = false
 }
 
@@ -105,17 +103,3 @@ func (c *Cluster) Violations() []Violation { return c.w.report.Violations }
 
 // LostWithDisks reports whether Check has missed a write because all disks that had it were lost.
 func (c *Cluster) LostWithDisks() bool { return c.w.report.Stats.LostDisks.VersionsGone > 0 }
-
-// checkMinted reports acknowledged writes that no node stores and that have never had a version of their own. Such a
-// write got the dot of an earlier one.
-func (w *world) checkMinted() {
-	for _, wr := range w.history.writes {
-		stores := func(p *process) bool {
-			_, found := p.durable[wr.key.index].Find(wr.id)
-			return found
-		}
-		if wr.outcome == audit.Done && len(wr.mints) == 0 && !slices.ContainsFunc(w.nodes, stores) {
-			w.failWrite(wr, "lost write", "write %d to %s was acknowledged, and has never had a dot of its own", wr.number, wr.key.key)
-		}
-	}
-}

@@ -62,14 +62,14 @@ func (c *Cluster) Pause(node int, d time.Duration) error {
 	if !p.up || c.w.now < p.stalledUntil {
 		return fmt.Errorf("%v is off or paused already", p.id)
 	}
-	c.w.applyToNode(-1, &Fault{Kind: Pause, For: d}, p)
+	c.w.faults.applyToNode(-1, &Fault{Kind: Pause, For: d}, p)
 	return nil
 }
 
 // SetClock sets by how much the wall clock of a node is wrong.
 func (c *Cluster) SetClock(node int, skew time.Duration) {
 	p := c.w.nodes[node]
-	c.w.applyToNode(-1, &Fault{Kind: Skew, By: skew - p.skew}, p)
+	c.w.faults.applyToNode(-1, &Fault{Kind: Skew, By: skew - p.skew}, p)
 }
 
 // SetSlowDisk lets each fsync of a node take up to d longer.
@@ -105,7 +105,7 @@ func (c *Cluster) Wipe(node int) error {
 
 // changeDisk calls change while a node is off, unless more disks would be lost than the promises allow.
 func (c *Cluster) changeDisk(p *process, change func()) error {
-	if !c.w.mayLoseDisk(p) {
+	if !c.w.faults.mayLoseDisk(p) {
 		return fmt.Errorf("%v keeps its disk until the disk that was lost before has its data back: W=2 protects against one lost disk", p.id)
 	}
 	if p.up {

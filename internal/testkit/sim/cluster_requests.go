@@ -31,7 +31,7 @@ func (c *Cluster) Submit(r Request, done func(*core.Result)) error {
 		if len(w.history.keys) == MaxKeys {
 			return fmt.Errorf("the cluster has %d keys, which is the limit; use one of them", MaxKeys)
 		}
-		k = w.addKey(r.Key)
+		k = w.load.addKey(r.Key)
 	}
 	o := &operation{
 		client: w.clients[1+r.Client], key: k, op: r.Op, timeout: w.plan.RequestTimeout, r: w.plan.R,
@@ -46,14 +46,14 @@ func (c *Cluster) Submit(r Request, done func(*core.Result)) error {
 	if r.Op == core.OpGet {
 		o.options.R, o.r = r.Quorum, cmp.Or(r.Quorum, o.r)
 	} else {
-		w.addWrite(o, r)
+		w.load.addWrite(o, r)
 	}
-	w.startOperation(o)
+	w.load.startOperation(o)
 	return nil
 }
 
 // addWrite adds the write of a request to its operation and to the history.
-func (w *world) addWrite(o *operation, r Request) {
+func (w *workload) addWrite(o *operation, r Request) {
 	h := w.history
 	wr := &write{
 		number: len(h.writes), id: newWriteID(o.client.rng), key: o.key, value: []byte(r.Value),
@@ -68,7 +68,7 @@ func (w *world) addWrite(o *operation, r Request) {
 }
 
 // addKey adds a key to the history, and to all lists that have an entry for each key.
-func (w *world) addKey(name string) *keyHistory {
+func (w *workload) addKey(name string) *keyHistory {
 	h := w.history
 	k := &keyHistory{index: len(h.keys), key: []byte(name)}
 	if withRows && w.plan.Rows { // "k" and "k/1" are rows in the partition of the key "k"

@@ -204,7 +204,7 @@ func (d *drawing) list() *operation {
 }
 
 // listRequest makes a request a list of the keys that begin with its key, in its partition.
-func (w *world) listRequest(r *core.Request) {
+func (w *workload) listRequest(r *core.Request) {
 	shift := 64 - partitionBits(w.plan.Partitions)
 	first := r.Key.Position() >> shift << shift
 	r.Range = &core.Range{First: first, Last: first + 1<<shift - 1}
@@ -402,7 +402,7 @@ func (d *drawing) end(ends time.Duration, previous bool) *operation {
 
 // continueCommand begins the next request of a command that has read a key, at the same node. It reports whether there is
 // one. Then the client has no answer yet.
-func (w *world) continueCommand(p *process, a *attempt, r *core.Result) bool {
+func (w *workload) continueCommand(p *process, a *attempt, r *core.Result) bool {
 	o := a.operation
 	if o.next == nil || a.done || !succeeded(r) {
 		return false

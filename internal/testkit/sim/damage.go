@@ -61,7 +61,7 @@ func (p *Plan) addDamage(rng *rand.Rand) {
 
 // damageDisk ends a node, and lets it discard a range of its store. The nodes of one fault discard the same range. If the
 // node may not lose data now, all its records stay readable, like those beside a damaged block of another table.
-func (w *world) damageDisk(i int, p *process) bool {
+func (w *injector) damageDisk(i int, p *process) bool {
 	if !p.up || !p.joined || !w.allJoined() && !w.plan.Swaps {
 		return false
 	}
@@ -78,7 +78,7 @@ func (w *world) damageDisk(i int, p *process) bool {
 }
 
 // drawRange draws some neighbouring records. They often begin with replicas, and otherwise with any kind of record.
-func (w *world) drawRange(data table) core.Lost {
+func (w *injector) drawRange(data table) core.Lost {
 	var kinds []int // the index of the first record of each kind
 	for i := range data {
 		if i == 0 || data[i].key[0] != data[i-1].key[0] {
@@ -92,7 +92,7 @@ func (w *world) drawRange(data table) core.Lost {
 }
 
 // discard removes some ranges from the disk of a process that has ended, unless the node refuses that.
-func (w *world) discard(p *process, lost core.Lost, unreadable func(row) bool) {
+func (w *injector) discard(p *process, lost core.Lost, unreadable func(row) bool) {
 	data := slices.Clone(p.disk.data)
 	var d node.Discard
 	for range 1 + w.rng.IntN(2) { // a crash before the keys are removed repeats it
@@ -132,7 +132,7 @@ func (w *world) discard(p *process, lost core.Lost, unreadable func(row) bool) {
 }
 
 // noteDiscarded records that a node has lost the replica or the hint of a key. all is the clock of both.
-func (w *world) noteDiscarded(p *process, k *keyHistory, replica, all version.Clock) {
+func (w *facts) noteDiscarded(p *process, k *keyHistory, replica, all version.Clock) {
 	if p.lostDisk.covered == nil {
 		p.lostDisk.covered = make([]version.Clock, len(w.history.keys))
 	}
@@ -143,18 +143,9 @@ func (w *world) noteDiscarded(p *process, k *keyHistory, replica, all version.Cl
 	w.lossEvents++
 }
 
-// checkDiscardedVotes reports a node that has discarded guarded keys, and votes again under one of its earlier names.
-func (w *world) checkDiscardedVotes(p *process, v *core.View, names []uint64) {
-	if d := &p.lostDisk.discard; d.votelessStart == p.starts {
-		if d.votelessStart = 0; slices.Contains(names, v.Acceptor) {
-			w.fail("damaged disk", "%v votes on guarded keys with the disk that has lost some", p.id)
-		}
-	}
-}
-
 // overlooksDiscard reports whether a node that knows p as m cannot know what p lacks. It still takes the process that has
 // found the damage for alive, or p has lost hints, for which the runbook demands a round of anti-entropy.
-func (w *world) overlooksDiscard(p *process, m *core.MemberStatus) bool {
+func (w *injector) overlooksDiscard(p *process, m *core.MemberStatus) bool {
 	d := p.lostDisk.discard
 	if d.hints {
 		w.updateRestored()

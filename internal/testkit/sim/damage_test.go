@@ -19,7 +19,7 @@ func (s *fillStage) damage(node int, key []byte, isLost func(row) bool) {
 	p := s.w.nodes[node]
 	s.cutPower(p)
 	p.disk.Recover()
-	s.w.discard(p, core.Lost{{From: key, To: append(key, 0)}}, isLost)
+	s.w.faults.discard(p, core.Lost{{From: key, To: append(key, 0)}}, isLost)
 	s.w.start(p)
 	s.run(10 * time.Second)
 }

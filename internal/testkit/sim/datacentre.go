@@ -9,7 +9,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // Some clusters have nodes in two datacentres. An operator gives each datacentre its own copies, which divides
@@ -102,7 +101,7 @@ type siteState struct {
 }
 
 // noteSite handles a view of a node that may belong to another site than before. The stamps of two sites cannot be compared.
-func (w *world) noteSite(p *process, v *core.View) {
+func (w *facts) noteSite(p *process, v *core.View) {
 	at := slices.IndexFunc(w.sites, func(s siteState) bool { return s.name == v.Site })
 	if at < 0 {
 		at = len(w.sites)
@@ -122,7 +121,7 @@ func (w *world) noteSite(p *process, v *core.View) {
 }
 
 // foundSite notes that a new site begins. It copies from enough owners that have what reads in the site from had to find.
-func (w *world) foundSite(at, from int) {
+func (w *facts) foundSite(at, from int) {
 	w.report.Stats.Sites.Divided++
 	w.sites[at] = siteState{name: w.sites[at].name}
 	for _, k := range w.history.keys {
@@ -134,7 +133,7 @@ func (w *world) foundSite(at, from int) {
 
 // sourceOf returns the site whose owners answer reads in a view of the site at. While a new site copies its data, these are
 // the owners in the site from which it copies.
-func (w *world) sourceOf(v *core.View, at int) int {
+func (w *facts) sourceOf(v *core.View, at int) int {
 	if len(v.Layouts.Live) < 2 {
 		return at
 	}
@@ -147,7 +146,7 @@ func (w *world) sourceOf(v *core.View, at int) int {
 }
 
 // readSite returns the site whose owners answer the requests of a node.
-func (w *world) readSite(p *process) int {
+func (w *facts) readSite(p *process) int {
 	if p.view == nil {
 		return p.site
 	}
@@ -155,7 +154,7 @@ func (w *world) readSite(p *process) int {
 }
 
 // hasSites reports whether the datacentres go on without each other. It remains so until one is removed.
-func (w *world) hasSites() bool {
+func (w *facts) hasSites() bool {
 	if w.apart || !w.divided {
 		return w.apart
 	}
@@ -169,27 +168,14 @@ func (w *world) hasSites() bool {
 }
 
 // isApart reports whether the layout of a node has only nodes of its datacentre, and it knows the other site.
-func (w *world) isApart(p *process) bool {
+func (w *facts) isApart(p *process) bool {
 	l := p.view.Layouts
 	return len(l.Live) == 1 && len(p.view.Sites) > 0 &&
 		!slices.ContainsFunc(l.Live[0].Members(), func(m ring.Member) bool { return w.crossesLink(p.index, peerIndex(m.ID)) })
 }
 
-// checkServing checks that nodes which have started long ago serve, also while their datacentre is cut off.
-func (w *world) checkServing() {
-	since := w.now - w.recoveryTime()
-	if !w.apart || !w.undisturbedSince(since) {
-		return
-	}
-	for _, p := range w.nodes {
-		if p.up && p.joined && p.born < since && p.view == nil {
-			w.fail("availability", "%v does not serve: it waits for %s", p.id, p.ctl.control.Status().WaitsFor)
-		}
-	}
-}
-
 // datacentre returns the datacentre of a node, or "".
-func (w *world) datacentre(n id.Node) string { return w.plan.datacentreOf(peerIndex(n)) }
+func (w *facts) datacentre(n id.Node) string { return w.plan.datacentreOf(peerIndex(n)) }
 
 func (p *Plan) datacentreOf(node int) string {
 	if p.Datacentres == nil {
@@ -199,7 +185,7 @@ func (p *Plan) datacentreOf(node int) string {
 }
 
 // crossesLink reports whether messages between two nodes cross the link between the datacentres.
-func (w *world) crossesLink(a, b int) bool { return w.plan.datacentreOf(a) != w.plan.datacentreOf(b) }
+func (w *facts) crossesLink(a, b int) bool { return w.plan.datacentreOf(a) != w.plan.datacentreOf(b) }
 
 // transitTo draws how long a message travels between two nodes, and whether the link loses it.
 func (w *world) transitTo(from, to int) (d time.Duration, lost bool) {
@@ -222,21 +208,21 @@ func (p *Plan) nodesOf(datacentre string) (nodes uint32) {
 
 // linkWorks reports whether two nodes could reach each other all the time since a point in time, as far as the link
 // between the datacentres matters.
-func (w *world) linkWorks(a, b *process, since time.Duration) bool {
+func (w *facts) linkWorks(a, b *process, since time.Duration) bool {
 	cut := slices.ContainsFunc(w.activeFaults, func(i int) bool { return w.plan.Faults[i].Kind == Cut })
 	return !w.crossesLink(a.index, b.index) || !cut && (w.linkHealed == 0 || w.linkHealed < since)
 }
 
 // isLinkFault reports whether a fault affects only the link. It disturbs no request in a divided cluster.
-func (w *world) isLinkFault(f *Fault) bool { return f.Kind == Cut && w.hasSites() }
+func (w *facts) isLinkFault(f *Fault) bool { return f.Kind == Cut && w.hasSites() }
 
 // divide returns the change that gives each datacentre its own copies.
-func (w *world) divide() *core.Change {
+func (w *crew) divide() *core.Change {
 	return &core.Change{Kind: core.SetReplicas, Copies: []core.Copies{{Datacentre: "eu", Replicas: w.plan.N}, {Datacentre: "us", Replicas: w.plan.N}}}
 }
 
 // whyUndivided says why the datacentres do not have their own copies although an operator has decided it, or returns "".
-func (w *world) whyUndivided() string {
+func (w *facts) whyUndivided() string {
 	if !w.divided {
 		if slices.ContainsFunc(w.operators, func(o *operator) bool { return o.kind == Divide || o.kind == Lose }) {
 			return "the cluster is not divided yet"
@@ -265,7 +251,7 @@ type siteLayout struct {
 }
 
 // finalLayouts returns the layout of each site when the cluster has settled.
-func (w *world) finalLayouts() (all []siteLayout) {
+func (w *facts) finalLayouts() (all []siteLayout) {
 	for _, p := range w.nodes {
 		if p.created && !slices.ContainsFunc(all, func(l siteLayout) bool { return l.site == p.site }) {
 			all = append(all, siteLayout{p.view.Layouts.Live[0], p.site})
@@ -282,39 +268,8 @@ func ownersIn(all []siteLayout, partition ring.Partition) (owners []id.Node) {
 	return owners
 }
 
-// checkRelayed checks that the hint for another site is removed only when each owner there durably has the data, or a node
-// there has a hint or marker for it. Without space for markers, that node compares the partition with the owner instead.
-// What nodes have lost with their disks is not known.
-func (w *world) checkRelayed(p *process, k *keyHistory, site *core.Site, kept version.Clock) {
-	if w.plan.HintBytes != unlimitedHints || w.plan.measuresSpace || slices.ContainsFunc(w.nodes, func(q *process) bool { return q.lostDisk.covered != nil }) {
-		return
-	}
-	has := func(q *process) bool {
-		return q.hints.everDurable != nil && q.hints.everDurable[k.index].Dominates(kept)
-	}
-	keeps := func(q *process, n id.Node) bool {
-		return q.created && (has(q) || q.hints.durable[k.index].Clock.Dominates(kept)) && q.hints.current[k.index].find(n) != core.HintOwner{Node: n}
-	}
-	if slices.ContainsFunc(w.nodes, func(q *process) bool { return q != p && keeps(q, site.Owner) }) {
-		return // a node that leaves passes its markers on
-	}
-	index := slices.IndexFunc(w.sites, func(s siteState) bool { return s.name == site.Name })
-	var missing []id.Node
-	for _, l := range w.sites[index].layouts {
-		missing = slices.DeleteFunc(slices.Clone(l.Owners(l.At(k.position()))), func(n id.Node) bool {
-			return has(w.nodes[peerIndex(n)]) || slices.ContainsFunc(w.nodes, func(q *process) bool {
-				return q.site == index && keeps(q, n)
-			})
-		})
-		if len(missing) == 0 {
-			return
-		}
-	}
-	w.fail("relay", "%v removes its marker of %s with %v for site %q, where %v do not have it", p.id, k.key, kept, site.Name, missing)
-}
-
 // anyMember returns a member for clients that know no node of their datacentre.
-func (w *world) anyMember() *process {
+func (w *workload) anyMember() *process {
 	if i := slices.IndexFunc(w.nodes, func(p *process) bool { return p.joined }); i >= 0 {
 		return w.nodes[i]
 	}
@@ -322,7 +277,7 @@ func (w *world) anyMember() *process {
 }
 
 // moveClient lets a client change its datacentre now and then.
-func (w *world) moveClient(c *client) {
+func (w *workload) moveClient(c *client) {
 	if w.plan.Datacentres == nil || w.healing {
 		return
 	}

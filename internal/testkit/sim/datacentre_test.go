@@ -35,15 +35,15 @@ func newPlaces(t *testing.T) *places {
 
 // inject begins a fault.
 func (s *places) inject(f Fault) {
-	s.plan.Faults, s.faultStarted = append(s.plan.Faults, f), append(s.faultStarted, false)
-	s.startFault(len(s.plan.Faults) - 1)
+	s.plan.Faults, s.faults.faultStarted = append(s.plan.Faults, f), append(s.faults.faultStarted, false)
+	s.faults.startFault(len(s.plan.Faults) - 1)
 }
 
 // write begins an overwrite in a datacentre.
 func (s *places) write(c *client, remove bool) *write {
 	o := c.overwrite(s.world, s.key, remove)
 	o.final, o.timeout, o.strict, o.options.Quorum = true, time.Second, false, core.QuorumDefault
-	s.startOperation(o)
+	s.load.startOperation(o)
 	return o.write
 }
 
@@ -109,7 +109,7 @@ func TestCutDatacentresGoOn(t *testing.T) {
 	if a.outcome != audit.Done || b.outcome != audit.Done {
 		t.Errorf("the outcomes are %d and %d", a.outcome, b.outcome)
 	}
-	s.heal()
+	s.faults.heal()
 	s.runUntil(s.now + time.Minute)
 	s.expect("after the cut", a, b)
 }

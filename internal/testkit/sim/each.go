@@ -14,7 +14,7 @@ import (
 const eachShare = 5
 
 // drawEach decides whether an operation needs a quorum in each datacentre.
-func (w *world) drawEach(o *operation) {
+func (w *workload) drawEach(o *operation) {
 	if w.plan.Datacentres == nil || o.client.places.IntN(eachShare) > 0 {
 		return
 	}
@@ -25,7 +25,7 @@ func (o *operation) isEach() bool { return o.options.Quorum == core.QuorumEach }
 
 // sitesOf returns the sites in which an operation has had a quorum: that of the nodes which have answered, or all that
 // were apart when it began and still are.
-func (w *world) sitesOf(o *operation) []int {
+func (w *facts) sitesOf(o *operation) []int {
 	if !o.isEach() || !o.apart || !w.hasSites() {
 		return []int{o.answeredIn}
 	}
@@ -33,7 +33,7 @@ func (w *world) sitesOf(o *operation) []int {
 }
 
 // sitesApart returns the sites of all nodes.
-func (w *world) sitesApart() (sites []int) {
+func (w *facts) sitesApart() (sites []int) {
 	for _, p := range w.nodes {
 		if p.created && !slices.Contains(sites, p.site) {
 			sites = append(sites, p.site)
@@ -47,15 +47,8 @@ func (h *history) mustSee(o *operation, r int) (must audit.Set) {
 	if !o.isEach() || !o.apart {
 		return h.mustBeRead(o.key, o.site, r)
 	}
-	for _, site := range h.w.sitesApart() {
+	for _, site := range h.sitesApart() {
 		must.AddAll(h.mustBeRead(o.key, site, r))
 	}
 	return must
-}
-
-// countEach counts an operation that had a quorum in each datacentre.
-func (w *world) countEach(o *operation) {
-	if len(w.sitesOf(o)) > 1 {
-		w.report.Stats.Each.count(o)
-	}
 }

@@ -59,13 +59,13 @@ func counted(applies bool, count *uint64) bool {
 }
 
 // excuseRevert reports whether a node has gone back to an old copy, or changed its site, since an operation began.
-func (w *world) excuseRevert(o *operation) bool {
+func (w *facts) excuseRevert(o *operation) bool {
 	return counted(o.reverts != w.reverts, &w.report.Stats.Excuses.DuringRevert)
 }
 
 // excuseOlderLayout reports whether a node with an old copy uses an older layout than before. It may then accept requests
 // that it had refused for good.
-func (w *world) excuseOlderLayout() bool {
+func (w *facts) excuseOlderLayout() bool {
 	return counted(slices.ContainsFunc(w.nodes, func(p *process) bool {
 		return p.up && p.view != nil && (p.stamp.Older(p.lostDisk.newestStamp) || p.lostDisk.undivided)
 	}), &w.report.Stats.Excuses.OlderLayout)
@@ -73,7 +73,7 @@ func (w *world) excuseOlderLayout() bool {
 
 // excuseOldDisk reports whether a node may answer from an old disk, because its clock was restored with the disk. It does
 // so until it reaches a peer.
-func (w *world) excuseOldDisk() bool {
+func (w *facts) excuseOldDisk() bool {
 	return counted(slices.ContainsFunc(w.nodes, func(p *process) bool {
 		return (p.lostDisk.provablyOld || p.lostDisk.revertedOld) && p.lostDisk.wrongClock
 	}), &w.report.Stats.Excuses.OldDisk)
@@ -81,12 +81,12 @@ func (w *world) excuseOldDisk() bool {
 
 // excuseRemoved reports whether removed nodes alone may have answered a get. Fewer than W owners of a key are removed, unless the
 // operator forces it, and these never run again.
-func (w *world) excuseRemoved(o *operation) bool {
+func (w *facts) excuseRemoved(o *operation) bool {
 	return counted(o.byOutsider && o.op == core.OpGet && o.r < w.plan.W, &w.report.Stats.Excuses.Removed)
 }
 
 // excuseNamedRepeat reports whether the repeat of an overwrite takes an earlier version for one that followed its answer.
-func (w *world) excuseNamedRepeat(o *operation) bool {
+func (w *facts) excuseNamedRepeat(o *operation) bool {
 	wr := o.write
 	named := wr.overwrite && wr.attempts > 1 && !o.client.namesLimits()
 	return counted(named && o.mayNotRead() && wr.missedNewer, &w.report.Stats.Excuses.NamedRepeat)

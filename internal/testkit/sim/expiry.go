@@ -19,7 +19,7 @@ func (p *Plan) drawExpiry(rng *rand.Rand) {
 }
 
 // drawEnd returns when a value ends that is written now, or 0 for never.
-func (w *world) drawEnd(rng *rand.Rand) time.Duration {
+func (w *workload) drawEnd(rng *rand.Rand) time.Duration {
 	ends := w.now + drawTime(rng, pick(rng, 2*time.Second, 30*time.Second, 10*time.Minute))
 	if rng.Float64() >= w.plan.ExpiryShare || ends > w.plan.Warmup+w.plan.Length-endsBefore {
 		return 0
@@ -48,7 +48,7 @@ func (m *mint) matches(v *version.Version) bool {
 }
 
 // endedBy returns the latest end of a value that may have ended by the clock of a node that trusts it.
-func (w *world) endedBy() time.Duration {
+func (w *facts) endedBy() time.Duration {
 	if w.clocksMislead {
 		return w.now + year
 	}
@@ -60,7 +60,7 @@ const year = 365 * 24 * time.Hour
 
 // noteClock notes if a node trusts its clock although it is wrong, because half of the clocks or more are. From then on
 // values may have ended too early.
-func (w *world) noteClock(p *process, v *core.View) {
+func (w *facts) noteClock(p *process, v *core.View) {
 	if v.Clock.State != core.ClockRight || p.skew.Abs() <= core.MaxClockError {
 		return
 	}
@@ -79,7 +79,7 @@ func (w *world) noteClock(p *process, v *core.View) {
 
 // readsByWrongClock reports whether a node may answer an operation by a wrong clock: it does not know that its clock is
 // wrong, or lists keys. Then values end earlier or later for the client (docs/runbook.md, "Wrong clocks").
-func (w *world) readsByWrongClock(p *process, o *operation) bool {
+func (w *facts) readsByWrongClock(p *process, o *operation) bool {
 	if p.skew.Abs() <= core.MaxClockError {
 		return false
 	}
@@ -107,30 +107,4 @@ func (k *keyHistory) endedIn(set version.Siblings, by time.Duration) (gone audit
 		}
 	}
 	return gone
-}
-
-// checkEnds checks the answer to a get when it leaves the node. By the clock of the node, all values that have
-// ended must read as deleted, and no others.
-func (w *world) checkEnds(p *process, o *operation, r *core.Result) {
-	if o.write != nil || o.key.mixed != nil {
-		return
-	}
-	for i := range r.Set.Versions {
-		v := &r.Set.Versions[i]
-		at, ok := o.key.At(v.Dot)
-		if !ok || o.key.mints[at].ends == 0 {
-			continue
-		}
-		m := &o.key.mints[at]
-		left := epoch + m.ends - w.wall(p)
-		if v.IsLive() && left <= 0 {
-			w.fail("expiry", "%v answers a get of %s with write %d, which ended %v ago", p.id, o.key.key, m.write.number, -left)
-		}
-		if !v.IsLive() && left > 0 && w.skewCount == 0 {
-			w.fail("expiry", "%v answers a get of %s without write %d, which ends in %v", p.id, o.key.key, m.write.number, left)
-		}
-		if !v.IsLive() {
-			w.report.Stats.Ended++
-		}
-	}
 }

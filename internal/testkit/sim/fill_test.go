@@ -426,7 +426,7 @@ func removeBesideUnfilled(t *testing.T) string {
 	if why := s.refusal(s.c, core.RemoveNodes, s.b); !strings.Contains(why, "--force") {
 		return fmt.Sprintf("the removal of B loses x, and is answered with %q", why)
 	}
-	s.w.addOperator(&operator{kind: Remove, node: s.w.nodes[s.b], force: true, within: time.Hour})
+	s.w.crew.addOperator(&operator{kind: Remove, node: s.w.nodes[s.b], force: true, within: time.Hour})
 	s.awaitFilled(s.a)
 	s.await("the next layout", func() bool {
 		return s.w.nodes[s.a].view.Layouts.Phase == core.PhaseDone && len(s.Layout().Members()) == 2

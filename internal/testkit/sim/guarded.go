@@ -202,7 +202,7 @@ func (g *guardedRun) work(c *guardedClient) {
 		}
 		w.queue.push(w.now+drawTime(rng, pick(rng, 4*time.Millisecond, 4*time.Millisecond, time.Second)), func() { g.work(c) })
 	}
-	g.begin(call, w.chooseNode(&client{rng: rng}), pick(rng, defaultRequest, defaultRequest, 500*time.Millisecond, longestRequest))
+	g.begin(call, w.load.chooseNode(&client{rng: rng}), pick(rng, defaultRequest, defaultRequest, 500*time.Millisecond, longestRequest))
 }
 
 // newValue returns a value that names the next request.
@@ -289,6 +289,12 @@ func (g *guardedRun) submit(p *process, l *loop, now core.Now, q *core.Request) 
 	l.shard.Submit(now, q, &l.out)
 	for serial := before + 1; serial <= l.shard.GuardedSerial(); serial++ {
 		g.sent[sentWrite{string(core.NewGuardedKey(q.Guarded.Database, q.Key).Data()), p.start, serial}] = call
+	}
+}
+
+func (g *guardedRun) observe(e event) {
+	if e, ok := e.(sent); ok {
+		g.noteSend(e.by, e.envelope)
 	}
 }
 

@@ -68,7 +68,7 @@ const (
 
 // resize changes the number of copies, if a node agrees.
 func (g *guardedRun) resize() {
-	g.change(g.w.chooseNode(&client{rng: g.rng}), &core.Change{Kind: core.SetReplicas, Replicas: 1 + g.rng.IntN(5)})
+	g.change(g.w.load.chooseNode(&client{rng: g.rng}), &core.Change{Kind: core.SetReplicas, Replicas: 1 + g.rng.IntN(5)})
 }
 
 // change asks a node for a change. Nobody waits for the answer.
@@ -151,7 +151,7 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 	if v.Acceptor == 0 {
 		return
 	}
-	w.checkDiscardedVotes(p, v, d.names[p.index])
+	g.checkDiscardedVotes(p, v, d.names[p.index])
 	d.copies[p.index] = restoredCopy{}
 	if !slices.Contains(d.names[p.index], v.Acceptor) {
 		if d.names[p.index] = append(d.names[p.index], v.Acceptor); v.Acceptor != p.instance {
@@ -287,7 +287,7 @@ func (g *guardedRun) mustSucceed(k *guardedKey, op core.Op) bool {
 	w, code := g.w, core.CodeOK
 	for range 5 {
 		call := &guardedCall{key: k, op: op}
-		g.begin(call, w.chooseNode(&client{rng: g.rng}), longestRequest)
+		g.begin(call, w.load.chooseNode(&client{rng: g.rng}), longestRequest)
 		for call.ended == 0 && !w.aborted {
 			w.runUntil(w.now + 50*time.Millisecond)
 		}
@@ -298,4 +298,13 @@ func (g *guardedRun) mustSucceed(k *guardedKey, op core.Op) bool {
 	}
 	w.fail("availability", "%v of %v ends with %v after all faults have ended", op, k.key(), code)
 	return false
+}
+
+// checkDiscardedVotes reports a node that has discarded guarded keys, and votes again under one of its earlier names.
+func (g *guardedRun) checkDiscardedVotes(p *process, v *core.View, names []uint64) {
+	if d := &p.lostDisk.discard; d.votelessStart == p.starts {
+		if d.votelessStart = 0; slices.Contains(names, v.Acceptor) {
+			g.w.fail("damaged disk", "%v votes on guarded keys with the disk that has lost some", p.id)
+		}
+	}
 }

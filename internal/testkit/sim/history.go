@@ -19,7 +19,7 @@ import (
 // follows from the results of the client's reads. Only two facts come from the nodes: the dot
 // of each write, and what an overwrite has replaced.
 type history struct {
-	w      *world
+	*facts
 	keys   []*keyHistory
 	byKey  map[string]*keyHistory // never iterated
 	writes []*write
@@ -129,8 +129,8 @@ type clientContext struct {
 	fromWrite bool
 }
 
-func newHistory(w *world, keys int) *history {
-	h := &history{w: w, byKey: make(map[string]*keyHistory), byID: make(map[version.WriteID]*write)}
+func newHistory(w *facts, keys int) *history {
+	h := &history{facts: w, byKey: make(map[string]*keyHistory), byID: make(map[version.WriteID]*write)}
 	for i := range keys {
 		k := &keyHistory{index: i, key: keyName(w.plan.Seed, i), typ: w.plan.typeOf(i), mixed: w.plan.mixedOf(i)}
 		if withRows && w.plan.Rows && i%4 != 3 {
@@ -141,6 +141,16 @@ func newHistory(w *world, keys int) *history {
 		h.byKey[string(k.key)] = k
 	}
 	return h
+}
+
+func (h *history) observe(e event) {
+	switch e, ok := e.(written); {
+	case !ok || !e.isClientKey():
+	case e.write.Delete:
+		h.recordRemoved(e.by, e.loop, e.write.Key)
+	default:
+		h.recordWritten(e.by, e.loop, e.write.Key, e.write.Value)
+	}
 }
 
 // stored returns the key as nodes have it.
@@ -179,7 +189,7 @@ func (h *history) writeOf(k *keyHistory, v *version.Version) *write {
 		}
 		return nil
 	}
-	if v.Tombstone || h.w.manual { // the values of a person have no numbers
+	if v.Tombstone || h.manual { // the values of a person have no numbers
 		found = h.byID[v.WriteID]
 	} else if n, ok := audit.ParseValue(v.Data, k.key); ok && n < len(h.writes) {
 		found = h.writes[n]
@@ -195,35 +205,35 @@ func (h *history) writeOf(k *keyHistory, v *version.Version) *write {
 func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 	set, err := replica.StoredSet(value)
 	if err != nil {
-		h.w.fail("store", "%v writes an invalid record: %v", p.id, err)
+		h.fail("store", "%v writes an invalid record: %v", p.id, err)
 		return
 	}
 	k := h.byKey[string(core.ClientKey(dataKey))]
 	if k == nil {
-		h.w.fail("phantom", "%v writes the key %q, which no client wrote", p.id, core.ClientKey(dataKey))
+		h.fail("phantom", "%v writes the key %q, which no client wrote", p.id, core.ClientKey(dataKey))
 		return
 	}
 	h.records++
 	hint := core.IsHintKey(dataKey)
 	if hint {
-		h.w.hintChanged(p, l, k, value)
+		h.emit(hintChanges{p, l, k, value})
 	} else {
-		h.replicaChanged(p, k, set)
+		h.emit(replicaChanges{p, k, set})
 	}
 	p.noteRecord(k, hint, set)
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		if v.Dropped {
-			h.w.report.Stats.Dropped++
+			h.report.Stats.Dropped++
 			k.noteDropped(v.Dot, set.Clock)
 		}
 		if at, ok := k.At(v.Dot); !ok {
 			h.noteMint(p, k, &set, v)
 			if hint {
-				h.w.report.Stats.Hints.Minted++
+				h.report.Stats.Hints.Minted++
 			}
 		} else if m := &k.mints[at]; !m.matches(v) {
-			h.w.fail("equal dots", "%v has other data for %v of %s: write %v instead of write %d", p.id, v.Dot, k.key, v.WriteID, m.write.number)
+			h.fail("equal dots", "%v has other data for %v of %s: write %v instead of write %d", p.id, v.Dot, k.key, v.WriteID, m.write.number)
 		}
 	}
 }
@@ -236,16 +246,14 @@ func (h *history) recordRemoved(p *process, l *loop, dataKey []byte) {
 		return
 	}
 	if core.IsHintKey(dataKey) {
-		h.w.hintChanged(p, l, k, nil)
+		h.emit(hintChanges{p, l, k, nil})
 		p.noteRecord(k, true, version.Siblings{})
 		return
 	}
 	if l.view.Layouts.Owns(p.id, l.view.ReadLayout().At(k.position())) {
-		h.checkReaped(p, l.view, k)
+		h.emit(keyReaped{p, l.view, k})
 	} else {
-		for _, live := range l.view.Layouts.Live {
-			h.w.checkUnownedRemoved(p, live, k, l.view.Leaving)
-		}
+		h.emit(keyGivenAway{p, l.view, k})
 	}
 	p.noteRecord(k, false, version.Siblings{})
 }
@@ -273,23 +281,23 @@ func versionSum(v *version.Version) uint64 {
 func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *version.Version) {
 	wr := h.writeOf(k, v)
 	if v.Dot.Actor.Node != p.id && (wr == nil || !wr.restores) {
-		h.w.fail("mint", "%v is the first to store %v of %s, which another node must have minted", p.id, v.Dot, k.key)
+		h.fail("mint", "%v is the first to store %v of %s, which another node must have minted", p.id, v.Dot, k.key)
 	}
 	if wr == nil {
-		h.w.fail("phantom", "%v mints %v of %s, which no client wrote", p.id, v.Dot, k.key)
+		h.fail("phantom", "%v mints %v of %s, which no client wrote", p.id, v.Dot, k.key)
 		wr = &write{number: -1, key: k}
 	}
 	if !wr.sliced.IsEmpty() && !wr.sliced.Clock.Covers(v.Dot) {
-		h.w.fail("minted twice", "%v mints write %d to %s as %v, although its slice has %v", p.id, wr.number, k.key, v.Dot, wr.sliced.Clock)
+		h.fail("minted twice", "%v mints write %d to %s as %v, although its slice has %v", p.id, wr.number, k.key, v.Dot, wr.sliced.Clock)
 	}
 	if wr.outcome == audit.NotWritten {
-		h.w.fail("phantom", "%v mints write %d to %s after its client was told that it is not written", p.id, wr.number, k.key)
+		h.fail("phantom", "%v mints write %d to %s after its client was told that it is not written", p.id, wr.number, k.key)
 	}
 	if wr.outcome == audit.Done && !wr.mayBeLate {
-		h.w.fail("late", "%v mints write %d to %s after its client was told that it is written", p.id, wr.number, k.key)
+		h.fail("late", "%v mints write %d to %s after its client was told that it is written", p.id, wr.number, k.key)
 	}
 	m := mint{
-		dot: v.Dot, write: wr, site: h.w.readSite(p), record: h.records, minted: h.w.now, timestamp: v.Timestamp,
+		dot: v.Dot, write: wr, site: h.readSite(p), record: h.records, minted: h.now, timestamp: v.Timestamp,
 		tombstone: v.Tombstone, counts: v.Kind == version.Count, sum: versionSum(v),
 	}
 	for _, i := range wr.mints {
@@ -320,19 +328,19 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 		past.Minus(had).Minus(k.forgotten).Each(func(i int) { k.unseenCounts = k.unseenCounts || k.mints[i].write.counts() })
 	}
 	if at := h.earlierMint(p, wr, &m); at >= 0 && wr.attempts < 2 {
-		h.w.fail("minted twice", "%v mints write %d to %s as %v, and has already minted it as %v; the client sent it once",
+		h.fail("minted twice", "%v mints write %d to %s as %v, and has already minted it as %v; the client sent it once",
 			p.id, wr.number, k.key, v.Dot, k.mints[at].dot)
 	}
 	if k.reaped {
 		k.reaped = false
-		h.w.report.Stats.Recreated++
+		h.report.Stats.Recreated++
 	}
-	k.written = h.w.now
+	k.written = h.now
 	at := k.Add(past)
 	k.Name(at, m.dot)
 	k.mints, wr.mints = append(k.mints, m), append(wr.mints, at)
-	h.checkFirstVersion(wr)
-	h.w.trace.printf(h.w.now, "  minted %v of %s for write %d, context %v, overwrite %v", v.Dot, k.key, wr.number, wr.context != nil, wr.overwrite)
+	h.emit(minted{p, wr, set})
+	h.trace.printf(h.now, "  minted %v of %s for write %d, context %v, overwrite %v", v.Dot, k.key, wr.number, wr.context != nil, wr.overwrite)
 }
 
 // earlierMint returns an earlier mint of a write by the same node, or -1. A node may execute a
@@ -372,15 +380,15 @@ func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (show
 		v := &set.Versions[i]
 		at, ok := k.At(v.Dot)
 		if !ok {
-			h.w.fail("phantom", "%s of %s has %v, which no node minted", who, k.key, v.Dot)
+			h.fail("phantom", "%s of %s has %v, which no node minted", who, k.key, v.Dot)
 			continue
 		}
 		m := &k.mints[at]
 		if k.mixed == nil && !m.matches(v) { // readers see the end of the life in its versions
-			h.w.fail("equal dots", "%s of %s has other data for %v", who, k.key, v.Dot)
+			h.fail("equal dots", "%s of %s has other data for %v", who, k.key, v.Dot)
 		}
 		if m.write.outcome == audit.NotWritten {
-			h.w.fail("phantom", "%s of %s has write %d, whose client was told that it is not written", who, k.key, m.write.number)
+			h.fail("phantom", "%s of %s has write %d, whose client was told that it is not written", who, k.key, m.write.number)
 		}
 		shown.Add(at)
 		carried = carried || m.carried
@@ -395,12 +403,12 @@ func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (show
 // checkContext checks that a clock covers nothing that its client has not seen.
 func (h *history) checkContext(who string, k *keyHistory, clock version.Clock, seen audit.Set) {
 	covered, unknown := k.CoveredBy(clock)
-	covered.Minus(seen).Minus(k.ended(h.w.endedBy())).Each(func(i int) {
-		h.w.fail("context", "%s of %s has a context that covers %v of write %d, which it has not seen",
+	covered.Minus(seen).Minus(k.ended(h.endedBy())).Each(func(i int) {
+		h.fail("context", "%s of %s has a context that covers %v of write %d, which it has not seen",
 			who, k.key, k.mints[i].dot, k.mints[i].write.number)
 	})
 	if unknown > 0 {
-		h.w.fail("context", "%s of %s has a context that covers %d dots that were never minted", who, k.key, unknown)
+		h.fail("context", "%s of %s has a context that covers %d dots that were never minted", who, k.key, unknown)
 	}
 }
 
@@ -416,12 +424,12 @@ func (o *operation) addContext(c *clientContext) {
 // at least the configured ones.
 func (h *history) mustBeRead(k *keyHistory, site, r int) audit.Set {
 	h.updateKeyRestored(k)
-	if h.w.excuseOlderLayout() {
+	if h.excuseOlderLayout() {
 		return nil
 	}
-	p := h.w.plan
+	p := h.plan
 	least := max(p.N-r+1, 1)
-	if h.w.layoutsChange {
+	if h.layoutsChange {
 		if r < p.R {
 			return nil
 		}
@@ -435,12 +443,25 @@ func (h *history) mustBeRead(k *keyHistory, site, r int) audit.Set {
 			must.AddAll(k.strict[site][n])
 		}
 	}
-	excuses := &h.w.report.Stats.Excuses
+	excuses := &h.report.Stats.Excuses
 	if !p.Swaps {
 		must = must.Minus(k.lost)
 	} else if p.W > 1 { // a new cluster with one node acknowledges with one vote, and this disk may be lost (seed 95000595)
 		must = excuse(must, k.lost.Minus(k.lost.Minus(k.acked[1])), &excuses.BelowW)
 	}
 	must.AddAll(excuse(belowW.Minus(k.lost), k.notAtAllOwners, &excuses.BelowW))
-	return excuse(must.Minus(k.ended(h.w.endedBy())), k.reverted, &excuses.Reverted)
+	return excuse(must.Minus(k.ended(h.endedBy())), k.reverted, &excuses.Reverted)
+}
+
+// checkSiblings reports versions that another version has replaced. The other version was
+// certainly written.
+func (h *history) checkSiblings(who string, k *keyHistory, shown, certain audit.Set) {
+	k.FalseSiblings(shown, certain, func(i, by int) {
+		checker := "false sibling"
+		if k.mints[by].tombstone {
+			checker = "resurrection"
+		}
+		h.failWrite(k.mints[i].write, checker, "%s of %s has %v of write %d, although %v of write %d had seen it",
+			who, k.key, k.mints[i].dot, k.mints[i].write.number, k.mints[by].dot, k.mints[by].write.number)
+	})
 }

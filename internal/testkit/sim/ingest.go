@@ -96,7 +96,7 @@ func (w *world) beginIngest(p *process, l *loop) {
 			w.endIngest(p, l)
 		}
 	})
-	w.fireTrigger(onIngest, p, takes)
+	w.faults.fireTrigger(onIngest, p, takes)
 }
 
 // endIngest makes the ingest of a shard durable, if it has one.

@@ -7,8 +7,17 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
+// injector begins and ends the faults of a plan.
+type injector struct {
+	*world
+	waitingFaults []int             // indexes of faults that wait for their triggers
+	faultStarted  []bool            // by index of the fault
+	diskCopies    map[int]*diskCopy // copies that faults will restore, by index of the fault
+	damagedRanges map[int]core.Lost // by index of the fault
+}
+
 // scheduleFault starts a fault, or lets it wait for its trigger.
-func (w *world) scheduleFault(i int) {
+func (w *injector) scheduleFault(i int) {
 	f := &w.plan.Faults[i]
 	if f.On == noTrigger {
 		w.startFault(i)
@@ -20,7 +29,7 @@ func (w *world) scheduleFault(i int) {
 
 // fireTrigger starts the faults that wait for t, after a random delay up to within. A commit or an ingest
 // triggers only faults of its own node.
-func (w *world) fireTrigger(t trigger, p *process, within time.Duration) {
+func (w *injector) fireTrigger(t trigger, p *process, within time.Duration) {
 	w.waitingFaults = slices.DeleteFunc(w.waitingFaults, func(i int) bool {
 		f := &w.plan.Faults[i]
 		if f.On != t || (t == onCommit || t == onIngest) && !p.isIn(f.Nodes) {
@@ -36,7 +45,7 @@ func (w *world) fireTrigger(t trigger, p *process, within time.Duration) {
 
 // startFault starts a fault, unless it has begun before. The fault counts only if it affects a
 // node.
-func (w *world) startFault(i int) {
+func (w *injector) startFault(i int) {
 	f := &w.plan.Faults[i]
 	if w.healing || w.faultStarted[i] {
 		return
@@ -73,16 +82,16 @@ func (w *world) startFault(i int) {
 
 // applyFault applies the effect of a fault to the nodes, and reports whether it affects any.
 // updateNetwork applies the effects on the network.
-func (w *world) applyFault(i int, f *Fault) (affected bool) {
+func (w *injector) applyFault(i int, f *Fault) (affected bool) {
 	switch f.Kind {
 	case Loss, Duplicate, Reorder, Cut:
 		return true
 	case Leave, Remove, Cancel, Divide:
-		return w.startOperator(i, f)
+		return w.crew.startOperator(i, f)
 	case Swap:
-		return w.startSwap(i, f)
+		return w.crew.startSwap(i, f)
 	case Lose:
-		return w.loseSite(i, f)
+		return w.crew.loseSite(i, f)
 	case Grow:
 		for range f.Count {
 			affected = w.startNextNode() || affected
@@ -96,7 +105,7 @@ func (w *world) applyFault(i int, f *Fault) (affected bool) {
 }
 
 // applyToNode applies a fault to one of its nodes, and reports whether it affects the node.
-func (w *world) applyToNode(i int, f *Fault, p *process) bool {
+func (w *injector) applyToNode(i int, f *Fault, p *process) bool {
 	switch f.Kind {
 	case Crash, Blackout, Away:
 		if !p.up {
@@ -143,7 +152,7 @@ func (w *world) applyToNode(i int, f *Fault, p *process) bool {
 
 // recoveryTime returns how long after a fault requests may still fail: the longest delays and
 // timeouts, two rounds of gossip, and the time in which a restarted node finds the others.
-func (w *world) recoveryTime() time.Duration { return maxTransit + 2*w.plan.Gossip + joinTimeout }
+func (w *facts) recoveryTime() time.Duration { return maxTransit + 2*w.plan.Gossip + joinTimeout }
 
 // maxHarmlessSkew is how far a wall clock may be ahead and set back without effects. After a
 // larger skew the node refuses forwarded writes until their time limits are no longer in its
@@ -152,14 +161,14 @@ const maxHarmlessSkew = 5 * time.Second
 
 // noteDisturbance records that a fault begins or ends. New nodes do not count, because they
 // must not disturb anybody.
-func (w *world) noteDisturbance(f *Fault) {
+func (w *injector) noteDisturbance(f *Fault) {
 	if f.Kind != Grow && !w.isLinkFault(f) {
 		w.lastDisturbance = w.now
 	}
 }
 
 // undisturbedSince reports whether no fault can have had an effect since a point in time.
-func (w *world) undisturbedSince(since time.Duration) bool {
+func (w *facts) undisturbedSince(since time.Duration) bool {
 	if w.manual {
 		return false // the faults are in no plan
 	}
@@ -171,7 +180,7 @@ func (w *world) undisturbedSince(since time.Duration) bool {
 }
 
 // healFault ends a fault.
-func (w *world) healFault(i int) {
+func (w *injector) healFault(i int) {
 	f := &w.plan.Faults[i]
 	at := slices.Index(w.activeFaults, i)
 	if at < 0 {
@@ -180,7 +189,7 @@ func (w *world) healFault(i int) {
 	w.activeFaults = slices.Delete(w.activeFaults, at, at+1)
 	for _, p := range w.nodes {
 		if !p.up && p.created && p.downBy == i {
-			w.checkDetected(p)
+			w.emit(outageEnds{p})
 		}
 	}
 	w.noteDisturbance(f)
@@ -223,7 +232,7 @@ func (p *process) undo(i int, f *Fault) {
 }
 
 // setFalseStatuses draws wrong statuses of some peers.
-func (w *world) setFalseStatuses(p *process, f *Fault) {
+func (w *injector) setFalseStatuses(p *process, f *Fault) {
 	for i := range p.falseStatuses {
 		if w.rng.Float64() < f.Share {
 			p.falseStatuses[i] = pick(w.rng, core.Suspected, core.Dead, core.Dead, core.Alive)
@@ -265,7 +274,7 @@ func (w *world) restart(p *process) {
 
 // allJoined reports whether no node is joining. A joining node knows its seeds only by their
 // first addresses.
-func (w *world) allJoined() bool {
+func (w *facts) allJoined() bool {
 	return !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.created && !p.joined })
 }
 
@@ -284,12 +293,12 @@ func (w *world) startNextNode() bool {
 }
 
 // layoutChanging reports whether any node has two live layouts.
-func (w *world) layoutChanging() bool {
+func (w *facts) layoutChanging() bool {
 	return slices.ContainsFunc(w.nodes, func(p *process) bool { return p.view != nil && len(p.view.Layouts.Live) > 1 })
 }
 
 // updateNetwork applies the effects of all active faults to the network.
-func (w *world) updateNetwork() {
+func (w *injector) updateNetwork() {
 	n := &w.net
 	n.cut = [maxNodes][maxNodes]bool{}
 	n.loss, n.duplicate, n.duplicateDelay = w.plan.Noise.Share/2, w.plan.Noise.Share, w.plan.Noise.By
@@ -331,7 +340,7 @@ func (n *network) cutLinks(side uint32, both bool) {
 }
 
 // heal ends all faults. No new ones begin.
-func (w *world) heal() {
+func (w *injector) heal() {
 	w.healing, w.healedAt = true, w.now
 	w.trace.printf(w.now, "all faults end")
 	if len(w.activeFaults) > 0 {

@@ -34,14 +34,14 @@ func (k *keptRecords) discarded() core.Discarded {
 }
 
 // keep adds the readable records of some ranges to those that a node keeps.
-func (w *world) keep(p *process, lost core.Lost, readable table) {
+func (w *injector) keep(p *process, lost core.Lost, readable table) {
 	kept := &p.lostDisk.kept
 	*kept = keptRecords{kept.lost.Join(lost), slices.Insert(kept.tables, 0, readable), map[int]version.Clock{}}
 	w.eachKeptSet(kept, func(k *keyHistory, set version.Siblings) { kept.clocks[k.index] = kept.clocks[k.index].Join(set.Clock) })
 }
 
 // eachKeptSet calls f with each kept replica and hint.
-func (w *world) eachKeptSet(kept *keptRecords, f func(*keyHistory, version.Siblings)) {
+func (w *facts) eachKeptSet(kept *keptRecords, f func(*keyHistory, version.Siblings)) {
 	for _, r := range slices.Concat(kept.tables...) {
 		if !core.IsDataKey(r.key) && !core.IsHintKey(r.key) {
 			continue
@@ -64,13 +64,6 @@ func (w *world) compareKeptSoon(p *process) {
 			w.compareKept(p, &st)
 		}
 	})
-}
-
-// awaitsKept reports whether a request may have failed because damage is not repaired yet: a strict one for lack of filled
-// owners, or one whose client has seen a kept version.
-func (w *world) awaitsKept(a *attempt, code core.Code) bool {
-	damaged := w.lastKeeping > 0 && a.began <= w.lastKeeping+w.recoveryTime()
-	return damaged && (code == core.CodeStale || code == core.CodeQuorum && a.operation.strict)
 }
 
 // compareKept compares once. If the status asks for a salvage, an operator does it after some time.
@@ -110,18 +103,10 @@ func (w *world) salvage(p *process) {
 	w.start(p)
 }
 
-// removeKept removes the kept records of a node. It reports each value among them that no disk has any more, whether or not it
-// was acknowledged, unless it has expired.
+// removeKept removes the kept records of a node.
 func (w *world) removeKept(p *process) {
 	w.trace.printf(w.now, "%v removes its kept records", p.id)
-	kept := w.loseKept(p)
-	w.eachKeptSet(&kept, func(k *keyHistory, set version.Siblings) {
-		for _, v := range set.Versions {
-			if !p.outsider && w.countHolders(k, v.Dot) == 0 && !set.IsGone(int64(epoch+w.endedBy())) {
-				w.fail("kept records", "%v destroys the last copy of %v of %s", p.id, v.Dot, k.key)
-			}
-		}
-	})
+	w.emit(keptRemoved{p, new(w.loseKept(p))})
 }
 
 // loseKept takes the kept records away from a node, and returns them.

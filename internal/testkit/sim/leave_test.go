@@ -55,9 +55,9 @@ func (s stage) leave(node int) {
 	s.t.Helper()
 	o := &operator{kind: Leave, node: s.w.nodes[node]}
 	s.w.layoutsChange = true
-	s.w.addOperator(o)
+	s.w.crew.addOperator(o)
 	s.await("the decision", func() bool { return o.state != opAsking })
-	s.w.endOperator(o)
+	s.w.crew.endOperator(o)
 }
 
 // delayPlans restarts nodes with a layout delay that lets two changes share a layout.

@@ -80,7 +80,7 @@ func (g *guardedRun) hold(l *locker, k *guardedKey, ttl time.Duration, write cor
 			}
 		})
 	}
-	g.begin(call, w.chooseNode(&client{rng: l.rng}), defaultRequest)
+	g.begin(call, w.load.chooseNode(&client{rng: l.rng}), defaultRequest)
 }
 
 // believe notes that a client believes that it holds a lock. No other one may believe so, and the tokens must grow.
@@ -107,5 +107,5 @@ func (g *guardedRun) release(l *locker, k *guardedKey, write core.GuardedWrite) 
 		k.holder.until, k.holder.released = g.w.now, true
 	}
 	call := &guardedCall{key: k, op: core.OpGuardedWrite, write: write, then: func(core.Result) { g.tryLater(l) }}
-	g.begin(call, g.w.chooseNode(&client{rng: l.rng}), defaultRequest)
+	g.begin(call, g.w.load.chooseNode(&client{rng: l.rng}), defaultRequest)
 }

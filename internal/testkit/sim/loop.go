@@ -8,8 +8,6 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // machine is what an event loop steps: a node.Shard or a node.Control.
@@ -136,7 +134,7 @@ func (w *world) setTimer(p *process, l *loop) {
 	}
 }
 
-// step gives one input to the machine, and checks the effects.
+// step gives one input to the machine.
 func (w *world) step(p *process, l *loop, now core.Now, in input) {
 	out, before := &l.out, l.out
 	w.trace.step(w.now, p, l, in)
@@ -180,69 +178,26 @@ func (w *world) step(p *process, l *loop, now core.Now, in input) {
 	default:
 		panic(fmt.Sprintf("sim: %T is no input", in))
 	}
-	w.checkEffects(p, l, now, &before)
+	w.reportEffects(p, l, &before)
 }
 
-// checkEffects checks the effects that a step has added to those before it, and records the versions that were minted.
-func (w *world) checkEffects(p *process, l *loop, now core.Now, before *core.Out) {
+// reportEffects tells the checkers of the effects that a step has added to those before it.
+func (w *world) reportEffects(p *process, l *loop, before *core.Out) {
 	out := &l.out
 	for i := len(before.Sends); i < len(out.Sends); i++ {
-		w.checkEnvelope(p, now, &out.Sends[i])
-		w.checkCallAllowed(p, l, &out.Sends[i])
-		w.checkOldDiskSend(p, l, &out.Sends[i])
+		w.emit(sent{p, l, &out.Sends[i], false})
 	}
 	for i := len(before.SendsHeld); i < len(out.SendsHeld); i++ {
-		w.checkEnvelope(p, now, &out.SendsHeld[i])
-		w.checkOldDiskSend(p, l, &out.SendsHeld[i])
+		w.emit(sent{p, l, &out.SendsHeld[i], true})
 	}
-	w.checkSlots(p)
-	w.checkSpans(p, now, out.Spans[len(before.Spans):])
-	w.checkSpans(p, now, out.SpansHeld[len(before.SpansHeld):])
+	if l.shard != nil {
+		w.emit(shardStepped{p})
+	}
+	if spans := slices.Concat(out.Spans[len(before.Spans):], out.SpansHeld[len(before.SpansHeld):]); len(spans) > 0 {
+		w.emit(traced{p, spans})
+	}
 	for i := len(before.Writes); i < len(out.Writes); i++ {
-		switch wr := out.Writes[i]; {
-		case core.IsGuardedKey(wr.Key) && !out.Sync:
-			w.fail("durable", "%v writes a guarded key in a batch that need not be synced", p.id)
-		case l.shard == nil, !core.IsDataKey(wr.Key) && !core.IsHintKey(wr.Key):
-		case wr.Delete:
-			w.history.recordRemoved(p, l, wr.Key)
-		default:
-			w.checkSpace(p, l, wr, out.Writes[:i])
-			w.history.recordWritten(p, l, wr.Key, wr.Value)
-		}
-	}
-}
-
-func (w *world) checkEnvelope(p *process, now core.Now, e *core.Envelope) {
-	if w.checkTrace(p, e); withGuarded && w.guarded != nil {
-		w.guarded.noteSend(p, e)
-	}
-	switch m := e.Msg.(type) {
-	case *core.Refused:
-		if m.Why == core.RefusedHintsFull {
-			w.report.Stats.Hints.Refused++
-		}
-		if m.Why == core.RefusedStorageFull {
-			w.report.Stats.Space.Refused++
-		}
-	case *core.Forward:
-		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == core.OpDelete, Data: m.Argument()}
-		if wr := w.history.writeOf(w.history.byKey[m.Key.String()], &v); wr != nil && m.Limit != 0 {
-			wr.forwarded = true
-		}
-	case *core.Relayed:
-		w.report.Stats.Sites.Relayed++
-	}
-	switch {
-	case e.From != p.id:
-		w.fail("envelope", "%v sends %T as %v", p.id, e.Msg, e.From)
-	case e.To == "" && e.Addr == "":
-		w.fail("envelope", "%v sends %T to nobody", p.id, e.Msg)
-	case e.Msg == nil:
-		w.fail("envelope", "%v sends an empty envelope to %v", p.id, e.To)
-	case e.Deadline > now.Mono+id.MaxMessageAge:
-		w.fail("envelope", "%v sends %T to %v with a deadline %v away; at most %v is allowed", p.id, e.Msg, e.To, e.Deadline-now.Mono, id.MaxMessageAge)
-	case e.Deadline <= 0:
-		w.fail("envelope", "%v sends %T to %v without a deadline", p.id, e.Msg, e.To)
+		w.emit(written{p, l, &out.Writes[i], out.Writes[:i]})
 	}
 }
 
@@ -270,7 +225,7 @@ func (w *world) carryOut(p *process, l *loop) {
 	}
 	w.sendAll(p, l, out.Sends, out.Replies)
 	if withRows {
-		w.wakeWatchers(p, out.Changed)
+		w.load.wakeWatchers(p, out.Changed)
 	}
 	for _, r := range out.Reports {
 		w.input(p, controlLoop, r)
@@ -297,7 +252,6 @@ func (w *world) carryOut(p *process, l *loop) {
 			w.fail("format", "%v serves with the format %d, although its cluster was formed with %d", p.id, v.Agreed, core.FormatNewest)
 		}
 		w.noteView(p, v)
-		w.noteSlots(v)
 		l.view = v
 		w.sendView(p)
 	}
@@ -316,7 +270,7 @@ func (w *world) commit(p *process, l *loop, n uint64) {
 			panic(fmt.Sprintf("sim: cannot write to the disk of a running process: %v", err))
 		}
 		l.diskBatch = batch
-		w.fireTrigger(onCommit, p, 2*w.plan.Fsync+p.slowDisk) // before, in or after the fsync
+		w.faults.fireTrigger(onCommit, p, 2*w.plan.Fsync+p.slowDisk) // before, in or after the fsync
 	}
 	if len(out.Writes)+len(out.SendsHeld)+len(out.RepliesHeld) == 0 {
 		return
@@ -343,7 +297,7 @@ func (w *world) sendAll(p *process, l *loop, sends []core.Envelope, replies []co
 		w.send(p, l, &sends[i])
 	}
 	for i := range replies {
-		w.handleReply(p, &replies[i])
+		w.load.handleReply(p, &replies[i])
 	}
 }
 

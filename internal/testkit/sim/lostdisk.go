@@ -12,7 +12,6 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
-	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // A node can lose its disk in two ways: it returns with an empty disk or with an old copy. Its
@@ -107,7 +106,7 @@ func drawAge(rng *rand.Rand) time.Duration {
 }
 
 // copyDisk makes the copy that fault i will restore.
-func (w *world) copyDisk(i int) {
+func (w *injector) copyDisk(i int) {
 	for _, p := range w.nodes {
 		if p.isIn(w.plan.Faults[i].Nodes) && p.up && p.joined {
 			w.trace.printf(w.now, "the disk of %v is copied", p.id)
@@ -121,7 +120,7 @@ func (w *world) copyDisk(i int) {
 
 // discardCopies keeps faults from restoring the disks of a node that was removed by force. The runbook says that they must
 // never run again, because they would go on as a second cluster.
-func (w *world) discardCopies(p *process) {
+func (w *injector) discardCopies(p *process) {
 	for i := range w.diskCopies {
 		if p.isIn(w.plan.Faults[i].Nodes) {
 			delete(w.diskCopies, i)
@@ -131,7 +130,7 @@ func (w *world) discardCopies(p *process) {
 
 // loseDisk ends a node and replaces its disk, for the faults Wipe and Restore. It returns false
 // if the node may not lose its disk now.
-func (w *world) loseDisk(i int, f *Fault, p *process) bool {
+func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 	old := w.diskCopies[i]
 	if !p.up || !p.joined || !w.mayLoseDisk(p) || f.Kind == Restore && old == nil {
 		return false
@@ -173,57 +172,8 @@ func (w *world) loseDisk(i int, f *Fault, p *process) bool {
 // of this age has. That is so if there were no faults for long enough that the peers have heard
 // a recent stamp. If wall clocks have jumped, stamps are less exact, and the copy must be
 // older.
-func (w *world) isProvablyOld(p *process, age time.Duration) bool {
+func (w *facts) isProvablyOld(p *process, age time.Duration) bool {
 	return !w.largeSkew && (w.skewCount == 0 || age > id.MaxDiskAge+2*time.Minute) && w.now-p.born > 3*time.Minute && w.undisturbedSince(w.now-time.Minute)
-}
-
-// checkOldDiskView reports a node that serves a provably old copy of its disk. It is allowed
-// only if the clock does not show the age and the node may reach no peer.
-func (w *world) checkOldDiskView(p *process) {
-	if !p.lostDisk.provablyOld {
-		return
-	}
-	for _, i := range w.activeFaults {
-		if p.lostDisk.wrongClock && w.plan.Faults[i].Kind != Skew {
-			return // it may reach no peer, and serves without confirmation
-		}
-	}
-	w.fail("old disk", "%v serves an old copy of its disk, made more than %v ago", p.id, id.MaxDiskAge)
-	p.lostDisk.provablyOld = false
-}
-
-// checkOldDiskSend reports a shard that sends messages from a provably old copy of its disk.
-func (w *world) checkOldDiskSend(p *process, l *loop, e *core.Envelope) {
-	if !p.lostDisk.provablyOld || l.shard == nil || l.view == nil || e.To == p.id {
-		return
-	}
-	if peer, _ := l.view.Peer(e.To); peer.Addr != "" {
-		w.fail("old disk", "%v sends %T to %v from an old copy of its disk, made more than %v ago", p.id, e.Msg, e.To, id.MaxDiskAge)
-		p.lostDisk.provablyOld = false
-	}
-}
-
-// checkSetAside checks that a node which sets its disk aside keeps all that it has minted since
-// its start.
-func (w *world) checkSetAside(p *process, kept table) {
-	hints := make(map[string]version.Clock)
-	for _, row := range kept {
-		if _, set, err := replica.StoredHint(row.value); err == nil {
-			hints[string(core.ClientKey(row.key))] = set.Clock
-		}
-	}
-	for _, k := range w.history.keys {
-		now := p.durableClock(k.index)
-		for i := range k.mints {
-			d := k.mints[i].dot
-			own := d.Actor.Node == p.id && d.Actor.Epoch.Start == p.start && now.Covers(d)
-			k.mints[i].carried = k.mints[i].carried || own
-			k.partial = k.partial || own && k.isTyped() // the kept share lacks what other nodes had counted before
-			if own && !hints[string(k.key)].Covers(d) && w.countHolders(k, d) == 1 {
-				w.fail("set aside", "%v does not keep what it has written since its start: %v of %s", p.id, d, k.key)
-			}
-		}
-	}
 }
 
 // carryOver returns the records that a process keeps from a disk that it sets aside.
@@ -242,11 +192,11 @@ func (w *world) carryOver(p *process, layouts []*ring.Layout) (kept table) {
 
 // mayLoseDisk reports whether p may lose its disk now. At most maxLostDisks nodes may have lost
 // data that is not yet restored.
-func (w *world) mayLoseDisk(p *process) bool {
+func (w *injector) mayLoseDisk(p *process) bool {
 	w.updateRestored()
 	incomplete := 0
 	for _, q := range w.nodes {
-		if (q.lostDisk.notRestored || w.awaitsRemoval(q)) && q != p {
+		if (q.lostDisk.notRestored || w.crew.awaitsRemoval(q)) && q != p {
 			incomplete++
 		}
 	}
@@ -275,7 +225,7 @@ func (w *world) setDiskAside(p *process) {
 	kept := w.carryOver(p, layouts)
 	w.report.Stats.LostDisks.KeysKept += uint64(len(kept))
 	w.trace.printf(w.now, "%v sets its data aside and keeps %d keys", p.id, len(kept))
-	w.checkSetAside(p, kept)
+	w.emit(diskSetAside{p, kept})
 	w.startEmpty(p, seeds, kept)
 	w.lastDisturbance = w.now
 	w.start(p)
@@ -333,7 +283,7 @@ func (h *history) noteDiskLoss(k *keyHistory, own, before, after version.Clock, 
 	}
 	all, _ := k.CoveredBy(before)
 	k.notRestored.AddAll(all.Minus(still))
-	h.w.report.Stats.LostDisks.Versions += uint64(owned.Minus(still).Count())
+	h.report.Stats.LostDisks.Versions += uint64(owned.Minus(still).Count())
 	h.markLost(k, before)
 }
 
@@ -341,7 +291,7 @@ func (h *history) noteDiskLoss(k *keyHistory, own, before, after version.Clock, 
 func (h *history) markLost(k *keyHistory, before version.Clock) {
 	gone, _ := k.CoveredBy(before)
 	gone.Each(func(i int) {
-		if h.w.countHolders(k, k.mints[i].dot) == 0 {
+		if h.countHolders(k, k.mints[i].dot) == 0 {
 			h.addLost(k, i)
 		}
 	})
@@ -358,46 +308,20 @@ func (h *history) addLost(k *keyHistory, i int) {
 // noteRemoved handles the durable removal of a record. If the nodes that got its data have
 // since lost their disks, the data is lost.
 func (h *history) noteRemoved(k *keyHistory, was version.Clock) {
-	if h.w.lossEvents == 0 {
+	if h.lossEvents == 0 {
 		return
 	}
 	gone, _ := k.CoveredBy(was)
 	gone.Each(func(i int) {
 		d := k.mints[i].dot
-		if h.w.countHolders(k, d) == 0 && h.w.countHoldersOrLost(k, d) > 0 {
+		if h.countHolders(k, d) == 0 && h.countHoldersOrLost(k, d) > 0 {
 			h.addLost(k, i)
 		}
 	})
 }
 
-// checkLost counts the missing mints that were lost with their disks. It reports those that
-// more nodes had acknowledged than may lose their disks.
-func (h *history) checkLost(k *keyHistory, missing audit.Set) {
-	lost := missing.Minus(missing.Minus(k.lost))
-	lost.Each(func(i int) {
-		for n := range k.acked {
-			if !k.acked[n].Has(i) {
-				continue
-			}
-			h.w.report.Stats.LostDisks.VersionsGone++
-			if n >= h.w.safeW() && !h.w.siteLost {
-				h.w.failWrite(k.mints[i].write, "lost write", "%v of write %d to %s, acknowledged at W=%d, is lost although fewer disks were lost",
-					k.mints[i].dot, k.mints[i].write.number, k.key, n)
-			}
-		}
-	})
-}
-
-// safeW returns the smallest W with which no acknowledged write may be lost with disks.
-func (w *world) safeW() int {
-	if w.plan.Swaps {
-		return w.plan.W
-	}
-	return w.maxLostDisks() + 1
-}
-
 // maxLostDisks returns how many nodes may have lost data that is not yet restored.
-func (w *world) maxLostDisks() int {
+func (w *facts) maxLostDisks() int {
 	if w.plan.Swaps {
 		return 1
 	}
@@ -419,7 +343,7 @@ func (h *history) noteDurable(k *keyHistory, clock version.Clock) {
 
 // updateRestored finds the keys that all owners have again, and the nodes that are complete if
 // all keys are.
-func (w *world) updateRestored() {
+func (w *facts) updateRestored() {
 	complete := true
 	for _, k := range w.history.keys {
 		w.history.updateKeyRestored(k)
@@ -439,9 +363,9 @@ func (h *history) updateKeyRestored(k *keyHistory) {
 	}
 	left := k.notRestored.Minus(k.lost).Minus(k.forgotten)
 	everywhere := left.Clone()
-	for _, l := range h.w.layoutsInUse() {
+	for _, l := range h.layoutsInUse() {
 		for _, owner := range l.Owners(l.At(k.position())) {
-			has, _ := k.CoveredBy(h.w.nodes[peerIndex(owner)].durable[k.index].Clock)
+			has, _ := k.CoveredBy(h.nodes[peerIndex(owner)].durable[k.index].Clock)
 			everywhere = everywhere.Minus(everywhere.Minus(has))
 		}
 	}
@@ -451,7 +375,7 @@ func (h *history) updateKeyRestored(k *keyHistory) {
 }
 
 // layoutsInUse returns the layouts that any running node uses, and the newest ones.
-func (w *world) layoutsInUse() []*ring.Layout {
+func (w *facts) layoutsInUse() []*ring.Layout {
 	var all []*ring.Layout
 	for i := range w.sites {
 		all = append(all, w.sites[i].layouts...)
@@ -466,7 +390,7 @@ func (w *world) layoutsInUse() []*ring.Layout {
 
 // noteLayoutRegained records that a node uses its newest layout from before the loss of its
 // disk again. Operations that began earlier are not checked, like those during the loss itself.
-func (w *world) noteLayoutRegained(p *process, before core.Stamp) {
+func (w *facts) noteLayoutRegained(p *process, before core.Stamp) {
 	if before.Older(p.lostDisk.newestStamp) && !p.stamp.Older(p.lostDisk.newestStamp) {
 		w.reverts++
 		w.lossEvents++
@@ -474,7 +398,7 @@ func (w *world) noteLayoutRegained(p *process, before core.Stamp) {
 }
 
 // noteDiskCheck counts a start that waits until peers have confirmed the disk.
-func (w *world) noteDiskCheck(p *process) {
+func (w *facts) noteDiskCheck(p *process) {
 	if p.waitsForDiskCheck() {
 		w.report.Stats.LostDisks.Checked++
 		w.trace.printf(w.now, "%v waits for %s", p.id, p.ctl.control.Status().WaitsFor)

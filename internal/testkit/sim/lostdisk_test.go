@@ -128,7 +128,7 @@ func TestLostWritesAreExact(t *testing.T) {
 			for _, i := range c.loses {
 				s.w.replaceDisk(s.w.nodes[i], nil)
 			}
-			s.w.checkKey(s.layouts(), s.k, nil)
+			replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 			s.expect(c.want...)
 		})
 	}

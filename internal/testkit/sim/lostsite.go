@@ -25,7 +25,7 @@ func (p *Plan) drawLostSite(rng *rand.Rand) {
 }
 
 // loseSite cuts the power of all nodes of a datacentre, if the other one can go on with its own copies.
-func (w *world) loseSite(i int, f *Fault) bool {
+func (w *crew) loseSite(i int, f *Fault) bool {
 	w.updateRestored()
 	incomplete := func(p *process) bool { return p.created && (!p.joined || p.lostDisk.notRestored) }
 	if !w.hasSites() || w.operatorsActive() || slices.ContainsFunc(w.nodes, incomplete) {
@@ -44,7 +44,7 @@ func (w *world) loseSite(i int, f *Fault) bool {
 }
 
 // operateLoss does the next step after the loss of a datacentre.
-func (w *world) operateLoss(o *operator) {
+func (w *crew) operateLoss(o *operator) {
 	switch o.state {
 	case opAsking:
 		if w.healing || o.asked > maxSiteRemovals {
@@ -68,7 +68,7 @@ func (w *world) operateLoss(o *operator) {
 }
 
 // lostNodes returns the nodes of a datacentre that was lost.
-func (w *world) lostNodes(o *operator) (all []*process) {
+func (w *crew) lostNodes(o *operator) (all []*process) {
 	for _, p := range w.nodes {
 		if p.isIn(w.plan.Faults[o.fault].Nodes) && p.starts > 0 {
 			all = append(all, p)
@@ -78,7 +78,7 @@ func (w *world) lostNodes(o *operator) (all []*process) {
 }
 
 // changeOf returns the change that an operator wants after the loss of a datacentre: to remove it, or to fill it again.
-func (w *world) changeOf(o *operator) *core.Change {
+func (w *crew) changeOf(o *operator) *core.Change {
 	if o.state == opAsking {
 		return &core.Change{Kind: core.RemoveNodes, Datacentre: o.datacentre, Force: true}
 	}
@@ -86,7 +86,7 @@ func (w *world) changeOf(o *operator) *core.Change {
 }
 
 // lossAnswered handles the answer to such a change.
-func (w *world) lossAnswered(o *operator) {
+func (w *crew) lossAnswered(o *operator) {
 	if o.state == opReturning {
 		w.divided = true
 		w.endOperator(o)

@@ -46,11 +46,11 @@ func lostDatacentre(t *testing.T) string {
 	for _, o := range s.operators {
 		if o.kind == Remove && o.state == opAway {
 			o.state = opReturning
-			s.returnOldDisk(o)
+			s.crew.returnOldDisk(o)
 		}
 	}
 	s.runUntil(s.now + s.plan.forgetTime())
-	s.checkForgotten(s.key, true)
+	forgetChecker{s.facts}.checkForgotten(s.key, true)
 	for _, v := range s.report.Violations {
 		t.Error(v)
 	}

@@ -22,6 +22,12 @@ import (
 //     clients do not use it, and what members give it that have not heard of the removal is lost
 //     with its disk.
 
+// crew runs the operators.
+type crew struct {
+	*world
+	nextLetJoin time.Duration // when letJoin may act again
+}
+
 // operator carries out one fault of the kinds Leave, Remove, Cancel, Divide, Lose and Swap.
 type operator struct {
 	index  int // among all operators
@@ -90,7 +96,7 @@ func (p *Plan) drawOperators(rng *rand.Rand) {
 }
 
 // startOperator begins a fault of an operator, and reports whether that is possible now.
-func (w *world) startOperator(i int, f *Fault) bool {
+func (w *crew) startOperator(i int, f *Fault) bool {
 	o := &operator{fault: i, kind: f.Kind, within: f.For}
 	for _, p := range w.nodes {
 		if p.isIn(f.Nodes) {
@@ -110,7 +116,7 @@ func (w *world) startOperator(i int, f *Fault) bool {
 }
 
 // addOperator lets an operator begin at once.
-func (w *world) addOperator(o *operator) {
+func (w *crew) addOperator(o *operator) {
 	o.index = len(w.operators)
 	w.operators = append(w.operators, o)
 	w.queue.push(w.now, func() { w.operate(o) })
@@ -118,7 +124,7 @@ func (w *world) addOperator(o *operator) {
 
 // mayGoAway reports whether an operator may take a node away now. Enough others must remain,
 // and no other operator may take one away.
-func (w *world) mayGoAway(p *process, kind FaultKind) bool {
+func (w *crew) mayGoAway(p *process, kind FaultKind) bool {
 	members := 0
 	for _, q := range w.nodes {
 		if q.created && q.joined && !w.crossesLink(p.index, q.index) {
@@ -126,12 +132,12 @@ func (w *world) mayGoAway(p *process, kind FaultKind) bool {
 		}
 	}
 	busy := w.isOperated(p) || slices.ContainsFunc(w.operators, func(o *operator) bool { return o.node != nil && o.kind != Swap && o.state != opDone })
-	safe := kind == Leave && w.plan.Swaps || w.mayLoseDisk(p) // there the cluster must see to it
+	safe := kind == Leave && w.plan.Swaps || w.faults.mayLoseDisk(p) // there the cluster must see to it
 	return !busy && p.up && p.created && p.joined && p.index != 0 && members > 2 && safe
 }
 
 // operate does the next step of an operator, if it is due.
-func (w *world) operate(o *operator) {
+func (w *crew) operate(o *operator) {
 	if o.state == opDone {
 		return
 	}
@@ -148,7 +154,7 @@ func (w *world) operate(o *operator) {
 	case opAsking:
 		w.askChange(o)
 	case opLeaving:
-		w.checkLeft(o)
+		w.stopIfLeft(o)
 	case opAway:
 		if w.now >= o.next || w.healing {
 			w.returnNode(o)
@@ -163,7 +169,7 @@ func (w *world) operate(o *operator) {
 
 // askChange sends the change to a random member. When all faults have ended, an operator whose
 // change was not decided gives up.
-func (w *world) askChange(o *operator) {
+func (w *crew) askChange(o *operator) {
 	if o.kind == Remove && (w.healing || o.asked > maxRemovals) {
 		w.endOperator(o)
 		if !o.node.up && o.node.created {
@@ -203,7 +209,7 @@ func (w *world) askChange(o *operator) {
 }
 
 // changeAnswered handles the answer to an operator.
-func (w *world) changeAnswered(p *process, r *core.Reply) {
+func (w *crew) changeAnswered(p *process, r *core.Reply) {
 	o := w.operators[int(r.Request.Req&^changeReq)>>16]
 	w.trace.printf(w.now, "%v answers an operator: %v %s", p.id, r.Result.Code, r.Detail)
 	if r.Result.Code != core.CodeOK {
@@ -238,11 +244,11 @@ func (w *world) changeAnswered(p *process, r *core.Reply) {
 }
 
 // removeNode takes a removed node out of the cluster. What only its disk has is lost.
-func (w *world) removeNode(o *operator) {
+func (w *crew) removeNode(o *operator) {
 	p := o.node
 	w.report.Stats.Operators.Removed++
 	if o.force {
-		w.discardCopies(p)
+		w.faults.discardCopies(p)
 	}
 	if p.up { // it has started again, and sets its data aside when it hears of the removal
 		w.endOperator(o)
@@ -251,9 +257,9 @@ func (w *world) removeNode(o *operator) {
 	w.takeAway(o)
 }
 
-// checkLeft ends a node that has given away its data. Then it must have none. If the leave was cancelled, the
+// stopIfLeft ends a node that has given away its data. If the leave was cancelled, the
 // operator has nothing more to do.
-func (w *world) checkLeft(o *operator) {
+func (w *crew) stopIfLeft(o *operator) {
 	p := o.node
 	if !p.up || !p.created || p.view == nil {
 		return
@@ -262,11 +268,7 @@ func (w *world) checkLeft(o *operator) {
 	if slices.ContainsFunc(st.Members, func(m core.MemberStatus) bool { return m.ID == p.id && m.State == core.Left }) {
 		w.report.Stats.Operators.Left++
 		w.stop(p)
-		for _, k := range w.history.keys {
-			if clock := p.durableClock(k.index); !clock.IsEmpty() {
-				w.fail("leaving", "%v has left and still has %s with %v", p.id, k.key, clock)
-			}
-		}
+		w.emit(nodeLeft{p})
 		w.takeAway(o)
 		return
 	}
@@ -277,7 +279,7 @@ func (w *world) checkLeft(o *operator) {
 }
 
 // takeAway takes a node that has ended out of the cluster. The operator keeps a copy of its disk.
-func (w *world) takeAway(o *operator) {
+func (w *crew) takeAway(o *operator) {
 	p := o.node
 	o.old = diskCopy{data: p.disk.durable(), instance: p.instance}
 	w.startEmpty(p, w.memberAddrs(p), nil)
@@ -287,21 +289,21 @@ func (w *world) takeAway(o *operator) {
 }
 
 // operatorsActive reports whether an operator is at work.
-func (w *world) operatorsActive() bool {
+func (w *facts) operatorsActive() bool {
 	return slices.ContainsFunc(w.operators, func(o *operator) bool { return o.state != opDone })
 }
 
-func (w *world) endOperator(o *operator) {
+func (w *crew) endOperator(o *operator) {
 	o.state, w.lastDisturbance = opDone, w.now
 }
 
 // isAway reports whether an operator has taken a node out of the cluster.
-func (w *world) isAway(p *process) bool {
+func (w *facts) isAway(p *process) bool {
 	return slices.ContainsFunc(w.operators, func(o *operator) bool { return o.node == p && o.state == opAway })
 }
 
 // awaitsRemoval reports whether an operator has asked to remove a node, whose data is then lost.
-func (w *world) awaitsRemoval(p *process) bool {
+func (w *crew) awaitsRemoval(p *process) bool {
 	return slices.ContainsFunc(w.operators, func(o *operator) bool { return o.node == p && o.kind == Remove && o.state == opAsking })
 }
 
@@ -318,7 +320,7 @@ func (w *world) memberAddrs(except *process) []string {
 
 // returnNode starts a node again that has left or was removed, on its old disk or on an empty
 // one.
-func (w *world) returnNode(o *operator) {
+func (w *crew) returnNode(o *operator) {
 	p := o.node
 	o.state = opReturning
 	w.report.Stats.Operators.Returned++
@@ -332,13 +334,13 @@ func (w *world) returnNode(o *operator) {
 
 // isSeedOfNewNode reports whether a node that has never joined may ask p. Behind a cut link it would join a datacentre
 // that was removed, and what clients write there is lost (seed 44001032 with two datacentres).
-func (w *world) isSeedOfNewNode(p *process) bool {
+func (w *crew) isSeedOfNewNode(p *process) bool {
 	isNew := func(q *process) bool { return q != p && q.created && !q.joined && q.lostDisk.seeds == nil }
 	return p.index == 0 && slices.ContainsFunc(w.nodes, isNew)
 }
 
 // returnOldDisk starts a removed node on its old disk.
-func (w *world) returnOldDisk(o *operator) {
+func (w *crew) returnOldDisk(o *operator) {
 	p := o.node
 	w.trace.printf(w.now, "%v returns with its old disk", p.id)
 	p.nextInstance, p.instance = p.instance, o.old.instance
@@ -351,7 +353,7 @@ func (w *world) returnOldDisk(o *operator) {
 }
 
 // isDiskRemoved reports whether any node knows that a disk was removed, or knew it when it stopped.
-func (w *world) isDiskRemoved(instance uint64) bool {
+func (w *crew) isDiskRemoved(instance uint64) bool {
 	return slices.ContainsFunc(w.nodes, func(p *process) bool {
 		removed := p.knewRemoved
 		if p.up && p.ctl != nil {
@@ -379,7 +381,7 @@ func (w *world) setRemovedAside(p *process) {
 
 // letJoin asks a member to cancel once more if nodes that joined have no partitions because of
 // an earlier cancellation.
-func (w *world) letJoin() {
+func (w *crew) letJoin() {
 	leaves := func(o *operator) bool { return o.kind == Leave && o.state < opReturning }
 	if len(w.operators) == 0 || w.now < w.nextLetJoin || slices.ContainsFunc(w.operators, leaves) {
 		return

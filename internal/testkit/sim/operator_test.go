@@ -14,7 +14,7 @@ func TestCancelledLeaveEnds(t *testing.T) {
 	for leave.state == opAsking {
 		s.runUntil(s.now + operatorPause/100)
 	}
-	s.addOperator(&operator{kind: Cancel, datacentre: "us"})
+	s.crew.addOperator(&operator{kind: Cancel, datacentre: "us"})
 	s.runUntil(s.now + 10*operatorPause)
 	if s.report.Stats.Operators.Cancelled != 1 {
 		t.Fatal("the leave is not cancelled")
@@ -70,11 +70,11 @@ func TestFaultsEndWhereTheyBegan(t *testing.T) {
 // The disk of a node that is about to be removed counts as lost (seed 46015059 with two datacentres).
 func TestNoDiskIsLostDuringRemoval(t *testing.T) {
 	s := newPlaces(t)
-	if !s.mayLoseDisk(s.nodes[1]) {
+	if !s.faults.mayLoseDisk(s.nodes[1]) {
 		t.Fatal("n2 may not lose its disk in a healthy cluster")
 	}
 	s.inject(Fault{Kind: Remove, Nodes: 1 << 3})
-	if s.mayLoseDisk(s.nodes[1]) {
+	if s.faults.mayLoseDisk(s.nodes[1]) {
 		t.Error("n2 may lose its disk while n4 is removed")
 	}
 }

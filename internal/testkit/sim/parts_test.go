@@ -24,7 +24,7 @@ func TestQueueOrdersEvents(t *testing.T) {
 				taken++
 			}
 		}
-		var last event
+		var last scheduled
 		for n := 0; !q.empty(); n++ {
 			e := q.pop()
 			taken++

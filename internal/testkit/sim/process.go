@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -99,10 +98,7 @@ func (w *world) noteView(p *process, v *core.View) {
 		return
 	}
 	w.noteClock(p, v)
-	w.countChanges(p, v)
-	w.checkHealth(p, v)
-	w.checkBreakers(p, v)
-	w.checkOldDiskView(p)
+	w.emit(viewChanges{p, v})
 	p.view = v
 	if p.index == 0 && w.cluster == 0 {
 		w.cluster = v.Cluster
@@ -131,11 +127,11 @@ func (w *world) noteView(p *process, v *core.View) {
 	site.stamp, site.layouts = stamp, v.Layouts.Live
 	switch stamp.Phase {
 	case core.PhaseCopy:
-		w.fireTrigger(onCopy, p, w.triggerDelay())
+		w.faults.fireTrigger(onCopy, p, w.triggerDelay())
 	case core.PhaseMoved:
 		site.moved = stamp.Layout
-		w.fireTrigger(onMoved, p, w.triggerDelay())
-		w.checkMoved(siteLayout{v.Layouts.Live[1], p.site})
+		w.faults.fireTrigger(onMoved, p, w.triggerDelay())
+		w.emit(readsMoved{siteLayout{v.Layouts.Live[1], p.site}})
 	case core.PhaseDone:
 		w.report.Stats.LayoutChanges++
 	case core.PhaseNone:
@@ -148,18 +144,18 @@ func (w *world) triggerDelay() time.Duration {
 	return pick(w.rng, w.plan.Latency, 100*time.Millisecond, 2*time.Second)
 }
 
-func (w *world) mono(p *process) time.Duration { return w.now - p.born }
+func (w *facts) mono(p *process) time.Duration { return w.now - p.born }
 
 // epoch is the wall time at the beginning of each run.
 const epoch = 1_000_000 * time.Hour
 
-func (w *world) wall(p *process) time.Duration { return epoch + w.now + p.skew }
+func (w *facts) wall(p *process) time.Duration { return epoch + w.now + p.skew }
 
 // start starts a process on the node's disk.
 func (w *world) start(p *process) {
 	p.disk.Recover()
 	w.loadDisk(p)
-	w.checkSaved(p)
+	w.emit(starts{p})
 	p.lostDisk.wrongClock = p.skew != 0
 	p.up, p.created, p.syncing = true, true, false
 	p.gen++
@@ -260,7 +256,8 @@ func (w *world) crash(p *process) {
 // stop shuts the process down cleanly. Everything that it has committed is durable.
 func (w *world) stop(p *process) {
 	w.trace.printf(w.now, "%v stops", p.id)
-	w.checkTrees(p)
+	w.endIngests(p)
+	w.emit(stops{p})
 	w.saveTrees(p)
 	p.disk.Sync(p.disk.Last())
 	w.noteSynced(p)
@@ -283,7 +280,7 @@ func (w *world) endProcess(p *process) {
 	p.gen++
 	p.view = nil
 	p.ctl, p.shards = nil, p.shards[:0]
-	w.breakConnections(p)
+	w.load.breakConnections(p)
 }
 
 // callJoin sends a Join request to a node that has its own cluster, and repeats it until the
@@ -305,23 +302,3 @@ const joinTimeout = 5 * time.Second
 // joinReq is the request ID of every Join request. Nobody waits for the reply, because the view
 // shows the result.
 const joinReq = core.ReqID(1<<64 - 1)
-
-// fail reports a violation.
-func (w *world) fail(checker, format string, args ...any) {
-	w.addViolation(Violation{Checker: checker, At: w.now, What: fmt.Sprintf(format, args...)})
-}
-
-// failWrite reports a violation that has lost a write, or brought it back.
-func (w *world) failWrite(wr *write, checker, format string, args ...any) {
-	w.addViolation(Violation{
-		Checker: checker, At: w.now, What: fmt.Sprintf(format, args...),
-		Key: string(wr.key.key), Value: string(wr.value), Delete: wr.tombstone,
-	})
-}
-
-func (w *world) addViolation(v Violation) {
-	w.trace.printf(w.now, "VIOLATION %v", v)
-	if w.violationCounts[v.Checker]++; w.violationCounts[v.Checker] <= maxViolations {
-		w.report.Violations = append(w.report.Violations, v)
-	}
-}

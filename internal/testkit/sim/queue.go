@@ -2,8 +2,8 @@ package sim
 
 import "time"
 
-// event is something that happens at a point in time.
-type event struct {
+// scheduled is something that happens at a point in time.
+type scheduled struct {
 	at time.Duration
 	// tie is random, so that the order of events at the same time varies between seeds. No two
 	// events have the same one.
@@ -11,12 +11,12 @@ type event struct {
 	do  func()
 }
 
-func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.tie < o.tie }
+func (e *scheduled) before(o *scheduled) bool { return e.at < o.at || e.at == o.at && e.tie < o.tie }
 
 // eventQueue is a heap in which each entry has four children. It moves events less often than a
 // binary one.
 type eventQueue struct {
-	heap []event
+	heap []scheduled
 	seq  uint64
 	seed uint64
 }
@@ -24,7 +24,7 @@ type eventQueue struct {
 // push adds an event. Its tie-break depends on the seed and the event's number.
 func (q *eventQueue) push(at time.Duration, do func()) {
 	q.seq++
-	e := event{at: at, tie: mix(q.seed ^ q.seq), do: do}
+	e := scheduled{at: at, tie: mix(q.seed ^ q.seq), do: do}
 	q.heap = append(q.heap, e)
 	i := len(q.heap) - 1
 	for i > 0 {
@@ -39,11 +39,11 @@ func (q *eventQueue) push(at time.Duration, do func()) {
 }
 
 // pop removes the first event. The queue must not be empty.
-func (q *eventQueue) pop() event {
+func (q *eventQueue) pop() scheduled {
 	first := q.heap[0]
 	last := len(q.heap) - 1
 	e := q.heap[last]
-	q.heap[last] = event{}
+	q.heap[last] = scheduled{}
 	q.heap = q.heap[:last]
 	if last > 0 {
 		q.sink(e)
@@ -52,7 +52,7 @@ func (q *eventQueue) pop() event {
 }
 
 // sink puts e at its position below the empty root.
-func (q *eventQueue) sink(e event) {
+func (q *eventQueue) sink(e scheduled) {
 	i, n := 0, len(q.heap)
 	for {
 		child := 4*i + 1

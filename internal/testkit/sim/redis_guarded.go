@@ -128,10 +128,10 @@ func (r *redisRun) work() {
 	if r.working = w.now < r.busyUntil && !w.healing; !r.working {
 		return
 	}
-	k, usual := r.chooseKey(), w.chooseNode(&client{rng: rng})
+	k, usual := r.chooseKey(), w.load.chooseNode(&client{rng: rng})
 	for range min(1+rng.IntN(maxRedisClients), maxRedisClients-k.clients) {
 		k.clients++
-		r.use(k, pick(rng, usual, w.chooseNode(&client{rng: rng})))
+		r.use(k, pick(rng, usual, w.load.chooseNode(&client{rng: rng})))
 	}
 	w.queue.push(w.now+drawTime(rng, redisPause), r.work)
 }
@@ -339,7 +339,7 @@ func (r *redisRun) mustSucceed(k *redisKey, commands [][]string) bool {
 	w := r.w
 	for range 5 {
 		call := &redisCall{commands: commands, multi: true}
-		r.begin(k, w.chooseNode(&client{rng: r.rng}), call, func() {})
+		r.begin(k, w.load.chooseNode(&client{rng: r.rng}), call, func() {})
 		for call.ended == 0 && !w.aborted {
 			w.runUntil(w.now + 50*time.Millisecond)
 		}

@@ -20,26 +20,11 @@ func isReduced(r *core.Result) bool {
 }
 
 // mayReduce reports whether an operation may have a reduced quorum.
-func (w *world) mayReduce(o *operation) bool {
+func (w *facts) mayReduce(o *operation) bool {
 	least := w.plan.MinW
 	if o.write == nil {
 		least = w.plan.MinR
 	}
 	kept := o.options.Quorum == core.QuorumStrict || o.options.Quorum == core.QuorumEach || o.options.Repair == core.RepairBlocking
 	return least > 0 && o.options.R == 0 && o.options.W == 0 && !kept
-}
-
-// checkReduced checks an answer when it leaves the node. A quorum is reduced only if the client has not
-// chosen it, and only while some nodes cannot be reached.
-func (w *world) checkReduced(p *process, a *attempt, r *core.Result) {
-	if !isReduced(r) {
-		return
-	}
-	o := a.operation
-	if !w.mayReduce(o) || r.Acknowledged == 0 {
-		w.fail("reduced quorum", "%v answers %v of %s with %d of %d votes", p.id, o.op, o.key.key, r.Acknowledged, r.Required)
-	}
-	if w.plan.Noise.Share == 0 && p.joinedAt+w.recoveryTime() < a.began && w.undisturbedSince(a.began-w.breakerTimeout()) {
-		w.fail("reduced quorum", "%v answers %v of %s with %d of %d votes without a fault", p.id, o.op, o.key.key, r.Acknowledged, r.Required)
-	}
 }

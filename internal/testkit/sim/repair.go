@@ -27,7 +27,7 @@ func (p *Plan) drawRepair(rng *rand.Rand) {
 
 // commonLayout returns the layout that all event loops of all members use, or nil during a
 // layout change. A layout never returns after it has changed.
-func (w *world) commonLayout() *ring.Layout {
+func (w *facts) commonLayout() *ring.Layout {
 	if len(w.sites) > 1 {
 		return nil // each site has its own one
 	}
@@ -60,7 +60,7 @@ type blockingReads struct {
 // noteEarlierReads records what a get must find because an earlier blocking read has returned
 // it. R owners have each of these results, so a read of enough owners meets one of them.
 func (h *history) noteEarlierReads(o *operation) {
-	l := h.w.commonLayout()
+	l := h.commonLayout()
 	if l == nil {
 		return
 	}
@@ -75,58 +75,6 @@ func (h *history) noteEarlierReads(o *operation) {
 		}
 	}
 	if !o.mustSeeBlocking.IsEmpty() {
-		h.w.report.Stats.Repairs.Checked++
-	}
-}
-
-// checkMonotonic checks that a get finds what earlier blocking reads have returned. It records
-// what a blocking get returns itself.
-func (h *history) checkMonotonic(o *operation, seen audit.Set) {
-	blocking := o.options.Repair == core.RepairBlocking
-	if blocking {
-		h.w.report.Stats.Repairs.Blocking++
-	}
-	l, k := h.w.commonLayout(), o.key
-	if l == nil || l.Name() != o.layout || o.lossEvents != h.w.lossEvents {
-		return // the owners have changed, or one has lost its disk
-	}
-	o.mustSeeBlocking.Minus(seen).Minus(k.forgotten).Minus(k.ended(h.w.endedBy())).Each(func(i int) {
-		m := &k.mints[i]
-		h.w.fail("monotonic reads", "a get of %s with R=%d misses %v of write %d, which a blocking get had returned before it began",
-			k.key, o.r, m.dot, m.write.number)
-	})
-	if !blocking {
-		return
-	}
-	if k.blockingReads.layout != o.layout {
-		k.blockingReads = blockingReads{layout: o.layout}
-	}
-	k.blockingReads.seen[min(o.r, l.OwnerCount())].AddAll(seen)
-}
-
-// checkBlockingRead checks the answer of a blocking read when it leaves the node: R owners
-// durably have all of it.
-func (w *world) checkBlockingRead(p *process, o *operation, r *core.Result) {
-	l := w.commonLayout()
-	if o.lossEvents != w.lossEvents {
-		return // an owner may have acknowledged it before it lost its disk
-	}
-	if l == nil || o.options.Repair != core.RepairBlocking || !succeeded(r) {
-		return
-	}
-	k, holders := o.key, 0
-	found, _ := k.CoveredBy(r.Set.Clock)
-	for _, owner := range l.Owners(l.At(k.position())) {
-		q := w.nodes[peerIndex(owner)]
-		if !q.created {
-			continue
-		}
-		durable, _ := k.CoveredBy(q.durable[k.index].Clock)
-		if found.Minus(durable).Minus(k.forgotten).IsEmpty() {
-			holders++
-		}
-	}
-	if need := min(o.r, l.OwnerCount()); holders < need {
-		w.fail("blocking reads", "%v answers a blocking get of %s with %v, which is durable at %d owners; R is %d", p.id, o.key.key, r.Set.Clock, holders, need)
+		h.report.Stats.Repairs.Checked++
 	}
 }

@@ -31,7 +31,7 @@ func (p *Plan) WithRestores() *Plan {
 }
 
 // startRestore sends a slice with the keys of a random partition.
-func (w *world) startRestore(c *client) {
+func (w *workload) startRestore(c *client) {
 	partitionOf := func(k *keyHistory) uint64 {
 		p, _ := bits.Mul64(uint64(k.position()), uint64(w.plan.Partitions))
 		return p
@@ -43,7 +43,7 @@ func (w *world) startRestore(c *client) {
 		if partitionOf(k) != partition {
 			continue
 		}
-		if o := c.restoreKey(w, k); o != nil {
+		if o := c.restoreKey(w.world, k); o != nil {
 			w.noteBegin(o)
 			a := w.newAttempt(o, p, arrives)
 			w.queue.push(a.deadline+answerGrace, func() { w.expireAttempt(a) })
@@ -68,7 +68,7 @@ func (c *client) restoreKey(w *world, k *keyHistory) (o *operation) {
 	switch {
 	case k.mixed != nil && c.restores.IntN(2) == 0:
 		o = (&drawing{w: w, c: c, k: k, rng: c.commands}).put(nil, 0)
-	case k.mixed == nil && !k.isTyped() && !w.isKeyIdle(k.index):
+	case k.mixed == nil && !k.isTyped() && !w.load.isKeyIdle(k.index):
 		o = c.put(w, k, nil, false)
 	}
 	if o == nil {
@@ -83,7 +83,7 @@ func (c *client) restoreKey(w *world, k *keyHistory) (o *operation) {
 }
 
 // submitSlice delivers the attempts for the keys of a slice to their node, in one request.
-func (w *world) submitSlice(p *process, slice []*attempt) {
+func (w *workload) submitSlice(p *process, slice []*attempt) {
 	r := &core.Request{Req: core.ReqID(slice[0].number), Op: core.OpRestoreSlice, Arrived: w.mono(p), Deadline: w.mono(p) + longestRequest}
 	for _, a := range slice {
 		if !p.up { // the connection is refused
@@ -99,12 +99,12 @@ func (w *world) submitSlice(p *process, slice []*attempt) {
 	}
 }
 
-func (w *world) restoredWrites(p *process, o *operation) []version.Write {
+func (w *workload) restoredWrites(p *process, o *operation) []version.Write {
 	return []version.Write{{ID: o.write.id, Timestamp: int64(w.wall(p)), Expires: o.options.Expires, Data: o.write.value}}
 }
 
 // restoreRequest turns the put of a restored key into an OpRestore.
-func (w *world) restoreRequest(p *process, o *operation, r *core.Request) {
+func (w *workload) restoreRequest(p *process, o *operation, r *core.Request) {
 	set := o.write.sliced
 	if set.IsEmpty() {
 		set, _ = set.PutAll(version.Clock{}, core.NotMinted(), w.restoredWrites(p, o))
@@ -121,7 +121,7 @@ func (w *world) restoreRequest(p *process, o *operation, r *core.Request) {
 func (o *operation) isSliced() bool { return o.write != nil && o.write.restores && o.attempts == 1 }
 
 // answerSlice gives the result of a slice to the attempt of each key. All owners must have an acknowledged one durably.
-func (w *world) answerSlice(p *process, slice []*attempt, result core.Result) {
+func (w *workload) answerSlice(p *process, slice []*attempt, result core.Result) {
 	for i, a := range slice {
 		wr, r := a.operation.write, result
 		switch {

@@ -46,14 +46,14 @@ func (p *Plan) collection(i int) core.Collection {
 }
 
 // rowsOf returns the keys in a range, in the order of their sort keys.
-func (w *world) rowsOf(rows core.RowRange) []*keyHistory {
+func (w *workload) rowsOf(rows core.RowRange) []*keyHistory {
 	keys := slices.DeleteFunc(slices.Clone(w.history.keys), func(k *keyHistory) bool { return !rows.Has(k.row) })
 	slices.SortFunc(keys, func(a, b *keyHistory) int { return bytes.Compare(a.key, b.key) })
 	return keys
 }
 
 // drawRows draws a range with some keys.
-func (w *world) drawRows(c *client) (core.RowRange, []*keyHistory) {
+func (w *workload) drawRows(c *client) (core.RowRange, []*keyHistory) {
 	rows := core.RowRange{Collection: w.plan.collection(c.ranges.IntN(2)), Reverse: c.ranges.IntN(2) == 0}
 	keys := w.rowsOf(rows)
 	first := c.ranges.IntN(len(keys))
@@ -68,10 +68,10 @@ func (w *world) drawRows(c *client) (core.RowRange, []*keyHistory) {
 }
 
 // startRange sends a request for a range. Each of its keys has an operation.
-func (w *world) startRange(c *client) {
+func (w *workload) startRange(c *client) {
 	rows, keys := w.drawRows(c)
 	p, arrives := w.chooseNode(c), w.now+drawTime(c.ranges, 2*w.plan.Latency)
-	like := (&drawing{w: w, c: c, k: keys[0]}).list()
+	like := (&drawing{w: w.world, c: c, k: keys[0]}).list()
 	var all []*attempt
 	for _, k := range keys {
 		o := new(*like)
@@ -99,7 +99,7 @@ func (w *world) startRange(c *client) {
 }
 
 // answerRange gives the attempt of each key what the page has of it.
-func (w *world) answerRange(p *process, all []*attempt, reply *core.Reply) {
+func (w *workload) answerRange(p *process, all []*attempt, reply *core.Reply) {
 	rows, page := reply.Request.List.Rows, reply.Result.Page
 	if s := &w.report.Stats.Rows; page != nil {
 		s.Ranges, s.SloppyRanges = s.Ranges+1, s.SloppyRanges+uint64(min(1, reply.Result.Fallbacks))
@@ -121,7 +121,7 @@ func (w *world) answerRange(p *process, all []*attempt, reply *core.Reply) {
 }
 
 // takeRow turns the result of a range into that of a get of one row.
-func (w *world) takeRow(p *process, k *keyHistory, rows *core.RowRange, page *core.Page, r *core.Result) {
+func (w *workload) takeRow(p *process, k *keyHistory, rows *core.RowRange, page *core.Page, r *core.Result) {
 	if !page.Done && new(rows.Behind(page.Through.SortKey())).Has(k.row) { // another page would have it
 		r.Code = core.CodeTimeout
 		return

@@ -154,7 +154,7 @@ func (s *rowStage) loseIndex(kind core.RowIndexKind) {
 	s.cutPower(a)
 	a.disk.Recover()
 	s.w.loadDisk(a)
-	s.w.discard(a, core.Lost{{From: core.RowIndexKey(p, kind), To: core.RowIndexKey(p, kind+1)}}, unreadable)
+	s.w.faults.discard(a, core.Lost{{From: core.RowIndexKey(p, kind), To: core.RowIndexKey(p, kind+1)}}, unreadable)
 	s.w.start(a)
 	s.run(time.Minute)
 }
@@ -265,11 +265,11 @@ func watchDroppedElsewhere(t *testing.T) string {
 	s := newRowStage(t, 3)
 	s.SetClock(s.a, -8*time.Second)
 	s.run(time.Minute)
-	k := s.w.addKey("k/1")
+	k := s.w.load.addKey("k/1")
 	o := &operation{client: s.w.clients[1], key: k, op: core.OpPut, timeout: s.w.plan.RequestTimeout, via: s.w.nodes[s.b], done: func(*core.Result) {}}
-	s.w.addWrite(o, Request{Op: core.OpPut, Value: "x"})
+	s.w.load.addWrite(o, Request{Op: core.OpPut, Value: "x"})
 	o.options.Expires = expiresOf(s.w.now + time.Minute)
-	s.w.startOperation(o)
+	s.w.load.startOperation(o)
 	s.run(10 * time.Second)
 	s.follow(s.a, "1", false)
 	s.await("the drop", func() bool { return s.Key("k/1").Copies[s.b].Durable.Versions[0].Dropped })

@@ -26,7 +26,7 @@ func slowPlan(seed uint64, more int) *Plan {
 func startCluster(p *Plan) *world {
 	w := newWorld(p, nil)
 	w.net.bandwidth = 0
-	w.updateNetwork()
+	w.faults.updateNetwork()
 	for w.startedNodes < p.Initial {
 		w.startNextNode()
 	}
@@ -46,7 +46,7 @@ func (w *world) fill(large int) {
 			padding = large
 		}
 		o.write.value = audit.NewValue(o.write.number, k.key, padding)
-		w.startOperation(o)
+		w.load.startOperation(o)
 		w.runUntil(w.now + 100*time.Millisecond)
 	}
 }
@@ -55,7 +55,7 @@ func (w *world) fill(large int) {
 // sent.
 func (w *world) checkSettled(t *testing.T, limit int) {
 	t.Helper()
-	w.heal()
+	w.faults.heal()
 	w.waitUntilSettled()
 	w.net.healedBandwidth = 0
 	w.readAll()
@@ -114,7 +114,7 @@ func TestRepairOverSlowLinks(t *testing.T) {
 		w.runUntil(w.now + time.Minute)
 		w.fill(largeValue / 2)
 		w.net.bandwidth, w.net.healedBandwidth = slowLink/8, slowLink/8
-		w.heal()
+		w.faults.heal()
 		healed := w.now
 		for w.now < healed+5*time.Minute && (w.whyUnsettled() != "" || w.difference() != "") {
 			w.runUntil(w.now + time.Second)

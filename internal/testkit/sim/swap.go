@@ -62,7 +62,7 @@ func (p *Plan) addSwaps(rng *rand.Rand) {
 }
 
 // startSwap lets an operator begin to ask whether a node may stop.
-func (w *world) startSwap(i int, f *Fault) bool {
+func (w *crew) startSwap(i int, f *Fault) bool {
 	for p := range w.membersIn(f.Nodes) {
 		if !w.isOperated(p) {
 			w.addOperator(&operator{fault: i, kind: Swap, node: p, within: f.For})
@@ -73,12 +73,12 @@ func (w *world) startSwap(i int, f *Fault) bool {
 }
 
 // isOperated reports whether an operator is at work on a node.
-func (w *world) isOperated(p *process) bool {
+func (w *crew) isOperated(p *process) bool {
 	return slices.ContainsFunc(w.operators, func(o *operator) bool { return o.node == p && o.state != opDone })
 }
 
 // operateSwap does the next step of such an operator.
-func (w *world) operateSwap(o *operator) {
+func (w *crew) operateSwap(o *operator) {
 	p := o.node
 	switch o.state {
 	case opAsking:
@@ -103,7 +103,7 @@ func (w *world) operateSwap(o *operator) {
 }
 
 // swapDisk stops a node that may stop, and mostly gives it an empty disk. by has allowed it.
-func (w *world) swapDisk(o *operator, by *process) {
+func (w *crew) swapDisk(o *operator, by *process) {
 	p := o.node
 	if o.state != opAsking || !p.up || !p.joined || !p.created || w.healing || w.overlooksLoss(by) {
 		return
@@ -122,21 +122,21 @@ func (w *world) swapDisk(o *operator, by *process) {
 
 // overlooksLoss reports whether a node has not noticed yet that another one has lost its disk by a fault. For some
 // seconds no cluster can know that.
-func (w *world) overlooksLoss(by *process) bool {
+func (w *crew) overlooksLoss(by *process) bool {
 	if !by.up {
 		return true
 	}
 	st := by.ctl.control.Status()
 	return slices.ContainsFunc(w.nodes, func(q *process) bool {
 		m := st.Member(q.id)
-		return w.overlooksDiscard(q, m) || m != nil && m.Status == core.Alive && (w.awaitsRemoval(q) || m.Instance != q.instance && !q.lostDisk.planned)
+		return w.faults.overlooksDiscard(q, m) || m != nil && m.Status == core.Alive && (w.awaitsRemoval(q) || m.Instance != q.instance && !q.lostDisk.planned)
 	})
 }
 
 // burstNow lets the clients work for some seconds.
-func (w *world) burstNow() {
+func (w *crew) burstNow() {
 	if !w.healing {
-		w.startBurst(w.plan.drawBurst(w.rng, w.now-w.plan.Warmup, time.Second+drawTime(w.rng, 3*time.Second)))
+		w.load.startBurst(w.plan.drawBurst(w.rng, w.now-w.plan.Warmup, time.Second+drawTime(w.rng, 3*time.Second)))
 	}
 }
 
@@ -163,16 +163,9 @@ func (w *world) fillTimeout() time.Duration {
 }
 
 // noteFill handles a shard's report of its pulls.
-func (w *world) noteFill(l *loop, r *core.ShardReport) {
+func (w *facts) noteFill(l *loop, r *core.ShardReport) {
 	if l.filling || r.Fill.IsFilling() {
 		w.lastFilling = w.now
 	}
 	l.filling, l.copying = r.Fill.IsFilling(), r.PullsLeft > 0
-}
-
-// mayLackFilled reports whether a strict request may fail without a fault: an owner was not filled meanwhile, and reads
-// need all owners to be.
-func (w *world) mayLackFilled(a *attempt) bool {
-	filling := a.began <= w.lastFilling || slices.ContainsFunc(w.nodes, (*process).isFilling)
-	return filling && a.operation.strict && (w.plan.W == 1 || w.allOwners() == 1)
 }

@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/replica"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -22,7 +20,7 @@ type TreeStats struct {
 
 // addShardStats adds the counts of a process that ends, and reports hash trees that did not
 // match their data.
-func (w *world) addShardStats(p *process) {
+func (w *facts) addShardStats(p *process) {
 	for _, l := range p.shards {
 		r, repairs := l.shard.Trees(), l.shard.Repairs()
 		add(&w.report.Stats.Trees, &TreeStats{Exchanges: r.Exchanges, Differing: r.Differing, Repaired: r.Repaired, Built: r.Built, Loaded: r.Loaded})
@@ -50,69 +48,6 @@ func (w *world) saveTrees(p *process) {
 			if _, err := p.disk.Append(l.out.Writes); err != nil {
 				panic(fmt.Sprintf("sim: cannot write to the disk of a running process: %v", err))
 			}
-		}
-	}
-}
-
-// treeSums has the sums over all keys of a partition.
-type treeSums struct {
-	root merkle.Hash
-	cell merkle.Cell
-	keys int64
-}
-
-// match reports whether a tree has these sums.
-func (s treeSums) match(t *merkle.Tree) bool {
-	return t.Root() == s.root && t.Keys() == s.keys && (t.Depth() == 0 || t.Weighted() == s.cell.Weighted)
-}
-
-// hashData returns the sums of each partition, computed from the data on p's disk.
-func (w *world) hashData(p *process) map[ring.Partition]treeSums {
-	sums := make(map[ring.Partition]treeSums) // never iterated
-	for _, row := range w.dataRows(p) {
-		set, err := replica.StoredSet(row.value)
-		if err != nil || set.IsEmpty() {
-			continue // other checks report invalid records
-		}
-		position, h := core.DataPosition(row.key), merkle.HashOf(replica.HashInput(nil, core.ClientKey(row.key), set))
-		at, offset := w.partitionOf(position), merkle.Offset(uint64(position), uint8(partitionBits(w.plan.Partitions)))
-		sums[at] = treeSums{sums[at].root.Plus(h), sums[at].cell.Plus(merkle.CellOf(offset, h)), sums[at].keys + 1}
-	}
-	return sums
-}
-
-// checkSaved checks that the hash trees on p's disk match the data there, because the next
-// start uses them without a check.
-func (w *world) checkSaved(p *process) {
-	saved := p.disk.data.between(core.SavedTrees())
-	if len(saved) == 0 {
-		return
-	}
-	var journals replica.Journals
-	for _, row := range p.disk.data.between(core.AllJournals()) {
-		key, _ := core.ParseJournalKey(row.key)
-		if err := journals.Add(key, row.value); err != nil {
-			w.fail("trees", "%v starts with an invalid record of a journal: %v", p.id, err)
-		}
-	}
-	sums := w.hashData(p)
-	for _, row := range saved {
-		partition, _ := core.TreePartition(row.key)
-		tree, _, err := journals.Tree(partition, row.value)
-		if err != nil || !sums[partition].match(tree) {
-			w.fail("trees", "%v starts with a saved hash tree of partition %d that does not match its data: %v", p.id, partition, err)
-		}
-	}
-}
-
-// checkTrees checks that all hash trees in memory match the data.
-func (w *world) checkTrees(p *process) {
-	w.endIngests(p)
-	sums := w.hashData(p)
-	for partition := range ring.Partition(w.plan.Partitions) {
-		root, ok := p.shards[int(partition)%len(p.shards)].shard.Root(partition)
-		if ok && merkle.Hash(root) != sums[partition].root {
-			w.fail("trees", "the hash tree of partition %d at %v does not match its data", partition, p.id)
 		}
 	}
 }
@@ -158,7 +93,7 @@ func (w *world) waitUntilConverged() {
 
 // difference describes a difference between owners, in the sibling sets or in the roots of the
 // hash trees. It returns "" if all owners are equal.
-func (w *world) difference() string {
+func (w *facts) difference() string {
 	all := w.finalLayouts()
 	for i, copies := range w.ownerCopies() {
 		k := w.history.keys[i]
@@ -193,6 +128,6 @@ func (w *world) difference() string {
 }
 
 // partitionOf returns the partition of a ring position.
-func (w *world) partitionOf(position ring.Position) ring.Partition {
+func (w *facts) partitionOf(position ring.Position) ring.Partition {
 	return ring.Partition(position >> (64 - partitionBits(w.plan.Partitions)))
 }

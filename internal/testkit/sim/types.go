@@ -1,9 +1,7 @@
 package sim
 
 import (
-	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -63,7 +61,7 @@ func (k *keyHistory) isTyped() bool { return k.typ != types.None }
 func (c *client) drawTyped(w *world) *operation {
 	p := w.plan
 	i := c.types.IntN(p.TypedKeys)
-	for w.isKeyIdle(p.Keys + i) {
+	for w.load.isKeyIdle(p.Keys + i) {
 		i = (i + 1) % p.TypedKeys
 	}
 	k := w.history.keys[p.Keys+i]
@@ -141,175 +139,5 @@ func (k *keyHistory) replacedByUpdate(set *version.Siblings, m *mint) (past audi
 	return k.Closure(replaced)
 }
 
-// expectation is what a sibling set of a counter, set or map must show.
-type expectation struct {
-	typ              types.Type
-	fields           map[string]string
-	counted, removed audit.Set // increments
-}
-
-// expect returns what the versions shown must show, of which seen has everything that they have seen.
-func (k *keyHistory) expect(shown, seen audit.Set) (e expectation) {
-	newest := make(map[string]*mint) // by field, versions with a text
-	var latest *mint
-	shown.Each(func(i int) {
-		if m := &k.mints[i]; !m.tombstone && (latest == nil || m.isNewer(latest)) {
-			latest = m
-		}
-	})
-	e.fields = make(map[string]string)
-	if latest == nil {
-		return e
-	}
-	e.typ = latest.typ()
-	shown.Each(func(i int) {
-		m := &k.mints[i]
-		if m.tombstone || m.typ() != e.typ || m.write.counts() {
-			return
-		}
-		if name := m.field(); newest[name] == nil || m.isNewer(newest[name]) {
-			newest[name] = m
-		}
-	})
-	var removals audit.Set
-	seen.Each(func(i int) {
-		if !k.mints[i].write.counts() {
-			removals.Add(i)
-		}
-	})
-	gone := k.ReplacedBy(removals)
-	sums := make(map[string]int64)
-	seen.Each(func(i int) {
-		m := &k.mints[i]
-		switch {
-		case !m.write.counts() || m.typ() != e.typ:
-		case gone.Has(i):
-			e.removed.Add(i)
-		default:
-			e.counted.Add(i)
-			sums[m.field()] += m.change().Number
-		}
-	})
-	for name, m := range newest {
-		e.fields[name] = m.text()
-	}
-	for name, sum := range sums {
-		number, err := strconv.ParseInt(e.fields[name], 10, 64)
-		if err == nil || e.fields[name] == "" {
-			e.fields[name] = strconv.FormatInt(number+sum, 10)
-		}
-	}
-	if len(e.fields) == 0 {
-		e.typ = types.None
-	}
-	return e
-}
-
-func (m *mint) isNewer(than *mint) bool {
-	if m.timestamp != than.timestamp {
-		return m.timestamp > than.timestamp
-	}
-	return m.dot.Compare(than.dot) > 0
-}
-
-// typ returns the type that the version gives to its key.
-func (m *mint) typ() types.Type {
-	if m.write.update == nil {
-		return types.Value
-	}
-	return m.write.update.Type
-}
-
-func (m *mint) field() string {
-	if c := m.change(); c != nil {
-		return string(c.Field)
-	}
-	return ""
-}
-
-// text returns what the version puts into its field.
-func (m *mint) text() string {
-	if c := m.change(); c != nil {
-		return string(c.Value)
-	}
-	return string(m.write.value)
-}
-
-// checkContent checks what a sibling set of a counter, set or map shows.
-func (h *history) checkContent(who string, k *keyHistory, set *version.Siblings, shown, seen audit.Set) (e expectation) {
-	h.w.report.Stats.Types.Checked++
-	e = k.expect(shown, seen)
-	typ, fields := types.Read(*set, int64(epoch+h.w.now))
-	got := make(map[string]string)
-	for _, f := range fields {
-		got[string(f.Name)] = string(f.Value)
-	}
-	if a, b := describeFields(typ, got), describeFields(e.typ, e.fields); a != b && !k.unseenCounts {
-		h.w.fail("types", "%s of %s shows %s, and its versions have %s", who, k.key, a, b)
-	}
-	return e
-}
-
-func describeFields(typ types.Type, fields map[string]string) string {
-	var parts []string
-	for name, value := range fields {
-		parts = append(parts, strings.TrimRight(name, "-")+"="+value)
-	}
-	slices.Sort(parts)
-	return fmt.Sprintf("a %v with %q", typ, parts)
-}
-
-// checkIncrements checks that each acknowledged increment counts, unless a delete or put may have seen it.
-func (h *history) checkIncrements(k *keyHistory, e *expectation) {
-	h.w.report.Stats.Types.Counted += uint64(e.counted.Count())
-	h.w.report.Stats.Types.Removed += uint64(e.removed.Count())
-	for i := range k.mints {
-		m := &k.mints[i]
-		if !m.write.counts() || m.write.outcome != audit.Done || e.counted.Has(i) || k.lost.Has(i) {
-			continue
-		}
-		if !slices.ContainsFunc(k.mints, func(o mint) bool { return o.mayRemove(m) }) {
-			h.w.fail("increments", "%v of write %d to %s, which adds %d, does not count, although no delete or put may have seen it",
-				m.dot, m.write.number, k.key, m.change().Number)
-		}
-	}
-}
-
-// mayRemove reports whether m is a delete or put that may have seen an increment.
-func (m *mint) mayRemove(increment *mint) bool {
-	wr := m.write
-	if wr.counts() || !wr.replacesAll() && m.field() != increment.field() {
-		return false
-	}
-	return wr.outcome == audit.Unknown || max(wr.ended, m.minted) >= increment.write.began
-}
-
 // numberOf returns the value of a put to a counter, set or map.
 func numberOf(rng *rand.Rand) []byte { return strconv.AppendInt(nil, rng.Int64N(maxIncrement), 10) }
-
-// valueGetDone checks a get that reads a counter as a value. The context shows which versions the node has found.
-func (h *history) valueGetDone(o *operation, r *core.Result) {
-	k := o.key
-	if k.partial || !k.forgotten.IsEmpty() {
-		return // the versions do not follow from the context
-	}
-	covered, _ := k.CoveredBy(r.Context)
-	seen := k.Closure(covered)
-	e := k.expect(seen.Minus(k.ReplacedBy(seen)), seen)
-	code, want := core.CodeOK, e.fields[""]
-	switch e.typ {
-	case types.None:
-		code = core.CodeNotFound
-	case types.Set, types.Map:
-		code = core.CodeWrongType
-	case types.Value:
-	}
-	got := ""
-	if v := types.Newest(r.Set); v != nil {
-		got = string(v.Data)
-	}
-	// Concurrent puts are siblings until something is added.
-	if r.Code != code || got != want || len(r.Set.Live()) > 1 && !e.counted.IsEmpty() {
-		h.w.fail("types", "a get of %s answers %v with %q, want %v with %q", k.key, r.Code, got, code, want)
-	}
-}

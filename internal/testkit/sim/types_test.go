@@ -43,7 +43,7 @@ func (s *story) execute(o *operation, n id.Node, start uint64, set version.Sibli
 
 // updated acknowledges an update.
 func (s *story) updated(o *operation, r *types.Result) {
-	s.w.history.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: r.Set.Clock, Number: r.Number})
+	resultChecker{s.w.facts}.writeDone(o, &core.Result{Code: core.CodeOK, Outcome: core.Written, Context: r.Set.Clock, Number: r.Number})
 }
 
 func newCounterStory(t *testing.T) *story {
@@ -56,7 +56,7 @@ func newCounterStory(t *testing.T) *story {
 func TestCorrectCounterPasses(t *testing.T) {
 	s := newCounterStory(t)
 	set := s.add(s.add(version.Siblings{}))
-	s.w.checkKey(s.layouts(), s.k, copies(set, set, set))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(set, set, set))
 	s.expect()
 	if n := s.w.report.Stats.Types.Counted; n != 2 {
 		t.Errorf("%d increments count, want 2", n)
@@ -68,14 +68,14 @@ func TestCounterWithoutAnIncrement(t *testing.T) {
 	s := newCounterStory(t)
 	first := s.add(version.Siblings{})
 	second := s.add(version.Siblings{Clock: first.Clock})
-	s.w.checkKey(s.layouts(), s.k, copies(second, second, second))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(second, second, second))
 	s.expect("types")
 }
 
 func TestForgottenIncrement(t *testing.T) {
 	s := newCounterStory(t)
 	s.w.history.markForgotten(s.k, s.add(version.Siblings{}))
-	s.w.checkKey(s.layouts(), s.k, nil)
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("increments")
 }
 
@@ -105,7 +105,7 @@ func TestForgottenIncrementAfterAPut(t *testing.T) {
 	s := newStory(t)
 	_, set := s.putAndAdd()
 	s.w.history.markForgotten(s.k, set)
-	s.w.checkKey(s.layouts(), s.k, nil)
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("increments")
 }
 
@@ -115,7 +115,7 @@ func TestLatePutReplacesAnIncrement(t *testing.T) {
 	s := newStory(t)
 	put, set := s.putAndAdd()
 	set = s.execute(put, "n1", 1, set).Set
-	s.w.checkKey(s.layouts(), s.k, copies(set, set, set))
+	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(set, set, set))
 	s.expect("late")
 }
 
@@ -135,7 +135,7 @@ func (s *story) getPartly(size int) {
 	}
 	o := s.w.clients[0].get(s.w, s.k)
 	o.options.Typed = true
-	s.w.history.getDone(o, &core.Result{Code: core.CodeOK, Set: got, Context: got.Clock})
+	resultChecker{s.w.facts}.getDone(o, &core.Result{Code: core.CodeOK, Set: got, Context: got.Clock})
 }
 
 func TestPartOfSmallCounter(t *testing.T) {
@@ -160,10 +160,10 @@ func TestCounterFromDiskThatWasSetAside(t *testing.T) {
 		p.durable[s.k.index] = set
 	}
 	s.w.nodes[0].start = 1
-	s.w.checkSetAside(s.w.nodes[0], nil)
+	oldDiskChecker{s.w.facts}.checkSetAside(s.w.nodes[0], nil)
 	o := s.w.clients[0].get(s.w, s.k)
 	o.options.Typed = true
 	kept := types.MintedIn(set, "n1", 1)
-	s.w.history.getDone(o, &core.Result{Code: core.CodeOK, Set: kept, Context: kept.Clock})
+	resultChecker{s.w.facts}.getDone(o, &core.Result{Code: core.CodeOK, Set: kept, Context: kept.Clock})
 	s.expect()
 }

@@ -42,9 +42,9 @@ type stamp struct {
 
 func stampOf(p *process) stamp { return stamp{p.gen, p.records} }
 
-func (w *world) startWatchers() {
+func (w *workload) startWatchers() {
 	for i := range watchers {
-		t := &watcher{w: w, rng: core.Stream(w.plan.Seed, "sim/watcher/"+strconv.Itoa(i)), has: make([]version.Siblings, len(w.history.keys))}
+		t := &watcher{w: w.world, rng: core.Stream(w.plan.Seed, "sim/watcher/"+strconv.Itoa(i)), has: make([]version.Siblings, len(w.history.keys))}
 		if t.watch.Collection = w.plan.collection(i % 2); i == watchers-1 {
 			t.watch.Prefix = []byte("k0")
 		}
@@ -70,7 +70,7 @@ func (t *watcher) after(d time.Duration, idle bool) {
 func (t *watcher) step(idle bool) {
 	w := t.w
 	if t.node == nil || t.rng.IntN(50) == 0 {
-		t.node = w.chooseNode(&client{rng: t.rng})
+		t.node = w.load.chooseNode(&client{rng: t.rng})
 	}
 	p := t.node
 	if !p.up || w.now < p.pausedUntil {
@@ -145,7 +145,7 @@ func (t *watcher) apply(e *core.Events) {
 			w.fail("watch", "a watcher gets %s, which it does not watch", it.Key.Describe())
 			return
 		}
-		w.checkDurable(t.node, &operation{key: k}, &core.Result{Set: it.Set})
+		w.emit(watched{t.node, k, it.Set})
 		if t.has[k.index] = it.Set; !e.Listing {
 			s.Events++
 		}
@@ -179,7 +179,7 @@ func (t *watcher) compare(source *process) {
 }
 
 // wakeWatchers gives notices to the watchers at a node.
-func (w *world) wakeWatchers(p *process, topics []ring.Position) {
+func (w *workload) wakeWatchers(p *process, topics []ring.Position) {
 	for _, t := range w.watchers {
 		if t.node != p || !slices.Contains(topics, t.watch.Collection.Position()) {
 			continue
@@ -193,7 +193,7 @@ func (w *world) wakeWatchers(p *process, topics []ring.Position) {
 
 // checkWatchers checks that each watcher becomes current at an owner. The owners must be equal by now, so it then has the
 // rows of the collection.
-func (w *world) checkWatchers() {
+func (w *workload) checkWatchers() {
 	if !withRows || len(w.watchers) == 0 {
 		return
 	}

@@ -9,42 +9,49 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// A get must not show the first version of an overwrite beside what the second one replaces. internal/machine/coordinator/README.md has
-// the limits.
+// overwriteChecker checks that no get shows the first version of an overwrite beside what the second one replaces.
+// internal/machine/coordinator/README.md has the limits.
+type overwriteChecker struct{ *facts }
 
-// manyWrites is the number of versions that must be minted during a get before it may stop waiting for them.
-const manyWrites = 6
+func (c overwriteChecker) observe(e event) {
+	switch e := e.(type) {
+	case answered:
+		c.noteSiblings(e.by, e.attempt, e.result)
+	case minted:
+		c.checkFirstVersion(e.write)
+	}
+}
 
 // noteSiblings records that a get has shown two values of a key, although it could have waited for their writes.
-func (w *world) noteSiblings(p *process, a *attempt, r *core.Result) {
+func (c overwriteChecker) noteSiblings(p *process, a *attempt, r *core.Result) {
 	o, k := a.operation, a.operation.key
 	if o.op != core.OpGet || r.Code != core.CodeOK || o.options.Typed || k.isTyped() || k.mixed != nil || len(r.Set.Live()) != 2 {
 		return
 	}
 	busy := len(k.mints) >= manyWrites && k.mints[len(k.mints)-manyWrites].minted >= a.began
-	if busy || w.now-a.began > min(w.plan.PeerTimeout, (a.deadline-a.began)/2)/2 {
+	if busy || c.now-a.began > min(c.plan.PeerTimeout, (a.deadline-a.began)/2)/2 {
 		return
 	}
 	for _, v := range r.Set.Live() {
-		if i, ok := k.At(v.Dot); ok && w.canAskMinter(p, a, &v) {
+		if i, ok := k.At(v.Dot); ok && c.canAskMinter(p, a, &v) {
 			k.mints[i].shownAsSibling = true
-			w.history.checkFirstVersion(k.mints[i].write)
+			c.checkFirstVersion(k.mints[i].write)
 		}
 	}
 }
 
 // canAskMinter reports whether a version is recent, and its node is an owner that the coordinator of a get can ask.
-func (w *world) canAskMinter(p *process, a *attempt, v *version.Version) bool {
-	minter, l := w.nodes[peerIndex(v.Dot.Actor.Node)], p.view.ReadLayout()
+func (c overwriteChecker) canAskMinter(p *process, a *attempt, v *version.Version) bool {
+	minter, l := c.nodes[peerIndex(v.Dot.Actor.Node)], p.view.ReadLayout()
 	peer, _ := p.view.Peer(minter.id)
 	alive := cmp.Or(p.falseStatuses[minter.index], peer.Status) == core.Alive // as the shards see it
 	asked := minter == p || alive && peer.Status == core.Alive && peer.Circuit.State == core.CircuitClosed && peer.Addr == minter.addr
 	return asked && minter.up && minter.start == v.Dot.Actor.Epoch.Start && minter.stamp == p.stamp &&
-		l.Owns(minter.id, l.At(a.operation.key.position())) && (w.wall(p)-time.Duration(v.Timestamp)).Abs() < core.MaxClockError-time.Second
+		l.Owns(minter.id, l.At(a.operation.key.position())) && (c.wall(p)-time.Duration(v.Timestamp)).Abs() < core.MaxClockError-time.Second
 }
 
 // checkFirstVersion fails if an overwrite has a second version, and a get has shown the first one as a sibling.
-func (h *history) checkFirstVersion(wr *write) {
+func (c overwriteChecker) checkFirstVersion(wr *write) {
 	if !wr.overwrite || len(wr.mints) < 2 || wr.attempts > 1 { // a repeat may also replace later writes
 		return
 	}
@@ -54,6 +61,9 @@ func (h *history) checkFirstVersion(wr *write) {
 		return mints[i].timestamp == first.timestamp && mints[i].dot.Actor == first.dot.Actor
 	}
 	if first.shownAsSibling && slices.ContainsFunc(wr.mints[1:], isSecond) {
-		h.w.fail("first version", "a get of %s has shown %v of write %d beside a value that its second version replaces", wr.key.key, first.dot, wr.number)
+		c.fail("first version", "a get of %s has shown %v of write %d beside a value that its second version replaces", wr.key.key, first.dot, wr.number)
 	}
 }
+
+// manyWrites is the number of versions that must be minted during a get before it may stop waiting for them.
+const manyWrites = 6

@@ -1,0 +1,136 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/forget"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// forgetChecker checks that tombstones and clock entries are removed when that is safe, and not before.
+type forgetChecker struct{ *facts }
+
+func (c forgetChecker) observe(e event) {
+	switch e := e.(type) {
+	case replicaChanges:
+		c.replicaChanged(e.at, e.key, e.set)
+	case keyReaped:
+		c.checkReaped(e.by, e.view, e.key)
+	case longEqual:
+		c.checkForgotten(e.key, e.deleted)
+	}
+}
+
+// replicaChanged checks a change of a node's own replica.
+func (c forgetChecker) replicaChanged(p *process, k *keyHistory, set version.Siblings) {
+	old := p.latest[k.index]
+	if !set.Clock.Dominates(old.Clock) {
+		c.checkPruned(p, k, old, set)
+	}
+	hasNew := slices.ContainsFunc(set.Versions, func(v version.Version) bool { return !k.isForgotten(v.Dot) })
+	if k.reaped && old.IsEmpty() && !hasNew {
+		c.report.Stats.TombstonesReturned++
+		c.trace.printf(c.now, "  the tombstone of %s is back at %v", k.key, p.id)
+	}
+}
+
+// checkReaped checks the removal of a key by one of its owners. The key must have only
+// tombstones, all owners must durably have them or have forgotten them, and no node may have a
+// version that they replaced.
+func (c forgetChecker) checkReaped(p *process, v *core.View, k *keyHistory) {
+	set := p.latest[k.index]
+	c.report.Stats.Reaped++
+	if !c.healing {
+		c.report.Stats.ReapedUnderFaults++
+	}
+	c.trace.printf(c.now, "  %v reaps %s: %v", p.id, k.key, set.Clock)
+	if !set.IsGone(int64(epoch + c.now)) {
+		c.fail("forgetting", "%v removes %s, which it owns and which still has values: %v", p.id, k.key, set.Clock)
+	}
+	layouts := v.Layouts.Live
+	for i := range v.Sites {
+		layouts = slices.Concat(layouts, v.Sites[i].Layouts.Live)
+	}
+	for _, l := range layouts {
+		for _, owner := range l.Owners(l.At(k.position())) {
+			q := c.nodes[peerIndex(owner)]
+			for i := range set.Versions {
+				if d := set.Versions[i].Dot; !k.isForgotten(d) && !q.durable[k.index].Clock.Covers(d) && !c.hasJustLost(q, k, d) {
+					c.fail("forgetting", "%v reaps %s, but the tombstone is not durable at %v: %v", p.id, k.key, q.id, d)
+				}
+			}
+		}
+	}
+	c.checkReplacedGone(p, k, set)
+	c.history.markForgotten(k, set)
+	k.reaped, k.removed = true, true
+}
+
+// hasJustLost reports whether a node had a version on a disk that it may have lost after its last confirmation. No
+// protocol can notice that in time. It does no harm, because the node has no replaced version either.
+func (c forgetChecker) hasJustLost(p *process, k *keyHistory, d version.Dot) bool {
+	lost := &p.lostDisk
+	return counted(lost.covered != nil && c.now-lost.at < forget.LongestStep && lost.covered[k.index].Covers(d), &c.report.Stats.Excuses.JustLost)
+}
+
+// checkPruned checks the removal of clock entries. The versions and the entries of their actors
+// must stay, and no node may have a version that only the removed entries cover. The key may be
+// in use, so other nodes may have versions that the remaining entries cover.
+func (c forgetChecker) checkPruned(p *process, k *keyHistory, old, set version.Siblings) {
+	actors := uint64(old.Unused() - set.Unused())
+	c.report.Stats.Pruned += actors
+	k.pruned = c.now
+	if c.now-k.written < minTTL {
+		c.report.Stats.PrunedInUse += actors
+	}
+	c.trace.printf(c.now, "  %v prunes %s: %v to %v", p.id, k.key, old.Clock, set.Clock)
+	gone := old.Clock.Without(set.Clock)
+	if !old.Without(gone).Equal(set) {
+		c.fail("forgetting", "%v prunes %s from %v to %v", p.id, k.key, old.Clock, set.Clock)
+	}
+	c.checkReplacedGone(p, k, version.Siblings{Clock: gone})
+	before, _ := k.CoveredBy(old.Clock)
+	after, _ := k.CoveredBy(set.Clock)
+	k.forgotten.AddAll(before.Minus(after))
+}
+
+// checkReplacedGone checks that no node has a version that a set has replaced. Without the set,
+// nothing would show that the version is old. Nodes whose disk is not confirmed do not count,
+// because they do not serve their data yet.
+func (c forgetChecker) checkReplacedGone(p *process, k *keyHistory, set version.Siblings) {
+	check := func(q *process, other version.Siblings) {
+		for i := range other.Versions {
+			d := other.Versions[i].Dot
+			if set.Clock.Covers(d) && !hasDot(set, d) {
+				c.fail("forgetting", "%v forgets %s, but %v still has %v, which was replaced", p.id, k.key, q.id, d)
+			}
+		}
+	}
+	for _, q := range c.nodes {
+		if !q.created || q.waitsForDiskCheck() {
+			continue
+		}
+		check(q, q.durable[k.index])
+		check(q, q.hints.durable[k.index])
+		if q.up {
+			check(q, q.latest[k.index])
+			check(q, q.hints.current[k.index].set)
+		}
+	}
+}
+
+// checkForgotten checks a key whose owners have long been equal. A deleted key must be gone,
+// and any other key must not have many unused clock entries. Entries may go in several steps,
+// each of which takes another forgetTime.
+func (c forgetChecker) checkForgotten(k *keyHistory, deleted bool) {
+	for p := range c.members() {
+		switch set := p.latest[k.index]; {
+		case deleted && !set.IsEmpty():
+			c.fail("forgetting", "%v still has %s, although all owners have long had the same tombstone: %v", p.id, k.key, set.Clock)
+		case !deleted && set.Unused() > 0 && set.Clock.Len() > id.PruneClockEntries && c.now-k.pruned > c.plan.forgetTime():
+			c.fail("forgetting", "%v still has unused clock entries of %s, although all owners have long had the same value: %v", p.id, k.key, set.Clock)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package sim
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// messageChecker checks that each message has a sender, a receiver and a deadline.
+type messageChecker struct{ *facts }
+
+func (c messageChecker) observe(e event) {
+	if e, ok := e.(sent); ok {
+		c.noteMessage(e.envelope)
+		c.checkEnvelope(e.by, e.envelope)
+	}
+}
+
+// noteMessage counts some kinds of messages, and records which writes were forwarded.
+func (c messageChecker) noteMessage(e *core.Envelope) {
+	switch m := e.Msg.(type) {
+	case *core.Refused:
+		if m.Why == core.RefusedHintsFull {
+			c.report.Stats.Hints.Refused++
+		}
+		if m.Why == core.RefusedStorageFull {
+			c.report.Stats.Space.Refused++
+		}
+	case *core.Forward:
+		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == core.OpDelete, Data: m.Argument()}
+		if wr := c.history.writeOf(c.history.byKey[m.Key.String()], &v); wr != nil && m.Limit != 0 {
+			wr.forwarded = true
+		}
+	case *core.Relayed:
+		c.report.Stats.Sites.Relayed++
+	}
+}
+
+func (c messageChecker) checkEnvelope(p *process, e *core.Envelope) {
+	switch {
+	case e.From != p.id:
+		c.fail("envelope", "%v sends %T as %v", p.id, e.Msg, e.From)
+	case e.To == "" && e.Addr == "":
+		c.fail("envelope", "%v sends %T to nobody", p.id, e.Msg)
+	case e.Msg == nil:
+		c.fail("envelope", "%v sends an empty envelope to %v", p.id, e.To)
+	case e.Deadline > c.mono(p)+id.MaxMessageAge:
+		c.fail("envelope", "%v sends %T to %v with a deadline %v away; at most %v is allowed", p.id, e.Msg, e.To, e.Deadline-c.mono(p), id.MaxMessageAge)
+	case e.Deadline <= 0:
+		c.fail("envelope", "%v sends %T to %v without a deadline", p.id, e.Msg, e.To)
+	}
+}

@@ -1,0 +1,30 @@
+package sim
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+)
+
+// sessionChecker checks that clients read their own writes.
+type sessionChecker struct{ *facts }
+
+func (c sessionChecker) observe(e event) {
+	if e, ok := e.(keyRead); ok {
+		c.checkSession(e.operation, e.result, e.covered)
+	}
+}
+
+// checkSession checks that a get covers what its client has seen. Only what no member has may be missing: it
+// was forgotten, or lost with all disks that had it.
+func (c sessionChecker) checkSession(o *operation, r *core.Result, covered audit.Set) {
+	if o.seen == nil {
+		return
+	}
+	c.report.Stats.Sessions.Found++
+	k := o.key
+	replaced, _ := k.CoveredBy(r.Context)
+	missing := o.seen.seen.Minus(covered).Minus(replaced).Minus(k.forgotten).Minus(k.lost).Minus(o.lostBefore).Minus(k.ended(c.endedBy()))
+	missing.Each(func(i int) {
+		c.fail("session", "a get of %s misses %v of write %d, which its client had seen", k.key, k.mints[i].dot, k.mints[i].write.number)
+	})
+}

@@ -1,0 +1,86 @@
+package sim
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/machine/replica"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/merkle"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// treeChecker checks that hash trees match their data.
+type treeChecker struct{ *facts }
+
+func (c treeChecker) observe(e event) {
+	switch e := e.(type) {
+	case starts:
+		c.checkSaved(e.node)
+	case stops:
+		c.checkTrees(e.node)
+	case allRead:
+		for p := range c.members() {
+			c.checkTrees(p)
+		}
+	}
+}
+
+// checkSaved checks that the hash trees on p's disk match the data there, because the next
+// start uses them without a check.
+func (c treeChecker) checkSaved(p *process) {
+	saved := p.disk.data.between(core.SavedTrees())
+	if len(saved) == 0 {
+		return
+	}
+	var journals replica.Journals
+	for _, row := range p.disk.data.between(core.AllJournals()) {
+		key, _ := core.ParseJournalKey(row.key)
+		if err := journals.Add(key, row.value); err != nil {
+			c.fail("trees", "%v starts with an invalid record of a journal: %v", p.id, err)
+		}
+	}
+	sums := c.hashData(p)
+	for _, row := range saved {
+		partition, _ := core.TreePartition(row.key)
+		tree, _, err := journals.Tree(partition, row.value)
+		if err != nil || !sums[partition].match(tree) {
+			c.fail("trees", "%v starts with a saved hash tree of partition %d that does not match its data: %v", p.id, partition, err)
+		}
+	}
+}
+
+// checkTrees checks that all hash trees in memory match the data.
+func (c treeChecker) checkTrees(p *process) {
+	sums := c.hashData(p)
+	for partition := range ring.Partition(c.plan.Partitions) {
+		root, ok := p.shards[int(partition)%len(p.shards)].shard.Root(partition)
+		if ok && merkle.Hash(root) != sums[partition].root {
+			c.fail("trees", "the hash tree of partition %d at %v does not match its data", partition, p.id)
+		}
+	}
+}
+
+// hashData returns the sums of each partition, computed from the data on p's disk.
+func (c treeChecker) hashData(p *process) map[ring.Partition]treeSums {
+	sums := make(map[ring.Partition]treeSums) // never iterated
+	for _, row := range c.dataRows(p) {
+		set, err := replica.StoredSet(row.value)
+		if err != nil || set.IsEmpty() {
+			continue // other checks report invalid records
+		}
+		position, h := core.DataPosition(row.key), merkle.HashOf(replica.HashInput(nil, core.ClientKey(row.key), set))
+		at, offset := c.partitionOf(position), merkle.Offset(uint64(position), uint8(partitionBits(c.plan.Partitions)))
+		sums[at] = treeSums{sums[at].root.Plus(h), sums[at].cell.Plus(merkle.CellOf(offset, h)), sums[at].keys + 1}
+	}
+	return sums
+}
+
+// treeSums has the sums over all keys of a partition.
+type treeSums struct {
+	root merkle.Hash
+	cell merkle.Cell
+	keys int64
+}
+
+// match reports whether a tree has these sums.
+func (s treeSums) match(t *merkle.Tree) bool {
+	return t.Root() == s.root && t.Keys() == s.keys && (t.Depth() == 0 || t.Weighted() == s.cell.Weighted)
+}

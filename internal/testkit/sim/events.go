@@ -1,0 +1,187 @@
+package sim
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+)
+
+// checker reads the events of a run, and reports each broken promise with facts.fail. Each has a file check_*.go.
+type checker interface{ observe(e event) }
+
+// newCheckers returns the history and all checkers, in the order in which they get each event.
+func newCheckers(w *facts) []checker {
+	return []checker{
+		w.history,
+		messageChecker{w},
+		spanChecker{w},
+		slotChecker{w},
+		spaceChecker{w},
+		healthChecker{w},
+		breakerChecker{w},
+		oldDiskChecker{w},
+		durabilityChecker{w},
+		blockingChecker{w},
+		sessionChecker{w},
+		expiryChecker{w},
+		availabilityChecker{w},
+		overwriteChecker{w},
+		resultChecker{w},
+		typeChecker{w},
+		modelChecker{w},
+		hintChecker{w},
+		forgetChecker{w},
+		replicaChecker{w},
+		treeChecker{w},
+	}
+}
+
+// event is one of the types below. What it points to is valid only while the checkers observe it.
+type event any
+
+// emit gives an event to all checkers.
+func (w *facts) emit(e event) {
+	for _, c := range w.checkers {
+		c.observe(e)
+	}
+}
+
+// Events of processes.
+type (
+	// starts is a process that is about to start on its recovered disk.
+	starts struct{ node *process }
+	// stops is a process that is about to shut down cleanly.
+	stops struct{ node *process }
+	// outageEnds is a node that a fault has ended, and that is about to start again.
+	outageEnds struct{ of *process }
+	// nodeLeft is a node that has left the cluster and has stopped.
+	nodeLeft struct{ node *process }
+	// viewChanges is a new view of a member. The process still has its previous one.
+	viewChanges struct {
+		of   *process
+		view *core.View
+	}
+	// readsMoved is the first view in which the new owners answer reads.
+	readsMoved struct{ to siteLayout }
+	// shardStepped is a step of a shard.
+	shardStepped struct{ of *process }
+	// sent is a message to a node.
+	sent struct {
+		by       *process
+		loop     *loop
+		envelope *core.Envelope
+		held     bool // it leaves when its batch is durable
+	}
+	// traced has the spans of a step.
+	traced struct {
+		by    *process
+		spans []core.Span
+	}
+)
+
+// Events of disks.
+type (
+	// written is a write to the store, before its batch is committed.
+	written struct {
+		by      *process
+		loop    *loop
+		write   *core.Write
+		earlier []core.Write // of the same batch
+	}
+	// minted is a new version: the last mint of a write.
+	minted struct {
+		by    *process
+		write *write
+		set   *version.Siblings // the key with this version
+	}
+	// replicaChanges is a replica that is written. The process still has the previous one as its latest.
+	replicaChanges struct {
+		at  *process
+		key *keyHistory
+		set version.Siblings
+	}
+	// hintChanges is a hint record that is written or removed.
+	hintChanges struct {
+		at     *process
+		loop   *loop
+		key    *keyHistory
+		record []byte // nil: it is removed
+	}
+	// keyReaped is the removal of a key by one of its owners.
+	keyReaped struct {
+		by   *process
+		view *core.View
+		key  *keyHistory
+	}
+	// keyGivenAway is the removal of a key by a node that does not own it.
+	keyGivenAway struct {
+		by   *process
+		view *core.View
+		key  *keyHistory
+	}
+	// diskSetAside is an old copy of a disk that its node is about to replace.
+	diskSetAside struct {
+		by   *process
+		kept table
+	}
+	// keptRemoved is the removal of the records that a node has kept from a damaged range.
+	keptRemoved struct {
+		by      *process
+		records *keptRecords
+	}
+)
+
+// Events of clients.
+type (
+	// burstBegan is the beginning of a time in which all clients work.
+	burstBegan struct{}
+	// answered is an answer when it leaves its node.
+	answered struct {
+		by      *process
+		attempt *attempt
+		result  *core.Result
+	}
+	// timedOut is a client that gives up waiting for an answer.
+	timedOut struct{ attempt *attempt }
+	// finished is the last result of an operation, when its client has it.
+	finished struct {
+		operation *operation
+		result    *core.Result
+	}
+	// keyRead is a finished get that has succeeded.
+	keyRead struct {
+		operation *operation
+		result    *core.Result
+		covered   audit.Set // the mints that it has returned, and all that they replace
+	}
+	// watched is a row that a watcher gets.
+	watched struct {
+		at  *process
+		key *keyHistory
+		set version.Siblings
+	}
+)
+
+// Events after the last fault.
+type (
+	// settled is a cluster that has nothing more to do. No read has repaired a key since.
+	settled struct{ layouts []siteLayout }
+	// allRead is a settled cluster after each key was read from all its owners.
+	allRead struct{ layouts []siteLayout }
+	// keyMerged is the merge of all replicas of a key at that time.
+	keyMerged struct {
+		key            *keyHistory
+		set            *version.Siblings
+		shown, covered audit.Set // its mints, and these with all that they replace
+	}
+	// longEqual is a key whose owners have been equal for long enough to forget what they may.
+	longEqual struct {
+		key     *keyHistory
+		deleted bool
+	}
+)
+
+// isClientKey reports whether the record is the replica or the hint of an ordinary key.
+func (e written) isClientKey() bool {
+	return e.loop.shard != nil && (core.IsDataKey(e.write.Key) || core.IsHintKey(e.write.Key))
+}
