@@ -144,7 +144,7 @@ const maxEnded = 100 * id.MaxSiblings
 // length of the clock only limits puts that leave siblings. So a client can always read the
 // key, and then replace or delete what it has read.
 func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
-	// An update replaces all whole values. Its removals are tombstones, but no siblings that a client must resolve.
+	// An update adds no whole value. Its removals are tombstones, but no siblings that a client must resolve.
 	if n := len(after.Versions); n > id.MaxSiblings && n > len(before.Versions) && w.Update == nil {
 		parts := after.CountParts()
 		if after.CountNotEnded(w.Wall)-parts > id.MaxSiblings || bug.On(bug.KeepEndedSiblings) || n > maxEnded+parts {

@@ -232,6 +232,8 @@ const (
 	ContinueShare Bug = "continue-share"
 	// DeleteHalf: a delete of a set or map removes half of it.
 	DeleteHalf Bug = "delete-half"
+	// DropHiddenType: a change of a key that has two types removes the hidden one.
+	DropHiddenType Bug = "drop-hidden-type"
 	// CarryHidesShares: what a node keeps from an old disk replaces the shares of other nodes in a map.
 	CarryHidesShares Bug = "carry-hides-shares"
 	// TrimOthers: a node removes what remains of other nodes' shares in the removed fields of a map.

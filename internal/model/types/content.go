@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -17,8 +18,8 @@ type content struct {
 	life   version.Life      // that changes continue, and that ends then; 0: nothing exists
 	latest []byte            // the name of the field that was written last
 	fields map[string]*field // a value has one, with an empty name
-	// rest has the versions that say nothing about the present content: deletes, values that have ended, and
-	// parts of another type than the newest one.
+	// rest has the versions that say nothing about the present content: deletes, and values that have ended. The next
+	// change replaces them.
 	rest []*version.Version
 }
 
@@ -53,7 +54,7 @@ type field struct {
 func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool) content {
 	set = set.Resolved()
 	c := content{at: at, lapsed: lapsedBefore(set, at), fields: make(map[string]*field)}
-	var newest, put *version.Version // put is the newest one with a text
+	var newest, put *version.Version // put is the newest whole value
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		h := headOf(v)
@@ -63,7 +64,7 @@ func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool)
 		if newest == nil || isNewer(v, newest) {
 			newest, c.typ = v, h.typ
 		}
-		if h.hasText && (put == nil || isNewer(v, put)) {
+		if h.typ == Value && h.hasText && (put == nil || isNewer(v, put)) {
 			put = v
 		}
 	}
@@ -84,8 +85,12 @@ func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool)
 		case v.Kind == version.End: // only another end of its life replaces it
 		case gone && v.Kind == version.Count && h.typ != c.typ && h.typ != None:
 			// It stays, because it says what was deleted. Otherwise a late increment could bring the old type back.
-		case h.typ == None, gone && v.Kind != version.Count, c.typ != None && h.typ != c.typ:
+		case h.typ == None, gone && v.Kind != version.Count:
 			c.rest = append(c.rest, v)
+		case h.typ != c.typ: // it is hidden, and stays until a put or delete replaces the whole key
+			if bug.On(bug.DropHiddenType) {
+				c.rest = append(c.rest, v)
+			}
 		case wants == nil || wants(nameOf(v)):
 			if p := partOf(v); p.typ == None {
 				c.rest = append(c.rest, v)

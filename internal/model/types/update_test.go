@@ -300,3 +300,35 @@ func TestCountAfterADroppedEndStays(t *testing.T) {
 	a.set, a.wall = result.Set, 3000
 	a.shows("value =1")
 }
+
+// Two nodes begin a key with different types. Changes of the shown type leave the hidden one alone.
+func TestHiddenTypeStays(t *testing.T) {
+	for hidden, begin := range map[string]func(*replica){
+		"set x= y=":   func(r *replica) { r.sadd(2, "x", "y") },
+		"value =1":    func(r *replica) { r.incr(1) },
+		"value =text": func(r *replica) { r.put("text") },
+	} {
+		a, b := replicas(t)
+		begin(a)
+		b.hset(1, "f", "1")
+		exchange(a, b, "map f=1")
+		a.hset(1, "g", "2")
+		a.apply(Map, 0, 2, contract.CodeOK, Change{Action: Remove, Field: []byte("f")}, Change{Action: Remove, Field: []byte("g")})
+		a.shows(hidden)
+		b.del()
+		b.shows("none")
+	}
+}
+
+// A counter does not take the expiry of a set that it hides.
+func TestHiddenTypeKeepsItsExpiry(t *testing.T) {
+	a, b := replicas(t)
+	a.sadd(1, "x")
+	a.end(500, 1)
+	b.wall = 200
+	b.incr(1)
+	exchange(a, b, "value =1")
+	b.incr(2)
+	b.wall = 600
+	b.shows("value =2")
+}

@@ -69,6 +69,7 @@ func TestSeededBugs(t *testing.T) {
 		{bug.EndWritesAgain, 60, []string{"not lost"}, []uint64{22}},
 		{bug.ChangeDropsTTL, 60, []string{"stays gone"}, []uint64{1}},
 		{bug.RepeatWithoutDot, 20, []string{"reply"}, []uint64{1}},
+		{bug.DropHiddenType, 60, []string{"not lost"}, nil},
 		{bug.DeleteHalf, 20, []string{"types"}, nil},
 	}
 	guarded, swaps := guardedBugs(), swapBugs()
