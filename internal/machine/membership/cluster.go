@@ -24,7 +24,7 @@ func (m *Machine) formCluster(first []core.Member, out *core.Out) {
 		out.Failed = fmt.Errorf("form a cluster: %w", err)
 		return
 	}
-	d := decision.State{Number: 1, Format: uint32(core.FormatNewest), Voters: []decision.Disk{m.roster.Self.Disk()}}
+	d := decision.State{Number: 1, Format: uint32(m.health.OwnFormat()), Voters: []decision.Disk{m.roster.Self.Disk()}}
 	if len(members) == 1 || bug.On(bug.ServeForming) {
 		d.Moved = layout.Name()
 	}

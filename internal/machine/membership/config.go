@@ -65,6 +65,9 @@ type Config struct {
 	AntiEntropy bool
 	// Kept has the ranges of the store whose discarded records the node keeps.
 	Kept core.Lost
+	// Format is the newest format that this node announces and agrees on. 0 means core.FormatNewest. The simulator sets an
+	// earlier one to upgrade clusters.
+	Format core.Format
 
 	GossipInterval time.Duration
 	// SuspectPhi and DeadPhi are the thresholds of failure detection. 0 means the
@@ -149,6 +152,6 @@ func initialRecord(c *Config) core.Member {
 func (c *Config) health() health.Config {
 	return health.Config{
 		GossipInterval: c.GossipInterval, SuspectPhi: c.suspectPhi(), DeadPhi: c.deadPhi(),
-		Breaker: c.Breaker, Latency: cmp.Or(c.Latency, latency.Default()),
+		Breaker: c.Breaker, Latency: cmp.Or(c.Latency, latency.Default()), Format: c.Format,
 	}
 }

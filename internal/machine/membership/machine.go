@@ -146,7 +146,7 @@ func (m *Machine) afterRound(now core.Now, out *core.Out) {
 	}
 	m.health.JudgeClock(now)
 	m.health.RefreshLatencies(now)
-	if m.topology.Agreed() < core.FormatNewest {
+	if m.topology.Agreed() < m.health.OwnFormat() {
 		m.gossip.AskFormats(now, out)
 	}
 	m.upkeep.WatchTrial(now)

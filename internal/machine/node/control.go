@@ -49,6 +49,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		DeadPhi:        o.DeadPhi,
 		LayoutDelay:    o.LayoutDelay,
 		LayoutAuto:     o.LayoutAuto,
+		Format:         o.Format,
 		ForceServe:     o.ForceServe,
 		Buckets:        o.Buckets,
 		AntiEntropy:    o.AntiEntropyInterval > 0,

@@ -46,10 +46,11 @@ type Options struct {
 	DeadPhi        float64       // 0: the default
 	LayoutDelay    time.Duration // how long the members must be unchanged before a new layout is planned
 	LayoutAuto     bool
-	Expect         int      // number of new nodes that form a cluster together; 0: the first one forms it
-	Spare          bool     // join without partitions, to replace another node
-	ForceServe     bool     // serve a disk that may be an old copy, without asking the peers
-	Seeds          []string // addresses; a new node with seeds joins their cluster and never forms one
+	Format         core.Format // see membership.Config
+	Expect         int         // number of new nodes that form a cluster together; 0: the first one forms it
+	Spare          bool        // join without partitions, to replace another node
+	ForceServe     bool        // serve a disk that may be an old copy, without asking the peers
+	Seeds          []string    // addresses; a new node with seeds joins their cluster and never forms one
 	// AntiEntropyInterval is the maximum time between two comparisons with a peer. If it is 0, this node
 	// starts none.
 	AntiEntropyInterval time.Duration

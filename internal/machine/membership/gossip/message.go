@@ -86,7 +86,7 @@ func (g *Gossip) sendState(now core.Now, e core.Envelope, state *core.GossipStat
 	if state.Cluster != 0 {
 		e.Stamp = g.topology.Published.Stamp()
 	}
-	state.Format, state.Decided, state.Wall = core.FormatNewest, g.topology.Decisions.Number, int64(now.Wall)
+	state.Format, state.Decided, state.Wall = g.health.OwnFormat(), g.topology.Decisions.Number, int64(now.Wall)
 	state.DiskStamp, state.Remembers = g.disk.StampsFor(e.To)
 	state.Voted = g.disk.VotedBy(e.To)
 	out.Sends = g.appendMessage(out.Sends, now, e, state.Cluster)

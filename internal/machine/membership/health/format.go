@@ -1,12 +1,16 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
+
+// OwnFormat returns the newest format that this node announces.
+func (h *Monitor) OwnFormat() core.Format { return cmp.Or(h.cfg.Format, core.FormatNewest) }
 
 // ReadsFormat notes the newest format that a peer reads, as the peer itself has said.
 func (h *Monitor) ReadsFormat(now core.Now, p *Peer, f core.Format) {
@@ -67,7 +71,7 @@ func (h *Monitor) PossibleFormat() core.Format { return h.formatIf(core.FormatNe
 // formatIf returns the newest message format that all members read, if those that are alive and from which this node has
 // not heard since its start read the given one.
 func (h *Monitor) formatIf(unheard core.Format) core.Format {
-	f := core.FormatNewest
+	f := h.OwnFormat()
 	for _, p := range h.peers {
 		switch dead := p.Status == core.Dead; {
 		case dead && bug.On(bug.AgreeWithoutDead):

@@ -29,6 +29,7 @@ type Config struct {
 	SuspectPhi, DeadPhi float64
 	Breaker             breaker.Config
 	Latency             latency.Config
+	Format              core.Format // see Monitor.OwnFormat; 0: core.FormatNewest
 }
 
 // Monitor has the health of all peers. Only its methods change the fields.
