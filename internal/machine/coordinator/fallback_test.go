@@ -460,3 +460,17 @@ func TestOneNodeIsAskedAsOwnerAndAsFallback(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// Only the last fallback can be reached. The retries of the silent nodes must not take its place.
+func TestRetriesOfAReadDelayNoFallback(t *testing.T) {
+	b := newBench(t, "a", 6)
+	key := b.key(true)
+	_, fallbacks := b.preference(key)
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	for waited := 0 * ms; !slices.Contains(b.targets(), fallbacks[2]); waited += 10 * ms {
+		if waited > 4*b.config.PeerTimeout {
+			t.Fatalf("after %v the read has asked %v, and not %v", waited, b.targets(), fallbacks[2])
+		}
+		b.pass(10 * ms)
+	}
+}

@@ -179,13 +179,14 @@ func (q *Quorum) WithoutVote(l *ring.Layout) []id.Node {
 	return owners
 }
 
-// Expected counts the nodes that have answered or may soon, without those whose answers do not count in l.
+// Expected counts the nodes that have answered or may soon, without those whose answers do not count in l. A node that
+// has failed once is not expected to answer a retry, so that it keeps no other node from being asked.
 func (q *Quorum) Expected(l *ring.Layout) (n int) {
 	if q.Self.State == Asked || q.Self.State == Done {
 		n++
 	}
 	for i := range q.Peers {
-		if s := q.Peers[i].State; s == Asked || s == Done {
+		if p := &q.Peers[i]; p.State == Done || p.State == Asked && !p.Missed {
 			n++
 		}
 	}

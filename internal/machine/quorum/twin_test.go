@@ -291,7 +291,8 @@ func TestQuorumMatchesItsTwin(t *testing.T) {
 		for _, l := range w.layouts {
 			same("Count", q.Count(l), w.count(l))
 			same("WithoutVote", len(q.WithoutVote(l)), len(w.unhelped(l))-w.selfHelps(l))
-			expected := len(append(voters{w.self}, w.peers...).in(quorum.Asked, quorum.Done))
+			retried := voters(w.peers).in(quorum.Asked).where(func(v quorum.Voter) bool { return v.Missed })
+			expected := len(append(voters{w.self}, w.peers...).in(quorum.Asked, quorum.Done)) - len(retried)
 			if w.rule.Kind == quorum.Read {
 				expected -= w.surplus(l, w.need(l))
 			}
