@@ -490,3 +490,20 @@ func formatScenarios() []coretest.Scenario {
 		{Name: "older-returns", Bug: bug.ServeOlder, Run: olderReturns},
 	}
 }
+
+// Only one datacentre has decided on a format, for a request. The other one has stored data in this format, and must keep it.
+func TestFormatOfARemovedDatacentreStays(t *testing.T) {
+	w, eu, us := stretch(t)
+	w.noExpiry = true
+	upgrade(t, w.nodes)
+	w.run(5 * time.Second)
+	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 3})
+	w.run(20 * time.Second)
+	report := us[0].shards[0]
+	report.NeedsFormat = core.FormatChangeTTL
+	us[0].step(func(now core.Now, out *core.Out) { us[0].machine.Shard(now, report, out) })
+	w.run(20 * time.Second)
+	expectAgreed(t, "after the request", w.nodes, core.FormatChangeTTL)
+	eu[0].loses(t, "us", us...)
+	expectAgreed(t, "without the other datacentre", eu, core.FormatChangeTTL)
+}

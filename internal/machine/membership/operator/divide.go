@@ -154,6 +154,7 @@ func (a *applier) removeDatacentre(name string) {
 		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: lost.Name, Datacentre: name})
 	case lost != nil:
 		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: lost.Name, Datacentre: name}).WithRemovalsOf(&lost.Decisions)
+		a.state.Format = max(a.state.Format, lost.Decisions.Format) // the other sites have data in this format too
 	}
 	if len(site.Founders) > 0 {
 		a.state = a.state.WithRemovedSite(decision.RemovedSite{Name: site.Name(), Datacentre: name})
