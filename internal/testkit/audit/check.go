@@ -286,7 +286,7 @@ func (c *checker) addRead(i int) {
 // everything that they have replaced.
 func (c *checker) withTombstones(shown, covered Set) Set {
 	all := shown.Clone()
-	all.AddAll(covered.Minus(covered.Minus(c.tombstones)))
+	all.AddAll(covered.And(c.tombstones))
 	return c.versions.Closure(all)
 }
 
@@ -378,7 +378,7 @@ func (c *checker) checkFinal(final version.Siblings) {
 	}
 	must := c.acked.Clone()
 	must.AddAll(c.observed)
-	excused := c.replacedByDelete.Minus(c.replacedByDelete.Minus(c.withoutDot))
+	excused := c.replacedByDelete.And(c.withoutDot)
 	must.Minus(past).Minus(c.extraMints).Minus(excused).Each(func(i int) {
 		c.failf("no lost write", "write %d is neither among the final siblings nor replaced by them", c.writers[i].number)
 	})

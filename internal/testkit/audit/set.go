@@ -43,6 +43,9 @@ func (b Set) Minus(o Set) Set {
 	return out
 }
 
+// And returns the members of b that are also in o.
+func (b Set) And(o Set) Set { return b.Minus(b.Minus(o)) }
+
 // IsEmpty reports whether the set has no members.
 func (b Set) IsEmpty() bool {
 	for _, w := range b {

@@ -198,7 +198,7 @@ func (s seeded) mustBeFound(t *testing.T, change func(*sim.Plan) *sim.Plan) {
 	missing := slices.Clone(s.checkers)
 	for _, seed := range s.seeds() {
 		plan := change(sim.NewPlan(seed, time.Hour))
-		plan.Rows = plan.Rows || sim.RowsInScenarios
+		plan.Rows, plan.StopAt = plan.Rows || sim.RowsInScenarios, missing
 		r := sim.Run(plan, nil)
 		missing = slices.DeleteFunc(missing, func(checker string) bool {
 			i := slices.IndexFunc(r.Violations, func(v sim.Violation) bool { return v.Checker == checker })

@@ -1,13 +1,17 @@
 package sim
 
 import (
+	"math/bits"
 	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// availabilityChecker checks that requests are answered in time, and succeed without faults.
+// availabilityChecker checks that each request is answered in time. It must succeed if its node and a quorum of others have worked
+// and have reached each other throughout, whatever has happened to the remaining nodes.
 type availabilityChecker struct{ *facts }
 
 func (c availabilityChecker) observe(e event) {
@@ -22,35 +26,166 @@ func (c availabilityChecker) observe(e event) {
 	}
 }
 
-// checkAvailable checks that requests succeed while no fault is active. The only allowed
-// failures are too many siblings, R or W above the number of owners, and what only values with an
-// expiry need.
+// clockComparison is how long a node may wait for the clocks of its peers: 10 s, and a round of gossip.
+const clockComparison = 15 * time.Second
+
+// reach is what a request could use. Its sets of nodes are bits.
+type reach struct {
+	coordinator     *process
+	partition       ring.Partition
+	owners, members uint32 // in all live layouts, and in the whole cluster
+	working         uint32
+}
+
 func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *core.Result) {
-	o := a.operation
-	if o.isEach() && c.plan.Datacentres != nil {
-		return // the link loses messages, and is cut
-	}
-	if o.op == core.OpList || o.isSliced() {
-		return // it may wait for a slot until its deadline
-	}
-	if p.view == nil || !c.undisturbedSince(a.began) || !p.joined || p.joinedAt+time.Second > a.began || c.plan.Noise.Share > 0 {
+	o, stats := a.operation, &c.report.Stats.Availability
+	stats.Answers++
+	if c.manual || p.view == nil || o.op == core.OpList || o.isSliced() { // background work may wait for a slot until its deadline
 		return
 	}
-	if c.awaitsKept(a, r.Code) {
+	at := c.reachOf(p, a)
+	if !c.mustSucceed(a, at) {
 		return
 	}
-	c.report.Stats.Undisturbed++
-	if succeeded(r) || r.Code == core.CodeTooManySiblings || r.Code == core.CodeQuorum && c.mayLackFilled(a) ||
-		r.Code == core.CodeWrongClock || r.Code == core.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil) ||
-		r.Code == core.CodeStale && c.plan.Datacentres != nil { // what its client has seen may not have crossed the link
+	stats.Judged++
+	if at.owners&^at.working != 0 {
+		stats.WithoutOwner++
+	}
+	wrongType := r.Code == core.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil)
+	if succeeded(r) || r.Code == core.CodeTooManySiblings || wrongType {
 		return
+	}
+	c.verify(func() {
+		if !c.mayFail(a, at, r.Code) {
+			c.fail("availability", "%v answers request %d, %v of %s, with %v (%d of %d votes) after %v of %v; of the owners %07b, the nodes %07b have worked",
+				p.id, a.number, o.op, o.key.key, r.Code, r.Acknowledged, r.Required, c.now-a.began, o.timeout, at.owners, at.working)
+		}
+	})
+}
+
+func (c availabilityChecker) reachOf(p *process, a *attempt) reach {
+	at := reach{coordinator: p, partition: c.partitionOf(a.operation.key.position())}
+	for _, l := range p.view.Layouts.Live {
+		at.owners |= bitsOf(l.Owners(at.partition))
+	}
+	for i := range p.view.Peers {
+		at.members |= 1 << peerIndex(p.view.Peers[i].ID)
+	}
+	nodes := slices.Concat([]*process{p}, slices.Collect(c.membersIn(at.owners)), c.nodes)
+	at.working = c.trouble.working(nodes, a.began, func(d delay) bool { return d.machine == core.MachineCoordinator && d.partition == at.partition })
+	return at
+}
+
+func bitsOf(nodes []id.Node) (set uint32) {
+	for _, n := range nodes {
+		set |= 1 << peerIndex(n)
+	}
+	return set
+}
+
+// mustSucceed reports whether enough nodes have worked for a request, and it had the time to find them. It does not look at the result.
+func (c availabilityChecker) mustSucceed(a *attempt, at reach) bool {
+	o, p := a.operation, at.coordinator
+	failed := at.owners &^ at.working
+	switch {
+	case !p.isIn(at.working), o.isEach() && at.members&^at.working != 0:
+		return false
+	case o.write != nil && !c.forwardsWork(a, at):
+		return false
 	}
 	for _, l := range p.view.Layouts.Live {
-		if max(o.options.R, o.options.W) > l.OwnerCount() {
-			return
+		voters := bitsOf(l.Owners(at.partition))
+		need := min(c.votesFor(o), l.OwnerCount())
+		if bits.OnesCount32(voters&at.working) < need && !o.strict && c.plan.HintBytes == unlimitedHints {
+			for _, m := range l.Members() {
+				voters |= 1 << peerIndex(m.ID)
+			}
+			failed |= voters &^ at.working
+		}
+		if max(o.options.R, o.options.W) > l.OwnerCount() || bits.OnesCount32(voters&at.working) < need {
+			return false
 		}
 	}
-	c.fail("availability", "%v answers %v of %s with %v (%d of %d votes) without a fault", p.id, o.op, o.key.key, r.Code, r.Acknowledged, r.Required)
+	return c.timeNeeded(o, at, failed) < o.timeout
+}
+
+// votesFor returns the largest quorum that an operation needs.
+func (c availabilityChecker) votesFor(o *operation) int {
+	switch {
+	case o.write == nil:
+		return o.r
+	case o.op == core.OpUpdate, o.write.overwrite, o.attempts > 1, bits.OnesCount32(o.write.forwardedTo) > 1: // these also read
+		return max(o.r, o.write.required)
+	}
+	return o.write.required
+}
+
+// forwardsWork reports whether each node that was asked to coordinate a write has worked, or has never got it.
+func (c availabilityChecker) forwardsWork(a *attempt, at reach) bool {
+	return !slices.ContainsFunc(c.nodes, func(q *process) bool {
+		return q.isIn(a.operation.write.forwardedTo&^at.working) && (q.up || q.downSince >= a.began)
+	})
+}
+
+// timeNeeded returns how long an operation may wait for failed nodes and for the link between datacentres. A write has up to three
+// steps: it is forwarded, reads and writes.
+func (c availabilityChecker) timeNeeded(o *operation, at reach, failed uint32) time.Duration {
+	step := time.Duration(bits.OnesCount32(failed)) * c.plan.PeerTimeout
+	if o.isEach() || o.seen != nil || !c.isApart(at.coordinator) {
+		step += 6 * c.plan.Link.Latency
+	}
+	if o.write == nil && o.options.Repair != core.RepairBlocking {
+		return 2 * step
+	}
+	return 3 * step
+}
+
+// mayFail reports whether there is an excuse for a request that has failed although enough nodes have worked.
+func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool {
+	o, recently := a.operation, a.began-c.recoveryTime()
+	anyNode := func(holds func(*process) bool) bool { return slices.ContainsFunc(c.nodes, holds) }
+	anyFailed := at.members&^at.working != 0
+	switch code {
+	case core.CodeStale:
+		keeps := func(p *process) bool { return p.lostDisk.keptAt > recently && keepsPartition(p.lostDisk.lastKept, at) }
+		return c.excusedIf(anyFailed, sessionStale) || c.excusedIf(anyNode(keeps), keptTables)
+	case core.CodeUnsupported:
+		return c.excusedIf(at.coordinator.view.Agreed < a.format && (anyFailed || c.hadOlderRelease(recently)), olderMember)
+	default:
+	}
+	lostForward := o.write != nil && o.write.counts() && o.write.forwardedTo&^at.working != 0
+	return c.excusedIf(lostForward, incrementUnknown) || c.excusedIf(o.strict && c.lacksFilled(a, at), tooFewFilled) ||
+		c.excusedIf(a.awaitsFormat, formatVote) || c.mayRefuseByClock(code, a.began, at.working)
+}
+
+// mayRefuseByClock reports whether a clock excuses the failure of a request that has used some nodes.
+func (w *facts) mayRefuseByClock(code core.Code, began time.Duration, nodes uint32) bool {
+	since := max(0, began-clockComparison)
+	started := func(p *process) bool { return p.isIn(nodes) && max(p.born, p.joinedAt) >= since }
+	uncompared := slices.ContainsFunc(w.nodes, started) || w.trouble.clockJumped > since
+	return w.excusedIf(code == core.CodeWrongClock && w.trouble.wrongClock > since, clockRefusal) ||
+		w.excusedIf(code == core.CodeNotReady && uncompared, clockUncompared)
+}
+
+// keepsPartition reports whether discarded ranges have replicas or hints of a request's partition.
+func keepsPartition(kept core.Lost, at reach) bool {
+	first, last := at.coordinator.view.ReadLayout().Range(at.partition)
+	return kept.Overlaps(core.DataRange(first, last)) || kept.Overlaps(core.HintRange(first, last))
+}
+
+// lacksFilled reports whether fewer working owners were filled during a request than a strict read needs.
+func (c availabilityChecker) lacksFilled(a *attempt, at reach) bool {
+	l := at.coordinator.view.ReadLayout()
+	filled, unfilled := 0, 0
+	for p := range c.membersIn(at.working) {
+		switch shard := p.shards[int(at.partition)%len(p.shards)]; {
+		case shard.filling || shard.filledAt >= a.began:
+			unfilled++
+		case l.Owns(p.id, at.partition):
+			filled++
+		}
+	}
+	return unfilled > 0 && (a.operation.isEach() || filled < min(a.operation.r, l.OwnerCount()-l.WriteQuorum(c.plan.W)+1))
 }
 
 // checkReduced checks an answer when it leaves the node. A quorum is reduced only if the client has not
@@ -87,18 +222,4 @@ func (c availabilityChecker) checkDeadline(a *attempt) {
 	if a.sent && !a.answered && p.up && p.gen == a.gen && p.lastStallEnd < a.deadline-a.operation.timeout {
 		c.fail("deadline", "%v has not answered %v of %s, request %d, by its deadline", p.id, a.operation.op, a.operation.key.key, a.number)
 	}
-}
-
-// awaitsKept reports whether a request may have failed because damage is not repaired yet: a strict one for lack of filled
-// owners, or one whose client has seen a kept version.
-func (c availabilityChecker) awaitsKept(a *attempt, code core.Code) bool {
-	damaged := c.lastKeeping > 0 && a.began <= c.lastKeeping+c.recoveryTime()
-	return damaged && (code == core.CodeStale || code == core.CodeQuorum && a.operation.strict)
-}
-
-// mayLackFilled reports whether a strict request may fail without a fault: an owner was not filled meanwhile, and reads
-// need all owners to be.
-func (c availabilityChecker) mayLackFilled(a *attempt) bool {
-	filling := a.began <= c.lastFilling || slices.ContainsFunc(c.nodes, (*process).isFilling)
-	return filling && a.operation.strict && (c.plan.W == 1 || c.allOwners() == 1)
 }

@@ -30,10 +30,12 @@ func (c blockingChecker) checkMonotonic(o *operation, seen audit.Set) {
 	if l == nil || l.Name() != o.layout || o.lossEvents != c.lossEvents {
 		return // the owners have changed, or one has lost its disk
 	}
-	o.mustSeeBlocking.Minus(seen).Minus(k.forgotten).Minus(k.ended(c.endedBy())).Each(func(i int) {
-		m := &k.mints[i]
-		c.fail("monotonic reads", "a get of %s with R=%d misses %v of write %d, which a blocking get had returned before it began",
-			k.key, o.r, m.dot, m.write.number)
+	c.verify(func() {
+		c.stillNeeded(k, o.mustSeeBlocking.Minus(seen)).Each(func(i int) {
+			m := &k.mints[i]
+			c.fail("monotonic reads", "a get of %s with R=%d misses %v of write %d, which a blocking get had returned before it began",
+				k.key, o.r, m.dot, m.write.number)
+		})
 	})
 	if !blocking {
 		return

@@ -59,11 +59,9 @@ func (c durabilityChecker) checkDurable(p *process, o *operation, r *core.Result
 		}
 	}
 	for _, i := range o.write.mints {
-		if k.partial && k.mints[i].record != execution {
-			continue // other changes have replaced the version, and nodes may get these without it
-		}
+		replaced := k.partial && k.mints[i].record != execution // nodes may get the changes that have replaced it without it
 		if d := k.mints[i].dot; r.Context.Covers(d) && c.countHoldersOrLost(k, d) < need {
-			c.fail("durable", "%v acknowledges write %d to %s, but %v is durable at %d nodes; W is %d",
+			c.failUnless(replaced, partOfLargeKey, "durable", "%v acknowledges write %d to %s, but %v is durable at %d nodes; W is %d",
 				p.id, o.write.number, k.key, d, c.countHoldersOrLost(k, d), need)
 		}
 	}
@@ -96,12 +94,14 @@ func (c durabilityChecker) checkUnownedRemoved(p *process, l *ring.Layout, k *ke
 // checkKeptRemoved reports each value in removed records that no disk has any more, whether or not it was acknowledged, unless it
 // has expired.
 func (c durabilityChecker) checkKeptRemoved(p *process, kept *keptRecords) {
-	c.eachKeptSet(kept, func(k *keyHistory, set version.Siblings) {
-		for _, v := range set.Versions {
-			if !p.outsider && c.countHolders(k, v.Dot) == 0 && !set.IsGone(int64(epoch+c.endedBy())) {
-				c.fail("kept records", "%v destroys the last copy of %v of %s", p.id, v.Dot, k.key)
+	c.verify(func() {
+		c.eachKeptSet(kept, func(k *keyHistory, set version.Siblings) {
+			for _, v := range set.Versions {
+				if !p.outsider && c.countHolders(k, v.Dot) == 0 && !set.IsGone(int64(epoch+c.endedBy())) {
+					c.fail("kept records", "%v destroys the last copy of %v of %s", p.id, v.Dot, k.key)
+				}
 			}
-		}
+		})
 	})
 }
 

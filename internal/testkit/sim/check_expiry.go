@@ -28,8 +28,12 @@ func (c expiryChecker) checkEnds(p *process, o *operation, r *core.Result) {
 		if v.IsLive() && left <= 0 {
 			c.fail("expiry", "%v answers a get of %s with write %d, which ended %v ago", p.id, o.key.key, m.write.number, -left)
 		}
-		if !v.IsLive() && left > 0 && c.skewCount == 0 {
-			c.fail("expiry", "%v answers a get of %s without write %d, which ends in %v", p.id, o.key.key, m.write.number, left)
+		if !v.IsLive() && left > 0 {
+			c.verify(func() {
+				if m.ends > c.endedBy() {
+					c.fail("expiry", "%v answers a get of %s without write %d, which ends in %v", p.id, o.key.key, m.write.number, left)
+				}
+			})
 		}
 		if !v.IsLive() {
 			c.report.Stats.Ended++

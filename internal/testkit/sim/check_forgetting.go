@@ -53,16 +53,18 @@ func (c forgetChecker) checkReaped(p *process, v *core.View, k *keyHistory) {
 	for i := range v.Sites {
 		layouts = slices.Concat(layouts, v.Sites[i].Layouts.Live)
 	}
-	for _, l := range layouts {
-		for _, owner := range l.Owners(l.At(k.position())) {
-			q := c.nodes[peerIndex(owner)]
-			for i := range set.Versions {
-				if d := set.Versions[i].Dot; !k.isForgotten(d) && !q.durable[k.index].Clock.Covers(d) && !c.hasJustLost(q, k, d) {
-					c.fail("forgetting", "%v reaps %s, but the tombstone is not durable at %v: %v", p.id, k.key, q.id, d)
+	c.verify(func() {
+		for _, l := range layouts {
+			for _, owner := range l.Owners(l.At(k.position())) {
+				q := c.nodes[peerIndex(owner)]
+				for i := range set.Versions {
+					if d := set.Versions[i].Dot; !k.isForgotten(d) && !q.durable[k.index].Clock.Covers(d) && !c.hasJustLost(q, k, d) {
+						c.fail("forgetting", "%v reaps %s, but the tombstone is not durable at %v: %v", p.id, k.key, q.id, d)
+					}
 				}
 			}
 		}
-	}
+	})
 	c.checkReplacedGone(p, k, set)
 	c.history.markForgotten(k, set)
 	k.reaped, k.removed = true, true
@@ -72,7 +74,7 @@ func (c forgetChecker) checkReaped(p *process, v *core.View, k *keyHistory) {
 // protocol can notice that in time. It does no harm, because the node has no replaced version either.
 func (c forgetChecker) hasJustLost(p *process, k *keyHistory, d version.Dot) bool {
 	lost := &p.lostDisk
-	return counted(lost.covered != nil && c.now-lost.at < forget.LongestStep && lost.covered[k.index].Covers(d), &c.report.Stats.Excuses.JustLost)
+	return c.excusedIf(lost.covered != nil && c.now-lost.at < forget.LongestStep && lost.covered[k.index].Covers(d), justLost)
 }
 
 // checkPruned checks the removal of clock entries. The versions and the entries of their actors

@@ -174,10 +174,18 @@ func (c hintChecker) checkTallies() {
 // checkEqualByHints checks that the owners of a key are equal, in runs where only hints can
 // have made them equal.
 func (c hintChecker) checkEqualByHints(l *ring.Layout, k *keyHistory, copies []ownerCopy) {
-	if !c.plan.HintsOnly || c.report.Stats.Hints.Expired > 0 || len(copies) == 0 || k.hasUnfinishedRestore() {
+	if !c.plan.HintsOnly || c.report.Stats.Hints.Expired > 0 || len(copies) == 0 {
 		return
 	}
 	c.report.Stats.Hints.EqualByHints++
+	c.verify(func() {
+		if !c.excusedIf(k.hasUnfinishedRestore(), unfinishedRestore) {
+			c.checkEqual(l, k, copies)
+		}
+	})
+}
+
+func (c hintChecker) checkEqual(l *ring.Layout, k *keyHistory, copies []ownerCopy) {
 	isOld := func(stored ownerCopy) bool { return len(k.unforgottenDots(stored.set)) == 0 }
 	if k.removed && !slices.ContainsFunc(copies, func(stored ownerCopy) bool { return !isOld(stored) }) {
 		return // a late message has brought a forgotten tombstone back to some owners

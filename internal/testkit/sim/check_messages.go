@@ -29,7 +29,7 @@ func (c messageChecker) noteMessage(e *core.Envelope) {
 	case *core.Forward:
 		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == core.OpDelete, Data: m.Argument()}
 		if wr := c.history.writeOf(c.history.byKey[m.Key.String()], &v); wr != nil && m.Limit != 0 {
-			wr.forwarded = true
+			wr.forwardedTo |= 1 << peerIndex(e.To)
 		}
 	case *core.Relayed:
 		c.report.Stats.Sites.Relayed++

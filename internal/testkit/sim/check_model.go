@@ -1,122 +1,176 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/usermodel"
 )
 
-// modelChecker checks mixed keys by the promises alone.
+// modelChecker gives the history of each mixed key to package usermodel, and checks each answer that shows its content.
 type modelChecker struct{ *facts }
 
 func (c modelChecker) observe(e event) {
 	switch e := e.(type) {
 	case keyRead:
 		if e.operation.key.mixed != nil {
-			c.judgeGet(e.operation, e.result)
+			typ, fields := contentOf(e.result.Set, int64(epoch+c.now))
+			c.checkAnswer(e.operation, e.result, typ, fields)
 		}
 	case finished:
 		if e.operation.key.mixed != nil && e.result.Outcome == core.Written {
-			c.noteFound(e.operation, e.result)
+			c.checkWrite(e.operation, e.result)
 		}
 	case keyMerged:
 		if e.key.mixed != nil {
-			c.judgeFinal("the final merge", e.key, e.set)
+			c.checkFinal(e.key, e.set)
 		}
 	}
 }
 
-// judgedChange returns what the judge must know of a write. final says that no node will execute it any more.
-func (c modelChecker) judgedChange(wr *write, final bool) *audit.Change {
-	change := *wr.change
-	change.Began, change.Ended, change.Outcome = wr.began, wr.ended, wr.outcome
-	change.Seen, change.Partly = wr.key.writesOf(wr.found), wr.key.writesWithOthers(wr.found)
-	switch {
-	case wr.outcome != audit.Unknown:
-	case !final:
-		change.Ended = core.Never
-	case len(wr.mints) == 0:
-		change.Outcome = audit.NotWritten
-	}
-	for _, i := range wr.mints {
-		if wr.outcome == audit.Unknown || wr.mayBeLate {
-			change.Ended = max(change.Ended, wr.key.mints[i].minted)
-		}
-	}
-	if slices.ContainsFunc(wr.mints, wr.key.mixed.lost.Has) { // a restored disk may have it
-		change.Outcome, change.Ended = audit.Unknown, core.Never
-	}
-	return &change
-}
-
-// judge compares what is read of a mixed key with the writes of its clients. certain has the writes that the reader must
-// find. In the end, these are all that are acknowledged. With latest, the reader has asked for the newest sibling only.
-func (c modelChecker) judge(who string, k *keyHistory, final, latest bool, certain audit.Set, typ types.Type, fields []types.Field) {
-	j := audit.Judge{ClockError: judgeError, OnlyNewest: latest}
-	if c.clocksMislead {
-		j.ClockError = year
-	}
-	for i, wr := range k.mixed.writes {
-		j.Changes = append(j.Changes, c.judgedChange(wr, final))
-		if final && wr.outcome == audit.Done {
-			certain.Add(i)
-		}
-	}
-	problems := j.Check(c.now, certain, typ, fields)
-	c.report.Stats.Excuses.EarlierEnd += j.EarlierEnds
-	if len(problems) == 0 {
-		return
-	}
-	for i, change := range j.Changes {
-		c.trace.printf(c.now, "  %v, certain %v", change, certain.Has(i))
-	}
-	for _, p := range problems {
-		c.fail(p.Promise, "%s of %s, a %v with %q: %s", who, k.key, typ, fields, p.Detail)
-	}
-}
-
-// judgeGet checks the result of a get.
-func (c modelChecker) judgeGet(o *operation, r *core.Result) {
-	k := o.key
-	if r.Code == core.CodeOK && !c.excuseOldDisk() && !c.excuseRemoved(o) && !o.byWrongClock {
-		var found audit.Set
-		if !isReduced(r) && o.reverts == c.reverts && o.answeredIn == o.site {
-			found = k.writesOf(o.mustSee)
-		}
-		typ, fields := contentOf(r.Set, int64(epoch+c.now))
-		c.judge("a get", k, false, o.options.Latest, found, typ, fields)
-	}
-}
-
-// judgeFinal checks the merged replicas of all owners.
-func (c modelChecker) judgeFinal(who string, k *keyHistory, final *version.Siblings) {
-	if c.siteLost {
-		return
-	}
-	typ, fields := contentOf(*final, int64(epoch+c.now))
-	c.judge(who, k, true, false, nil, typ, fields)
-}
-
-// noteFound records which changes a write has certainly found.
-func (c modelChecker) noteFound(o *operation, r *core.Result) {
+// checkWrite records what an acknowledged write has seen. The answer to an increment is also a read of its counter.
+func (c modelChecker) checkWrite(o *operation, r *core.Result) {
 	wr := o.write
-	switch {
-	case wr.change.OnlySeen: // see noteEarlier
-	case o.reverts != c.reverts, o.answeredIn != o.site, isReduced(r), c.plan.MinR > 0 && c.mayReduce(o):
-	case o.mayNotRead() && (wr.firstReplaced || wr.builtOn || (wr.attempts > 1 || wr.forwarded) && wr.isFollowed()):
-		// This case and the next are the limits in docs/design.md, "Overwrites".
-	case c.excuseNamedRepeat(o):
-	default:
-		wr.found = o.mustFind
+	if wr.update != nil {
+		covered, _ := o.key.CoveredBy(r.Context)
+		wr.covered.AddAll(covered)
+	}
+	if !wr.change.ByContext && (c.plan.MinR == 0 || !c.mayReduce(o)) {
+		followed := wr.firstReplaced || wr.builtOn || wr.maySendTwice() && wr.isFollowed()
+		namedRepeat := wr.attempts > 1 && !o.client.namesLimits()
+		wr.found = c.stillOwed(o, r, o.mustFind)
+		wr.found.exceptIf(o.mayNotRead() && followed, overwriteFollowed)
+		wr.found.exceptIf(o.mayNotRead() && namedRepeat && wr.missedNewer, repeatByClock)
+	}
+	if wr.counts() && wr.update.Type == types.Value && r.Number != 0 {
+		o.mustSee = wr.found
+		c.checkAnswer(o, r, types.Value, []types.Field{{Value: strconv.AppendInt(nil, r.Number, 10)}})
 	}
 }
 
-// judgeError is how much earlier or later than its end a value may end for a client: the difference of two clocks, and the
-// time of a request.
-const judgeError = core.MaxClockError + 2*longestRequest
+// checkAnswer checks what an operation has read. It must agree with its own context, and with the promise of a strict quorum.
+func (c modelChecker) checkAnswer(o *operation, r *core.Result, typ types.Type, fields []types.Field) {
+	k, read := o.key, c.readOf(o.began, typ, fields)
+	read.OneSibling = o.options.Latest
+	covered, _ := k.CoveredBy(r.Context)
+	must := c.stillOwed(o, r, o.mustSee)
+	c.verify(func() {
+		if !c.mayShowOldData(o) && !c.excusedIf(o.byWrongClock, readerClock) {
+			read.Seen = k.writesOf(covered).Minus(k.writesWithOthers(covered))
+			read.Seen.AddAll(k.writesOf(c.due(must)))
+			c.compare("the answer to "+o.op.String(), k, read)
+		}
+	})
+}
+
+// checkFinal checks the merged replicas of all owners, which must agree with all acknowledged writes.
+func (c modelChecker) checkFinal(k *keyHistory, final *version.Siblings) {
+	typ, fields := contentOf(*final, int64(epoch+c.now))
+	read := c.readOf(c.now, typ, fields)
+	for i := range k.mixed.writes {
+		read.Seen.Add(i)
+	}
+	c.verify(func() { c.compare("the final merge", k, read) })
+}
+
+// compare reports what the model finds wrong with a read.
+func (c modelChecker) compare(who string, k *keyHistory, read usermodel.Read) {
+	h := &usermodel.History{ClockError: c.clockError(), Writes: make([]usermodel.Write, len(k.mixed.writes))}
+	h.Limits = expiryLimits{c.facts, k, h}
+	var uncertain audit.Set
+	for i, wr := range k.mixed.writes {
+		if h.Writes[i] = c.modelWrite(i, wr); h.Writes[i].Outcome != audit.Done {
+			uncertain.Add(i)
+		}
+	}
+	read.Seen = read.Seen.Minus(uncertain)
+	for _, p := range h.Check(&read) {
+		if !c.isExcused(k, h, p) {
+			c.fail(p.Promise, "%s of %s, a %q with %v: %s%s", who, k.key, read.Type, read.Fields, p.Detail, c.describe(h, &read))
+		}
+	}
+}
+
+// isExcused reports whether a limit holds for a whole item, whatever the other writes have seen.
+func (c modelChecker) isExcused(k *keyHistory, h *usermodel.History, p usermodel.Problem) bool {
+	hasTTL := h.Any(func(_ int, w *usermodel.Write) bool { return w.Expiry != 0 })
+	recounted := p.Write >= 0 && p.Promise != "counts once" && k.mixed.writes[p.Write].recounted
+	return hasTTL && (c.excusedIf(recounted, countMoves) || c.excusedIf(k.mixed.oldFormat, ttlOfOldRelease))
+}
+
+// describe lists a history, if the run has a trace.
+func (c modelChecker) describe(h *usermodel.History, read *usermodel.Read) string {
+	var b strings.Builder
+	for i := 0; i < len(h.Writes) && c.trace.out != nil; i++ {
+		fmt.Fprintf(&b, "\n    %d (the read has seen it: %v): %v", i, read.Seen.Has(i), h.Writes[i])
+	}
+	return b.String()
+}
+
+// modelWrite returns the write with the index i as the model needs it.
+func (c modelChecker) modelWrite(i int, wr *write) usermodel.Write {
+	k, m := wr.key, *wr.change
+	m.Began, m.Ended, m.Outcome, m.Seen = wr.began, wr.ended, wr.outcome, c.seenBy(i, wr)
+	if wr.context != nil {
+		m.Context = k.writesOf(wr.context.seen)
+	}
+	switch executed := len(wr.mints) > 0; {
+	case wr.outcome == audit.Unknown && !executed:
+		m.Outcome = audit.NotWritten // so far
+	case !executed:
+		m.Expiry = 0 // the answer says that the key does not exist
+	default:
+		last := k.mints[wr.mints[len(wr.mints)-1]].minted
+		if last > m.Ended && (wr.outcome == audit.Unknown || c.excusedIf(wr.mayBeLate, lateWrite)) {
+			m.Ended = last
+		}
+	}
+	lost := slices.ContainsFunc(wr.mints, k.mixed.lost.Has) || len(wr.mints) == 0 && !wr.covered.And(k.mixed.lost).IsEmpty()
+	if m.Outcome != audit.NotWritten && c.excusedIf(lost, allDisksLost) { // a restored disk may have it
+		m.Outcome, m.Ended = audit.Unknown, usermodel.Never
+	}
+	return m
+}
+
+// seenBy returns the writes that the write with the index i has certainly seen.
+func (c modelChecker) seenBy(i int, wr *write) audit.Set {
+	k, mints := wr.key, c.due(wr.found).Clone()
+	mints.AddAll(wr.covered)
+	var unseen audit.Set
+	unseen.Add(i)
+	seen := k.writesOf(mints)
+	seen.And(k.writesWithOthers(mints)).Each(func(n int) {
+		if c.excusedIf(k.mixed.writes[n].maySendTwice(), executedTwice) || c.excusedIf(k.mixed.writes[n].overwrite, firstVersionAlone) {
+			unseen.Add(n)
+		}
+	})
+	return seen.Minus(unseen)
+}
+
+// readOf returns a read that ends now.
+func (c modelChecker) readOf(began time.Duration, typ types.Type, fields []types.Field) usermodel.Read {
+	c.report.Stats.Types.Modelled++
+	read := usermodel.Read{Began: began, Ended: c.now, Type: modelType(typ)}
+	for _, f := range fields {
+		number := int64(1)
+		if typ != types.Set {
+			number, _ = strconv.ParseInt(string(f.Value), 10, 64) // the model reports a 0
+		}
+		read.Fields = append(read.Fields, usermodel.Field{Name: string(f.Name), Number: number})
+	}
+	return read
+}
+
+func modelType(t types.Type) usermodel.Type {
+	return [...]usermodel.Type{types.Value: usermodel.Value, types.Set: usermodel.Set, types.Map: usermodel.Map}[t]
+}
 
 // contentOf returns what readers see of a sibling set: several values if there are siblings.
 func contentOf(set version.Siblings, at int64) (types.Type, []types.Field) {

@@ -45,14 +45,8 @@ func (c replicaChecker) checkKey(all []siteLayout, k *keyHistory, copies []owner
 	for n := range k.acked {
 		must.AddAll(k.acked[n])
 	}
-	ended := k.ended(c.endedBy())
-	c.checkLost(k, must.Minus(past).Minus(k.forgotten).Minus(ended))
+	c.checkLost(k, must.Minus(past))
 	must = must.Minus(k.lost)
-	must.Minus(past).Minus(k.forgotten).Minus(ended).Each(func(i int) {
-		m := &k.mints[i]
-		c.failWrite(m.write, "lost write", "%v of write %d to %s (%v) is neither in the final siblings nor replaced by them",
-			m.dot, m.write.number, k.key, c.whyRequired(k, i))
-	})
 	c.history.checkNotForgotten("the final merge", k, shown.Minus(k.endedIn(final, c.now)))
 	c.history.checkSiblings("the final merge", k, shown, must)
 	c.emit(keyMerged{k, &final, shown, past})
@@ -84,30 +78,23 @@ func (c replicaChecker) whyRequired(k *keyHistory, i int) string {
 	return "returned by a read"
 }
 
-// checkLost counts the missing mints that were lost with their disks. It reports those that
-// more nodes had acknowledged than may lose their disks.
+// checkLost reports the missing mints, unless they were lost with their disks. That must not happen to those that more nodes had
+// acknowledged than may lose their disks.
 func (c replicaChecker) checkLost(k *keyHistory, missing audit.Set) {
-	lost := missing.Minus(missing.Minus(k.lost))
-	lost.Each(func(i int) {
-		for n := range k.acked {
-			if !k.acked[n].Has(i) {
-				continue
-			}
-			c.report.Stats.LostDisks.VersionsGone++
-			if n >= c.safeW() && !c.siteLost {
-				c.failWrite(k.mints[i].write, "lost write", "%v of write %d to %s, acknowledged at W=%d, is lost although fewer disks were lost",
-					k.mints[i].dot, k.mints[i].write.number, k.key, n)
-			}
+	lost := missing.And(k.lost).Minus(k.forgotten)
+	for n, acked := range k.acked {
+		c.report.Stats.LostDisks.VersionsGone += uint64(lost.And(acked).Count())
+		if n >= c.safeW() && !c.siteLost {
+			lost = lost.Minus(acked)
 		}
-	})
-}
-
-// safeW returns the smallest W with which no acknowledged write may be lost with disks.
-func (c replicaChecker) safeW() int {
-	if c.plan.Swaps {
-		return c.plan.W
 	}
-	return c.maxLostDisks() + 1
+	c.verify(func() {
+		c.stillNeeded(k, c.without(missing, lost, allDisksLost)).Each(func(i int) {
+			m := &k.mints[i]
+			c.failWrite(m.write, "lost write", "%v of write %d to %s (%v) is neither in the final siblings nor replaced by them",
+				m.dot, m.write.number, k.key, c.whyRequired(k, i))
+		})
+	})
 }
 
 // checkMoved checks the new owners when they begin to answer reads. Any R of them must durably
@@ -131,9 +118,11 @@ func (c replicaChecker) checkMoved(l siteLayout) {
 func (c replicaChecker) checkQuorums(l siteLayout, k *keyHistory, covered []audit.Set) {
 	r := min(c.plan.R, l.OwnerCount())
 	must := c.history.mustBeRead(k, l.site, c.plan.R)
-	audit.QuorumsThatMiss(covered, r, must.Minus(k.forgotten), func(missing audit.Set) {
-		missing.Each(func(i int) {
-			c.fail("strict quorum", "%d of the owners of %s in layout %v do not have %v, which was acknowledged", r, k.key, l.Name(), k.mints[i].dot)
+	c.verify(func() {
+		audit.QuorumsThatMiss(covered, r, c.stillNeeded(k, c.due(must)), func(missing audit.Set) {
+			missing.Each(func(i int) {
+				c.fail("strict quorum", "%d of the owners of %s in layout %v do not have %v, which was acknowledged", r, k.key, l.Name(), k.mints[i].dot)
+			})
 		})
 	})
 }

@@ -41,9 +41,11 @@ func (c resultChecker) getDone(o *operation, r *core.Result) {
 		c.fail("reply", "a get of %s answers %v with live versions: %v", k.key, r.Code, live)
 	}
 	c.checkCovered(o, r, covered)
-	if !c.excuseOldDisk() && !c.excuseRemoved(o) {
-		c.history.checkNotForgotten("a get", k, shown)
-	}
+	c.verify(func() {
+		if !c.mayShowOldData(o) {
+			c.history.checkNotForgotten("a get", k, shown)
+		}
+	})
 	k.observed.AddAll(shown)
 	if o.final {
 		c.finalReads[k.index] = shown
@@ -65,26 +67,20 @@ func (c resultChecker) mixedGetDone(o *operation, r *core.Result) {
 
 // checkCovered checks that a get covers all that it must, and gives its context to the client.
 func (c resultChecker) checkCovered(o *operation, r *core.Result, covered audit.Set) {
-	if !isReduced(r) {
-		c.checkStrictRead("a get that asked", o, covered)
-	}
+	c.checkStrictRead("a get that asked", o, r, covered)
 	c.emit(keyRead{o, r, covered})
 	o.addContext(&clientContext{clock: r.Context, seen: covered})
 }
 
 // checkStrictRead checks that an operation has seen the writes that it must see.
-func (c resultChecker) checkStrictRead(who string, o *operation, seen audit.Set) {
-	if o.answeredIn != o.site || !o.mustSee.IsEmpty() && (c.excuseRevert(o) || c.excuseRemoved(o)) {
-		return
-	}
-	must := o.mustSee
-	if o.isEach() && o.apart && !c.apart { // the other datacentre was lost meanwhile, with what it had not sent
-		must = excuse(must, o.key.lost, &c.report.Stats.Excuses.LostSite)
-	}
-	must.Minus(seen).Minus(o.key.forgotten).Minus(o.key.ended(c.endedBy())).Each(func(i int) {
-		m := &o.key.mints[i]
-		c.fail("strict quorum", "%s R=%d misses %v of write %d to %s, which W=%d had acknowledged before it began",
-			who, o.r, m.dot, m.write.number, o.key.key, m.write.required)
+func (c resultChecker) checkStrictRead(who string, o *operation, r *core.Result, seen audit.Set) {
+	must := c.stillOwed(o, r, o.mustSee)
+	c.verify(func() {
+		c.stillNeeded(o.key, c.due(must).Minus(seen)).Each(func(i int) {
+			m := &o.key.mints[i]
+			c.fail("strict quorum", "%s R=%d misses %v of write %d to %s, which W=%d had acknowledged before it began",
+				who, o.r, m.dot, m.write.number, o.key.key, m.write.required)
+		})
 	})
 }
 
@@ -123,7 +119,13 @@ func (c resultChecker) writeAcknowledged(o *operation, r *core.Result) {
 		k.acked[votes].Add(i)
 		// A new site may have been filled after another one had executed the write for it.
 		executedHere := k.mints[i].site == o.answeredIn
-		if o.strict && executedHere && !isReduced(r) && !c.excuseRevert(o) && !c.excuseOlderLayout() {
+		if o.strict && executedHere && !isReduced(r) {
+			if o.reverts != c.reverts {
+				k.ackedInRevert.Add(i)
+			}
+			if c.usesOlderLayout() {
+				k.ackedByOlderLayout.Add(i)
+			}
 			for _, site := range c.sitesOf(o) {
 				k.strict[site][wr.required].Add(i)
 			}
@@ -134,14 +136,14 @@ func (c resultChecker) writeAcknowledged(o *operation, r *core.Result) {
 	if wr.counts() {
 		c.report.Stats.Types.Increments++
 	}
-	repeated, sentTwice := false, wr.attempts > 1 || wr.forwarded
+	repeated := false
 	if wr.update != nil && k.mixed == nil { // the context covers all that the node has found, or only what another node has written
 		covered, _ := k.CoveredBy(r.Context)
 		given.seen, repeated = k.Closure(covered), covered.Count() == own
 	}
 	if k.mixed != nil {
 		given.seen, _ = k.CoveredBy(r.Context)
-		repeated = sentTwice && given.seen.Count() == own
+		repeated = wr.maySendTwice() && given.seen.Count() == own
 	}
 	if own == 0 && (wr.update == nil || r.Number > 0) {
 		c.fail("reply", "write %d to %s is acknowledged with a context that does not cover it", wr.number, k.key)
@@ -152,7 +154,7 @@ func (c resultChecker) writeAcknowledged(o *operation, r *core.Result) {
 	c.history.checkContext("a write", k, r.Context, given.seen)
 	reduced := c.plan.MinR > 0 && c.mayReduce(o) // the read before it, perhaps
 	if !reduced && !repeated {
-		c.checkStrictRead("a delete or update that asked", o, given.seen)
+		c.checkStrictRead("a delete or update that asked", o, r, given.seen)
 	}
 	o.addContext(given)
 }

@@ -23,8 +23,12 @@ func (c sessionChecker) checkSession(o *operation, r *core.Result, covered audit
 	c.report.Stats.Sessions.Found++
 	k := o.key
 	replaced, _ := k.CoveredBy(r.Context)
-	missing := o.seen.seen.Minus(covered).Minus(replaced).Minus(k.forgotten).Minus(k.lost).Minus(o.lostBefore).Minus(k.ended(c.endedBy()))
-	missing.Each(func(i int) {
-		c.fail("session", "a get of %s misses %v of write %d, which its client had seen", k.key, k.mints[i].dot, k.mints[i].write.number)
+	missing := owed{mints: o.seen.seen.Minus(covered).Minus(replaced)}
+	missing.except(k.lost, allDisksLost)
+	missing.except(o.lostBefore, allDisksLost)
+	c.verify(func() {
+		c.stillNeeded(k, c.due(missing)).Each(func(i int) {
+			c.fail("session", "a get of %s misses %v of write %d, which its client had seen", k.key, k.mints[i].dot, k.mints[i].write.number)
+		})
 	})
 }

@@ -83,6 +83,14 @@ func (s *story) expect(checkers ...string) {
 	}
 }
 
+// allowExcuses lets a test call functions that ask for excuses.
+func (s *story) allowExcuses() {
+	s.w.trial = &trial{}
+	for e := range excuseCount {
+		s.w.trial.allowed[e] = true
+	}
+}
+
 func copies(sets ...version.Siblings) []ownerCopy {
 	var out []ownerCopy
 	for i, set := range sets {
@@ -102,7 +110,7 @@ func TestCorrectHistoryPasses(t *testing.T) {
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, copies(both, both, set))
 	get := s.w.clients[0].get(s.w, s.k)
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
-	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeOK, Set: both, Context: both.Clock})
+	s.w.emit(finished{get, &core.Result{Code: core.CodeOK, Set: both, Context: both.Clock}})
 	s.expect()
 }
 
@@ -118,7 +126,7 @@ func TestLostWrite(t *testing.T) {
 func TestReadVersionIsLost(t *testing.T) {
 	s := newStory(t)
 	_, set, _ := s.put(version.Siblings{}, nil)
-	resultChecker{s.w.facts}.getDone(s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock})
+	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}})
 	replicaChecker{s.w.facts}.checkKey(s.layouts(), s.k, nil)
 	s.expect("lost write")
 }
@@ -154,9 +162,9 @@ func TestStrictQuorum(t *testing.T) {
 	s.acked(o, dot)
 	get := s.w.clients[0].get(s.w, s.k)
 	get.mustSee = s.w.history.mustBeRead(s.k, 0, 2)
-	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeNotFound})
+	s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
 	s.expect("strict quorum")
-	if must := s.w.history.mustBeRead(s.k, 0, 1); !must.IsEmpty() {
+	if must := s.w.history.mustBeRead(s.k, 0, 1); !must.mints.IsEmpty() {
 		t.Errorf("a get with R=1 must find %v; want nothing, because the put had W=2 of 3 owners", must)
 	}
 }
@@ -168,7 +176,7 @@ func TestAnsweredAfterFilling(t *testing.T) {
 	o, _, dot := s.put(version.Siblings{}, nil)
 	o.answeredIn = 1
 	s.acked(o, dot)
-	if must := s.w.history.mustBeRead(s.k, 1, 2); !must.IsEmpty() {
+	if must := s.w.history.mustBeRead(s.k, 1, 2); !must.mints.IsEmpty() {
 		t.Errorf("a get in the new site must find %v; want nothing, because the other site has executed the put", must)
 	}
 }
@@ -178,13 +186,13 @@ func TestSessions(t *testing.T) {
 	o, _, dot := s.put(version.Siblings{}, nil)
 	get := s.w.clients[0].get(s.w, s.k)
 	get.seen = s.acked(o, dot)
-	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeStale})
+	s.w.emit(finished{get, &core.Result{Code: core.CodeStale}})
 	s.expect()
 	s.k.forgotten.Add(0)
-	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeNotFound})
+	s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
 	s.expect()
 	s.k.forgotten = nil
-	resultChecker{s.w.facts}.getDone(get, &core.Result{Code: core.CodeNotFound})
+	s.w.emit(finished{get, &core.Result{Code: core.CodeNotFound}})
 	s.expect("session")
 }
 
@@ -336,7 +344,7 @@ func TestResurrection(t *testing.T) {
 	s.remove(set, 0, 1, 2)
 	s.removeRecord(0)
 	s.expect()
-	resultChecker{s.w.facts}.getDone(s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock})
+	s.w.emit(finished{s.w.clients[0].get(s.w, s.k), &core.Result{Code: core.CodeOK, Set: set, Context: set.Clock}})
 	s.expect("resurrection")
 
 	s = newStory(t) // without a removal
@@ -502,6 +510,7 @@ func TestMostClocksWrong(t *testing.T) {
 			}
 		}
 		s.w.noteClock(s.w.nodes[0], &core.View{Clock: core.Clock{State: core.ClockRight}})
+		s.allowExcuses()
 		if early := s.w.endedBy() > s.w.now+time.Hour; early != (wrong == 2) {
 			t.Errorf("with %d of 3 clocks wrong, values may end early: %v", wrong, early)
 		}

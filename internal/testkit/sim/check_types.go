@@ -31,26 +31,30 @@ func (c typeChecker) observe(e event) {
 // checkRead checks the result of a get.
 func (c typeChecker) checkRead(o *operation, r *core.Result) {
 	k := o.key
-	if !o.options.Typed {
-		c.valueGetDone(o, r)
-	} else if !k.partial || o.final {
-		shown, covered := c.history.lookUp("a get", k, &r.Set)
-		c.checkContent("a get", k, &r.Set, shown, covered)
-		c.history.checkSiblings("a get", k, shown, covered) // a delete is seen whole, or not at all
-	}
+	c.report.Stats.Types.Checked++
+	c.verify(func() {
+		switch {
+		case c.excusedIf(k.partial && !o.final, partOfLargeKey):
+		case !o.options.Typed:
+			c.valueGetDone(o, r)
+		default:
+			shown, covered := c.history.lookUp("a get", k, &r.Set)
+			c.checkContent("a get", k, &r.Set, shown, covered)
+			c.history.checkSiblings("a get", k, shown, covered) // a delete is seen whole, or not at all
+		}
+	})
 }
 
 // checkContent checks what a sibling set of a counter, set or map shows.
 func (c typeChecker) checkContent(who string, k *keyHistory, set *version.Siblings, shown, seen audit.Set) (e expectation) {
-	c.report.Stats.Types.Checked++
 	e = k.expect(shown, seen)
 	typ, fields := types.Read(*set, int64(epoch+c.now))
 	got := make(map[string]string)
 	for _, f := range fields {
 		got[string(f.Name)] = string(f.Value)
 	}
-	if a, b := describeFields(typ, got), describeFields(e.typ, e.fields); a != b && !k.unseenCounts {
-		c.fail("types", "%s of %s shows %s, and its versions have %s", who, k.key, a, b)
+	if a, b := describeFields(typ, got), describeFields(e.typ, e.fields); a != b {
+		c.failUnless(k.unseenCounts, partOfLargeKey, "types", "%s of %s shows %s, and its versions have %s", who, k.key, a, b)
 	}
 	return e
 }
@@ -61,11 +65,11 @@ func (c typeChecker) checkIncrements(k *keyHistory, e *expectation) {
 	c.report.Stats.Types.Removed += uint64(e.removed.Count())
 	for i := range k.mints {
 		m := &k.mints[i]
-		if !m.write.counts() || m.write.outcome != audit.Done || e.counted.Has(i) || k.lost.Has(i) {
+		if !m.write.counts() || m.write.outcome != audit.Done || e.counted.Has(i) {
 			continue
 		}
 		if !slices.ContainsFunc(k.mints, func(o mint) bool { return o.mayRemove(m) }) {
-			c.fail("increments", "%v of write %d to %s, which adds %d, does not count, although no delete or put may have seen it",
+			c.failUnless(k.lost.Has(i), allDisksLost, "increments", "%v of write %d to %s, which adds %d, does not count, although no delete or put may have seen it",
 				m.dot, m.write.number, k.key, m.change().Number)
 		}
 	}
@@ -74,7 +78,7 @@ func (c typeChecker) checkIncrements(k *keyHistory, e *expectation) {
 // valueGetDone checks a get that reads a counter as a value. The context shows which versions the node has found.
 func (c typeChecker) valueGetDone(o *operation, r *core.Result) {
 	k := o.key
-	if k.partial || !k.forgotten.IsEmpty() {
+	if !k.forgotten.IsEmpty() {
 		return // the versions do not follow from the context
 	}
 	covered, _ := k.CoveredBy(r.Context)

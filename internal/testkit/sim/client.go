@@ -61,13 +61,13 @@ type operation struct {
 	// next returns what the node does with the result of a command that reads first, or nil.
 	next                func(*core.Result) *operation
 	seen                *clientContext // what a get must cover; nil: nothing
-	mustSee             audit.Set      // mints that a get must return or cover
+	mustSee             owed           // mints that a get must return or cover
 	lostBefore          audit.Set      // mints that no disk had when it began
-	mustFind            audit.Set      // mints that a write to a mixed key must find
+	mustFind            owed           // mints that a write to a mixed key must find
 	mustSeeBlocking     audit.Set      // mints that blocking gets had returned before it began
 	layout              ring.Name      // the layout that all nodes used when it began, if there was one
 	r                   int            // effective R of a get
-	timeout             time.Duration
+	began, timeout      time.Duration
 	attempts            int
 	possiblyWritten     bool // the outcome of an attempt was unknown
 	readModifyWrite     bool // a get that a write with its context follows at once
@@ -86,28 +86,34 @@ type operation struct {
 
 // attempt is one request for an operation.
 type attempt struct {
-	number    int // its index in all attempts, and the ID of the request
-	operation *operation
-	node      *process
-	gen       uint32 // of the process that has received it
-	sent      bool   // a process has received it
-	answered  bool   // the process has answered
-	began     time.Duration
-	deadline  time.Duration // of the node, in virtual time
-	done      bool          // the client no longer waits for it
-	slice     []*attempt    // of the first key of a slice or a range: those of all its keys
+	number       int // its index in all attempts, and the ID of the request
+	operation    *operation
+	node         *process
+	gen          uint32 // of the process that has received it
+	sent         bool   // a process has received it
+	answered     bool   // the process has answered
+	began        time.Duration
+	deadline     time.Duration // of the node, in virtual time
+	done         bool          // the client no longer waits for it
+	format       core.Format   // that all members must read for its request
+	awaitsFormat bool          // they had not agreed on it when the request arrived
+	slice        []*attempt    // of the first key of a slice or a range: those of all its keys
 }
 
 func newClients(p *Plan) (all []*client) {
 	for i := range p.Clients {
-		stream := func(name string) *rand.Rand { return core.Stream(p.Seed, "sim/"+name+"/"+string(rune('a'+i))) }
-		all = append(all, &client{
-			index: i, pipelined: i < p.Pipelined, contexts: make([]*clientContext, p.countKeys()),
-			rng: stream("client"), ends: stream("ends"), seen: stream("seen"), places: stream("places"), types: stream("types"), commands: stream("commands"),
-			restores: stream("restores"), ranges: stream("ranges"),
-		})
+		all = append(all, newClient(p, i))
 	}
 	return all
+}
+
+func newClient(p *Plan, i int) *client {
+	stream := func(name string) *rand.Rand { return core.Stream(p.Seed, "sim/"+name+"/"+string(rune('a'+i))) }
+	return &client{
+		index: i, pipelined: i < p.Pipelined, contexts: make([]*clientContext, p.countKeys()),
+		rng: stream("client"), ends: stream("ends"), seen: stream("seen"), places: stream("places"), types: stream("types"), commands: stream("commands"),
+		restores: stream("restores"), ranges: stream("ranges"),
+	}
 }
 
 // startBurst lets all clients work for a while.
@@ -237,7 +243,7 @@ func (c *client) newOperation(w *world, k *keyHistory, op core.Op) *operation {
 	if w.plan.Strict && o.options.Quorum == core.QuorumSloppy {
 		o.options.Quorum = core.QuorumDefault // otherwise most reads could not check strict quorums
 	}
-	if k.mixed != nil && (k.mixed.inTurn || c.commands.IntN(4) > 0) {
+	if k.mixed != nil && !k.mixed.ofVisitor && (k.mixed.inTurn || c.commands.IntN(4) > 0) {
 		o.options.Quorum = core.QuorumStrict // the judge knows more of these
 	}
 	o.strict = o.options.Quorum == core.QuorumStrict || o.options.Quorum == core.QuorumDefault && w.plan.Strict
@@ -337,10 +343,14 @@ func (w *workload) noteBegin(o *operation) {
 
 // noteEarlier records what an operation must find.
 func (w *workload) noteEarlier(o *operation) {
+	o.began = w.now
+	if o.write != nil && o.key.mixed != nil {
+		o.write.covered = o.key.forgotten.Clone()
+	}
 	switch {
 	case o.write == nil || o.key.mixed == nil:
 	case o.write.context != nil:
-		o.write.found = o.write.context.seen
+		o.write.covered.AddAll(o.write.context.seen)
 	case o.strict && o.mayNotRead(): // it needs only W owners
 		o.mustFind = w.history.mustSee(o, min(w.plan.R, o.write.required))
 	case o.strict:
@@ -437,6 +447,7 @@ func (w *workload) submit(a *attempt) {
 	if withRestores && o.write != nil && o.write.restores {
 		w.restoreRequest(p, o, r)
 	}
+	a.format, a.awaitsFormat = r.Format(), p.view != nil && p.view.Agreed < r.Format()
 	w.input(p, w.shardOf(p, o.key.position()), r)
 }
 

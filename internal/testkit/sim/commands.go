@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -9,10 +10,11 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/usermodel"
 )
 
 // Some runs have mixed keys. On these, clients use all commands of all interfaces, in the way in which the gRPC service and
-// the server for Redis carry them out. judge.go checks them by the promises alone.
+// the server for Redis carry them out. check_model.go checks them by the promises alone.
 
 // command is what a client can do with one key.
 type command struct {
@@ -62,24 +64,22 @@ func commands() []command {
 		}},
 		{"SET KEEPTTL", 1, values, (*drawing).keepEnd},
 		{"Delete with overwrite", 1, nil, func(d *drawing) *operation { return d.removeAll(false) }},
-		{"DEL", 1, nil, func(d *drawing) *operation {
-			return d.after(d.read(), d.ifExists(func() *operation { return d.removeAll(false) }))
-		}},
+		{"DEL", 1, nil, (*drawing).del},
 		{"GETDEL", 1, values, func(d *drawing) *operation {
 			return d.after(d.c.get(d.w, d.k), d.ifExists(func() *operation { return d.removeAll(true) }))
 		}},
 		{"INCR", 8, counter, func(d *drawing) *operation { return d.add(types.Value, "") }},
-		{"SADD", 10, set, (*drawing).addMembers},
-		{"SREM", 4, set, func(d *drawing) *operation { return d.removeFields(types.Set) }},
-		{"HSET", 6, hash, (*drawing).putFields},
+		{"SADD", 10, set, func(d *drawing) *operation { return d.addMembers(d.fields()...) }},
+		{"SREM", 4, set, func(d *drawing) *operation { return d.removeFields(types.Set, d.fields()...) }},
+		{"HSET", 6, hash, func(d *drawing) *operation { return d.putFields(d.fields()...) }},
 		{"HINCRBY", 8, []keyKind{countersKey}, func(d *drawing) *operation { return d.add(types.Map, d.field()) }},
-		{"HDEL", 3, hash, func(d *drawing) *operation { return d.removeFields(types.Map) }},
+		{"HDEL", 3, hash, func(d *drawing) *operation { return d.removeFields(types.Map, d.fields()...) }},
 		{"Add with a TTL", 2, counter, func(d *drawing) *operation { return d.withEnd(d.add(types.Value, "")) }},
-		{"Add members with a TTL", 2, set, func(d *drawing) *operation { return d.withEnd(d.addMembers()) }},
-		{"Remove members with a TTL", 1, set, func(d *drawing) *operation { return d.withEnd(d.removeFields(types.Set)) }},
-		{"Put fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withEnd(d.putFields()) }},
+		{"Add members with a TTL", 2, set, func(d *drawing) *operation { return d.withEnd(d.addMembers(d.fields()...)) }},
+		{"Remove members with a TTL", 1, set, func(d *drawing) *operation { return d.withEnd(d.removeFields(types.Set, d.fields()...)) }},
+		{"Put fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withEnd(d.putFields(d.fields()...)) }},
 		{"Add to a field with a TTL", 1, []keyKind{countersKey}, func(d *drawing) *operation { return d.withEnd(d.add(types.Map, d.field())) }},
-		{"Remove fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withEnd(d.removeFields(types.Map)) }},
+		{"Remove fields with a TTL", 1, hash, func(d *drawing) *operation { return d.withEnd(d.removeFields(types.Map, d.fields()...)) }},
 		{"Set the expiry", 1, nil, func(d *drawing) *operation { return d.end(pick(d.rng, d.drawEnd(), 0), false) }},
 		{"EXPIRE", 2, nil, func(d *drawing) *operation {
 			return d.after(d.read(), d.ifExists(func() *operation { return d.end(d.drawEnd(), false) }))
@@ -229,7 +229,7 @@ func (o *operation) listed(r *core.Result) {
 }
 
 // write returns a write with a change.
-func (d *drawing) write(op core.Op, change audit.Change) *operation {
+func (d *drawing) write(op core.Op, change usermodel.Write) *operation {
 	o := d.c.newOperation(d.w, d.k, op)
 	h := d.w.history
 	o.write = &write{
@@ -239,7 +239,7 @@ func (d *drawing) write(op core.Op, change audit.Change) *operation {
 		o.options.W = 1 + d.rng.IntN(d.w.plan.N)
 		o.write.required = o.options.W
 	}
-	o.options.WriteID, o.options.Expires = o.write.id, expiresOf(change.End)
+	o.options.WriteID, o.options.Expires = o.write.id, expiresOf(change.Expiry)
 	h.writes, h.byID[o.write.id] = append(h.writes, o.write), o.write
 	change.Number = o.write.number
 	d.k.mixed.writes = append(d.k.mixed.writes, o.write)
@@ -249,7 +249,7 @@ func (d *drawing) write(op core.Op, change audit.Change) *operation {
 // digit returns a number that the key has not had. Without one, ok is false.
 func (d *drawing) digit() (digit int, ok bool) {
 	m := d.k.mixed
-	limit := audit.MaxDigits
+	limit := usermodel.MaxDigits
 	if !d.w.healing {
 		limit-- // for the write at the end
 	}
@@ -260,15 +260,15 @@ func (d *drawing) digit() (digit int, ok bool) {
 	return m.digits - 1, true
 }
 
-func numberText(digit int) []byte { return strconv.AppendInt(nil, audit.Number(digit), 10) }
+func numberText(digit int) []byte { return strconv.AppendInt(nil, usermodel.Number(digit), 10) }
 
 // value returns a write of a value, or nil if the key has had enough of them.
-func (d *drawing) value(change audit.Change) *operation {
+func (d *drawing) value(change usermodel.Write) *operation {
 	digit, ok := d.digit()
 	if !ok {
 		return nil
 	}
-	change.Type, change.Adds, change.SetsEnd = types.Value, []audit.Item{{Digit: digit}}, true
+	change.Type, change.Adds = usermodel.Value, []usermodel.Item{{Digit: digit}}
 	o := d.write(core.OpPut, change)
 	o.write.value = numberText(digit)
 	return o
@@ -284,7 +284,7 @@ func (d *drawing) put(context *clientContext, ends time.Duration) *operation {
 	if d.k.mixed.inTurn || d.hasCounted() && context != nil {
 		return nil
 	}
-	o := d.value(audit.Change{All: true, OnlySeen: true, End: ends})
+	o := d.value(usermodel.Write{RemovesAll: true, ByContext: true, Expiry: ends})
 	if o != nil {
 		o.write.context = context
 	}
@@ -292,7 +292,7 @@ func (d *drawing) put(context *clientContext, ends time.Duration) *operation {
 }
 
 func (d *drawing) overwrite(ends time.Duration, previous bool) *operation {
-	o := d.value(audit.Change{All: true, End: ends})
+	o := d.value(usermodel.Write{RemovesAll: true, Expiry: ends})
 	if o != nil {
 		o.write.overwrite, o.options.Overwrite, o.options.Previous = true, true, previous
 	}
@@ -315,18 +315,33 @@ func (d *drawing) remove() *operation {
 	if context == nil || d.k.mixed.inTurn || d.hasCounted() {
 		return nil
 	}
-	o := d.write(core.OpDelete, audit.Change{All: true, OnlySeen: true})
+	o := d.write(core.OpDelete, usermodel.Write{RemovesAll: true, ByContext: true})
 	o.write.context = context
 	return o
 }
 
+// del deletes the key as DEL of Redis does, which writes nothing if it finds nothing. For its client it is a delete all the same.
+func (d *drawing) del() *operation {
+	began := d.w.now
+	return d.after(d.read(), func(r *core.Result) *operation {
+		if typ, _ := types.Read(r.Set, d.wall()); typ != types.None {
+			return d.removeAll(false)
+		}
+		wr := &write{key: d.k, began: began, ended: d.w.now, outcome: audit.Done, change: &usermodel.Write{Number: -1, RemovesAll: true, ByContext: true}}
+		wr.covered, _ = d.k.CoveredBy(r.Context)
+		d.k.mixed.writes = append(d.k.mixed.writes, wr)
+		return nil
+	})
+}
+
 func (d *drawing) removeAll(previous bool) *operation {
-	o := d.write(core.OpDelete, audit.Change{All: true})
+	o := d.write(core.OpDelete, usermodel.Write{RemovesAll: true})
 	o.write.overwrite, o.options.Overwrite, o.options.Previous = true, true, previous
 	return o
 }
 
-func (d *drawing) update(change audit.Change, typ types.Type, changes ...types.Change) *operation {
+func (d *drawing) update(change usermodel.Write, typ types.Type, changes ...types.Change) *operation {
+	change.Type = modelType(typ)
 	o := d.write(core.OpUpdate, change)
 	o.write.update = &types.Update{Type: typ, Changes: changes}
 	o.write.value = o.write.update.Encode()
@@ -338,8 +353,8 @@ func (d *drawing) add(typ types.Type, field string) *operation {
 	if !ok {
 		return nil
 	}
-	return d.update(audit.Change{Type: typ, Adds: []audit.Item{{Field: field, Digit: digit, Sum: true}}}, typ,
-		types.Change{Action: types.Add, Field: []byte(field), Number: audit.Number(digit)})
+	return d.update(usermodel.Write{Adds: []usermodel.Item{{Field: field, Digit: digit, Increment: true}}}, typ,
+		types.Change{Action: types.Add, Field: []byte(field), Number: usermodel.Number(digit)})
 }
 
 func (d *drawing) field() string { return pick(d.rng, "a", "b", "c") }
@@ -351,34 +366,34 @@ func (d *drawing) fields() []string {
 	return all[:1+d.rng.IntN(len(all))]
 }
 
-func (d *drawing) addMembers() *operation {
-	change := audit.Change{Type: types.Set}
+func (d *drawing) addMembers(names ...string) *operation {
+	var change usermodel.Write
 	var changes []types.Change
-	for _, name := range d.fields() {
-		change.Adds = append(change.Adds, audit.Item{Field: name, Digit: -1})
+	for _, name := range names {
+		change.Adds = append(change.Adds, usermodel.Item{Field: name})
 		changes = append(changes, types.Change{Action: types.Put, Field: []byte(name)})
 	}
 	return d.update(change, types.Set, changes...)
 }
 
-func (d *drawing) putFields() *operation {
-	change := audit.Change{Type: types.Map, Fields: d.fields()}
+func (d *drawing) putFields(names ...string) *operation {
+	change := usermodel.Write{Removes: names}
 	var changes []types.Change
-	for _, name := range change.Fields {
+	for _, name := range names {
 		digit, ok := d.digit()
 		if !ok {
 			return nil
 		}
-		change.Adds = append(change.Adds, audit.Item{Field: name, Digit: digit})
+		change.Adds = append(change.Adds, usermodel.Item{Field: name, Digit: digit})
 		changes = append(changes, types.Change{Action: types.Put, Field: []byte(name), Value: numberText(digit)})
 	}
 	return d.update(change, types.Map, changes...)
 }
 
-func (d *drawing) removeFields(typ types.Type) *operation {
-	change := audit.Change{Fields: d.fields()}
+func (d *drawing) removeFields(typ types.Type, names ...string) *operation {
+	change := usermodel.Write{Removes: names}
 	var changes []types.Change
-	for _, name := range change.Fields {
+	for _, name := range names {
 		changes = append(changes, types.Change{Action: types.Remove, Field: []byte(name)})
 	}
 	return d.update(change, typ, changes...)
@@ -387,15 +402,18 @@ func (d *drawing) removeFields(typ types.Type) *operation {
 // withEnd makes a change of a counter, set or map, which may be nil, also set when the key ends.
 func (d *drawing) withEnd(o *operation) *operation {
 	if o != nil {
-		o.write.change.ThenEnd = d.drawEnd()
-		o.options.Expires = expiresOf(o.write.change.ThenEnd)
+		o.expireAt(d.drawEnd())
 	}
 	return o
 }
 
+func (o *operation) expireAt(at time.Duration) {
+	o.write.change.Expiry, o.options.Expires = at, expiresOf(at)
+}
+
 // end sets when the key ends.
 func (d *drawing) end(ends time.Duration, previous bool) *operation {
-	o := d.update(audit.Change{SetsEnd: true, End: ends}, types.None, types.Change{Action: types.End})
+	o := d.update(usermodel.Write{Expiry: cmp.Or(ends, usermodel.Never)}, types.None, types.Change{Action: types.End})
 	o.options.Previous = previous
 	return o
 }
@@ -411,7 +429,7 @@ func (w *workload) continueCommand(p *process, a *attempt, r *core.Result) bool 
 	if next == nil {
 		return false
 	}
-	a.done = true
+	a.done, next.via, next.done = true, o.via, o.done
 	next.lossEvents, next.reverts, next.apart, next.site = w.lossEvents, w.reverts, w.hasSites(), w.readSite(p)
 	w.report.Stats.operation(next)
 	following := w.newAttempt(next, p, w.now)
@@ -432,7 +450,7 @@ func (c *client) putMixed(w *world, k *keyHistory, context *clientContext, remov
 	case d.hasCounted():
 		return d.removeAll(false)
 	}
-	o := d.write(core.OpDelete, audit.Change{All: true, OnlySeen: true})
+	o := d.write(core.OpDelete, usermodel.Write{RemovesAll: true, ByContext: true})
 	o.write.context = context
 	return o
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
 // Some operations of clusters with two datacentres need a quorum in each of them. They and the strict ones must see each
@@ -43,12 +42,14 @@ func (w *facts) sitesApart() (sites []int) {
 }
 
 // mustSee returns the mints that a strict operation must find with R=r.
-func (h *history) mustSee(o *operation, r int) (must audit.Set) {
+func (h *history) mustSee(o *operation, r int) (must owed) {
 	if !o.isEach() || !o.apart {
 		return h.mustBeRead(o.key, o.site, r)
 	}
 	for _, site := range h.sitesApart() {
-		must.AddAll(h.mustBeRead(o.key, site, r))
+		there := h.mustBeRead(o.key, site, r)
+		must.mints.AddAll(there.mints)
+		must.exceptions = append(must.exceptions, there.exceptions...)
 	}
 	return must
 }

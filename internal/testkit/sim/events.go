@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"time"
+
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
@@ -9,10 +11,11 @@ import (
 // checker reads the events of a run, and reports each broken promise with facts.fail. Each has a file check_*.go.
 type checker interface{ observe(e event) }
 
-// newCheckers returns the history and all checkers, in the order in which they get each event.
+// newCheckers returns the two recorders and all checkers, in the order in which they get each event.
 func newCheckers(w *facts) []checker {
 	return []checker{
 		w.history,
+		w.trouble,
 		messageChecker{w},
 		spanChecker{w},
 		slotChecker{w},
@@ -25,6 +28,7 @@ func newCheckers(w *facts) []checker {
 		sessionChecker{w},
 		expiryChecker{w},
 		availabilityChecker{w},
+		formatChecker{w},
 		overwriteChecker{w},
 		resultChecker{w},
 		typeChecker{w},
@@ -76,6 +80,23 @@ type (
 	traced struct {
 		by    *process
 		spans []core.Span
+	}
+)
+
+// Events of faults.
+type (
+	// faultEnds is one or more faults that are about to end.
+	faultEnds struct{}
+	// syncDelayed is an fsync that a slow disk delays.
+	syncDelayed struct {
+		at *process
+		by time.Duration
+	}
+	// messageDelayed is a message that the network delays or loses, although its link is not cut.
+	messageDelayed struct {
+		from, to int
+		envelope *core.Envelope
+		by       time.Duration // 0: it is lost
 	}
 )
 

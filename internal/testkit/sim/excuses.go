@@ -2,92 +2,215 @@ package sim
 
 import (
 	"fmt"
-	"slices"
-
-	"github.com/dynamo-kv/dynamo/internal/model/core"
-	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"strings"
 )
 
-// ExcuseStats counts how often a lost disk or another fault has made a check weaker, whether or not the check would have failed. An empty
-// disk excuses only writes below the configured W, and the order of blocking reads. LostDiskStats.VersionsGone counts the
-// acknowledged writes that were lost because all their disks were.
-type ExcuseStats struct {
-	// BelowW: a strict read need not find a write that had fewer votes than the configured W, and that an owner has lost.
-	// A new disk copies from as few owners as this W allows.
-	BelowW uint64
-	// Reverted: a strict read need not find a write that an old copy of a disk lacks, until all owners have it again.
-	Reverted uint64
-	// DuringRevert: a strict read or write is not checked, because a node got an old copy or changed its site meanwhile.
-	DuringRevert uint64
-	// OlderLayout: the same, while a node with an old copy uses an older layout than it did before.
-	OlderLayout uint64
-	// OldDisk: a read may show a deleted value, while a node has an old copy and the clock that was restored with it.
-	OldDisk uint64
-	// Removed: a get with R below the configured W may show old data, because its node does not know that it was removed.
-	Removed uint64
-	// JustLost: a tombstone is removed although an owner lacks it, because that owner lost its disk after it had confirmed.
-	JustLost uint64
-	// LostSite: a read of each datacentre need not find a write of one that was lost during the read.
-	LostSite uint64
-	// EarlierEnd: a removal need not work, or an addition need not stay, because a write that moved the key's end was hidden.
-	EarlierEnd uint64
-	// NamedRepeat: an overwrite that is repeated with an idempotency key need not replace what its first version has missed, if
-	// a wrong clock has given that a later timestamp.
-	NamedRepeat uint64
+// excuse is a limit of a promise that the manual tells users. The checkers accept a broken promise only by one of these; see verify.
+// Do not add one for a lost write: mend the fault, or report it.
+type excuse int
+
+// The excuses. If either of two would do, verify counts the earlier one.
+const (
+	executedTwice excuse = iota
+	firstVersionAlone
+	overwriteFollowed
+	repeatByClock
+	lateWrite
+	partOfLargeKey
+	laterExpiryHidden
+	removalFindsNothing
+	createdTwice
+	countMoves
+	ttlOfOldRelease
+	allDisksLost
+	smallWLostDisk
+	recentCopy
+	duringRevert
+	olderLayout
+	oldDisk
+	removedNode
+	justLost
+	siteLostInRead
+	smallQuorumMoved
+	unfinishedRestore
+	clocksDiffer
+	readerClock
+	mostClocksWrong
+	lossAccepted
+	unnoticedCopy
+	sessionStale
+	keptTables
+	tooFewFilled
+	incrementUnknown
+	clockRefusal
+	clockUncompared
+	olderMember
+	formatVote
+	excuseCount
+)
+
+// excuseTerms describes an excuse.
+type excuseTerms struct {
+	name       string
+	what, when string // to which it is confined
+	manual     string // the sentence in docs/design.md or docs/types.md that tells users
 }
 
-// String lists the counts.
-func (s *ExcuseStats) String() string {
-	return fmt.Sprintf("%d writes below W; after old copies %d missing writes, %d requests under way, %d older layouts, %d restored clocks; "+
-		"%d gets at removed nodes, %d tombstones just lost, %d reads of a lost datacentre, %d changes beside a moved end, %d repeats with a wrong clock",
-		s.BelowW, s.Reverted, s.DuringRevert, s.OlderLayout, s.OldDisk, s.Removed, s.JustLost, s.LostSite, s.EarlierEnd, s.NamedRepeat)
-}
-
-// excuse returns must without the excused mints, and counts if there are any.
-func excuse(must, excused audit.Set, count *uint64) audit.Set {
-	left := must.Minus(excused)
-	counted(!left.Equal(must), count)
-	return left
-}
-
-// counted counts an excuse if it applies, and reports whether it does.
-func counted(applies bool, count *uint64) bool {
-	if applies {
-		*count++
+// excuses returns the table of all excuses.
+func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
+	return [...]excuseTerms{
+		executedTwice: {
+			"executed-twice", "a write that two nodes have executed", "until a write has seen both copies",
+			"If two nodes have executed a write on two sides of a network partition, the other copy arrives as a sibling, also after a delete.",
+		},
+		firstVersionAlone: {
+			"first-version-alone", "an overwrite with two versions", "for a write that has seen only the first one",
+			"A get with a smaller quorum may find the first version alone, and a write with that context leaves the second as a sibling.",
+		},
+		overwriteFollowed: {
+			"overwrite-followed", "what an overwrite has missed", "if another write follows before it is complete",
+			"What both writes have missed then stays: as a sibling, or as increments on top of the new number.",
+		},
+		repeatByClock: {
+			"repeat-by-clock", "what a retried overwrite has missed", "if that has a later timestamp",
+			"With a wrong clock, an earlier value then stays as a sibling",
+		},
+		lateWrite: {
+			"late-write", "a retried write", "if its client has named no time limit, or has lost its connection",
+			"The write may begin after a later one.",
+		},
+		partOfLargeKey: {
+			"part-of-large-key", "counters, sets and maps", "once they have exceeded 4 KiB, or were kept from an old disk",
+			"An owner that missed one change can then show later ones without it, until it is repaired.",
+		},
+		laterExpiryHidden: {
+			"later-expiry-hidden", "a key whose TTL was extended beside another write", "if a node lacked the extension at the earlier expiry",
+			"A change on that side can then destroy the whole content of the key on both sides.",
+		},
+		removalFindsNothing: {
+			"removal-finds-nothing", "what a removal has seen", "if it has missed a change of a TTL that had passed",
+			"A removal or a `DEL` on that side finds nothing to remove, so the content comes back.",
+		},
+		createdTwice: {
+			"created-twice", "a key that two nodes have created", "for a TTL that has not seen the other part",
+			"If both sides create the same key, each part keeps its own expiry until a client sets the TTL again.",
+		},
+		countMoves: {
+			"count-moves", "the increments of one node in a key with a TTL", "after it has added to a concurrent put or part",
+			"all earlier increments of this node take the expiry of that put or part",
+		},
+		ttlOfOldRelease: {
+			"ttl-of-old-release", "keys with a TTL", "if they were written with the format of release 0.2",
+			"a change of the TTL writes the content again. That can undo concurrent changes.",
+		},
+		allDisksLost: {
+			"all-disks-lost", "a write", "once no disk has it",
+			"The value is lost if all nodes that stored it lose their disks before they copy it.",
+		},
+		smallWLostDisk: {
+			"small-w-lost-disk", "a write below the configured W that an owner has lost", "until all owners have it again",
+			"After the loss of a disk, a read can miss a write whose W was below the configured W.",
+		},
+		recentCopy: {
+			"recent-copy", "a write that a restored disk lacks", "until all owners have it again",
+			"Until then, a strict read can miss these writes.",
+		},
+		duringRevert: {
+			"during-revert", "strict requests", "while a disk is restored, or a node changes its site",
+			"x",
+		},
+		olderLayout: {
+			"older-layout", "strict requests", "while a restored disk has an older layout",
+			"x",
+		},
+		oldDisk: {
+			"old-disk", "reads", "while a node runs on an old disk with its old clock",
+			"may show such a value for a while.",
+		},
+		removedNode: {
+			"removed-node", "gets with R below W", "at a node that has not heard of its removal",
+			"With R below W, a removed node may answer from old data.",
+		},
+		justLost: {
+			"just-lost", "x", "x",
+			"x",
+		},
+		siteLostInRead: {
+			"site-lost-in-read", "x", "x",
+			"x",
+		},
+		smallQuorumMoved: {
+			"small-quorum-moved", "strict requests below the configured R or W", "in runs that change the layout",
+			"Across a layout change, a read can miss a write if its R or the write's W is below the configured one.",
+		},
+		unfinishedRestore: {
+			"unfinished-restore", "keys of an interrupted restore", "in runs without anti-entropy",
+			"Hints alone do not guarantee this.",
+		},
+		clocksDiffer: {
+			"clocks-differ", "keys with a TTL", "within 10 s of the expiry, once a clock has jumped",
+			"A key can expire up to 10 s early or late.",
+		},
+		readerClock: {
+			"reader-clock", "one read", "at a node that has not noticed its wrong clock, or in a list",
+			"Lists, and reads at a node that has not yet noticed its wrong clock, go by that clock.",
+		},
+		mostClocksWrong: {
+			"most-clocks-wrong", "keys with a TTL", "once half of the running nodes have had wrong clocks",
+			"If half of the running nodes or more have wrong clocks, keys can expire by these clocks.",
+		},
+		lossAccepted: {
+			"loss-accepted", "the guarded keys in use; their histories end", "when an operator accepts a loss",
+			"After an operator has accepted the loss of a majority of its disks, a key may have an older value.",
+		},
+		unnoticedCopy: {
+			"unnoticed-copy", "the guarded keys in use; their histories end", "when a restored disk votes",
+			"Two clients can win if a node starts from a snapshot and reaches no member that has seen its later votes.",
+		},
+		sessionStale: {
+			"session-stale", "a read with a context", "while a member does not work",
+			"If a member does not answer, the read tries again until its deadline, and then fails with `stale`.",
+		},
+		keptTables: {
+			"kept-tables", "a read with a context", "while a node keeps damaged tables of its partition",
+			"If only the tables may have what the client has seen, the read fails with `stale`.",
+		},
+		tooFewFilled: {
+			"too-few-filled", "a strict request", "while too few of its working owners are filled",
+			"Of the R answers, min(R, N−W+1) must be from filled owners.",
+		},
+		incrementUnknown: {
+			"increment-unknown", "an increment", "if it was forwarded to a node that is down",
+			"An increment fails with the outcome `unknown` if it was forwarded to an owner that does not answer.",
+		},
+		clockRefusal: {
+			"clock-refusal", "a request that depends on a TTL", "while a clock is wrong, and for 45 s after",
+			"A node whose clock differs from those of half of the members refuses requests that depend on a TTL, with `wrong_clock`.",
+		},
+		clockUncompared: {
+			"clock-uncompared", "a request that depends on a TTL", "for 15 s after a start or a jump of a clock",
+			"After a start or a jump of its clock, a node can answer such requests with `not_ready` until it has compared clocks with its peers.",
+		},
+		olderMember: {
+			"older-member", "a request that needs a newer format", "while a member may have an earlier release",
+			"During an upgrade, new operations fail with `unsupported` until all members are known to have them.",
+		},
+		formatVote: {
+			"format-vote", "a request that needs a newer format", "until its node knows of the agreement",
+			"Requests of clients do not wait for a vote, except for the first guarded one, and the first one that needs a new format after an upgrade.",
+		},
 	}
-	return applies
 }
 
-// excuseRevert reports whether a node has gone back to an old copy, or changed its site, since an operation began.
-func (w *facts) excuseRevert(o *operation) bool {
-	return counted(o.reverts != w.reverts, &w.report.Stats.Excuses.DuringRevert)
-}
+// ExcuseStats counts, for each excuse, the checks that would have failed without it. The excuses that end the histories of guarded keys
+// count whenever they do so.
+type ExcuseStats [excuseCount]uint64
 
-// excuseOlderLayout reports whether a node with an old copy uses an older layout than before. It may then accept requests
-// that it had refused for good.
-func (w *facts) excuseOlderLayout() bool {
-	return counted(slices.ContainsFunc(w.nodes, func(p *process) bool {
-		return p.up && p.view != nil && (p.stamp.Older(p.lostDisk.newestStamp) || p.lostDisk.undivided)
-	}), &w.report.Stats.Excuses.OlderLayout)
-}
-
-// excuseOldDisk reports whether a node may answer from an old disk, because its clock was restored with the disk. It does
-// so until it reaches a peer.
-func (w *facts) excuseOldDisk() bool {
-	return counted(slices.ContainsFunc(w.nodes, func(p *process) bool {
-		return (p.lostDisk.provablyOld || p.lostDisk.revertedOld) && p.lostDisk.wrongClock
-	}), &w.report.Stats.Excuses.OldDisk)
-}
-
-// excuseRemoved reports whether removed nodes alone may have answered a get. Fewer than W owners of a key are removed, unless the
-// operator forces it, and these never run again.
-func (w *facts) excuseRemoved(o *operation) bool {
-	return counted(o.byOutsider && o.op == core.OpGet && o.r < w.plan.W, &w.report.Stats.Excuses.Removed)
-}
-
-// excuseNamedRepeat reports whether the repeat of an overwrite takes an earlier version for one that followed its answer.
-func (w *facts) excuseNamedRepeat(o *operation) bool {
-	wr := o.write
-	named := wr.overwrite && wr.attempts > 1 && !o.client.namesLimits()
-	return counted(named && o.mayNotRead() && wr.missedNewer, &w.report.Stats.Excuses.NamedRepeat)
+// String returns the table of excuses with their counts.
+func (s *ExcuseStats) String() string {
+	var b strings.Builder
+	for e, terms := range excuses() {
+		fmt.Fprintf(&b, "\n    %7d  %-22s %s, %s", s[e], terms.name, terms.what, terms.when)
+	}
+	return b.String()
 }

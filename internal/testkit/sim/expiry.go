@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/usermodel"
 )
 
 // endsBefore is the time before the end of the faults after which no value ends. So all owners have
@@ -29,7 +30,7 @@ func (w *workload) drawEnd(rng *rand.Rand) time.Duration {
 
 // expiresOf returns the Expires of a value that ends at a virtual time.
 func expiresOf(ends time.Duration) int64 {
-	if ends == 0 {
+	if ends == 0 || ends == usermodel.Never {
 		return 0
 	}
 	return int64(epoch + ends)
@@ -48,11 +49,30 @@ func (m *mint) matches(v *version.Version) bool {
 }
 
 // endedBy returns the latest end of a value that may have ended by the clock of a node that trusts it.
-func (w *facts) endedBy() time.Duration {
-	if w.clocksMislead {
-		return w.now + year
+func (w *facts) endedBy() time.Duration { return w.now + w.clockError() }
+
+// clockError returns how much too early or too late a value may expire.
+func (w *facts) clockError() time.Duration {
+	switch {
+	case w.excusedIf(w.clocksMislead, mostClocksWrong):
+		return year
+	case w.excusedIf(w.skewCount > 0, clocksDiffer):
+		return core.MaxClockError
 	}
-	return w.now + core.MaxClockError
+	return 0
+}
+
+// stillNeeded returns those of some mints that were not forgotten, and have not ended.
+func (w *facts) stillNeeded(k *keyHistory, mints audit.Set) audit.Set {
+	return w.notEnded(k, mints.Minus(k.forgotten))
+}
+
+// notEnded returns those of some mints that have not ended.
+func (w *facts) notEnded(k *keyHistory, mints audit.Set) audit.Set {
+	if mints.IsEmpty() {
+		return nil
+	}
+	return mints.Minus(k.ended(w.endedBy()))
 }
 
 // year is longer than the life of any value that ends.

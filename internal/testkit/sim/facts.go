@@ -29,12 +29,14 @@ type facts struct {
 	layoutsChange bool          // nodes join while clients work, or a fault has changed the layout
 	faultState
 	operators []*operator
+	trouble   *trouble
 
 	attempts   []*attempt
 	history    *history
 	finalReads map[int]audit.Set // versions that the last reads returned, by index of the key
 
 	checkers []checker
+	trial    *trial // the check that verify runs; nil: none
 	trace    *tracer
 	report   *Report
 	// violationCounts counts violations by checker. It is never iterated, like all maps here,
@@ -44,7 +46,6 @@ type facts struct {
 
 // faultState says which faults of the plan have happened.
 type faultState struct {
-	largeSkew       bool          // a wall clock has been ahead by more than maxHarmlessSkew
 	activeFaults    []int         // indexes of the faults that have begun and not ended
 	lastDisturbance time.Duration // when a fault last began or ended
 	skewCount       int           // how often a wall clock has jumped
@@ -53,10 +54,9 @@ type faultState struct {
 	lossEvents      int           // grows when a disk is lost
 	// reverts grows when a node goes back to an old copy of its disk, has its old layout again after that, or changes its site.
 	// Strict reads and writes that are under way then are outside the promise.
-	reverts     int
-	lastFilling time.Duration // when a shard last had partitions that were not filled
-	lastKeeping time.Duration // when a running node last kept discarded records
-	healedAt    time.Duration // when healing began
+	reverts    int
+	upgradedAt time.Duration // when a node last got the newest release
+	healedAt   time.Duration // when healing began
 }
 
 func newFacts(plan *Plan, trace io.Writer) *facts {
@@ -66,6 +66,7 @@ func newFacts(plan *Plan, trace io.Writer) *facts {
 		layoutsChange: plan.NoWarmup || plan.Nodes > plan.Initial || plan.Datacentres != nil,
 	}
 	w.history = newHistory(w, plan.countKeys())
+	w.trouble = &trouble{facts: w}
 	w.checkers = newCheckers(w)
 	return w
 }
@@ -84,6 +85,10 @@ func (w *facts) failWrite(wr *write, checker, format string, args ...any) {
 }
 
 func (w *facts) addViolation(v Violation) {
+	if w.trial != nil {
+		w.trial.violations = append(w.trial.violations, v)
+		return
+	}
 	w.trace.printf(w.now, "VIOLATION %v", v)
 	if w.violationCounts[v.Checker]++; w.violationCounts[v.Checker] <= maxViolations {
 		w.report.Violations = append(w.report.Violations, v)

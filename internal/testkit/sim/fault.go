@@ -69,6 +69,8 @@ const (
 	Swap
 	// Damage ends a node, which discards a range of its store because of a damaged block.
 	Damage
+	// Upgrade installs the newest release on a node, and restarts it.
+	Upgrade
 
 	faultKinds
 )
@@ -80,6 +82,7 @@ func (k FaultKind) String() string {
 		Duplicate: "duplicate", Reorder: "reorder", SlowDisk: "slow-disk", Skew: "skew", Stall: "stall", Misjudge: "misjudge", Reweigh: "reweigh",
 		Grow: "grow", Away: "away", Wipe: "wipe", Restore: "restore", Full: "full", Leave: "leave", Remove: "remove",
 		Cancel: "cancel", Divide: "divide", Cut: "cut", Lose: "lose", Pause: "pause", Swap: "swap", Damage: "damage",
+		Upgrade: "upgrade",
 	}[k]
 }
 

@@ -28,24 +28,23 @@ type GuardedStats struct {
 	TookEffect                uint64 // writes with an unknown outcome that an owner has accepted
 	Refused                   uint64 // for lack of a majority
 	Lists                     uint64 // whose results were judged
-	Undisturbed               uint64 // answers without a recent fault, which must be successful
+	Answers                   uint64
+	Undisturbed               uint64 // answers that no fault has touched, which must be successful
 	Locks, Renewals           uint64 // that clients have got
 	Expired                   uint64 // locks that a client has got after the holder had not released them
 	Guards, Renewed           uint64
 	ProvenCopies              uint64 // restored disks of whose lost votes a running peer has known
-	AcceptedLosses            uint64
-	UnnoticedCopies           uint64 // restored disks that have voted, which ends the histories
 	Redis                     RedisStats
 	Work                      core.GuardedCounters
 }
 
 // String lists the counts.
 func (s *GuardedStats) String() string {
-	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d undisturbed; "+
+	return fmt.Sprintf("%d reads, %d lists, %d writes won, %d lost, %d unknown (%d accepted by an owner), %d requests without a majority, %d of %d answers undisturbed; "+
 		"%d locks (%d after one had expired), %d renewals; %d rounds, %d conflicts, %d repeats; %d guards, %d keys copied, %d erased; "+
-		"%d disks renewed, %d old copies that a peer could prove, %d unnoticed, %d losses accepted",
-		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Locks, s.Expired, s.Renewals,
-		s.Work.Rounds, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies, s.UnnoticedCopies, s.AcceptedLosses)
+		"%d disks renewed, %d old copies that a peer could prove",
+		s.Reads, s.Lists, s.Won, s.Lost, s.Unknown, s.TookEffect, s.Refused, s.Undisturbed, s.Answers, s.Locks, s.Expired, s.Renewals,
+		s.Work.Rounds, s.Work.Conflicts, s.Work.Repeated, s.Guards, s.Work.Copied, s.Work.Erased, s.Renewed, s.ProvenCopies)
 }
 
 // WithGuarded adds clients of guarded keys to a plan, and returns it.

@@ -143,7 +143,7 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 		g.stats.Guards++
 		w.trace.printf(w.now, "guard %v, forced %v: %v, then %v", d.guard, v.Guard.Forced, v.Guard.Live[0].Disks, v.Guard.Newest().Disks)
 		if v.Guard.Forced {
-			g.stats.AcceptedLosses++
+			w.report.Stats.Excuses[lossAccepted]++
 			g.replaceKeys()
 		}
 	}
@@ -169,19 +169,32 @@ func (g *guardedRun) noteView(p *process, v *core.View) {
 			w.fail("old disk", "%v votes on guarded keys with a copy of its disk, although %v has got a later vote", p.id, q.id)
 		}
 	}
-	g.stats.UnnoticedCopies++
+	w.report.Stats.Excuses[unnoticedCopy]++
 	g.replaceKeys()
 }
 
-// checkAvailable checks that a request succeeds if nothing has failed for a while.
+// checkAvailable checks that a request succeeds if all members have worked since shortly before it. It competes with the requests of
+// other nodes, and a lost message of any guarded key makes a node avoid its peer for a while.
 func (g *guardedRun) checkAvailable(p *process, call *guardedCall, r *core.Result) {
 	w := g.w
-	quiet := w.plan.Noise.Share == 0 && w.plan.Datacentres == nil && g.disks.changed+10*time.Second < call.began && g.disks.changed != 0
-	if !quiet || !p.joined || p.joinedAt+time.Minute > call.began || call.deadline-call.began < defaultRequest || !w.undisturbedSince(call.began) {
+	g.stats.Answers++
+	stable := g.disks.changed+10*time.Second < call.began && p.view != nil && p.view.Guard != nil && !p.view.Guard.IsChanging()
+	if !stable || w.plan.Datacentres != nil || call.deadline-call.began < defaultRequest {
+		return
+	}
+	needed := append(slices.Collect(w.members()), p)
+	working := w.trouble.working(needed, call.began-defaultRequest, func(d delay) bool { return d.machine == core.MachineGuarded })
+	if slices.ContainsFunc(needed, func(q *process) bool {
+		return !q.isIn(working) || q.view.Acceptor == 0 || q.view.Guard.NameOrZero() != g.disks.guard
+	}) {
 		return
 	}
 	if g.stats.Undisturbed++; r.Guarded == nil && r.GuardedPage == nil {
-		w.fail("availability", "%v answers %v of %v with %v, although nothing has failed lately", p.id, call.op, call.key.key(), r.Code)
+		w.verify(func() {
+			if !w.mayRefuseByClock(r.Code, call.began, working) {
+				w.fail("availability", "%v answers %v of %v with %v, although all members have worked", p.id, call.op, call.key.key(), r.Code)
+			}
+		})
 	}
 }
 

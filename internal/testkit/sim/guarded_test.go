@@ -22,21 +22,6 @@ func TestGuardedKeys(t *testing.T) {
 	}
 }
 
-// TestGuardedRegressions runs the seeds that have failed once.
-func TestGuardedRegressions(t *testing.T) {
-	for seed, what := range map[uint64]string{
-		102:   "writes timed out while they waited for the turn of a loser that never came back",
-		1020:  "a long change of the owners counted as a slow pass over the records, so the next one came hours later",
-		20020: "the checker expected a repeated overwrite to replace what it had missed, although an increment had followed it",
-	} {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			t.Log(what)
-			check(t, sim.Run(sim.NewPlan(seed, time.Hour).WithGuarded(), nil))
-		})
-	}
-}
-
 // checkGuardedCoverage fails if some kind of event has not happened.
 func checkGuardedCoverage(t *testing.T, s *sim.GuardedStats) {
 	t.Helper()

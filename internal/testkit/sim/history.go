@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/usermodel"
 )
 
 // history records what clients did and the results that they got, by key. What a write had seen
@@ -41,6 +42,8 @@ type keyHistory struct {
 	acked [maxReplicas + 1]audit.Set
 	// strict has those of acked for which only owners have voted, by site.
 	strict [maxSites][maxReplicas + 1]audit.Set
+	// ackedInRevert and ackedByOlderLayout have those of strict for which the excuses of these names hold.
+	ackedInRevert, ackedByOlderLayout audit.Set
 	// observed has the mints that reads have returned.
 	observed      audit.Set
 	blockingReads blockingReads
@@ -80,6 +83,7 @@ type mint struct {
 	minted    time.Duration // when
 	timestamp int64
 	tombstone bool
+	life      version.Life
 	counts    bool          // the version is a Count
 	sum       uint64        // hash of the version's data, with its timestamp
 	ends      time.Duration // when the value ends; 0: never
@@ -92,28 +96,33 @@ type mint struct {
 
 // write is one write of a client, with all its attempts.
 type write struct {
-	number    int
-	id        version.WriteID // zero: the node draws it
-	key       *keyHistory
-	tombstone bool
-	overwrite bool
-	context   *clientContext // nil: the client has seen nothing
-	value     []byte
-	update    *types.Update // of a counter, set or map; nil: the write replaces the whole key
-	began     time.Duration
-	ended     time.Duration    // when the client got the outcome
-	outcome   audit.Outcome    // Unknown until then
-	required  int              // effective W
-	attempts  int              // sent by the client
-	mints     []int            // indexes in the key's mints
-	change    *audit.Change    // of a mixed key
-	restores  bool             // it is the key of a restore
-	sliced    version.Siblings // what its slice has minted, if the client has learnt that
-	forwarded bool             // a node has asked another one to execute it
+	number      int
+	id          version.WriteID // zero: the node draws it
+	key         *keyHistory
+	tombstone   bool
+	overwrite   bool
+	context     *clientContext // nil: the client has seen nothing
+	value       []byte
+	update      *types.Update // of a counter, set or map; nil: the write replaces the whole key
+	began       time.Duration
+	ended       time.Duration    // when the client got the outcome
+	outcome     audit.Outcome    // Unknown until then
+	required    int              // effective W
+	attempts    int              // sent by the client
+	mints       []int            // indexes in the key's mints
+	change      *usermodel.Write // of a mixed key
+	restores    bool             // it is the key of a restore
+	sliced      version.Siblings // what its slice has minted, if the client has learnt that
+	forwardedTo uint32           // the nodes that another one has asked to execute it, as bits
 	// mayBeLate is set if the client has sent it again while a node could still begin it: the client has named no limit,
 	// or its connection broke.
 	mayBeLate bool
-	found     audit.Set // the mints of a mixed key that it has certainly found
+	found     owed      // the mints of a mixed key that it had to find
+	covered   audit.Set // those that its context covers, or that were forgotten before it began
+	// missedAt is the latest time at which a node has stored the key without this change of its TTL.
+	missedAt time.Duration
+	// recounted is set for an increment that its node has later counted with another expiry.
+	recounted bool
 	// firstReplaced is set if another write of a mixed key has replaced its first version.
 	firstReplaced bool
 	// builtOn is set if a node that had its first version has changed a counter, set or map, or the expiry.
@@ -214,6 +223,9 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 		return
 	}
 	h.records++
+	if k.mixed != nil {
+		h.noteMixedRecord(p, l, k, &set)
+	}
 	hint := core.IsHintKey(dataKey)
 	if hint {
 		h.emit(hintChanges{p, l, k, value})
@@ -225,7 +237,6 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 		v := &set.Versions[i]
 		if v.Dropped {
 			h.report.Stats.Dropped++
-			k.noteDropped(v.Dot, set.Clock)
 		}
 		if at, ok := k.At(v.Dot); !ok {
 			h.noteMint(p, k, &set, v)
@@ -293,12 +304,12 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	if wr.outcome == audit.NotWritten {
 		h.fail("phantom", "%v mints write %d to %s after its client was told that it is not written", p.id, wr.number, k.key)
 	}
-	if wr.outcome == audit.Done && !wr.mayBeLate {
-		h.fail("late", "%v mints write %d to %s after its client was told that it is written", p.id, wr.number, k.key)
+	if wr.outcome == audit.Done {
+		h.failUnless(wr.mayBeLate, lateWrite, "late", "%v mints write %d to %s after its client was told that it is written", p.id, wr.number, k.key)
 	}
 	m := mint{
 		dot: v.Dot, write: wr, site: h.readSite(p), record: h.records, minted: h.now, timestamp: v.Timestamp,
-		tombstone: v.Tombstone, counts: v.Kind == version.Count, sum: versionSum(v),
+		tombstone: v.Tombstone, counts: v.Kind == version.Count, life: v.LifeOf(), sum: versionSum(v),
 	}
 	for _, i := range wr.mints {
 		if k.mints[i].record == m.record {
@@ -403,9 +414,11 @@ func (h *history) lookUp(who string, k *keyHistory, set *version.Siblings) (show
 // checkContext checks that a clock covers nothing that its client has not seen.
 func (h *history) checkContext(who string, k *keyHistory, clock version.Clock, seen audit.Set) {
 	covered, unknown := k.CoveredBy(clock)
-	covered.Minus(seen).Minus(k.ended(h.endedBy())).Each(func(i int) {
-		h.fail("context", "%s of %s has a context that covers %v of write %d, which it has not seen",
-			who, k.key, k.mints[i].dot, k.mints[i].write.number)
+	h.verify(func() {
+		h.notEnded(k, covered.Minus(seen)).Each(func(i int) {
+			h.fail("context", "%s of %s has a context that covers %v of write %d, which it has not seen",
+				who, k.key, k.mints[i].dot, k.mints[i].write.number)
+		})
 	})
 	if unknown > 0 {
 		h.fail("context", "%s of %s has a context that covers %d dots that were never minted", who, k.key, unknown)
@@ -417,40 +430,6 @@ func (o *operation) addContext(c *clientContext) {
 	k := o.key
 	o.client.contexts[k.index], k.contexts[k.nextContext%len(k.contexts)] = c, c
 	k.nextContext++
-}
-
-// mustBeRead returns the acknowledged mints that a strict read with R=r must find in a site, because its
-// owners overlap with those of the write. When layouts change, this holds only if R and W are
-// at least the configured ones.
-func (h *history) mustBeRead(k *keyHistory, site, r int) audit.Set {
-	h.updateKeyRestored(k)
-	if h.excuseOlderLayout() {
-		return nil
-	}
-	p := h.plan
-	least := max(p.N-r+1, 1)
-	if h.layoutsChange {
-		if r < p.R {
-			return nil
-		}
-		least = max(least, p.W)
-	}
-	var must, belowW audit.Set
-	for n := least; n < len(k.strict[site]); n++ {
-		if n < p.W {
-			belowW.AddAll(k.strict[site][n])
-		} else {
-			must.AddAll(k.strict[site][n])
-		}
-	}
-	excuses := &h.report.Stats.Excuses
-	if !p.Swaps {
-		must = must.Minus(k.lost)
-	} else if p.W > 1 { // a new cluster with one node acknowledges with one vote, and this disk may be lost (seed 95000595)
-		must = excuse(must, k.lost.Minus(k.lost.Minus(k.acked[1])), &excuses.BelowW)
-	}
-	must.AddAll(excuse(belowW.Minus(k.lost), k.notAtAllOwners, &excuses.BelowW))
-	return excuse(must.Minus(k.ended(h.endedBy())), k.reverted, &excuses.Reverted)
 }
 
 // checkSiblings reports versions that another version has replaced. The other version was

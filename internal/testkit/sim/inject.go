@@ -90,6 +90,8 @@ func (w *injector) applyFault(i int, f *Fault) (affected bool) {
 		return w.crew.startOperator(i, f)
 	case Swap:
 		return w.crew.startSwap(i, f)
+	case Upgrade:
+		return w.upgrade(i, f.Nodes)
 	case Lose:
 		return w.crew.loseSite(i, f)
 	case Grow:
@@ -133,7 +135,6 @@ func (w *injector) applyToNode(i int, f *Fault, p *process) bool {
 		p.skew += f.By
 		p.changedBy = append(p.changedBy, i)
 		w.skewCount++
-		w.largeSkew = w.largeSkew || f.By > maxHarmlessSkew
 	case Stall, Pause:
 		if f.Kind == Pause {
 			p.pausedUntil = max(p.pausedUntil, w.now+f.For)
@@ -154,11 +155,6 @@ func (w *injector) applyToNode(i int, f *Fault, p *process) bool {
 // timeouts, two rounds of gossip, and the time in which a restarted node finds the others.
 func (w *facts) recoveryTime() time.Duration { return maxTransit + 2*w.plan.Gossip + joinTimeout }
 
-// maxHarmlessSkew is how far a wall clock may be ahead and set back without effects. After a
-// larger skew the node refuses forwarded writes until their time limits are no longer in its
-// past.
-const maxHarmlessSkew = 5 * time.Second
-
 // noteDisturbance records that a fault begins or ends. New nodes do not count, because they
 // must not disturb anybody.
 func (w *injector) noteDisturbance(f *Fault) {
@@ -176,7 +172,7 @@ func (w *facts) undisturbedSince(since time.Duration) bool {
 		return false // requests cross the link, which loses messages
 	}
 	disturbs := func(i int) bool { return !w.isLinkFault(&w.plan.Faults[i]) }
-	return !w.largeSkew && !slices.ContainsFunc(w.activeFaults, disturbs) && !w.operatorsActive() && (w.lastDisturbance == 0 || w.lastDisturbance+w.recoveryTime() < since)
+	return !slices.ContainsFunc(w.activeFaults, disturbs) && !w.operatorsActive() && (w.lastDisturbance == 0 || w.lastDisturbance+w.recoveryTime() < since)
 }
 
 // healFault ends a fault.
@@ -186,6 +182,7 @@ func (w *injector) healFault(i int) {
 	if at < 0 {
 		return // heal has ended all faults
 	}
+	w.emit(faultEnds{})
 	w.activeFaults = slices.Delete(w.activeFaults, at, at+1)
 	for _, p := range w.nodes {
 		if !p.up && p.created && p.downBy == i {
@@ -203,7 +200,7 @@ func (w *injector) healFault(i int) {
 	}
 	for p := range w.membersIn(f.Nodes) {
 		switch f.Kind {
-		case Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore, Damage:
+		case Crash, Blackout, Away, Restart, Reweigh, Wipe, Restore, Damage, Upgrade:
 			if !p.up && p.downBy == i && !w.isAway(p) {
 				w.restart(p)
 			}
@@ -300,7 +297,11 @@ func (w *facts) layoutChanging() bool {
 // updateNetwork applies the effects of all active faults to the network.
 func (w *injector) updateNetwork() {
 	n := &w.net
-	n.cut = [maxNodes][maxNodes]bool{}
+	for _, from := range w.nodes {
+		for _, to := range w.nodes {
+			n.cut[from.index][to.index] = w.trouble.isCut(from, to)
+		}
+	}
 	n.loss, n.duplicate, n.duplicateDelay = w.plan.Noise.Share/2, w.plan.Noise.Share, w.plan.Noise.By
 	n.reorder, n.reorderDelay = 0, 0
 	if w.healing {
@@ -309,33 +310,27 @@ func (w *injector) updateNetwork() {
 	for _, i := range w.activeFaults {
 		f := &w.plan.Faults[i]
 		switch f.Kind {
-		case Halves, Isolate:
-			n.cutLinks(f.Nodes, true)
-		case OneWay:
-			n.cutLinks(f.Nodes, false)
 		case Loss:
 			n.loss = max(n.loss, f.Share)
 		case Duplicate:
 			n.duplicate, n.duplicateDelay = max(n.duplicate, f.Share), max(n.duplicateDelay, f.By)
 		case Reorder:
 			n.reorder, n.reorderDelay = max(n.reorder, f.Share), max(n.reorderDelay, f.By)
-		case Cut:
-			n.cutLinks(w.plan.nodesOf("eu"), true)
 		default:
 		}
 	}
 }
 
-// cutLinks cuts the links from the nodes in side to all others, and if both is set also the
-// links back.
-func (n *network) cutLinks(side uint32, both bool) {
-	for a := range maxNodes {
-		for b := range maxNodes {
-			from, to := side&(1<<a) != 0, side&(1<<b) != 0
-			if from && !to || both && to && !from {
-				n.cut[a][b] = true
-			}
-		}
+// cuts reports whether a fault cuts the link from one node to another.
+func (p *Plan) cuts(f *Fault, from, to int) bool {
+	inside := func(node int) bool { return f.Nodes&(1<<node) != 0 }
+	switch f.Kind {
+	case Halves, Isolate:
+		return inside(from) != inside(to)
+	case OneWay:
+		return inside(from) && !inside(to)
+	default:
+		return f.Kind == Cut && p.datacentreOf(from) != p.datacentreOf(to)
 	}
 }
 
@@ -346,7 +341,9 @@ func (w *injector) heal() {
 	if len(w.activeFaults) > 0 {
 		w.lastDisturbance = w.now // a fault that has waited for its trigger may be active until now
 	}
+	w.emit(faultEnds{})
 	w.activeFaults = nil
+	w.upgrade(-1, 1<<maxNodes-1)
 	w.updateNetwork()
 	for _, p := range w.nodes {
 		p.slowDisk, p.skew, p.changedBy = 0, 0, nil

@@ -57,7 +57,7 @@ func (w *world) compareKeptSoon(p *process) {
 	if !p.lostDisk.kept.exist() {
 		return
 	}
-	w.lastKeeping = w.now
+	p.lostDisk.lastKept, p.lostDisk.keptAt = p.lostDisk.kept.lost, w.now
 	w.inProcess(p, w.now+time.Second, func() {
 		w.compareKeptSoon(p)
 		if st := p.ctl.control.Status(); p.lostDisk.kept.exist() && w.now >= p.stalledUntil && node.MayCompareKept(&st) {

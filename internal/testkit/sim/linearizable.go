@@ -49,13 +49,11 @@ func (g *guardedRun) judge(k *guardedKey) {
 		history = append(history, porcupine.Operation{Input: e, Call: int64(e.from), Return: int64(e.until)})
 	}
 	// Values that end at a point in time do so by the clocks of the nodes. One that takes its clock for right may be off by this much.
-	slack := time.Duration(0)
-	switch {
-	case g.w.clocksMislead:
-		slack = epoch
-	case g.w.skewCount > 0:
-		slack = 2*core.MaxClockError + 5*time.Second
-	}
+	g.w.verify(func() { g.findOrder(k, history, g.w.clockError()*5/2) })
+}
+
+// findOrder reports a history that has no valid order.
+func (g *guardedRun) findOrder(k *guardedKey, history []porcupine.Operation, slack time.Duration) {
 	steps, furthest := 0, effect{call: &guardedCall{}}
 	model := porcupine.NondeterministicModel{
 		Init: func() []any { return []any{register{}} },

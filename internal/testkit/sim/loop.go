@@ -50,10 +50,11 @@ type loop struct {
 	diskBatch uint64  // the disk's number of the newest batch of this loop
 	ingest    *ingest // nil: none runs
 
-	filling         bool   // the shard has reported partitions that are not filled
-	copying         bool   // it has reported partitions that it must copy for a layout change
-	cancelledRounds uint64 // of forgetting, in the latest report
-	slotWaits       uint64 // in the latest report
+	filling         bool          // the shard has reported partitions that are not filled
+	filledAt        time.Duration // when it last had such partitions
+	copying         bool          // it has reported partitions that it must copy for a layout change
+	cancelledRounds uint64        // of forgetting, in the latest report
+	slotWaits       uint64        // in the latest report
 }
 
 // pendingBatch is a batch that is not yet durable, with the messages and replies that wait for
@@ -248,9 +249,6 @@ func (w *world) carryOut(p *process, l *loop) {
 		return
 	}
 	if v := l.control.View(); v != nil {
-		if v.Agreed != core.FormatNewest {
-			w.fail("format", "%v serves with the format %d, although its cluster was formed with %d", p.id, v.Agreed, core.FormatNewest)
-		}
 		w.noteView(p, v)
 		l.view = v
 		w.sendView(p)
@@ -320,6 +318,7 @@ func (w *world) fsyncTime(p *process) time.Duration {
 	}
 	if p.slowDisk > 0 {
 		d += drawTime(w.rng, p.slowDisk)
+		w.emit(syncDelayed{p, d})
 	}
 	return d
 }

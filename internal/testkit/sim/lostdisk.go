@@ -30,6 +30,8 @@ type lostDiskState struct {
 	notRestored bool            // some lost data is not restored
 	discard     discardState
 	kept        keptRecords
+	lastKept    core.Lost     // the ranges whose records it has last kept while it ran
+	keptAt      time.Duration // when
 	// provablyOld is set if the process runs on an old copy that other nodes can certainly
 	// recognize. wrongClock is set if the wall clock was wrong at its start, so that it may not
 	// show the age of the disk.
@@ -173,7 +175,7 @@ func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 // a recent stamp. If wall clocks have jumped, stamps are less exact, and the copy must be
 // older.
 func (w *facts) isProvablyOld(p *process, age time.Duration) bool {
-	return !w.largeSkew && (w.skewCount == 0 || age > id.MaxDiskAge+2*time.Minute) && w.now-p.born > 3*time.Minute && w.undisturbedSince(w.now-time.Minute)
+	return (w.skewCount == 0 || age > id.MaxDiskAge+2*time.Minute) && w.now-p.born > 3*time.Minute && w.undisturbedSince(w.now-time.Minute)
 }
 
 // carryOver returns the records that a process keeps from a disk that it sets aside.
@@ -366,12 +368,12 @@ func (h *history) updateKeyRestored(k *keyHistory) {
 	for _, l := range h.layoutsInUse() {
 		for _, owner := range l.Owners(l.At(k.position())) {
 			has, _ := k.CoveredBy(h.nodes[peerIndex(owner)].durable[k.index].Clock)
-			everywhere = everywhere.Minus(everywhere.Minus(has))
+			everywhere = everywhere.And(has)
 		}
 	}
 	k.notRestored = left.Minus(everywhere)
-	k.notAtAllOwners = k.notAtAllOwners.Minus(k.notAtAllOwners.Minus(k.notRestored))
-	k.reverted = k.reverted.Minus(k.reverted.Minus(k.notRestored))
+	k.notAtAllOwners = k.notAtAllOwners.And(k.notRestored)
+	k.reverted = k.reverted.And(k.notRestored)
 }
 
 // layoutsInUse returns the layouts that any running node uses, and the newest ones.
@@ -415,4 +417,12 @@ func (p *process) waitsForDiskCheck() bool {
 func (s *LostDiskStats) String() string {
 	return fmt.Sprintf("%d wiped, %d replaced by operators, %d damaged, %d salvaged, %d young copies restored, %d old ones, %d of earlier instances; %d starts waited for confirmation, %d disks set aside with %d keys kept; %d versions were on lost disks, %d acknowledged ones are lost",
 		s.Wiped, s.Swapped, s.Damaged, s.Salvaged, s.YoungCopies, s.OldCopies, s.EarlierInstance, s.Checked, s.SetAside, s.KeysKept, s.Versions, s.VersionsGone)
+}
+
+// safeW returns the smallest W with which no acknowledged write may be lost with disks.
+func (w *facts) safeW() int {
+	if w.plan.Swaps {
+		return w.plan.W
+	}
+	return w.maxLostDisks() + 1
 }

@@ -146,7 +146,8 @@ func TestStrictReadAfterLostDisk(t *testing.T) {
 	s.w.sites[0].layouts = append(s.w.sites[0].layouts, s.layout)
 	expect := func(when string, want int) {
 		t.Helper()
-		if got := s.w.history.mustBeRead(s.k, 0, 2).Count(); got != want {
+		s.allowExcuses()
+		if got := s.w.due(s.w.history.mustBeRead(s.k, 0, 2)).Count(); got != want {
 			t.Errorf("%s, a read must find %d writes; want %d", when, got, want)
 		}
 	}

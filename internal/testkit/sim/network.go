@@ -158,22 +158,15 @@ func (w *world) send(p *process, l *loop, e *core.Envelope) {
 		n.stats.Refused++
 		w.failSend(p, e, n.transit())
 		return
-	case n.rng.Float64() < n.loss:
-		n.stats.Lost++
-		return
 	}
-	transit, lost := w.transitTo(p.index, to)
+	transit, lost := w.drawTransit(p.index, to, e.Msg)
 	if lost {
 		n.stats.Lost++
+		w.emit(messageDelayed{p.index, to, e, 0})
 		return
 	}
-	bulk, ok := w.bulkDelay(p.index, to, e.Msg)
-	if !ok {
-		n.stats.Lost++
-		return
-	}
-	if bulk > w.plan.Latency { // it may delay the requests of clients
-		w.lastDisturbance = max(w.lastDisturbance, w.now+bulk)
+	if transit > w.usualTransit(p.index, to) {
+		w.emit(messageDelayed{p.index, to, e, transit})
 	}
 	if w.hold != nil {
 		held := w.hold(e)
@@ -182,11 +175,34 @@ func (w *world) send(p *process, l *loop, e *core.Envelope) {
 		}
 		transit += held
 	}
-	w.deliverAfter(w.nodes[to], e, remaining, min(bulk+transit, maxTransit))
+	w.deliverAfter(w.nodes[to], e, remaining, min(transit, maxTransit))
 	if n.duplicate > 0 && n.rng.Float64() < n.duplicate {
 		n.stats.Duplicated++
 		w.deliverAfter(w.nodes[to], e, remaining, min(n.transit()+drawTime(n.rng, n.duplicateDelay), maxTransit))
 	}
+}
+
+// drawTransit draws how long a message travels on a link that is not cut, or that it is lost.
+func (w *world) drawTransit(from, to int, m core.Message) (d time.Duration, lost bool) {
+	if w.net.rng.Float64() < w.net.loss {
+		return 0, true
+	}
+	if d, lost = w.transitTo(from, to); lost {
+		return 0, true
+	}
+	bulk, ok := w.bulkDelay(from, to, m)
+	if bulk > w.plan.Latency { // it may delay the requests of clients
+		w.lastDisturbance = max(w.lastDisturbance, w.now+bulk)
+	}
+	return d + bulk, !ok
+}
+
+// usualTransit returns how long a message may travel between two nodes without counting as delayed.
+func (w *world) usualTransit(from, to int) time.Duration {
+	if w.crossesLink(from, to) {
+		return w.plan.Link.Latency + harmlessDelay
+	}
+	return harmlessDelay
 }
 
 // deliverAfter plans the arrival of a copy of a message. In transit its deadline is the

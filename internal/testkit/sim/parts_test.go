@@ -9,7 +9,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
-	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 func TestQueueOrdersEvents(t *testing.T) {

@@ -41,11 +41,15 @@ type Plan struct {
 
 	// Hashed asks for Report.TraceHash. It does not change the run, but makes it slower.
 	Hashed bool
+	// StopAt has names of checkers. The run ends early when each of them has reported a violation.
+	StopAt []string
 
 	ClusterPlan
 	ClientPlan
 	SlicePlan
 	RestoreShare float64      // of the operations of clients
+	FirstFormat  core.Format  // that the nodes read at the beginning; 0: the newest one
+	Visitors     int          // of applications; see WithApplications
 	Rows         bool         // most keys are rows; see WithRows
 	Guarded      *GuardedPlan // nil: there are no guarded keys; see WithGuarded
 

@@ -24,7 +24,8 @@ type process struct {
 	weight   uint32
 	disk     *Disk
 	instance uint64
-	created  bool // it was started at least once
+	format   core.Format // the newest one that its release reads
+	created  bool        // it was started at least once
 
 	up   bool
 	gen  uint32        // grows with each start and end, so that events of an earlier process are ignored
@@ -153,6 +154,9 @@ func (w *facts) wall(p *process) time.Duration { return epoch + w.now + p.skew }
 
 // start starts a process on the node's disk.
 func (w *world) start(p *process) {
+	if !p.joined && w.upgradedAt > 0 { // operators add no node with the earlier release once they have begun to upgrade
+		p.format = core.FormatNewest
+	}
 	p.disk.Recover()
 	w.loadDisk(p)
 	w.emit(starts{p})
@@ -203,7 +207,7 @@ func (w *world) options(p *process) node.Options {
 	o := node.Options{
 		Self: p.id, Start: rng.Uint64() | 1, Instance: p.instance, Addr: p.addr,
 		Zone: w.plan.Zones[p.index], Datacentre: w.plan.datacentreOf(p.index), Weight: p.weight, Seed: rng.Uint64(), Shards: w.plan.Shards,
-		Partitions: w.plan.Partitions, N: w.plan.N,
+		Partitions: w.plan.Partitions, N: w.plan.N, Format: p.format,
 		MaxHintBytes:     w.plan.HintBytes,
 		RecordCacheBytes: recordCache * w.plan.Shards,
 		PackedCacheBytes: packedCache * w.plan.Shards,

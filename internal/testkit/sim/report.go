@@ -68,7 +68,9 @@ type Stats struct {
 	SlotWaits   uint64 // times that background work waited for a slot
 	Throttled   uint64 // views with fewer slots than the maximum
 
-	Rows RowStats
+	Rows         RowStats
+	Availability AvailabilityStats
+	Upgrades     UpgradeStats
 
 	ClientStats
 	ForgetStats
@@ -96,6 +98,19 @@ type Stats struct {
 	Repairs   RepairStats
 }
 
+// AvailabilityStats counts the answers for ordinary keys.
+type AvailabilityStats struct {
+	Answers      uint64
+	Judged       uint64 // that had to be a success, or needed an excuse
+	WithoutOwner uint64 // those of them for which an owner has not worked
+}
+
+// String lists the counts.
+func (s *AvailabilityStats) String() string {
+	return fmt.Sprintf("%d of %d answers judged (%.1f %%), %d of them with a failed owner",
+		s.Judged, s.Answers, 100*float64(s.Judged)/float64(max(1, s.Answers)), s.WithoutOwner)
+}
+
 // ReadsAndWrites counts operations.
 type ReadsAndWrites struct{ Reads, Writes uint64 }
 
@@ -109,17 +124,16 @@ func (n *ReadsAndWrites) count(o *operation) {
 
 // ClientStats counts the operations of clients and their results.
 type ClientStats struct {
-	Operations  [core.Ops]uint64
-	Blind       uint64 // puts without context
-	ByRead      uint64 // writes with the context of a read
-	ByPut       uint64 // writes with the context of a write, whose clock has a single dot
-	Overwrites  uint64
-	Results     map[string]uint64 // by operation and outcome
-	Retries     uint64
-	Ended       uint64 // values that gets have found ended
-	Dropped     uint64 // records that were stored with a dropped value
-	Undisturbed uint64 // answers without a recent fault, which must be successful
-	Siblings    uint64 // gets that found more than one version
+	Operations [core.Ops]uint64
+	Blind      uint64 // puts without context
+	ByRead     uint64 // writes with the context of a read
+	ByPut      uint64 // writes with the context of a write, whose clock has a single dot
+	Overwrites uint64
+	Results    map[string]uint64 // by operation and outcome
+	Retries    uint64
+	Ended      uint64 // values that gets have found ended
+	Dropped    uint64 // records that were stored with a dropped value
+	Siblings   uint64 // gets that found more than one version
 }
 
 // ForgetStats counts the removals of deleted keys and of clock entries.
@@ -257,16 +271,19 @@ func (s *Stats) String() string {
 		fmt.Fprintf(&b, "  %-12s "+format+"\n", append([]any{name}, args...)...)
 	}
 	line("simulated", "%.1f cluster-hours in %d runs, %d steps", s.Hours(), s.Runs, s.Steps)
-	line("operations", "%d (%.0f an hour): %d gets, %d puts, %d deletes, %d updates; %d blind, %d by a read's context, %d by a write's, %d overwrites; %d retries; %d without a recent fault",
+	line("operations", "%d (%.0f an hour): %d gets, %d puts, %d deletes, %d updates; %d blind, %d by a read's context, %d by a write's, %d overwrites; %d retries",
 		s.Total(), float64(s.Total())/s.Hours(), s.Operations[core.OpGet], s.Operations[core.OpPut], s.Operations[core.OpDelete], s.Operations[core.OpUpdate],
-		s.Blind, s.ByRead, s.ByPut, s.Overwrites, s.Retries, s.Undisturbed)
+		s.Blind, s.ByRead, s.ByPut, s.Overwrites, s.Retries)
+	line("availability", "%v", &s.Availability)
+	line("upgrades", "%d clusters; members took a newer format %d times, %d of them during faults", s.Upgrades.Clusters, s.Upgrades.Agreed, s.Upgrades.AmidFaults)
 	line("outcomes", "%s", counts(s.Results))
 	line("versions", "%d minted, %d writes minted more than once, %d gets with siblings, %d replies lost", s.Minted, s.MintedTwice, s.Siblings, s.RepliesLost)
 	line("forgetting", "%d removals of deleted keys, %d of them during faults, %d tombstones stored again, %d keys written again, %d clock entries pruned, %d of them in use, %d rounds cancelled", s.Reaped, s.ReapedUnderFaults, s.TombstonesReturned, s.Recreated, s.Pruned, s.PrunedInUse, s.Cancelled)
 	line("expiry", "%d runs with ends; %d values were read after their end, %d records stored with dropped values", s.WithEnds, s.Ended, s.Dropped)
 	line("quorums", "%d reads and %d writes with a reduced quorum, %d and %d with one in each datacentre", s.Reduced.Reads, s.Reduced.Writes, s.Each.Reads, s.Each.Writes)
 	line("sessions", "%d gets covered what their client had seen, %d were stale", s.Sessions.Found, s.Sessions.Stale)
-	line("types", "%d increments acknowledged; at the end %d count and %d are removed; %d sets compared with the history", s.Types.Increments, s.Types.Counted, s.Types.Removed, s.Types.Checked)
+	line("types", "%d increments acknowledged; at the end %d count and %d are removed; %d sets compared with the history, %d answers with the model",
+		s.Types.Increments, s.Types.Counted, s.Types.Removed, s.Types.Checked, s.Types.Modelled)
 	line("admission", "%d times that background work waited for a slot, %d views with fewer slots than the maximum", s.SlotWaits, s.Throttled)
 	faults := make(map[string]uint64)
 	for k, n := range s.Faults {

@@ -66,7 +66,7 @@ func (w *workload) startRestore(c *client) {
 // restoreKey returns the operation that restores a key, or nil if the slice is to be without it.
 func (c *client) restoreKey(w *world, k *keyHistory) (o *operation) {
 	switch {
-	case k.mixed != nil && c.restores.IntN(2) == 0:
+	case k.mixed != nil && !k.mixed.ofVisitor && c.restores.IntN(2) == 0:
 		o = (&drawing{w: w, c: c, k: k, rng: c.commands}).put(nil, 0)
 	case k.mixed == nil && !k.isTyped() && !w.load.isKeyIdle(k.index):
 		o = c.put(w, k, nil, false)

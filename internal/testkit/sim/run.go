@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math/bits"
@@ -44,6 +45,9 @@ func Run(plan *Plan, trace io.Writer) *Report {
 	r := w.report
 	r.TraceHash, r.Steps = w.trace.hash, w.trace.steps
 	w.collectStats()
+	if plan.FirstFormat != 0 {
+		r.Stats.Upgrades.Clusters = 1
+	}
 	if plan.ExpiryShare > 0 {
 		r.Stats.WithEnds = 1
 	}
@@ -64,7 +68,7 @@ func newWorld(plan *Plan, trace io.Writer) *world {
 	w.movingNode = w.rng.IntN(2*plan.Nodes) + 1 // often an index that no node has, and never the first node
 	for i := range plan.Nodes {
 		p := &process{index: i, id: nodeID(i), disk: NewDisk(), instance: w.rng.Uint64(), downBy: -1}
-		p.addr, p.weight = address(p), plan.Weights[i]
+		p.addr, p.weight, p.format = address(p), plan.Weights[i], cmp.Or(plan.FirstFormat, core.FormatNewest)
 		w.nodes = append(w.nodes, p)
 	}
 	return w
@@ -85,12 +89,17 @@ func partitionBits(partitions int) int { return bits.Len(uint(partitions)) - 1 }
 func (w *world) run() {
 	defer w.reportPanic()
 	w.begin()
-	w.runUntil(w.plan.Warmup + w.plan.Length)
+	silent := func(checker string) bool { return w.violationCounts[checker] == 0 }
+	for end := w.plan.Warmup + w.plan.Length; w.now < end && !w.aborted; {
+		w.runUntil(min(end, w.now+time.Minute))
+		w.aborted = w.aborted || len(w.plan.StopAt) > 0 && !slices.ContainsFunc(w.plan.StopAt, silent)
+	}
 	if w.aborted {
 		return
 	}
 	w.faults.heal()
 	w.waitUntilSettled()
+	w.waitUntilAgreed()
 	if !w.aborted && !w.onlyGuarded() {
 		w.checkOrdinaryKeys()
 	}
@@ -129,6 +138,9 @@ func (w *world) begin() {
 		if f.Kind == Restore {
 			w.queue.push(w.plan.Warmup+f.At-f.By, func() { w.faults.copyDisk(i) })
 		}
+	}
+	if withApplications && !w.onlyGuarded() {
+		w.load.planVisitors()
 	}
 	for _, b := range w.plan.Bursts {
 		w.queue.push(w.plan.Warmup+b.At, func() { w.load.startBurst(b) })

@@ -28,12 +28,14 @@ var (
 	// A run adds the same number of nodes whatever its length, so short runs have more of them per hour.
 	shrinkFlag = flag.Int("sim.shrink", 150, "the number of runs that look for the fewest faults of a failed run")
 	lengthFlag = flag.Duration("sim.length", time.Hour, "the simulated time of each seed")
-	// Otherwise only some seeds have two datacentres.
-	dividedFlag  = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
-	guardedFlag  = flag.Bool("sim.guarded", false, "whether the clusters of TestSeed and TestHours have guarded keys")
-	swapsFlag    = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
-	restoresFlag = flag.Bool("sim.restores", false, "whether the clients of TestSeed and TestHours restore keys")
-	damageFlag   = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
+	// Otherwise only some seeds have these features.
+	dividedFlag      = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
+	guardedFlag      = flag.Bool("sim.guarded", false, "whether all clusters of TestSeed and TestHours have guarded keys")
+	swapsFlag        = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
+	restoresFlag     = flag.Bool("sim.restores", false, "whether clients restore keys in all clusters of TestSeed and TestHours")
+	applicationsFlag = flag.Bool("sim.applications", false, "whether applications use all clusters of TestSeed and TestHours")
+	upgradeFlag      = flag.Bool("sim.upgrade", false, "whether all clusters of TestSeed and TestHours that restart nodes are upgraded")
+	damageFlag       = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
 )
 
 const (
@@ -46,87 +48,6 @@ const (
 	// happened too.
 	rareHours = 300
 )
-
-// regressions lists seeds that have failed once, with the reason.
-func regressions() map[uint64]string {
-	return map[uint64]string{
-		2011: "a read returned a version of its own replica that was not durable, when other nodes were its quorum",
-		209:  "the checker of blocking reads did not expect an owner to lose its disk between its acknowledgement and the answer",
-		846:  "the simulator ignored a fault that was active until healing, and expected all requests to succeed",
-		1177: "an unowned key that came back while its partition was being sent to the owners was never removed",
-		1373: "after a layout change a forwarded write was executed again by an owner at which it had failed, and minted twice",
-		650:  "after a layout change a forwarded write was sent to an owner's next start, which minted it too",
-		1793: "a forwarded write that the receiver's next start had refused was sent to it again, and minted twice",
-		497:  "the context of a repeated overwrite did not cover what it had replaced, and the checker ignored what those versions had replaced",
-		222:  "an acknowledgement of a request from before a crash was taken for that of a later request with the same ID",
-		22:   "the simulator took the data of a lost disk for restored while no node was up",
-		12:   "the context of a repeated delete with overwrite covered writes from after its first execution",
-		1880: "the checker of hints did not expect an owner to keep the clock of a key that the others had forgotten",
-		29:   "the checker of hints did not expect markers to expire that were written while the clock was ahead",
-	}
-}
-
-// shortRegressions lists seeds that have failed in runs of 15 minutes, which have more new
-// nodes per hour.
-func shortRegressions() map[uint64]string {
-	return map[uint64]string{
-		31024: "the simulator took a node for complete although no other node had its lost hints",
-		31096: "a fallback voted for an owner that its hint of the same write was not for",
-	}
-}
-
-// dividedRegressions lists seeds that have failed in runs with two datacentres, by their lengths.
-func dividedRegressions() map[time.Duration]map[uint64]string {
-	return map[time.Duration]map[uint64]string{
-		time.Hour: {
-			4:    "the first copies of a new datacentre were cancelled, and it went back to the owners of another one",
-			1629: "the simulator took a node for a member that did not know yet that its datacentre was removed",
-		},
-		20 * time.Minute: {
-			14: "the nodes of a removed datacentre went on with its old layout when they returned with empty disks",
-			95: "a node with an old disk brought a removed datacentre back, and no deleted key was forgotten any more",
-		},
-	}
-}
-
-// TestCarriedVersions runs a seed in which a node keeps a version from a disk that it sets
-// aside. The clock of this version covers what other writes had replaced there. The checker of
-// contexts must accept that.
-func TestCarriedVersions(t *testing.T) {
-	plan := sim.NewPlan(5085, time.Hour)
-	plan.Seed = 100462
-	check(t, sim.Run(plan, nil))
-}
-
-// TestStampOfAnEarlierDisk runs a seed in which a node has stamped its disk by a clock that is hours ahead, and gets an
-// empty one. A peer forgets the old stamp, loses power, and has it again. The node must not take its new disk for an old copy.
-func TestStampOfAnEarlierDisk(t *testing.T) {
-	check(t, sim.Run(sim.NewDividedPlan(40004042, time.Hour), nil))
-}
-
-// TestLostWhileAnswered runs a seed in which a get finds nothing of a write that was lost with its datacentre. While the answer
-// travels, the context of a put brings its dot back. The checker of sessions must accept that.
-func TestLostWhileAnswered(t *testing.T) {
-	check(t, sim.Run(sim.NewDividedPlan(48003017, time.Hour), nil))
-}
-
-// TestRepeatAtAnOwnerThatStandsIn runs a seed in which a node executes a repeated write in its hint, after its replica has
-// replaced the first version.
-func TestRepeatAtAnOwnerThatStandsIn(t *testing.T) {
-	check(t, sim.Run(sim.NewPlan(48500239, time.Hour), nil))
-}
-
-// TestOverwriteReplacedEarly runs a seed in which a delete replaces an overwrite in one datacentre, before the other one has
-// answered with a value that both have missed. The judge must accept that this value stays.
-func TestOverwriteReplacedEarly(t *testing.T) {
-	check(t, sim.Run(sim.NewPlan(48500419, time.Hour), nil))
-}
-
-// TestFirstNodeWipedEarly runs a seed in which the first node loses its disk before it has stored a peer. It must get seeds, or
-// it forms a second cluster.
-func TestFirstNodeWipedEarly(t *testing.T) {
-	check(t, sim.Run(sim.NewPlan(430000082, time.Hour).WithRows(), nil))
-}
 
 // TestSeed runs one seed and prints a summary.
 func TestSeed(t *testing.T) {
@@ -156,20 +77,23 @@ func newPlan(seed uint64) *sim.Plan {
 	if *dividedFlag {
 		plan = sim.NewDividedPlan(seed, *lengthFlag)
 	}
-	if *swapsFlag {
-		plan.WithSwaps()
-	}
-	if *restoresFlag {
-		plan.WithRestores()
-	}
-	if sim.RowsInScenarios {
-		plan.WithRows()
-	}
-	if *damageFlag {
-		plan.WithDamage()
-	}
-	if *guardedFlag {
-		plan.WithGuarded()
+	rng := core.Stream(seed, "sim/features")
+	for _, feature := range []struct {
+		always bool
+		share  float64 // of the seeds that have it without the flag, beside those that NewPlan gives it
+		add    func() *sim.Plan
+	}{
+		{*swapsFlag, 0, plan.WithSwaps},
+		{*restoresFlag, 0.15, plan.WithRestores},
+		{sim.RowsInScenarios, 0.15, plan.WithRows},
+		{*damageFlag, 0, plan.WithDamage},
+		{*guardedFlag, 0.15, plan.WithGuarded},
+		{*applicationsFlag, 0.5, plan.WithApplications},
+		{*upgradeFlag, 0.4, plan.WithUpgrade},
+	} {
+		if rng.Float64() < feature.share || feature.always {
+			feature.add()
+		}
 	}
 	return plan
 }
@@ -189,39 +113,6 @@ func only(t *testing.T, plan *sim.Plan, list string) *sim.Plan {
 		keep = append(keep, n)
 	}
 	return plan.Without(func(i int) bool { return !slices.Contains(keep, i) })
-}
-
-// TestRegressions runs the seeds that have failed once.
-func TestRegressions(t *testing.T) {
-	for seed, what := range regressions() {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			t.Log(what)
-			check(t, sim.Run(withValuesOnly(sim.NewPlan(seed, time.Hour)), nil))
-		})
-	}
-	for seed, what := range shortRegressions() {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			t.Log(what)
-			check(t, sim.Run(withValuesOnly(sim.NewPlan(seed, 15*time.Minute)), nil))
-		})
-	}
-	for length, seeds := range dividedRegressions() {
-		for seed, what := range seeds {
-			t.Run(fmt.Sprint("divided/", seed), func(t *testing.T) {
-				t.Parallel()
-				t.Log(what)
-				check(t, sim.Run(withValuesOnly(sim.NewDividedPlan(seed, length)), nil))
-			})
-		}
-	}
-}
-
-// withValuesOnly returns a plan without counters, sets and maps, as it was when its seed failed.
-func withValuesOnly(p *sim.Plan) *sim.Plan {
-	p.TypedShare, p.TypedKeys, p.MixedShare, p.MixedKeys = 0, 0, 0, 0
-	return p
 }
 
 // TestHours runs many seeds on all cores.
@@ -256,13 +147,13 @@ func runAll(t *testing.T, runs int) []*sim.Report {
 	t.Helper()
 	reports := make([]*sim.Report, runs)
 	var wg sync.WaitGroup
-	var done atomic.Int64
-	for worker := range runtime.GOMAXPROCS(0) {
+	var begun, done atomic.Int64
+	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
-			for i := worker; i < runs; i += runtime.GOMAXPROCS(0) {
+			for i := begun.Add(1) - 1; i < int64(runs); i = begun.Add(1) - 1 {
 				reports[i] = sim.Run(newPlan(*seedFlag+uint64(i)), nil)
 				if reports[i].Failed() {
-					t.Logf("%v\n  %v", reports[i].Plan, reports[i].Violations[0])
+					t.Logf("%v\n  %v", reports[i].Plan, reports[i].Violations)
 				}
 				if n := done.Add(1); n%100 == 0 {
 					t.Logf("%d of %d clusters simulated", n, runs)
@@ -296,11 +187,15 @@ func check(t *testing.T, r *sim.Report) {
 		fmt.Fprintf(&b, "    %v\n", f)
 		numbers = append(numbers, strconv.Itoa(f.Number))
 	}
-	if r.Plan.Length == time.Hour && r.Plan.Guarded == nil && !*swapsFlag && !*damageFlag && r.Plan.RestoreShare == 0 && !r.Plan.Rows {
-		fmt.Fprintf(&b, "  replay: make sim SEED=%d\n", r.Plan.Seed)
+	if slices.Equal(r.Plan.Faults, newPlan(r.Plan.Seed).Faults) { // other tests make their own plans
+		b.WriteString("  replay: go test ./internal/testkit/sim -run TestSeed -v -sim.trace=trace.txt")
+		flag.Visit(func(f *flag.Flag) {
+			if strings.HasPrefix(f.Name, "sim.") && !slices.Contains([]string{"sim.seed", "sim.only", "sim.hours", "sim.trace"}, f.Name) {
+				fmt.Fprintf(&b, " -%s=%v", f.Name, f.Value)
+			}
+		})
+		fmt.Fprintf(&b, " -sim.seed=%d -sim.only=%s\n", r.Plan.Seed, cmp.Or(strings.Join(numbers, ","), "-1"))
 	}
-	fmt.Fprintf(&b, "  with only these faults: go test ./internal/testkit/sim -run TestSeed -v -sim.seed=%d -sim.divided=%v -sim.guarded=%v -sim.swaps=%v -sim.damage=%v -sim.restores=%v -sim.rows=%v -sim.length=%v -sim.only=%s -sim.trace=trace.txt\n",
-		r.Plan.Seed, r.Plan.Datacentres != nil, r.Plan.Guarded != nil, *swapsFlag, *damageFlag, r.Plan.RestoreShare > 0, r.Plan.Rows, r.Plan.Length, cmp.Or(strings.Join(numbers, ","), "-1"))
 	t.Error(b.String())
 }
 

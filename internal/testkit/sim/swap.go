@@ -105,7 +105,7 @@ func (w *crew) operateSwap(o *operator) {
 // swapDisk stops a node that may stop, and mostly gives it an empty disk. by has allowed it.
 func (w *crew) swapDisk(o *operator, by *process) {
 	p := o.node
-	if o.state != opAsking || !p.up || !p.joined || !p.created || w.healing || w.overlooksLoss(by) {
+	if o.state != opAsking || !p.up || !p.joined || !p.created || w.healing || w.overlooksLoss(by) || !w.hasAgreed(core.FormatFill) {
 		return
 	}
 	seeds := knownAddrs(p)
@@ -165,7 +165,7 @@ func (w *world) fillTimeout() time.Duration {
 // noteFill handles a shard's report of its pulls.
 func (w *facts) noteFill(l *loop, r *core.ShardReport) {
 	if l.filling || r.Fill.IsFilling() {
-		w.lastFilling = w.now
+		l.filledAt = w.now
 	}
 	l.filling, l.copying = r.Fill.IsFilling(), r.PullsLeft > 0
 }

@@ -34,6 +34,7 @@ type TypeStats struct {
 	Increments uint64 // acknowledged ones
 	Removed    uint64 // increments that a delete or put has removed at the end of a run
 	Counted    uint64 // increments that count at the end of a run
+	Modelled   uint64 // answers that were compared with the model
 	Checked    uint64 // sibling sets that were compared with the history
 }
 

@@ -135,7 +135,7 @@ func (s *story) getPartly(size int) {
 	}
 	o := s.w.clients[0].get(s.w, s.k)
 	o.options.Typed = true
-	resultChecker{s.w.facts}.getDone(o, &core.Result{Code: core.CodeOK, Set: got, Context: got.Clock})
+	s.w.emit(finished{o, &core.Result{Code: core.CodeOK, Set: got, Context: got.Clock}})
 }
 
 func TestPartOfSmallCounter(t *testing.T) {
@@ -164,6 +164,6 @@ func TestCounterFromDiskThatWasSetAside(t *testing.T) {
 	o := s.w.clients[0].get(s.w, s.k)
 	o.options.Typed = true
 	kept := types.MintedIn(set, "n1", 1)
-	resultChecker{s.w.facts}.getDone(o, &core.Result{Code: core.CodeOK, Set: kept, Context: kept.Clock})
+	s.w.emit(finished{o, &core.Result{Code: core.CodeOK, Set: kept, Context: kept.Clock}})
 	s.expect()
 }

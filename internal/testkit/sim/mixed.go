@@ -10,15 +10,18 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
 
-// mixedKey is the history of a mixed key. audit.Judge decides what the key may show.
+// mixedKey is the history of a mixed key. Package usermodel decides what the key may show.
 type mixedKey struct {
 	kind    keyKind  // that most commands fit
 	writes  []*write // in the order in which they began
 	digits  int      // the number of digits that were used
 	running int      // operations that have not ended
 	// inTurn is set if clients use the key one after the other, without contexts, and with strict quorums.
-	inTurn bool
-	lost   audit.Set // mints that were on no disk at some time
+	inTurn    bool
+	ofVisitor bool      // only an application uses the key
+	lost      audit.Set // mints that were on no disk at some time
+	// oldFormat is set if a node has written the key before it had agreed on core.FormatLives.
+	oldFormat bool
 }
 
 // drawCommands chooses how many operations use mixed keys. It has random numbers of its own, so that runs without them do
@@ -68,6 +71,9 @@ func (p *Plan) mixedOf(key int) *mixedKey {
 	if i < 0 {
 		return nil
 	}
+	if i >= p.MixedKeys {
+		return &mixedKey{ofVisitor: true}
+	}
 	return &mixedKey{kind: keyKind(i % int(keyKinds)), inTurn: i/int(keyKinds)%2 > 0}
 }
 
@@ -97,18 +103,42 @@ func (k *keyHistory) noteReplacedWrites(by *write, kind version.Kind, set *versi
 	}
 }
 
-// noteDropped records the writes of a mixed key that a node lacks when it stores a version without its data.
-func (k *keyHistory) noteDropped(dot version.Dot, clock version.Clock) {
-	at, ok := k.At(dot)
-	if !ok || k.mixed == nil {
-		return
+// countKeys returns the number of keys of a run.
+func (p *Plan) countKeys() int { return p.Keys + p.TypedKeys + p.MixedKeys + p.Visitors }
+
+// maySendTwice reports whether the client or a node may have asked more than one node to execute the write.
+func (wr *write) maySendTwice() bool { return wr.attempts > 1 || wr.forwardedTo != 0 }
+
+// noteMixedRecord records what the excuses must know of a record, before the process has it.
+func (h *history) noteMixedRecord(p *process, l *loop, k *keyHistory, set *version.Siblings) {
+	for _, wr := range k.mixed.writes {
+		if wr.change.ChangesTTL() && !set.IsEmpty() && !slices.ContainsFunc(wr.mints, func(i int) bool { return set.Clock.Covers(k.mints[i].dot) }) {
+			wr.missedAt = h.now
+		}
 	}
-	for i, wr := range k.mixed.writes {
-		if slices.ContainsFunc(wr.mints, func(n int) bool { return !clock.Covers(k.mints[n].dot) }) {
-			k.mints[at].write.change.DroppedWithout.Add(i)
+	for i := range set.Versions {
+		v := &set.Versions[i]
+		if _, known := k.At(v.Dot); known {
+			continue
+		}
+		k.mixed.oldFormat = k.mixed.oldFormat || l.view.Agreed < core.FormatLives
+		if wr := h.writeOf(k, v); wr != nil && wr.counts() && v.IsLive() {
+			k.noteRecounted(p, wr, v)
 		}
 	}
 }
 
-// countKeys returns the number of keys of a run.
-func (p *Plan) countKeys() int { return p.Keys + p.TypedKeys + p.MixedKeys }
+// noteRecounted marks the earlier increments of a node that its new share v may have taken into another life.
+func (k *keyHistory) noteRecounted(p *process, wr *write, v *version.Version) {
+	own := p.latest[k.index]
+	for i := range k.mints {
+		m := &k.mints[i]
+		if m.dot.Actor.Node != p.id || m.tombstone || !m.write.counts() || m.write.change.Adds[0].Field != wr.change.Adds[0].Field {
+			continue
+		}
+		isLive := func(o version.Version) bool { return o.IsLive() && o.LifeOf() == m.life && !o.Ended(v.Timestamp) }
+		if m.life != v.LifeOf() && (!own.Clock.Covers(m.dot) || slices.ContainsFunc(own.Resolved().Versions, isLive)) {
+			m.write.recounted = true
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// cart is a map that clients change in two datacentres.
+type cart struct {
+	*places
+	key *keyHistory
+}
+
+func newCart(t *testing.T) *cart {
+	t.Helper()
+	s := newPlaces(t)
+	s.plan.BlockingShare, s.plan.SeenShare = 0, 0
+	k := s.load.addKey("cart")
+	k.mixed = &mixedKey{ofVisitor: true}
+	return &cart{s, k}
+}
+
+// do sends a request, and waits until the other datacentre can have it.
+func (s *cart) do(c *client, request func(*drawing) *operation) {
+	o := request(&drawing{w: s.world, c: c, k: s.key, rng: c.commands})
+	o.options.Quorum, o.strict, o.done = core.QuorumStrict, true, func(*core.Result) {}
+	s.healing = true // so that no answer is lost
+	s.load.startOperation(o)
+	s.runUntil(s.now + time.Second)
+	s.healing = false
+}
+
+func (s *cart) put(c *client, product string) {
+	s.do(c, func(d *drawing) *operation { return d.putFields(product) })
+}
+
+func (s *cart) expire(c *client, after time.Duration) {
+	s.do(c, func(d *drawing) *operation { return d.end(s.now+after, false) })
+}
+
+// extendInCut fills the cart, extends its TTL in eu during a cut, and waits until it looks expired in us.
+func (s *cart) extendInCut() {
+	s.put(s.eu, "tea")
+	s.expire(s.eu, 6*time.Second)
+	s.inject(Fault{Kind: Cut, For: 30 * time.Second})
+	s.expire(s.eu, time.Hour)
+	s.runUntil(s.now + 20*time.Second)
+}
+
+// TestModelFindsLossesByTTLs plays the limits of TTLs in a network partition. The model must notice each of them, and need exactly its
+// excuse. When one is mended, remove its excuse and keep the case.
+func TestModelFindsLossesByTTLs(t *testing.T) {
+	for name, tt := range map[string]struct {
+		play  func(*cart)
+		needs []excuse
+	}{
+		"an extension alone loses nothing": {(*cart).extendInCut, nil},
+		"one write wipes the cart": {func(s *cart) {
+			s.extendInCut()
+			s.put(s.us, "jam")
+			s.expire(s.us, time.Hour)
+		}, []excuse{laterExpiryHidden}},
+		"a logout is undone": {func(s *cart) {
+			s.extendInCut()
+			s.do(s.us, (*drawing).del)
+		}, []excuse{removalFindsNothing}},
+		"half of the cart expires": {func(s *cart) {
+			s.inject(Fault{Kind: Cut, For: 5 * time.Second})
+			s.put(s.eu, "tea")
+			s.expire(s.eu, time.Minute)
+			s.put(s.us, "jam")
+			s.expire(s.us, time.Hour)
+		}, []excuse{createdTwice}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newCart(t)
+			tt.play(s)
+			s.runUntil(s.now + 90*time.Second)
+			s.checkEnd()
+			for _, v := range s.report.Violations {
+				t.Error(v)
+			}
+			for e, n := range s.report.Stats.Excuses {
+				if n > 0 != slices.Contains(tt.needs, excuse(e)) {
+					t.Errorf("the excuse %s was needed %d times", excuses()[e].name, n)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,76 @@
+package sim
+
+import (
+	"cmp"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// formatChecker checks that a node with an earlier release gets and stores only what that release reads, and is not locked out.
+type formatChecker struct{ *facts }
+
+func (c formatChecker) observe(e event) {
+	switch e := e.(type) {
+	case viewChanges:
+		c.checkAgreed(e.of, e.view)
+	case sent:
+		if f := formatOf(e.envelope.Msg); f != 0 {
+			c.checkReads(c.nodes[peerIndex(e.envelope.To)], f, e.envelope.Msg)
+		}
+	case replicaChanges:
+		if e.set.HasLives() {
+			c.checkReads(e.at, core.FormatLives, &e.set)
+		}
+		if !e.key.row.IsZero() {
+			c.checkReads(e.at, core.FormatRows, &e.key.row)
+		}
+	}
+}
+
+// checkAgreed checks that the agreed format does not go back, and that all members of the layout read it.
+func (c formatChecker) checkAgreed(p *process, v *core.View) {
+	before := cmp.Or(c.plan.FirstFormat, core.FormatNewest)
+	if p.view != nil && p.view.Cluster == v.Cluster {
+		before = p.view.Agreed
+	}
+	if v.Agreed < before {
+		c.fail("format", "%v goes back from the format %d to %d", p.id, before, v.Agreed)
+	}
+	if v.Agreed == before || p.view == nil || !p.joined {
+		return
+	}
+	c.report.Stats.Upgrades.Agreed++
+	if len(c.activeFaults) > 0 {
+		c.report.Stats.Upgrades.AmidFaults++
+	}
+	for _, m := range v.ReadLayout().Members() {
+		if q := c.nodes[peerIndex(m.ID)]; q.joined && q.format < v.Agreed {
+			c.fail("format", "%v has agreed on the format %d, but %v reads only %d", p.id, v.Agreed, q.id, q.format)
+		}
+	}
+}
+
+func (c formatChecker) checkReads(p *process, f core.Format, what any) {
+	if p.joined && p.format < f {
+		c.fail("format", "%v gets a %T of the format %d, but reads only %d", p.id, what, f, p.format)
+	}
+}
+
+// formatOf returns the format that has added a request between nodes, or 0 if release 0.2 has it.
+func formatOf(m core.Message) core.Format {
+	switch m := m.(type) {
+	case *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan:
+		return core.FormatGuarded
+	case *core.CellsAsk:
+		return core.FormatCells
+	case *core.BucketAsk:
+		if len(m.Spans) > 0 {
+			return core.FormatCells
+		}
+	case *core.Slice:
+		return core.FormatSlices
+	case *core.Follow, *core.Lease, *core.Changed:
+		return core.FormatRows
+	}
+	return 0
+}

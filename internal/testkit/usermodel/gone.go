@@ -1,0 +1,61 @@
+package usermodel
+
+import (
+	"slices"
+	"time"
+)
+
+// mustBeGone reports whether the read must not have an item. Several writes may have added the same member.
+func (v verdicts) mustBeGone(item Item) bool {
+	return !v.Any(func(i int, w *Write) bool {
+		return w.Type == v.read.Type && slices.Contains(w.Adds, item) && !v.isRemoved(i, item) && !v.hasExpired(i)
+	})
+}
+
+// isRemoved reports whether an item of write i was certainly removed: "A member stays until a removal that saw it."
+func (v verdicts) isRemoved(i int, item Item) bool {
+	return v.Any(func(n int, r *Write) bool {
+		return v.read.Seen.Has(n) && r.Seen.Has(i) && r.removes(v.Writes[i].Type, item.Field) && !v.Limits.MayNotRemove(n, i)
+	})
+}
+
+// hasExpired reports whether the items of write i have certainly expired: "An expired value reads as deleted".
+func (v verdicts) hasExpired(i int) bool {
+	return v.Any(func(n int, e *Write) bool {
+		if e.Expiry == 0 || !v.read.Seen.Has(n) || !v.hasPassed(e.Expiry, v.read.Began) {
+			return false
+		}
+		applies := n == i || e.ChangesTTL() && (e.Seen.Has(i) || v.keepsExpiry(i, n))
+		return applies && v.hasPassed(v.latestExpiry(n), v.read.Began) && !v.Limits.MayNotApply(n, i)
+	})
+}
+
+// keepsExpiry reports whether write i has certainly changed the key while that had the expiry of write n: "A change without a TTL
+// keeps the expiry."
+func (v verdicts) keepsExpiry(i, n int) bool {
+	w, e := &v.Writes[i], &v.Writes[n]
+	mayBeNewKey := func(k int, o *Write) bool {
+		return !e.Seen.Has(k) && !w.precedes(o) && (o.mayEmptyKey() || v.MayHavePassed(o, w.Ended))
+	}
+	return w.Seen.Has(n) && !v.Any(mayBeNewKey)
+}
+
+// latestExpiry returns the latest time to which other writes may have moved the expiry that write n has set: "Of two concurrent
+// expiry times the later one counts". A write that finds the key expired moves nothing.
+func (v verdicts) latestExpiry(n int) time.Duration {
+	e := &v.Writes[n]
+	latest := e.Expiry
+	moves := func(k int, o *Write) bool {
+		replaced := e.Seen.Has(k) || e.RemovesAll && o.precedes(e)
+		tooLate := o.Seen.Has(n) && v.hasPassed(latest, o.Began)
+		if !o.ChangesTTL() || o.Expiry <= latest || replaced || tooLate {
+			return false
+		}
+		latest = o.Expiry
+		return true
+	}
+	for moved := true; moved; {
+		moved = v.Any(moves)
+	}
+	return latest
+}

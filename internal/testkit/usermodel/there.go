@@ -1,0 +1,100 @@
+package usermodel
+
+import "slices"
+
+// mustBeThere reports whether the read must have an item of write i. A later addition of the same member takes the place of this one.
+func (v verdicts) mustBeThere(i int, item Item) bool {
+	w := &v.Writes[i]
+	if !v.read.Seen.Has(i) || v.isHidden(w.Type, item) {
+		return false
+	}
+	return !v.Any(func(n int, o *Write) bool {
+		same := o.Type == w.Type && slices.Contains(o.Adds, item) && !o.precedes(w)
+		return same && (v.mayBeRemoved(n, item) || v.mayHaveExpired(n))
+	})
+}
+
+// isHidden reports whether the read shows something else in place of an item: "The content of the other type is hidden", and "Of two
+// puts the later one stays" in a field of a map or under a counter. Other values are siblings.
+func (v verdicts) isHidden(typ Type, item Item) bool {
+	if v.read.Type != typ {
+		return v.read.Type != ""
+	}
+	showsOnePut := typ == Map || v.read.OneSibling || v.shows(item.Field, true)
+	return !item.Increment && showsOnePut && v.shows(item.Field, false)
+}
+
+// mayBeRemoved reports whether a removal may have seen an item of write i: "Changes that its nodes have not seen stay."
+func (v verdicts) mayBeRemoved(i int, item Item) bool {
+	w := &v.Writes[i]
+	return v.Any(func(n int, r *Write) bool {
+		if r.ByContext {
+			return r.Context.Has(i)
+		}
+		return n != i && r.removes(w.Type, item.Field) && !r.precedes(w)
+	})
+}
+
+// mayHaveExpired reports whether the items of write i may have expired: an expiry has passed that nobody had changed in time.
+func (v verdicts) mayHaveExpired(i int) bool {
+	return v.Any(func(n int, e *Write) bool {
+		return v.MayHavePassed(e, v.read.Ended) && v.mayApply(n, i) && !v.isChanged(n, i)
+	})
+}
+
+// mayApply reports whether the expiry that write n sets may hold for the items of write i.
+func (v verdicts) mayApply(n, i int) bool {
+	e, w := &v.Writes[n], &v.Writes[i]
+	switch {
+	case n == i:
+		return true
+	case w.RemovesAll: // "Each put decides for itself."
+		return e.ChangesTTL() && !e.precedes(w)
+	case e.RemovesAll && w.Type != Value: // "A counter is also a value", and a set or map is none
+		return false
+	case v.hasPassed(e.Expiry, w.Began) && (e.RemovesAll || w.Seen.Has(n)): // the write has found the key expired, or extended
+		return false
+	}
+	return !v.isDeletedBetween(n, i) // "That includes what a node has added without having heard of the TTL."
+}
+
+// isDeletedBetween reports whether a put or delete has removed the whole key, and so its TTL, between two writes.
+func (v verdicts) isDeletedBetween(first, second int) bool {
+	return v.Any(func(n int, r *Write) bool {
+		if !r.RemovesAll || r.ByContext || !v.Writes[first].precedes(r) || !v.Writes[second].Seen.Has(n) {
+			return false
+		}
+		survives := func(k int, o *Write) bool {
+			follows := o.Seen.Has(n) && !o.ByContext
+			return k != n && len(o.Adds) > 0 && !r.Seen.Has(k) && !follows
+		}
+		return !v.Any(survives)
+	})
+}
+
+// isChanged reports whether the read has seen a write that has changed the expiry of write n before it passed, also for the items of
+// write i. A TTL holds "for the whole key".
+func (v verdicts) isChanged(n, i int) bool {
+	e := &v.Writes[n]
+	return v.Any(func(k int, o *Write) bool {
+		if !o.ChangesTTL() || !v.read.Seen.Has(k) || v.MayHavePassed(e, o.Ended) || !v.winsOver(o, n) {
+			return false
+		}
+		mayBeNewKey := func(d int, r *Write) bool { // then o and write i may have changed different keys of this name
+			return r.mayEmptyKey() && !o.precedes(r) && !(o.Seen.Has(d) && v.Writes[i].Seen.Has(d) && r.precedes(e))
+		}
+		applies := k == i || o.Seen.Has(i) || !v.Writes[i].RemovesAll && !v.Any(mayBeNewKey)
+		return applies && !v.Limits.MayNotApply(k, i) && !v.Limits.MayNotExtend(k, n, i)
+	})
+}
+
+// winsOver reports whether the TTL of a write counts in place of that of write n: "Of two concurrent expiry times the later one
+// counts, and either wins over a concurrent removal."
+func (v verdicts) winsOver(o *Write, n int) bool {
+	if o.Seen.Has(n) {
+		return true
+	}
+	e := &v.Writes[n]
+	removesTTL := func(_ int, r *Write) bool { return r.ChangesTTL() && r.Expiry == Never && !r.precedes(o) }
+	return e.ChangesTTL() && e.precedes(o) && o.Expiry > e.Expiry && !v.Any(removesTTL)
+}
