@@ -60,6 +60,7 @@ func onDatabases(t *testing.T, test func(t *testing.T, c database)) {
 
 // A program can replace a client by a node.
 func TestNodeHasAllMethodsOfClient(t *testing.T) {
+	t.Parallel()
 	node, c := reflect.ValueOf(new(dynamo.Node)), reflect.ValueOf(new(client.Client))
 	for i := range c.NumMethod() {
 		name := c.Type().Method(i).Name
@@ -71,6 +72,7 @@ func TestNodeHasAllMethodsOfClient(t *testing.T) {
 
 // A program needs only one of the packages, and can replace one by the other.
 func TestBothPackagesHaveAllNamesOfStore(t *testing.T) {
+	t.Parallel()
 	meant := map[string]string{
 		"dynamo.ErrUnauthenticated": "the program of a node is no user",
 		"dynamo.ErrForbidden":       "the program of a node is no user",

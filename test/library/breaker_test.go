@@ -11,6 +11,7 @@ import (
 
 // A node and a client both say that a request has failed while an owner's breaker is open, and whether to repeat it.
 func TestOpenBreakerInErrors(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(2)
 	c.Retry.Enabled = false
 	nodes := startCluster(t, 2, c)

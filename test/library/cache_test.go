@@ -27,6 +27,7 @@ func recordHits(t *testing.T, n *dynamo.Node) (hits, bytes float64) {
 
 // RecordCacheBytes turns the record cache on, and 0 turns it off.
 func TestRecordCacheBytes(t *testing.T) {
+	t.Parallel()
 	for _, bytes := range []int64{0, 1 << 20} {
 		cfg := dynamo.DefaultConfig()
 		cfg.N, cfg.R, cfg.W = 1, 1, 1

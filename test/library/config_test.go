@@ -14,6 +14,7 @@ import (
 )
 
 func TestDefaultConfigIsValid(t *testing.T) {
+	t.Parallel()
 	if err := dynamo.DefaultConfig().Validate(); err != nil {
 		t.Errorf("the default configuration is refused: %v", err)
 	}
@@ -23,6 +24,7 @@ func TestDefaultConfigIsValid(t *testing.T) {
 }
 
 func TestValidateFindsEachFault(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		field  string
 		change func(*dynamo.Config)
@@ -182,6 +184,7 @@ func TestValidateFindsEachFault(t *testing.T) {
 }
 
 func TestAllFaultsAtOnce(t *testing.T) {
+	t.Parallel()
 	_, err := dynamo.NewNode("n~1", ":7171", &dynamo.Config{})
 	if !errors.Is(err, dynamo.ErrInvalidConfig) {
 		t.Fatalf("%v is not ErrInvalidConfig", err)
@@ -200,6 +203,7 @@ func TestAllFaultsAtOnce(t *testing.T) {
 }
 
 func TestListeningAddresses(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		listen, advertise string
 		ok                bool
@@ -228,6 +232,7 @@ func TestListeningAddresses(t *testing.T) {
 }
 
 func TestConfigIsCopied(t *testing.T) {
+	t.Parallel()
 	c := dynamo.DefaultConfig()
 	c.Seeds = []string{"127.0.0.1:1"}
 	n, err := dynamo.NewNode("n1", "127.0.0.1:0", c)
@@ -242,6 +247,7 @@ func TestConfigIsCopied(t *testing.T) {
 
 // Spaces around seeds are ignored. Hosts that nobody can find are refused, because the node would wait for ever.
 func TestSpacesInAddresses(t *testing.T) {
+	t.Parallel()
 	c := dynamo.DefaultConfig()
 	c.Seeds = strings.Split("a:1, b:2\n", ",")
 	n, err := dynamo.NewNode("n1", "127.0.0.1:0", c)
@@ -261,6 +267,7 @@ func TestSpacesInAddresses(t *testing.T) {
 
 // An origin that no browser sends is refused.
 func TestOrigins(t *testing.T) {
+	t.Parallel()
 	for origin, valid := range map[string]bool{
 		"https://shop.example": true, "http://localhost:3000": true, "http://[::1]:8080": true, "capacitor://localhost": true,
 		"*": false, "null": false, "": false, "shop.example": false, "https://shop.example/": false, "https://*.example": false,

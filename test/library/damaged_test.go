@@ -49,6 +49,7 @@ func flip(t *testing.T, dir, value string) bool {
 // If the disk changes a byte of a record, the node loses the record. Anti-entropy restores it from
 // the other owners, without a read of the key.
 func TestDamagedRecordIsRestored(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	config := func(id string) *dynamo.Config {
 		c := memoryConfig(3)

@@ -95,6 +95,7 @@ func (s shownMetrics) faults(expr string) (faults []string) {
 }
 
 func TestExpressionFaults(t *testing.T) {
+	t.Parallel()
 	shown := shownMetrics{
 		"dynamo_a_total":   {labels: map[string][]string{"op": {"get", "put"}}},
 		"dynamo_b_seconds": {histogram: true, labels: map[string][]string{}},
@@ -148,6 +149,7 @@ func (r *rule) faults() (faults []string) {
 }
 
 func TestRuleFaults(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ expr, wait, want string }{
 		{`min_over_time(a[1h]) == 1`, "0m", "first sample of a new node"},
 		{`max_over_time(a[2m]) == 1`, "10m", ""},
@@ -167,6 +169,7 @@ func TestRuleFaults(t *testing.T) {
 
 // Alerts use metrics that exist. The runbook has a section for each alert and no others.
 func TestAlerts(t *testing.T) {
+	t.Parallel()
 	raw, err := os.ReadFile("../../deploy/prometheus/alerts.yml")
 	if err != nil {
 		t.Fatal(err)
@@ -237,6 +240,7 @@ type panel struct {
 
 // Panels use metrics that exist, of the selected nodes and data source. Each metric has a panel.
 func TestDashboard(t *testing.T) {
+	t.Parallel()
 	raw, err := os.ReadFile("../../deploy/grafana/dynamo.json")
 	if err != nil {
 		t.Fatal(err)

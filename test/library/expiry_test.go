@@ -45,6 +45,7 @@ func TestVirtualValuesEnd(t *testing.T) {
 }
 
 func TestExpiryOptions(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	end := time.Now().Add(time.Hour).UTC()
 	put(t, n, "k", "v", nil, dynamo.WithExpires(end))

@@ -70,6 +70,7 @@ func TestVirtualFullDisk(t *testing.T) {
 // A node with the memory engine refuses writes at its memory limit, except deletes, which free
 // memory.
 func TestMemoryLimit(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(1)
 	c.StorageEngine, c.MaxMemoryBytes = "memory", 4<<20 // also if the environment sets another engine
 	n := startNode(t, "n1", c)

@@ -15,6 +15,7 @@ import (
 
 // The backup finds the lock released. The old cluster then changes its owners, and issues another token.
 func TestTokensGrowAfterRestore(t *testing.T) {
+	t.Parallel()
 	ctx, from, to := t.Context(), startNode(t, "n1", memoryConfig(1)), startNode(t, "n9", memoryConfig(1))
 	token := func(n *dynamo.Node) uint64 {
 		t.Helper()

@@ -66,6 +66,7 @@ func increment(old store.GuardedValue) ([]byte, error) {
 }
 
 func TestGuardedConditions(t *testing.T) {
+	t.Parallel()
 	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, _ *dynamo.Node) {
 		ctx, g := t.Context(), s.Guarded("lock")
 		wantError(t, errorOf(g.Get(ctx)), store.ErrKeyNotFound)
@@ -101,6 +102,7 @@ func wantGrowing(t *testing.T, versions ...uint64) {
 
 // Ordinary keys and each database have their own keys, which HTTP sees too.
 func TestGuardedDatabases(t *testing.T) {
+	t.Parallel()
 	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, n *dynamo.Node) {
 		defer http.DefaultClient.CloseIdleConnections() // or the node waits for them when it stops
 		ctx, second := t.Context(), store.WithDatabase(2)
@@ -131,6 +133,7 @@ func TestGuardedDatabases(t *testing.T) {
 }
 
 func TestRefusedGuardedRequests(t *testing.T) {
+	t.Parallel()
 	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, _ *dynamo.Node) {
 		ctx, g := t.Context(), s.Guarded("k")
 		wantError(t, errorOf(s.Put(ctx, "k", nil, nil, store.IfMissing())), store.ErrInvalidRequest, "only allowed for guarded keys")
@@ -146,6 +149,7 @@ func TestRefusedGuardedRequests(t *testing.T) {
 
 // A set of a Redis client cannot be read, but replaced.
 func TestGuardedSetIsNoValue(t *testing.T) {
+	t.Parallel()
 	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, n *dynamo.Node) {
 		ctx, g := t.Context(), s.Guarded("k")
 		set := &core.Guarded{Database: 1, Write: core.GuardedWrite{Value: core.GuardedValue{Type: types.Set, Data: []byte("members")}}}
@@ -158,6 +162,7 @@ func TestGuardedSetIsNoValue(t *testing.T) {
 
 // Of many callers at all nodes and through a client, one takes a lock, and each change counts once.
 func TestOneGuardedWriteWins(t *testing.T) {
+	t.Parallel()
 	const callers, changes = 32, 3
 	nodes := startCluster(t, 4, memoryConfig(3))
 	stores := []store.GuardedStore{nodes[0], nodes[1], nodes[2], nodes[3], connect(t, nodes[0])}
@@ -186,6 +191,7 @@ func TestOneGuardedWriteWins(t *testing.T) {
 
 // Each engine keeps values and versions over a restart, also with encryption. The value is long enough to be compressed.
 func TestGuardedKeysOnEachEngine(t *testing.T) {
+	t.Parallel()
 	value := strings.Repeat("secret-value ", 1000)
 	for _, driver := range engines.Drivers() {
 		for _, keyFile := range []string{"", "../../internal/storage/engines/testdata/disk.key"} {
@@ -219,6 +225,7 @@ func TestGuardedKeysOnEachEngine(t *testing.T) {
 
 // If-Match and If-None-Match have lists of tags, and a proxy may have changed a tag.
 func TestListsOfETags(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	for _, c := range []struct {
 		method, header, tags string // $ stands for the present version

@@ -51,6 +51,7 @@ func listPage(ctx context.Context, client *http.Client, addr string, query url.V
 // Keys that exist throughout are listed exactly once, whatever the sizes of the pages and the nodes that
 // answer, while others come and go.
 func TestKeysAreListedOnceWhileOthersChange(t *testing.T) {
+	t.Parallel()
 	const lasting = 500
 	nodes := startCluster(t, 4, memoryConfig(3))
 	want := make([]string, lasting)

@@ -109,6 +109,7 @@ func TestVirtualClientAvoidsIsolatedOwner(t *testing.T) {
 }
 
 func TestLockHasOneHolder(t *testing.T) {
+	t.Parallel()
 	onBothGuarded(t, func(t *testing.T, s store.GuardedStore, _ *dynamo.Node) {
 		var holders atomic.Int32
 		var highest atomic.Uint64

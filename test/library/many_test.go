@@ -17,6 +17,7 @@ import (
 )
 
 func TestMany(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		const items, underWay = 500, 128
 		i := 0
@@ -82,6 +83,7 @@ func TestMany(t *testing.T) {
 
 // TestManyReportNoQuorum checks that batches reject ReportQuorum.
 func TestManyReportNoQuorum(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		var met store.QuorumMet
 		keys, items := slices.Values([]string{"a", "b"}), slices.Values([]store.Item{{Key: "a"}, {Key: "b"}})
@@ -149,6 +151,7 @@ func wantNumbered(t *testing.T, c database, n int) {
 }
 
 func TestManyHaveTheirOwnOutcomes(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		ctx := t.Context()
 		a := must(c.Put(ctx, "a", []byte("old"), nil))(t)
@@ -169,6 +172,7 @@ func TestManyHaveTheirOwnOutcomes(t *testing.T) {
 
 // With one idempotency key all items are stored, and no repetition of any of them adds a sibling.
 func TestManyWithIdempotencyKey(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		ctx, name := t.Context(), store.WithIdempotencyKey("import 7")
 		wantWrote(t, c.PutMany(ctx, numbered(20), name), make([]error, 20)...)
@@ -186,6 +190,7 @@ func TestManyWithIdempotencyKey(t *testing.T) {
 }
 
 func TestManyWriteNothingAfterCancel(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()

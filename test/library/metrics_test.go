@@ -31,6 +31,7 @@ func gather(t *testing.T, n *dynamo.Node) []*dto.MetricFamily {
 
 // "promtool check metrics" finds no problems, except with a metric of the first release.
 func TestMetricsAreWellFormed(t *testing.T) {
+	t.Parallel()
 	problems, err := promlint.NewWithMetricFamilies(gather(t, startCluster(t, 2, memoryConfig(2))[0])).Lint()
 	if err != nil {
 		t.Fatal(err)
@@ -70,6 +71,7 @@ func scrape(t *testing.T, n *dynamo.Node) (status int, body string) {
 
 // /metrics has the metrics of the node's collector and those of the process, in the text format.
 func TestMetricsEndpoint(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 1, memoryConfig(1))
 	put(t, nodes[0], "k", "v", nil)
 	status, body := scrape(t, nodes[0])
@@ -96,6 +98,7 @@ func TestMetricsEndpoint(t *testing.T) {
 
 // All nodes of a process have the same metrics of the process.
 func TestMetricsOfTheProcess(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 2, memoryConfig(2))
 	const started = "dynamo_process_start_time_seconds"
 	first, second := value(t, nodes[0], started, ""), value(t, nodes[1], started, "")
@@ -114,6 +117,7 @@ func (droppingHandler) Dropped() uint64 { return 3 }
 
 // At the limit of connections, the longest idle client is disconnected.
 func TestMetricsOfConnections(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(1)
 	c.MaxConnections = 2
 	c.Logger = slog.New(droppingHandler{slog.DiscardHandler})
@@ -145,6 +149,7 @@ func TestMetricsOfConnections(t *testing.T) {
 }
 
 func TestMetricsOff(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(1)
 	c.Metrics.Enabled = false
 	nodes := startCluster(t, 1, c)
@@ -158,6 +163,7 @@ func TestMetricsOff(t *testing.T) {
 }
 
 func TestMetricsBuckets(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(1)
 	c.Metrics.Buckets = []time.Duration{time.Millisecond, 1500 * time.Millisecond}
 	nodes := startCluster(t, 1, c)
@@ -182,6 +188,7 @@ func TestMetricsBuckets(t *testing.T) {
 // The collector works before the start and after the stop of a node, so a program can register it at
 // any time.
 func TestMetricsBeforeStartAndAfterStop(t *testing.T) {
+	t.Parallel()
 	n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(t, memoryConfig(1)))
 	if err != nil {
 		t.Fatal(err)
@@ -207,6 +214,7 @@ func TestMetricsBeforeStartAndAfterStop(t *testing.T) {
 
 // One program may have several nodes in one registry.
 func TestMetricsOfSeveralNodes(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 2, memoryConfig(2))
 	registry := prometheus.NewPedanticRegistry()
 	for _, n := range nodes {
@@ -243,6 +251,7 @@ func value(t *testing.T, n *dynamo.Node, name, label string) float64 {
 }
 
 func TestMetricsOfADisk(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(1)
 	c.StorageEngine, c.StoragePath = durableOr("pebble"), t.TempDir()
 	n := startCluster(t, 1, c)[0]
@@ -265,6 +274,7 @@ func TestMetricsOfADisk(t *testing.T) {
 }
 
 func TestMetricsOfUnderReplication(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(2)
 	n := startNode(t, "n1", c)
 	if value(t, n, "dynamo_under_replicated", "") != 1 || value(t, n, "dynamo_serving", "") != 1 {
@@ -281,6 +291,7 @@ func TestMetricsOfUnderReplication(t *testing.T) {
 
 // There is a series of pending hints for each other member, even without hints.
 func TestMetricsByTarget(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 2, memoryConfig(2))
 	if got := value(t, nodes[0], "dynamo_hints_pending", "n2"); got != 0 {
 		t.Errorf("there are hints for %v keys of n2", got)

@@ -76,6 +76,7 @@ func probe(t *testing.T, c *http.Client, method, url string) (status int, body s
 
 // The address for monitoring needs no TLS when the others do, and serves nothing else.
 func TestMonitor(t *testing.T) {
+	t.Parallel()
 	cfg, log := monitored(memoryConfig(1))
 	cfg.TLS = tlstest.Config(t)
 	n := startNode(t, "n1", cfg)
@@ -117,6 +118,7 @@ func TestMonitor(t *testing.T) {
 
 // Without metrics there is no such path.
 func TestMonitorWithoutMetrics(t *testing.T) {
+	t.Parallel()
 	cfg, log := monitored(memoryConfig(1))
 	cfg.Metrics.Enabled = false
 	startNode(t, "n1", cfg)
@@ -127,6 +129,7 @@ func TestMonitorWithoutMetrics(t *testing.T) {
 
 // A node that waits for its cluster works, and does not serve.
 func TestMonitorOfAWaitingNode(t *testing.T) {
+	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") //nolint:noctx // it does not block
 	if err != nil {
 		t.Fatal(err)
@@ -147,6 +150,7 @@ func TestMonitorOfAWaitingNode(t *testing.T) {
 
 // A busy port is an error, and leaves nothing running.
 func TestMonitorOnABusyPort(t *testing.T) {
+	t.Parallel()
 	cfg, log := monitored(memoryConfig(1))
 	first := startNode(t, "n1", cfg)
 	busy := monitorAddr(t, log)
@@ -182,6 +186,7 @@ func TestMonitorOnABusyPort(t *testing.T) {
 
 // If a node restarts itself, its address for monitoring stays, and /live answers all the time.
 func TestMonitorSurvivesARestart(t *testing.T) {
+	t.Parallel()
 	cfg, log := monitored(memoryConfig(1))
 	n := startNode(t, "n1", cfg)
 	waitReady(t, n)

@@ -163,6 +163,7 @@ func wantValues(t *testing.T, r *dynamo.GetResult, want ...string) {
 }
 
 func TestReadModifyWrites(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	if _, err := n.Get(t.Context(), "k"); !errors.Is(err, dynamo.ErrKeyNotFound) {
 		t.Fatalf("a key that was never written: %v", err)
@@ -189,6 +190,7 @@ func TestReadModifyWrites(t *testing.T) {
 }
 
 func TestSiblingsAndContexts(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	first := put(t, n, "k", "a", nil)
 	put(t, n, "k", "b", nil)
@@ -212,6 +214,7 @@ func TestSiblingsAndContexts(t *testing.T) {
 }
 
 func TestDelete(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	put(t, n, "k", "a", nil)
 	old := get(t, n, "k").Context
@@ -238,6 +241,7 @@ func TestDelete(t *testing.T) {
 }
 
 func TestContextsAsTokens(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	c, err := dynamo.ParseContext(put(t, n, "k", "a", nil).Token())
 	if err != nil {
@@ -263,6 +267,7 @@ func TestContextsAsTokens(t *testing.T) {
 }
 
 func TestInvalidRequests(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	ctx := t.Context()
 	c := put(t, n, "k", "a", nil)
@@ -306,6 +311,7 @@ func TestInvalidRequests(t *testing.T) {
 }
 
 func TestIdempotencyKey(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	for range 3 {
 		put(t, n, "k", "a", nil, dynamo.WithIdempotencyKey("order-17"))
@@ -322,6 +328,7 @@ func TestIdempotencyKey(t *testing.T) {
 
 // A repetition gets the context of the first attempt through any node, also after the value was replaced.
 func TestRepetitionOfReplacedWrite(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig(3))
 	first := put(t, nodes[0], "k", "a", nil, dynamo.WithIdempotencyKey("order-17"))
 	put(t, nodes[1], "k", "b", first, dynamo.WithW(3), dynamo.Strict())
@@ -335,6 +342,7 @@ func TestRepetitionOfReplacedWrite(t *testing.T) {
 
 // The node copies the slices of the caller, and the caller gets copies.
 func TestSlicesAreCopied(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	value := []byte("abc")
 	if _, err := n.Put(t.Context(), "k", value, nil); err != nil {
@@ -348,6 +356,7 @@ func TestSlicesAreCopied(t *testing.T) {
 }
 
 func TestLifecycle(t *testing.T) {
+	t.Parallel()
 	n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(t, memoryConfig(1)))
 	if err != nil {
 		t.Fatal(err)
@@ -389,6 +398,7 @@ func TestLifecycle(t *testing.T) {
 }
 
 func TestStopBeforeStart(t *testing.T) {
+	t.Parallel()
 	n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(t, memoryConfig(1)))
 	if err != nil {
 		t.Fatal(err)
@@ -420,6 +430,7 @@ func wantStopped(t *testing.T, n *dynamo.Node) {
 }
 
 func TestBusyPort(t *testing.T) {
+	t.Parallel()
 	first := startNode(t, "n1", memoryConfig(1))
 	second, err := dynamo.NewNode("n2", first.Addr(), inDirectory(t, memoryConfig(1)))
 	if err != nil {
@@ -441,6 +452,7 @@ func TestBusyPort(t *testing.T) {
 }
 
 func TestAdvertisedAddress(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(1)
 	c.AdvertiseAddr = "127.0.0.1:0"
 	n, err := dynamo.NewNode("n1", "0.0.0.0:0", inDirectory(t, c))
@@ -458,6 +470,7 @@ func TestAdvertisedAddress(t *testing.T) {
 }
 
 func TestCluster(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig(3))
 	for i, n := range nodes {
 		put(t, n, fmt.Sprint("k", i), "v", nil)
@@ -482,6 +495,7 @@ func TestCluster(t *testing.T) {
 
 // With two of three nodes down, the error of a write says how many replicas have stored it.
 func TestTwoOfThreeNodesGone(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig(3))
 	put(t, nodes[0], "k", "v", nil)
 	for _, n := range nodes[1:] {
@@ -504,6 +518,7 @@ func TestTwoOfThreeNodesGone(t *testing.T) {
 }
 
 func TestJoinRefused(t *testing.T) {
+	t.Parallel()
 	first, second := startNode(t, "n1", memoryConfig(1)), startNode(t, "n2", memoryConfig(1))
 	put(t, second, "k", "v", nil)
 	err := second.Join([]string{first.Addr()})
@@ -518,6 +533,7 @@ func TestJoinRefused(t *testing.T) {
 }
 
 func TestReadySaysWhatItWaitsFor(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(3))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -534,6 +550,7 @@ func TestReadySaysWhatItWaitsFor(t *testing.T) {
 
 // A new node with seeds joins their cluster.
 func TestSeeds(t *testing.T) {
+	t.Parallel()
 	first := startNode(t, "n1", memoryConfig(2))
 	c := memoryConfig(2)
 	c.Seeds = []string{first.Addr()}
@@ -544,6 +561,7 @@ func TestSeeds(t *testing.T) {
 }
 
 func TestRestartFindsItsData(t *testing.T) {
+	t.Parallel()
 	for _, sync := range []string{dynamo.SyncAlways, dynamo.SyncInterval} {
 		c := memoryConfig(1)
 		c.StorageEngine, c.StoragePath, c.Sync = durableOr("pebble"), t.TempDir(), sync
@@ -571,6 +589,7 @@ func TestRestartFindsItsData(t *testing.T) {
 
 // boltdb is another name of bolt, so a node finds its data under both.
 func TestBoltdbIsBolt(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(1)
 	c.StorageEngine, c.StoragePath = "boltdb", t.TempDir()
 	n := startNode(t, "n1", c)
@@ -582,6 +601,7 @@ func TestBoltdbIsBolt(t *testing.T) {
 
 // A failure of the storage stops the node, and errors of later calls have the failure.
 func TestFailureStopsTheNode(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	cause := errors.New("the disk is gone")
 	testaccess.Service(n).Parts().Fail(cause)
@@ -596,6 +616,7 @@ func TestFailureStopsTheNode(t *testing.T) {
 }
 
 func TestConcurrentUse(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	var wg sync.WaitGroup
 	for i := range 8 {
@@ -630,6 +651,7 @@ func TestConcurrentUse(t *testing.T) {
 
 // A request ends with its context, and its error says why.
 func TestContextEndsRequests(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -645,6 +667,7 @@ func TestContextEndsRequests(t *testing.T) {
 }
 
 func TestReportQuorum(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig(3))
 	var put, get, failed dynamo.QuorumMet
 	if _, err := nodes[0].Put(t.Context(), "k", []byte("v"), nil, dynamo.ReportQuorum(&put)); err != nil {

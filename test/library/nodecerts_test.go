@@ -165,6 +165,7 @@ const forged = `{"key":"k","value":{"data":"dg==","vector_clock":{},"timestamp":
 
 // A client's certificate is good for clients only.
 func TestClientsAreNoNodes(t *testing.T) {
+	t.Parallel()
 	a := tlstest.NewAuthority(t)
 	nodes := startCertified(t, a, memoryConfig(2), "n1", "n2")
 	put(t, nodes[0], "k", "v", nil, dynamo.Strict())
@@ -195,6 +196,7 @@ func TestClientsAreNoNodes(t *testing.T) {
 
 // A node can only speak for itself.
 func TestNodesHaveOneName(t *testing.T) {
+	t.Parallel()
 	a := tlstest.NewAuthority(t)
 	nodes := startCertified(t, a, memoryConfig(2), "n1", "n2")
 	other := intruder{t, tlstest.Open(t, a.Node("n9")), nodes[0].Addr()}
@@ -251,6 +253,7 @@ func (l *lines) await(t *testing.T, text string) {
 
 // A node sends nothing to another one that uses the address of a member.
 func TestAnotherNodeAtAnAddress(t *testing.T) {
+	t.Parallel()
 	for _, transport := range []string{dynamo.TransportTCP, dynamo.TransportGRPC, dynamo.TransportHTTP} {
 		t.Run(transport, func(t *testing.T) {
 			a, log := tlstest.NewAuthority(t), new(lines)
@@ -278,6 +281,7 @@ func TestAnotherNodeAtAnAddress(t *testing.T) {
 // The host name of a member can lead to another node for a while. Then the member gets no messages, and the
 // node connects again until the name is right.
 func TestAddressLeadsElsewhere(t *testing.T) {
+	t.Parallel()
 	for _, by := range []string{dynamo.TransportTCP, dynamo.TransportGRPC, dynamo.TransportHTTP} {
 		t.Run(by, func(t *testing.T) {
 			a, c, log := tlstest.NewAuthority(t), memoryConfig(3), new(lines)
@@ -319,6 +323,7 @@ func TestAddressLeadsElsewhere(t *testing.T) {
 // Renewed files are used for new connections. Files that cannot be used change nothing, and operators
 // learn of both.
 func TestRenewedCertificates(t *testing.T) {
+	t.Parallel()
 	a := tlstest.NewAuthority(t)
 	nodes := startCertified(t, a, memoryConfig(1), "n1")
 	n, client := nodes[0], tlstest.Open(t, a.Client("alice"))
@@ -358,6 +363,7 @@ func TestRenewedCertificates(t *testing.T) {
 
 // While a cluster moves to TLS, a node accepts both kinds of connections, and uses both.
 func TestOptionalTLS(t *testing.T) {
+	t.Parallel()
 	for _, transport := range []string{dynamo.TransportTCP, dynamo.TransportGRPC, dynamo.TransportHTTP} {
 		t.Run(transport, func(t *testing.T) {
 			a, c := tlstest.NewAuthority(t), memoryConfig(3)

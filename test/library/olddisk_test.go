@@ -90,6 +90,7 @@ func stop(t *testing.T, n *dynamo.Node) {
 // If a node starts with an old copy of its data, it sets the data aside, restarts without data, and
 // gets the present data from the others.
 func TestOldDiskIsSetAside(t *testing.T) {
+	t.Parallel()
 	nodes, c := diskCluster(t)
 	put(t, nodes[0], "k", "old", nil, dynamo.Overwrite(), dynamo.WithW(3))
 	stop(t, nodes[2])
@@ -161,6 +162,7 @@ func TestOldDiskIsSetAside(t *testing.T) {
 // return and know a newer stamp, the node sets the data aside, but keeps the writes that it has
 // acknowledged meanwhile.
 func TestOldDiskIsFoundLater(t *testing.T) {
+	t.Parallel()
 	nodes, c := diskCluster(t)
 	put(t, nodes[0], "k", "v", nil, dynamo.Overwrite(), dynamo.WithW(3))
 	for _, n := range nodes {
@@ -188,6 +190,7 @@ func TestOldDiskIsFoundLater(t *testing.T) {
 
 // A node with old data does not serve before other members have answered, unless ForceServe is on.
 func TestOldDiskWaitsForMembers(t *testing.T) {
+	t.Parallel()
 	nodes, c := diskCluster(t)
 	put(t, nodes[0], "k", "v", nil, dynamo.Overwrite(), dynamo.WithW(3))
 	for _, n := range nodes {

@@ -101,6 +101,7 @@ func ask(t *testing.T, n *dynamo.Node, method, target string) (status int, body 
 
 // A node leaves: the others get its data, and it is forgotten when it has stopped.
 func TestLeave(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 4, memoryConfig(3))
 	fill(t, nodes[0])
 	planned, err := nodes[0].Leave(t.Context(), "n4", dynamo.DryRun())
@@ -137,6 +138,7 @@ func TestLeave(t *testing.T) {
 
 // A spare node takes over all partitions of another one, and nothing else moves.
 func TestReplace(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(3)
 	nodes := startCluster(t, 4, c)
 	fill(t, nodes[0])
@@ -165,6 +167,7 @@ func TestReplace(t *testing.T) {
 
 // The others make new copies of what a lost node had.
 func TestRemove(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 4, memoryConfig(3))
 	fill(t, nodes[0])
 	if _, err := nodes[0].Remove(t.Context(), []string{"n4"}); !errors.Is(err, dynamo.ErrChangeRefused) || !strings.Contains(err.Error(), "n4 is alive") {
@@ -185,6 +188,7 @@ func TestRemove(t *testing.T) {
 // The number of copies changes, and with it the numbers that requests may choose, over each
 // protocol.
 func TestSetReplicas(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig(2))
 	fill(t, nodes[0])
 	c, err := client.New(t.Context(), []string{nodes[0].Addr()}, nil)
@@ -220,6 +224,7 @@ func TestSetReplicas(t *testing.T) {
 
 // AwaitLayout returns when the other datacentre has its copies too.
 func TestSetDatacentreReplicas(t *testing.T) {
+	t.Parallel()
 	start := func(datacentre string, seeds ...string) *dynamo.Node {
 		cfg := memoryConfig(1)
 		cfg.Datacentre, cfg.Seeds = datacentre, seeds
@@ -242,6 +247,7 @@ func TestSetDatacentreReplicas(t *testing.T) {
 
 // Changes that wait for a dead node can be cancelled.
 func TestCancelChange(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 4, memoryConfig(3))
 	n := nodes[0]
 	fill(t, n)
@@ -284,6 +290,7 @@ func TestCancelChange(t *testing.T) {
 
 // One node at a time may stop. Just after the start of the cluster it can be refused, as long as a node is slow.
 func TestMayStop(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig(3))
 	for range 2 { // it can be repeated
 		var until time.Time
@@ -302,6 +309,7 @@ func TestMayStop(t *testing.T) {
 
 // The same operations work over HTTP, through any node.
 func TestChangesOverHTTP(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 4, memoryConfig(3))
 	eventually.Reaches(t, "n2 to be allowed to stop", func() string { // see TestMayStop
 		_, body := ask(t, nodes[1], http.MethodPost, "/v1/may-stop?node=n2")
@@ -325,6 +333,7 @@ func TestChangesOverHTTP(t *testing.T) {
 }
 
 func TestInvalidChanges(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", memoryConfig(1))
 	ctx := t.Context()
 	fails := func(_ *dynamo.ChangeResult, err error) error { return err }

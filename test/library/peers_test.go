@@ -20,6 +20,7 @@ import (
 
 // Each node sends with its own transport and accepts all of them, so clusters can be mixed.
 func TestTransports(t *testing.T) {
+	t.Parallel()
 	for _, by := range [][]string{
 		{dynamo.TransportTCP, dynamo.TransportTCP, dynamo.TransportTCP},
 		{dynamo.TransportTCP, dynamo.TransportGRPC, dynamo.TransportHTTP},
@@ -57,6 +58,7 @@ func TestTransports(t *testing.T) {
 
 // The setting decides the protocol, which the first bytes of a connection show.
 func TestTransportIsUsed(t *testing.T) {
+	t.Parallel()
 	for by, want := range map[string]string{dynamo.TransportTCP: tcpframes.Preface, dynamo.TransportGRPC: "PRI * HTTP/2.0", dynamo.TransportHTTP: "GET /rpc/hello "} {
 		t.Run(by, func(t *testing.T) {
 			seed := transporttest.Listen(t, "")
@@ -80,6 +82,7 @@ func TestTransportIsUsed(t *testing.T) {
 
 // A malformed batch is counted, also if it uses another transport than the node.
 func TestMalformedBatchIsCounted(t *testing.T) {
+	t.Parallel()
 	for _, transport := range []string{dynamo.TransportTCP, dynamo.TransportGRPC, dynamo.TransportHTTP} {
 		t.Run(transport, func(t *testing.T) {
 			c := memoryConfig(1)
@@ -106,6 +109,7 @@ func TestMalformedBatchIsCounted(t *testing.T) {
 // A merge can create a sibling set that is larger than a message between nodes: each of three owners
 // can have accepted as much as a client may write. Other nodes can still read it.
 func TestReadOfLargeSet(t *testing.T) {
+	t.Parallel()
 	const key, want = "log", 3 * id.MaxSetBytes / id.MaxValueBytes
 	c := memoryConfig(2)
 	c.AntiEntropyInterval = 0

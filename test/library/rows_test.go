@@ -68,6 +68,7 @@ func wantRange(t *testing.T, c *store.Collection, r store.Range, want []string, 
 }
 
 func TestRanges(t *testing.T) {
+	t.Parallel()
 	onBothRows(t, func(t *testing.T, s store.RowStore) {
 		ctx, c, all := t.Context(), s.Collection("inbox"), numberedRows(1100)
 		putRows(t, c, all...)
@@ -95,6 +96,7 @@ func TestRanges(t *testing.T) {
 }
 
 func TestRowsOfAllTypes(t *testing.T) {
+	t.Parallel()
 	onBothRows(t, func(t *testing.T, s store.RowStore) {
 		ctx, c := t.Context(), s.Collection("user/7")
 		first := must(c.Put(ctx, "a", []byte("1"), nil))(t)
@@ -120,6 +122,7 @@ func TestRowsOfAllTypes(t *testing.T) {
 
 // More deleted rows than a page may read lead to an empty page with a cursor.
 func TestRangeOverTombstones(t *testing.T) {
+	t.Parallel()
 	n, all := startNode(t, "n1", memoryConfig(1)), numberedRows(10_300)
 	c := n.Collection("queue")
 	putRows(t, c, all...)
@@ -150,6 +153,7 @@ func TestRangeOverTombstones(t *testing.T) {
 }
 
 func TestRowsOfASession(t *testing.T) {
+	t.Parallel()
 	onBothRows(t, func(t *testing.T, s store.RowStore) {
 		ctx, session := t.Context(), s.(interface{ NewSession() *store.Session }).NewSession()
 		c := session.Collection("inbox")
@@ -189,6 +193,7 @@ func eventsOf(t *testing.T, watch iter.Seq2[store.Event, error]) func(want ...st
 }
 
 func TestWatchRows(t *testing.T) {
+	t.Parallel()
 	onBothRows(t, func(t *testing.T, s store.RowStore) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -210,6 +215,7 @@ func TestWatchRows(t *testing.T) {
 }
 
 func TestWaitForAKey(t *testing.T) {
+	t.Parallel()
 	onBothRows(t, func(t *testing.T, s store.RowStore) {
 		ctx, c := t.Context(), s.Collection("jobs")
 		putRows(t, c, "7")
@@ -228,6 +234,7 @@ func TestWaitForAKey(t *testing.T) {
 
 // A row has another position in a cluster with another number of partitions.
 func TestBackupOfRows(t *testing.T) {
+	t.Parallel()
 	other := memoryConfig(1)
 	other.Partitions = 2
 	from, to, ctx := startNode(t, "n1", memoryConfig(1)), startNode(t, "n2", other), t.Context()
@@ -257,6 +264,7 @@ func TestBackupOfRows(t *testing.T) {
 
 // A stream cannot change the version in its head when it meets the first row.
 func TestStreamedBackupOfRows(t *testing.T) {
+	t.Parallel()
 	from, to, ctx := startNode(t, "n1", memoryConfig(1)), startNode(t, "n2", memoryConfig(1)), t.Context()
 	putRows(t, from.Collection("inbox"), "a", "b")
 	var stream bytes.Buffer
@@ -269,6 +277,7 @@ func TestStreamedBackupOfRows(t *testing.T) {
 
 // Rights apply to the name of a collection, and not to sort keys. A watch ends when its user loses the right.
 func TestRightsForRows(t *testing.T) {
+	t.Parallel()
 	cfg := memoryConfig(1)
 	cfg.Users = filepath.Join(t.TempDir(), "users.txt")
 	hash := must(users.Hash("the right secret"))(t)

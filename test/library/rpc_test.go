@@ -105,6 +105,7 @@ func byHand(data string, seen map[string]uint64) debugapi.Version {
 }
 
 func TestRPCPut(t *testing.T) {
+	t.Parallel()
 	n, r := startNode(t, "n1", memoryConfig(1)), newRPC(t)
 	const key = "\xff not a text"
 	if err := r.put(n, key, byHand("milk", nil)); err != nil {
@@ -147,6 +148,7 @@ func TestRPCPut(t *testing.T) {
 // The dots of siblings can be consecutive, as after writes without a context. A put of one of them
 // to another node must not remove the others.
 func TestRPCPutOfOneSibling(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(1)
 	n, r := startNode(t, "n1", c), newRPC(t)
 	for i := range 4 {
@@ -183,6 +185,7 @@ func TestRPCPutOfOneSibling(t *testing.T) {
 
 // A put to a node that does not own the key reaches the owners, and a hint reaches its target.
 func TestRPCPutsAndHintsReachTheOwners(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(2)
 	nodes, r := startCluster(t, 4, c), newRPC(t)
 	holders := func(key string) (ids []string) {
@@ -221,6 +224,7 @@ func TestRPCPutsAndHintsReachTheOwners(t *testing.T) {
 }
 
 func TestRPCSync(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(2)
 	c.AntiEntropyInterval = 0
 	nodes, r := startCluster(t, 2, c), newRPC(t)
@@ -274,6 +278,7 @@ func narrow(r *rpcClient, a, b *dynamo.Node, first, last uint64) []string {
 }
 
 func TestRPCGossip(t *testing.T) {
+	t.Parallel()
 	nodes, r := startCluster(t, 2, memoryConfig(2)), newRPC(t)
 	ask := func(q *debugapi.GossipRequest) debugapi.GossipReply {
 		t.Helper()

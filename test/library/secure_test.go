@@ -40,6 +40,7 @@ func fetch(t *testing.T, c *http.Client, url string) (string, error) {
 
 // With TLS, only nodes and clients with a certificate of the authority can connect.
 func TestClusterOverTLS(t *testing.T) {
+	t.Parallel()
 	cfg := memoryConfig(3)
 	cfg.W = 3
 	cfg.TLS = tlstest.Config(t)
@@ -78,6 +79,7 @@ func TestClusterOverTLS(t *testing.T) {
 
 // A node without TLS, or with a certificate of another authority, cannot join.
 func TestUntrustedNodesCannotJoin(t *testing.T) {
+	t.Parallel()
 	cfg := memoryConfig(1)
 	cfg.TLS = tlstest.Config(t)
 	inside := startNode(t, "n1", cfg)
@@ -151,6 +153,7 @@ func BenchmarkTLS(b *testing.B) {
 
 // Clients may use TLS 1.2 with its modern ciphers. Nodes may not.
 func TestTLS12(t *testing.T) {
+	t.Parallel()
 	files := tlstest.NewAuthority(t).Node("n1")
 	cfg := withCertificate(memoryConfig(1), files)
 	cfg.NodeCertificates = false

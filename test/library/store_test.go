@@ -61,6 +61,7 @@ func wantError(t *testing.T, err, kind error, parts ...string) {
 
 // One program, with the options of all three packages, gets the same results from a node and from a client.
 func TestStoreValues(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(t *testing.T, s store.Store) {
 		ctx := t.Context()
 		var met store.QuorumMet
@@ -92,6 +93,7 @@ func TestStoreValues(t *testing.T) {
 }
 
 func TestStoreCountersSetsAndMaps(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(t *testing.T, s store.Store) {
 		ctx := t.Context()
 		if err := errors.Join(s.Set("tags").Add(ctx, "b", "a"), s.Map("user").Put(ctx, "name", []byte("Ada"))); err != nil {
@@ -107,6 +109,7 @@ func TestStoreCountersSetsAndMaps(t *testing.T) {
 }
 
 func TestStoreRefusesOptions(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(t *testing.T, s store.Store) {
 		for text, option := range map[string]store.Option{
 			"w is 0": store.WithW(0), "w is 2": store.WithW(2), "the timeout is 1h": store.WithTimeout(time.Hour), "the ttl is 0s": store.WithTTL(0),
@@ -122,6 +125,7 @@ func TestStoreRefusesOptions(t *testing.T) {
 
 // Each operation accepts the same options on a node and through a client, and its errors have the name of the request.
 func TestStoreAcceptsOptions(t *testing.T) {
+	t.Parallel()
 	const reads, writes = "get counter set map", "put delete add"
 	onBoth(t, func(t *testing.T, s store.Store) {
 		ctx := t.Context()
@@ -163,6 +167,7 @@ func TestStoreAcceptsOptions(t *testing.T) {
 
 // WithSeen is not ignored for a counter: it must have a context of the same key.
 func TestCounterChecksWhatWasSeen(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(t *testing.T, s store.Store) {
 		other := must(s.Put(t.Context(), "other", []byte("1"), nil))(t)
 		if n, err := s.Counter("n", store.WithSeen(other)).Value(t.Context()); err == nil {
@@ -173,6 +178,7 @@ func TestCounterChecksWhatWasSeen(t *testing.T) {
 
 // The error of the 101st sibling says what to do, and that works.
 func TestTooManySiblings(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(t *testing.T, s store.Store) {
 		for i := range id.MaxSiblings {
 			must(s.Put(t.Context(), "k", fmt.Append(nil, i), nil))(t)
@@ -185,6 +191,7 @@ func TestTooManySiblings(t *testing.T) {
 }
 
 func TestFullSet(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(t *testing.T, s store.Store) {
 		members := make([]string, types.MaxFields)
 		for i := range members {

@@ -10,6 +10,7 @@ import (
 
 // A stopped node is first suspected, then dead, and alive when it starts again with another address.
 func TestSubscribe(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig(2)
 	nodes := startCluster(t, 2, c)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -48,6 +49,7 @@ func TestSubscribe(t *testing.T) {
 }
 
 func TestSubscriptionEndsWithTheNode(t *testing.T) {
+	t.Parallel()
 	n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(t, memoryConfig(1)))
 	if err != nil {
 		t.Fatal(err)

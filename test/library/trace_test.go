@@ -100,6 +100,7 @@ const (
 // A put has one trace below the span of its caller, with any protocol. There are spans for the
 // request, the coordinator, the call to each peer, the work of each peer, and all three engines.
 func TestOnePutIsOneTrace(t *testing.T) {
+	t.Parallel()
 	for name, put := range map[string]func(t *testing.T, n *dynamo.Node){
 		"http": putOverHTTP, "a single call": putOverGRPC, "the Go client": putThroughClient,
 	} {
@@ -226,6 +227,7 @@ func wantRequestID(t *testing.T, s *otlp.Span, want string) {
 // Requests of the embedding program are traced with the configured ratio. The trace of a forwarded
 // write continues at the owner.
 func TestForwardIsOneTrace(t *testing.T) {
+	t.Parallel()
 	collected, url := startCollector(t)
 	cfg := memoryConfig(1)
 	cfg.Tracing = dynamo.TracingConfig{Endpoint: url, SampleRatio: 1}

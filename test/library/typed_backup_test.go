@@ -56,6 +56,7 @@ func nodesOf(t *testing.T, n *dynamo.Node) (*backup.Nodes, *nodestatus.Status) {
 // Counters, sets and maps have the same content after a backup and its restoration into another cluster, which has
 // other types at some keys.
 func TestBackupOfTypes(t *testing.T) {
+	t.Parallel()
 	from, to, ctx := startNode(t, "n1", memoryConfig(1)), startNode(t, "n2", memoryConfig(1)), t.Context()
 	members := make([]string, 300) // more than a key may have siblings
 	for i := range members {
@@ -124,6 +125,7 @@ func TestBackupOfTypes(t *testing.T) {
 
 // A released program cannot store sets, so a node tells it.
 func TestReleasedProgramsDoNotGetSets(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "n1", func() *dynamo.Config { c := memoryConfig(1); c.Partitions = 1; return c }())
 	if _, err := n.Counter("visits", dynamo.WithTimeout(time.Minute)).Add(t.Context(), 7); err != nil {
 		t.Fatal(err)
@@ -152,6 +154,7 @@ func keysOf(list iter.Seq2[string, error]) (keys []string, err error) {
 
 // With few partitions, counters, sets and maps are restored in slices. They can be changed afterwards.
 func TestTypesInSlices(t *testing.T) {
+	t.Parallel()
 	const keys = 50
 	config := memoryConfig(1)
 	config.Partitions = 16

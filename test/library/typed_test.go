@@ -12,6 +12,7 @@ import (
 )
 
 func TestCounter(t *testing.T) {
+	t.Parallel()
 	n, ctx := startNode(t, "n1", memoryConfig(1)), t.Context()
 	visits := n.Counter("visits")
 	if got, err := visits.Value(ctx); got != 0 || err != nil {
@@ -37,6 +38,7 @@ func TestCounter(t *testing.T) {
 }
 
 func TestSet(t *testing.T) {
+	t.Parallel()
 	n, ctx := startNode(t, "n1", memoryConfig(1)), t.Context()
 	basket := n.Set("basket", dynamo.WithTimeout(10*time.Second))
 	if err := errors.Join(basket.Add(ctx), basket.Add(ctx, "tea", "milk", "\xff"), basket.Remove(ctx, "milk", "bread")); err != nil {
@@ -64,6 +66,7 @@ func TestSet(t *testing.T) {
 }
 
 func TestMap(t *testing.T) {
+	t.Parallel()
 	n, ctx := startNode(t, "n1", memoryConfig(1)), t.Context()
 	user := n.Map("user")
 	value := []byte("Ada")
@@ -91,6 +94,7 @@ func TestMap(t *testing.T) {
 }
 
 func TestRefusedTypedRequests(t *testing.T) {
+	t.Parallel()
 	n, ctx := startNode(t, "n1", memoryConfig(1)), t.Context()
 	for name, s := range map[string]*dynamo.Set{"an empty key": n.Set(""), "a negative ttl": n.Set("k", dynamo.WithTTL(-time.Hour)), "w": n.Set("k", dynamo.WithW(9))} {
 		if err := s.Add(ctx, "x"); !errors.Is(err, dynamo.ErrInvalidRequest) {

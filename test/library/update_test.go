@@ -13,6 +13,7 @@ import (
 )
 
 func TestUpdate(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		ctx := t.Context()
 		add := func(s string) func([]store.Version) ([]byte, error) {
@@ -58,6 +59,7 @@ func TestUpdate(t *testing.T) {
 // TestSettle checks that an update merges a value that was written between its read and its
 // write.
 func TestSettle(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		for settle, want := range map[bool]int{false: 2, true: 1} {
 			key := fmt.Sprint(settle)
@@ -85,6 +87,7 @@ func TestSettle(t *testing.T) {
 
 // The update of the README works on both, with the names of either package.
 func TestUpdateWithNamesOfEitherPackage(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		must(c.Put(t.Context(), "cart", []byte("milk"), nil, dynamo.Overwrite()))(t)
 		must(c.Update(t.Context(), "cart", func(siblings []client.Version) ([]byte, error) {
@@ -98,6 +101,7 @@ func TestUpdateWithNamesOfEitherPackage(t *testing.T) {
 }
 
 func TestUpdateOfMissingKeyWithLastWriteWins(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		wantError(t, errorOf(c.Update(t.Context(), "missing", store.LastWriteWins)), store.ErrKeyNotFound)
 		wantError(t, errorOf(c.Get(t.Context(), "missing")), store.ErrKeyNotFound)
@@ -105,6 +109,7 @@ func TestUpdateOfMissingKeyWithLastWriteWins(t *testing.T) {
 }
 
 func TestSession(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		ctx, s := t.Context(), c.NewSessionSize(1)
 		first := must(s.Put(ctx, "k", []byte("a"), nil))(t)

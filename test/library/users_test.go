@@ -14,6 +14,7 @@ import (
 
 // A metric counts requests with a wrong secret.
 func TestMetricOfWrongSecrets(t *testing.T) {
+	t.Parallel()
 	cfg := memoryConfig(1)
 	cfg.Users = filepath.Join(t.TempDir(), "users.txt")
 	hash, err := users.Hash("the right secret")
@@ -46,6 +47,7 @@ func TestMetricOfWrongSecrets(t *testing.T) {
 
 // Status and metrics say that a node cannot read its users.
 func TestUnusableFileOfUsers(t *testing.T) {
+	t.Parallel()
 	cfg := memoryConfig(1)
 	cfg.Users = filepath.Join(t.TempDir(), "users.txt")
 	if err := os.WriteFile(cfg.Users, []byte("ann - read\n"), 0o600); err != nil {
