@@ -17,6 +17,7 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
@@ -260,6 +261,7 @@ func TestDivision(t *testing.T) {
 // TestDatacentreFails lets a whole datacentre fail under load. All requests, also those under way, must go on in the
 // other one within a second. The client must return when the first one has been back for some time, and not before.
 func TestDatacentreFails(t *testing.T) {
+	long.Only(t)
 	for name, fail := range map[string]func(*places, string){"killed": (*places).kill, "cut off": (*places).cut} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { testDatacentreFails(t, fail) })

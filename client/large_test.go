@@ -9,11 +9,13 @@ import (
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // TestVeryLargeSetsAreRead checks that the client can read the largest sibling set. Such a
 // set exists when separated owners have each accepted as much as clients may write.
 func TestVeryLargeSetsAreRead(t *testing.T) {
+	long.Only(t)
 	const values = id.MaxMessageBytes/id.MaxValueBytes + 1
 	value := &dynamov1.Value{Data: make([]byte, id.MaxValueBytes), Clock: version.Clock{}.AppendBinary(nil), Timestamp: 1}
 	large := func(*dynamov1.Request) *dynamov1.Reply {

@@ -11,6 +11,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // counts is a counter for several writers. Each writer increases only its own count.
@@ -49,6 +50,7 @@ func mergeCounts(siblings []client.Version) ([]byte, error) {
 // TestCountersLoseNothing checks that no update is lost when several clients update the
 // same keys at the same time and their connections break again and again.
 func TestCountersLoseNothing(t *testing.T) {
+	long.Only(t)
 	const clients, each = 4, 60
 	nodes := startCluster(t, 3, memoryConfig())
 	cut := newCutter()

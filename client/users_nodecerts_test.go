@@ -11,11 +11,13 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/auth/certs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
 // With node certificates, users have only their rights, also those with a certificate of the same authority.
 func TestUsersWithNodeCertificates(t *testing.T) {
+	long.Only(t)
 	c := memoryConfig()
 	c.N, c.R, c.W = 3, 2, 2
 	c.Users = usersFile(t, map[string]string{"ann": "read=cart/ write=cart/ admin=cart/", "bob": "read"})

@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -131,6 +132,7 @@ func TestUsers(t *testing.T) {
 
 // While the file changes, the users whose lines stay notice nothing.
 func TestUsersChangeUnderLoad(t *testing.T) {
+	long.Only(t)
 	c := memoryConfig()
 	c.Users = usersFile(t, map[string]string{"ann": "read write", "eve": "read write"})
 	nodes := startCluster(t, 3, c)

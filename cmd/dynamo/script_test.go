@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -18,6 +19,8 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // patience limits each wait of a script. It is far longer than needed.
@@ -65,9 +68,17 @@ func patiently(args []string) []string {
 //	                            has names with / between them
 //	listener VAR                starts a server that is not a node, and sets VAR to its address
 //	certificate NAME            writes a self-signed certificate for 127.0.0.1 to NAME.pem, and its key to NAME-key.pem
+//
+// The condition [long] is true with the build tag long.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
+		Condition: func(name string) (bool, error) {
+			if name != "long" {
+				return false, fmt.Errorf("unknown condition %q", name)
+			}
+			return long.On, nil
+		},
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("GORACE", gorace)
 			e.Values[processesKey{}] = &processes{running: map[string]*process{}}

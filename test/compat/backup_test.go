@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // TestBackups restores the backups of each release into a new cluster. The first release had none.
 func TestBackups(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	for _, release := range releases(t) {
 		dir := t.TempDir()

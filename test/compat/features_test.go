@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	compiled "github.com/dynamo-kv/dynamo/test/internal/program"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 	"github.com/dynamo-kv/dynamo/test/internal/schema"
@@ -26,6 +27,7 @@ func program(t *testing.T) string {
 // TestFeatures checks that the program still has everything that was recorded for the latest release: commands,
 // requests with their answers, metrics, and protobuf messages.
 func TestFeatures(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	then, err := released.ReadFeatures("testdata")
 	if err != nil {
@@ -59,6 +61,7 @@ func TestFeatures(t *testing.T) {
 // TestSettings checks that a configuration of the latest release still has the same meaning, as a file, as flags and as
 // environment variables. Defaults that have changed since a release must still be valid values.
 func TestSettings(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	if err := released.CheckSettings(t.Context(), program(t), filepath.Join("testdata", "settings.yaml")); err != nil {
 		t.Error(err)

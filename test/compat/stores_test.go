@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/ops/doctor"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/testclient"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
@@ -72,6 +73,9 @@ func TestStores(t *testing.T) {
 	defer all.Wait()
 	for _, release := range releases(t) {
 		for _, store := range released.Stores() {
+			if quick := release == released.Short(released.LatestCommit()) && store.Name == "pebble"; !quick && !long.On {
+				continue
+			}
 			dir := t.TempDir()
 			if !unpack(t, release, store.Name, dir) {
 				continue

@@ -8,12 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/test/internal/released"
 )
 
 // TestUsers starts a node with the file of users of each release. Each user must have the same rights. The first release
 // had no users.
 func TestUsers(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	for _, release := range releases(t) {
 		then, err := os.ReadFile(dataOf(release, "users", released.AccessFile))

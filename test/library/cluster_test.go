@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // A value that is put through any node can be read through every node, until it is deleted.
@@ -33,6 +34,7 @@ func TestVirtualPutAndGet(t *testing.T) {
 // Each machine in turn loses its power while clients work, and returns with the data that its disk
 // has synced.
 func TestVirtualPowerCuts(t *testing.T) {
+	long.Only(t)
 	inLab(t, 5, 5, nil, func(t *testing.T, l *lab) {
 		stop := l.work()
 		for i := range l.hosts {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // A strict read finds every strict write that ended before the read began, also while one node of
@@ -33,6 +35,7 @@ func TestVirtualStrictReads(t *testing.T) {
 
 // A random sequence of faults.
 func TestVirtualAnyFault(t *testing.T) {
+	long.Only(t)
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			inLab(t, 5, 100+seed, nil, func(t *testing.T, l *lab) {

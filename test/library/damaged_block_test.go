@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // blockKeys is the number of keys in these tests. With their values, a block of pebble has about four.
@@ -98,6 +99,7 @@ func (l *lab) flipTable(folder string, at func(size int) int) {
 // A disk changes a byte in a table of a running node. Scrubbing finds it, and the node starts again by itself and copies a few
 // partitions. No value is lost, and none that was replaced or deleted returns.
 func TestDamagedBlockCostsFewPartitions(t *testing.T) {
+	long.Only(t)
 	for folder, keyFile := range pebbleFolders() {
 		t.Run(folder, func(t *testing.T) {
 			log := new(output)

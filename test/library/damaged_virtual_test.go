@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // flipOn changes a byte of a value that the lss engine has stored on the disk of machine i. It
@@ -56,6 +57,7 @@ func incompressible(n int) string {
 // its hash trees, so these do not show the damage, and nobody reads the key. The background work
 // that finds the damage restores the record from the other owners.
 func TestBackgroundWorkFindsDamage(t *testing.T) {
+	long.Only(t)
 	const marker = "a value that must not be lost"
 	for _, one := range []struct {
 		finder string

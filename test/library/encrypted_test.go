@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // showing returns the files of a directory that contain a text.
@@ -36,6 +37,7 @@ func showing(t *testing.T, dir, text string) (files []string) {
 // One of three nodes is down, so the others store hints. Then all of them restart. The files of
 // encrypted nodes show no key, no value and no hint. Those of a plain cluster do.
 func TestEncryptedCluster(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	for _, keyFile := range []string{"", "../../internal/storage/engines/testdata/disk.key"} {
 		t.Run(fmt.Sprintf("%q", filepath.Base(keyFile)), func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // longestUnnoticed is much longer than a small cluster needs to detect a failure (docs/design.md,
@@ -51,6 +52,7 @@ func TestVirtualDetection(t *testing.T) {
 
 // Without failures no node is suspected.
 func TestVirtualCalm(t *testing.T) {
+	long.Only(t)
 	inLab(t, 3, 9, func(c *dynamo.Config) { c.AntiEntropyInterval = time.Minute }, func(t *testing.T, l *lab) {
 		ctx, cancel := context.WithCancel(t.Context())
 		changes, err := l.hosts[0].node.Subscribe(ctx)

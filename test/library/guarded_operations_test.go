@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // The backup finds the lock released. The old cluster then changes its owners, and issues another token.
@@ -83,6 +84,7 @@ func TestVirtualWaitsIncludeGuardedKeys(t *testing.T) {
 // During a cut, one node may leave each of two datacentres. A second one stays, so that guarded keys have a majority
 // when the cut ends.
 func TestVirtualLeaveDuringCut(t *testing.T) {
+	long.Only(t)
 	const eu, machines = 6, 11 // the larger datacentre becomes the first one, which decides on the owners
 	started := 0
 	inLab(t, machines, 7, func(c *dynamo.Config) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // guardedKeys is enough for most partitions of a lab to have a key.
@@ -35,6 +36,7 @@ func (l *lab) awaitGuarded(n *dynamo.Node, key string) {
 
 // A lock ends by itself. The next token is higher, also when the owners have had the time to forget the key.
 func TestVirtualTokensGrow(t *testing.T) {
+	long.Only(t)
 	inLab(t, 3, 1, nil, func(t *testing.T, l *lab) {
 		ctx := t.Context()
 		lock := func(i int) *dynamo.Guarded { return l.hosts[i].node.Guarded("lock", dynamo.WithTTL(5*time.Second)) }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // listPage asks a node for a page of keys over HTTP.
@@ -51,6 +52,7 @@ func listPage(ctx context.Context, client *http.Client, addr string, query url.V
 // Keys that exist throughout are listed exactly once, whatever the sizes of the pages and the nodes that
 // answer, while others come and go.
 func TestKeysAreListedOnceWhileOthersChange(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	const lasting = 500
 	nodes := startCluster(t, 4, memoryConfig(3))

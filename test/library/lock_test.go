@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -24,6 +25,7 @@ func (l *lab) outsider() *client.Client {
 
 // Renewals do not wait for a node that has failed.
 func TestVirtualLocksOutliveANode(t *testing.T) {
+	long.Only(t)
 	for name, fail := range map[string]func(*lab){
 		"killed":  func(l *lab) { l.powerOff(0) },
 		"paused":  func(l *lab) { l.net.Split(l.names(0), append(l.names(1, 2), "outside")) }, // its connections stay open

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -226,6 +227,7 @@ func TestVirtualManyWithFailedNodes(t *testing.T) {
 
 // Batches that are more than a node admits slow down, and no write of them fails.
 func TestVirtualManyDoNotOverload(t *testing.T) {
+	long.Only(t)
 	oneShard := func(c *dynamo.Config) { c.Shards = 1 }
 	onBothInLab(t, 3, oneShard, func(t *testing.T, l *lab, c database) {
 		const batches, keys = 6, 300

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // ageDisk sets the disk stamp of a data directory back by an hour.
@@ -190,6 +191,7 @@ func TestOldDiskIsFoundLater(t *testing.T) {
 
 // A node with old data does not serve before other members have answered, unless ForceServe is on.
 func TestOldDiskWaitsForMembers(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	nodes, c := diskCluster(t)
 	put(t, nodes[0], "k", "v", nil, dynamo.Overwrite(), dynamo.WithW(3))

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // A network partition divides a cluster into halves, and sloppy writes continue on both sides.
 // Afterwards each key has the siblings of both sides and no others.
 func TestVirtualHalves(t *testing.T) {
+	long.Only(t)
 	inLab(t, 6, 1, nil, func(t *testing.T, l *lab) {
 		stop := l.work()
 		l.pass(5 * time.Second)
@@ -73,6 +75,7 @@ func TestVirtualMinority(t *testing.T) {
 // Messages from one node to two others are lost, but not in the other direction. Requests still
 // succeed, and afterwards all replicas are equal.
 func TestVirtualOneWay(t *testing.T) {
+	long.Only(t)
 	inLab(t, 5, 3, nil, func(t *testing.T, l *lab) {
 		stop := l.work()
 		l.pass(5 * time.Second)

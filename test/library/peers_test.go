@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/tcpframes"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/transporttest"
 )
 
@@ -109,6 +110,7 @@ func TestMalformedBatchIsCounted(t *testing.T) {
 // A merge can create a sibling set that is larger than a message between nodes: each of three owners
 // can have accepted as much as a client may write. Other nodes can still read it.
 func TestReadOfLargeSet(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	const key, want = "log", 3 * id.MaxSetBytes / id.MaxValueBytes
 	c := memoryConfig(2)

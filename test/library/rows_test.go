@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
@@ -122,6 +123,7 @@ func TestRowsOfAllTypes(t *testing.T) {
 
 // More deleted rows than a page may read lead to an empty page with a cursor.
 func TestRangeOverTombstones(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	n, all := startNode(t, "n1", memoryConfig(1)), numberedRows(10_300)
 	c := n.Collection("queue")

@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // salvageFirst salvages the first node, which is stopped, and starts it again.
@@ -57,6 +58,7 @@ func fillOf(n *dynamo.Node) core.Fill {
 
 // A salvage of a single node costs only the keys of the damaged block.
 func TestSalvageOfOnlyCopy(t *testing.T) {
+	long.Only(t)
 	for folder, keyFile := range pebbleFolders() {
 		t.Run(folder, func(t *testing.T) {
 			inLab(t, 1, 1, func(c *dynamo.Config) { c.N, c.R, c.W, c.EncryptionKeyFile = 1, 1, 1, keyFile }, func(t *testing.T, l *lab) {
@@ -103,6 +105,7 @@ func TestSalvageOfWholeTable(t *testing.T) {
 // The only other owner gets an empty disk, and its refill meets the damage. Both nodes wait until the operator has salvaged the
 // kept tables, or removed them.
 func TestLastCopyInKeptTables(t *testing.T) {
+	long.Only(t)
 	for _, salvages := range []bool{true, false} {
 		log := new(output)
 		change := func(c *dynamo.Config) { c.N, c.Logger = 2, slog.New(slog.NewTextHandler(log, nil)) }

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/phi"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
@@ -67,6 +68,7 @@ func pi() *big.Float {
 }
 
 func TestPhiMatchesReference(t *testing.T) {
+	long.Only(t)
 	for _, x := range []float64{-6, -3, -1, -0.1, 0, 0.1, 1, 2, 3, 4.2648, 5.6120, 7, 7.0710678, 7.0710679, 8, 10, 15, 20, 25, 30, 35} {
 		got, want := phi.OfDeviations(x), referencePhi(x)
 		if math.Abs(got-want) > 1e-12*math.Max(want, 1e-3) {

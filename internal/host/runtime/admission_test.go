@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // foreground sends puts with W=3 from several callers for this length of time. It returns the
@@ -92,6 +93,7 @@ func repair(t *testing.T, admit bool, target time.Duration) (alone, beside time.
 // TestAdmissionKeepsRequestsFast runs the same load during anti-entropy with and without
 // admission, in virtual time.
 func TestAdmissionKeepsRequestsFast(t *testing.T) {
+	long.Only(t)
 	alone, off := repair(t, false, time.Second)
 	_, on := repair(t, true, 2*alone)
 	if on > off/2 {

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/machine/node"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // delayed is a transport that delays each message.
@@ -134,6 +135,7 @@ func (c *strategy) gets(t *testing.T, what string, through int, extra func(to st
 // through the other two nodes with N=3 and R=2, and puts that are forwarded to an owner with N=2
 // and W=1, in virtual time. With -v it prints the figures.
 func TestFiguresOfSlowNode(t *testing.T) {
+	long.Only(t)
 	late := func(to string) time.Duration {
 		if to == "n3" {
 			return 50 * time.Millisecond
@@ -189,6 +191,7 @@ func (c *cluster) foreign(i int) []byte {
 // TestFiguresOfPauses pauses two of three nodes for 20 ms in each second, at different times, so
 // that neither is faster on average. It measures gets through the third node with N=3 and R=2.
 func TestFiguresOfPauses(t *testing.T) {
+	long.Only(t)
 	const each, pause = time.Second, 20 * time.Millisecond
 	extra := func(to string) time.Duration {
 		offset := map[string]time.Duration{"n1": -1, "n2": 0, "n3": each / 2}[to]

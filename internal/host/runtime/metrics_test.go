@@ -28,6 +28,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/storage/memory"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // watched is a cluster in virtual time whose metrics are read regularly, as Prometheus would do.
@@ -859,6 +860,7 @@ func (w *watched) everythingMoved() {
 // TestEveryMetricMoves checks that each metric changes when its event happens. It takes a
 // cluster through all kinds of events.
 func TestEveryMetricMoves(t *testing.T) {
+	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
 		w := newWatched(t, 4)
 		for _, scenario := range []func(){

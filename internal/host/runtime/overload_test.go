@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // step is how long a loop with a busyEngine is busy with each written key, in virtual time. A
@@ -103,6 +104,7 @@ const (
 // can do, it goes on doing four fifths of that at least; what is too much is
 // turned away, and little waits.
 func TestGoodputUnderOverload(t *testing.T) {
+	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine { return busyEngine{e} })
 		const mostWaiting = 8192
@@ -130,6 +132,7 @@ func TestGoodputUnderOverload(t *testing.T) {
 // request at a time. All are served, with delays. Only at the start, while the cluster measures
 // its capacity, are some requests refused.
 func TestCallersThatWaitAreServed(t *testing.T) {
+	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
 		const callers, each = 1500, 60
 		const timeout = 500 * time.Millisecond

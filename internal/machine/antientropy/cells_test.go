@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/merkle"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
@@ -83,6 +84,7 @@ func TestCellsFindAllDifferences(t *testing.T) {
 
 // The trees are as full as they get: they have 16 keys in a leaf, or 64 in a cell.
 func TestRepairReadsLittleMoreThanWhatDiffers(t *testing.T) {
+	long.Only(t)
 	const keys = 2 * 120_000
 	c := newPair(t, 0, 0)
 	c.keys = keys

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // firstStart is a world in which equal new nodes start together.
@@ -167,7 +168,7 @@ func (s *firstStart) hasLostVotes() bool {
 // TestFirstStartWithFaults checks that at most one cluster ever serves, that it does so only with
 // all its first members, and that all nodes end in it.
 func TestFirstStartWithFaults(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range long.Or[uint64](200, 10) {
 		if bad := randomStart(seed); bad != "" {
 			t.Errorf("seed %d: %s", seed, bad)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // programs has the newest formats that the programs of some nodes read. All others run the present one.
@@ -236,7 +237,7 @@ func (w *world) expectTrial(t *testing.T, before core.Format) {
 
 // Without any request, the members agree when the last of them has run the new program for the trial period.
 func TestNodesAgreeAfterTrialPeriod(t *testing.T) {
-	for _, size := range []int{1, 2, 3, 12} {
+	for _, size := range long.Or([]int{1, 2, 3, 12}, []int{1, 2, 3}) {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			w, nodes := growCluster(t, size)
 			w.noExpiry = true
@@ -280,6 +281,7 @@ func TestNodesAgreeAfterCut(t *testing.T) {
 
 // The members of all datacentres count, and each datacentre keeps the format when the other one is removed.
 func TestDatacentresAgreeAfterTrialPeriod(t *testing.T) {
+	long.Only(t)
 	for _, lost := range []string{"eu", "us"} {
 		t.Run(lost+" is lost", func(t *testing.T) {
 			w, eu, us := stretch(t)

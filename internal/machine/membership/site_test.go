@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // stretch returns a cluster with one layout, and with three nodes in each of the datacentres eu and us.
@@ -114,7 +115,7 @@ func expectSites(t *testing.T, when string, nodes []*node, want string) {
 
 // A cluster over two datacentres is divided. Each then has its own layout, and all nodes know both.
 func TestDivision(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range long.Or[uint64](20, 2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { testDivision(t, seed) })
 	}
 }

@@ -19,9 +19,10 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
-var arbitrarySeeds = flag.Int("arbitrary.seeds", 40, "number of seeds of TestArbitraryInputsBreakNoInvariant")
+var arbitrarySeeds = flag.Int("arbitrary.seeds", long.Or(40, 8), "number of seeds of TestArbitraryInputsBreakNoInvariant")
 
 // No input from outside may break an invariant. Four shards get messages that are well-formed, but lost, repeated,
 // reordered or made up. Their disks lose records, mix them up, and go back in time. The data is nonsense then, so the

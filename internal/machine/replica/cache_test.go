@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // encodedRecord returns a stored record with a value of the given size.
@@ -82,6 +83,7 @@ func has(c *cache, key string) bool { return c.get([]byte(key)) != nil }
 // TestCacheKeepsItsLimit checks with random writes that the durable records stay within
 // the limit, that their size is exact, and that pending records are kept.
 func TestCacheKeepsItsLimit(t *testing.T) {
+	long.Only(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	c := newCache(64<<10, 0)
 	newest := make(map[string]string)

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // fieldChanges returns a change for each of the fields from to to-1. An Add adds 1.
@@ -58,6 +59,7 @@ func (o mapOwners) delete(node int) {
 
 // The limit is for the fields that a reader sees: not for shares, nor for fields that were removed.
 func TestLimitCountsVisibleFields(t *testing.T) {
+	long.Only(t)
 	o := newMapOwners(t)
 	refused := func() {
 		t.Helper()
@@ -156,6 +158,7 @@ func TestDeleteAtTheSizeLimit(t *testing.T) {
 
 // A map whose counters come and go for ever stays small, whichever nodes count and remove.
 func TestRemnantsAreBounded(t *testing.T) {
+	long.Only(t)
 	const batch, rounds = 500, 16
 	for _, test := range []struct {
 		name    string

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // keysOfOnePartition returns n keys of the same partition.
@@ -138,6 +139,7 @@ func TestShardsCountTheirOwnHints(t *testing.T) {
 // more owners than a cluster can have. Otherwise the stored record could not be
 // decoded, and would stop the node at each start.
 func TestForgedOwnersAreLimited(t *testing.T) {
+	long.Only(t)
 	for name, key := range map[string]func(keys []string, i int) string{
 		"of a key":       func(keys []string, _ int) string { return keys[0] },
 		"of a partition": func(keys []string, i int) string { return keys[i%2] },

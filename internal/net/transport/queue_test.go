@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
@@ -126,6 +127,7 @@ func TestBounds(t *testing.T) {
 }
 
 func TestLargeEnvelopesAreBounded(t *testing.T) {
+	long.Only(t)
 	q := newQueue()
 	put(t, q, 1, maxLargeBytes/2)
 	put(t, q, 2, maxLargeBytes/2-1<<20)

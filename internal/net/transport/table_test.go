@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -289,6 +290,7 @@ func TestAddressesAreBounded(t *testing.T) {
 
 // Refused envelopes for one address do not block senders to other addresses.
 func TestRefusalsDoNotBlock(t *testing.T) {
+	long.Only(t)
 	inBubble(t, func(t *testing.T, w *testTable) {
 		w.send(t, "a", 1)
 		w.Transport.mu.RLock() // held by a sender to another address

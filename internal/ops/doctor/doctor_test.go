@@ -28,6 +28,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -478,6 +479,7 @@ func TestFlippedBytesOfBolt(t *testing.T) {
 
 // A check that lacks rights or resources fails, and calls nothing damaged. An error of the disk is damage.
 func TestOwnFailuresAreNoDamage(t *testing.T) {
+	long.Only(t)
 	for _, engine := range []string{"pebble", "lss"} {
 		fs := faultfs.NewDisk().FS()
 		for range 2 { // pebble writes its first table at its second start

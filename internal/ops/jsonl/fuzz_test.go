@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/ops/backup"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
@@ -79,6 +80,7 @@ func FuzzFile(f *testing.F) {
 
 // TestChangedLines replaces parts of lines with parts of others, in the same way in each run.
 func TestChangedLines(t *testing.T) {
+	long.Only(t)
 	const files = 20_000
 	all, random, good := slices.Concat(goodLines, badLines), rand.New(rand.NewPCG(1, 0)), 0
 	part := func(text string) (from, to int) {

@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // routes returns the migrations that can use a disk in memory, as pairs of engines.
@@ -76,6 +77,7 @@ func (c *powerCutter) onOperation(op faultfs.Op) error {
 // operations of the engines. It keeps none, some and all of the unsynced data. A node
 // must start with all its data, and the migration must continue.
 func TestCrashEverywhere(t *testing.T) {
+	long.Only(t)
 	for _, route := range routes() {
 		for _, keep := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s-%s-keep=%v", route[0], route[1], keep), func(t *testing.T) { crashEverywhere(t, route[0], route[1], keep) })
@@ -206,6 +208,7 @@ func (f *fault) reached() bool { return f.count.Load() >= f.at }
 // unless only the removal of an unused file failed. The node must still have its data,
 // and with a repaired disk the migration must be completed or aborted.
 func TestFailEverywhere(t *testing.T) {
+	long.Only(t)
 	for _, route := range routes() {
 		for _, kind := range []struct {
 			name  string

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/ops/migrate"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -25,6 +26,7 @@ const (
 // to the next one. After each kill, a node starts with the engine that has the data,
 // checks the data, and changes some of it. At the end a migration runs to completion.
 func TestKill(t *testing.T) {
+	long.Only(t)
 	if dir := os.Getenv(killDir); dir != "" {
 		migrateWithOutput(t, dir, os.Getenv(killTo))
 		return

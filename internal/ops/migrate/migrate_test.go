@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 func sorted(d data) []string { return slices.Sorted(maps.Keys(d)) }
@@ -40,6 +41,7 @@ func memNode(t testing.TB, fs vfs.FS, engine string) (*node, storage.Identity) {
 
 // TestAllEnginePairs migrates between all pairs of engines.
 func TestAllEnginePairs(t *testing.T) {
+	long.Only(t)
 	for _, from := range durableEngines() {
 		for _, to := range durableEngines() {
 			if from == to {
@@ -384,6 +386,7 @@ func (c batchCounter) Commit(batch []core.Write, d core.Durability, done func(er
 // TestBounded copies so much data that the limits for batches and unsynced data are
 // reached.
 func TestBounded(t *testing.T) {
+	long.Only(t)
 	n := osNode(t)
 	var batches [][]core.Write
 	for i := range 160 {
@@ -590,6 +593,7 @@ func TestInUse(t *testing.T) {
 // TestDamagedSource flips a random bit of an lss store. The migration must copy all
 // data, or fail.
 func TestDamagedSource(t *testing.T) {
+	long.Only(t)
 	refused := 0
 	for seed := range uint64(40) {
 		disk := faultfs.NewDisk()

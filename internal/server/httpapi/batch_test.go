@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // table is a backend that keeps the latest value of each key. Each request takes a delay.
@@ -124,6 +125,7 @@ func TestBatchRefused(t *testing.T) {
 }
 
 func TestBatchAnswerIsLimited(t *testing.T) {
+	long.Only(t)
 	b := &table{values: map[string]string{"a": strings.Repeat("x", maxBatchBytes+1), "b": "small"}}
 	s, w := newServer(b), httptest.NewRecorder()
 	const get = `{"op":"get","key":"a"}`

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // fillForReading writes keys of all types and states into the selected database, and returns their names.
@@ -52,6 +53,7 @@ func readingCommands(keys []string) (commands [][]string) {
 }
 
 func TestReadsAreTheSameInAllDatabases(t *testing.T) {
+	long.Only(t)
 	n := startNode(t, nil)
 	ordinary, guarded := connect(t, n.Addr()), connectGuarded(t, n)
 	fillForReading(guarded)

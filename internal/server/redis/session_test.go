@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // Replies have the order of their commands, and a command sees the effects of those before it on the same connection.
@@ -108,6 +109,7 @@ func TestQuit(t *testing.T) {
 
 // Commands that are too large get an error, and the next one works.
 func TestTooLarge(t *testing.T) {
+	long.Only(t)
 	c := connect(t, startNode(t, func(c *dynamo.Config) { c.MaxValueBytes = 1 << 20 }).Addr())
 	large := strings.Repeat("x", 1<<20)
 	c.want("+OK", "SET", "k", large)
@@ -271,6 +273,7 @@ func TestScan(t *testing.T) {
 
 // A command can have many more keys than the node executes at the same time.
 func TestManyKeys(t *testing.T) {
+	long.Only(t)
 	c := connect(t, startNode(t, nil).Addr())
 	set, del := []string{"MSET"}, []string{"DEL"}
 	for i := range 20_000 {

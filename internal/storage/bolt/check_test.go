@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/bolt"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // report collects what a check reports.
@@ -111,6 +112,7 @@ func flipBytes(t *testing.T, path string, f func(at, many int)) {
 // TestCheckFindsEveryByte changes each byte of a store in turn. Check must report it,
 // unless the byte is unused and all pairs are intact.
 func TestCheckFindsEveryByte(t *testing.T) {
+	long.Only(t)
 	dir, pairs := newStore(t)
 	original, err := check(dir)
 	if err != nil || len(original.faults) > 0 || !maps.Equal(original.pairs, pairs) || original.done != original.total {

@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -86,6 +87,7 @@ func openOn(d storage.Driver) storagetest.OpenOn {
 }
 
 func TestCrashEverywhere(t *testing.T) {
+	long.Only(t)
 	for name, d := range small(few()) {
 		t.Run(name, func(t *testing.T) {
 			storagetest.CrashEverywhere(t, openOn(d), func(op faultfs.Op) string {
@@ -98,6 +100,7 @@ func TestCrashEverywhere(t *testing.T) {
 // The data keys stay the same in this suite: if they cannot be replaced, the engine below has
 // not failed, and still writes what was committed. TestFailedRenewal tests that.
 func TestFailEverywhere(t *testing.T) {
+	long.Only(t)
 	for name, d := range small(defaultLimits()) {
 		t.Run(name, func(t *testing.T) { storagetest.FailEverywhere(t, openOn(d)) })
 	}
@@ -133,6 +136,7 @@ func (m *crashDisk) Crash(t testing.TB, seed uint64) {
 }
 
 func TestCrash(t *testing.T) {
+	long.Only(t)
 	for name, d := range small(few()) {
 		t.Run(name, func(t *testing.T) {
 			storagetest.Crash(t, func(testing.TB) storagetest.CrashDisk { return &crashDisk{open: openOn(d), disk: faultfs.NewDisk()} })

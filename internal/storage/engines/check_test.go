@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // checkResult collects what a check reports.
@@ -138,6 +139,7 @@ func mayMiss(engine, file string) bool {
 // libraries. Check must report each flip, unless all pairs are intact. It must not
 // change a damaged store.
 func TestCheckFindsFlippedBytes(t *testing.T) {
+	long.Only(t)
 	for _, engine := range []string{"pebble", "bolt", "badger"} {
 		t.Run(engine, func(t *testing.T) {
 			f := byteFlipper{engine: engine, dir: t.TempDir()}

@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -129,6 +130,7 @@ func compactedFunc(name, dir string, e storage.Engine) func() bool {
 // crash, while it runs, after a shutdown, and in data that was set aside. In a plain store the
 // same search must find them.
 func TestNothingReadable(t *testing.T) {
+	long.Only(t)
 	for _, s := range subjects() {
 		if !s.Durable {
 			continue
@@ -204,6 +206,7 @@ func encryptedDirectory(t *testing.T, engine string) storage.Options {
 // TestKeyFileRefused checks that a missing, a wrong or a needless key file is refused, and
 // that no file changes.
 func TestKeyFileRefused(t *testing.T) {
+	long.Only(t)
 	other := filepath.Join(t.TempDir(), "other.key")
 	if err := os.WriteFile(other, []byte(strings.Repeat("01", 31)+"02\n"), 0o600); err != nil {
 		t.Fatal(err)

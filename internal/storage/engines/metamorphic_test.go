@@ -6,14 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 // Flags of TestMetamorphic.
 var (
 	metaSeed    = flag.Uint64("metamorphic.seed", 1, "first seed of TestMetamorphic")
-	metaOps     = flag.Int("metamorphic.ops", 250, "number of operations for each seed")
-	metaSeeds   = flag.Uint64("metamorphic.seeds", 3, "number of seeds")
+	metaOps     = flag.Int("metamorphic.ops", long.Or(250, 80), "number of operations for each seed")
+	metaSeeds   = flag.Uint64("metamorphic.seeds", long.Or[uint64](3, 1), "number of seeds")
 	metaMinutes = flag.Float64("metamorphic.minutes", 0, "duration in minutes; if it is set, the number of seeds is ignored")
 	metaEngine  = flag.String("metamorphic.engine", "", "engine to test; empty means all")
 )
@@ -44,6 +45,7 @@ func TestMetamorphic(t *testing.T) {
 
 // TestStops checks restarts of each engine.
 func TestStops(t *testing.T) {
+	long.Only(t)
 	for _, s := range subjects() {
 		t.Run(s.Name, func(t *testing.T) { storagetest.Restart(t, s) })
 	}

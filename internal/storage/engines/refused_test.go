@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // forEachDurable runs a test for every durable engine.
@@ -101,6 +102,7 @@ func checkRefused(t *testing.T, o storage.Options, want error, says ...string) {
 // TestRefused opens directories with the wrong engine, the wrong node and a newer
 // format.
 func TestRefused(t *testing.T) {
+	long.Only(t)
 	forEachDurable(t, func(t *testing.T, d storage.Driver) {
 		o := newDirectory(t, d.Name)
 		forEachDurable(t, func(t *testing.T, other storage.Driver) {
@@ -233,6 +235,7 @@ func TestFullDisk(t *testing.T) {
 
 // TestReadOnlyDisk opens a store on a read-only disk.
 func TestReadOnlyDisk(t *testing.T) {
+	long.Only(t)
 	for _, engine := range []string{"pebble", "lss"} {
 		t.Run(engine, func(t *testing.T) {
 			disk := faultfs.NewDisk()

@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -42,14 +43,21 @@ func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 // TestCrashEverywhere cuts the power at each operation. The script seals, merges and
 // reuses segments.
 func TestCrashEverywhere(t *testing.T) {
+	long.Only(t)
 	storagetest.CrashEverywhere(t, openDirectory, fileKind, "segment", "reused segment", "freed segment", "hint", "manifest", "identity")
 }
 
 // TestFailEverywhere makes each operation of the disk fail.
-func TestFailEverywhere(t *testing.T) { storagetest.FailEverywhere(t, openDirectory) }
+func TestFailEverywhere(t *testing.T) {
+	long.Only(t)
+	storagetest.FailEverywhere(t, openDirectory)
+}
 
 // TestLieEverywhere makes each sync report success without syncing.
-func TestLieEverywhere(t *testing.T) { storagetest.LieEverywhere(t, openDirectory) }
+func TestLieEverywhere(t *testing.T) {
+	long.Only(t)
+	storagetest.LieEverywhere(t, openDirectory)
+}
 
 // TestReadFailEverywhere makes each read of the disk fail.
 func TestReadFailEverywhere(t *testing.T) { storagetest.ReadFailEverywhere(t, openDirectory) }

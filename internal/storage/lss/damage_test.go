@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // commit commits a batch and waits for its completion.
@@ -148,6 +149,7 @@ func mergedStore(t *testing.T) store {
 // value, and no deleted key may return. After a crash, a damaged last batch looks like
 // a torn write, so it may be missing.
 func TestEveryByte(t *testing.T) {
+	long.Only(t)
 	crashed, closed := newStores(t)
 	_, unsealed := newStores(t)
 	unsealed.torn = true

@@ -18,6 +18,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
@@ -181,6 +182,7 @@ func TestManifest(t *testing.T) {
 // the key. It measures an index that was loaded in order, and one that was filled key
 // by key.
 func TestMemory(t *testing.T) {
+	long.Only(t)
 	const n, keyBytes, most = 200_000, 32, 80
 	for _, sorted := range []bool{true, false} {
 		before := heapBytes()
@@ -212,6 +214,7 @@ func TestMemory(t *testing.T) {
 // merged all values, and again after a restart. It does not count buffers and the
 // records of unsealed segments, because they do not grow with the number of keys.
 func TestMemoryOfEngine(t *testing.T) {
+	long.Only(t)
 	const n, keyBytes, most = 100_000, 32, 80
 	o := Options{
 		Options: storage.Options{FS: vfs.OS(), Logger: slog.New(slog.DiscardHandler), Background: admitAll{}},

@@ -12,12 +12,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
 // TestManyRestarts restarts and crashes a store many times. Tombstones are merged before
 // the records that they delete. No deleted key may return, and no value may be lost.
 func TestManyRestarts(t *testing.T) {
+	long.Only(t)
 	for seed := range uint64(6) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		disk, h := faultfs.NewDisk(), storagetest.NewHistory()

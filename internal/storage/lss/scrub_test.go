@@ -19,6 +19,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // damageRecorder collects the keys that OnDamage receives.
@@ -100,6 +101,7 @@ func scrubbedFiles(t testing.TB, fs vfs.FS) map[string][]byte {
 // its interval. If the byte is part of a value, that key is lost and reported. All
 // other damage must be repaired.
 func TestScrubFindsDamageEverywhere(t *testing.T) {
+	long.Only(t)
 	disk := faultfs.NewDisk()
 	var before damageRecorder
 	e := mustOpen(t, scrubOptions(disk.FS(), true, &before))

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -33,17 +34,27 @@ func openDirectory(fs vfs.FS) (storage.Engine, storage.Identity, error) {
 // TestCrashEverywhere cuts the power at each operation. The script rotates and reuses
 // logs, and flushes and compacts tables.
 func TestCrashEverywhere(t *testing.T) {
+	long.Only(t)
 	storagetest.CrashEverywhere(t, openDirectory, fileKind, "log", "recycled log", "table", "manifest", "identity")
 }
 
 // TestFailEverywhere makes each operation of the disk fail.
-func TestFailEverywhere(t *testing.T) { storagetest.FailEverywhere(t, openDirectory) }
+func TestFailEverywhere(t *testing.T) {
+	long.Only(t)
+	storagetest.FailEverywhere(t, openDirectory)
+}
 
 // TestLieEverywhere makes each sync report success without syncing.
-func TestLieEverywhere(t *testing.T) { storagetest.LieEverywhere(t, openDirectory) }
+func TestLieEverywhere(t *testing.T) {
+	long.Only(t)
+	storagetest.LieEverywhere(t, openDirectory)
+}
 
 // TestReadFailEverywhere makes each read of the disk fail.
-func TestReadFailEverywhere(t *testing.T) { storagetest.ReadFailEverywhere(t, openDirectory) }
+func TestReadFailEverywhere(t *testing.T) {
+	long.Only(t)
+	storagetest.ReadFailEverywhere(t, openDirectory)
+}
 
 // TestCommitDoesNotWait delays the syncs of the disk.
 func TestCommitDoesNotWait(t *testing.T) { storagetest.CommitDoesNotWait(t, openDirectory) }

@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // layeredKeys is the number of keys of twoLayers. A block has eight of them.
@@ -170,6 +171,7 @@ func TestCheckShowsBothPasses(t *testing.T) {
 // TestDiscardDamage damages a table at several places. The next start removes few keys from all levels, and neither reads nor
 // checks, scrubbing or compactions meet the damage again.
 func TestDiscardDamage(t *testing.T) {
+	long.Only(t)
 	for name, c := range map[string]struct {
 		offsets []int
 		most    int // keys that may be lost
@@ -225,6 +227,7 @@ func compactAway(t *testing.T, fs vfs.FS, table string, lost core.Lost) {
 // TestPowerCutWhileDiscarding cuts the power before each change of the disk. No key may be missing without the mark, or
 // without its kept tables.
 func TestPowerCutWhileDiscarding(t *testing.T) {
+	long.Only(t)
 	disk, table := twoLayers(t)
 	flip(t, disk.FS(), table, 50_000, 300_000)
 	var lost core.Lost

@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // pairsOf returns all pairs of an engine.
@@ -128,6 +129,7 @@ func (s *ingestScript) check(disk *faultfs.Disk, rng *rand.Rand) error {
 
 // TestIngestWithCrashes cuts the power at each change of the disk.
 func TestIngestWithCrashes(t *testing.T) {
+	long.Only(t)
 	var (
 		mu     sync.Mutex // guards cuts and tables
 		cuts   = rand.New(rand.NewPCG(1, 2))
@@ -161,6 +163,7 @@ func TestIngestWithCrashes(t *testing.T) {
 
 // TestIngestWithFailures lets one change of the disk after the other fail.
 func TestIngestWithFailures(t *testing.T) {
+	long.Only(t)
 	for failing := int64(1); ; failing++ {
 		disk, s := faultfs.NewDisk(), &ingestScript{states: []map[string]string{{}}}
 		var left atomic.Int64

@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 const scrubInterval = 256 * time.Minute
@@ -37,6 +38,7 @@ func scrubbed(t *testing.T, b storage.Background, log *bytes.Buffer) (*pebble.En
 
 // TestScrubbing checks that each interval reads all tables once, and reports damage that no read has met.
 func TestScrubbing(t *testing.T) {
+	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		background := new(admitted)

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // mustCommit commits one pair and waits for its completion.
@@ -85,6 +86,7 @@ func TestStallForMemory(t *testing.T) {
 
 // TestCacheBytes checks that a larger cache avoids reads.
 func TestCacheBytes(t *testing.T) {
+	long.Only(t)
 	const keys, size = 4096, 1 << 10
 	misses := func(cacheBytes int64) uint64 {
 		o := options(faultfs.NewDisk().FS(), true)

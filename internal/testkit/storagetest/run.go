@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // Open returns an empty engine. The suites close it.
@@ -181,6 +182,7 @@ func testAnyBytes(t *testing.T, e storage.Engine) {
 // testLargeValues writes the largest value that can be configured, and the largest
 // sibling set that a merge can create.
 func testLargeValues(t *testing.T, e storage.Engine) {
+	long.Only(t)
 	for i, size := range []int{id.MaxValueBytes, 2 * id.MaxSetBytes} {
 		key, small := fmt.Sprintf("large %d", i), fmt.Sprintf("small %d", i)
 		large := bytes.Repeat([]byte("large"), size/5+1)

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // siblings returns a set with a version for each value.
@@ -148,6 +149,7 @@ func testDeadlinesAreCarried(t *testing.T, network *loopback) {
 
 // A set of 32 MiB arrives complete and does not delay messages to other nodes.
 func testLargeEnvelopes(t *testing.T, network *loopback) {
+	long.Only(t)
 	a, b, c := start(t, network, "", 0), start(t, network, "", 0), start(t, network, "", 0)
 	large := siblings(make([]byte, largeValue), bytes.Repeat([]byte{1}, largeValue))
 	sent := a.request(1, &core.Apply{Key: core.NewKey("k"), Set: large})
@@ -168,6 +170,7 @@ func testLargeEnvelopes(t *testing.T, network *loopback) {
 // The largest sets, which merges create after three owners were separated, arrive as
 // requests and as replies, several at a time.
 func testSetsOfThreeSides(t *testing.T, network *loopback) {
+	long.Only(t)
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	set := siblings(slices.Repeat([][]byte{make([]byte, largeValue)}, 3*id.MaxSetBytes/id.MaxValueBytes)...)
 	a.send(t, b.Addr, a.request(1, &core.Apply{Key: core.NewKey("k"), Set: set}))

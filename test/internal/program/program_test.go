@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // folderEnv makes TestBuild only build the program in a folder.
@@ -15,6 +17,7 @@ const folderEnv = "DYNAMO_TEST_PROGRAM"
 // TestBuild builds the program in a test process like those of `go test`, which record what they
 // look up. It runs the program, and checks on which files the result of the test depends.
 func TestBuild(t *testing.T) {
+	long.Only(t)
 	if folder := os.Getenv(folderEnv); folder != "" {
 		if _, err := Build(t.Context(), folder); err != nil {
 			t.Fatal(err)

@@ -9,11 +9,13 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	_ "github.com/dynamo-kv/dynamo/internal/testkit/seeded"
 )
 
 // Both sides keep the same dictionary, whatever is sent.
 func TestDictionary(t *testing.T) {
+	long.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		d := documents.New(rapid.Uint64().Draw(t, "seed"))
 		s, e := new(squeezer), new(expander)

@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/memconn"
 )
 
@@ -47,6 +48,7 @@ func (r *relays) next(now time.Duration) (*core.Envelope, int) {
 // A put of 1 KiB of JSON costs a link between datacentres at most 0.6 times the value and 150 bytes, with its answer
 // and the headers of all packets. The test prints the cost.
 func TestTrafficOfPuts(t *testing.T) {
+	long.Only(t)
 	const (
 		puts     = 4000
 		interval = 15 * time.Millisecond // 200 puts a second by three nodes

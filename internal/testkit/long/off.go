@@ -1,0 +1,6 @@
+//go:build !long
+
+package long
+
+// On reports whether the build tag long is set.
+const On = false
