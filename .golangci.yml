@@ -3,7 +3,7 @@ version: "2"
 run:
   timeout: 15m
   allow-parallel-runners: true # two checkouts on one machine
-  build-tags: [upgrade, tier3, openapi, export, curl] # long suites
+  build-tags: [changes, curl, export, long, openapi, tier3, upgrade] # the suites
 
 linters:
   default: none

@@ -45,7 +45,7 @@ build: ## build bin/dynamo
 	@$(GO) build -o bin/dynamo ./cmd/dynamo
 
 .PHONY: test
-test: ## the tests that need only Go and git
+test: ## the quick tests, which need only Go and git
 	@$(GO) test ./...
 
 .PHONY: slowest
@@ -54,18 +54,34 @@ slowest: ## run these tests again, and list the ten slowest packages and tests
 
 .PHONY: interfaces
 interfaces: ## run all operations on keys through all interfaces, and print their table
-	@$(GO) test -count=1 -v ./test/interfaces -run Table
+	@$(GO) test -tags long -count=1 -v ./test/interfaces -run Table
 
 .PHONY: lint
 lint: ## run the linters of .golangci.yml, which also check the formatting; the first run builds them for minutes
 	@$(RARE_GC) $(LINT) run ./...
 
+# The folders of the other modules with Go code.
+MODULES = $(dir $(shell git ls-files '*/go.mod' ':!tools'))
+
+.PHONY: lint-modules
+lint-modules: ## run these linters on the other Go modules; the first run compiles their dependencies for minutes
+	@set -e; for module in $(MODULES); do \
+		echo "== lint $$module"; \
+		(cd $$module && $(RARE_GC) $(LINT) run ./...); \
+	done
+	@cd web && $(RARE_GC) $(LINT) run --build-tags simbugs ./lab/...
+
 .PHONY: fmt
 fmt: ## format the code
 	@$(LINT) fmt ./...
 
-# The suites below take longer or need more than Go and git. `test/all` runs them all, and .ci/run those that
-# a change can have broken; test/suites says which.
+# The suites below take longer or need more than Go and git. .ci/run lists those that each change must pass, and
+# test/all those that a release must also pass.
+
+# With no flag but the tag, Go reuses the results of `make test` for the packages that have no long tests.
+.PHONY: long
+long: ## the quick tests at their full size, and the long tests
+	@$(GO) test -tags long ./...
 
 # The groups of packages without goroutines and locks; archtest checks this list. The race detector can find
 # nothing in them, nor in the simulator, which runs in one goroutine.
@@ -75,44 +91,51 @@ PURE := model|calc|machine
 # tests of their packages cover the same goroutines.
 COMPUTED := Everywhere$$|^TestEveryByte$$|^TestCheck|^TestReadOnlyDisk$$|^TestRefused$$|^TestMemory|^TestBounded$$|^TestEngine$$/^memory$$/^LargeValues$$|^TestConformance$$/^OutboxIsBounded$$|^TestFiguresOf|^TestAdmissionKeepsRequestsFast$$|^TestGoodputUnderOverload$$|^TestCallersThatWaitAreServed$$|^TestEveryMetricMoves$$|^TestKeptTables$$|^TestSalvageOf
 
-.PHONY: race
-race: ## test packages with goroutines in random order, with the race detector; needs a C compiler
-	@CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -vet=off -shuffle=on -timeout 20m -skip '$(COMPUTED)' \
+.PHONY: race race-long
+race: ## run the quick tests of packages with goroutines in random order, with the race detector; needs a C compiler
+race-long: ## do so with the long tests too
+race-long: RACE_FLAGS := -tags long
+race race-long:
+	@CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race $(RACE_FLAGS) -vet=off -shuffle=on -timeout 20m -skip '$(COMPUTED)' \
 		$$($(GO) list ./... | grep -vE '/internal/($(PURE))/|/testkit/(archtest|audit|lab|sim)$$|/test/') ./test/library
 
 .PHONY: transports
 transports: ## test nodes that use HTTP between each other
-	@DYNAMO_TRANSPORT=http $(GO) test -vet=off -skip '^TestVirtual' ./test/library
+	@DYNAMO_TRANSPORT=http $(GO) test -tags long -vet=off -skip '^TestVirtual' ./test/library
 
 .PHONY: tier3
 tier3: ## test processes in network namespaces, as root, and syncs of folders with strace: make tier3 MINUTES=10
 	@$(GO) test -tags tier3 -vet=off -count=1 ./internal/osutil/safefile -run '^TestTier3'
-	@$(GO) test -tags tier3 -vet=off -count=1 -timeout 24h ./test/cluster -run '^TestTier3' -tier3.minutes=$(MINUTES)
+	@$(GO) test -tags long,tier3 -vet=off -count=1 -timeout 24h ./test/cluster -run '^TestTier3' -tier3.minutes=$(MINUTES)
 
 .PHONY: upgrade
 upgrade: ## upgrade clusters from earlier releases node by node, and downgrade them
-	@$(GO) test -tags upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade'
+	@$(GO) test -tags long,upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade'
 
 .PHONY: refill
 refill: ## measure how fast an empty disk is refilled, against the release b90881a7: make refill KEYS=1000000
-	@$(GO) test -tags upgrade -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestRefillSpeed$$' -refill.keys $(KEYS)
+	@$(GO) test -tags long,upgrade -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestRefillSpeed$$' -refill.keys $(KEYS)
 
 .PHONY: export-check
 export-check: ## export keys and import them into another cluster, with rates and memory, on Linux: make export-check KEYS=1000000
-	@$(GO) test -tags export -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestExportVolume$$' -export.keys $(KEYS)
+	@$(GO) test -tags long,export -vet=off -count=1 -v -timeout 24h ./test/cluster -run '^TestExportVolume$$' -export.keys $(KEYS)
+
+.PHONY: api-check
+api-check: ## compare the Go API with that of the latest release, and test the module's archive
+	@cd test/install && $(GO) test -count=1 -skip '^TestUse$$' ./...
 
 .PHONY: install-test
-install-test: ## test the module's archive, its Go API, go install and go get
-	@cd test/install && $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
+install-test: ## test go install and go get with an empty module cache
+	@cd test/install && $(GO) test -count=1 -timeout 30m -run '^TestUse$$' .
 
 .PHONY: deploy-check
 deploy-check: build ## test the files for Kubernetes, systemd and Docker, with the modules of Helm
-	@cd test/deploy && $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
+	@cd test/deploy && $(GO) test -count=1 ./...
 
 .PHONY: redis-check
 redis-check: build ## test with clients of Redis in Go, Python, JavaScript, Java, Ruby and PHP; the first run installs them
 	@cd test/redis && clients=$$(./install) && server=$$(./install-server) && \
-		REDIS_CLIENTS=$$clients REDIS_SERVER=$$server $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
+		REDIS_CLIENTS=$$clients REDIS_SERVER=$$server $(GO) test -count=1 ./...
 
 .PHONY: redis-scripts
 redis-scripts: build ## compare generated scripts of Lua with Redis 7.2: make redis-scripts SCRIPTS=100000 SEED=1
@@ -123,13 +146,17 @@ redis-scripts: build ## compare generated scripts of Lua with Redis 7.2: make re
 openapi-check: build test/openapi/.tools/installed ## test the OpenAPI description with schemathesis and a generated client: make openapi-check SEED=1
 	@$(GO) test -tags openapi -vet=off -count=1 -v ./test/openapi -openapi.seed=$(SEED)
 
+.PHONY: openapi-client
+openapi-client: build test/openapi/.tools/installed ## only run the example with the generated client, check its types and lint it
+	@$(GO) test -tags openapi -vet=off -count=1 ./test/openapi -run '^TestGeneratedClient$$'
+
 test/openapi/.tools/installed: test/openapi/requirements.txt examples/python/requirements-dev.txt
 	@echo "== install schemathesis and the generator of clients in $(@D)"
 	@rm -rf $(@D) && $(EXAMPLES_PIP) --target $(@D) --requirement $< && touch $@
 
 .PHONY: peers-check
-peers-check: ## test and lint bench/peers, which needs the modules of other stores
-	@cd bench/peers && $(GO) test . && $(RARE_GC) $(LINT) run ./...
+peers-check: ## test bench/peers, which needs the modules of other stores
+	@cd bench/peers && $(GO) test .
 
 .PHONY: released
 released: ## record a release, which all later ones are compared with: make released RELEASE=<commit>
@@ -137,18 +164,18 @@ released: ## record a release, which all later ones are compared with: make rele
 
 .PHONY: changes
 changes: ## let nodes come, go and fail with 200,000 keys under load, in 20 minutes
-	@$(GO) test -vet=off -count=1 -v -timeout 1h -tags changes ./test/cluster \
+	@$(GO) test -vet=off -count=1 -v -timeout 1h -tags long,changes ./test/cluster \
 		-run '^(TestNodesComeAndGo|TestRollingRestart|TestKillsDuringLeave|TestForgetWithoutLostNode)$$' \
 		-changes.keys 200000 -changes.rate 300 -changes.copy 8388608 -changes.ttl 7m
 
 .PHONY: expiry
 expiry: ## let a million values of 1 KiB end within a minute under load, in 20 minutes
-	@$(GO) test -vet=off -count=1 -v -timeout 1h ./test/cluster -run '^TestManyValuesEnd$$' \
+	@$(GO) test -vet=off -count=1 -v -timeout 1h -tags long ./test/cluster -run '^TestManyValuesEnd$$' \
 		-expiry.keys 1000000 -expiry.over 1m -expiry.rate 500 -expiry.fill 4000
 
 .PHONY: datacentres
 datacentres: ## measure two datacentres with a long link, and cut it under load: make datacentres CUT=1m RATE=200 KEYS=20000
-	@$(GO) test -vet=off -count=1 -v -parallel 1 -timeout 24h -tags tier3 ./test/cluster -run '^TestTier3(LongLink|CutLink)$$' \
+	@$(GO) test -vet=off -count=1 -v -parallel 1 -timeout 24h -tags long,tier3 ./test/cluster -run '^TestTier3(LongLink|CutLink)$$' \
 		-datacentres.defaults -datacentres.rate $(RATE) -datacentres.keys $(KEYS) -datacentres.measure $(MEASURE) -datacentres.cut $(CUT) -datacentres.counts $(COUNTS)
 
 .PHONY: sim
@@ -177,26 +204,26 @@ sim-rows: ## run the scenarios and some simulated hours with rows as keys
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss
 	@set -e; for engine in $(ENGINES); do \
 		echo "== test clusters on the engine $$engine"; \
-		DYNAMO_ENGINE=$$engine $(GO) test -shuffle=on -timeout 20m ./test/library ./client ./test/cluster; \
+		DYNAMO_ENGINE=$$engine $(GO) test -tags long -shuffle=on -timeout 20m ./test/library ./client ./test/cluster; \
 	done
 
 .PHONY: metamorphic
 metamorphic: ## run the same random operations on all storage engines: make metamorphic SEED=42 OPS=250
-	@$(GO) test ./internal/storage/engines -run '^TestMetamorphic$$' -count=1 -v \
+	@$(GO) test -tags long ./internal/storage/engines -run '^TestMetamorphic$$' -count=1 -v \
 		-metamorphic.seed=$(SEED) -metamorphic.ops=$(OPS) -metamorphic.seeds=1
 
 .PHONY: metamorphic-long
 metamorphic-long: ## do so with one seed after another: make metamorphic-long MINUTES=60
-	@$(GO) test ./internal/storage/engines -run '^TestMetamorphic$$' -count=1 -timeout 24h -v \
+	@$(GO) test -tags long ./internal/storage/engines -run '^TestMetamorphic$$' -count=1 -timeout 24h -v \
 		-metamorphic.seed=$(SEED) -metamorphic.ops=$(OPS) -metamorphic.minutes=$(MINUTES)
 
 .PHONY: damage
 damage: ## damage each file of a data directory on all engines, and print the outcomes: make damage SEED=42 SEEDS=10
-	@$(GO) test ./internal/storage/engines -run '^TestDamageEverywhere$$' -count=1 -timeout 24h -v -damage.seed=$(SEED) -damage.seeds=$(or $(SEEDS),1)
+	@$(GO) test -tags long ./internal/storage/engines -run '^TestDamageEverywhere$$' -count=1 -timeout 24h -v -damage.seed=$(SEED) -damage.seeds=$(or $(SEEDS),1)
 
 .PHONY: kill-loops
 kill-loops: ## kill -9 processes that write to a storage engine, and check the data: make kill-loops KILLS=1000
-	@$(GO) test ./internal/storage/engines -run '^TestKill$$' -count=1 -timeout 24h -v -storage.kills=$(KILLS)
+	@$(GO) test -tags long ./internal/storage/engines -run '^TestKill$$' -count=1 -timeout 24h -v -storage.kills=$(KILLS)
 
 .PHONY: fuzz
 fuzz: ## run every fuzzer for FUZZTIME: make fuzz FUZZTIME=1m
@@ -211,7 +238,7 @@ fuzz: ## run every fuzzer for FUZZTIME: make fuzz FUZZTIME=1m
 
 .PHONY: bench
 bench: ## run benchmarks: make bench BENCH=Put; BENCHTIME=1x only checks that they run
-	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime '$(BENCHTIME)' -benchmem -timeout 1h ./...
+	@$(GO) test -tags long -run '^$$' -bench '$(BENCH)' -benchtime '$(BENCHTIME)' -benchmem -timeout 1h ./...
 
 .PHONY: peers
 peers: build ## compare the store with others, in 15 minutes: make peers PEERS='-stores redis,dynamo-memory -rounds 1'
@@ -224,7 +251,7 @@ volume: ## measure nodes with 1 GB and 10 GB each, beside Cassandra and cp, in 9
 
 .PHONY: cover
 cover: ## print the total test coverage
-	@$(GO) test -coverprofile=coverage.out ./... && $(GO) tool cover -func=coverage.out | tail -n 1
+	@$(GO) test -tags long -coverprofile=coverage.out ./... && $(GO) tool cover -func=coverage.out | tail -n 1
 
 .PHONY: generate-check
 generate-check: generate ## fail if the committed protobuf code is not up to date

@@ -1,4 +1,4 @@
-# The examples in Python, JavaScript and the shell. Those in Go are part of `make test`.
+# The examples in Python, JavaScript and the shell. Those in Go are part of `make long`.
 
 EXAMPLES := $(patsubst examples/%/,%,$(dir $(wildcard examples/python/*/main.py examples/javascript/*/main.js)))
 EXAMPLE   = $(filter $(EXAMPLES),$(firstword $(NAME)))
@@ -22,7 +22,7 @@ examples/javascript/%/run: examples/javascript/node_modules/redis/package.json
 .PHONY: examples-check
 examples-check: examples/python/.client/installed examples/python/.tools/installed examples/javascript/node_modules/typescript/package.json
 examples-check: ## run the examples in Python and JavaScript, compare their output, check their types and lint them; test the shell scripts
-	@$(GO) test -tags curl -count=1 ./examples/ratelimit ./examples/sessions -run 'OverHTTP$$'
+	@$(GO) test -tags long,curl -count=1 ./examples/ratelimit ./examples/sessions -run 'OverHTTP$$'
 	@set -e; for name in $(EXAMPLES); do \
 		echo "== example $$name"; \
 		output=$$($(MAKE) --silent --no-print-directory example NAME=$$name REDIS_URL=); \

@@ -21,7 +21,6 @@ lab-serve: ## build the laboratory, serve it at LAB_ADDR and open it in a browse
 lab-check: ## replay the laboratory's challenges without their rules, and test its page in Chromium
 	@$(GO) test -tags simbugs -vet=off ./internal/testkit/lab -run 'Rules?$$'
 	@cd web && $(GO) test -tags simbugs -vet=off -count=1 ./lab
-	@cd web && $(RARE_GC) $(LINT) run --build-tags simbugs ./lab/...
 	@cd web && GOOS=js GOARCH=wasm $(GO) vet -tags simbugs -trimpath ./lab/wasm
 
 .PHONY: lab-speed

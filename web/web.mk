@@ -13,8 +13,8 @@ web-lint: web/node_modules ## check the types and the style of the TypeScript an
 	@cd web && npx tsc && npx biome check --error-on-warnings
 
 .PHONY: web-check
-web-check: web-lint ## lint web, check that the console's bundle is up to date and has only our sources, and test the pages in Chromium
-	@cd web && $(GO) test -count=1 ./... && $(RARE_GC) $(LINT) run ./...
+web-check: web/node_modules ## check that the console's bundle is up to date and has only our sources, and test the pages in Chromium
+	@cd web && $(GO) test -count=1 ./...
 
 .PHONY: web
 web: web/node_modules ## build the console's bundle, which is committed

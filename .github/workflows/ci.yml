@@ -1,5 +1,5 @@
 # Checks each change. GitHub, Gitea and Forgejo run this file; the last two need a runner with the
-# label ubuntu-latest. test/all has the long suites.
+# label ubuntu-latest.
 name: ci
 
 on:
@@ -10,14 +10,12 @@ on:
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
-    strategy:
-      fail-fast: false
-      matrix:
-        target: [test, lint, cross-check]
+    timeout-minutes: 75
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases
       - uses: actions/setup-go@v5
         with:
           go-version: 1.26.x
-      - run: make ${{ matrix.target }}
+      - run: .ci/run
