@@ -157,6 +157,7 @@ func TestOutcomeAfterBrokenConnection(t *testing.T) {
 // TestOpenAttemptsAreLimited checks that a request without answers goes to at most four
 // nodes.
 func TestOpenAttemptsAreLimited(t *testing.T) {
+	t.Parallel()
 	cfg := patient()
 	cfg.AttemptTimeout = time.Millisecond
 	fakes, c := startFakes(t, cfg, silent, silent, silent, silent, silent, silent)

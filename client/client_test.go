@@ -17,6 +17,7 @@ import (
 )
 
 func TestReadModifyWrites(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig())
 	c := connect(t, nil, nodes[0])
 	ctx := t.Context()
@@ -60,6 +61,7 @@ func TestReadModifyWrites(t *testing.T) {
 }
 
 func TestOptions(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig())
 	c := connect(t, nil, nodes...)
 	ctx := t.Context()
@@ -181,6 +183,7 @@ func TestErrorsOfRootPackage(t *testing.T) {
 // TestLayoutChanges checks that the client uses nodes that join, and continues when the
 // node that it was given stops.
 func TestLayoutChanges(t *testing.T) {
+	t.Parallel()
 	cfg := memoryConfig()
 	cfg.W = 1
 	nodes := []*dynamo.Node{startNode(t, "n1", "", cfg)}
@@ -259,6 +262,7 @@ func TestNewFails(t *testing.T) {
 // last and the reason. The first attempt waits for the connection, and the second finds it
 // down.
 func TestUnreachableNodes(t *testing.T) {
+	t.Parallel()
 	refused := errors.New("refused by the test")
 	var down atomic.Bool
 	cut := newCutter()

@@ -71,6 +71,7 @@ func TestKeys(t *testing.T) {
 
 // TestKeysOfNodes checks that lists of a client and of an embedded node have exactly the keys that exist.
 func TestKeysOfNodes(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig())
 	c := connect(t, nil, nodes...)
 	want := []string{"a\xff/", "a/"}

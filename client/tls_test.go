@@ -18,6 +18,7 @@ import (
 // TestTLS checks that a client with a certificate can use all nodes of a cluster with TLS,
 // with and without a dialer of its own.
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	secure := tlstest.Config(t)
 	c := memoryConfig()
 	c.TLS = secure

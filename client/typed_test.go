@@ -92,6 +92,7 @@ func TestSilentNodesAreNotReplaced(t *testing.T) {
 
 // Changes through all nodes of a cluster merge.
 func TestTypes(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, memoryConfig())
 	ctx := t.Context()
 	var clients sync.WaitGroup

@@ -88,6 +88,7 @@ func ask(t testing.TB, c *http.Client, url, name string) (int, string) {
 }
 
 func TestUsers(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig()
 	c.Users = usersFile(t, map[string]string{"ann": "read=cart/ write=cart/", "op": "read admin"})
 	nodes := startCluster(t, 3, c)
@@ -202,6 +203,7 @@ func TestUsersChangeUnderLoad(t *testing.T) {
 
 // The name in a client certificate is that of a user, over each protocol. With users, clients need no certificate.
 func TestUsersWithCertificates(t *testing.T) {
+	t.Parallel()
 	cert, err := tlstest.Certificate("ann")
 	if err != nil {
 		t.Fatal(err)

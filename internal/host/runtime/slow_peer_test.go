@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/runtime"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // slowDisk is how long the slow disk takes for a batch. This is longer than the timeout of any
@@ -43,6 +44,7 @@ func (e *delayedEngine) slowDown() {
 // TestSlowDiskDelaysNoQuorumWithoutIt gives one of three nodes a disk that takes seconds.
 // Requests that need only two nodes stay fast, through each of the three nodes.
 func TestSlowDiskDelaysNoQuorumWithoutIt(t *testing.T) {
+	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
 		var disks []*delayedEngine
 		c := newCluster(t, 3, func(e runtime.Engine) runtime.Engine {

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 const ms = time.Millisecond
@@ -417,6 +418,7 @@ func TestNotReadyWithoutALayout(t *testing.T) {
 }
 
 func TestTooManyRequestsAreOverloaded(t *testing.T) {
+	long.Only(t)
 	b := newBench(t, "a", 3)
 	key := b.key(true)
 	for range maxRequests {

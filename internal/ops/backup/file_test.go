@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 func noProgress(int64, int64) {}
@@ -87,6 +88,7 @@ func example() state {
 
 // TestEachChangedByteIsNoticed changes each byte of a file, and cuts the file there.
 func TestEachChangedByteIsNoticed(t *testing.T) {
+	long.Only(t)
 	t.Parallel() // it waits for the disk
 	c := NewCodec(1 << 20)
 	path := writeFile(t, c, testHead(""), example().blocks(1))

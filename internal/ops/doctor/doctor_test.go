@@ -433,6 +433,7 @@ func TestUnfinishedMigration(t *testing.T) {
 // TestFlippedBytesOfBolt flips each byte of a value and its key in a bolt store. The
 // check must find it, and name the key if the value was damaged.
 func TestFlippedBytesOfBolt(t *testing.T) {
+	long.Only(t)
 	s := completeStore(t)
 	s.data("key 1", newSiblings("a value of its own"))
 	s.addDerived()

@@ -76,6 +76,7 @@ func TestAllEnginePairs(t *testing.T) {
 // TestEncryption encrypts the data of each engine, moves it to another engine, and decrypts
 // it there. The folder of the same engine is a new one each time.
 func TestEncryption(t *testing.T) {
+	long.Only(t)
 	const keyFile = "../../storage/engines/testdata/disk.key"
 	names := durableEngines()
 	for i, from := range names {

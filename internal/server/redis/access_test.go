@@ -9,6 +9,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -129,6 +130,7 @@ func TestStrangersAreLimited(t *testing.T) {
 
 // A connection whose user was missing from the file for a while can send large commands again.
 func TestUserReturns(t *testing.T) {
+	long.Only(t)
 	path := usersFile(t)
 	c := connect(t, startNode(t, func(c *dynamo.Config) { c.Users = path }).Addr())
 	c.want("+OK", "AUTH", "bob", secret)

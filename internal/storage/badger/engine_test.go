@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/badger"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -51,7 +52,10 @@ func openLarge(t testing.TB) storage.Engine {
 
 func TestEngine(t *testing.T) {
 	t.Run("small", func(t *testing.T) { storagetest.Run(t, open) })
-	t.Run("default", func(t *testing.T) { storagetest.Run(t, openLarge) })
+	t.Run("default", func(t *testing.T) {
+		long.Only(t)
+		storagetest.Run(t, openLarge)
+	})
 }
 
 func TestModel(t *testing.T) { storagetest.Model(t, open) }

@@ -101,6 +101,7 @@ func durableEngines() (names []string) {
 // TestCheck checks an intact store of each engine. Check must report all pairs and no
 // faults, and must not change any file, not even its modification time.
 func TestCheck(t *testing.T) {
+	long.Only(t)
 	for _, engine := range durableEngines() {
 		t.Run(engine, func(t *testing.T) {
 			dir := t.TempDir()

@@ -10,6 +10,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // recordOf returns the record of a key with one value, as package replica writes it.
@@ -22,6 +23,7 @@ func recordOf(value []byte) []byte {
 // TestOlderDirectory uses the directory of an older program, which has format 1. New records in it
 // must not be compressed, so that the older program can read them. A migration compresses them.
 func TestOlderDirectory(t *testing.T) {
+	long.Only(t)
 	o := storage.Options{Engine: lss.Name, Dir: t.TempDir(), Node: "n1"}
 	key, record := core.NewKey("k").Data(), recordOf(make([]byte, 10_000))
 	older := func() *checkResult { // what the older program sees

@@ -253,6 +253,7 @@ func TestEncryptedAside(t *testing.T) {
 
 // TestCheckEncrypted checks an encrypted store, and one whose keys are damaged.
 func TestCheckEncrypted(t *testing.T) {
+	long.Only(t)
 	forEachDurable(t, func(t *testing.T, d storage.Driver) {
 		o := encryptedDirectory(t, d.Name)
 		before := contents(t, o.Dir)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -17,6 +18,7 @@ var kills = flag.Int("storage.kills", 16, "number of processes that TestKill kil
 // TestKill kills processes that use the durable engines. Each engine has a data
 // directory, and each start gets random options.
 func TestKill(t *testing.T) {
+	long.Only(t)
 	var durable []storagetest.Subject
 	for _, s := range subjects() {
 		if s.Durable {

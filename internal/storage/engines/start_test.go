@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/storage/synced"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // mustHaveAll starts on some files, which must have all acknowledged data.
@@ -60,6 +61,7 @@ func edited(files faultfs.Image, name string, f func([]byte) []byte) faultfs.Ima
 
 // TestOldRecordOfSyncs starts with an old file SYNCED, as after a power cut or after a release that does not know it.
 func TestOldRecordOfSyncs(t *testing.T) {
+	long.Only(t)
 	forEachDurable(t, func(t *testing.T, d storage.Driver) {
 		s, name := newSpecimen(t, d.Name, "", 1), path.Join(d.Name, synced.FileName)
 		old := s.stopped[name]

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // report collects what a check reports.
@@ -151,6 +152,7 @@ func TestCheckReturnsPairs(t *testing.T) {
 // report each one, except in the last batch before a crash, which then looks like a torn
 // write.
 func TestCheckFindsEveryByte(t *testing.T) {
+	long.Only(t)
 	crashed, closed := newStores(t)
 	for name, fs := range map[string]vfs.FS{"crashed": crashed.fs, "closed": closed.fs} {
 		t.Run(name, func(t *testing.T) {
@@ -175,6 +177,7 @@ func TestCheckFindsEveryByte(t *testing.T) {
 // TestCheckFindsBytesOfReusedFiles does the same to some bytes of a store whose files
 // were reused.
 func TestCheckFindsBytesOfReusedFiles(t *testing.T) {
+	long.Only(t)
 	fs := reusedStore(t)
 	original := check(t, fs)
 	flips := flipBytes(t, fs, 31, func(file string, at int) {

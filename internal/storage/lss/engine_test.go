@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/storage/lss"
 	"github.com/dynamo-kv/dynamo/internal/storage/vfs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/storagetest"
 )
 
@@ -70,7 +71,10 @@ func mustOpen(t testing.TB, o lss.Options) *lss.Engine {
 
 func TestEngine(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { storagetest.Run(t, openMemory) })
-	t.Run("os", func(t *testing.T) { storagetest.Run(t, openOS) })
+	t.Run("os", func(t *testing.T) {
+		long.Only(t)
+		storagetest.Run(t, openOS)
+	})
 }
 
 func TestModel(t *testing.T) { storagetest.Model(t, openMemory) }

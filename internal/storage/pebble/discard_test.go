@@ -311,6 +311,7 @@ func TestExciseMeetsReadError(t *testing.T) {
 
 // TestRefusedDiscard checks that the engine keeps all keys, and asks for no further start.
 func TestRefusedDiscard(t *testing.T) {
+	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
 		disk, table := twoLayers(t)
 		flip(t, disk.FS(), table, 180_000)

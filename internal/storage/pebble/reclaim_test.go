@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/storage/pebble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/faultfs"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // admitted is a storage.Background that admits everything.
@@ -41,6 +42,7 @@ func openReclaiming(t *testing.T, minGarbage int64) (*pebble.Engine, *admitted) 
 // TestSpaceOfReplacedValues checks that the engine gives back the space of large values after small
 // ones have replaced them, although hardly anything is written.
 func TestSpaceOfReplacedValues(t *testing.T) {
+	long.Only(t)
 	t.Run("ordinary", func(t *testing.T) { testSpaceOfReplacedValues(t, core.DataRange) })
 	t.Run("guarded", func(t *testing.T) { testSpaceOfReplacedValues(t, core.GuardedRange) })
 }

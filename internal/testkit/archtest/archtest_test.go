@@ -72,7 +72,7 @@ func libraries() []string {
 
 // TestPackages checks all files of the module except tests.
 func TestPackages(t *testing.T) {
-	for name, file := range sources(t) {
+	for name, file := range sources(t, 0) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
@@ -86,7 +86,7 @@ func TestPackages(t *testing.T) {
 // internal/testkit/seeded, so that they check the same properties in each run.
 func TestRandomPropertiesAreSeeded(t *testing.T) {
 	random, seeded := make(map[string]bool), make(map[string]bool)
-	for name, file := range sources(t) {
+	for name, file := range sources(t, parser.ImportsOnly) {
 		for _, spec := range file.Imports {
 			switch spec.Path.Value {
 			case `"pgregory.net/rapid"`:
@@ -108,7 +108,7 @@ func TestRandomPropertiesAreSeeded(t *testing.T) {
 }
 
 // sources parses all Go files of the module.
-func sources(t *testing.T) map[string]*ast.File {
+func sources(t *testing.T, mode parser.Mode) map[string]*ast.File {
 	t.Helper()
 	root, parsed, files := os.DirFS("../../.."), make(map[string]*ast.File), token.NewFileSet()
 	err := fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
@@ -129,7 +129,7 @@ func sources(t *testing.T) map[string]*ast.File {
 		if err != nil {
 			return err
 		}
-		parsed[name], err = parser.ParseFile(files, name, source, parser.SkipObjectResolution)
+		parsed[name], err = parser.ParseFile(files, name, source, mode|parser.SkipObjectResolution)
 		return err
 	})
 	if err != nil {

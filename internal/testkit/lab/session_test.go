@@ -10,10 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
-var runsFlag = flag.Uint64("lab.runs", 4, "the number of scripts of TestRandomActionsBreakNoPromise")
+var runsFlag = flag.Uint64("lab.runs", long.Or[uint64](4, 1), "the number of scripts of TestRandomActionsBreakNoPromise")
 
 func TestBackUndoesForward(t *testing.T) {
 	for _, routine := range []bool{false, true} {

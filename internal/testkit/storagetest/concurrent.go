@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // testCompletionOrder has several callers that commit without waiting, with different
@@ -82,7 +83,8 @@ func testEmptyBatch(t *testing.T, e storage.Engine) {
 // testConcurrent runs several writers and readers. Each writer has a key of its own,
 // and all share one key.
 func testConcurrent(t *testing.T, e storage.Engine) {
-	const committers, commits = 8, 100
+	const committers = 8
+	commits := long.Or(100, 20)
 	var writing, reading sync.WaitGroup
 	var finished atomic.Bool
 	for c := range committers {
@@ -118,7 +120,8 @@ func testConcurrent(t *testing.T, e storage.Engine) {
 
 // testAtomic checks that readers never see a part of a batch.
 func testAtomic(t *testing.T, e storage.Engine) {
-	const keys, commits = 20, 200
+	const keys = 20
+	commits := long.Or(200, 40)
 	write := func(value string) []core.Write {
 		batch := make([]core.Write, 0, keys)
 		for k := range keys {

@@ -192,6 +192,7 @@ func testSetsOfThreeSides(t *testing.T, network *loopback) {
 
 // Small envelopes overtake large ones.
 func testSmallPassesLarge(t *testing.T, network *loopback) {
+	long.Only(t)
 	a, b := start(t, network, "", 0), start(t, network, "", 0)
 	const large, small = 1, 2
 	set := siblings(make([]byte, largeValue))
