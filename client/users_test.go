@@ -20,6 +20,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/osutil/self"
 	"github.com/dynamo-kv/dynamo/internal/testkit/documents"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -87,6 +88,7 @@ func ask(t testing.TB, c *http.Client, url, name string) (int, string) {
 }
 
 func TestUsers(t *testing.T) {
+	t.Parallel()
 	c := memoryConfig()
 	c.Users = usersFile(t, map[string]string{"ann": "read=cart/ write=cart/", "op": "read admin"})
 	nodes := startCluster(t, 3, c)
@@ -131,6 +133,7 @@ func TestUsers(t *testing.T) {
 
 // While the file changes, the users whose lines stay notice nothing.
 func TestUsersChangeUnderLoad(t *testing.T) {
+	long.Only(t)
 	c := memoryConfig()
 	c.Users = usersFile(t, map[string]string{"ann": "read write", "eve": "read write"})
 	nodes := startCluster(t, 3, c)
@@ -200,6 +203,7 @@ func TestUsersChangeUnderLoad(t *testing.T) {
 
 // The name in a client certificate is that of a user, over each protocol. With users, clients need no certificate.
 func TestUsersWithCertificates(t *testing.T) {
+	t.Parallel()
 	cert, err := tlstest.Certificate("ann")
 	if err != nil {
 		t.Fatal(err)

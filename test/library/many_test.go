@@ -13,10 +13,12 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/store"
 )
 
 func TestMany(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		const items, underWay = 500, 128
 		i := 0
@@ -82,6 +84,7 @@ func TestMany(t *testing.T) {
 
 // TestManyReportNoQuorum checks that batches reject ReportQuorum.
 func TestManyReportNoQuorum(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		var met store.QuorumMet
 		keys, items := slices.Values([]string{"a", "b"}), slices.Values([]store.Item{{Key: "a"}, {Key: "b"}})
@@ -149,6 +152,7 @@ func wantNumbered(t *testing.T, c database, n int) {
 }
 
 func TestManyHaveTheirOwnOutcomes(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		ctx := t.Context()
 		a := must(c.Put(ctx, "a", []byte("old"), nil))(t)
@@ -169,6 +173,7 @@ func TestManyHaveTheirOwnOutcomes(t *testing.T) {
 
 // With one idempotency key all items are stored, and no repetition of any of them adds a sibling.
 func TestManyWithIdempotencyKey(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		ctx, name := t.Context(), store.WithIdempotencyKey("import 7")
 		wantWrote(t, c.PutMany(ctx, numbered(20), name), make([]error, 20)...)
@@ -186,6 +191,7 @@ func TestManyWithIdempotencyKey(t *testing.T) {
 }
 
 func TestManyWriteNothingAfterCancel(t *testing.T) {
+	t.Parallel()
 	onDatabases(t, func(t *testing.T, c database) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -221,6 +227,7 @@ func TestVirtualManyWithFailedNodes(t *testing.T) {
 
 // Batches that are more than a node admits slow down, and no write of them fails.
 func TestVirtualManyDoNotOverload(t *testing.T) {
+	long.Only(t)
 	oneShard := func(c *dynamo.Config) { c.Shards = 1 }
 	onBothInLab(t, 3, oneShard, func(t *testing.T, l *lab, c database) {
 		const batches, keys = 6, 300

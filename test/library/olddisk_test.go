@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // ageDisk sets the disk stamp of a data directory back by an hour.
@@ -90,6 +91,7 @@ func stop(t *testing.T, n *dynamo.Node) {
 // If a node starts with an old copy of its data, it sets the data aside, restarts without data, and
 // gets the present data from the others.
 func TestOldDiskIsSetAside(t *testing.T) {
+	t.Parallel()
 	nodes, c := diskCluster(t)
 	put(t, nodes[0], "k", "old", nil, dynamo.Overwrite(), dynamo.WithW(3))
 	stop(t, nodes[2])
@@ -161,6 +163,7 @@ func TestOldDiskIsSetAside(t *testing.T) {
 // return and know a newer stamp, the node sets the data aside, but keeps the writes that it has
 // acknowledged meanwhile.
 func TestOldDiskIsFoundLater(t *testing.T) {
+	t.Parallel()
 	nodes, c := diskCluster(t)
 	put(t, nodes[0], "k", "v", nil, dynamo.Overwrite(), dynamo.WithW(3))
 	for _, n := range nodes {
@@ -188,6 +191,8 @@ func TestOldDiskIsFoundLater(t *testing.T) {
 
 // A node with old data does not serve before other members have answered, unless ForceServe is on.
 func TestOldDiskWaitsForMembers(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
 	nodes, c := diskCluster(t)
 	put(t, nodes[0], "k", "v", nil, dynamo.Overwrite(), dynamo.WithW(3))
 	for _, n := range nodes {

@@ -15,6 +15,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 	"github.com/dynamo-kv/dynamo/internal/storage/engines"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // checkResult collects what a check reports.
@@ -100,6 +101,7 @@ func durableEngines() (names []string) {
 // TestCheck checks an intact store of each engine. Check must report all pairs and no
 // faults, and must not change any file, not even its modification time.
 func TestCheck(t *testing.T) {
+	long.Only(t)
 	for _, engine := range durableEngines() {
 		t.Run(engine, func(t *testing.T) {
 			dir := t.TempDir()
@@ -138,6 +140,7 @@ func mayMiss(engine, file string) bool {
 // libraries. Check must report each flip, unless all pairs are intact. It must not
 // change a damaged store.
 func TestCheckFindsFlippedBytes(t *testing.T) {
+	long.Only(t)
 	for _, engine := range []string{"pebble", "bolt", "badger"} {
 		t.Run(engine, func(t *testing.T) {
 			f := byteFlipper{engine: engine, dir: t.TempDir()}
