@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -185,7 +187,7 @@ func clientOutcome(m *machine) error {
 	// begin
 	var e *client.Error
 	if errors.As(err, &e) && e.Outcome == client.Unknown {
-		// Read the key, or repeat the write with the same WithIdempotencyKey.
+		// The write may be stored. Whether you may retry depends on the operation.
 	}
 	// end
 	if e == nil || e.Outcome != client.NotWritten {
@@ -301,4 +303,71 @@ func embeddedMetrics(m *machine) error {
 		return errors.Join(err, errors.New("there are no metrics"))
 	}
 	return err
+}
+
+// embeddedRows writes a row, and reads it in a range.
+func embeddedRows(m *machine) error {
+	ctx, node, fmt := m.t.Context(), m.cluster(1)[0], &printer{}
+	// begin
+	inbox := node.Collection("inbox/ada")
+	if _, err := inbox.Put(ctx, "2026-12-26", []byte("hello"), nil, dynamo.Overwrite()); err != nil {
+		return err
+	}
+	for row, err := range inbox.Range(ctx, dynamo.Range{Reverse: true, Limit: 20}) {
+		if err != nil {
+			return err
+		}
+		fmt.Printf("%s: %s\n", row.Key, row.Values[0].Data)
+	}
+	// end
+	return equal(strings.TrimSpace(fmt.String()), "2026-12-26: hello")
+}
+
+// countExactly sells a ticket. Its second run is a retry, which must not count.
+func countExactly(m *machine) error {
+	ctx, c, orderID := m.t.Context(), m.client(), "order-1017"
+	// begin
+	sell := func(old client.GuardedValue) ([]byte, error) {
+		orders := strings.Fields(string(old.Data))
+		if slices.Contains(orders, orderID) {
+			return nil, client.ErrUnchanged // an earlier attempt has counted
+		}
+		if len(orders) >= 100 {
+			return nil, errors.New("sold out")
+		}
+		return []byte(strings.Join(append(orders, orderID), " ")), nil
+	}
+	_, err := c.Guarded("tickets").Change(ctx, sell)
+	// end
+	tickets, readErr := c.Guarded("tickets").Get(ctx)
+	return errors.Join(err, readErr, equal(string(tickets.Data), orderID))
+}
+
+// applicationFixture starts an empty node for the test of an application.
+func applicationFixture(m *machine) error {
+	t := m.t
+	// begin
+	cfg := dynamo.DefaultConfig()
+	cfg.StorageEngine, cfg.Partitions = "memory", 16
+	cfg.N, cfg.R, cfg.W = 1, 1, 1
+	node, err := dynamo.NewNode("test", "127.0.0.1:0", cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = node.Stop() })
+
+	c, err := client.New(t.Context(), []string{node.Addr()}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	// end
+	if _, err := c.Put(t.Context(), "cart", []byte(m.cart()), nil); err != nil {
+		return err
+	}
+	result, err := c.Get(t.Context(), "cart")
+	return errors.Join(err, hasOnly(result, m.cart()))
 }
