@@ -25,7 +25,8 @@ file, they are read from standard input. Each line has one key:
   {"key":"user","fields":{"name":"Ada","logins":3}}
   {"key":"seat","db":1,"value":"ann"}
 
-  key        1 to 2048 bytes
+  key        1 to 2048 bytes; for a row, the name of its collection
+  row        the sort key of a row
   value      a string or an integer; a counter is a value with its number
   siblings   concurrent values, each with its own ttl, expires and timestamp
   members    a set
@@ -36,10 +37,10 @@ file, they are read from standard input. Each line has one key:
   db         1 to 15 for a guarded key
   version    of a guarded key; the imported key gets a higher one
 
-Bytes that are not UTF-8 go into key_base64, value_base64, members_base64 and
-fields_base64, which has names and values in base64. A field that is null counts
-as missing. The file may be compressed with gzip, be in UTF-16, have a JSON
-array, or spread objects over several lines.
+Bytes that are not UTF-8 go into key_base64, row_base64, value_base64,
+members_base64 and fields_base64, which has names and values in base64. A field
+that is null counts as missing. The file may be compressed with gzip, be in
+UTF-16, have a JSON array, or spread objects over several lines.
 
 Keys that are missing, deleted or expired are written. Other keys stay as they
 are, and the command counts those that differ from their lines. --replace gives
