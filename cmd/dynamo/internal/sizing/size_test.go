@@ -47,7 +47,7 @@ func TestDocumentedSizes(t *testing.T) {
 	}
 	generated.Part(t, page, "example", "```\n$ dynamo size "+example+"\n"+out+"```\n", *update)
 
-	table := generated.NewTable("keys", "value", "nodes", "gets and puts a second, each", "memory", "… for reads without the disk", "disk", "cores")
+	table := generated.NewTable("keys", "value", "nodes", "gets and puts a second, each", "memory", "memory to cache all data", "disk", "cores")
 	for _, r := range []struct {
 		keys, value string
 		nodes       int
