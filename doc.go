@@ -53,8 +53,9 @@
 //
 // Errors support errors.Is: [ErrKeyNotFound], [ErrQuorum], [ErrTimeout], [ErrOverloaded] and
 // others. The error of a write has an [Outcome]. After [NotWritten], the value will never appear.
-// After [Unknown], it may, and you can safely repeat the write with the same [WithIdempotencyKey].
-// [IsRetryable] says whether to repeat a call as it is. No call takes longer than its timeout or
+// After [Unknown], it may, and you can retry a put or delete with the same [WithIdempotencyKey].
+// Do not retry an increment after Unknown, because it can count twice.
+// [IsRetryable] says whether to retry a call as it is. No call takes longer than its timeout or
 // its context.
 //
 // An acknowledged write is not lost as long as one of the disks that store it survives: the value

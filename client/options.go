@@ -57,7 +57,8 @@ func ReportQuorum(to *QuorumMet) Option { return store.ReportQuorum(to) }
 // WithCursor makes Keys begin at *cursor, and keeps *cursor where the list is. See [store.WithCursor].
 func WithCursor(cursor *string) Option { return store.WithCursor(cursor) }
 
-// WithIdempotencyKey names a write, so that repeating it has no further effect. See [store.WithIdempotencyKey].
+// WithIdempotencyKey names a write, so that you can retry a put or delete. A retried increment can still count twice.
+// See [store.WithIdempotencyKey].
 func WithIdempotencyKey(key string) Option { return store.WithIdempotencyKey(key) }
 
 // IfMissing makes the write of a guarded key succeed only if the key does not exist. See [store.IfMissing].

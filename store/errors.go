@@ -12,8 +12,9 @@ type Outcome string
 const (
 	// NotWritten means that no replica has stored the write, and none will.
 	NotWritten Outcome = "not_written"
-	// Unknown means that a replica may have stored the write, so the value may still appear. Read the key, or repeat the
-	// write with the same idempotency key. A write of a guarded key has none.
+	// Unknown means that a replica may have stored the write, so the value may still appear. Read the key, or retry a
+	// put or delete with the same idempotency key. Do not retry an increment, because it can count twice. A write of a
+	// guarded key has no idempotency key.
 	Unknown Outcome = "unknown"
 )
 

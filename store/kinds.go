@@ -42,7 +42,7 @@ var (
 	// with WithTTL. Upgrade all nodes. Nodes that are down count too.
 	ErrUnsupported = contract.ErrUnsupported
 	// ErrStale means that the nodes that can be reached miss a write that the caller has seen, according to WithSeen or
-	// to a Session. Repeat the read later, or read without what was seen.
+	// to a Session. Retry the read later, or read without the Session or WithSeen.
 	ErrStale = contract.ErrStale
 	// ErrWrongType means that the key has another type than the operation: it is a value, a set or a map.
 	ErrWrongType = contract.ErrWrongType

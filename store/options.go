@@ -132,10 +132,12 @@ func ReportQuorum(to *QuorumMet) Option { return func(o *options) { o.Report = t
 // there, and repeats up to a page of keys. An empty cursor means the beginning, and also the end.
 func WithCursor(cursor *string) Option { return func(o *options) { o.Cursor = cursor } }
 
-// WithIdempotencyKey names a write, so that repeating it with the same key has no further effect. Use a new key for each
-// write, and the same one to repeat a write whose outcome is [Unknown]. A key of 32 hexadecimal digits is used as the
-// write ID. Any other text of 1 to 255 bytes is hashed to one. Without this option a write has a random ID, which a
-// client uses for its own retries.
+// WithIdempotencyKey names a write, so that nodes can recognize a retry of it. Use a new idempotency key for each write,
+// and the same one to retry a put or delete promptly after the outcome [Unknown]. Do not retry an increment after Unknown:
+// it can count twice, even with the same idempotency key. docs/errors.md says what may be retried.
+//
+// A key of 32 hexadecimal digits is used as the write ID. Any other text of 1 to 255 bytes is hashed to a write ID.
+// Without this option a write has a random ID, which a client uses for its own retries.
 func WithIdempotencyKey(key string) Option {
 	return func(o *options) {
 		w, err := version.WriteIDFrom(key)

@@ -15,8 +15,8 @@ var ErrBreakerOpen = errors.New("circuit breaker open")
 // IsTemporary reports whether the cause of an error may pass by itself, so that the same request can succeed later.
 // These are the kinds [ErrQuorum], [ErrTimeout], [ErrOverloaded], [ErrNotReady], [ErrStale] and [ErrNoMajority].
 //
-// A write with such an error may have been stored. Repeat it only if [IsRetryable] says so, or if each try has the same
-// [WithIdempotencyKey]. Writes of guarded keys have none: read the key instead.
+// A write with such an error may have been stored. Retry it if [IsRetryable] says so, or if it is a put or delete and each
+// attempt has the same [WithIdempotencyKey]. After [Unknown], do not retry an increment, and read a guarded key first.
 func IsTemporary(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && slices.Contains([]error{ErrQuorum, ErrTimeout, ErrOverloaded, ErrNotReady, ErrStale, ErrNoMajority}, e.Kind)

@@ -14,7 +14,7 @@ import (
 type Counter struct{ keyBox }
 
 // Add adds n, which may be negative, and returns the new value. A counter begins at 0. If the outcome of an error is
-// [Unknown], n may have been added: read the value before you repeat the call. A client does not repeat it by itself.
+// [Unknown], n may have been added. Do not retry the call then: n can count twice, even with the same idempotency key.
 func (c *Counter) Add(ctx context.Context, n int64) (int64, error) {
 	return opaque.Content(c.keyBox).Update(ctx, types.Update{Type: types.Value, Changes: []types.Change{{Action: types.Add, Number: n}}})
 }

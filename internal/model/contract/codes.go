@@ -42,12 +42,12 @@ const (
 	// CodeNotFound means that the key was never written, is deleted, or its value has expired. A later write can
 	// use the context of the result.
 	CodeNotFound
-	// CodeQuorum means that too few replicas can be reached. Repeat the request.
+	// CodeQuorum means that too few replicas can be reached. Retry, if the outcome allows it.
 	CodeQuorum
-	// CodeTimeout means that the time limit has passed. Repeat the request.
+	// CodeTimeout means that the time limit has passed. Retry, if the outcome allows it.
 	CodeTimeout
-	// CodeOverloaded means that the node cannot take more requests, bodies or hints. Nothing was done. Repeat
-	// the request with growing pauses.
+	// CodeOverloaded means that the node cannot take more requests, bodies or hints. Nothing was done. Retry
+	// with growing pauses.
 	CodeOverloaded
 	// CodeTooManySiblings means that the key would have more than 100 siblings. Each put without a context
 	// adds one. Overwrite the key, or read it and write the merged value with the context of the read.
@@ -55,18 +55,19 @@ const (
 	// CodeSetTooLarge means that the siblings of the key would have more than 32 MiB together, or a set or map
 	// more than 10,000 members or fields. Merge the siblings, or remove members or fields.
 	CodeSetTooLarge
-	// CodeClockTooLong means that the clock of the key has 1,000 entries, which is too long for another
+	// CodeClockTooLong means that the vector clock of the key has 1,000 entries, which is too long for another
 	// sibling. Read the key, and write the merged value with the context of the read.
 	CodeClockTooLong
-	// CodeNotReady means that the node has no layout yet. Nothing was written. Ask another node.
+	// CodeNotReady means that the node has no layout yet, its disk hangs, or it has not compared its clock
+	// with its peers for a request that depends on a TTL. Nothing was written. Ask another node.
 	CodeNotReady
 	// CodeStopped means that the node is stopping. Ask another node.
 	CodeStopped
 	// CodeRefused means that a change of the cluster is not possible, or the node cannot join that cluster.
 	// The message says why.
 	CodeRefused
-	// CodeStorageFull means that too few nodes have space for the write. Reads and deletes still work. Repeat
-	// the write when there is space.
+	// CodeStorageFull means that too few nodes have space for the write. Reads and deletes still work. Retry
+	// when there is space.
 	CodeStorageFull
 	// CodeWrongClock means that the node's clock is more than 10 s off, so the key would expire at the wrong
 	// time. Nothing was written. Ask another node.
@@ -74,8 +75,8 @@ const (
 	// CodeUnsupported means that a member may run a release that does not know the operation. Nothing was
 	// written. Upgrade all nodes, and start or remove those that are down.
 	CodeUnsupported
-	// CodeStale means that the nodes that can be reached miss a write that the client has seen. Repeat the
-	// read, or read without what the client has seen.
+	// CodeStale means that the nodes that can be reached miss a write that the client has seen. Retry the
+	// read, or accept an older state by reading without a session, WithSeen or Dynamo-Seen.
 	CodeStale
 	// CodeWrongType means that the key is a value, a set or a map, and the request is for another type.
 	// Nothing was written.
@@ -86,8 +87,8 @@ const (
 	// CodeConditionFailed means that a guarded key was not written, because it exists, is missing or has another
 	// version. The answer has its present version.
 	CodeConditionFailed
-	// CodeNoMajority means that the node reaches at most half of the owners of a guarded key. Ask a node on the
-	// other side of the cut, or repeat the request.
+	// CodeNoMajority means that the node reaches at most half of the owners of a guarded key. If the outcome
+	// allows a retry, ask another node, which may be on the larger side of a network partition.
 	CodeNoMajority
 
 	// Codes is the largest of these codes plus one.
@@ -108,8 +109,8 @@ const (
 	// CodeUnauthenticated means that the nodes have users, and the client's name, secret or certificate is
 	// missing or wrong.
 	CodeUnauthenticated
-	// CodeForbidden means that the user lacks a right, which the message names, or that the origin of a page
-	// is not allowed.
+	// CodeForbidden means that the user lacks a right, which the message names. A browser also gets this code
+	// if the origin of its page is not allowed.
 	CodeForbidden
 )
 

@@ -332,7 +332,7 @@ func TestFailures(t *testing.T) {
 		"quorum of a put, unknown": {
 			"PUT", result(core.CodeQuorum, core.Unknown, 1, 2), 503,
 			`{"error":{"code":"quorum","message":"1 of 2 replicas acknowledged, and no more can be reached; ` +
-				`the outcome is unknown: read the key, or repeat the write with the same idempotency key",` +
+				`the outcome is unknown: read the key, or retry the write with the same idempotency key",` +
 				`"acknowledged":1,"required":2,"outcome":"unknown","request_id":"r1"}}`, false,
 		},
 		"quorum of a get": {
@@ -342,7 +342,7 @@ func TestFailures(t *testing.T) {
 		"timeout of a put": {
 			"PUT", result(core.CodeTimeout, core.Unknown, 1, 2), 504,
 			`{"error":{"code":"timeout","message":"1 of 2 replicas acknowledged in time; ` +
-				`the outcome is unknown: read the key, or repeat the write with the same idempotency key",` +
+				`the outcome is unknown: read the key, or retry the write with the same idempotency key",` +
 				`"acknowledged":1,"required":2,"outcome":"unknown","request_id":"r1"}}`, false,
 		},
 		"timeout of a get": {

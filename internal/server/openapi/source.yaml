@@ -48,7 +48,7 @@ info:
     - It ignores the `Content-Type` of a request, and does not store that of a value.
     - In JSON, bytes that are not UTF-8 are in base64, in a field whose name ends in `_base64`.
     - An error has a `code`, and that of a write also an `outcome`. After `unknown` the write may still take effect:
-      read the key, or repeat the write with the same `Idempotency-Key`.
+      read the key, or retry a put or delete with the same `Idempotency-Key`. Do not retry an increment.
     - An unknown path gets 404 with the code `no_such_path`, and a wrong method 405 with `method_not_allowed`.
 externalDocs:
   description: The manual
@@ -228,7 +228,7 @@ paths:
       summary: Add to a counter
       description: >
         Creates the counter if it does not exist. Two clients can get the same number, so do not use it for IDs. After the outcome
-        `unknown`, repeat the request only with the same `Idempotency-Key`.
+        `unknown`, do not retry: the increment can count twice, even with the same `Idempotency-Key`.
       parameters: [*lifetime, *write]
       requestBody: {description: 'Without a body, 1 is added.', json: CounterChange}
       responses:
@@ -699,7 +699,7 @@ components:
       schema: {$ref: '#/components/schemas/Context'}
     Idempotency-Key:
       in: header
-      description: A new name for each write. A write that is repeated with the same name is stored once.
+      description: A new name for each write. Retry a put or delete with the same name. A retried increment can still count twice.
       schema: {type: string, minLength: 1, maxLength: 255}
     If-Match:
       in: header

@@ -14,7 +14,10 @@ func Explain(op core.Op, r core.Result) string {
 	if op == core.OpGuardedWrite {
 		return ExplainTo(op, r, "read the key; the write can still take effect while its condition holds")
 	}
-	return ExplainTo(op, r, "read the key, or repeat the write with the same idempotency key")
+	if op == core.OpUpdate {
+		return ExplainTo(op, r, "do not retry an increment, because it can count twice; you may retry other changes")
+	}
+	return ExplainTo(op, r, "read the key, or retry the write with the same idempotency key")
 }
 
 // ExplainTo is Explain for a protocol with other advice for writes whose outcome is unknown.

@@ -39,7 +39,7 @@ const ExitCodes = `  0  Success.
      you may repeat it. migrate: the data remains in the old engine. backup,
      restore: repeat the command to continue. --wait: the change of the cluster
      continues. get: the key is a set or a map, which is on standard output.
-  5  A write may or may not be stored. Read the key before you repeat the write.
+  5  A write may or may not be stored. Read the key; do not retry an increment.
      leave, remove, replace, layout: repeat the command.
   6  No node answers at the addresses.
   7  serve, dev, bench: a node could not start, or has failed.

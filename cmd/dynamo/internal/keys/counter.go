@@ -37,10 +37,10 @@ func newCounterAdd() *cobra.Command {
 		Short: "Add to a counter, and print the new number",
 		Long: `Add NUMBER, or 1, to a counter, and print the result. A counter begins at 0.
 
-After the exit code 5 the addition may have counted. You can repeat it safely
-only if both commands have the same --idempotency-key.`,
+After the exit code 5 the addition may have counted. Do not retry it: it can
+count twice, even with the same --idempotency-key.`,
 		Example: `  dynamo counter add visits
-  dynamo counter add stock -5 --idempotency-key order-1017
+  dynamo counter add stock -5
   dynamo counter add "rate/ada/$(date +%H%M)" --ttl 2m`,
 		Args: cli.Arguments(1, 2),
 	}

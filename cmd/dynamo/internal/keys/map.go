@@ -93,7 +93,7 @@ func newMapAdd() *cobra.Command {
 		Use:   "add KEY FIELD [NUMBER]",
 		Short: "Add to the number in a field, and print the new one",
 		Long: `Add NUMBER, or 1, to the number in a field, and print the result. It begins at
-0. Repeat the command only as 'dynamo counter add --help' says.`,
+0. Do not retry after the exit code 5, because the addition can count twice.`,
 		Example: `  dynamo map add cart/7 tea 2
   dynamo map add cart/7 tea -1`,
 		Args: cli.Arguments(2, 3),

@@ -72,7 +72,7 @@ func registerWrite(cmd *cobra.Command) {
 	registerRow(cmd)
 	cmd.Flags().Int("w", 0, "replicas that must store the write (default: the node's setting)")
 	cmd.Flags().Int("r", 0, "replicas that must answer if the write reads the key first (default: the node's setting)")
-	cmd.Flags().String("idempotency-key", "", "name of this write, of 1 to 255 bytes; if you repeat the command with it, the write is stored once")
+	cmd.Flags().String("idempotency-key", "", "name of this write, of 1 to 255 bytes, for retries; a retried increment can still count twice")
 }
 
 // registerLifetime adds the flags that say when the value or the key expires.

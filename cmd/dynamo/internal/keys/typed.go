@@ -55,7 +55,7 @@ func (q *request) explainFailure(cmd *cobra.Command, r *nodehttp.Request, a node
 		e.Err = fmt.Errorf("%s is not a %s", nameOf(cmd, r.Key), cmd.Parent().Name())
 		e.Hint = fmt.Sprintf("To see what it is: dynamo get %s%s", shell.Argument(r.Key, "KEY"), remote.GivenFlags(cmd))
 	case e.Code == cli.ExitUnknown && r.Method == http.MethodPost:
-		e.Hint = strings.TrimSpace("An addition may count twice if you repeat it, unless both commands have the same --idempotency-key.\n" + e.Hint)
+		e.Hint = strings.TrimSpace("Do not retry an increment: it may count twice, even with the same --idempotency-key.\n" + e.Hint)
 	}
 	return err
 }
