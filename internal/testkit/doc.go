@@ -2,7 +2,7 @@
 // one of these, except in its tests; archtest checks this.
 //
 //   - sim runs the machines of whole clusters in virtual time, with faults.
-//   - audit checks what the clients of a cluster have seen.
+//   - audit checks what the clients of a cluster have seen, and usermodel says what they may read of counters, sets, maps and TTLs.
 //   - storagetest and transporttest are the contracts of storage engines and transports.
 //   - memconn is a network in memory, and faultfs has disks that fail.
 //   - tlstest makes certificates, and documents makes values that look like those of users.

@@ -1389,8 +1389,8 @@ type PutRequest struct {
 	// W is the number of nodes that must store the write, from 1 to N. 0 means the node's setting.
 	W      uint32     `protobuf:"varint,5,opt,name=w,proto3" json:"w,omitempty"`
 	Quorum QuorumKind `protobuf:"varint,6,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
-	// Write_id names the write, so that a retry is not executed twice. It has 16 random bytes, not
-	// all zero, or is empty.
+	// Write_id names the write, so that the nodes that have it recognize a retry. It has 16 random
+	// bytes, not all zero, or is empty. It does not make the retry of an increment safe.
 	WriteId []byte `protobuf:"bytes,7,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
 	// Ttl is the time in nanoseconds after which the value expires, and expires the time at which it
 	// does, in nanoseconds since 1970. At most one of them is set. 0 means never.

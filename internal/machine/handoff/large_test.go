@@ -278,7 +278,7 @@ func TestLargeHintIsRetried(t *testing.T) {
 }
 
 // TestLargeMarkerWithoutReplicaIsRemoved checks that a marker does not wait for the next full sweep if its replica
-// is removed while it waits in the list of large keys, as after a layout change (seed 46023035).
+// is removed while it waits in the list of large keys, as after a layout change.
 func TestLargeMarkerWithoutReplicaIsRemoved(t *testing.T) {
 	f := newFallback(t)
 	set := largeSet(1 << 20)

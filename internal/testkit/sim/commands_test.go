@@ -23,6 +23,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // shapeOf returns what matters of a request: its operation, and what else decides how a node executes it.
@@ -68,6 +69,7 @@ func (o *operation) shape() string {
 
 // TestAllCommands fails if the server for Redis or kv.proto has an operation that the clients of the simulator do not use.
 func TestAllCommands(t *testing.T) {
+	long.Only(t)
 	drawn := drawnOperations()
 	shapes := make(map[string]bool)
 	for _, o := range drawn {
@@ -165,7 +167,7 @@ func checkProto(t *testing.T, drawn []*operation) {
 // guardedNames returns the names in kv.proto of what the clients of guarded keys use in a run.
 func guardedNames() (names []string) {
 	p := NewPlan(2, 10*time.Minute).WithGuarded()
-	p.Guarded.Keys = 4
+	p.Guarded.Keys = 16 // so that some have a TTL, whatever the seed draws
 	w := newWorld(p, nil)
 	w.run()
 	for _, c := range w.guarded.calls {

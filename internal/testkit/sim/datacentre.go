@@ -51,8 +51,7 @@ func (s *SiteStats) String() string {
 // NewDividedPlan returns the plan for a seed with two datacentres.
 func NewDividedPlan(seed uint64, length time.Duration) *Plan { return newPlan(seed, length, true) }
 
-// isDivided decides whether the plan of a seed has two datacentres. The remainder is one that none of the seeds has
-// that the tests name, because these must keep their plans.
+// isDivided decides whether the plan of a seed has two datacentres.
 func isDivided(seed uint64) bool {
 	return core.Stream(seed, "sim/two-datacentres").IntN(divideShare) == 1
 }

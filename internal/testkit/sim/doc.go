@@ -21,22 +21,21 @@
 // Run runs a Plan that a seed has drawn. A Cluster has no plan: its caller chooses each request and
 // fault, and moves the time. The laboratory uses it (internal/testkit/lab).
 //
-// # The checkers
+// # The parts
 //
-// Clients use few keys, so that they conflict. They read, write with the context of a read,
-// write without a context, overwrite and delete. Each value is unique. contributing/testing.md lists
-// the checkers:
-//
-//   - check.go compares the results and the final siblings with the history.
-//   - durable.go checks that answers show only durable state.
-//   - trees.go checks that owners become equal, and that hash trees match their data.
-//   - The files named after a feature, such as hints.go, check that feature.
+//   - world runs the processes, disks and network (loop.go, process.go, network.go), and ends a run (settle.go).
+//   - injector begins and ends faults (inject.go), and crew runs the operators (operator.go).
+//   - workload runs the clients (client.go, commands.go, applications.go). They use few keys, so that they conflict.
+//   - facts has what has happened, and gives each event (events.go) to the checkers.
+//   - Each checker is a small type in a file check_*.go, which gets only the events and the facts. contributing/testing.md lists them.
+//     Watchers and the clients of guarded keys check their own results.
+//   - excuses.go has all limits that the checkers accept, each with its sentence in the manual.
 //
 // # How to extend it
 //
-//   - A fault: add its kind to fault.go, when it happens to plan.go, and its effect to inject.go.
-//   - A checker: add a function like those in check.go, and a seeded bug that it finds.
+//   - A fault: add its kind to fault.go, when it happens to plan.go, its effect to inject.go, and whom it touches to trouble.go.
+//   - A checker: add its type to newCheckers, and a seeded bug that it finds.
 //   - A seeded bug: add its name to internal/model/bug, a branch on bug.On to the machine, and its limit
 //     of seeds to bugs_test.go.
-//   - A seed that has failed: add it to regressions in sim_test.go when the bug is fixed.
+//   - A seed that has failed: write a scenario that fails without the fix. A seed takes another course whenever the code changes.
 package sim

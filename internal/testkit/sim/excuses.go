@@ -51,9 +51,9 @@ const (
 
 // excuseTerms describes an excuse.
 type excuseTerms struct {
-	name       string
-	what, when string // to which it is confined
-	manual     string // the sentence in docs/design.md or docs/types.md that tells users
+	name           string
+	what, when     string // to which it is confined
+	page, sentence string // where the manual tells users of it, without the targets of links
 }
 
 // excuses returns the table of all excuses.
@@ -61,143 +61,143 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 	return [...]excuseTerms{
 		executedTwice: {
 			"executed-twice", "a write that two nodes have executed", "until a write has seen both copies",
-			"If two nodes have executed a write on two sides of a network partition, the other copy arrives as a sibling, also after a delete.",
+			"design.md", "If a write and its retry were executed on two sides of a network partition, the copy from the other side can arrive later as a sibling, even after a delete.",
 		},
 		firstVersionAlone: {
 			"first-version-alone", "an overwrite with two versions", "for a write that has seen only the first one",
-			"A get with a smaller quorum may find the first version alone, and a write with that context leaves the second as a sibling.",
+			"design.md", "A get with a smaller R than the overwrite's may see only the first step, and a write with the context of that get then leaves the overwrite's value as a sibling.",
 		},
 		overwriteFollowed: {
 			"overwrite-followed", "what an overwrite has missed", "if another write follows before it is complete",
-			"What both writes have missed then stays: as a sibling, or as increments on top of the new number.",
+			"design.md", "If another write changes the key between the two steps, older data that neither write has seen survives: a value stays as a sibling, and increments count on top of the new number.",
 		},
 		repeatByClock: {
 			"repeat-by-clock", "what a retried overwrite has missed", "if that has a later timestamp",
-			"With a wrong clock, an earlier value then stays as a sibling",
+			"design.md", "With a wrong clock, the retry can leave an earlier value as a sibling, or replace a later value.",
 		},
 		lateWrite: {
 			"late-write", "a retried write", "if its client has named no time limit, or has lost its connection",
-			"The write may begin after a later one.",
+			"design.md", "If a client of these protocols stops waiting for a write, or if any client loses its connection, the write can still be executed after a later write.",
 		},
 		partOfLargeKey: {
 			"part-of-large-key", "counters, sets and maps", "once they have exceeded 4 KiB, or were kept from an old disk",
-			"An owner that missed one change can then show later ones without it, until it is repaired.",
+			"design.md", "An owner that has missed a change of such a large key, or has started from an old disk, can show later changes without an earlier change until its replica is repaired.",
 		},
 		laterExpiryHidden: {
 			"later-expiry-hidden", "a key whose TTL was extended beside another write", "if a node lacked the extension at the earlier expiry",
-			"A change on that side can then destroy the whole content of the key on both sides.",
+			"design.md", "If nodes have missed the extension of a TTL, a change that they execute after the earlier expiry can destroy all older content of the counter, set or map, on all replicas.",
 		},
 		removalFindsNothing: {
 			"removal-finds-nothing", "what a removal has seen", "if it has missed a change of a TTL that had passed",
-			"A removal or a `DEL` on that side finds nothing to remove, so the content comes back.",
+			"design.md", "On nodes that treat the key as expired, the removal of a member or field, or a Redis `DEL`, finds nothing to remove, so the content comes back when the extension arrives.",
 		},
 		createdTwice: {
 			"created-twice", "a key that two nodes have created", "for a TTL that has not seen the other part",
-			"If both sides create the same key, each part keeps its own expiry until a client sets the TTL again.",
+			"design.md", "If two nodes create the same counter, set or map concurrently, each node's part keeps its own expiry until a client sets the TTL of the merged key.",
 		},
 		countMoves: {
 			"count-moves", "the increments of one node in a key with a TTL", "after it has added to a concurrent put or part",
-			"all earlier increments of this node take the expiry of that put or part",
+			"design.md", "If a node increments a counter that another node has concurrently put or created, all earlier increments of the first node can take the expiry of the other node's write.",
 		},
 		ttlOfOldRelease: {
 			"ttl-of-old-release", "keys with a TTL", "if they were written with the format of release 0.2",
-			"a change of the TTL writes the content again. That can undo concurrent changes.",
+			"upgrade.md", "Until the members have agreed on a newer format than that of 0.2, a change of the TTL writes the key's content again, which can undo concurrent changes.",
 		},
 		allDisksLost: {
 			"all-disks-lost", "a write", "once no disk has it",
-			"The value is lost if all nodes that stored it lose their disks before they copy it.",
+			"design.md", "The value is lost if all nodes that stored it lose their disks before they copy it.",
 		},
 		smallWLostDisk: {
 			"small-w-lost-disk", "a write below the configured W that an owner has lost", "until all owners have it again",
-			"After the loss of a disk, a read can miss a write whose W was below the configured W.",
+			"design.md", "After the loss of a disk, a read can miss a write whose W was below the configured W.",
 		},
 		recentCopy: {
 			"recent-copy", "a write that a restored disk lacks", "until all owners have it again",
-			"Until then, a strict read can miss these writes.",
+			"design.md", "After a node has started from a recent snapshot of its disk, a strict read can miss the writes that the snapshot lacks, until the node has received them again.",
 		},
 		duringRevert: {
 			"during-revert", "strict requests", "while a disk is restored, or a node changes its site",
-			"x",
+			"x", "x",
 		},
 		olderLayout: {
 			"older-layout", "strict requests", "while a restored disk has an older layout",
-			"x",
+			"x", "x",
 		},
 		oldDisk: {
 			"old-disk", "reads", "while a node runs on an old disk with its old clock",
-			"may show such a value for a while.",
+			"design.md", "A node that starts from an old disk, or was removed from the cluster, may show deleted values while it reaches no peer.",
 		},
 		removedNode: {
 			"removed-node", "gets with R below W", "at a node that has not heard of its removal",
-			"With R below W, a removed node may answer from old data.",
+			"design.md", "With R below W, a removed node may answer from old data.",
 		},
 		justLost: {
 			"just-lost", "x", "x",
-			"x",
+			"x", "x",
 		},
 		siteLostInRead: {
 			"site-lost-in-read", "x", "x",
-			"x",
+			"x", "x",
 		},
 		smallQuorumMoved: {
 			"small-quorum-moved", "strict requests below the configured R or W", "in runs that change the layout",
-			"Across a layout change, a read can miss a write if its R or the write's W is below the configured one.",
+			"design.md", "Across a layout change, a read can miss a write if either request asked for a smaller R or W than the cluster is configured with.",
 		},
 		unfinishedRestore: {
 			"unfinished-restore", "keys of an interrupted restore", "in runs without anti-entropy",
-			"Hints alone do not guarantee this.",
+			"design.md", "If you turn anti-entropy off, replicas can stay different, for example after an interrupted restore.",
 		},
 		clocksDiffer: {
 			"clocks-differ", "keys with a TTL", "within 10 s of the expiry, once a clock has jumped",
-			"A key can expire up to 10 s early or late.",
+			"runbook.md", "Clocks decide when values expire, so a value can expire up to 10 s early or late.",
 		},
 		readerClock: {
 			"reader-clock", "one read", "at a node that has not noticed its wrong clock, or in a list",
-			"Lists, and reads at a node that has not yet noticed its wrong clock, go by that clock.",
+			"runbook.md", "Key lists, backups, and reads at a node that has not yet noticed its wrong clock still use that clock to decide what has expired.",
 		},
 		mostClocksWrong: {
 			"most-clocks-wrong", "keys with a TTL", "once half of the running nodes have had wrong clocks",
-			"If half of the running nodes or more have wrong clocks, keys can expire by these clocks.",
+			"runbook.md", "If half or more of the running nodes have wrong clocks, keys can therefore expire by these wrong clocks.",
 		},
 		lossAccepted: {
 			"loss-accepted", "the guarded keys in use; their histories end", "when an operator accepts a loss",
-			"After an operator has accepted the loss of a majority of its disks, a key may have an older value.",
+			"guarded.md", "After an operator has accepted the loss, the key may have an older value.",
 		},
 		unnoticedCopy: {
 			"unnoticed-copy", "the guarded keys in use; their histories end", "when a restored disk votes",
-			"Two clients can win if a node starts from a snapshot and reaches no member that has seen its later votes.",
+			"guarded.md", "Two clients can still win the same lock if a node starts from a copy while all members that saw its later votes are down or unreachable, or if you skip the check with `--force-serve`.",
 		},
 		sessionStale: {
 			"session-stale", "a read with a context", "while a member does not work",
-			"If a member does not answer, the read tries again until its deadline, and then fails with `stale`.",
+			"design.md", "If a member does not answer, the read tries again until its deadline, and then fails with `stale`.",
 		},
 		keptTables: {
 			"kept-tables", "a read with a context", "while a node keeps damaged tables of its partition",
-			"If only the tables may have what the client has seen, the read fails with `stale`.",
+			"design.md", "If a version that the client has seen may exist only in the kept tables, the read fails with `stale`.",
 		},
 		tooFewFilled: {
 			"too-few-filled", "a strict request", "while too few of its working owners are filled",
-			"Of the R answers, min(R, N−W+1) must be from filled owners.",
+			"design.md", "A strict read fails unless min(R, N−W+1) of its R answers come from filled owners.",
 		},
 		incrementUnknown: {
 			"increment-unknown", "an increment", "if it was forwarded to a node that is down",
-			"An increment fails with the outcome `unknown` if it was forwarded to an owner that does not answer.",
+			"design.md", "An increment fails with the outcome `unknown` if it was forwarded to an owner that does not answer.",
 		},
 		clockRefusal: {
-			"clock-refusal", "a request that depends on a TTL", "while a clock is wrong, and for 45 s after",
-			"A node whose clock differs from those of half of the members refuses requests that depend on a TTL, with `wrong_clock`.",
+			"clock-refusal", "a request that depends on a TTL", "while a clock is wrong, and for 15 s after",
+			"runbook.md", "A node whose clock is more than 10 s off answers `wrong_clock` to requests that depend on a TTL, and strict writes through that node can fail.",
 		},
 		clockUncompared: {
 			"clock-uncompared", "a request that depends on a TTL", "for 15 s after a start or a jump of a clock",
-			"After a start or a jump of its clock, a node can answer such requests with `not_ready` until it has compared clocks with its peers.",
+			"runbook.md", "After a start or a jump of its clock, a node needs up to 10 s to compare clocks with its peers, and meanwhile requests that depend on a TTL wait or get `not_ready`.",
 		},
 		olderMember: {
 			"older-member", "a request that needs a newer format", "while a member may have an earlier release",
-			"During an upgrade, new operations fail with `unsupported` until all members are known to have them.",
+			"upgrade.md", "During an upgrade, new operations fail with `unsupported` until all members know them, including members that are down.",
 		},
 		formatVote: {
 			"format-vote", "a request that needs a newer format", "until its node knows of the agreement",
-			"Requests of clients do not wait for a vote, except for the first guarded one, and the first one that needs a new format after an upgrade.",
+			"design.md", "Only two client requests wait for such a decision: the cluster's first request for a guarded key, and the first request that needs a new format of messages after an upgrade.",
 		},
 	}
 }

@@ -1,24 +1,15 @@
 package sim_test
 
 import (
-	"fmt"
 	"testing"
-	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
-// TestGuardedKeys runs some hours with guarded keys. make sim-long GUARDED=true runs more.
+// TestGuardedKeys runs clusters with guarded keys. make sim-long GUARDED=true runs more.
 func TestGuardedKeys(t *testing.T) {
-	for seed := range uint64(8) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			r := sim.Run(sim.NewPlan(seed, 30*time.Minute).WithGuarded(), nil)
-			check(t, r)
-			if s := &r.Stats.Guarded; s.Won == 0 || s.Lost == 0 || s.Reads == 0 {
-				t.Errorf("too little has happened: %v", s)
-			}
-		})
+	if s := runFeature(t, 8, (*sim.Plan).WithGuarded).Guarded; s.Won == 0 || s.Lost == 0 || s.Reads == 0 {
+		t.Errorf("too little has happened: %v", &s)
 	}
 }
 

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // TestClocksOfKeysInUseArePruned lets a node crash repeatedly. Each start adds an entry to the
 // clocks of keys in use. The entries must be pruned while clients write the keys.
 func TestClocksOfKeysInUseArePruned(t *testing.T) {
+	long.Only(t)
 	p := NewPlan(1, 12*time.Minute)
 	p.Initial, p.Nodes, p.N, p.R, p.W = 3, 3, 3, 2, 2
 	p.Strict, p.HintsOnly, p.VaryQuorums, p.NoWarmup, p.Warmup = true, false, false, false, time.Minute

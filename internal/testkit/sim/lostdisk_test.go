@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // diskScenario is a run of three nodes, of which the third one loses its disk.
@@ -88,6 +89,7 @@ func (s diskScenario) run() *Report {
 
 // TestDiskScenarios checks that nodes which lose their disks lose no data that others have.
 func TestDiskScenarios(t *testing.T) {
+	long.Only(t)
 	for _, s := range diskScenarios() {
 		t.Run(s.name, func(t *testing.T) {
 			r := s.run()

@@ -333,7 +333,7 @@ func (w *crew) returnNode(o *operator) {
 }
 
 // isSeedOfNewNode reports whether a node that has never joined may ask p. Behind a cut link it would join a datacentre
-// that was removed, and what clients write there is lost (seed 44001032 with two datacentres).
+// that was removed, and what clients write there is lost.
 func (w *crew) isSeedOfNewNode(p *process) bool {
 	isNew := func(q *process) bool { return q != p && q.created && !q.joined && q.lostDisk.seeds == nil }
 	return p.index == 0 && slices.ContainsFunc(w.nodes, isNew)

@@ -24,7 +24,7 @@ func TestCancelledLeaveEnds(t *testing.T) {
 	}
 }
 
-// A node that has left joins again, so the cluster has not settled while it is away (seed 45029063).
+// A node that has left joins again, so the cluster has not settled while it is away.
 func TestNotSettledWhileNodeIsAway(t *testing.T) {
 	s := newPlaces(t)
 	s.inject(Fault{Kind: Leave, Nodes: 1 << 3, For: time.Minute})
@@ -38,7 +38,7 @@ func TestNotSettledWhileNodeIsAway(t *testing.T) {
 	}
 }
 
-// A new weight changes the layout only after a delay, so the cluster has not settled meanwhile (seed 83000503).
+// A new weight changes the layout only after a delay, so the cluster has not settled meanwhile.
 func TestNotSettledBeforeNewWeight(t *testing.T) {
 	s := newPlaces(t)
 	s.nodes[0].weight++
@@ -47,7 +47,7 @@ func TestNotSettledBeforeNewWeight(t *testing.T) {
 	}
 }
 
-// A fault ends at the nodes at which it has begun, also if one is away meanwhile (seed 46014009).
+// A fault ends at the nodes at which it has begun, also if one is away meanwhile.
 func TestFaultsEndWhereTheyBegan(t *testing.T) {
 	s := newPlaces(t)
 	leaves, joins := s.nodes[3], s.nodes[s.plan.Initial]
@@ -67,7 +67,7 @@ func TestFaultsEndWhereTheyBegan(t *testing.T) {
 	}
 }
 
-// The disk of a node that is about to be removed counts as lost (seed 46015059 with two datacentres).
+// The disk of a node that is about to be removed counts as lost.
 func TestNoDiskIsLostDuringRemoval(t *testing.T) {
 	s := newPlaces(t)
 	if !s.faults.mayLoseDisk(s.nodes[1]) {

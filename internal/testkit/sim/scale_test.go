@@ -16,6 +16,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // scaleFlag lists the sizes of the clusters. A thousand nodes take minutes.
@@ -387,7 +388,7 @@ func sizes(t *testing.T, defaults ...int) []int {
 // TestGossipScales prints how fast records spread and how much nodes send, for different sizes
 // of the cluster.
 func TestGossipScales(t *testing.T) {
-	for _, size := range sizes(t, 10, 100) {
+	for _, size := range sizes(t, 10, long.Or(100, 30)) {
 		began := time.Now()
 		s := newSwarm(t, size, 1)
 		s.settle(t)
@@ -426,6 +427,7 @@ func TestGossipScales(t *testing.T) {
 // TestLayoutSpreads measures how many gossip rounds pass from the plan of a layout until all
 // nodes use it, and until the change to it has ended. Each tenfold of the nodes may add three.
 func TestLayoutSpreads(t *testing.T) {
+	long.Only(t)
 	var before float64
 	for _, size := range sizes(t, 10, 100) {
 		began := time.Now()

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/sim"
 )
 
@@ -39,8 +40,8 @@ var (
 )
 
 const (
-	// defaultHours is the number of hours in each normal test run.
-	defaultHours = 24
+	// defaultHours is the number of hours without -sim.hours. CI runs more with make sim-long.
+	defaultHours = 2
 	// enoughHours is the number of hours in which every kind of event must have happened.
 	enoughHours = 20
 
@@ -141,6 +142,26 @@ func TestHours(t *testing.T) {
 	}
 }
 
+// runFeature checks some seeds with a feature, and returns the sum of their counts. The quick tests run one short seed.
+func runFeature(t *testing.T, seeds uint64, with func(*sim.Plan) *sim.Plan) (total sim.Stats) {
+	t.Helper()
+	t.Parallel()
+	for seed := range long.Or(seeds, 1) {
+		r := sim.Run(with(sim.NewPlan(seed, long.Or(30*time.Minute, 10*time.Minute))), nil)
+		check(t, r)
+		total.Add(&r.Stats)
+	}
+	return total
+}
+
+// TestApplications runs clusters that applications use during an upgrade.
+func TestApplications(t *testing.T) {
+	s := runFeature(t, 2, func(p *sim.Plan) *sim.Plan { return p.WithApplications().WithUpgrade() })
+	if s.Types.Modelled == 0 {
+		t.Error("no answer was compared with the model")
+	}
+}
+
 // runAll runs the seeds from the flag on. It logs failures at once, because check may need hours to find the smallest
 // set of faults, and its progress after each 100 runs.
 func runAll(t *testing.T, runs int) []*sim.Report {
@@ -236,6 +257,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"starts that waited for confirmation": s.LostDisks.Checked, "disks set aside": s.LostDisks.SetAside,
 		"versions on lost disks":              s.LostDisks.Versions,
 		"writes stored by another datacentre": s.Sites.Relayed, "clients that moved to another datacentre": s.Sites.Moves,
+		"answers that the model has judged": s.Types.Modelled, "agreements on a format": s.Upgrades.Agreed,
 		"waits for slots": s.SlotWaits, "views with fewer slots": s.Throttled, "disks that operators replaced": s.LostDisks.Swapped,
 	}
 	if !*dividedFlag { // two datacentres always have anti-entropy
@@ -265,6 +287,9 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 			t.Errorf("%.0f cluster-hours had no %s", s.Hours(), what)
 		}
 	}
+	if a := s.Availability; 2*a.Judged < a.Answers && !*dividedFlag && !sim.RowsInScenarios {
+		t.Errorf("availability: %v; at least half are needed", &a)
+	}
 	if perHour := float64(s.Total()) / s.Hours(); perHour < 2000 {
 		t.Errorf("%.0f operations a cluster-hour; at least 2000 are needed", perHour)
 	}
@@ -277,8 +302,11 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 // another one.
 func TestTraceHash(t *testing.T) {
 	seen := make(map[uint64]uint64)
-	for seed := range uint64(4) {
-		p, q := sim.NewPlan(seed, 20*time.Minute), sim.NewPlan(seed, 20*time.Minute)
+	for seed := range long.Or[uint64](4, 1) {
+		plan := func() *sim.Plan {
+			return sim.NewPlan(seed, long.Or(20*time.Minute, time.Minute)).WithApplications().WithUpgrade()
+		}
+		p, q := plan(), plan()
 		p.Hashed, q.Hashed = true, true
 		a, b := sim.Run(p, nil), sim.Run(q, io.Discard)
 		if a.TraceHash != b.TraceHash || a.Steps != b.Steps {

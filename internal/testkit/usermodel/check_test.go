@@ -1,7 +1,9 @@
 package usermodel
 
 import (
+	"go/build"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -164,5 +166,18 @@ func TestCheck(t *testing.T) {
 				t.Errorf("the problems are %v; want %q", problems, tt.broken)
 			}
 		})
+	}
+}
+
+// The model must not share a mistake with the code that it judges.
+func TestImportsNothingOfTheProduct(t *testing.T) {
+	pkg, err := build.ImportDir(".", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range pkg.Imports {
+		if strings.Contains(path, ".") && !strings.HasSuffix(path, "/testkit/audit") {
+			t.Errorf("the model imports %s", path)
+		}
 	}
 }

@@ -12,7 +12,8 @@ func (v verdicts) mustBeGone(item Item) bool {
 	})
 }
 
-// isRemoved reports whether an item of write i was certainly removed: "A member stays until a removal that saw it."
+// isRemoved reports whether an item of write i was certainly removed: "A member of a set stays until a removal that has seen its
+// addition."
 func (v verdicts) isRemoved(i int, item Item) bool {
 	return v.Any(func(n int, r *Write) bool {
 		return v.read.Seen.Has(n) && r.Seen.Has(i) && r.removes(v.Writes[i].Type, item.Field) && !v.Limits.MayNotRemove(n, i)
@@ -40,8 +41,8 @@ func (v verdicts) keepsExpiry(i, n int) bool {
 	return w.Seen.Has(n) && !v.Any(mayBeNewKey)
 }
 
-// latestExpiry returns the latest time to which other writes may have moved the expiry that write n has set: "Of two concurrent
-// expiry times the later one counts". A write that finds the key expired moves nothing.
+// latestExpiry returns the latest time to which other writes may have moved the expiry that write n has set: "the expiry that is
+// further in the future wins". A write that finds the key expired moves nothing.
 func (v verdicts) latestExpiry(n int) time.Duration {
 	e := &v.Writes[n]
 	latest := e.Expiry

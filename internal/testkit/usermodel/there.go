@@ -24,7 +24,8 @@ func (v verdicts) isHidden(typ Type, item Item) bool {
 	return !item.Increment && showsOnePut && v.shows(item.Field, false)
 }
 
-// mayBeRemoved reports whether a removal may have seen an item of write i: "Changes that its nodes have not seen stay."
+// mayBeRemoved reports whether a removal may have seen an item of write i: "Changes that have not reached the replicas that the
+// delete reads survive the delete."
 func (v verdicts) mayBeRemoved(i int, item Item) bool {
 	w := &v.Writes[i]
 	return v.Any(func(n int, r *Write) bool {
@@ -48,14 +49,14 @@ func (v verdicts) mayApply(n, i int) bool {
 	switch {
 	case n == i:
 		return true
-	case w.RemovesAll: // "Each put decides for itself."
+	case w.RemovesAll: // "Each put sets the expiry of its own value."
 		return e.ChangesTTL() && !e.precedes(w)
 	case e.RemovesAll && w.Type != Value: // "A counter is also a value", and a set or map is none
 		return false
 	case v.hasPassed(e.Expiry, w.Began) && (e.RemovesAll || w.Seen.Has(n)): // the write has found the key expired, or extended
 		return false
 	}
-	return !v.isDeletedBetween(n, i) // "That includes what a node has added without having heard of the TTL."
+	return !v.isDeletedBetween(n, i) // an expiry "includes what a node has added without having heard of the TTL."
 }
 
 // isDeletedBetween reports whether a put or delete has removed the whole key, and so its TTL, between two writes.
@@ -81,15 +82,16 @@ func (v verdicts) isChanged(n, i int) bool {
 			return false
 		}
 		mayBeNewKey := func(d int, r *Write) bool { // then o and write i may have changed different keys of this name
-			return r.mayEmptyKey() && !o.precedes(r) && !(o.Seen.Has(d) && v.Writes[i].Seen.Has(d) && r.precedes(e))
+			beforeAll := o.Seen.Has(d) && v.Writes[i].Seen.Has(d) && r.precedes(e)
+			return r.mayEmptyKey() && !o.precedes(r) && !beforeAll
 		}
 		applies := k == i || o.Seen.Has(i) || !v.Writes[i].RemovesAll && !v.Any(mayBeNewKey)
 		return applies && !v.Limits.MayNotApply(k, i) && !v.Limits.MayNotExtend(k, n, i)
 	})
 }
 
-// winsOver reports whether the TTL of a write counts in place of that of write n: "Of two concurrent expiry times the later one
-// counts, and either wins over a concurrent removal."
+// winsOver reports whether the TTL of a write counts in place of that of write n: "If two clients set a key's expiry
+// concurrently, the expiry that is further in the future wins, and setting a TTL wins over concurrently removing the TTL."
 func (v verdicts) winsOver(o *Write, n int) bool {
 	if o.Seen.Has(n) {
 		return true

@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestManualTellsOfEachExcuse fails if the checkers accept something that the manual does not tell users.
+func TestManualTellsOfEachExcuse(t *testing.T) {
+	for e, terms := range excuses() {
+		if slices.Contains([]string{terms.name, terms.what, terms.when, terms.page, terms.sentence}, "") {
+			t.Errorf("excuse %d is incomplete: %+v", e, terms)
+		} else if !strings.Contains(plainText(t, "../../../docs/"+terms.page), terms.sentence) {
+			t.Errorf("docs/%s lacks the sentence of the excuse %s: %s", terms.page, terms.name, terms.sentence)
+		}
+	}
+}
+
+// TestModelQuotesTheManual fails if a rule of package usermodel quotes a sentence that the manual does not have.
+func TestModelQuotesTheManual(t *testing.T) {
+	manual := plainText(t, "../../../docs/types.md") + plainText(t, "../../../docs/design.md")
+	for _, file := range []string{"gone.go", "there.go"} {
+		for i, quote := range strings.Split(plainText(t, "../usermodel/"+file), `"`) {
+			if i%2 == 1 && strings.Contains(quote, " ") && !strings.Contains(manual, strings.TrimSuffix(quote, ".")) {
+				t.Errorf("usermodel/%s quotes %q, which the manual does not say", file, quote)
+			}
+		}
+	}
+}
+
+// plainText returns a file as one line, without the targets of links, bold type and the marks of comments.
+func plainText(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Join(strings.Fields(regexp.MustCompile(`\[|\]\([^)]*\)|\*\*|// `).ReplaceAllString(string(text), "")), " ")
+}
+
+func TestOnlyNeededExcusesCount(t *testing.T) {
+	for name, tt := range map[string]struct {
+		passes  func(has func(excuse) bool) bool
+		counted ExcuseStats
+		failed  bool
+	}{
+		"none is needed":  {passes: func(has func(excuse) bool) bool { return has(0) || !has(1) }},
+		"either would do": {passes: func(has func(excuse) bool) bool { return has(1) || has(0) }, counted: ExcuseStats{1}},
+		"both are needed": {passes: func(has func(excuse) bool) bool { return has(0) && has(1) }, counted: ExcuseStats{1, 1}},
+		"none helps":      {passes: func(has func(excuse) bool) bool { return has(0) && !has(1) }, failed: true},
+	} {
+		w := newStory(t).w
+		w.verify(func() {
+			if !tt.passes(func(e excuse) bool { return w.excusedIf(true, e) }) {
+				w.fail("test", "it has failed")
+			}
+		})
+		if r := w.report; r.Stats.Excuses != tt.counted || r.Failed() != tt.failed {
+			t.Errorf("%s: counted %v, with the violations %v", name, r.Stats.Excuses[:2], r.Violations)
+		}
+	}
+}
