@@ -474,3 +474,18 @@ func TestRetriesOfAReadDelayNoFallback(t *testing.T) {
 		b.pass(10 * ms)
 	}
 }
+
+// An owner counts as alive again while a fallback is asked for it. The answer of that fallback does not count, so the owner is asked.
+func TestReadAsksAnOwnerThatReturns(t *testing.T) {
+	b := newBench(t, "a", 6)
+	b.configure(func(c *Config) { c.ReadHedge = false })
+	key := b.key(true)
+	owners, fallbacks := b.preference(key)
+	b.believe(core.Suspected, owners...)
+	b.submit(core.Request{Op: core.OpGet, Key: newKey(key)})
+	b.believe(core.Alive, owners...)
+	b.answer(b.take(fallbacks[0]), &core.ReadReply{})
+	if to := b.targets(); len(to) != 1 || !slices.Contains(owners, to[0]) {
+		t.Errorf("the read asks %v; want one of the owners %v", to, owners)
+	}
+}

@@ -182,13 +182,24 @@ func (q *Quorum) WithoutVote(l *ring.Layout) []id.Node {
 // Expected counts the nodes that have answered or may soon, without those whose answers do not count in l. A node that
 // has failed once is not expected to answer a retry, so that it keeps no other node from being asked.
 func (q *Quorum) Expected(l *ring.Layout) (n int) {
-	if q.Self.State == Asked || q.Self.State == Done {
+	spare := q.selfStandsIn(l) && len(q.lackFallback(l)) == 0
+	if (q.Self.State == Asked || q.Self.State == Done) && !spare {
 		n++
 	}
 	for i := range q.Peers {
-		if p := &q.Peers[i]; p.State == Done || p.State == Asked && !p.Missed {
+		p := &q.Peers[i]
+		if answers := p.State == Done || p.State == Asked && !p.Missed; answers && !q.hasOwnerReturned(p) {
 			n++
 		}
 	}
 	return n - q.readSurplus(l)
+}
+
+// hasOwnerReturned reports whether p is a fallback for an owner that can be reached again, and so must vote itself.
+func (q *Quorum) hasOwnerReturned(p *Voter) bool {
+	if p.For == "" {
+		return false
+	}
+	owner, _ := q.owner(p.For)
+	return !q.isUnreachable(owner)
 }

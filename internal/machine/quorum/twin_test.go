@@ -146,6 +146,22 @@ func (w *world) selfHelps(l *ring.Layout) int {
 	return min(len(voters{w.self}.in(quorum.Asked, quorum.Done)), len(w.unhelped(l)))
 }
 
+// expected counts the nodes that have answered or are asked for the first time, without fallbacks that are not needed.
+func (w *world) expected(l *ring.Layout) int {
+	needed := func(fallback quorum.Voter) bool {
+		parts := append(voters{w.self}, w.peers...).where(func(v quorum.Voter) bool { return v.Node == fallback.For && v.For == "" })
+		owner := append(parts, quorum.Voter{Node: fallback.For})[:1]
+		doubtful := owner[0].Missed || w.status[fallback.For] != core.Alive
+		return len(owner.in(quorum.Failed, quorum.Waiting, quorum.Skipped)) > 0 || doubtful && len(owner.in(quorum.Idle, quorum.Asked)) > 0
+	}
+	peers := voters(w.peers).where(func(v quorum.Voter) bool { return v.For == "" || needed(v) })
+	n := len(peers.in(quorum.Done)) + len(peers.in(quorum.Asked).where(func(v quorum.Voter) bool { return !v.Missed }))
+	if l.Owns("a", 0) {
+		return n + len(voters{w.self}.in(quorum.Asked, quorum.Done))
+	}
+	return n + w.selfHelps(l)
+}
+
 func (w *world) need(l *ring.Layout) int {
 	size := w.rule.R
 	if w.rule.Kind == quorum.Write {
@@ -291,8 +307,7 @@ func TestQuorumMatchesItsTwin(t *testing.T) {
 		for _, l := range w.layouts {
 			same("Count", q.Count(l), w.count(l))
 			same("WithoutVote", len(q.WithoutVote(l)), len(w.unhelped(l))-w.selfHelps(l))
-			retried := voters(w.peers).in(quorum.Asked).where(func(v quorum.Voter) bool { return v.Missed })
-			expected := len(append(voters{w.self}, w.peers...).in(quorum.Asked, quorum.Done)) - len(retried)
+			expected := w.expected(l)
 			if w.rule.Kind == quorum.Read {
 				expected -= w.surplus(l, w.need(l))
 			}
