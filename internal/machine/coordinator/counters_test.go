@@ -220,7 +220,7 @@ func TestLimitsAreCounted(t *testing.T) {
 	b = newBench(t, "a", 3)
 	f := b.forwardOf()
 	for i := range maxExecutions {
-		b.executed.remember(executionKey{"e", version.WriteID{3, byte(i >> 16), byte(i >> 8), byte(i)}}, f.BeginBy+rememberFor)
+		b.executed.remember(executionKey{sender: "e", write: version.WriteID{3, byte(i >> 16), byte(i >> 8), byte(i)}}, f.BeginBy+rememberFor)
 	}
 	f.Options.WriteID = version.WriteID{4}
 	b.forward(f, 1)

@@ -24,6 +24,7 @@ const (
 // executions remembers the writes that other nodes have forwarded here, so that each is executed once,
 // whatever copies and tries of it come, and a try that was refused never is. A write that has failed is
 // not executed again either: its version may have been minted and replaced since, and would come back.
+// Only a retry of the client is, which first asks the owners for that version.
 type executions struct {
 	// byKey is never iterated, because its order is random.
 	byKey map[executionKey]*execution
@@ -35,6 +36,8 @@ type executions struct {
 type executionKey struct {
 	sender id.Node
 	write  version.WriteID
+	// retry is the BeginBy of a retry that the client has sent after a failure, and otherwise 0.
+	retry time.Duration
 }
 
 // execution is what a node knows of one forwarded write.
@@ -46,6 +49,15 @@ type execution struct {
 	// begun is set if an attempt has begun and was not refused. ended is set once it has its result.
 	begun, ended bool
 	result       core.Result
+	// beginBy is that of the attempt which has begun. All tries for one request of a client have the same.
+	beginBy time.Duration
+}
+
+// isRetriedBy reports whether the execution has failed, and m is for a later request of the client.
+func (x *execution) isRetriedBy(m *core.Forward) bool {
+	failed := x.ended && x.result.Outcome != core.Written
+	later := m.BeginBy > x.beginBy && m.Attempt > x.refused
+	return failed && later && m.Options.Repeat != core.NoRepeat
 }
 
 // expiry says when an execution may be forgotten. If the execution's until is later than at, it has another expiry.
@@ -125,8 +137,12 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 		c.refuse(now, e, core.RefusedExpired, out)
 		return
 	}
-	key := executionKey{e.From, m.Options.WriteID}
+	key := executionKey{sender: e.From, write: m.Options.WriteID}
 	x := c.executed.remember(key, until)
+	if x != nil && x.isRetriedBy(m) {
+		key.retry = m.BeginBy
+		x = c.executed.remember(key, until)
+	}
 	if x == nil {
 		c.counters.Limits[core.LimitForwards]++
 		return // a refusal must be remembered
@@ -137,8 +153,8 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 	case x.begun && !bug.On(bug.ForwardTwice), m.Attempt <= x.refused:
 		// It is under way, or this is a copy of a try that was refused.
 	default:
-		x.begun = true
-		if why := c.execute(now, e, m, stale, out); why != 0 {
+		x.begun, x.beginBy = true, m.BeginBy
+		if why := c.execute(now, e, key, stale, out); why != 0 {
 			c.executed.refuse(key, m.Attempt)
 			c.refuse(now, e, why, out)
 		}
@@ -146,8 +162,8 @@ func (c *Coordinator) Forward(now core.Now, e *core.Envelope, stale bool, out *c
 }
 
 // execute begins a forwarded write, or says why not.
-func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, stale bool, out *core.Out) core.Refusal {
-	l := c.view.ReadLayout()
+func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, stale bool, out *core.Out) core.Refusal {
+	m, l := e.Msg.(*core.Forward), c.view.ReadLayout()
 	switch {
 	case stale:
 		return core.RefusedStale
@@ -171,14 +187,14 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, m *core.Forward, s
 		return core.RefusedOverloaded
 	}
 	c.counters.Executed++
-	r.from, r.standsIn = e, standsIn
+	r.from, r.execution, r.standsIn = e, key, standsIn
 	r.run(now, then(route), out)
 	return 0
 }
 
 // answerForward answers the node that has forwarded the write.
 func (r *request) answerForward(now core.Now, result core.Result, out *core.Out) {
-	c, key, m := r.c, executionKey{r.from.From, r.Options.WriteID}, r.from.Msg.(*core.Forward)
+	c, key, m := r.c, r.execution, r.from.Msg.(*core.Forward)
 	if why := r.refusalOf(now, result); why != 0 {
 		invariant.Require(!r.minted, "a write that was stored is not refused, because its sender would execute it again")
 		if why == core.RefusedLate && m.BeginBy == 0 { // its sender does not know that reason

@@ -324,6 +324,26 @@ func TestFailedForwardIsNotExecutedAgain(t *testing.T) {
 	}
 }
 
+// A client retries a write that has failed, through the same node. The retry is executed once, as if the client had sent it here.
+func TestRetryOfAFailedForwardIsExecuted(t *testing.T) {
+	b := newBench(t, "a", 3)
+	first := b.forwardOf()
+	b.forward(first, 1)
+	b.commit()
+	b.pass(first.Timeout)
+	retry := b.forwardOf()
+	retry.Options.Repeat = core.RepeatNamed
+	for range 2 {
+		b.forward(retry, 2)
+		b.forward(retry, 2)
+		b.forward(first, 1)
+		if n := b.counters().Executed; n != 2 {
+			t.Fatalf("the write and its retry are executed %d times", n)
+		}
+		b.pass(retry.Timeout)
+	}
+}
+
 func TestForwardsAreForgottenAfterTheirLimit(t *testing.T) {
 	b := newBench(t, "a", 3)
 	b.forward(b.forwardOf(), 1)

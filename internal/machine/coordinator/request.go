@@ -29,6 +29,8 @@ type request struct {
 	given version.Clock
 	// from is the Forward of another node. It is nil if a client has sent the request here.
 	from *core.Envelope
+	// execution names that Forward among those that the shard remembers.
+	execution executionKey
 	// began is the Mono at which this node has begun the request.
 	began     time.Duration
 	partition ring.Partition
