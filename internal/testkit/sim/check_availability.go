@@ -40,7 +40,7 @@ type reach struct {
 func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *core.Result) {
 	o, stats := a.operation, &c.report.Stats.Availability
 	stats.Answers++
-	if c.manual || p.view == nil || o.op == core.OpList || o.isSliced() { // background work may wait for a slot until its deadline
+	if c.manual || a.view == nil || o.op == core.OpList || o.isSliced() { // background work may wait for a slot until its deadline
 		return
 	}
 	at := c.reachOf(p, a)
@@ -106,7 +106,7 @@ func (c availabilityChecker) mustSucceed(a *attempt, at reach) bool {
 			return false
 		}
 	}
-	return c.timeNeeded(o, at, failed) < o.timeout
+	return c.timeNeeded(a, at, failed) < o.timeout
 }
 
 // votesFor returns the largest quorum that an operation needs.
@@ -129,8 +129,15 @@ func (c availabilityChecker) forwardsWork(a *attempt, at reach) bool {
 
 // timeNeeded returns how long an operation may wait for failed nodes and for the link between datacentres. A write has up to three
 // steps: it is forwarded, reads and writes.
-func (c availabilityChecker) timeNeeded(o *operation, at reach, failed uint32) time.Duration {
-	step := time.Duration(bits.OnesCount32(failed)) * c.plan.PeerTimeout
+func (c availabilityChecker) timeNeeded(a *attempt, at reach, failed uint32) time.Duration {
+	o, step := a.operation, time.Duration(bits.OnesCount32(failed))*c.plan.PeerTimeout
+	views := []*core.View{a.view}
+	for p := range c.membersIn(at.working) {
+		views = append(views, p.view)
+	}
+	for q := range c.membersIn(failed) {
+		step += longestTrip(views, q.id)
+	}
 	if o.isEach() || o.seen != nil || !c.isApart(at.coordinator) {
 		step += 6 * c.plan.Link.Latency
 	}
@@ -138,6 +145,15 @@ func (c availabilityChecker) timeNeeded(o *operation, at reach, failed uint32) t
 		return 2 * step
 	}
 	return 3 * step
+}
+
+// longestTrip returns the longest round trip that some nodes have measured to a peer. They add it to their timeouts.
+func longestTrip(views []*core.View, to id.Node) (trip time.Duration) {
+	for _, v := range views {
+		peer, _ := v.Peer(to)
+		trip = max(trip, peer.Trip)
+	}
+	return trip
 }
 
 // mayFail reports whether there is an excuse for a request that has failed although enough nodes have worked.
@@ -153,15 +169,17 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 		return c.excusedIf(at.coordinator.view.Agreed < a.format && (anyFailed || c.hadOlderRelease(recently)), olderMember)
 	default:
 	}
+	sharedFallback := !o.strict && o.write != nil && len(a.view.Layouts.Live) > 1 && bits.OnesCount32(at.owners&^at.working) > 1
 	lostForward := o.write != nil && o.write.counts() && o.write.forwardedTo&^at.working != 0
 	return c.excusedIf(lostForward, incrementUnknown) || c.excusedIf(o.strict && c.lacksFilled(a, at), tooFewFilled) ||
-		c.excusedIf(a.awaitsFormat, formatVote) || c.mayRefuseByClock(code, a.began, at.working)
+		c.excusedIf(sharedFallback, twoLayouts) ||
+		c.excusedIf(a.view.Agreed < a.format, formatVote) || c.mayRefuseByClock(code, a.began, at.working)
 }
 
 // mayRefuseByClock reports whether a clock excuses the failure of a request that has used some nodes.
 func (w *facts) mayRefuseByClock(code core.Code, began time.Duration, nodes uint32) bool {
 	since := max(0, began-clockComparison)
-	started := func(p *process) bool { return p.isIn(nodes) && max(p.born, p.joinedAt) >= since }
+	started := func(p *process) bool { return p.isIn(nodes) && max(p.servesSince, p.joinedAt, p.lastStallEnd) >= since }
 	uncompared := slices.ContainsFunc(w.nodes, started) || w.trouble.clockJumped > since
 	return w.excusedIf(code == core.CodeWrongClock && w.trouble.wrongClock > since, clockRefusal) ||
 		w.excusedIf(code == core.CodeNotReady && uncompared, clockUncompared)

@@ -40,6 +40,9 @@ func (c modelChecker) checkWrite(o *operation, r *core.Result) {
 	wr := o.write
 	if wr.update != nil {
 		covered, _ := o.key.CoveredBy(r.Context)
+		for _, i := range wr.mints { // the context of a retry also covers what has come since the first execution
+			covered = covered.And(o.key.mints[i].beside)
+		}
 		wr.covered.AddAll(covered)
 	}
 	if !wr.change.ByContext && (c.plan.MinR == 0 || !c.mayReduce(o)) {
@@ -102,7 +105,8 @@ func (c modelChecker) compare(who string, k *keyHistory, read usermodel.Read) {
 func (c modelChecker) isExcused(k *keyHistory, h *usermodel.History, p usermodel.Problem) bool {
 	hasTTL := h.Any(func(_ int, w *usermodel.Write) bool { return w.Expiry != 0 })
 	recounted := p.Write >= 0 && p.Promise != "counts once" && k.mixed.writes[p.Write].recounted
-	return hasTTL && (c.excusedIf(recounted, countMoves) || c.excusedIf(k.mixed.oldFormat, ttlOfOldRelease))
+	return hasTTL && (c.excusedIf(recounted, countMoves) || c.excusedIf(k.mixed.oldFormat, ttlOfOldRelease) ||
+		c.excusedIf(k.mixed.wrongClock, writerClock))
 }
 
 // describe lists a history, if the run has a trace.

@@ -86,18 +86,18 @@ type operation struct {
 
 // attempt is one request for an operation.
 type attempt struct {
-	number       int // its index in all attempts, and the ID of the request
-	operation    *operation
-	node         *process
-	gen          uint32 // of the process that has received it
-	sent         bool   // a process has received it
-	answered     bool   // the process has answered
-	began        time.Duration
-	deadline     time.Duration // of the node, in virtual time
-	done         bool          // the client no longer waits for it
-	format       core.Format   // that all members must read for its request
-	awaitsFormat bool          // they had not agreed on it when the request arrived
-	slice        []*attempt    // of the first key of a slice or a range: those of all its keys
+	number    int // its index in all attempts, and the ID of the request
+	operation *operation
+	node      *process
+	gen       uint32 // of the process that has received it
+	sent      bool   // a process has received it
+	answered  bool   // the process has answered
+	began     time.Duration
+	deadline  time.Duration // of the node, in virtual time
+	done      bool          // the client no longer waits for it
+	format    core.Format   // that all members must read for its request
+	view      *core.View    // of its node when it arrived; may be nil
+	slice     []*attempt    // of the first key of a slice or a range: those of all its keys
 }
 
 func newClients(p *Plan) (all []*client) {
@@ -447,7 +447,7 @@ func (w *workload) submit(a *attempt) {
 	if withRestores && o.write != nil && o.write.restores {
 		w.restoreRequest(p, o, r)
 	}
-	a.format, a.awaitsFormat = r.Format(), p.view != nil && p.view.Agreed < r.Format()
+	a.format, a.view = r.Format(), p.view
 	w.input(p, w.shardOf(p, o.key.position()), r)
 }
 

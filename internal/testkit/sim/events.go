@@ -87,7 +87,7 @@ type (
 type (
 	// faultEnds is one or more faults that are about to end.
 	faultEnds struct{}
-	// syncDelayed is an fsync that a slow disk delays.
+	// syncDelayed is an fsync that takes long.
 	syncDelayed struct {
 		at *process
 		by time.Duration

@@ -35,13 +35,17 @@ const (
 	unfinishedRestore
 	clocksDiffer
 	readerClock
+	writerClock
 	mostClocksWrong
+	guardedOfOldRelease
+	voteOfOldRelease
 	lossAccepted
 	unnoticedCopy
 	sessionStale
 	keptTables
 	tooFewFilled
 	incrementUnknown
+	twoLayouts
 	clockRefusal
 	clockUncompared
 	olderMember
@@ -155,9 +159,21 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"reader-clock", "one read", "at a node that has not noticed its wrong clock, or in a list",
 			"runbook.md", "Key lists, backups, and reads at a node that has not yet noticed its wrong clock still use that clock to decide what has expired.",
 		},
+		writerClock: {
+			"writer-clock", "a key with a TTL", "once a node has changed it that could not compare its wrong clock",
+			"x", "x",
+		},
 		mostClocksWrong: {
 			"most-clocks-wrong", "keys with a TTL", "once half of the running nodes have had wrong clocks",
 			"runbook.md", "If half or more of the running nodes have wrong clocks, keys can therefore expire by these wrong clocks.",
+		},
+		guardedOfOldRelease: {
+			"guarded-of-old-release", "guarded values with a TTL", "if they were written with the format of release 0.3",
+			"x", "x",
+		},
+		voteOfOldRelease: {
+			"vote-of-old-release", "a restored disk that votes", "if it was copied with the format of release 0.3",
+			"x", "x",
 		},
 		lossAccepted: {
 			"loss-accepted", "the guarded keys in use; their histories end", "when an operator accepts a loss",
@@ -183,12 +199,16 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"increment-unknown", "an increment", "if it was forwarded to a node that is down",
 			"design.md", "An increment fails with the outcome `unknown` if it was forwarded to an owner that does not answer.",
 		},
+		twoLayouts: {
+			"two-layouts", "a sloppy write with two failed owners", "during a layout change",
+			"x", "x",
+		},
 		clockRefusal: {
 			"clock-refusal", "a request that depends on a TTL", "while a clock is wrong, and for 15 s after",
 			"runbook.md", "A node whose clock is more than 10 s off answers `wrong_clock` to requests that depend on a TTL, and strict writes through that node can fail.",
 		},
 		clockUncompared: {
-			"clock-uncompared", "a request that depends on a TTL", "for 15 s after a start or a jump of a clock",
+			"clock-uncompared", "a request that depends on a TTL", "for 15 s after a start, a pause or a jump of a clock",
 			"runbook.md", "After a start or a jump of its clock, a node needs up to 10 s to compare clocks with its peers, and meanwhile requests that depend on a TTL wait or get `not_ready`.",
 		},
 		olderMember: {

@@ -101,6 +101,7 @@ type guardedKey struct {
 	name     core.Key
 	database uint8
 	ends     bool // its values may have an end
+	byWall   bool // a client has given it a TTL before all members had agreed on core.FormatAges
 	calls    []*guardedCall
 	holder   holder // if it is a lock
 	// retiredAt is when the promises have stopped holding for the key, because too many disks were lost.
@@ -256,6 +257,7 @@ func (g *guardedRun) begin(call *guardedCall, p *process, timeout time.Duration)
 	w, number := g.w, len(g.calls)
 	arrives := w.now + drawTime(g.rng, 2*w.plan.Latency)
 	call.node, call.began, call.deadline = p, w.now, arrives+timeout
+	call.key.byWall = call.key.byWall || call.lifetime != 0 && !w.hasAgreed(core.FormatAges)
 	g.calls, call.key.calls = append(g.calls, call), append(call.key.calls, call)
 	w.arriveAt(p, arrives, func() {
 		if !p.up {

@@ -87,6 +87,7 @@ type mint struct {
 	counts    bool          // the version is a Count
 	sum       uint64        // hash of the version's data, with its timestamp
 	ends      time.Duration // when the value ends; 0: never
+	beside    audit.Set     // of a mixed key: the mints that its first record has covered
 	// shownAsSibling is set if a get has shown it beside one other value, and nothing has kept that get from waiting.
 	shownAsSibling bool
 	// carried is set if the node has kept the version from a disk that it set aside. The
@@ -322,6 +323,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	var past audit.Set
 	switch {
 	case k.mixed != nil: // its clocks say what was replaced
+		m.beside, _ = k.CoveredBy(set.Clock)
 		k.noteReplacedWrites(wr, v.Kind, set)
 		if len(wr.mints) == 0 {
 			wr.missedNewer = slices.ContainsFunc(k.mints, func(o mint) bool { return o.timestamp > m.timestamp && !set.Clock.Covers(o.dot) })

@@ -62,7 +62,11 @@ func (g *guardedRun) findOrder(k *guardedKey, history []porcupine.Operation, sla
 			if steps++; e.from > furthest.from && e.call != nil {
 				furthest = e
 			}
-			if next, ok := state.(register).apply(&e, slack); ok && steps < maxJudgeSteps {
+			r := state.(register)
+			if r.lasts != 0 && g.w.excusedIf(k.byWall, guardedOfOldRelease) {
+				r.lasts = max(1, min(r.lasts, time.Duration(r.expires)-epoch-slack))
+			}
+			if next, ok := r.apply(&e, slack); ok && steps < maxJudgeSteps {
 				states = append(states, next)
 			}
 			if e.kind == mayWin && steps < maxJudgeSteps {

@@ -318,6 +318,8 @@ func (w *world) fsyncTime(p *process) time.Duration {
 	}
 	if p.slowDisk > 0 {
 		d += drawTime(w.rng, p.slowDisk)
+	}
+	if d > harmlessDelay {
 		w.emit(syncDelayed{p, d})
 	}
 	return d

@@ -22,6 +22,8 @@ type mixedKey struct {
 	lost      audit.Set // mints that were on no disk at some time
 	// oldFormat is set if a node has written the key before it had agreed on core.FormatLives.
 	oldFormat bool
+	// wrongClock is set if a node has written the key by a wrong clock that it could not compare with others.
+	wrongClock bool
 }
 
 // drawCommands chooses how many operations use mixed keys. It has random numbers of its own, so that runs without them do
@@ -122,6 +124,8 @@ func (h *history) noteMixedRecord(p *process, l *loop, k *keyHistory, set *versi
 			continue
 		}
 		k.mixed.oldFormat = k.mixed.oldFormat || l.view.Agreed < core.FormatLives
+		uncompared := l.view.Clock.At(core.Now{Wall: h.wall(p), Mono: h.mono(p)}) == core.ClockUnknown
+		k.mixed.wrongClock = k.mixed.wrongClock || uncompared && p.skew.Abs() > core.MaxClockError
 		if wr := h.writeOf(k, v); wr != nil && wr.counts() && v.IsLive() {
 			k.noteRecounted(p, wr, v)
 		}

@@ -162,6 +162,7 @@ func (w *world) send(p *process, l *loop, e *core.Envelope) {
 	transit, lost := w.drawTransit(p.index, to, e.Msg)
 	if lost {
 		n.stats.Lost++
+		w.trace.lost(w.now, e)
 		w.emit(messageDelayed{p.index, to, e, 0})
 		return
 	}

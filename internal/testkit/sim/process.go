@@ -25,13 +25,15 @@ type process struct {
 	disk     *Disk
 	instance uint64
 	format   core.Format // the newest one that its release reads
+	agreed   core.Format // in its latest view of the cluster
 	created  bool        // it was started at least once
 
-	up   bool
-	gen  uint32        // grows with each start and end, so that events of an earlier process are ignored
-	born time.Duration // time of the start, at which Mono is 0
-	skew time.Duration // error of the wall clock
-	view *core.View    // the newest view of this process
+	up          bool
+	gen         uint32        // grows with each start and end, so that events of an earlier process are ignored
+	born        time.Duration // time of the start, at which Mono is 0
+	skew        time.Duration // error of the wall clock
+	view        *core.View    // the newest view of this process
+	servesSince time.Duration // time of its first view
 	peerOpinions
 	ctl    *loop
 	shards []*loop
@@ -100,6 +102,9 @@ func (w *world) noteView(p *process, v *core.View) {
 	}
 	w.noteClock(p, v)
 	w.emit(viewChanges{p, v})
+	if p.view == nil {
+		p.servesSince = w.now
+	}
 	p.view = v
 	if p.index == 0 && w.cluster == 0 {
 		w.cluster = v.Cluster
@@ -111,6 +116,7 @@ func (w *world) noteView(p *process, v *core.View) {
 		p.joined, p.joinedAt = true, w.now
 		w.trace.printf(w.now, "%v has joined", p.id)
 	}
+	p.agreed = v.Agreed
 	w.noteSite(p, v)
 	stamp, site := v.Stamp(), &w.sites[p.site]
 	if stamp.Older(p.stamp) {

@@ -52,6 +52,13 @@ func (t *tracer) step(at time.Duration, p *process, l *loop, in input) {
 	}
 }
 
+// lost records that the network loses a message.
+func (t *tracer) lost(at time.Duration, e *core.Envelope) {
+	if t.out != nil {
+		t.printf(at, "  lost: %s", envelopeText(e))
+	}
+}
+
 func (t *tracer) number(n uint64) { t.hash = mix(t.hash ^ n) }
 
 // add adds a value to the hash, with all that it points to.

@@ -40,9 +40,7 @@ func (t *trouble) observe(e event) {
 	case viewChanges:
 		t.note(e.of)
 	case syncDelayed:
-		if e.by > harmlessDelay {
-			t.node[e.at.index] = max(t.node[e.at.index], t.now+e.by)
-		}
+		t.node[e.at.index] = max(t.node[e.at.index], t.now+e.by)
 	case messageDelayed:
 		if m := e.envelope.Req.Machine(); m == core.MachineCoordinator || m == core.MachineGuarded {
 			t.delays = slices.DeleteFunc(t.delays, func(d delay) bool { return d.until+2*longestRequest < t.now })

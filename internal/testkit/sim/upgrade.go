@@ -65,9 +65,9 @@ func (w *facts) hadOlderRelease(since time.Duration) bool {
 	return w.upgradedAt > since || slices.ContainsFunc(w.nodes, func(p *process) bool { return p.format < core.FormatNewest })
 }
 
-// hasAgreed reports whether all members that serve know that the cluster has agreed on a format.
+// hasAgreed reports whether all members know that the cluster has agreed on a format.
 func (w *facts) hasAgreed(f core.Format) bool {
-	return !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.joined && p.view != nil && p.view.Agreed < f })
+	return w.plan.FirstFormat == 0 || !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.created && p.agreed < f })
 }
 
 // waitUntilAgreed runs until the members of a settled cluster have agreed on the newest format.
