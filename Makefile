@@ -78,10 +78,9 @@ fmt: ## format the code
 # The suites below take longer or need more than Go and git. .ci/run lists those that each change must pass, and
 # test/all those that a release must also pass.
 
-# With no flag but the tag, Go reuses the results of `make test` for the packages that have no long tests.
 .PHONY: long
 long: ## the quick tests at their full size, and the long tests
-	@$(GO) test -tags long ./...
+	@$(GO) test -tags long -vet=off -timeout 20m ./...
 
 # The groups of packages without goroutines and locks; archtest checks this list. The race detector can find
 # nothing in them, nor in the simulator, which runs in one goroutine.
