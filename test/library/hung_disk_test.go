@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/net/nodehttp"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // hangSyncs blocks all syncs on machine i until the returned function is called.
@@ -68,6 +69,7 @@ func testHungDisk(_ *testing.T, l *lab) {
 
 // Stop gives up a disk that hangs, also if the node has not noticed that yet. When the disk answers, the node releases it.
 func TestVirtualStopWithHungDisk(t *testing.T) {
+	long.Only(t)
 	for hungFor, limit := range map[time.Duration]time.Duration{0: 100 * time.Second, 20 * time.Second: 10 * time.Second} {
 		t.Run(fmt.Sprint("after ", hungFor), func(t *testing.T) {
 			inLab(t, 3, 1, nil, func(t *testing.T, l *lab) {

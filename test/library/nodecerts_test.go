@@ -35,6 +35,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/net/transport/wire"
 	"github.com/dynamo-kv/dynamo/internal/server/debugapi"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
 
@@ -363,6 +364,7 @@ func TestRenewedCertificates(t *testing.T) {
 
 // While a cluster moves to TLS, a node accepts both kinds of connections, and uses both.
 func TestOptionalTLS(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	for _, transport := range []string{dynamo.TransportTCP, dynamo.TransportGRPC, dynamo.TransportHTTP} {
 		t.Run(transport, func(t *testing.T) {
@@ -411,6 +413,7 @@ func TestOptionalTLS(t *testing.T) {
 
 // A new node says if TLS is why its seed does not answer.
 func TestSeedWithOtherTLS(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	ours, theirs, plain := tlstest.NewAuthority(t), tlstest.NewAuthority(t), memoryConfig(1)
 	secureSeed, plainSeed := startNode(t, "n1", withCertificate(plain, ours.Node("n1"))), startNode(t, "n1", plain)

@@ -163,6 +163,7 @@ func TestOldDiskIsSetAside(t *testing.T) {
 // return and know a newer stamp, the node sets the data aside, but keeps the writes that it has
 // acknowledged meanwhile.
 func TestOldDiskIsFoundLater(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	nodes, c := diskCluster(t)
 	put(t, nodes[0], "k", "v", nil, dynamo.Overwrite(), dynamo.WithW(3))

@@ -17,6 +17,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/server/debugapi"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // rpcClient sends requests to single nodes, as people can.
@@ -224,6 +225,7 @@ func TestRPCPutsAndHintsReachTheOwners(t *testing.T) {
 }
 
 func TestRPCSync(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	c := memoryConfig(2)
 	c.AntiEntropyInterval = 0

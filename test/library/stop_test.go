@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/host/settings"
 	"github.com/dynamo-kv/dynamo/internal/host/testaccess"
 	"github.com/dynamo-kv/dynamo/internal/host/wholenode"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // When a node stops, running requests of the embedding program can still end, like those of clients.
@@ -85,6 +86,7 @@ func (b *browser) ask(method, path string) (status int, closes bool) {
 // A stopping node tells its clients that the connection ends, over HTTP and gRPC, and no request is
 // lost.
 func TestVirtualStopIsAnnounced(t *testing.T) {
+	long.Only(t)
 	inLab(t, 3, 7, nil, func(t *testing.T, l *lab) {
 		h := l.hosts[0]
 		var clients sync.WaitGroup

@@ -172,6 +172,7 @@ func TestNodesAgreeWithTheFirstRequest(t *testing.T) {
 // After an upgrade, the first request that needs to know the formats of the members makes the node ask for them. With many
 // members it would otherwise wait for a round of gossip.
 func TestRequestAsksForFormats(t *testing.T) {
+	long.Only(t)
 	w, nodes := growCluster(t, 40)
 	w.noExpiry = true
 	upgrade(t, nodes)

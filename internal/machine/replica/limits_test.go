@@ -196,6 +196,7 @@ func TestRemnantsAreBounded(t *testing.T) {
 
 // What earlier starts have counted goes when forgetting has removed their clock entries.
 func TestRemnantsOfEarlierStarts(t *testing.T) {
+	long.Only(t)
 	const batch = 600
 	h := newHarness(t)
 	for start := range 3 * id.PruneClockEntries {
