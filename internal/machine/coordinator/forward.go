@@ -208,9 +208,12 @@ func (f *forwarding) refused(now core.Now, p *peer, m *core.Refused) (failed boo
 	return true
 }
 
-// readClock notes the time in a node's answer.
+// readClock notes the time in a node's answer. It ignores an answer that may have waited for long, as during a pause of this process,
+// because the node would refuse a write with a limit from that time as expired.
 func (f *forwarding) readClock(now core.Now, p *peer, clock time.Duration) {
-	f.r.c.clocks.Add(p.Node, p.forward.start, remoteclock.Reading{At: now.Mono, Remote: clock})
+	if now.Mono-p.sent < rememberFor {
+		f.r.c.clocks.Add(p.Node, p.forward.start, remoteclock.Reading{At: now.Mono, Remote: clock})
+	}
 }
 
 // answered passes an owner's result on. If the owner has no disk space for the write, or would make the

@@ -175,3 +175,18 @@ func TestForwardGetsOnlyWhatIsLeftOfItsTime(t *testing.T) {
 		t.Errorf("%+v; sent to %v", got, b.targets())
 	}
 }
+
+// An answer waits while this node is paused. The clock in it is so old that the owner would refuse the next write as expired, which
+// ends an increment with an unknown outcome.
+func TestClockInAnAnswerAfterAPauseIsNotUsed(t *testing.T) {
+	b := newBench(t, "f", 6)
+	b.submit(b.put(false))
+	owner := b.sent[0].To
+	answer := &core.Forwarded{Result: core.Result{Code: core.CodeOK, Outcome: core.Written}, Clock: b.peerClock()}
+	b.asksClocks = true
+	b.now.Mono += 20 * time.Second
+	b.answer(b.take(owner), answer)
+	if r, ok := b.clocks.Current(b.now.Mono, owner, 1); ok {
+		t.Errorf("the next write would go by %+v", r)
+	}
+}
