@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // cart is a map that clients change in two datacentres.
@@ -27,6 +28,7 @@ func newCart(t *testing.T) *cart {
 func (s *cart) do(c *client, request func(*drawing) *operation) {
 	o := request(&drawing{w: s.world, c: c, k: s.key, rng: c.commands})
 	o.options.Quorum, o.strict, o.done = core.QuorumStrict, true, func(*core.Result) {}
+	o.via = s.nodes[c.index]
 	s.healing = true // so that no answer is lost
 	s.load.startOperation(o)
 	s.runUntil(s.now + time.Second)
@@ -67,6 +69,15 @@ func TestModelFindsLossesByTTLs(t *testing.T) {
 			s.extendInCut()
 			s.do(s.us, (*drawing).del)
 		}, []excuse{removalFindsNothing}},
+		"an amount outlives its TTL": {func(s *cart) {
+			add := func(d *drawing) *operation { return d.add(types.Map, "tea") }
+			s.inject(Fault{Kind: Cut, For: 3 * time.Second})
+			s.do(s.eu, add)
+			s.expire(s.eu, time.Minute)
+			s.put(s.us, "jam")
+			s.runUntil(s.now + 40*time.Second)
+			s.do(s.eu, add)
+		}, []excuse{countMoves, createdTwice}},
 		"half of the cart expires": {func(s *cart) {
 			s.inject(Fault{Kind: Cut, For: 5 * time.Second})
 			s.put(s.eu, "tea")

@@ -133,7 +133,9 @@ func (c availabilityChecker) timeNeeded(a *attempt, at reach, failed uint32) tim
 	o, step := a.operation, time.Duration(bits.OnesCount32(failed))*c.plan.PeerTimeout
 	views := []*core.View{a.view}
 	for p := range c.membersIn(at.working) {
-		views = append(views, p.view)
+		if p == at.coordinator || o.write != nil && p.isIn(o.write.forwardedTo) {
+			views = append(views, p.view)
+		}
 	}
 	for q := range c.membersIn(failed) {
 		step += longestTrip(views, q.id)

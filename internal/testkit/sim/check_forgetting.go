@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"github.com/dynamo-kv/dynamo/internal/machine/forget"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -53,28 +52,19 @@ func (c forgetChecker) checkReaped(p *process, v *core.View, k *keyHistory) {
 	for i := range v.Sites {
 		layouts = slices.Concat(layouts, v.Sites[i].Layouts.Live)
 	}
-	c.verify(func() {
-		for _, l := range layouts {
-			for _, owner := range l.Owners(l.At(k.position())) {
-				q := c.nodes[peerIndex(owner)]
-				for i := range set.Versions {
-					if d := set.Versions[i].Dot; !k.isForgotten(d) && !q.durable[k.index].Clock.Covers(d) && !c.hasJustLost(q, k, d) {
-						c.fail("forgetting", "%v reaps %s, but the tombstone is not durable at %v: %v", p.id, k.key, q.id, d)
-					}
+	for _, l := range layouts {
+		for _, owner := range l.Owners(l.At(k.position())) {
+			q := c.nodes[peerIndex(owner)]
+			for i := range set.Versions {
+				if d := set.Versions[i].Dot; !k.isForgotten(d) && !q.durable[k.index].Clock.Covers(d) {
+					c.fail("forgetting", "%v reaps %s, but the tombstone is not durable at %v: %v", p.id, k.key, q.id, d)
 				}
 			}
 		}
-	})
+	}
 	c.checkReplacedGone(p, k, set)
 	c.history.markForgotten(k, set)
 	k.reaped, k.removed = true, true
-}
-
-// hasJustLost reports whether a node had a version on a disk that it may have lost after its last confirmation. No
-// protocol can notice that in time. It does no harm, because the node has no replaced version either.
-func (c forgetChecker) hasJustLost(p *process, k *keyHistory, d version.Dot) bool {
-	lost := &p.lostDisk
-	return c.excusedIf(lost.covered != nil && c.now-lost.at < forget.LongestStep && lost.covered[k.index].Covers(d), justLost)
 }
 
 // checkPruned checks the removal of clock entries. The versions and the entries of their actors

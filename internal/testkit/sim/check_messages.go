@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"cmp"
+
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
@@ -28,7 +30,7 @@ func (c messageChecker) noteMessage(e *core.Envelope) {
 		}
 	case *core.Forward:
 		v := version.Version{WriteID: m.Options.WriteID, Tombstone: m.Op == core.OpDelete, Data: m.Argument()}
-		if wr := c.history.writeOf(c.history.byKey[m.Key.String()], &v); wr != nil && m.Limit != 0 {
+		if wr := cmp.Or(c.history.byID[v.WriteID], c.history.writeOf(c.history.byKey[m.Key.String()], &v)); wr != nil && m.Limit != 0 {
 			wr.forwardedTo |= 1 << peerIndex(e.To)
 		}
 	case *core.Relayed:

@@ -46,11 +46,7 @@ func (c modelChecker) checkWrite(o *operation, r *core.Result) {
 		wr.covered.AddAll(covered)
 	}
 	if !wr.change.ByContext && (c.plan.MinR == 0 || !c.mayReduce(o)) {
-		followed := wr.firstReplaced || wr.builtOn || wr.maySendTwice() && wr.isFollowed()
-		namedRepeat := wr.attempts > 1 && !o.client.namesLimits()
-		wr.found = c.stillOwed(o, r, o.mustFind)
-		wr.found.exceptIf(o.mayNotRead() && followed, overwriteFollowed)
-		wr.found.exceptIf(o.mayNotRead() && namedRepeat && wr.missedNewer, repeatByClock)
+		wr.found = o.stillOwed(r, o.mustFind)
 	}
 	if wr.counts() && wr.update.Type == types.Value && r.Number != 0 {
 		o.mustSee = wr.found
@@ -63,9 +59,9 @@ func (c modelChecker) checkAnswer(o *operation, r *core.Result, typ types.Type, 
 	k, read := o.key, c.readOf(o.began, typ, fields)
 	read.OneSibling = o.options.Latest
 	covered, _ := k.CoveredBy(r.Context)
-	must := c.stillOwed(o, r, o.mustSee)
+	must := o.stillOwed(r, o.mustSee)
 	c.verify(func() {
-		if !c.mayShowOldData(o) && !c.excusedIf(o.byWrongClock, readerClock) {
+		if !c.mayShowOldData() && !c.excusedIf(o.byWrongClock, readerClock) {
 			read.Seen = k.writesOf(covered).Minus(k.writesWithOthers(covered))
 			read.Seen.AddAll(k.writesOf(c.due(must)))
 			c.compare("the answer to "+o.op.String(), k, read)
@@ -151,7 +147,7 @@ func (c modelChecker) seenBy(i int, wr *write) audit.Set {
 	unseen.Add(i)
 	seen := k.writesOf(mints)
 	seen.And(k.writesWithOthers(mints)).Each(func(n int) {
-		if c.excusedIf(k.mixed.writes[n].maySendTwice(), executedTwice) || c.excusedIf(k.mixed.writes[n].overwrite, firstVersionAlone) {
+		if c.excusedIf(k.mixed.writes[n].maySendTwice(), executedTwice) {
 			unseen.Add(n)
 		}
 	})

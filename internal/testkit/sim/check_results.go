@@ -42,7 +42,7 @@ func (c resultChecker) getDone(o *operation, r *core.Result) {
 	}
 	c.checkCovered(o, r, covered)
 	c.verify(func() {
-		if !c.mayShowOldData(o) {
+		if !c.mayShowOldData() {
 			c.history.checkNotForgotten("a get", k, shown)
 		}
 	})
@@ -74,7 +74,7 @@ func (c resultChecker) checkCovered(o *operation, r *core.Result, covered audit.
 
 // checkStrictRead checks that an operation has seen the writes that it must see.
 func (c resultChecker) checkStrictRead(who string, o *operation, r *core.Result, seen audit.Set) {
-	must := c.stillOwed(o, r, o.mustSee)
+	must := o.stillOwed(r, o.mustSee)
 	c.verify(func() {
 		c.stillNeeded(o.key, c.due(must).Minus(seen)).Each(func(i int) {
 			m := &o.key.mints[i]
@@ -120,12 +120,6 @@ func (c resultChecker) writeAcknowledged(o *operation, r *core.Result) {
 		// A new site may have been filled after another one had executed the write for it.
 		executedHere := k.mints[i].site == o.answeredIn
 		if o.strict && executedHere && !isReduced(r) {
-			if o.reverts != c.reverts {
-				k.ackedInRevert.Add(i)
-			}
-			if c.usesOlderLayout() {
-				k.ackedByOlderLayout.Add(i)
-			}
 			for _, site := range c.sitesOf(o) {
 				k.strict[site][wr.required].Add(i)
 			}

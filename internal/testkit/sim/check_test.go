@@ -498,21 +498,3 @@ func TestMonotonicReads(t *testing.T) {
 		}
 	}
 }
-
-// A value may end early only if half of the clocks or more are wrong.
-func TestMostClocksWrong(t *testing.T) {
-	for wrong := 1; wrong <= 2; wrong++ {
-		s := newStory(t)
-		for i, p := range s.w.nodes {
-			p.up = true
-			if i < wrong {
-				p.skew = time.Hour
-			}
-		}
-		s.w.noteClock(s.w.nodes[0], &core.View{Clock: core.Clock{State: core.ClockRight}})
-		s.allowExcuses()
-		if early := s.w.endedBy() > s.w.now+time.Hour; early != (wrong == 2) {
-			t.Errorf("with %d of 3 clocks wrong, values may end early: %v", wrong, early)
-		}
-	}
-}

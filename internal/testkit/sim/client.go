@@ -59,26 +59,25 @@ type operation struct {
 	options core.Options
 	write   *write // nil for a get
 	// next returns what the node does with the result of a command that reads first, or nil.
-	next                func(*core.Result) *operation
-	seen                *clientContext // what a get must cover; nil: nothing
-	mustSee             owed           // mints that a get must return or cover
-	lostBefore          audit.Set      // mints that no disk had when it began
-	mustFind            owed           // mints that a write to a mixed key must find
-	mustSeeBlocking     audit.Set      // mints that blocking gets had returned before it began
-	layout              ring.Name      // the layout that all nodes used when it began, if there was one
-	r                   int            // effective R of a get
-	began, timeout      time.Duration
-	attempts            int
-	possiblyWritten     bool // the outcome of an attempt was unknown
-	readModifyWrite     bool // a get that a write with its context follows at once
-	final               bool // it belongs to the checks at the end
-	strict              bool // only owners vote
-	apart               bool // the datacentres had their own copies when it began
-	lossEvents, reverts int  // those of the world when it began
-	site                int  // whose owners had to answer when it began
-	answeredIn          int  // the site that has answered
-	byWrongClock        bool // see readsByWrongClock
-	byOutsider          bool // the node that has answered was removed, and did not know it
+	next            func(*core.Result) *operation
+	seen            *clientContext // what a get must cover; nil: nothing
+	mustSee         owed           // mints that a get must return or cover
+	lostBefore      audit.Set      // mints that no disk had when it began
+	mustFind        owed           // mints that a write to a mixed key must find
+	mustSeeBlocking audit.Set      // mints that blocking gets had returned before it began
+	layout          ring.Name      // the layout that all nodes used when it began, if there was one
+	r               int            // effective R of a get
+	began, timeout  time.Duration
+	attempts        int
+	possiblyWritten bool // the outcome of an attempt was unknown
+	readModifyWrite bool // a get that a write with its context follows at once
+	final           bool // it belongs to the checks at the end
+	strict          bool // only owners vote
+	apart           bool // the datacentres had their own copies when it began
+	lossEvents      int  // that of the world when it began
+	site            int  // whose owners had to answer when it began
+	answeredIn      int  // the site that has answered
+	byWrongClock    bool // see readsByWrongClock
 	// via and done are set for a request of a Cluster: the node that gets it, and who gets its result.
 	via  *process
 	done func(*core.Result)
@@ -337,7 +336,7 @@ func (w *workload) noteBegin(o *operation) {
 	if m := o.key.mixed; m != nil {
 		m.running++
 	}
-	o.lossEvents, o.reverts, o.apart, o.lostBefore = w.lossEvents, w.reverts, w.hasSites(), o.key.lost.Clone()
+	o.lossEvents, o.apart, o.lostBefore = w.lossEvents, w.hasSites(), o.key.lost.Clone()
 	w.report.Stats.operation(o)
 }
 
@@ -511,7 +510,6 @@ func (w *workload) handleReply(p *process, r *core.Reply) {
 // answerAttempt checks the result of an attempt and sends it to the client.
 func (w *workload) answerAttempt(p *process, a *attempt, r *core.Result) {
 	a.operation.answeredIn, a.operation.byWrongClock = w.readSite(p), w.readsByWrongClock(p, a.operation)
-	a.operation.byOutsider = p.outsider
 	a.operation.listed(r)
 	w.emit(answered{p, a, r})
 	if w.continueCommand(p, a, r) {

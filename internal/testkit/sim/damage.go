@@ -139,7 +139,7 @@ func (w *facts) noteDiscarded(p *process, k *keyHistory, replica, all version.Cl
 	k.blockingReads = blockingReads{}
 	p.lostDisk.covered[k.index] = p.lostDisk.covered[k.index].Join(all)
 	w.history.noteDiskLoss(k, replica, all, p.durable[k.index].Clock, false)
-	p.lostDisk.notRestored, p.lostDisk.at = true, w.now
+	p.lostDisk.notRestored = true
 	w.lossEvents++
 }
 

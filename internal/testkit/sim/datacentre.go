@@ -113,9 +113,7 @@ func (w *facts) noteSite(p *process, v *core.View) {
 		return
 	}
 	w.trace.printf(w.now, "%v belongs to site %q", p.id, v.Site)
-	p.lostDisk.undivided = at == 0
 	p.site, p.stamp, p.lostDisk.newestStamp = at, core.Stamp{}, core.Stamp{}
-	w.reverts++
 	w.lossEvents++ // reads and writes that are under way use the owners of either site
 }
 

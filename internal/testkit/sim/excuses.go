@@ -12,9 +12,6 @@ type excuse int
 // The excuses. If either of two would do, verify counts the earlier one.
 const (
 	executedTwice excuse = iota
-	firstVersionAlone
-	overwriteFollowed
-	repeatByClock
 	lateWrite
 	partOfLargeKey
 	laterExpiryHidden
@@ -23,20 +20,12 @@ const (
 	countMoves
 	ttlOfOldRelease
 	allDisksLost
-	smallWLostDisk
 	recentCopy
-	duringRevert
-	olderLayout
 	oldDisk
-	removedNode
-	justLost
-	siteLostInRead
-	smallQuorumMoved
 	unfinishedRestore
 	clocksDiffer
 	readerClock
 	writerClock
-	mostClocksWrong
 	guardedOfOldRelease
 	voteOfOldRelease
 	lossAccepted
@@ -66,18 +55,6 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		executedTwice: {
 			"executed-twice", "a write that two nodes have executed", "until a write has seen both copies",
 			"design.md", "If a write and its retry were executed on two sides of a network partition, the copy from the other side can arrive later as a sibling, even after a delete.",
-		},
-		firstVersionAlone: {
-			"first-version-alone", "an overwrite with two versions", "for a write that has seen only the first one",
-			"design.md", "A get with a smaller R than the overwrite's may see only the first step, and a write with the context of that get then leaves the overwrite's value as a sibling.",
-		},
-		overwriteFollowed: {
-			"overwrite-followed", "what an overwrite has missed", "if another write follows before it is complete",
-			"design.md", "If another write changes the key between the two steps, older data that neither write has seen survives: a value stays as a sibling, and increments count on top of the new number.",
-		},
-		repeatByClock: {
-			"repeat-by-clock", "what a retried overwrite has missed", "if that has a later timestamp",
-			"design.md", "With a wrong clock, the retry can leave an earlier value as a sibling, or replace a later value.",
 		},
 		lateWrite: {
 			"late-write", "a retried write", "if its client has named no time limit, or has lost its connection",
@@ -111,41 +88,13 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"all-disks-lost", "a write", "once no disk has it",
 			"design.md", "The value is lost if all nodes that stored it lose their disks before they copy it.",
 		},
-		smallWLostDisk: {
-			"small-w-lost-disk", "a write below the configured W that an owner has lost", "until all owners have it again",
-			"design.md", "After the loss of a disk, a read can miss a write whose W was below the configured W.",
-		},
 		recentCopy: {
 			"recent-copy", "a write that a restored disk lacks", "until all owners have it again",
 			"design.md", "After a node has started from a recent snapshot of its disk, a strict read can miss the writes that the snapshot lacks, until the node has received them again.",
 		},
-		duringRevert: {
-			"during-revert", "strict requests", "while a disk is restored, or a node changes its site",
-			"x", "x",
-		},
-		olderLayout: {
-			"older-layout", "strict requests", "while a restored disk has an older layout",
-			"x", "x",
-		},
 		oldDisk: {
 			"old-disk", "reads", "while a node runs on an old disk with its old clock",
 			"design.md", "A node that starts from an old disk, or was removed from the cluster, may show deleted values while it reaches no peer.",
-		},
-		removedNode: {
-			"removed-node", "gets with R below W", "at a node that has not heard of its removal",
-			"design.md", "With R below W, a removed node may answer from old data.",
-		},
-		justLost: {
-			"just-lost", "x", "x",
-			"x", "x",
-		},
-		siteLostInRead: {
-			"site-lost-in-read", "x", "x",
-			"x", "x",
-		},
-		smallQuorumMoved: {
-			"small-quorum-moved", "strict requests below the configured R or W", "in runs that change the layout",
-			"design.md", "Across a layout change, a read can miss a write if either request asked for a smaller R or W than the cluster is configured with.",
 		},
 		unfinishedRestore: {
 			"unfinished-restore", "keys of an interrupted restore", "in runs without anti-entropy",
@@ -161,19 +110,15 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		},
 		writerClock: {
 			"writer-clock", "a key with a TTL", "once a node has changed it that could not compare its wrong clock",
-			"x", "x",
-		},
-		mostClocksWrong: {
-			"most-clocks-wrong", "keys with a TTL", "once half of the running nodes have had wrong clocks",
-			"runbook.md", "If half or more of the running nodes have wrong clocks, keys can therefore expire by these wrong clocks.",
+			"runbook.md", "A node that reaches no peer in these 10 s stays writable, and its writes set and apply TTLs by its own clock, even if that clock is wrong.",
 		},
 		guardedOfOldRelease: {
 			"guarded-of-old-release", "guarded values with a TTL", "if they were written with the format of release 0.3",
-			"x", "x",
+			"upgrade.md", "Values that were written under 0.3, or while a downgrade to 0.3 was still possible, expire by the wall clocks.",
 		},
 		voteOfOldRelease: {
 			"vote-of-old-release", "a restored disk that votes", "if it was copied with the format of release 0.3",
-			"x", "x",
+			"upgrade.md", "While a downgrade to 0.3 is still possible, votes have no numbers, so a node that starts from a recent copy of its disk can vote although it has lost votes.",
 		},
 		lossAccepted: {
 			"loss-accepted", "the guarded keys in use; their histories end", "when an operator accepts a loss",
@@ -201,7 +146,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		},
 		twoLayouts: {
 			"two-layouts", "a sloppy write with two failed owners", "during a layout change",
-			"x", "x",
+			"design.md", "During a layout change, a write needs W votes in both layouts, and a fallback votes for only one owner, so the write can need more than W nodes.",
 		},
 		clockRefusal: {
 			"clock-refusal", "a request that depends on a TTL", "while a clock is wrong, and for 15 s after",
@@ -209,7 +154,7 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 		},
 		clockUncompared: {
 			"clock-uncompared", "a request that depends on a TTL", "for 15 s after a start, a pause or a jump of a clock",
-			"runbook.md", "After a start or a jump of its clock, a node needs up to 10 s to compare clocks with its peers, and meanwhile requests that depend on a TTL wait or get `not_ready`.",
+			"runbook.md", "After a start, a pause or a jump of its clock, a node needs up to 10 s to compare clocks with its peers, and meanwhile requests that depend on a TTL wait or get `not_ready`.",
 		},
 		olderMember: {
 			"older-member", "a request that needs a newer format", "while a member may have an earlier release",

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
 // TestManualTellsOfEachExcuse fails if the checkers accept something that the manual does not tell users.
@@ -61,5 +64,31 @@ func TestOnlyNeededExcusesCount(t *testing.T) {
 		if r := w.report; r.Stats.Excuses != tt.counted || r.Failed() != tt.failed {
 			t.Errorf("%s: counted %v, with the violations %v", name, r.Stats.Excuses[:2], r.Violations)
 		}
+	}
+}
+
+// A person in the laboratory can give a node an old disk with its old clock, and cut it off. Random runs hardly ever read there.
+func TestOldDiskIsExcused(t *testing.T) {
+	c := NewCluster(1, 3, nil)
+	then := func(err error, wait time.Duration) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.RunUntil(c.Now() + wait)
+	}
+	submit := func(op core.Op, quorum int) error {
+		return c.Submit(Request{Op: op, Key: "k", Quorum: quorum}, func(*core.Result) {})
+	}
+	then(submit(core.OpPut, 3), time.Second)
+	then(c.Snapshot(0), 0)
+	then(submit(core.OpDelete, 3), 20*time.Minute)
+	c.SetCut(0, 1, true)
+	c.SetCut(0, 2, true)
+	c.SetClock(0, -20*time.Minute)
+	then(c.Revert(0), 5*time.Second)
+	then(submit(core.OpGet, 1), time.Second)
+	if n := c.w.report.Stats.Excuses[oldDisk]; n != 1 || len(c.Violations()) > 0 {
+		t.Errorf("the excuse was needed %d times, and the violations are %v", n, c.Violations())
 	}
 }

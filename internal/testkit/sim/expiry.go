@@ -53,10 +53,7 @@ func (w *facts) endedBy() time.Duration { return w.now + w.clockError() }
 
 // clockError returns how much too early or too late a value may expire.
 func (w *facts) clockError() time.Duration {
-	switch {
-	case w.excusedIf(w.clocksMislead, mostClocksWrong):
-		return year
-	case w.excusedIf(w.skewCount > 0, clocksDiffer):
+	if w.excusedIf(w.skewCount > 0, clocksDiffer) {
 		return core.MaxClockError
 	}
 	return 0
@@ -73,28 +70,6 @@ func (w *facts) notEnded(k *keyHistory, mints audit.Set) audit.Set {
 		return nil
 	}
 	return mints.Minus(k.ended(w.endedBy()))
-}
-
-// year is longer than the life of any value that ends.
-const year = 365 * 24 * time.Hour
-
-// noteClock notes if a node trusts its clock although it is wrong, because half of the clocks or more are. From then on
-// values may have ended too early.
-func (w *facts) noteClock(p *process, v *core.View) {
-	if v.Clock.State != core.ClockRight || p.skew.Abs() <= core.MaxClockError {
-		return
-	}
-	wrong, right := 0, 0
-	for _, o := range w.nodes {
-		switch {
-		case !o.up:
-		case o.skew.Abs() > core.MaxClockError:
-			wrong++
-		default:
-			right++
-		}
-	}
-	w.clocksMislead = w.clocksMislead || wrong >= right
 }
 
 // readsByWrongClock reports whether a node may answer an operation by a wrong clock: it does not know that its clock is

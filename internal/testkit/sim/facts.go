@@ -21,12 +21,11 @@ type facts struct {
 	now    time.Duration
 	nodes  []*process
 
-	sites         []siteState   // the undivided cluster first
-	apart         bool          // since then the datacentres go on without each other
-	siteLost      bool          // a datacentre was lost whole
-	linkHealed    time.Duration // when the last cut of the link has ended
-	divided       bool          // an operator has given each datacentre its own copies
-	layoutsChange bool          // nodes join while clients work, or a fault has changed the layout
+	sites      []siteState   // the undivided cluster first
+	apart      bool          // since then the datacentres go on without each other
+	siteLost   bool          // a datacentre was lost whole
+	linkHealed time.Duration // when the last cut of the link has ended
+	divided    bool          // an operator has given each datacentre its own copies
 	faultState
 	operators []*operator
 	trouble   *trouble
@@ -49,21 +48,16 @@ type faultState struct {
 	activeFaults    []int         // indexes of the faults that have begun and not ended
 	lastDisturbance time.Duration // when a fault last began or ended
 	skewCount       int           // how often a wall clock has jumped
-	clocksMislead   bool          // see noteClock
 	healing         bool          // no new fault begins
 	lossEvents      int           // grows when a disk is lost
-	// reverts grows when a node goes back to an old copy of its disk, has its old layout again after that, or changes its site.
-	// Strict reads and writes that are under way then are outside the promise.
-	reverts    int
-	upgradedAt time.Duration // when a node last got the newest release
-	healedAt   time.Duration // when healing began
+	upgradedAt      time.Duration // when a node last got the newest release
+	healedAt        time.Duration // when healing began
 }
 
 func newFacts(plan *Plan, trace io.Writer) *facts {
 	w := &facts{
 		plan: plan, report: &Report{Plan: plan}, trace: newTracer(plan, trace), sites: make([]siteState, 1),
 		finalReads: make(map[int]audit.Set), violationCounts: make(map[string]int),
-		layoutsChange: plan.NoWarmup || plan.Nodes > plan.Initial || plan.Datacentres != nil,
 	}
 	w.history = newHistory(w, plan.countKeys())
 	w.trouble = &trouble{facts: w}

@@ -42,8 +42,6 @@ type keyHistory struct {
 	acked [maxReplicas + 1]audit.Set
 	// strict has those of acked for which only owners have voted, by site.
 	strict [maxSites][maxReplicas + 1]audit.Set
-	// ackedInRevert and ackedByOlderLayout have those of strict for which the excuses of these names hold.
-	ackedInRevert, ackedByOlderLayout audit.Set
 	// observed has the mints that reads have returned.
 	observed      audit.Set
 	blockingReads blockingReads
@@ -59,10 +57,9 @@ type keyHistory struct {
 	// still count, although the history has them as replaced.
 	unseenCounts bool
 
-	// lost has the mints that are on no disk any more. notAtAllOwners has those that an owner
-	// has lost with its disk, until all owners have them again. notRestored also has those that
-	// were lost from hints, and reverted only those that an old copy of a disk lacks. See lostdisk.go.
-	lost, notAtAllOwners, notRestored, reverted audit.Set
+	// lost has the mints that are on no disk any more. notRestored has those that a node has lost with its disk, until all owners
+	// have them again, and reverted those of them that an old copy of a disk lacks. See lostdisk.go.
+	lost, notRestored, reverted audit.Set
 
 	mixed *mixedKey // nil: clients use only some commands
 
@@ -124,12 +121,6 @@ type write struct {
 	missedAt time.Duration
 	// recounted is set for an increment that its node has later counted with another expiry.
 	recounted bool
-	// firstReplaced is set if another write of a mixed key has replaced its first version.
-	firstReplaced bool
-	// builtOn is set if a node that had its first version has changed a counter, set or map, or the expiry.
-	builtOn bool
-	// missedNewer is set if its first version of a mixed key has missed an earlier one that has a later timestamp.
-	missedNewer bool
 }
 
 // clientContext is a context that a client got.
@@ -324,10 +315,6 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	switch {
 	case k.mixed != nil: // its clocks say what was replaced
 		m.beside, _ = k.CoveredBy(set.Clock)
-		k.noteReplacedWrites(wr, v.Kind, set)
-		if len(wr.mints) == 0 {
-			wr.missedNewer = slices.ContainsFunc(k.mints, func(o mint) bool { return o.timestamp > m.timestamp && !set.Clock.Covers(o.dot) })
-		}
 	case wr.update != nil:
 		past = k.replacedByUpdate(set, &m)
 		k.partial = k.partial || set.Size() > replica.WholeSetBytes

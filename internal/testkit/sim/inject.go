@@ -121,7 +121,7 @@ func (w *injector) applyToNode(i int, f *Fault, p *process) bool {
 		}
 		w.stop(p)
 		if f.Kind == Reweigh {
-			p.weight, w.layoutsChange = p.weight%maxWeight+1, true
+			p.weight = p.weight%maxWeight + 1
 		}
 		p.downBy = i
 	case Wipe, Restore:

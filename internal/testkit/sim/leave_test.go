@@ -54,7 +54,6 @@ func (s stage) do(r Request) (code core.Code) {
 func (s stage) leave(node int) {
 	s.t.Helper()
 	o := &operator{kind: Leave, node: s.w.nodes[node]}
-	s.w.layoutsChange = true
 	s.w.crew.addOperator(o)
 	s.await("the decision", func() bool { return o.state != opAsking })
 	s.w.crew.endOperator(o)

@@ -23,9 +23,7 @@ import (
 type lostDiskState struct {
 	seeds       []string        // for a start with an empty disk; nil: it has never started so
 	covered     []version.Clock // clocks of its lost replicas and hints, by index of the key
-	at          time.Duration   // when it has lost the latest one
 	newestStamp core.Stamp      // the newest one that the node had used before it got an old copy
-	undivided   bool            // the disk is from before the node joined the site of its datacentre
 	planned     bool            // an operator has replaced the latest lost disk, when the node was allowed to stop
 	notRestored bool            // some lost data is not restored
 	discard     discardState
@@ -262,13 +260,10 @@ func (w *world) replaceDisk(p *process, data table) {
 		w.history.noteDurable(k, p.durableClock(i))
 		w.history.noteDiskLoss(k, own[i].Clock, before, p.durable[i].Clock, oldCopy)
 	}
-	if oldCopy {
-		w.reverts++
-		if p.lostDisk.newestStamp.Older(p.stamp) {
-			p.lostDisk.newestStamp = p.stamp
-		}
+	if oldCopy && p.lostDisk.newestStamp.Older(p.stamp) {
+		p.lostDisk.newestStamp = p.stamp
 	}
-	p.stamp, p.lostDisk.planned, p.lostDisk.at = core.Stamp{}, false, w.now
+	p.stamp, p.lostDisk.planned = core.Stamp{}, false
 	p.lostDisk.notRestored, p.lostDisk.provablyOld, p.lostDisk.revertedOld = true, false, false
 	w.lossEvents++
 }
@@ -279,7 +274,6 @@ func (w *world) replaceDisk(p *process, data table) {
 func (h *history) noteDiskLoss(k *keyHistory, own, before, after version.Clock, oldCopy bool) {
 	still, _ := k.CoveredBy(after)
 	owned, _ := k.CoveredBy(own)
-	k.notAtAllOwners.AddAll(owned.Minus(still))
 	if oldCopy {
 		k.reverted.AddAll(owned.Minus(still))
 	}
@@ -338,7 +332,6 @@ func (h *history) noteDurable(k *keyHistory, clock version.Clock) {
 	}
 	covered, _ := k.CoveredBy(clock)
 	left := k.lost.Minus(covered)
-	k.notAtAllOwners.AddAll(k.lost.Minus(left))
 	k.notRestored.AddAll(k.lost.Minus(left))
 	k.lost = left
 }
@@ -356,8 +349,8 @@ func (w *facts) updateRestored() {
 	}
 }
 
-// updateKeyRestored removes the mints that all owners durably have from notRestored,
-// notAtAllOwners and reverted, and also those that are lost or forgotten. All layouts that any node uses
+// updateKeyRestored removes the mints that all owners durably have from notRestored
+// and reverted, and also those that are lost or forgotten. All layouts that any node uses
 // count.
 func (h *history) updateKeyRestored(k *keyHistory) {
 	if k.notRestored.IsEmpty() {
@@ -372,7 +365,6 @@ func (h *history) updateKeyRestored(k *keyHistory) {
 		}
 	}
 	k.notRestored = left.Minus(everywhere)
-	k.notAtAllOwners = k.notAtAllOwners.And(k.notRestored)
 	k.reverted = k.reverted.And(k.notRestored)
 }
 
@@ -391,10 +383,9 @@ func (w *facts) layoutsInUse() []*ring.Layout {
 }
 
 // noteLayoutRegained records that a node uses its newest layout from before the loss of its
-// disk again. Operations that began earlier are not checked, like those during the loss itself.
+// disk again. Blocking reads that began earlier are not checked, like those during the loss itself.
 func (w *facts) noteLayoutRegained(p *process, before core.Stamp) {
 	if before.Older(p.lostDisk.newestStamp) && !p.stamp.Older(p.lostDisk.newestStamp) {
-		w.reverts++
 		w.lossEvents++
 	}
 }

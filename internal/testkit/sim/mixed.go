@@ -84,27 +84,6 @@ func (o *operation) mayNotRead() bool {
 	return o.op == core.OpPut && !o.options.Previous && o.options.Expires == 0
 }
 
-// isFollowed reports whether another write of the key was minted after the first version of this one.
-func (wr *write) isFollowed() bool {
-	return len(wr.mints) > 0 && slices.ContainsFunc(wr.key.mints[wr.mints[0]:], func(m mint) bool { return m.write != wr })
-}
-
-// noteReplacedWrites marks the other writes whose first version a write has replaced or built on. kind is that of the version
-// that this write has minted, and set is the key after it.
-func (k *keyHistory) noteReplacedWrites(by *write, kind version.Kind, set *version.Siblings) {
-	for _, wr := range k.mixed.writes {
-		if wr == by || len(wr.mints) == 0 {
-			continue
-		}
-		first := k.mints[wr.mints[0]].dot
-		if wr.builtOn = wr.builtOn || kind != version.Value && set.Clock.Covers(first); len(wr.mints) > 1 {
-			continue
-		}
-		stays := slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Dot == first })
-		wr.firstReplaced = wr.firstReplaced || set.Clock.Covers(first) && !stays
-	}
-}
-
 // countKeys returns the number of keys of a run.
 func (p *Plan) countKeys() int { return p.Keys + p.TypedKeys + p.MixedKeys + p.Visitors }
 

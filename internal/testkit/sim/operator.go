@@ -106,7 +106,6 @@ func (w *crew) startOperator(i int, f *Fault) bool {
 	if f.Kind != Cancel && f.Kind != Divide && !w.mayGoAway(o.node, f.Kind) {
 		return false
 	}
-	w.layoutsChange = true
 	if f.Kind == Remove {
 		w.crash(o.node)
 		o.node.downBy = i

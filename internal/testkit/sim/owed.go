@@ -26,13 +26,6 @@ func (o *owed) except(mints audit.Set, e excuse) {
 	}
 }
 
-// exceptIf adds an excuse for all mints, if it applies.
-func (o *owed) exceptIf(applies bool, e excuse) {
-	if applies {
-		o.except(o.mints, e)
-	}
-}
-
 // due returns the mints for which there is no excuse.
 func (w *facts) due(o owed) audit.Set {
 	for _, e := range o.exceptions {
@@ -46,23 +39,11 @@ func (w *facts) due(o owed) audit.Set {
 func (h *history) mustBeRead(k *keyHistory, site, r int) (must owed) {
 	h.updateKeyRestored(k)
 	p := h.plan
-	var belowW audit.Set
 	for n := max(p.N-r+1, 1); n < len(k.strict[site]); n++ {
 		must.mints.AddAll(k.strict[site][n])
-		if n < p.W {
-			belowW.AddAll(k.strict[site][n])
-		}
 	}
-	if h.layoutsChange {
-		must.exceptIf(r < p.R, smallQuorumMoved)
-		must.except(belowW, smallQuorumMoved)
-	}
-	must.except(belowW.And(k.notAtAllOwners), smallWLostDisk)
 	must.except(k.lost.Minus(h.mustSurvive(k)), allDisksLost)
 	must.except(k.reverted, recentCopy)
-	must.except(k.ackedInRevert, duringRevert)
-	must.except(k.ackedByOlderLayout, olderLayout)
-	must.exceptIf(h.usesOlderLayout(), olderLayout)
 	return must
 }
 
@@ -74,37 +55,18 @@ func (h *history) mustSurvive(k *keyHistory) (mints audit.Set) {
 	return mints
 }
 
-// stillOwed adds the excuses that have arisen while an operation ran to what it had to find when it began.
-func (w *facts) stillOwed(o *operation, r *core.Result, must owed) owed {
-	if isReduced(r) || o.answeredIn != o.site { // a strict quorum holds within one datacentre
+// stillOwed returns what an operation had to find when it began, if it has got a whole quorum in the same datacentre.
+func (o *operation) stillOwed(r *core.Result, must owed) owed {
+	if isReduced(r) || o.answeredIn != o.site {
 		return owed{}
-	}
-	must.exceptIf(o.reverts != w.reverts, duringRevert)
-	must.exceptIf(w.isAnsweredByRemoved(o), removedNode)
-	if o.isEach() && o.apart && !w.apart { // the other datacentre was lost meanwhile, with what it had not sent
-		must.except(o.key.lost, siteLostInRead)
 	}
 	return must
 }
 
-// usesOlderLayout reports whether a node with an old copy uses an older layout than before. It may then accept requests
-// that it had refused for good.
-func (w *facts) usesOlderLayout() bool {
-	return slices.ContainsFunc(w.nodes, func(p *process) bool {
-		return p.up && p.view != nil && (p.stamp.Older(p.lostDisk.newestStamp) || p.lostDisk.undivided)
-	})
-}
-
-// isAnsweredByRemoved reports whether removed nodes alone may have answered a get. Fewer than W owners of a key are removed, unless the
-// operator forces it, and these never run again.
-func (w *facts) isAnsweredByRemoved(o *operation) bool {
-	return o.byOutsider && o.op == core.OpGet && o.r < w.plan.W
-}
-
-// mayShowOldData reports whether an answer may come from a removed node, or from an old disk whose clock was restored with it.
-func (w *facts) mayShowOldData(o *operation) bool {
+// mayShowOldData reports whether an answer may come from an old disk whose clock was restored with it.
+func (w *facts) mayShowOldData() bool {
 	isOld := func(p *process) bool {
 		return (p.lostDisk.provablyOld || p.lostDisk.revertedOld) && p.lostDisk.wrongClock
 	}
-	return w.excusedIf(slices.ContainsFunc(w.nodes, isOld), oldDisk) || w.excusedIf(w.isAnsweredByRemoved(o), removedNode)
+	return w.excusedIf(slices.ContainsFunc(w.nodes, isOld), oldDisk)
 }

@@ -100,7 +100,6 @@ func (w *world) noteView(p *process, v *core.View) {
 		p.view = v
 		return
 	}
-	w.noteClock(p, v)
 	w.emit(viewChanges{p, v})
 	if p.view == nil {
 		p.servesSince = w.now

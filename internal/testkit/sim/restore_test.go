@@ -9,7 +9,7 @@ import (
 
 // TestRestores runs clusters whose clients restore keys. make sim-long RESTORES=true runs more.
 func TestRestores(t *testing.T) {
-	if s := runFeature(t, 4, (*sim.Plan).WithRestores).Restores; s.Sliced == 0 || long.On && min(s.Unknown, s.Single) == 0 {
+	if s := runFeature(t, 4, (*sim.Plan).WithRestores).Restores; s.Sliced+s.Single == 0 || long.On && min(s.Sliced, s.Unknown, s.Single) == 0 {
 		t.Errorf("too little has happened: %+v", s)
 	}
 }

@@ -162,24 +162,22 @@ func (t *watcher) compare(source *process) {
 	w := t.w
 	t.checked = true
 	w.report.Stats.Rows.Checked++
-	w.verify(func() {
-		for _, k := range t.keys {
-			has, stored := t.has[k.index].Resolved().Live(), source.latest[k.index].Resolved().Live()
-			lacks := func(list []version.Version, v version.Version) bool {
-				return !slices.ContainsFunc(list, func(o version.Version) bool { return o.Dot == v.Dot && o.Expires == v.Expires })
-			}
-			if i := slices.IndexFunc(has, func(v version.Version) bool {
-				return lacks(stored, v) && !w.excusedIf(w.clocksMislead && v.Expires != 0, mostClocksWrong)
-			}); i >= 0 {
-				w.fail("watch", "a watcher is current and has %v of %s, which its source %v does not have", has[i].Dot, k.row.Describe(), source.id)
-			}
-			if i := slices.IndexFunc(stored, func(v version.Version) bool {
-				return lacks(has, v) && !v.Ended(int64(epoch+w.now)) && !w.excusedIf(w.clocksMislead && v.Expires != 0, mostClocksWrong)
-			}); i >= 0 {
-				w.fail("watch", "a watcher is current and lacks %v of %s, which its source %v has", stored[i].Dot, k.row.Describe(), source.id)
-			}
+	for _, k := range t.keys {
+		has, stored := t.has[k.index].Resolved().Live(), source.latest[k.index].Resolved().Live()
+		lacks := func(list []version.Version, v version.Version) bool {
+			return !slices.ContainsFunc(list, func(o version.Version) bool { return o.Dot == v.Dot && o.Expires == v.Expires })
 		}
-	})
+		if i := slices.IndexFunc(has, func(v version.Version) bool {
+			return lacks(stored, v)
+		}); i >= 0 {
+			w.fail("watch", "a watcher is current and has %v of %s, which its source %v does not have", has[i].Dot, k.row.Describe(), source.id)
+		}
+		if i := slices.IndexFunc(stored, func(v version.Version) bool {
+			return lacks(has, v) && !v.Ended(int64(epoch+w.now))
+		}); i >= 0 {
+			w.fail("watch", "a watcher is current and lacks %v of %s, which its source %v has", stored[i].Dot, k.row.Describe(), source.id)
+		}
+	}
 }
 
 // wakeWatchers gives notices to the watchers at a node.
