@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"runtime"
 	"strconv"
 	"time"
 
@@ -11,9 +10,6 @@ import (
 
 // In some runs applications use mixed keys of their own: carts and sessions with sliding TTLs, and rate limits. Each key belongs to one
 // visitor, whose requests reach two nodes. Network partitions separate these nodes, often for longer than the TTL.
-
-// withApplications leaves applications out of the laboratory, which has none and must be small.
-const withApplications = runtime.GOOS != "js"
 
 const (
 	visitorTTL     = 40 * time.Second // several times core.MaxClockError

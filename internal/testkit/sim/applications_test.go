@@ -102,3 +102,22 @@ func TestModelFindsLossesByTTLs(t *testing.T) {
 		})
 	}
 }
+
+// twoTypesInACut makes a key a set in one datacentre and a map in the other one, and empties the map after the cut.
+func twoTypesInACut(t *testing.T) *Report {
+	t.Helper()
+	s := newCart(t)
+	s.inject(Fault{Kind: Cut, For: 3 * time.Second})
+	s.do(s.eu, func(d *drawing) *operation { return d.addMembers("tea", "milk") })
+	s.put(s.us, "jam")
+	s.runUntil(s.now + time.Minute)
+	s.do(s.eu, func(d *drawing) *operation { return d.removeFields(types.Map, "jam") })
+	s.checkEnd()
+	return s.report
+}
+
+func TestTwoTypesInACut(t *testing.T) {
+	if r := twoTypesInACut(t); r.Failed() || r.Stats.Excuses != (ExcuseStats{}) {
+		t.Error(r.Violations, &r.Stats.Excuses)
+	}
+}

@@ -40,7 +40,7 @@ type reach struct {
 func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *core.Result) {
 	o, stats := a.operation, &c.report.Stats.Availability
 	stats.Answers++
-	if c.manual || a.view == nil || o.op == core.OpList || o.isSliced() { // background work may wait for a slot until its deadline
+	if !withPlans || c.manual || a.view == nil || o.op == core.OpList || o.isSliced() { // background work may wait for a slot until its deadline
 		return
 	}
 	at := c.reachOf(p, a)

@@ -201,7 +201,7 @@ func (c *client) drawOperation(w *world) *operation {
 		return c.put(w, w.history.keys[w.load.latestBurst.Key], nil, false)
 	}
 	p := w.plan
-	if p.MixedShare > 0 && c.commands.Float64() < p.MixedShare {
+	if withPlans && p.MixedShare > 0 && c.commands.Float64() < p.MixedShare {
 		return c.drawMixed(w)
 	}
 	if p.TypedShare > 0 && c.types.Float64() < p.TypedShare {

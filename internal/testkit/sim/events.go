@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"runtime"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -11,11 +12,13 @@ import (
 // checker reads the events of a run, and reports each broken promise with facts.fail. Each has a file check_*.go.
 type checker interface{ observe(e event) }
 
-// newCheckers returns the two recorders and all checkers, in the order in which they get each event.
+// withPlans is false in the laboratory. It runs no plans and must be small, so it leaves out what only plans need.
+const withPlans = runtime.GOOS != "js"
+
+// newCheckers returns all that read events, in the order in which they get each event.
 func newCheckers(w *facts) []checker {
-	return []checker{
+	all := []checker{
 		w.history,
-		w.trouble,
 		messageChecker{w},
 		spanChecker{w},
 		slotChecker{w},
@@ -28,16 +31,17 @@ func newCheckers(w *facts) []checker {
 		sessionChecker{w},
 		expiryChecker{w},
 		availabilityChecker{w},
-		formatChecker{w},
 		overwriteChecker{w},
 		resultChecker{w},
-		typeChecker{w},
-		modelChecker{w},
 		hintChecker{w},
 		forgetChecker{w},
 		replicaChecker{w},
 		treeChecker{w},
 	}
+	if withPlans {
+		all = append(all, w.trouble, formatChecker{w}, typeChecker{w}, modelChecker{w})
+	}
+	return all
 }
 
 // event is one of the types below. What it points to is valid only while the checkers observe it.

@@ -215,7 +215,7 @@ func (h *history) recordWritten(p *process, l *loop, dataKey, value []byte) {
 		return
 	}
 	h.records++
-	if k.mixed != nil {
+	if withPlans && k.mixed != nil {
 		h.noteMixedRecord(p, l, k, &set)
 	}
 	hint := core.IsHintKey(dataKey)

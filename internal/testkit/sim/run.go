@@ -139,7 +139,7 @@ func (w *world) begin() {
 			w.queue.push(w.plan.Warmup+f.At-f.By, func() { w.faults.copyDisk(i) })
 		}
 	}
-	if withApplications && !w.onlyGuarded() {
+	if withPlans && !w.onlyGuarded() {
 		w.load.planVisitors()
 	}
 	for _, b := range w.plan.Bursts {

@@ -23,7 +23,8 @@ func (noLimits) MayNotRemove(_, _ int) bool    { return false }
 func (noLimits) MayNotApply(_, _ int) bool     { return false }
 func (noLimits) MayNotExtend(_, _, _ int) bool { return false }
 
-func put(digit int) Write           { return Write{Type: Value, Adds: []Item{{Digit: digit}}, RemovesAll: true} }
+func put(digit int) Write { return Write{Type: Value, Adds: []Item{{Digit: digit}}, RemovesAll: true} }
+
 func add(digit int) Write           { return Write{Type: Value, Adds: []Item{{Digit: digit, Increment: true}}} }
 func member(name string) Write      { return Write{Type: Set, Adds: []Item{{Field: name}}} }
 func remove(name string) Write      { return Write{Type: Set, Removes: []string{name}} }
@@ -123,7 +124,7 @@ func TestCheck(t *testing.T) {
 		"a counter shows one sibling":       {sequence(blind(0), blind(1), add(2)), values(20), ""},
 		"a field shows one put":             {sequence(field("f", 0), field("f", 1).seeing()), Read{Type: Map, Fields: []Field{{"f", 4}}}, ""},
 
-		"a removed member":               {sequence(a, b, remove("a")), members("b"), ""},
+		"a removed member":               {sequence(a, b, remove("b")), members("a"), ""},
 		"a removed member is back":       {sequence(a, b, remove("a")), members("a", "b"), back},
 		"a member is added again":        {sequence(a, remove("a"), a), members("a"), ""},
 		"a new member is missing":        {sequence(a, del(), a), nothing, lost},
