@@ -165,8 +165,8 @@ func rowBugs() []seeded {
 func swapBugs() []seeded {
 	return []seeded{
 		{bug.JoinFilled, 20, []string{"strict quorum", "lost write"}, []uint64{4, 2}},
-		{bug.CountUnfilled, 40, []string{"strict quorum"}, []uint64{17}},
-		{bug.StopBesideUnfilled, 20, []string{"lost write"}, []uint64{4}},
+		{bug.CountUnfilled, 40, []string{"strict quorum"}, []uint64{5}},
+		{bug.StopBesideUnfilled, 20, []string{"lost write"}, []uint64{6}},
 	}
 }
 

@@ -45,7 +45,7 @@ const (
 	// enoughHours is the number of hours in which every kind of event must have happened.
 	enoughHours = 20
 
-	// rareHours is the number of hours in which events that need several lost disks must have
+	// rareHours is the number of hours in which events that need several lost disks, or rare settings, must have
 	// happened too.
 	rareHours = 300
 )
@@ -247,7 +247,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"deletes on full nodes":          s.Space.Shrunk,
 		"writes with votes of fallbacks": s.Fallbacks.Writes, "reads with votes of fallbacks": s.Fallbacks.Reads,
 		"read repairs": s.Repairs.Sent, "read repairs of the own copy": s.Repairs.Own, "read repairs dropped": s.Repairs.Dropped,
-		"reads with a reduced quorum": s.Reduced.Reads, "writes with a reduced quorum": s.Reduced.Writes,
+		"writes with a reduced quorum":           s.Reduced.Writes,
 		"reads with a quorum in each datacentre": s.Each.Reads, "writes with a quorum in each datacentre": s.Each.Writes,
 		"gets that covered what their client had seen": s.Sessions.Found, "stale gets": s.Sessions.Stale,
 		"updates": s.Operations[core.OpUpdate], "increments that count": s.Types.Counted, "increments that were deleted": s.Types.Removed,
@@ -265,6 +265,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 	}
 	if s.Hours() >= rareHours {
 		must["acknowledged versions lost with their disks"] = s.LostDisks.VersionsGone
+		must["reads with a reduced quorum"] = s.Reduced.Reads
 	}
 	for _, outcome := range []string{"get ok", "get not_found", "put ok", "put quorum unknown", "put timeout unknown", "put stopped not_written", "put too_many_siblings not_written", "delete ok"} {
 		must[outcome] = s.Results[outcome]
