@@ -14,6 +14,7 @@ import (
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/client"
 	"github.com/dynamo-kv/dynamo/internal/testkit/eventually"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 func TestReadModifyWrites(t *testing.T) {
@@ -262,6 +263,7 @@ func TestNewFails(t *testing.T) {
 // last and the reason. The first attempt waits for the connection, and the second finds it
 // down.
 func TestUnreachableNodes(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	refused := errors.New("refused by the test")
 	var down atomic.Bool

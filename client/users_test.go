@@ -88,6 +88,7 @@ func ask(t testing.TB, c *http.Client, url, name string) (int, string) {
 }
 
 func TestUsers(t *testing.T) {
+	long.Only(t)
 	t.Parallel()
 	c := memoryConfig()
 	c.Users = usersFile(t, map[string]string{"ann": "read=cart/ write=cart/", "op": "read admin"})

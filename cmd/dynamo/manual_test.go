@@ -17,6 +17,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // TestManualCommands checks that the program has the commands, arguments and flags that the manual
@@ -111,6 +112,7 @@ func flagsOf(cmd *cobra.Command) map[string]bool {
 
 // TestManualKeys runs the manual's commands for keys with a new cluster, and again with what they have left.
 func TestManualKeys(t *testing.T) {
+	long.Only(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("the commands need a Unix shell")
 	}

@@ -10,11 +10,13 @@ import (
 
 	"github.com/dynamo-kv/dynamo"
 	"github.com/dynamo-kv/dynamo/internal/testkit/conform"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // TestRoutes checks that a node serves each route that the manual names, and that the manual
 // and the OpenAPI description name each route that a node lists.
 func TestRoutes(t *testing.T) {
+	long.Only(t)
 	node := startNode(t)
 	message := node.ask(t, http.MethodGet, "/unknown")
 	if !strings.Contains(message, unknownPath) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 	"github.com/dynamo-kv/dynamo/test/internal/program"
 )
 
@@ -80,6 +81,7 @@ func scripts() map[string]script {
 
 // TestScripts runs the scripts with the real program, against one cluster of three nodes.
 func TestScripts(t *testing.T) {
+	long.Only(t)
 	bin := t.TempDir()
 	if _, err := program.Build(t.Context(), bin); err != nil {
 		t.Fatal(err)

@@ -8,12 +8,14 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // TestDeletedKeysAreForgotten deletes keys while a node is isolated. The tombstones remain, and
 // the status names the node that blocks forgetting. When the node is back, all nodes remove the
 // keys completely.
 func TestDeletedKeysAreForgotten(t *testing.T) {
+	long.Only(t)
 	bubble.Test(t, func(t *testing.T) {
 		const keys, replicas = 40, 3
 		c := newCluster(t, 4, nil)

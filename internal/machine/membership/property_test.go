@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // TestNodesConvergeAfterFaults grows a cluster with lost, duplicated and reordered
@@ -18,6 +19,7 @@ import (
 // hold all the time. After the faults, all nodes must use one stable layout with all
 // members, within a limited time.
 func TestNodesConvergeAfterFaults(t *testing.T) {
+	long.Only(t)
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(rapid.Uint64().Draw(t, "seed"))
 		size := rapid.IntRange(2, 6).Draw(t, "nodes")

@@ -159,6 +159,7 @@ func TestDamagedBlocks(t *testing.T) {
 
 // TestResume interrupts a backup at each byte, and continues it.
 func TestResume(t *testing.T) {
+	long.Only(t)
 	t.Parallel() // it waits for the disk
 	c := NewCodec(1 << 20)
 	head, blocks := testHead(""), example().blocks(1)

@@ -1,3 +1,5 @@
+//go:build long || race
+
 package migrate
 
 import "github.com/dynamo-kv/dynamo/internal/model/core"

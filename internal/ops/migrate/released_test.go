@@ -1,3 +1,5 @@
+//go:build long || race
+
 package migrate_test
 
 import (

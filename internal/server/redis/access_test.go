@@ -32,6 +32,7 @@ func usersFile(t *testing.T) string {
 }
 
 func TestUsers(t *testing.T) {
+	long.Only(t)
 	n := startNode(t, func(c *dynamo.Config) { c.Users = usersFile(t) })
 	c := connect(t, n.Addr())
 	const noAuth = "-NOAUTH Authentication required."

@@ -1,3 +1,5 @@
+//go:build long || race
+
 package engines_test
 
 import (

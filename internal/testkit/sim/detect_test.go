@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // learnt is the time after which the failure detector knows the usual intervals, a window of
@@ -16,6 +17,7 @@ const learnt = 110 * time.Second
 // suspected, for different sizes of the cluster. The flag -sim.scale chooses the sizes; then
 // ten nodes are watched for an hour, and larger clusters for as many pairs of nodes.
 func TestFailureDetection(t *testing.T) {
+	long.Only(t)
 	for _, size := range sizes(t, 3, 10) {
 		s := newSwarm(t, size, 2)
 		s.settle(t)

@@ -472,6 +472,7 @@ func TestLayoutSpreads(t *testing.T) {
 // TestGossipOfLongRecords checks that nodes find each other if their records have the maximum
 // length, so that no message can have all of them.
 func TestGossipOfLongRecords(t *testing.T) {
+	long.Only(t)
 	s := emptySwarm(3)
 	long := strings.Repeat("a", 250)
 	for i := range 60 {

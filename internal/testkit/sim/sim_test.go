@@ -41,7 +41,7 @@ var (
 
 const (
 	// defaultHours is the number of hours without -sim.hours. CI runs more with make sim-long.
-	defaultHours = 2
+	defaultHours = 1
 	// enoughHours is the number of hours in which every kind of event must have happened.
 	enoughHours = 20
 
@@ -52,6 +52,9 @@ const (
 
 // TestSeed runs one seed and prints a summary.
 func TestSeed(t *testing.T) {
+	if flag.Lookup("test.run").Value.String() == "" {
+		long.Only(t) // TestHours has this seed too
+	}
 	plan := only(t, newPlan(*seedFlag), *onlyFlag)
 	plan.Hashed = true
 	var text io.Writer
@@ -302,10 +305,11 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 // TestTraceHash checks that the same seed gives exactly the same trace, and another seed
 // another one.
 func TestTraceHash(t *testing.T) {
+	long.Only(t)
 	seen := make(map[uint64]uint64)
-	for seed := range long.Or[uint64](4, 1) {
+	for seed := range uint64(4) {
 		plan := func() *sim.Plan {
-			return sim.NewPlan(seed, long.Or(20*time.Minute, time.Minute)).WithApplications().WithUpgrade()
+			return sim.NewPlan(seed, 20*time.Minute).WithApplications().WithUpgrade()
 		}
 		p, q := plan(), plan()
 		p.Hashed, q.Hashed = true, true

@@ -7,6 +7,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // slowPlan returns the plan for a cluster of three nodes without faults, to which more nodes
@@ -77,6 +78,7 @@ const (
 // TestLargeHintsOverSlowLinks checks that an owner which was down gets large values over a slow
 // link.
 func TestLargeHintsOverSlowLinks(t *testing.T) {
+	long.Only(t)
 	for seed := range uint64(5) {
 		w := startCluster(slowPlan(seed, 0))
 		away := w.nodes[2]
@@ -92,6 +94,7 @@ func TestLargeHintsOverSlowLinks(t *testing.T) {
 // TestJoinOverSlowLinks checks that nodes can join over a slow link: they copy large values,
 // and the others send away their unowned keys.
 func TestJoinOverSlowLinks(t *testing.T) {
+	long.Only(t)
 	for seed := range uint64(5) {
 		w := startCluster(slowPlan(seed, 2))
 		w.fill(largeValue)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/cmd/dynamo/internal/cli"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+	"github.com/dynamo-kv/dynamo/internal/testkit/long"
 )
 
 // fakeNode answers the questions of the commands that change the cluster.
@@ -110,6 +111,7 @@ to copy: at least 1.0 MiB, about 42s at the present rate
 const waitsForN3 = "waiting for n3: it does not answer, and has not copied its partitions; start it, or use 'dynamo remove n3' if it is lost\n"
 
 func TestOperations(t *testing.T) {
+	long.Only(t)
 	stays := strings.Replace(whileLeave, "leaving", "active", 1)
 	for _, test := range []struct {
 		line             string
