@@ -3,6 +3,7 @@ package released
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -28,6 +29,9 @@ func HTTP(ctx context.Context, program, folder string) (Features, error) {
 	c := NewCluster(program, folder)
 	defer c.Close()
 	if err := Start(ctx, c, procs.AnyPort); err != nil {
+		return nil, err
+	}
+	if err := awaitSample(ctx, c[0].Addr); err != nil {
 		return nil, err
 	}
 	o := Features{}
@@ -57,6 +61,26 @@ func HTTP(ctx context.Context, program, folder string) (Features, error) {
 		return nil, err
 	}
 	return o, httpGaps(ctx, testclient.At(c[0].Addr), all)
+}
+
+// awaitSample waits until the history in the overview of a node is not empty, so that the answer shows the types in it.
+func awaitSample(ctx context.Context, addr string) error {
+	return Await(ctx, "the first sample of the history", func() error {
+		var overview struct {
+			Nodes []struct {
+				Report struct{ History struct{ Time []int64 } }
+			}
+		}
+		if err := testclient.At(addr).JSON(ctx, "GET", "/v1/overview?own=true", nil, &overview); err != nil {
+			return err
+		}
+		for _, n := range overview.Nodes {
+			if len(n.Report.History.Time) > 0 {
+				return nil
+			}
+		}
+		return errors.New("there is none")
+	})
 }
 
 // unrepaired is the state of a cluster in which replicas that differ stay so.
