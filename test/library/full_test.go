@@ -46,8 +46,12 @@ func TestVirtualFullDisk(t *testing.T) {
 		if _, err := h.node.Put(t.Context(), "all", []byte("v"), nil, all...); !errors.Is(err, dynamo.ErrStorageFull) || !errors.As(err, &e) {
 			t.Errorf("a put that all three must store: %v", err)
 		}
-		if _, err := h.node.Put(t.Context(), "all", []byte("v"), nil, all...); !errors.As(err, &e) || e.Outcome != dynamo.NotWritten {
-			t.Errorf("the same when the node knows that it is full: %v", err)
+		refused := func() bool {
+			_, err := h.node.Put(t.Context(), "all", []byte("v"), nil, all...)
+			return errors.As(err, &e) && e.Outcome == dynamo.NotWritten
+		}
+		if first, second := refused(), refused(); !first && !second { // each of the two other owners may have to learn it
+			t.Errorf("the same when its coordinator knows that the node is full: %v", e)
 		}
 		if h.node.Err() != nil {
 			t.Errorf("the full node has failed: %v", h.node.Err())
