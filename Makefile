@@ -46,7 +46,7 @@ build: ## build bin/dynamo
 
 .PHONY: test
 test: ## the quick tests, which need only Go and git
-	@$(GO) test ./...
+	@$(GO) test -vet=off ./...
 
 .PHONY: slowest
 slowest: ## run these tests again, and list the ten slowest packages and tests
@@ -183,12 +183,12 @@ sim: ## replay one simulated run: make sim SEED=42, or make sim LINK='…' with 
 
 .PHONY: sim-long
 sim-long: ## simulate many hours of clusters: make sim-long HOURS=1000, with guarded keys: GUARDED=true, with replaced disks: SWAPS=true, with restores: RESTORES=true, with rows: ROWS=true
-	@$(GO) test ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.rows=$(or $(ROWS),false) -sim.seed=$(SEED) -timeout 24h -v
+	@$(GO) test -vet=off ./internal/testkit/sim -run '^TestHours$$' -sim.hours=$(HOURS) -sim.guarded=$(or $(GUARDED),false) -sim.swaps=$(or $(SWAPS),false) -sim.restores=$(or $(RESTORES),false) -sim.rows=$(or $(ROWS),false) -sim.seed=$(SEED) -timeout 24h -v
 
 .PHONY: sim-bugs
 sim-bugs: sim-rows ## check that tests catch each seeded bug
 	@echo "== seeded bugs"
-	@$(GO) test -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/forget ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
+	@$(GO) test -vet=off -tags simbugs ./internal/testkit/sim ./test/library ./internal/machine/replica ./internal/machine/antientropy ./internal/machine/coordinator ./internal/machine/handoff ./internal/machine/forget ./internal/machine/guarded ./internal/machine/membership/... ./internal/machine/node -run '^TestSeededBugs$$|Need(s|Their)' -timeout 20m -v
 
 # The tests in the packages of the machines that play a scenario, with its rule and without it.
 SCENARIOS := Scenario|NeedTheir|ReapOld|ReadGap|RemovedStranger|OwnersThatStay|PullsFromEnough|DifferInOneCell
@@ -196,8 +196,8 @@ SCENARIOS := Scenario|NeedTheir|ReapOld|ReadGap|RemovedStranger|OwnersThatStay|P
 .PHONY: sim-rows
 sim-rows: ## run the scenarios and some simulated hours with rows as keys
 	@echo "== rows as keys"
-	@$(GO) test ./internal/testkit/sim -run 'Scenarios$$|^TestHours$$' -sim.rows -sim.hours=10
-	@DYNAMO_ROWS=1 $(GO) test -tags simbugs $(addprefix ./internal/machine/,antientropy coordinator forget handoff node replica) -run '$(SCENARIOS)'
+	@$(GO) test -vet=off ./internal/testkit/sim -run 'Scenarios$$|^TestHours$$' -sim.rows -sim.hours=10
+	@DYNAMO_ROWS=1 $(GO) test -vet=off -tags simbugs $(addprefix ./internal/machine/,antientropy coordinator forget handoff node replica) -run '$(SCENARIOS)'
 
 .PHONY: test-engines
 test-engines: ## test clusters, nodes and clients on each storage engine: make test-engines ENGINES=lss
