@@ -94,7 +94,7 @@ func TestScripts(t *testing.T) {
 			t.Parallel()
 			for _, tool := range s.needs {
 				if _, err := exec.LookPath(tool); err != nil {
-					t.Skipf("the example needs %s", tool)
+					t.Fatalf("the example needs %s; install it, or use test/run long", tool)
 				}
 			}
 			code, want := s.read(t)
