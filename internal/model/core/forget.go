@@ -63,9 +63,26 @@ type Forgetting struct {
 	// BlockedSince is the wall time at which it began.
 	Blocker      id.Node
 	BlockedSince time.Duration
+	// OverdueSince is the wall time at which the oldest key that is still stored should have been removed, or 0 if no key is
+	// overdue. OverdueFor is the member that this key waits for, because the member is down, refuses or keeps restarting. It is
+	// empty if no member is the cause.
+	OverdueSince time.Duration
+	OverdueFor   id.Node
+	// Pause says why this node can remove no key at all.
+	Pause RemovalPause
 }
 
-// Plus returns the sum of f and o, with the blocker that has blocked for longer.
+// RemovalPause is a reason why no removal round can run.
+type RemovalPause uint8
+
+// The reasons.
+const (
+	NotPaused        RemovalPause = iota
+	PausedForUpgrade              // the members have not agreed on FormatRounds
+	PausedForLayout               // a layout is changing, in any site
+)
+
+// Plus returns the sum of f and o, with the blocker that has blocked for longer, and the older overdue key.
 func (f Forgetting) Plus(o Forgetting) Forgetting {
 	f.Reaped += o.Reaped
 	f.Pruned += o.Pruned
@@ -74,5 +91,9 @@ func (f Forgetting) Plus(o Forgetting) Forgetting {
 	if o.Blocker != "" && (f.Blocker == "" || o.BlockedSince < f.BlockedSince) {
 		f.Blocker, f.BlockedSince = o.Blocker, o.BlockedSince
 	}
+	if o.OverdueSince != 0 && (f.OverdueSince == 0 || o.OverdueSince < f.OverdueSince) {
+		f.OverdueSince, f.OverdueFor = o.OverdueSince, o.OverdueFor
+	}
+	f.Pause = max(f.Pause, o.Pause)
 	return f
 }

@@ -47,6 +47,9 @@ const (
 	// FormatRows adds rows, with their ranges, watches and leases.
 	FormatRows Format = 14
 
+	// FormatRounds adds removal rounds, layouts that limit fallbacks, and the order of the amounts that a share carries.
+	FormatRounds Format = 15
+
 	// FormatNewest is the newest format that this node reads.
-	FormatNewest = FormatRows
+	FormatNewest = FormatRounds
 )
