@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// TestUpgradeForgets leaves a cluster of the first release in the middle of an upgrade. The nodes must
-// still forget deleted keys, which all nodes must confirm, and the keys must stay deleted. The programs
-// can forget keys after a shorter time than others.
+// TestUpgradeForgets deletes keys while a cluster of the first release is in the middle of an upgrade. The tombstones must stay until
+// the upgrade is complete, and must then be removed. The programs wait for a shorter time than others.
 func TestUpgradeForgets(t *testing.T) {
 	t.Parallel()
 	const keys = 200
@@ -35,6 +34,18 @@ func TestUpgradeForgets(t *testing.T) {
 			return err
 		})
 	})
+	for i := 2; i < len(u.all); i++ {
+		u.until("the newer nodes to refuse the rounds of "+u.all[i].ID, func() error {
+			s, err := u.all[i].status()
+			if err == nil && (s.Forgetting.Reaped > 0 || s.Forgetting.BlockedBy.ID == "") {
+				err = fmt.Errorf("the status is %+v", s)
+			}
+			return err
+		})
+		u.end(i, false)
+		u.start(i, both[1])
+		u.awaitStable()
+	}
 	for _, p := range u.all { // the first owner of a key starts the forgetting
 		u.until(p.ID+" to forget keys", func() error {
 			s, err := p.status()

@@ -75,29 +75,34 @@ var (
 // forgetTime is the least --tombstone-ttl of programs that forgetful builds.
 const forgetTime = 10 * time.Second
 
-var leastTTL = regexp.MustCompile(`(?m)^const MinTombstoneTTL = .*$`)
+var longWaits = regexp.MustCompile(`(?m)^const (MinTombstoneTTL|trialPeriod) = .*$`)
 
 // forgetful builds a program that can forget deleted keys after forgetTime. Others need seven
-// minutes, in case a message or a disk is that old. Nothing else is different.
+// minutes, in case a message or a disk is that old. It also agrees on a new format after forgetTime.
 func forgetful(source, release string) (program, error) {
-	file := filepath.Join(source, "internal", "model", "id", "limits.go")
+	files := []string{"model/id/limits.go", "machine/membership/upkeep/format.go"}
 	if !released.HasGroups(source) {
-		file = filepath.Join(source, "internal", "id", "limits.go")
+		files = []string{"id/limits.go"}
 	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return program{}, err
-	}
-	if !leastTTL.Match(text) {
-		return program{}, fmt.Errorf("%s does not define MinTombstoneTTL, which this test makes shorter", file)
-	}
-	text = leastTTL.ReplaceAll(text, fmt.Appendf(nil, "const MinTombstoneTTL = %d * time.Nanosecond", forgetTime))
 	path := filepath.Join(programs, "forgetful-"+release)
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{file: path + "-limits.go"}})
-	if err != nil {
-		return program{}, err
+	replace := make(map[string]string)
+	for _, name := range files {
+		file := filepath.Join(source, "internal", name)
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return program{}, err
+		}
+		if !longWaits.Match(text) {
+			return program{}, fmt.Errorf("%s does not define the time that this test makes shorter", file)
+		}
+		replace[file] = path + "-" + filepath.Base(file)
+		text = longWaits.ReplaceAll(text, fmt.Appendf(nil, "const $1 = %d * time.Nanosecond", forgetTime))
+		if err := os.WriteFile(replace[file], text, 0o600); err != nil {
+			return program{}, err
+		}
 	}
-	if err := os.WriteFile(path+"-limits.go", text, 0o600); err != nil {
+	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
 		return program{}, err
 	}
 	if err := os.WriteFile(path+".json", overlay, 0o600); err != nil {

@@ -877,6 +877,8 @@ type Envelope struct {
 	//	*Envelope_BucketReply
 	//	*Envelope_Hint
 	//	*Envelope_Hinted
+	//	*Envelope_Track
+	//	*Envelope_Tracked
 	//	*Envelope_Confirm
 	//	*Envelope_Confirmed
 	//	*Envelope_Forget
@@ -1163,6 +1165,24 @@ func (x *Envelope) GetHinted() *Hinted {
 	if x != nil {
 		if x, ok := x.Message.(*Envelope_Hinted); ok {
 			return x.Hinted
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetTrack() *Track {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Track); ok {
+			return x.Track
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetTracked() *Tracked {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Tracked); ok {
+			return x.Tracked
 		}
 	}
 	return nil
@@ -1474,6 +1494,14 @@ type Envelope_Hinted struct {
 	Hinted *Hinted `protobuf:"bytes,21,opt,name=hinted,proto3,oneof"`
 }
 
+type Envelope_Track struct {
+	Track *Track `protobuf:"bytes,70,opt,name=track,proto3,oneof"`
+}
+
+type Envelope_Tracked struct {
+	Tracked *Tracked `protobuf:"bytes,71,opt,name=tracked,proto3,oneof"`
+}
+
 type Envelope_Confirm struct {
 	Confirm *Confirm `protobuf:"bytes,35,opt,name=confirm,proto3,oneof"`
 }
@@ -1611,6 +1639,10 @@ func (*Envelope_BucketReply) isEnvelope_Message() {}
 func (*Envelope_Hint) isEnvelope_Message() {}
 
 func (*Envelope_Hinted) isEnvelope_Message() {}
+
+func (*Envelope_Track) isEnvelope_Message() {}
+
+func (*Envelope_Tracked) isEnvelope_Message() {}
 
 func (*Envelope_Confirm) isEnvelope_Message() {}
 
@@ -3648,16 +3680,161 @@ func (x *Listed) GetUnfilled() bool {
 	return false
 }
 
-// Confirm asks a member to confirm a round of forgetting. An owner confirms that it has exactly
+// Track asks a holder of the envelope's partition to note which keys change during a removal round.
+// It needs format 15.
+type Track struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Round is a new number for each round, and the seed of its filters.
+	Round uint64 `protobuf:"fixed64,1,opt,name=round,proto3" json:"round,omitempty"`
+	// Members is a digest of the IDs of all members, and of the starts of the partition's holders.
+	Members uint64 `protobuf:"fixed64,2,opt,name=members,proto3" json:"members,omitempty"`
+	// Kind is 0 for whole keys, 1 for the clocks of keys at rest, and 2 for the clocks of keys in use.
+	Kind        uint32 `protobuf:"varint,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	FilterBytes uint32 `protobuf:"varint,4,opt,name=filter_bytes,json=filterBytes,proto3" json:"filter_bytes,omitempty"`
+	// Collect asks for the changes since the first Track of the round.
+	Collect       bool `protobuf:"varint,5,opt,name=collect,proto3" json:"collect,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Track) Reset() {
+	*x = Track{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Track) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Track) ProtoMessage() {}
+
+func (x *Track) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Track.ProtoReflect.Descriptor instead.
+func (*Track) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *Track) GetRound() uint64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
+func (x *Track) GetMembers() uint64 {
+	if x != nil {
+		return x.Members
+	}
+	return 0
+}
+
+func (x *Track) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *Track) GetFilterBytes() uint32 {
+	if x != nil {
+		return x.FilterBytes
+	}
+	return 0
+}
+
+func (x *Track) GetCollect() bool {
+	if x != nil {
+		return x.Collect
+	}
+	return false
+}
+
+// Tracked answers a Track.
+type Tracked struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Serial is a new number for each track, or 0 if the holder has lost the track.
+	Serial uint64 `protobuf:"fixed64,1,opt,name=serial,proto3" json:"serial,omitempty"`
+	// Empty is set if the holder is no owner, and had nothing of the partition when the track began.
+	Empty bool `protobuf:"varint,2,opt,name=empty,proto3" json:"empty,omitempty"`
+	// Changed is a Bloom filter of the changed keys, or empty.
+	Changed       []byte `protobuf:"bytes,3,opt,name=changed,proto3" json:"changed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tracked) Reset() {
+	*x = Tracked{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tracked) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tracked) ProtoMessage() {}
+
+func (x *Tracked) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tracked.ProtoReflect.Descriptor instead.
+func (*Tracked) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *Tracked) GetSerial() uint64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *Tracked) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
+func (x *Tracked) GetChanged() []byte {
+	if x != nil {
+		return x.Changed
+	}
+	return nil
+}
+
+// Confirm asks a holder to confirm keys of a removal round. An owner confirms that it has exactly
 // these sibling sets durably. Any other member confirms that it has nothing for these keys of the
 // envelope's partition.
 type Confirm struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Round grows with each round of the sender's process.
+	// Round and members are those of the Track.
 	Round uint64 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
-	// Again asks whether the confirmed state has not changed since the first confirmation.
-	Again bool `protobuf:"varint,2,opt,name=again,proto3" json:"again,omitempty"`
-	// Members is a digest of the IDs and starts of all members that have not left.
+	// Again is set only by nodes before format 15, whose requests are refused.
+	Again         bool         `protobuf:"varint,2,opt,name=again,proto3" json:"again,omitempty"`
 	Members       uint64       `protobuf:"fixed64,3,opt,name=members,proto3" json:"members,omitempty"`
 	Keys          []*KeyDigest `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3666,7 +3843,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3678,7 +3855,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3691,7 +3868,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Confirm) GetRound() uint64 {
@@ -3733,7 +3910,7 @@ type KeyDigest struct {
 
 func (x *KeyDigest) Reset() {
 	*x = KeyDigest{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3745,7 +3922,7 @@ func (x *KeyDigest) String() string {
 func (*KeyDigest) ProtoMessage() {}
 
 func (x *KeyDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3758,7 +3935,7 @@ func (x *KeyDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDigest.ProtoReflect.Descriptor instead.
 func (*KeyDigest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KeyDigest) GetKey() []byte {
@@ -3786,7 +3963,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +3975,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +3988,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Confirmed) GetExcept() []uint32 {
@@ -3821,7 +3998,7 @@ func (x *Confirmed) GetExcept() []uint32 {
 	return nil
 }
 
-// Forget asks an owner to forget keys that all members have confirmed twice.
+// Forget asks an owner to remove keys or clock entries at the end of a round.
 type Forget struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Round         uint64                 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
@@ -3833,7 +4010,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3845,7 +4022,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3858,7 +4035,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Forget) GetRound() uint64 {
@@ -3893,7 +4070,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3905,7 +4082,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3918,7 +4095,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Forgotten) GetExcept() []uint32 {
@@ -3950,7 +4127,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3962,7 +4139,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3975,7 +4152,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Propose) GetDatabase() uint32 {
@@ -4045,7 +4222,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4057,7 +4234,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4070,7 +4247,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -4127,7 +4304,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4139,7 +4316,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4152,7 +4329,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -4213,7 +4390,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4225,7 +4402,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4238,7 +4415,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -4288,7 +4465,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4300,7 +4477,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4313,7 +4490,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -4348,7 +4525,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4360,7 +4537,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4373,7 +4550,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -4440,7 +4617,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4452,7 +4629,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4465,7 +4642,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -4533,7 +4710,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4545,7 +4722,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4558,7 +4735,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -4617,7 +4794,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4629,7 +4806,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4642,7 +4819,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -4687,7 +4864,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4699,7 +4876,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4712,7 +4889,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -4763,7 +4940,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4775,7 +4952,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4788,7 +4965,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -4862,7 +5039,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +5051,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +5064,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -4940,7 +5117,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4952,7 +5129,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4965,7 +5142,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -5017,7 +5194,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5029,7 +5206,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5042,7 +5219,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -5086,7 +5263,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5098,7 +5275,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5111,7 +5288,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -5174,7 +5351,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5186,7 +5363,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5199,7 +5376,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -5230,7 +5407,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5242,7 +5419,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5255,7 +5432,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -5289,7 +5466,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5301,7 +5478,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5314,7 +5491,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -5334,7 +5511,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5346,7 +5523,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5359,7 +5536,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -5418,7 +5595,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5430,7 +5607,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5443,7 +5620,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -5595,7 +5772,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5607,7 +5784,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5620,7 +5797,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -5676,7 +5853,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5688,7 +5865,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5701,7 +5878,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -5746,7 +5923,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5758,7 +5935,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5771,7 +5948,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -5852,7 +6029,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5864,7 +6041,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5877,7 +6054,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Member) GetId() string {
@@ -6084,7 +6261,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6096,7 +6273,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6109,7 +6286,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -6188,7 +6365,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6200,7 +6377,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6213,7 +6390,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Options) GetR() uint32 {
@@ -6290,7 +6467,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6302,7 +6479,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6315,7 +6492,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Result) GetCode() Code {
@@ -6389,7 +6566,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\xcc\x12\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\xa6\x13\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -6423,7 +6600,9 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"bucket_ask\x18\x1b \x01(\v2\x14.dynamo.v1.BucketAskH\x00R\tbucketAsk\x12;\n" +
 	"\fbucket_reply\x18\x1c \x01(\v2\x16.dynamo.v1.BucketReplyH\x00R\vbucketReply\x12%\n" +
 	"\x04hint\x18\x14 \x01(\v2\x0f.dynamo.v1.HintH\x00R\x04hint\x12+\n" +
-	"\x06hinted\x18\x15 \x01(\v2\x11.dynamo.v1.HintedH\x00R\x06hinted\x12.\n" +
+	"\x06hinted\x18\x15 \x01(\v2\x11.dynamo.v1.HintedH\x00R\x06hinted\x12(\n" +
+	"\x05track\x18F \x01(\v2\x10.dynamo.v1.TrackH\x00R\x05track\x12.\n" +
+	"\atracked\x18G \x01(\v2\x12.dynamo.v1.TrackedH\x00R\atracked\x12.\n" +
 	"\aconfirm\x18# \x01(\v2\x12.dynamo.v1.ConfirmH\x00R\aconfirm\x124\n" +
 	"\tconfirmed\x18$ \x01(\v2\x14.dynamo.v1.ConfirmedH\x00R\tconfirmed\x12+\n" +
 	"\x06forget\x18% \x01(\v2\x11.dynamo.v1.ForgetH\x00R\x06forget\x124\n" +
@@ -6598,7 +6777,17 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\athrough\x18\x02 \x01(\fR\athrough\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\bR\x04done\x12\x12\n" +
 	"\x04same\x18\x04 \x01(\bR\x04same\x12\x1a\n" +
-	"\bunfilled\x18\x05 \x01(\bR\bunfilled\"y\n" +
+	"\bunfilled\x18\x05 \x01(\bR\bunfilled\"\x88\x01\n" +
+	"\x05Track\x12\x14\n" +
+	"\x05round\x18\x01 \x01(\x06R\x05round\x12\x18\n" +
+	"\amembers\x18\x02 \x01(\x06R\amembers\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\rR\x04kind\x12!\n" +
+	"\ffilter_bytes\x18\x04 \x01(\rR\vfilterBytes\x12\x18\n" +
+	"\acollect\x18\x05 \x01(\bR\acollect\"Q\n" +
+	"\aTracked\x12\x16\n" +
+	"\x06serial\x18\x01 \x01(\x06R\x06serial\x12\x14\n" +
+	"\x05empty\x18\x02 \x01(\bR\x05empty\x12\x18\n" +
+	"\achanged\x18\x03 \x01(\fR\achanged\"y\n" +
 	"\aConfirm\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x14\n" +
 	"\x05again\x18\x02 \x01(\bR\x05again\x12\x18\n" +
@@ -6919,7 +7108,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -6962,38 +7151,40 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Item)(nil),          // 38: dynamo.v1.Item
 	(*List)(nil),          // 39: dynamo.v1.List
 	(*Listed)(nil),        // 40: dynamo.v1.Listed
-	(*Confirm)(nil),       // 41: dynamo.v1.Confirm
-	(*KeyDigest)(nil),     // 42: dynamo.v1.KeyDigest
-	(*Confirmed)(nil),     // 43: dynamo.v1.Confirmed
-	(*Forget)(nil),        // 44: dynamo.v1.Forget
-	(*Forgotten)(nil),     // 45: dynamo.v1.Forgotten
-	(*Propose)(nil),       // 46: dynamo.v1.Propose
-	(*ProposedWrite)(nil), // 47: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 48: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 49: dynamo.v1.Proposed
-	(*GuardName)(nil),     // 50: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 51: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 52: dynamo.v1.Prepared
-	(*Accept)(nil),        // 53: dynamo.v1.Accept
-	(*Accepted)(nil),      // 54: dynamo.v1.Accepted
-	(*Erase)(nil),         // 55: dynamo.v1.Erase
-	(*Scan)(nil),          // 56: dynamo.v1.Scan
-	(*Scanned)(nil),       // 57: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 58: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 59: dynamo.v1.Vote
-	(*Voted)(nil),         // 60: dynamo.v1.Voted
-	(*Ballot)(nil),        // 61: dynamo.v1.Ballot
-	(*Refused)(nil),       // 62: dynamo.v1.Refused
-	(*Gossip)(nil),        // 63: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 64: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 65: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 66: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 67: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 68: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 69: dynamo.v1.Member
-	(*Fill)(nil),          // 70: dynamo.v1.Fill
-	(*Options)(nil),       // 71: dynamo.v1.Options
-	(*Result)(nil),        // 72: dynamo.v1.Result
+	(*Track)(nil),         // 41: dynamo.v1.Track
+	(*Tracked)(nil),       // 42: dynamo.v1.Tracked
+	(*Confirm)(nil),       // 43: dynamo.v1.Confirm
+	(*KeyDigest)(nil),     // 44: dynamo.v1.KeyDigest
+	(*Confirmed)(nil),     // 45: dynamo.v1.Confirmed
+	(*Forget)(nil),        // 46: dynamo.v1.Forget
+	(*Forgotten)(nil),     // 47: dynamo.v1.Forgotten
+	(*Propose)(nil),       // 48: dynamo.v1.Propose
+	(*ProposedWrite)(nil), // 49: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil), // 50: dynamo.v1.ProposedValue
+	(*Proposed)(nil),      // 51: dynamo.v1.Proposed
+	(*GuardName)(nil),     // 52: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 53: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 54: dynamo.v1.Prepared
+	(*Accept)(nil),        // 55: dynamo.v1.Accept
+	(*Accepted)(nil),      // 56: dynamo.v1.Accepted
+	(*Erase)(nil),         // 57: dynamo.v1.Erase
+	(*Scan)(nil),          // 58: dynamo.v1.Scan
+	(*Scanned)(nil),       // 59: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 60: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 61: dynamo.v1.Vote
+	(*Voted)(nil),         // 62: dynamo.v1.Voted
+	(*Ballot)(nil),        // 63: dynamo.v1.Ballot
+	(*Refused)(nil),       // 64: dynamo.v1.Refused
+	(*Gossip)(nil),        // 65: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 66: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 67: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 68: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 69: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 70: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 71: dynamo.v1.Member
+	(*Fill)(nil),          // 72: dynamo.v1.Fill
+	(*Options)(nil),       // 73: dynamo.v1.Options
+	(*Result)(nil),        // 74: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
@@ -7004,11 +7195,11 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	28, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
 	31, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
 	32, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	62, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	64, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
 	33, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
 	34, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	63, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	64, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	65, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	66, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
 	35, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
 	36, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	20, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
@@ -7017,80 +7208,82 @@ var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	25, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
 	29, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
 	30, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
-	41, // 21: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
-	43, // 22: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
-	44, // 23: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
-	45, // 24: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	59, // 25: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	60, // 26: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	39, // 27: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	40, // 28: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
-	18, // 29: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
-	19, // 30: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	46, // 31: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	49, // 32: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	51, // 33: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	52, // 34: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	53, // 35: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	54, // 36: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	55, // 37: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	56, // 38: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	57, // 39: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	22, // 40: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	23, // 41: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	37, // 42: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
-	14, // 43: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
-	15, // 44: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
-	16, // 45: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
-	17, // 46: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
-	38, // 47: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
-	26, // 48: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,  // 49: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	71, // 50: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	72, // 51: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	38, // 52: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	38, // 53: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	13, // 54: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
-	38, // 55: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	42, // 56: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	42, // 57: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	47, // 58: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	8,  // 59: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	48, // 60: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,  // 61: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	48, // 62: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	50, // 63: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	50, // 64: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	50, // 65: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	50, // 66: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	58, // 67: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	61, // 68: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	61, // 69: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	61, // 70: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	61, // 71: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,  // 72: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	65, // 73: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	65, // 74: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	69, // 75: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,  // 76: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	67, // 77: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	68, // 78: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	66, // 79: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,  // 80: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,  // 81: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,  // 82: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	70, // 83: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,  // 84: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 85: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 86: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 87: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 88: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 89: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	89, // [89:90] is the sub-list for method output_type
-	88, // [88:89] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	41, // 21: dynamo.v1.Envelope.track:type_name -> dynamo.v1.Track
+	42, // 22: dynamo.v1.Envelope.tracked:type_name -> dynamo.v1.Tracked
+	43, // 23: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
+	45, // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
+	46, // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
+	47, // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
+	61, // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	62, // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	39, // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	40, // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	18, // 31: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
+	19, // 32: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
+	48, // 33: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
+	51, // 34: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	53, // 35: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	54, // 36: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	55, // 37: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	56, // 38: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	57, // 39: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	58, // 40: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	59, // 41: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	22, // 42: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	23, // 43: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	37, // 44: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	14, // 45: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
+	15, // 46: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
+	16, // 47: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	17, // 48: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	38, // 49: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	26, // 50: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,  // 51: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	73, // 52: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	74, // 53: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	38, // 54: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	38, // 55: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	13, // 56: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	38, // 57: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	44, // 58: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	44, // 59: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	49, // 60: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	8,  // 61: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	50, // 62: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,  // 63: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	50, // 64: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	52, // 65: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	52, // 66: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	52, // 67: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	52, // 68: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	60, // 69: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	63, // 70: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	63, // 71: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	63, // 72: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	63, // 73: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,  // 74: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	67, // 75: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	67, // 76: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	71, // 77: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,  // 78: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	69, // 79: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	70, // 80: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	68, // 81: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,  // 82: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,  // 83: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,  // 84: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	72, // 85: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,  // 86: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,  // 87: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 88: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 89: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,  // 90: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,  // 91: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	91, // [91:92] is the sub-list for method output_type
+	90, // [90:91] is the sub-list for method input_type
+	90, // [90:90] is the sub-list for extension type_name
+	90, // [90:90] is the sub-list for extension extendee
+	0,  // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -7116,6 +7309,8 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_BucketReply)(nil),
 		(*Envelope_Hint)(nil),
 		(*Envelope_Hinted)(nil),
+		(*Envelope_Track)(nil),
+		(*Envelope_Tracked)(nil),
 		(*Envelope_Confirm)(nil),
 		(*Envelope_Confirmed)(nil),
 		(*Envelope_Forget)(nil),
@@ -7150,7 +7345,7 @@ func file_dynamo_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   64,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

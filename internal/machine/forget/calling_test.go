@@ -24,7 +24,7 @@ func TestRemovalsWaitForTheBreaker(t *testing.T) {
 			}
 		}
 		v.Layouts.Live = []*ring.Layout{c.layout}
-		first.SetView(c.Time(), &v, &first.out)
+		first.SetView(c.Time(), &v)
 		c.collect(first)
 	}
 	setBreaker(core.CircuitOpen)
@@ -69,17 +69,15 @@ func TestInvalidAnswersAreIgnored(t *testing.T) {
 	var asked core.Envelope
 	for c.run(time.Second); asked.Msg == nil; c.run(time.Second) {
 		for _, e := range c.log {
-			if _, ok := e.Msg.(*core.Confirm); ok && e.To == c.other.id {
+			if _, ok := e.Msg.(*core.Track); ok && e.To == c.other.id {
 				asked = e
 			}
 		}
 	}
 	first := c.owners[0]
-	for _, m := range []core.Message{&core.Applied{}, &core.Forgotten{}} {
-		first.Deliver(c.Time(), &core.Envelope{From: c.other.id, Req: asked.Req, Reply: true, Msg: m}, &first.out)
-	}
-	first.Deliver(c.Time(), &core.Envelope{From: "stranger", Req: asked.Req, Reply: true, Msg: &core.Confirmed{}}, &first.out)
-	first.Deliver(c.Time(), &core.Envelope{From: c.other.id, Req: asked.Req + 1, Reply: true, Msg: &core.Confirmed{}}, &first.out)
+	first.Deliver(c.Time(), &core.Envelope{From: "stranger", Req: asked.Req, Reply: true, Msg: &core.Tracked{Serial: 1, Empty: true}}, &first.out)
+	first.Deliver(c.Time(), &core.Envelope{From: c.other.id, Req: asked.Req + 1, Reply: true, Msg: &core.Tracked{Serial: 1, Empty: true}}, &first.out)
+	c.run(time.Second)
 	if p := first.Progress(); p.Waiting != 0 {
 		t.Errorf("progress %+v; want the removal to wait for %s", p, c.other.id)
 	}
@@ -98,23 +96,27 @@ func TestInvalidAnswersAreIgnored(t *testing.T) {
 	if r := first.out.Reports; len(r) != 1 || r[0].Failed != 1 || r[0].Peer != c.other.id {
 		t.Errorf("reports after a failed send of an earlier step: %+v", r)
 	}
+	first.Deliver(c.Time(), &core.Envelope{From: c.other.id, Req: asked.Req, Reply: true, Msg: &core.Confirmed{}}, &first.out)
+	if p := first.Progress(); p.Cancelled != 1 {
+		t.Errorf("progress %+v; want an answer of the wrong type to cancel the round", p)
+	}
 }
 
 // While removals use the maximum of memory, no new one begins. A later scan finds the keys again.
 func TestWaitingKeysAreLimited(t *testing.T) {
 	c := newDeleted(t)
 	first := c.owners[0]
-	first.waitingBytes += maxWaitingBytes
+	first.keys[core.RoundKeys] += maxKeys
 	c.run(2 * removalTime)
 	c.expect("at the limit of memory", "ooo")
 	if n := count[*core.Confirm](c); n > 0 {
 		t.Errorf("%d requests are sent at the limit", n)
 	}
-	first.waitingBytes -= maxWaitingBytes
+	first.keys[core.RoundKeys] -= maxKeys
 	c.run(removalTime)
 	c.expect("below the limit", "---")
-	if first.waitingBytes != 0 {
-		t.Errorf("%d bytes are counted without a removal", first.waitingBytes)
+	if first.keys[core.RoundKeys] != 0 {
+		t.Errorf("%d keys are counted without a removal", first.keys[core.RoundKeys])
 	}
 }
 
@@ -123,13 +125,13 @@ func TestMemberChangeCancelsActiveRemoval(t *testing.T) {
 	c := newDeleted(t)
 	first := c.owners[0]
 	c.Drop = func(e *core.Envelope) bool { return e.To == c.other.id }
-	for first.active == nil {
+	for len(first.active) == 0 {
 		c.run(time.Second)
 	}
 	c.restart(c.owners[2], c.owners[2].store.Store)
 	c.view()
-	if p := first.Progress(); first.active != nil || first.waitingBytes != 0 || len(first.removals) != 0 || p.Cancelled != 1 {
-		t.Errorf("after the change there are %d bytes in %d removals; progress %+v", first.waitingBytes, len(first.removals), p)
+	if p := first.Progress(); first.keys[core.RoundKeys] != 0 || len(first.active) != 0 || p.Cancelled != 1 {
+		t.Errorf("after the change there are %d keys in %d removals; progress %+v", first.keys[core.RoundKeys], len(first.active), p)
 	}
 	c.Drop = nil
 	c.run(removalTime)

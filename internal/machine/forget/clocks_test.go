@@ -17,7 +17,7 @@ import (
 func clockScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "prune-fallback", Bug: bug.ReapWithoutOthers, Run: pruneFallback},
-		{Name: "prune-late-hint", Bug: bug.TokensOutliveChanges, Run: pruneLateHint},
+		{Name: "prune-late-hint", Bug: bug.ChangesUntracked, Run: pruneLateHint},
 		{Name: "prune-one-round", Bug: bug.ReapEarly, Run: pruneOneRound},
 		{Name: "prune-volatile", Bug: bug.ReapVolatile, Run: pruneVolatile},
 	}
@@ -84,7 +84,7 @@ func TestClockOfAKeyInUseIsPruned(t *testing.T) {
 	w, _ := newWriter(t)
 	w.write(roundGap)
 	if n := w.longestClock(); n < 2*id.PruneClockEntries {
-		t.Fatalf("%d clock entries are left; want no removal before the second round", n)
+		t.Fatalf("%d clock entries are left; want no removal before the round ends", n)
 	}
 	w.write(2 * interval)
 	for range 10 {
@@ -166,9 +166,9 @@ func TestPruningDoesNotDelayDeletedKeys(t *testing.T) {
 	w.collect(m)
 	w.store(r.Set, w.owners...)
 	w.run(ttl)
-	w.expect("before the second round", "ooo")
+	w.expect("before the round ends", "ooo")
 	w.run(2 * interval)
-	w.expect("after the second round", "---")
+	w.expect("after the round", "---")
 }
 
 // restored returns a description of a replaced version that an owner has again, or an empty string.
@@ -213,7 +213,7 @@ func pruneFallback(t *testing.T) string {
 	return w.restored()
 }
 
-// pruneLateHint: the fallback gets the hint between the two rounds.
+// pruneLateHint: the fallback gets the hint during the round.
 func pruneLateHint(t *testing.T) string {
 	t.Helper()
 	w, old := newWriter(t)
@@ -224,7 +224,7 @@ func pruneLateHint(t *testing.T) string {
 	return w.restored()
 }
 
-// pruneOneRound: the replaced version is in flight during the first round, and then reaches an owner.
+// pruneOneRound: the replaced version is in flight during the comparison, and then reaches an owner.
 func pruneOneRound(t *testing.T) string {
 	t.Helper()
 	w, old := newWriter(t)

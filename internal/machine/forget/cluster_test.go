@@ -18,7 +18,7 @@ import (
 const (
 	ttl      = roundGap
 	interval = time.Minute
-	// removalTime is enough for the search and both rounds.
+	// removalTime is enough for the search and the round.
 	removalTime = 2*interval + ttl
 )
 
@@ -30,7 +30,6 @@ type member struct {
 	id      id.Node
 	start   uint64
 	replica *replica.Replica
-	tokens  *Tokens
 	store   *coretest.Disk
 	out     core.Out
 	down    bool
@@ -41,6 +40,7 @@ type cluster struct {
 	*coretest.Cluster
 	t        *testing.T
 	layout   *ring.Layout
+	agreed   core.Format
 	members  []*member
 	failSend func(e *core.Envelope) bool // reports whether a message cannot be sent; nil: none
 	log      []core.Envelope             // all messages so far
@@ -52,7 +52,7 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{t: t, key: []byte("key")}
+	c := &cluster{t: t, key: []byte("key"), agreed: core.FormatNewest}
 	c.Cluster = coretest.NewCluster(t, time.Hour, c.receive)
 	c.Origin, c.OnDeliver = 999*time.Hour, func(e *core.Envelope) { c.log = append(c.log, *e) }
 	var of []ring.Member
@@ -90,12 +90,13 @@ func newDeleted(t *testing.T) *cluster {
 
 // build starts a member with the data in its store.
 func (c *cluster) build(m *member, start uint64) {
-	m.start, m.tokens = start, NewTokens()
-	m.replica = replica.New(replica.Config{Self: m.id, Start: start, Shards: 1, MaxHintBytes: 1 << 20, Watch: m.tokens}, m.store)
-	m.replica.OpenHints(8, &m.out)
+	m.start = start
+	tracker := NewTracker()
+	m.replica = replica.New(replica.Config{Self: m.id, Start: start, Shards: 1, MaxHintBytes: 1 << 20, Watch: tracker}, m.store)
+	m.replica.OpenHints(c.layout.Partitions(), &m.out)
 	pool := new(admission.SlotPool)
-	m.Forget = New(Config{Self: m.id, Start: start, Shards: 1, TTL: ttl, Interval: interval, Seed: start}, m.replica, m.tokens, pool)
-	m.expiry = NewExpiry(m.replica, pool)
+	m.Forget = New(Config{Self: m.id, Start: start, Shards: 1, TTL: ttl, Interval: interval, Seed: start}, m.replica, tracker, pool)
+	m.expiry = NewExpiry(m.replica, tracker, pool)
 }
 
 // view sends all members a view with the current starts.
@@ -107,15 +108,19 @@ func (c *cluster) view() {
 
 // viewAt sends one member a view with some live layouts.
 func (c *cluster) viewAt(m *member, phase core.Phase, live ...*ring.Layout) {
-	v := &core.View{Self: m.id, Cluster: 1, Layouts: core.LayoutState{Live: live, Phase: phase}}
+	v := &core.View{Self: m.id, Cluster: 1, Agreed: c.agreed, Layouts: core.LayoutState{Live: live, Phase: phase}}
 	for _, peer := range c.members {
+		p := core.Peer{ID: peer.id, Start: peer.start}
+		if peer.down {
+			p.Status = core.Dead
+		}
 		if peer != m {
-			v.Peers = append(v.Peers, core.Peer{ID: peer.id, Start: peer.start})
+			v.Peers = append(v.Peers, p)
 		}
 	}
 	now := c.at(m)
 	v.Clock = core.Clock{State: core.ClockRight, Origin: now.Wall - now.Mono}
-	m.SetView(now, v, &m.out)
+	m.SetView(now, v)
 	m.expiry.SetView(now, v)
 	c.collect(m)
 }
@@ -146,9 +151,7 @@ func (c *cluster) collect(m *member) {
 	m.out.Reset()
 	if !m.store.Slow {
 		m.replica.Durable(n)
-		if m.Durable(c.at(m), n, &m.out); len(m.out.Sends)+len(m.out.Writes) > 0 {
-			c.collect(m)
-		}
+		m.Durable(c.at(m), n)
 	}
 }
 

@@ -78,7 +78,7 @@ func (d *dropped) next() time.Duration {
 }
 
 // Dropped returns the clock entries that this node ignores for a key.
-func (t *Tokens) Dropped(key core.Key) version.Clock {
+func (t *Tracker) Dropped(key core.Key) version.Clock {
 	if len(t.dropped.clocks) == 0 {
 		return version.Clock{}
 	}

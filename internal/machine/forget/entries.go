@@ -3,67 +3,63 @@ package forget
 import (
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/id"
-	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// This file has the tokens for clock entries of keys in use ("Clock entries" in the package
-// documentation).
+// This file has the rules for the clock entries of keys in use ("Clock entries" in the package documentation).
 
-// entryToken is a token for the clock entries of a key. It is valid while no set is stored that has
-// a version of an ended actor, other than the actors in the digest ended.
-type entryToken struct {
-	removal uint64 // its number
-	ended   uint64 // digest of the ended actors with a version
-	batch   uint64 // the token can be confirmed when this batch is durable
+// hasEnded reports whether an actor mints no more versions in the partition, because it is not the running process of a holder.
+// All holders agree on this, because they compare their digests.
+func (h *holders) hasEnded(a version.Actor) bool {
+	start, holds := h.starts[a.Node]
+	return !holds || start != a.Epoch.Start
 }
 
-// ended reports whether an actor mints no more versions, because its process has ended. All members
-// agree on this, because they compare their starts.
-func (t *Tokens) ended(a version.Actor) bool {
-	start, member := t.starts[a.Node]
-	return !member || start != a.Epoch.Start
-}
-
-// endedDigest returns a digest of the ended actors that have a version in a set.
-func (t *Tokens) endedDigest(set version.Siblings) uint64 {
-	return digestOfActors(set.Minters(t.ended))
-}
-
-// digestOfActors returns a digest of some actors. It differs from the digests of sibling sets, whose
-// encoding never begins with 0.
-func digestOfActors(actors []version.Actor) uint64 {
-	b := []byte{0}
-	for _, a := range actors {
+// endedDigest returns a digest of the ended actors that have a version in a set, or 0 if there are none.
+func (h *holders) endedDigest(set version.Siblings) uint64 {
+	var b []byte
+	for _, a := range set.Minters(h.hasEnded) {
 		b = append(append(b, a.String()...), '\n')
 	}
-	return xxhash.Sum64(b)
+	if b == nil {
+		return 0
+	}
+	return xxhash.Sum64(b) | 1
 }
 
-// updateEntryToken removes the entry token at a position if the new set has a version of another
-// ended actor.
-func (t *Tokens) updateEntryToken(at ring.Position, set version.Siblings) {
-	token, ok := t.entries.get(at)
-	if !ok {
-		return
-	}
-	if digest := t.endedDigest(set); digest != digestOfActors(nil) && digest != token.ended {
-		t.entries.drop(at)
-	}
+// fits reports whether a set has versions of exactly the ended actors in a digest, or of none.
+func (h *holders) fits(set version.Siblings, digest uint64) bool {
+	own := h.endedDigest(set)
+	return own == 0 || own == digest
 }
 
-// prunable reports whether a clock is long and has entries of ended actors without a version.
-func (t *Tokens) prunable(set version.Siblings) bool {
-	return set.Clock.Len() > id.PruneClockEntries && !set.Replaced(t.ended).IsEmpty()
+// confirmEntries reports whether this node's replica and hint have no version of an ended actor that the leader lacks. If so,
+// it tracks the key.
+func (k *track) confirmEntries(key core.KeyDigest, owner bool, set, hint version.Siblings) bool {
+	at, same := key.Key.Position(), set.IsEmpty()
+	if owner {
+		same = k.holders.endedDigest(set) == key.Digest
+	}
+	earlier, taken := k.endedDigests[at] // perhaps by another key at this position
+	conflict := taken && earlier != key.Digest
+	if !same || conflict || !k.holders.fits(hint, key.Digest) {
+		return false
+	}
+	k.endedDigests[at] = key.Digest
+	return true
 }
 
-// confirmsEntries reports whether a digest is that of the ended actors with a version in this node's
-// set and hint. It is not, if the request is about a whole sibling set.
-func (t *Tokens) confirmsEntries(digest uint64, owner bool, set, hint version.Siblings) bool {
-	hinted := t.endedDigest(hint)
-	if !owner {
-		return set.IsEmpty() && hinted == digest
+// forgetEntries drops the clock entries that all holders have confirmed, and ignores them for a while. The versions of ended actors
+// must be the confirmed ones. If such a version was replaced since, other nodes may not know this yet.
+func (f *Forget) forgetEntries(now core.Now, k *track, key core.Key, out *core.Out) bool {
+	set, _ := f.local.Read(key, out)
+	gone := set.Replaced(k.holders.hasEnded)
+	digest, confirmed := k.endedDigests[key.Position()]
+	if !confirmed || k.holders.endedDigest(set) != digest || gone.IsEmpty() {
+		return false
 	}
-	return t.endedDigest(set) == digest && (hinted == digest || hinted == digestOfActors(nil))
+	f.tracker.dropped.add(now.Mono, key, gone)
+	f.progress.Pruned += uint64(f.local.Drop(key, gone, out))
+	return true
 }

@@ -17,6 +17,8 @@ type Records interface {
 	// DropEnded drops the data of values that have ended until a time, up to the limit. It returns the
 	// bytes that it has read.
 	DropEnded(until int64, limit core.Limit, out *core.Out) (bytes int)
+	// DropEndedRows is DropEnded for rows only. done is false if it must be called again.
+	DropEndedRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
 	// BuildsDue reports whether the index may lack records, for example of earlier releases. BuildDue
 	// adds them, up to the limit, and returns the bytes that it has read.
 	BuildsDue() bool
@@ -31,9 +33,18 @@ const (
 	endedKeys  = 32
 	endedBytes = 64 << 10
 
-	// endedPause is the time between two steps. It becomes shorter the longer ago the next value has ended, and
-	// after endedLate there is none. So when many values end together, requests hardly notice it, and a node
-	// still keeps up with whatever ends.
+	// After catchUpAfter, a step with credit has catchUpFactor times the size. It then drops more keys than a drain can write.
+	catchUpAfter  = 5 * time.Second
+	catchUpFactor = 16
+
+	// endedTogether is the span of time whose values are dropped together, so that one read of the index finds many of them.
+	endedTogether = 500 * time.Millisecond
+
+	// rowsInterval is how often a node that is late drops the rows before the other keys, because watchers wait for that.
+	rowsInterval = time.Second
+
+	// endedPause is the time between two steps without credit. It becomes shorter the longer ago the next value has ended, and
+	// after endedLate there is none. So when many values end together, requests hardly notice it.
 	endedPause = 40 * time.Millisecond
 	endedLate  = 15 * time.Minute
 
@@ -49,17 +60,18 @@ const (
 // until Forget removes them. A node whose clock may be wrong drops nothing.
 type Expiry struct {
 	records Records
-	pool    *admission.SlotPool
-	slot    admission.Slot
+	budget  budget
 	clock   core.Clock
 	origin  time.Duration // the wall time at which Mono was 0
 	pause   time.Duration // Mono, before which nothing is done
+	rest    time.Duration // Mono, before which only a step with credit drops values
+	rowsAt  time.Duration // Mono, when rows go first again
 	latest  time.Duration // Mono, of the latest step
 }
 
 // NewExpiry returns an Expiry without a view, which does nothing.
-func NewExpiry(r Records, pool *admission.SlotPool) *Expiry {
-	return &Expiry{records: r, pool: pool, pause: core.Never}
+func NewExpiry(r Records, t *Tracker, pool *admission.SlotPool) *Expiry {
+	return &Expiry{records: r, budget: budget{pool: pool, credit: &t.expiryCredit}, pause: core.Never}
 }
 
 // SetView installs a new view.
@@ -69,27 +81,44 @@ func (x *Expiry) SetView(now core.Now, v *core.View) {
 
 // Tick does the next step, if one is due.
 func (x *Expiry) Tick(now core.Now, out *core.Out) {
-	if now.Mono < x.due() || !x.pool.MayStep(now.Mono, &x.slot) {
+	if now.Mono < x.due() || !x.budget.mayStep(now.Mono) {
 		return
 	}
 	x.origin, x.latest = now.Wall-now.Mono, now.Mono
 	limit := core.Limit{Keys: endedKeys, Bytes: endedBytes}
-	until := int64(now.Wall - keptFor())
+	until := int64((now.Wall - keptFor()).Truncate(endedTogether))
 	switch {
 	case x.records.BuildsRows():
-		x.pool.Charge(now.Mono, &x.slot, admission.MessageCost+x.records.BuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
+		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildRows(core.Limit{Keys: core.MaxListKeys, Bytes: core.MaxListBytes}, out))
 	case x.records.BuildsDue():
-		x.pool.Charge(now.Mono, &x.slot, admission.MessageCost+x.records.BuildDue(limit, out))
+		x.budget.charge(now.Mono, admission.MessageCost+x.records.BuildDue(limit, out))
 	case x.clock.At(now) != core.ClockRight:
 		x.pause = now.Mono + clockPause
 	case x.records.NextEnd() <= until:
-		late := min(time.Duration(until-x.records.NextEnd()), endedLate)
-		x.pool.Charge(now.Mono, &x.slot, admission.MessageCost+x.records.DropEnded(until, limit, out))
-		x.pause = now.Mono + time.Duration(float64(endedPause)*(1-float64(late)/float64(endedLate)))
+		x.drop(now, until, limit, out)
 	}
 	if now.Mono < x.due() {
-		x.pool.Release(now.Mono, &x.slot)
+		x.budget.release(now.Mono)
 	}
+}
+
+// drop drops the next values that have ended until a time.
+func (x *Expiry) drop(now core.Now, until int64, limit core.Limit, out *core.Out) {
+	late := min(time.Duration(until-x.records.NextEnd()), endedLate)
+	if x.budget.onCredit && late >= catchUpAfter {
+		limit = core.Limit{Keys: catchUpFactor * limit.Keys, Bytes: catchUpFactor * limit.Bytes}
+	}
+	cost, rowsDone := 0, true
+	if late >= rowsInterval && now.Mono >= x.rowsAt {
+		if cost, rowsDone = x.records.DropEndedRows(until, limit, out); rowsDone {
+			x.rowsAt = now.Mono + rowsInterval
+		}
+	}
+	if rowsDone {
+		cost += x.records.DropEnded(until, limit, out)
+		x.rest = now.Mono + time.Duration(float64(endedPause)*(1-float64(late)/float64(endedLate)))
+	}
+	x.budget.charge(now.Mono, admission.MessageCost+cost)
 }
 
 // keptFor returns how long the data is kept after the end of its value. This node's clock may be ahead by as
@@ -110,7 +139,12 @@ func (x *Expiry) due() time.Duration {
 	if end == math.MaxInt64 {
 		return core.Never
 	}
-	return max(x.pause, min(time.Duration(end)+keptFor()-x.origin, x.latest+longestWait))
+	wall := min(time.Duration(end), x.origin+x.latest+longestWait-keptFor())
+	at := max(x.pause, (wall+endedTogether-1).Truncate(endedTogether)+keptFor()-x.origin)
+	if x.budget.hasCredit() {
+		return at
+	}
+	return max(at, x.rest)
 }
 
 // Next returns when Tick is due, and false if it is not needed.
@@ -119,5 +153,5 @@ func (x *Expiry) Next() (time.Duration, bool) {
 	if at == core.Never {
 		return 0, false
 	}
-	return max(at, x.pool.RetryAt(&x.slot)), true
+	return x.budget.allowedAt(at), true
 }

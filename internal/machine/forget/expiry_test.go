@@ -86,7 +86,7 @@ func TestEndedKeysAreForgotten(t *testing.T) {
 		}
 	}
 	c.run(removalTime)
-	c.expect("after both rounds", "---")
+	c.expect("after the round", "---")
 	for _, m := range c.owners {
 		if n := m.store.Len(); n > 0 {
 			t.Errorf("%s still has %d records", m.id, n)
@@ -160,6 +160,7 @@ func TestEndedValuesAreDroppedGently(t *testing.T) {
 		m.replica.Apply(newKey(fmt.Sprint("together-", i)), c.ending(i, time.Second), &m.out)
 		c.collect(m)
 	}
+	c.owners[0].tracker.expiryCredit = 0
 	dropped := c.owners[0].replica.DroppedValues
 	c.run(time.Second + core.MaxClockError)
 	before := dropped()
@@ -173,8 +174,8 @@ func TestEndedValuesAreDroppedGently(t *testing.T) {
 	}
 }
 
-// An owner whose clock is set between the two rounds still removes what had ended for certain before.
-func TestClockIsSetBetweenRounds(t *testing.T) {
+// An owner whose clock is set during the round still removes what had ended for certain before.
+func TestClockIsSetDuringRound(t *testing.T) {
 	c := newCluster(t)
 	c.store(c.ending(0, time.Minute), c.owners...)
 	confirmed := func() bool {
@@ -185,5 +186,28 @@ func TestClockIsSetBetweenRounds(t *testing.T) {
 	}
 	c.owners[1].skew = -time.Hour
 	c.run(removalTime)
-	c.expect("after both rounds", "---")
+	c.expect("after the round", "---")
+}
+
+// Watchers hear of an expiry when the row's data is dropped, so rows must not wait for a backlog of other keys.
+func TestRowsAreDroppedFirst(t *testing.T) {
+	const keys, rows = 5000, 100
+	c := newCluster(t)
+	m := c.owners[0]
+	row := func(i int) core.Key { return core.NewCollection(8, fmt.Sprint(i%2)).Row(fmt.Append(nil, i)) }
+	for i := range keys {
+		m.replica.Apply(core.NewKey(fmt.Sprint(i)), c.ending(i, time.Second), &m.out)
+		m.replica.Apply(row(i%rows), c.ending(0, 2*time.Second), &m.out)
+		c.collect(m)
+	}
+	m.tracker.expiryCredit = 0
+	c.run(2*time.Second + core.MaxClockError + rowsInterval)
+	if n := m.replica.DroppedValues(); n > keys/2 {
+		t.Fatalf("%d values are dropped; the test needs a backlog", n)
+	}
+	for i := range rows {
+		if set, _ := m.replica.Read(row(i), &m.out); len(set.Live()) > 0 {
+			t.Fatalf("row %d still has its value", i)
+		}
+	}
 }

@@ -22,13 +22,16 @@ import (
 )
 
 // Local is this node's replicas, hints and markers. Package replica implements it, and reports each
-// change to Tokens. A returned batch is the one after which the result is durable, or 0 if it is
+// change to the Tracker. A returned batch is the one after which the result is durable, or 0 if it is
 // durable already.
 type Local interface {
 	Read(key core.Key, out *core.Out) (set version.Siblings, batch uint64)
-	// DueItems returns the keys of a partition that the due index has for some times, after an earlier
-	// entry. next is nil at the end.
-	DueItems(p ring.Partition, kind core.DueKind, first, last int64, after []byte, limit core.Limit, out *core.Out) (items []core.Item, next []byte)
+	// DueEntries returns entries of the due index in [from, to), and where to go on. next is nil at the end.
+	DueEntries(from, to []byte, limit core.Limit, out *core.Out) (entries [][]byte, next []byte)
+	// DueSet returns the set of an entry's key. current is false if the key has changed, so that the entry no longer applies.
+	DueSet(entry []byte, out *core.Out) (set version.Siblings, current bool)
+	// ReleaseRecord returns what is stored at core.ReleaseKey, or nil.
+	ReleaseRecord(p ring.Partition, out *core.Out) []byte
 	// IsFilled reports whether this disk has copied a partition.
 	IsFilled(p ring.Partition) bool
 	// Holds reports whether there is a replica of any key in a range.
@@ -56,101 +59,96 @@ type Config struct {
 	Seed          uint64
 }
 
-// Forget removes tombstones and clock entries from the partitions of a shard. It directs the removal
-// for partitions whose first owner this node is, and answers the first owners of the others.
+// Forget removes tombstones and clock entries from the partitions of a shard. It leads the rounds of the partitions whose first
+// owner this node is, and answers the leaders of the others.
 type Forget struct {
-	config Config
-	local  Local
-	tokens *Tokens
-	pool   *admission.SlotPool
-	slot   admission.Slot // of the active removal or the current scan
-	rng    *rand.Rand
-	caller *peercall.Caller
+	config  Config
+	local   Local
+	tracker *Tracker
+	budget  budget
+	rng     *rand.Rand
+	caller  *peercall.Caller
 
 	view    *core.View
-	layout  *ring.Layout // the live one; nil during a layout change, when nothing is removed
-	members uint64       // digest of the members and their starts
+	layout  *ring.Layout                // the live one; nil while removal is paused
+	layouts uint64                      // see digestOfLayouts
+	starts  map[id.Node]uint64          // of all members
+	holders map[ring.Partition]*holders // cache of holdersOf
 
-	scans   []scan       // of partitions whose first owner this node is; the next one first
-	batches [kinds]batch // found by the current scan
-	ready   []*removal   // not begun yet; at most one of each kind
+	partitions []*partition // sorted by their next search
+	search     *search      // of the first partition; nil: it has not begun
 
-	active       *removal            // its current step waits for answers; nil: none
-	waiting      []*removal          // for their next step, sorted by dueAt
-	removals     map[uint64]*removal // active and waiting ones, by number
-	waitingBytes int                 // memory that they take
-	number       uint64              // of the latest removal
-	generation   uint32              // of the active removal's step; answers to earlier steps are ignored
-	durable      uint64              // the latest durable batch
+	active     []*round             // that exchange messages, oldest first
+	suspended  []*round             // sorted by dueAt
+	keys       [core.RoundKinds]int // in these rounds
+	roundKeys  int                  // maxRoundKeys; tests set it lower
+	numbers    uint64               // how often newNumber was called
+	generation uint32               // of the latest request
+	durable    uint64               // the latest durable batch
 
-	ended      int64           // see endedBy
-	blockers   []blocker       // oldest first
-	scanPaused time.Duration   // Mono, until which no scan runs because a member blocks removals
-	progress   core.Forgetting // without the blocker
-	next       time.Duration   // Mono, when Tick is due
+	ended    int64 // see endedBy
+	progress core.Forgetting
+	next     time.Duration // Mono, when the next step is due
 }
 
-// blocker is a member that stops removals, because it does not answer or refuses.
-type blocker struct {
-	node  id.Node
-	start uint64        // a restarted member counts as a blocker only when it was asked again
-	since time.Duration // Wall
-}
-
-// New returns a Forget without a view, which removes nothing. local must report its changes to tokens.
-// Background slots come from pool.
-func New(c Config, local Local, tokens *Tokens, pool *admission.SlotPool) *Forget {
+// New returns a Forget without a view, which removes nothing. local must report its changes to t. Background slots come from pool.
+func New(c Config, local Local, t *Tracker, pool *admission.SlotPool) *Forget {
 	return &Forget{
-		config: c, local: local, tokens: tokens, pool: pool,
-		rng:      core.Stream(c.Seed, "forget/"+strconv.Itoa(c.Shard)),
-		caller:   peercall.New(backoff.Policy{}, nil), // no retries, because retry does them
-		view:     &core.View{Self: c.Self},
-		removals: make(map[uint64]*removal),
-		next:     core.Never,
+		config: c, local: local, tracker: t, roundKeys: maxRoundKeys,
+		budget:  budget{pool: pool, credit: &t.roundCredit},
+		rng:     core.Stream(c.Seed, "forget/"+strconv.Itoa(c.Shard)),
+		caller:  peercall.New(backoff.Policy{}, nil), // no retries, because retry does them
+		view:    &core.View{Self: c.Self},
+		holders: make(map[ring.Partition]*holders),
+		next:    core.Never,
 	}
 }
 
-// Progress returns the counters since the start, and the member that blocks removals.
-func (f *Forget) Progress() core.Forgetting {
-	p := f.progress
-	if len(f.blockers) > 0 {
-		p.Blocker, p.BlockedSince = f.blockers[0].node, f.blockers[0].since
-	}
-	return p
-}
+// Progress returns the counters since the start, and what the removal waits for.
+func (f *Forget) Progress() core.Forgetting { return f.progress }
 
-// SetView installs a new view. If the members or the layout have changed, it cancels all removals and
-// removes all tokens, because earlier answers are no longer valid.
-func (f *Forget) SetView(now core.Now, v *core.View, out *core.Out) {
-	layout, starts := onlyLayout(v), startsOf(v, f.config.Start)
-	members := digestOfStarts(starts)
-	sameLayout := f.layout != nil && layout != nil && f.layout.Name() == layout.Name() && v.HasSameSites(f.view)
+// SetView installs a new view. Other layouts or other members cancel all rounds. The restart of a member cancels the rounds in which
+// it takes part.
+func (f *Forget) SetView(now core.Now, v *core.View) {
 	f.view = v
 	f.caller.SetView(v)
-	if sameLayout && members == f.members {
+	if v.ReadLayout() == nil && f.starts == nil {
 		return
 	}
-	f.layout, f.members = layout, members
-	f.cancelAll()
-	f.tokens.reset(layout, starts)
-	f.blockers = slices.DeleteFunc(f.blockers, func(b blocker) bool {
-		p, known := v.Peer(b.node)
-		return !known || p.Start != b.start
-	})
-	if !sameLayout {
-		f.planScans(now)
+	before, layouts, pause := f.starts, digestOfLayouts(v), pauseOf(v)
+	f.starts = startsOf(v, f.config.Start)
+	sameLayouts := layouts == f.layouts && pause == f.progress.Pause
+	if sameLayouts && maps.Equal(before, f.starts) {
+		return
 	}
-	f.afterStep(now)
-	f.Tick(now, out)
+	clear(f.holders)
+	if !sameLayouts {
+		f.layout, f.layouts, f.progress.Pause = nil, layouts, pause
+		if pause == core.NotPaused {
+			f.layout = v.ReadLayout()
+		}
+		f.tracker.layout, f.tracker.dropped = f.layout, dropped{}
+		f.planSearches(now)
+	}
+	f.tracker.removeIf(func(p ring.Partition, k *track) bool {
+		return !sameLayouts || k.holders.digest != f.holdersOf(p).digest
+	})
+	f.cancelInvalidRounds(now)
+	f.noteRestarts(now, before)
+	f.summarize()
+	f.schedule(now)
 }
 
-// onlyLayout returns the live layout, or nil during a layout change in any site.
-func onlyLayout(v *core.View) *ring.Layout {
+// pauseOf returns why no round can run in a view.
+func pauseOf(v *core.View) core.RemovalPause {
 	changing := slices.ContainsFunc(v.Sites, func(s core.Site) bool { return s.Layouts.Phase != core.PhaseDone })
-	if len(v.Layouts.Live) == 1 && v.Layouts.Phase == core.PhaseDone && !changing {
-		return v.Layouts.Live[0]
+	switch {
+	case len(v.Layouts.Live) != 1 || v.Layouts.Phase != core.PhaseDone || changing:
+		return core.PausedForLayout
+	case v.Agreed < core.FormatRounds:
+		return core.PausedForUpgrade
 	}
-	return nil
+	return core.NotPaused
 }
 
 // startsOf returns the start of each member that has not left. start is that of this node.
@@ -162,90 +160,86 @@ func startsOf(v *core.View, start uint64) map[id.Node]uint64 {
 	return starts
 }
 
-// digestOfStarts returns a digest of the members and their starts. It changes when a member restarts,
-// because the member has then lost its tokens, and perhaps data.
-func digestOfStarts(starts map[id.Node]uint64) uint64 {
-	var b []byte
-	for _, n := range slices.Sorted(maps.Keys(starts)) {
-		b = append(binary.AppendUvarint(b, uint64(len(n))), n...)
-		b = binary.BigEndian.AppendUint64(b, starts[n])
+// cancelInvalidRounds cancels the rounds of which a participant has lost its track.
+func (f *Forget) cancelInvalidRounds(now core.Now) {
+	cancelled := func(r *round) bool {
+		restarted := slices.IndexFunc(r.participants, func(a participant) bool { return a.start != f.starts[a.node] })
+		if restarted >= 0 {
+			r.partition.delay.blame(now, r.participants[restarted].node)
+		} else if f.tracker.find(r.partition.number, r.number) != nil {
+			return false
+		}
+		f.cancel(r)
+		return true
 	}
-	return xxhash.Sum64(b)
+	f.suspended = slices.DeleteFunc(f.suspended, cancelled)
+	for _, r := range slices.Clone(f.active) {
+		cancelled(r)
+	}
 }
 
-// Tick does the work that is due: a step of a removal, or one step of a scan.
+// Tick does one step that is due. Rounds that have begun go first.
 func (f *Forget) Tick(now core.Now, out *core.Out) {
-	f.tokens.dropped.expire(now.Mono)
-	if now.Mono < f.next || !f.pool.MayStep(now.Mono, &f.slot) {
+	f.tracker.expire(now.Mono)
+	if now.Mono < f.next || !f.budget.mayStep(now.Mono) {
 		return
 	}
-	switch {
-	case f.active != nil:
-		f.retry(now, out)
-	case len(f.waiting) > 0 && f.waiting[0].dueAt <= now.Mono:
-		r := f.dequeue()
-		f.begin(now, r, r.step, out)
-	case len(f.ready) > 0:
-		f.beginReady(now, out)
-	case f.scanDue() <= now.Mono:
-		f.scan(now, out)
+	for len(f.active) < maxActive && len(f.suspended) > 0 && f.suspended[0].dueAt <= now.Mono {
+		f.active = append(f.active, f.suspended[0])
+		f.suspended = slices.Delete(f.suspended, 0, 1)
 	}
-	f.afterStep(now)
+	if i := slices.IndexFunc(f.active, func(r *round) bool { return f.dueOf(r) <= now.Mono }); i >= 0 {
+		f.stepRound(now, f.active[i], out)
+	} else if f.searchDue() <= now.Mono {
+		f.stepSearch(now, out)
+	}
+	f.schedule(now)
 }
 
 // Next returns when Tick is due, and false if it is not needed.
 func (f *Forget) Next() (time.Duration, bool) {
-	at := min(max(f.next, f.pool.RetryAt(&f.slot)), f.tokens.dropped.next())
+	at := min(f.budget.allowedAt(f.next), f.tracker.next())
 	return at, at != core.Never
 }
 
 // Durable notes that batch n and all earlier ones are durable.
-func (f *Forget) Durable(now core.Now, n uint64, out *core.Out) {
+func (f *Forget) Durable(now core.Now, n uint64) {
 	f.durable = n
-	if f.active != nil && f.active.batch != 0 && f.active.batch <= n {
-		f.active.batch = 0
-		f.advance(now, out)
-		f.afterStep(now)
+	if len(f.active) > 0 {
+		f.schedule(now)
 	}
 }
 
-// afterStep ends each step. It computes when the next one is due, and releases the slot, unless the next
-// step can start at once or the removal waits for an answer.
-func (f *Forget) afterStep(now core.Now) {
-	f.next = f.nextStep()
-	if f.next > now.Mono && (f.active == nil || !f.active.awaitsAnswer()) {
-		f.pool.Release(now.Mono, &f.slot)
+// schedule computes when the next step is due. It releases the slot, unless that step can start at once.
+func (f *Forget) schedule(now core.Now) {
+	f.next = f.searchDue()
+	if len(f.suspended) > 0 && len(f.active) < maxActive {
+		f.next = min(f.next, f.suspended[0].dueAt)
+	}
+	for _, r := range f.active {
+		f.next = min(f.next, f.dueOf(r))
+	}
+	if f.next > now.Mono {
+		f.budget.release(now.Mono)
 	}
 }
 
-// nextStep returns when the next step is due.
-func (f *Forget) nextStep() time.Duration {
-	switch {
-	case f.active != nil:
-		return f.active.nextDue()
-	case len(f.ready) > 0:
-		return 0
-	case len(f.waiting) > 0:
-		return min(f.waiting[0].dueAt, f.scanDue())
-	}
-	return f.scanDue()
-}
-
-// scanDue returns when the next step of a scan is due.
-func (f *Forget) scanDue() time.Duration {
-	if len(f.scans) == 0 {
+// searchDue returns when the next step of a search is due.
+func (f *Forget) searchDue() time.Duration {
+	if len(f.partitions) == 0 || len(f.active) >= maxActive {
 		return core.Never
 	}
-	return max(f.scans[0].due, f.scanPaused)
+	return f.partitions[0].due
+}
+
+// newNumber returns a number for a round or a track, which differs from those of other starts too. It is not 0.
+func (f *Forget) newNumber() uint64 {
+	f.numbers++
+	return xxhash.Sum64(binary.AppendUvarint(binary.AppendUvarint(nil, f.config.Start), f.numbers)) | 1
 }
 
 // digestOf returns the digest by which members compare their sibling sets of a key.
 func digestOf(set version.Siblings) uint64 { return xxhash.Sum64(set.Shape().AppendBinary(nil)) }
-
-// forgettable reports whether a key is gone at a time, or has a long clock with entries without a version.
-func forgettable(set version.Siblings, at int64) bool {
-	return set.IsGone(at) || set.Clock.Len() > id.PruneClockEntries && set.Unused() > 0
-}
 
 // endedBy returns the time until which values have ended for certain. While the clock of this node may be wrong, it
 // stays as it was. So a key is forgotten only if the clocks of all its owners agree (scenario
@@ -258,22 +252,4 @@ func (f *Forget) endedBy(now core.Now) int64 {
 		f.ended = max(f.ended, int64(now.Wall-core.MaxClockError))
 	}
 	return f.ended
-}
-
-// block notes that a member stops removals.
-func (f *Forget) block(now core.Now, n id.Node) {
-	if !f.isBlocker(n) {
-		p, _ := f.view.Peer(n)
-		f.blockers = append(f.blockers, blocker{node: n, start: p.Start, since: now.Wall})
-	}
-}
-
-// unblock notes that a member has answered.
-func (f *Forget) unblock(n id.Node) {
-	f.scanPaused = 0
-	f.blockers = slices.DeleteFunc(f.blockers, func(b blocker) bool { return b.node == n })
-}
-
-func (f *Forget) isBlocker(n id.Node) bool {
-	return slices.ContainsFunc(f.blockers, func(b blocker) bool { return b.node == n })
 }

@@ -22,7 +22,7 @@ func scenarios() []coretest.Scenario {
 		{Name: "reap-volatile", Bug: bug.ReapVolatile, Run: reapVolatile},
 		{Name: "reap-one-round", Bug: bug.ReapEarly, Run: reapOneRound},
 		{Name: "reap-late-tombstone", Bug: bug.SecondRoundAtOnce, Run: reapLateTombstone},
-		{Name: "reap-discontinuity", Bug: bug.TokensOutliveChanges, Run: reapDiscontinuity},
+		{Name: "reap-discontinuity", Bug: bug.ChangesUntracked, Run: reapDiscontinuity},
 	}
 }
 
@@ -130,9 +130,9 @@ func (c *cluster) lostTombstone(m *member) string {
 	return c.failure
 }
 
-// A message with the value that arrives between the rounds removes a token. Later ones are too old,
+// A message with the value that arrives during the round keeps the tombstone. Later ones are too old,
 // because the TTL is longer than twice the maximum age of a message.
-func TestMessageBetweenTheRoundsRemovesToken(t *testing.T) {
+func TestMessageDuringRoundKeepsTombstone(t *testing.T) {
 	if id.MinTombstoneTTL < 2*id.MaxMessageAge {
 		t.Errorf("the minimum TTL is %v; messages are valid for %v", id.MinTombstoneTTL, id.MaxMessageAge)
 	}
@@ -144,27 +144,7 @@ func TestMessageBetweenTheRoundsRemovesToken(t *testing.T) {
 	c.expect("after the message", "ooo+")
 }
 
-// A late copy of the first request of a removal does not restore a token that a change has removed.
-func TestLateConfirmRestoresNoToken(t *testing.T) {
-	c := newDeleted(t)
-	v, _ := deleted()
-	c.run(2 * interval)
-	before := c.log
-	c.store(v, c.other)
-	c.remove(c.other)
-	for _, e := range before {
-		if m, ok := e.Msg.(*core.Confirm); ok && e.To == c.other.id && !m.Again {
-			c.receive(&e)
-		}
-	}
-	c.Queue = nil
-	c.run(ttl - time.Second)
-	c.expect("less than a TTL after the change", "ooo")
-	c.run(removalTime)
-	c.expect("more than a TTL after the change", "---")
-}
-
-// reapOneRound: an owner restarts from an old disk between the rounds. It then has no tokens, whether or
+// reapOneRound: an owner restarts from an old disk during the round. It then has no track, whether or
 // not the other members know about its restart.
 func reapOneRound(t *testing.T) string {
 	t.Helper()
@@ -211,12 +191,12 @@ func reapLateTombstone(t *testing.T) string {
 	c.run(ttl)
 	c.require("a TTL after the last owner got it", "ooo")
 	c.run(2 * interval)
-	c.require("after the second round", "---")
+	c.require("after the round", "---")
 	return c.failure
 }
 
-// reapDiscontinuity: a node returns to an old state between the rounds, sends the value, and gets the
-// tombstone again. In the second round it has the same set as in the first.
+// reapDiscontinuity: a node returns to an old state during the round, sends the value, and gets the
+// tombstone again. At the end it has the set that it has confirmed.
 func reapDiscontinuity(t *testing.T) string {
 	t.Helper()
 	_, deletion := deleted()
@@ -290,7 +270,7 @@ func TestReapWaitsForTheDead(t *testing.T) {
 	}
 }
 
-// A key that is written again is not removed: not if it is written between the rounds, and not if some
+// A key that is written again is not removed: not if it is written during the round, and not if some
 // owners have already removed it.
 func TestKeyThatIsWrittenAgainStays(t *testing.T) {
 	_, deletion := deleted()
@@ -299,7 +279,7 @@ func TestKeyThatIsWrittenAgainStays(t *testing.T) {
 	again := value(deletion, 3)
 	c.store(again, c.owners[2])
 	c.run(2 * removalTime)
-	c.expect("after a write between the rounds", "ooo")
+	c.expect("after a write during the round", "ooo")
 
 	c = newDeleted(t)
 	c.Drop = func(e *core.Envelope) bool {
@@ -319,7 +299,7 @@ func TestKeyThatIsWrittenAgainStays(t *testing.T) {
 	}
 }
 
-// An owner that has missed the removal gets the request again, and still has its token.
+// An owner that has missed the removal gets the request again, and still has its track.
 func TestRemovalIsRepeated(t *testing.T) {
 	c := newDeleted(t)
 	c.Drop = func(e *core.Envelope) bool {
@@ -411,7 +391,7 @@ func TestClockEntriesArePruned(t *testing.T) {
 	c.store(set, c.owners...)
 	c.run(roundGap)
 	if !c.read(c.owners[1]).Equal(set) {
-		t.Error("clock entries are removed before the second round")
+		t.Error("clock entries are removed before the round")
 	}
 	c.run(2 * interval)
 	for _, m := range c.owners {
@@ -444,8 +424,7 @@ func TestOtherKeysStay(t *testing.T) {
 	c.expect("with another tombstone at one owner", "ooo")
 }
 
-// Many keys are removed in few batches of limited size. A key with a value among them shifts the batches
-// against the steps of the scan, so that one batch becomes full in the middle of a step.
+// Many keys are removed in few batches of limited size.
 func TestRemovalsAreBatched(t *testing.T) {
 	c := newCluster(t)
 	v, deletion := deleted()
@@ -473,8 +452,8 @@ func TestRemovalsAreBatched(t *testing.T) {
 			t.Errorf("%s has %d keys; want only the one with a value", m.id, m.store.Len())
 		}
 	}
-	if n := count[*core.Confirm](c); n != 2*2*3 {
-		t.Errorf("%d keys took %d requests; want two rounds for each of two batches, at three members", stored, n)
+	if n := count[*core.Confirm](c); n != 5*2 {
+		t.Errorf("%d keys took %d requests; want five batches for each other owner, and none for the empty member", stored, n)
 	}
 }
 
@@ -485,10 +464,7 @@ func TestFailedStore(t *testing.T) {
 	m := c.owners[1]
 	m.store.Broken = errors.New("disk failure")
 	for _, e := range c.log {
-		if msg, ok := e.Msg.(*core.Confirm); ok && e.To == m.id && e.From == c.owners[0].id {
-			again := *msg
-			again.Round++
-			e.Msg = &again
+		if _, ok := e.Msg.(*core.Confirm); ok && e.To == m.id {
 			m.Serve(c.Time(), &e, &m.out)
 			break
 		}
@@ -498,8 +474,8 @@ func TestFailedStore(t *testing.T) {
 	}
 }
 
-// A key that has changed after the second round is not removed, even if it has the same set again.
-func TestRemovalRequiresTheToken(t *testing.T) {
+// A key that has changed after the filters were collected is not removed, even if it has the same set again.
+func TestOwnerKeepsChangedKey(t *testing.T) {
 	c := newDeleted(t)
 	_, deletion := deleted()
 	c.Drop = func(e *core.Envelope) bool {
@@ -510,7 +486,7 @@ func TestRemovalRequiresTheToken(t *testing.T) {
 		return false
 	}
 	c.run(removalTime)
-	c.expect("when one owner has lost its token", "-o-")
+	c.expect("when the key has changed at one owner", "-o-")
 }
 
 // A key that a member does not confirm is included in a later removal, and does not wait until the other keys
@@ -549,7 +525,7 @@ func TestOtherKeysDoNotBlock(t *testing.T) {
 	}
 	c.hint(c.other, otherKey(c), true)
 	c.run(ttl)
-	c.expect("after the second round", "---")
+	c.expect("after the round", "---")
 	c.store(deletion, c.owners...)
 	c.run(removalTime)
 	c.expect("after another delete, while the other member has data for another key", "---")
@@ -564,7 +540,7 @@ func otherKey(c *cluster) []byte {
 	}
 }
 
-// A removal is retried while its tokens are valid, even if the interval between scans is longer than the TTL.
+// A removal is retried while the holders keep their tracks, even if the interval between scans is longer than the TTL.
 func TestPostponedRemovalIsRetriedInTime(t *testing.T) {
 	c := newDeleted(t)
 	c.run(2 * interval)

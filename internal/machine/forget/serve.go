@@ -1,32 +1,23 @@
 package forget
 
 import (
+	"slices"
+
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
-// Serve answers the first owner of a partition. The caller has already checked the cluster and the deadline,
-// and that the stamp is not older than this node's.
+// Serve answers the leader of a round. The caller has already checked the cluster and the deadline, and that the stamp is not
+// older than this node's.
 func (f *Forget) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	var answer core.Message
-	batch := uint64(0)
-	switch m := e.Msg.(type) {
-	case *core.Confirm:
-		if why := f.refuse(e, m.Members, m.Keys); why != 0 {
-			answer = &core.Refused{Why: why}
-			break
-		}
-		confirmed := &core.Confirmed{}
-		confirmed.Except, batch = f.confirm(now, e.Partition, m.Round, m.Again, m.Keys, out)
-		answer = confirmed
-	case *core.Forget:
-		if why := f.refuse(e, m.Members, m.Keys); why != 0 {
-			answer = &core.Refused{Why: why}
-			break
-		}
-		answer = &core.Forgotten{Except: f.forget(now, e.Partition, m.Round, m.Keys, out)}
+	var batch uint64
+	if why := f.refuse(e); why != 0 {
+		answer = &core.Refused{Why: why}
+	} else {
+		answer, batch = f.answer(now, e.Partition, e.Msg, out)
 	}
 	reply := f.view.Answer(e, now.Mono+answerTimeout, answer)
 	if out.Failed == nil {
@@ -34,8 +25,9 @@ func (f *Forget) Serve(now core.Now, e *core.Envelope, out *core.Out) {
 	}
 }
 
-// refuse returns why a request is refused, or 0 if it is valid.
-func (f *Forget) refuse(e *core.Envelope, members uint64, keys []core.KeyDigest) core.Refusal {
+// refuse returns why a request is refused, or 0 if it is valid. It refuses all requests of releases before core.FormatRounds,
+// because these compute another digest of the members.
+func (f *Forget) refuse(e *core.Envelope) core.Refusal {
 	l, stamp := f.layout, f.view.Stamp()
 	if p, ok := f.view.Peer(e.From); ok && l != nil && f.view.IsForeign(e.From) {
 		site := f.view.FindSite(p.Site)
@@ -44,85 +36,83 @@ func (f *Forget) refuse(e *core.Envelope, members uint64, keys []core.KeyDigest)
 		}
 		l, stamp = site.Layouts.Newest(), site.Layouts.Stamp()
 	}
+	_, members, keys := fieldsOf(e.Msg)
+	isElsewhere := func(k core.KeyDigest) bool { return l.At(k.Key.Position()) != e.Partition }
 	switch {
-	case l == nil || e.Stamp != stamp || members != f.members:
+	case l == nil || e.Stamp != stamp:
 		return core.RefusedBehind
-	case int(e.Partition) >= l.Partitions() || len(keys) > core.MaxForgetKeys:
+	case int(e.Partition) >= l.Partitions() || slices.ContainsFunc(keys, isElsewhere):
 		return core.RefusedInvalid
+	case members != f.holdersOf(e.Partition).digest:
+		return core.RefusedBehind
 	case l.Owners(e.Partition)[0] != e.From:
 		return core.RefusedNotOwner
-	}
-	for i := range keys {
-		if f.layout.At(keys[i].Key.Position()) != e.Partition {
-			return core.RefusedInvalid
-		}
 	}
 	return 0
 }
 
-// confirm returns the indexes of the keys that this node does not confirm, and the batch that its answer
-// must wait for.
-func (f *Forget) confirm(now core.Now, p ring.Partition, removal uint64, again bool, keys []core.KeyDigest, out *core.Out) (except []uint32, batch uint64) {
-	if !again && f.tokens.begin(now.Mono, p, removal, maxGaps*f.gap()) {
-		f.grantTokens(now, p, removal, keys, out)
+// fieldsOf returns what the requests of rounds have in common.
+func fieldsOf(request core.Message) (number, members uint64, keys []core.KeyDigest) {
+	switch m := request.(type) {
+	case *core.Track:
+		return m.Round, m.Members, nil
+	case *core.Confirm:
+		return m.Round, m.Members, m.Keys
+	case *core.Forget:
+		return m.Round, m.Members, m.Keys
 	}
-	for i := range keys {
-		at := keys[i].Key.Position()
-		if !f.tokens.valid(p, at, removal) {
-			except = append(except, uint32(i))
-		} else if token, ok := f.tokens.entries.get(at); ok && token.removal == removal && token.batch > f.durable {
-			batch = max(batch, token.batch)
-		}
-	}
-	return except, batch
+	return 0, 0, nil
 }
 
-// grantTokens stores a token for each key that this node confirms.
-func (f *Forget) grantTokens(now core.Now, p ring.Partition, removal uint64, keys []core.KeyDigest, out *core.Out) {
-	owner := f.layout.Owns(f.config.Self, p)
-	if owner && !f.local.IsFilled(p) && !bug.On(bug.ReapUnfilled) {
-		return // a chunk with a replaced version may still arrive (scenario reap-unfilled)
+// answer executes a valid request, which may be this node's own. It returns the answer, and the batch that the answer must wait for.
+func (f *Forget) answer(now core.Now, p ring.Partition, request core.Message, out *core.Out) (answer core.Message, batch uint64) {
+	if f.mayRegainVersions(p) {
+		delete(f.tracker.tracks, p)
+		return &core.Refused{Why: core.RefusedBehind}, 0
 	}
-	if f.view.Kept.Touches(f.layout, p) && !bug.On(bug.ReapBesideKept) {
-		return // a salvage may still bring a replaced version back (scenario reap-beside-kept)
+	number, _, keys := fieldsOf(request)
+	k := f.tracker.find(p, number)
+	if m, ok := request.(*core.Track); ok {
+		return f.track(now, p, k, m, out), 0
 	}
-	if !owner && f.holdsNothing(p, out) {
-		f.tokens.grantAll(p, removal)
+	if k == nil {
+		return &core.Refused{Why: core.RefusedBehind}, 0
 	}
-	var without []ring.Position
-	for i := range keys {
-		if !f.grantToken(now, p, removal, owner, keys[i], out) {
-			without = append(without, keys[i].Key.Position())
-		}
+	if _, ok := request.(*core.Confirm); ok {
+		return f.confirm(now, p, k, keys, out)
 	}
-	for _, at := range without { // a key at the same position may have got the token
-		f.tokens.drop(at, removal)
-	}
+	return f.forget(now, p, k, keys, out), 0
 }
 
-// grantToken stores a token for one key, if this node confirms it. An owner must have the same set, and
-// another member must have nothing. State that is not durable is not confirmed, because a crash could undo it
-// (scenario reap-volatile). A token for clock entries of a key in use waits for its batch instead, because
-// such a key always has new changes.
-func (f *Forget) grantToken(now core.Now, p ring.Partition, removal uint64, owner bool, k core.KeyDigest, out *core.Out) bool {
-	at := k.Key.Position()
-	if !owner && f.tokens.valid(p, at, removal) { // the partition was empty, and the key has not changed since
-		return k.Digest != digestOfActors(nil) || f.tokens.entries.put(at, entryToken{removal: removal, ended: k.Digest})
+// mayRegainVersions reports whether replaced versions may still arrive in a partition: in a chunk of a refill (scenario
+// reap-unfilled), or from a salvage (scenario reap-beside-kept).
+func (f *Forget) mayRegainVersions(p ring.Partition) bool {
+	refills := f.layout.Owns(f.config.Self, p) && !f.local.IsFilled(p) && !bug.On(bug.ReapUnfilled)
+	keeps := f.view.Kept.Touches(f.layout, p) && !bug.On(bug.ReapBesideKept)
+	return refills || keeps
+}
+
+// track begins a track, or returns its changes. k is the track of this round, or nil.
+func (f *Forget) track(now core.Now, p ring.Partition, k *track, m *core.Track, out *core.Out) *core.Tracked {
+	switch {
+	case m.Collect && k == nil:
+		return &core.Tracked{}
+	case m.Collect:
+		k.until = now.Mono + f.gap()
+		return &core.Tracked{Serial: k.serial, Empty: k.empty, Changed: slices.Clone(k.changed.bits)}
+	case k == nil:
+		k = &track{
+			round: m.Round, kind: m.Kind, serial: f.newNumber(), holders: f.holdersOf(p), until: now.Mono + trackGaps*f.gap(),
+			empty:        !f.layout.Owns(f.config.Self, p) && f.holdsNothing(p, out),
+			confirmed:    filter{seed: ^m.Round, size: m.FilterBytes},
+			changed:      filter{seed: m.Round, size: m.FilterBytes},
+			endedDigests: make(map[ring.Position]uint64),
+		}
+		f.tracker.tracks[p] = append(f.tracker.tracks[p], k)
+	case bug.On(bug.RepeatClearsTrack):
+		k.changed.bits = nil
 	}
-	set, batch := f.local.Read(k.Key, out)
-	hinted, hintBatch := f.local.HoldsHint(k.Key, out)
-	var hint version.Siblings
-	if hinted {
-		hint, _ = f.local.ReadHint(k.Key, out)
-	}
-	if batch = max(batch, hintBatch); bug.On(bug.ReapVolatile) {
-		batch = 0
-	}
-	if f.tokens.confirmsEntries(k.Digest, owner, set, hint) {
-		return f.tokens.entries.put(at, entryToken{removal: removal, ended: k.Digest, batch: batch})
-	}
-	same := owner && digestOf(set) == k.Digest && forgettable(set, f.endedBy(now)) || !owner && set.IsEmpty()
-	return same && !hinted && batch == 0 && f.tokens.unchanged.put(at, removal)
+	return &core.Tracked{Serial: k.serial, Empty: k.empty}
 }
 
 // holdsNothing reports whether this node durably has no data, hint or marker for any key of a partition.
@@ -135,53 +125,76 @@ func (f *Forget) holdsNothing(p ring.Partition, out *core.Out) bool {
 	return !held && batch == 0
 }
 
-// forget removes or prunes the keys whose tokens are valid, and returns the indexes of the others.
-func (f *Forget) forget(now core.Now, p ring.Partition, removal uint64, keys []core.KeyDigest, out *core.Out) (except []uint32) {
+// confirm compares keys with what this node stores. The answer waits until that state is durable, because a crash could undo it
+// (scenario reap-volatile).
+func (f *Forget) confirm(now core.Now, p ring.Partition, k *track, keys []core.KeyDigest, out *core.Out) (answer *core.Confirmed, batch uint64) {
+	answer = &core.Confirmed{}
 	owner := f.layout.Owns(f.config.Self, p)
-	for i := range keys {
-		at, done := keys[i].Key.Position(), false
+	for i, key := range keys {
+		set, setBatch := f.local.Read(key.Key, out)
+		hinted, hintBatch := f.local.HoldsHint(key.Key, out)
+		batch = max(batch, setBatch, hintBatch)
+		confirmed := false
 		switch {
-		case !owner || !f.tokens.valid(p, at, removal):
-		case f.tokens.validForEntries(at, removal):
-			done = f.forgetEntries(now, keys[i], out)
+		case k.kind == core.RoundActiveClocks:
+			hint, _ := f.local.ReadHint(key.Key, out)
+			confirmed = k.confirmEntries(key, owner, set, hint)
+		case hinted:
+		case owner && f.isSameAndDue(now, k.kind, set, key.Digest), !owner && set.IsEmpty():
+			confirmed = true
+			k.confirmed.add(key.Key.Position())
+		}
+		if !confirmed {
+			answer.Except = append(answer.Except, uint32(i))
+		}
+	}
+	if bug.On(bug.ReapVolatile) {
+		batch = 0
+	}
+	return answer, batch
+}
+
+// isSameAndDue reports whether a set has a digest. A key that is removed as a whole must also be gone by this node's own clock.
+func (f *Forget) isSameAndDue(now core.Now, kind core.RoundKind, set version.Siblings, digest uint64) bool {
+	return digestOf(set) == digest && (kind != core.RoundKeys || set.IsGone(f.endedBy(now)))
+}
+
+// forget removes or prunes the keys that have not changed.
+func (f *Forget) forget(now core.Now, p ring.Partition, k *track, keys []core.KeyDigest, out *core.Out) *core.Forgotten {
+	answer := &core.Forgotten{}
+	owner := f.layout.Owns(f.config.Self, p)
+	k.until, k.removing = now.Mono+f.gap(), true
+	for i, key := range keys {
+		done := false
+		switch {
+		case !owner || k.changed.mayHave(key.Key.Position()):
+		case k.kind == core.RoundActiveClocks:
+			done = f.forgetEntries(now, k, key.Key, out)
 		default:
-			done = f.forgetKey(now, keys[i], out)
+			done = f.forgetKey(now, k.kind, key, out)
 		}
 		if !done {
-			except = append(except, uint32(i))
+			answer.Except = append(answer.Except, uint32(i))
 		}
 	}
-	return except
+	k.removing = false
+	return answer
 }
 
-// forgetEntries drops the clock entries that all members have confirmed, and ignores them for a while. The
-// versions of ended actors must be the same as in the first round. If one was replaced since, other
-// nodes may not know this yet.
-func (f *Forget) forgetEntries(now core.Now, k core.KeyDigest, out *core.Out) bool {
-	set, _ := f.local.Read(k.Key, out)
-	gone := set.Replaced(f.tokens.ended)
-	if f.tokens.endedDigest(set) != k.Digest || gone.IsEmpty() {
+// forgetKey removes or prunes a key, if its set is the leader's, and is durable.
+func (f *Forget) forgetKey(now core.Now, kind core.RoundKind, key core.KeyDigest, out *core.Out) bool {
+	set, _ := f.local.Read(key.Key, out)
+	if !f.isSameAndDue(now, kind, set, key.Digest) {
 		return false
 	}
-	f.tokens.dropped.add(now.Mono, k.Key, gone)
-	f.progress.Pruned += uint64(f.local.Drop(k.Key, gone, out))
-	return true
-}
-
-// forgetKey removes or prunes a key, if its set is unchanged and durable.
-func (f *Forget) forgetKey(now core.Now, k core.KeyDigest, out *core.Out) bool {
-	set, batch := f.local.Read(k.Key, out)
-	if batch != 0 || digestOf(set) != k.Digest {
-		return false
+	if kind == core.RoundIdleClocks {
+		pruned := f.local.Prune(key.Key, set, out)
+		f.progress.Pruned += uint64(pruned)
+		return pruned > 0
 	}
-	if set.IsGone(f.endedBy(now)) {
-		removed := f.local.Remove(k.Key, set, out)
-		if removed {
-			f.progress.Reaped++
-		}
-		return removed
+	removed := f.local.Remove(key.Key, set, out)
+	if removed {
+		f.progress.Reaped++
 	}
-	pruned := f.local.Prune(k.Key, set, out)
-	f.progress.Pruned += uint64(pruned)
-	return pruned > 0
+	return removed
 }

@@ -13,7 +13,11 @@ func newSingleNode(t *testing.T) *testShard {
 	t.Helper()
 	o := controlOptions("a:1")
 	o.N, o.Coordinator.R, o.Coordinator.W = 1, 1, 1
-	return newTestShard(o, newLayout(t, "n1"))
+	s := newTestShard(o, newLayout(t, "n1"))
+	v := stableView("n1", s.layout)
+	v.Agreed = core.FormatRounds
+	s.SetView(s.now, v, &s.out)
+	return s
 }
 
 // forget deletes a key, and advances the time until its tombstone is removed.

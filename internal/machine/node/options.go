@@ -64,7 +64,7 @@ type Options struct {
 	Breaker breaker.Config // of each peer; the zero value never opens
 	Latency latency.Config // of the latencies that are kept for each peer; the zero value is the default
 
-	TombstoneTTL      time.Duration // minimum time between the two rounds before a tombstone is removed
+	TombstoneTTL      time.Duration // minimum time between a delete and the removal of its tombstone
 	TombstoneInterval time.Duration // between two searches of a partition for tombstones
 
 	// Admit limits background work by Admission. The zero value of Admission is the default.

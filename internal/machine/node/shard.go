@@ -36,11 +36,11 @@ type Shard struct {
 
 // NewShard returns a shard with the data in store. It answers CodeNotReady until it has a view.
 func NewShard(o Options, index int, store core.Store) *Shard {
-	tokens := forget.NewTokens()
+	tracker := forget.NewTracker()
 	r := replica.New(replica.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, MaxHintBytes: o.MaxHintBytes / uint64(o.Shards),
 		CacheBytes: o.RecordCacheBytes / o.Shards, PackedBytes: o.PackedCacheBytes / o.Shards,
-		JournalBytes: o.JournalBytes, SmallTreeKeys: o.SmallTreeKeys, PageKeys: o.PageKeys, Watch: tokens,
+		JournalBytes: o.JournalBytes, SmallTreeKeys: o.SmallTreeKeys, PageKeys: o.PageKeys, Watch: tracker,
 	}, store)
 	s := &Shard{start: o.Start, view: &core.View{Self: o.Self}, replica: r, load: load{shard: index, reportedAt: -loadInterval}}
 	pool := &s.load.pool
@@ -61,8 +61,8 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 	s.forget = forget.New(forget.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards,
 		TTL: o.TombstoneTTL, Interval: o.TombstoneInterval, Seed: o.Seed,
-	}, r, tokens, pool)
-	s.expiry = forget.NewExpiry(r, pool)
+	}, r, tracker, pool)
+	s.expiry = forget.NewExpiry(r, tracker, pool)
 	s.guarded = guarded.New(guarded.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Seed: o.Seed, PeerTimeout: o.Coordinator.PeerTimeout,
 		CompareInterval: o.AntiEntropyInterval,
@@ -178,7 +178,7 @@ func (s *Shard) deliverRequest(now core.Now, e *core.Envelope, out *core.Out) {
 		s.pull(now, e, m, out)
 	case *core.TreeCompare, *core.CellsAsk, *core.BucketAsk:
 		s.antientropy.Serve(now, e, out)
-	case *core.Confirm, *core.Forget:
+	case *core.Track, *core.Confirm, *core.Forget:
 		s.forget.Serve(now, e, out)
 	}
 }
@@ -285,7 +285,7 @@ func (s *Shard) Durable(now core.Now, n uint64, out *core.Out) {
 	s.replica.Durable(n)
 	s.coordinator.Durable(now, n, out)
 	s.handoff.Durable(now, n, out)
-	s.forget.Durable(now, n, out)
+	s.forget.Durable(now, n)
 	s.guarded.Durable(now, n, out)
 	s.report(now, out)
 }
@@ -322,7 +322,7 @@ func (s *Shard) SetView(now core.Now, v *core.View, out *core.Out) {
 	s.handoff.SetView(now, v, out)
 	s.coordinator.SetView(now, v, out)
 	s.antientropy.SetView(now, v, out)
-	s.forget.SetView(now, v, out)
+	s.forget.SetView(now, v)
 	s.expiry.SetView(now, v)
 	s.guarded.SetView(now, v, out)
 	s.report(now, out)

@@ -29,6 +29,9 @@ type dueIndex struct {
 	// find them yet.
 	written map[int]int64
 
+	rowsIn   int                       // the index in ends at which DropEndedRows goes on
+	rowsFrom map[ring.Partition]string // the entry at which it goes on in each partition
+
 	dropped uint64           // entries of the kind DueEnd whose data was dropped
 	since   uint64           // core.View.Indexed; 0: not known
 	toIndex []ring.Partition // whose index may lack records
@@ -81,7 +84,7 @@ func dueOf(storeKey []byte, set version.Siblings) due {
 
 // open must be called with the number of partitions before the first write.
 func (x *dueIndex) open(partitions int, c Config) {
-	*x = dueIndex{written: make(map[int]int64)}
+	*x = dueIndex{written: make(map[int]int64), rowsFrom: make(map[ring.Partition]string)}
 	for p := c.Shard; p < partitions; p += c.Shards {
 		x.toIndex = append(x.toIndex, ring.Partition(p))
 	}
@@ -148,13 +151,19 @@ func (r *Replica) DropEnded(until int64, limit core.Limit, out *core.Out) (bytes
 		invariant.Check(x.next == slices.Min(x.ends), "the next end of a shard is the earliest one of its partitions")
 	}
 	for range maxEndScans {
-		i := slices.IndexFunc(x.ends, func(at int64) bool { return at <= until })
-		if i < 0 || limit.Keys <= 0 || bytes >= limit.Bytes || out.Failed != nil {
+		i := slices.Index(x.ends, slices.Min(x.ends))
+		full := limit.Keys <= 0 || bytes >= limit.Bytes
+		if x.ends[i] > until || full || out.Failed != nil {
 			break
 		}
 		p := ring.Partition(i*r.config.Shards + r.config.Shard)
 		entries, next := r.scanEnds(p, x.ends[i], until, limit, out)
 		for _, key := range entries {
+			if bytes >= limit.Bytes {
+				_, _, at, _, _ := core.ParseDueKey(key)
+				next = max(1, at)
+				break
+			}
 			bytes += len(key) + r.dropEnded(key, until, out)
 			limit.Keys--
 		}
@@ -165,6 +174,44 @@ func (r *Replica) DropEnded(until int64, limit core.Limit, out *core.Out) (bytes
 	}
 	x.next = slices.Min(x.ends)
 	return bytes
+}
+
+// skippedPerRow is how many entries of other keys cost as much as the drop of one row.
+const skippedPerRow = 32
+
+// DropEndedRows is DropEnded for rows, whose watchers must not wait for a backlog of other keys. It reads only the index of those other
+// keys, and each entry only once. done is true when it has been through all partitions.
+func (r *Replica) DropEndedRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
+	x := &r.due
+	for ; x.rowsIn < len(x.ends); x.rowsIn++ {
+		p := ring.Partition(x.rowsIn*r.config.Shards + r.config.Shard)
+		if x.ends[x.rowsIn] > until || r.rows.arrivals[p] == nil {
+			continue
+		}
+		from, to := core.DueRange(p, core.DueEnd, x.ends[x.rowsIn], until)
+		if from = []byte(max(string(from), x.rowsFrom[p])); string(from) >= string(to) {
+			continue
+		}
+		entries, next := r.DueEntries(from, to, core.Limit{Keys: skippedPerRow * limit.Keys, Bytes: limit.Bytes}, out)
+		for _, entry := range entries {
+			if limit.Keys == 0 || bytes >= limit.Bytes {
+				next = entry
+				break
+			}
+			if _, _, _, storeKey, _ := core.ParseDueKey(entry); core.IsRowRecord(storeKey) {
+				bytes += len(entry) + r.dropEnded(entry, until, out)
+				limit.Keys--
+			}
+		}
+		if next == nil {
+			next = to
+			x.rowsIn++
+		}
+		x.rowsFrom[p] = string(next)
+		return bytes, false
+	}
+	x.rowsIn = 0
+	return 0, true
 }
 
 // scanEnds returns entries of the kind DueEnd until a time, and the time of the next one. There are none before
@@ -195,14 +242,9 @@ func (r *Replica) scanEnds(p ring.Partition, first, until int64, limit core.Limi
 
 // dropEnded handles one entry of the kind DueEnd, and returns the size of the record.
 func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int) {
-	_, _, at, storeKey, _ := core.ParseDueKey(entry)
-	rec, found, _, ok := r.load(storeKey, out)
-	if !ok {
-		return 0
-	}
-	if !found || max(0, dueOf(storeKey, rec.set)[core.DueEnd]) != at {
-		// The record was changed in this batch, or the disk has lost it.
-		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
+	_, _, _, storeKey, _ := core.ParseDueKey(entry)
+	rec, current := r.loadDue(entry, out)
+	if !current {
 		return rec.set.Size()
 	}
 	after := rec
@@ -216,7 +258,9 @@ func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int
 	} else {
 		after.set = withoutData(rec.set, until)
 		invariant.Check(len(after.set.Versions) == len(rec.set.Versions), "a version stays when its data is dropped")
+		r.store.watch = nil // the versions stay, so an owner that drops the data late does not disturb a removal round
 		r.put(storeKey, rec, after, out)
+		r.store.watch = r.config.Watch
 	}
 	return rec.set.Size()
 }
@@ -233,16 +277,9 @@ func withoutData(set version.Siblings, at int64) version.Siblings {
 	return dropped
 }
 
-// DueItems returns the keys of a partition whose entries of a kind have times from first to last, up to the
-// limit. It starts behind the entry after, or with the first one if after is nil. next is the last entry
-// that it has looked at, or nil at the end.
-func (r *Replica) DueItems(p ring.Partition, kind core.DueKind, first, last int64, after []byte, limit core.Limit, out *core.Out) (items []core.Item, next []byte) {
-	from, to := core.DueRange(p, kind, first, last)
-	if after != nil {
-		from = append(slices.Clip(after), 0)
-	}
-	var entries [][]byte
-	more, err := r.store.base.Scan(from, to, limit, func(key, _ []byte) bool {
+// DueEntries returns the entries of the due index in [from, to), up to the limit. next is where to go on, or nil at the end.
+func (r *Replica) DueEntries(from, to []byte, limit core.Limit, out *core.Out) (entries [][]byte, next []byte) {
+	next, err := r.store.base.Scan(from, to, limit, func(key, _ []byte) bool {
 		entries = append(entries, key)
 		return true
 	})
@@ -250,26 +287,24 @@ func (r *Replica) DueItems(p ring.Partition, kind core.DueKind, first, last int6
 		r.fail(from, err, out)
 		return nil, nil
 	}
-	size := 0
-	for i, entry := range entries {
-		_, _, at, storeKey, _ := core.ParseDueKey(entry)
-		rec, found, _, ok := r.load(storeKey, out)
-		if !ok {
-			return nil, nil
-		}
-		if !found || max(0, dueOf(storeKey, rec.set)[kind]) != at {
-			out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true}) // as in dropEnded
-			continue
-		}
-		items = append(items, core.Item{Key: core.KeyAt(storeKey), Set: rec.set})
-		if size += rec.set.Size(); size >= limit.Bytes && i < len(entries)-1 {
-			return items, entry
-		}
+	return entries, next
+}
+
+// DueSet returns the set of an entry's key. current is false if the entry no longer applies.
+func (r *Replica) DueSet(entry []byte, out *core.Out) (set version.Siblings, current bool) {
+	rec, current := r.loadDue(entry, out)
+	return rec.set, current
+}
+
+// loadDue returns the record of an entry. It removes the entry if the record has changed since the scan, or the disk has lost it.
+func (r *Replica) loadDue(entry []byte, out *core.Out) (rec record, current bool) {
+	_, kind, at, storeKey, _ := core.ParseDueKey(entry)
+	rec, found, _, ok := r.load(storeKey, out)
+	current = found && max(0, dueOf(storeKey, rec.set)[kind]) == at
+	if ok && !current {
+		out.Writes = append(out.Writes, core.Write{Key: entry, Delete: true})
 	}
-	if more != nil {
-		next = entries[len(entries)-1]
-	}
-	return items, next
+	return rec, current
 }
 
 // BuildsDue reports whether the index may lack records, which earlier releases have written.

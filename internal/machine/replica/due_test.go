@@ -113,7 +113,7 @@ func endedHint(t *testing.T) string {
 }
 
 // TestDueIndex compares the due index with the records after random changes, restarts and lost entries. It
-// checks that each value is dropped in time, and that DueItems finds each key that can be forgotten.
+// checks that each value is dropped in time, and that DueEntries finds each key that can be forgotten.
 func TestDueIndex(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := &harness{store: coretest.NewStore()}
@@ -203,8 +203,13 @@ func (h *harness) requireIndexed(t *rapid.T, keys []core.Key, now int64) {
 		if slices.ContainsFunc(set.Versions, func(v version.Version) bool { return v.Tombstone }) {
 			kind = core.DueDeleted
 		}
-		items, _ := h.DueItems(h.hints.partitionOf(key), kind, 0, math.MaxInt64-1, nil, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
-		if found := slices.ContainsFunc(items, func(i core.Item) bool { return i.Key.Equal(key) }); found != gone {
+		from, to := core.DueRange(h.hints.partitionOf(key), kind, 0, math.MaxInt64-1)
+		entries, _ := h.DueEntries(from, to, core.Limit{Keys: 100, Bytes: 1 << 20}, &h.out)
+		isOfKey := func(entry []byte) bool {
+			_, current := h.DueSet(entry, &h.out)
+			return current && bytes.HasSuffix(entry, key.Data())
+		}
+		if found := slices.ContainsFunc(entries, isOfKey); found != gone {
 			t.Fatalf("at %d %v has the kind %d: %v; want %v", now, set, kind, found, gone)
 		}
 	}

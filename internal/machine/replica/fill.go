@@ -22,7 +22,16 @@ func (r *Replica) SetFilled(p ring.Partition, filled bool) {
 // PullRecord returns the record at core.PullKey from an earlier start. It returns nil if there is none, or
 // if it is damaged: the partition is then copied again.
 func (r *Replica) PullRecord(p ring.Partition, out *core.Out) []byte {
-	value, err := r.store.base.Get(core.PullKey(p))
+	return r.optionalRecord(core.PullKey(p), out)
+}
+
+// ReleaseRecord returns the record at core.ReleaseKey, or nil if it is missing or damaged.
+func (r *Replica) ReleaseRecord(p ring.Partition, out *core.Out) []byte {
+	return r.optionalRecord(core.ReleaseKey(p), out)
+}
+
+func (r *Replica) optionalRecord(key []byte, out *core.Out) []byte {
+	value, err := r.store.base.Get(key)
 	if err != nil && !errors.Is(err, core.ErrNotFound) && !errors.Is(err, core.ErrDamaged) {
 		out.Failed = errors.Join(out.Failed, err)
 	}

@@ -43,7 +43,8 @@ type Config struct {
 // Watcher observes changes of replicas and hints. Package forget implements it.
 type Watcher interface {
 	// Changed is called for each change of a replica or hint, with the key's position
-	// and the new sibling set. The set is empty if the record was removed.
+	// and the new sibling set. The set is empty if the record was removed. It is not called when
+	// a replica only loses the data of expired values.
 	Changed(at ring.Position, set version.Siblings)
 	// Dropped returns the clock entries that this node has recently removed from a key
 	// with Drop. Peers and clients may still send them, and the replica ignores them.
@@ -282,7 +283,7 @@ func (r *Replica) freshEpoch(stored, seen version.Clock) version.Epoch {
 
 // Prune removes the clock entries of actors that have no version in the set. It does so
 // only if the key's set is durable and equal to the given one. It returns the number of
-// removed actors. The caller must know from the two rounds of docs/design.md,
+// removed actors. The caller must know from a round of docs/design.md,
 // "Removing tombstones", that no node has a version that these entries cover. If the node's own
 // entry is removed, the record loses its actor too (scenario pruned-own-entry).
 func (r *Replica) Prune(key core.Key, set version.Siblings, out *core.Out) int {
@@ -310,7 +311,7 @@ func (r *Replica) putPruned(dataKey []byte, rec record, pruned version.Siblings,
 
 // Drop removes the given clock entries, except those that a version in the set needs. It
 // does so even if the key has changed. It returns the number of removed actors. The
-// caller must know that these actors mint no more versions, and from the two rounds of
+// caller must know that these actors mint no more versions, and from a round of
 // docs/design.md, "Removing tombstones", that no node has a version of them.
 func (r *Replica) Drop(key core.Key, entries version.Clock, out *core.Out) int {
 	dataKey := key.Data()

@@ -52,7 +52,7 @@ const (
 	// AnswerBeforeRepair: a blocking read returns when R owners have answered, even if they do
 	// not have what it returns.
 	AnswerBeforeRepair Bug = "answer-before-repair"
-	// ReapEarly: a key is forgotten after the first round.
+	// ReapEarly: a key is forgotten as soon as the holders have confirmed it.
 	ReapEarly Bug = "reap-early"
 	// ReapWithoutOthers: the rounds ask only the owners.
 	ReapWithoutOthers Bug = "reap-without-others"
@@ -60,12 +60,22 @@ const (
 	ReapWithoutSilent Bug = "reap-without-silent"
 	// ReapVolatile: members confirm state that is not durable.
 	ReapVolatile Bug = "reap-volatile"
-	// SecondRoundAtOnce: the second round does not wait for the TTL after the first one.
+	// SecondRoundAtOnce: a round collects the filters without waiting.
 	SecondRoundAtOnce Bug = "second-round-at-once"
 	// StoreWhenFull: a full node stores new data.
 	StoreWhenFull Bug = "store-when-full"
-	// TokensOutliveChanges: a token stays valid when its key changes.
-	TokensOutliveChanges Bug = "tokens-outlive-changes"
+	// RepeatClearsTrack: a repeated announcement of a round clears the filter of changed keys.
+	RepeatClearsTrack Bug = "repeat-clears-track"
+	// AcceptAnyTrack: a round accepts the filter of a track that has begun after the comparison.
+	AcceptAnyTrack Bug = "accept-any-track"
+	// ReapUncompared: a round also removes the keys that only its last scan finds.
+	ReapUncompared Bug = "reap-uncompared"
+	// ReleaseAtOnce: rounds do not ask a member that was a holder in an earlier layout.
+	ReleaseAtOnce Bug = "release-at-once"
+	// NoRemovalCredit: writes do not pay for the removal of keys.
+	NoRemovalCredit Bug = "no-removal-credit"
+	// ChangesUntracked: a confirmation stays valid when its key changes.
+	ChangesUntracked Bug = "changes-untracked"
 	// OldMessages: messages are accepted at any age.
 	OldMessages Bug = "old-messages"
 	// ContinueEpoch: a new start continues the epochs on its disk.

@@ -6,37 +6,59 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 )
 
-// The messages of forgetting (docs/design.md, "Removing tombstones"). The first owner of a partition
-// sends the requests to the members.
+// RoundKind says what a removal round removes. The numbers are part of Track.
+type RoundKind uint8
+
+// The kinds.
+const (
+	RoundKeys         RoundKind = iota // whole keys, which were deleted or have expired
+	RoundIdleClocks                    // all clock entries without a version, from keys that do not change
+	RoundActiveClocks                  // clock entries of ended actors, even from keys that change
+	RoundKinds                         // the number of kinds
+)
+
+// The messages of removal rounds (docs/design.md, "Removing tombstones"). The first owner of a partition sends the requests, and may
+// repeat them. Both sides must have the same layouts, and the same digest Members of the members and of the holders' starts.
 type (
-	// Confirm asks a member to confirm a round. An owner confirms that it durably stores
-	// exactly these sets, any other member that it stores nothing for these keys. In the first
-	// round the member creates a token for each key that it confirms. In the second round it
-	// confirms that the token is still valid. Both sides must have the same members and
-	// layouts. Reply: Confirmed.
+	// Track asks a holder to note which keys change from now on. With Collect, it asks for these changes. It needs FormatRounds.
+	// Reply: Tracked.
+	Track struct {
+		Round       uint64 // a new number for each round, and the seed of its filters
+		Members     uint64
+		Kind        RoundKind
+		FilterBytes int // 1 to MaxFilterBytes
+		Collect     bool
+	}
+	// Tracked describes a holder's track of a round.
+	Tracked struct {
+		Serial uint64 // a new number for each track; 0: the holder has lost the track
+		// Empty is set if the holder is no owner, and has stored nothing of the partition when the track began. It needs no Confirm.
+		Empty   bool
+		Changed []byte // with Collect: a Bloom filter of the changed keys, or nil if there are none
+	}
+
+	// Confirm asks an owner to confirm that it durably stores exactly these sets, and any other holder that it stores nothing for
+	// these keys. Reply: Confirmed.
 	Confirm struct {
-		Round   uint64 // grows with each round of the sender's process
-		Again   bool   // this is the second round
-		Members uint64 // digest of the members that have not left, and of their starts
+		Round   uint64
+		Members uint64
 		Keys    []KeyDigest
 	}
 	// Confirmed lists the keys that are not confirmed, as ascending indexes into Confirm.Keys.
 	Confirmed struct{ Except []uint32 }
 
-	// Forget asks an owner to forget keys that all members have confirmed twice. The owner
-	// removes a key that has only tombstones. From any other key it removes the clock entries
-	// that no version needs. Each key needs a valid token and an unchanged set. A Forget may be
-	// repeated. Reply: Forgotten.
+	// Forget asks an owner to remove keys or their clock entries, unless the keys have changed. Reply: Forgotten.
 	Forget struct {
 		Round   uint64
 		Members uint64
 		Keys    []KeyDigest
 	}
-	// Forgotten lists the keys for which the owner had no token, as ascending indexes into
-	// Forget.Keys.
+	// Forgotten lists the keys that the owner has left as they were, as ascending indexes into Forget.Keys.
 	Forgotten struct{ Except []uint32 }
 )
 
+func (*Track) message()     {}
+func (*Tracked) message()   {}
 func (*Confirm) message()   {}
 func (*Confirmed) message() {}
 func (*Forget) message()    {}
@@ -49,15 +71,18 @@ type KeyDigest struct {
 	Digest uint64
 }
 
-// MaxForgetKeys limits the keys of one round, and so those of one Confirm or Forget.
+// MaxForgetKeys limits the keys of one Confirm or Forget.
 const MaxForgetKeys = 1024
+
+// MaxFilterBytes limits the filter in a Tracked.
+const MaxFilterBytes = 256 << 10
 
 // Forgetting is the progress of forgetting at a shard or a node since the start of the process.
 type Forgetting struct {
 	Reaped    uint64 // removed keys, which had only tombstones
 	Pruned    uint64 // removed clock entries
 	Cancelled uint64 // rounds that were given up as a whole
-	Waiting   int    // keys that all members have confirmed once
+	Waiting   int    // keys that all holders have confirmed, and whose round has not ended
 	// Blocker is the member that has blocked the rounds of this node for the longest time,
 	// because it does not answer or has other members or layouts. It is empty if there is none.
 	// BlockedSince is the wall time at which it began.

@@ -123,6 +123,15 @@ func PullKey(p ring.Partition) []byte { return ControlKey(pullRecords + strconv.
 // IsPullKey reports whether a store key is one of PullKey.
 func IsPullKey(storeKey []byte) bool { return bytes.HasPrefix(storeKey, ControlKey(pullRecords)) }
 
+const releaseRecords = "released-"
+
+// ReleaseKey returns the store key of the record that lists the members which a partition's removal rounds need not ask. It has a
+// hash of 8 bytes for each of them.
+func ReleaseKey(p ring.Partition) []byte { return ControlKey(releaseRecords + strconv.Itoa(int(p))) }
+
+// IsReleaseKey reports whether a store key is one of ReleaseKey.
+func IsReleaseKey(storeKey []byte) bool { return bytes.HasPrefix(storeKey, ControlKey(releaseRecords)) }
+
 // ControlName returns the name of Control's record at a store key. ok is false for other keys.
 func ControlName(storeKey []byte) (name string, ok bool) {
 	if !IsControlKey(storeKey) {

@@ -66,6 +66,6 @@ const MaxMessageAge = 60 * time.Second
 // reboot. See "Old disks" in docs/design.md.
 const MaxDiskAge = 5 * time.Minute
 
-// MinTombstoneTTL is the minimum time between the two rounds of forgetting. A copy of old state
+// MinTombstoneTTL is the minimum time for which a removal round waits. A copy of old state
 // that was being sent during the first round has arrived or expired before the second one.
 const MinTombstoneTTL = MaxDiskAge + 2*MaxMessageAge

@@ -59,6 +59,8 @@ func (c *checker) checkRecord(key, value []byte) error {
 		return c.journals.Add(journal, bytes.Clone(value))
 	case core.IsPullKey(key):
 		return handoff.CheckProgress(value)
+	case core.IsReleaseKey(key):
+		return nil // a node ignores the entries that match no member
 	case core.IsVoteClockKey(key):
 		_, err := core.DecodeVoteClock(value)
 		return err
@@ -234,7 +236,8 @@ func (c *checker) addRecordDamage(key []byte, d Damage) {
 	}
 	_, isJournal := core.ParseJournalKey(key)
 	c.journals.Damaged = c.journals.Damaged || isJournal
-	if isTree || isJournal || core.IsDueKey(key) || core.IsPullKey(key) || core.IsVoteClockKey(key) || isRowIndex(key) {
+	isProgress := core.IsPullKey(key) || core.IsReleaseKey(key) || core.IsVoteClockKey(key)
+	if isTree || isJournal || core.IsDueKey(key) || isRowIndex(key) || isProgress {
 		d.Cost = CostNothing
 	} else if d.Cost == CostRecord && !data && !core.IsGuardedKey(key) && !core.IsTenureKey(key) {
 		d.Cost = CostStore

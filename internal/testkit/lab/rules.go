@@ -26,7 +26,7 @@ func reachableBugs() []bug.Bug {
 		bug.NoopAtOnce, bug.ReadUndurable, bug.CountFallbackTwice, bug.ForwardTwice, bug.BeginLate,
 		bug.IgnoreStandstill, bug.RepeatUnasked, bug.RepeatReplaced, bug.OverwriteOwnCopy, bug.OverwriteReplaced,
 		bug.HintsExpire, bug.StaleHintAck, bug.HintWithoutAck, bug.ReapWithoutOthers, bug.ReapWithoutSilent,
-		bug.ReapVolatile, bug.ReapEarly, bug.SecondRoundAtOnce, bug.TokensOutliveChanges, bug.ServeOldDisk,
+		bug.ReapVolatile, bug.ReapEarly, bug.SecondRoundAtOnce, bug.ChangesUntracked, bug.ServeOldDisk,
 		bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites, bug.TreeSkipsApply, bug.RepairOneWay,
 	}
 }

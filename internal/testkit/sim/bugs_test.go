@@ -81,7 +81,8 @@ func TestSeededBugs(t *testing.T) {
 		bug.EpochFromMerge, bug.PruneKeepsActor, bug.OverwriteOwnDot, bug.LocateUnchecked,
 		bug.PullFromOne, bug.IgnoreStamp, bug.RetireAtOnce, bug.SyncedByNumber,
 		bug.ReapWithoutOthers, bug.ReapWithoutSilent, bug.OverwriteOwnCopy, // less than one run in a hundred finds them
-		bug.ReapVolatile, bug.SecondRoundAtOnce, bug.TokensOutliveChanges, bug.OldMessages,
+		bug.ReapVolatile, bug.SecondRoundAtOnce, bug.ChangesUntracked, bug.OldMessages,
+		bug.RepeatClearsTrack, bug.AcceptAnyTrack, bug.ReapUncompared, bug.ReleaseAtOnce, bug.NoRemovalCredit,
 		bug.PassToFewer, bug.PlanAlone, bug.PlanBehind, bug.MoveReplacedPlan,
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,

@@ -71,6 +71,8 @@ func formatOf(m core.Message) core.Format {
 		return core.FormatSlices
 	case *core.Follow, *core.Lease, *core.Changed:
 		return core.FormatRows
+	case *core.Track:
+		return core.FormatRounds
 	}
 	return 0
 }

@@ -115,6 +115,10 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 		return asRequest(bucketAsk(in.BucketAsk))
 	case *dynamov1.Envelope_BucketReply:
 		return asReply(bucketReply(in.BucketReply))
+	case *dynamov1.Envelope_Track:
+		return asRequest(track(in.Track))
+	case *dynamov1.Envelope_Tracked:
+		return asReply(tracked(in.Tracked))
 	case *dynamov1.Envelope_Confirm:
 		return asRequest(confirm(in.Confirm))
 	case *dynamov1.Envelope_Confirmed:
@@ -398,50 +402,6 @@ func items(in []*dynamov1.Item) ([]core.Item, error) {
 		}
 		return core.Item{Key: key, Set: s}, nil
 	})
-}
-
-func confirm(in *dynamov1.Confirm) (core.Message, error) {
-	keys, err := keyDigestsOf(in.Keys)
-	return &core.Confirm{Round: in.Round, Again: in.Again, Members: in.Members, Keys: keys}, err
-}
-
-func confirmed(in *dynamov1.Confirmed) (core.Message, error) {
-	return &core.Confirmed{Except: in.Except}, checkExcept(in.Except)
-}
-
-func forget(in *dynamov1.Forget) (core.Message, error) {
-	keys, err := keyDigestsOf(in.Keys)
-	return &core.Forget{Round: in.Round, Members: in.Members, Keys: keys}, err
-}
-
-func forgotten(in *dynamov1.Forgotten) (core.Message, error) {
-	return &core.Forgotten{Except: in.Except}, checkExcept(in.Except)
-}
-
-func keyDigestsOf(in []*dynamov1.KeyDigest) ([]core.KeyDigest, error) {
-	if len(in) < 1 || len(in) > core.MaxForgetKeys {
-		return nil, fmt.Errorf("a round has %d keys; it must have 1 to %d", len(in), core.MaxForgetKeys)
-	}
-	return each(in, func(n int, k *dynamov1.KeyDigest) (core.KeyDigest, error) {
-		key, err := core.ParseKey(k.Key)
-		if err != nil {
-			err = fmt.Errorf("key %d of %d: %w", n, len(in), err)
-		}
-		return core.KeyDigest{Key: key, Digest: k.Digest}, err
-	})
-}
-
-// checkExcept checks the indexes of keys that an answer excludes.
-func checkExcept(except []uint32) error {
-	for i, n := range except {
-		switch {
-		case n >= core.MaxForgetKeys:
-			return fmt.Errorf("the index of a key is %d; a round has at most %d keys", n, core.MaxForgetKeys)
-		case i > 0 && except[i-1] >= n:
-			return fmt.Errorf("the index %d of a key follows %d; indexes must ascend", n, except[i-1])
-		}
-	}
-	return nil
 }
 
 func gossip(in *dynamov1.GossipState) (core.Message, error) {

@@ -206,6 +206,18 @@ func breakForwards() map[string]breaks {
 // the expected error.
 func breakForgetting() map[string]breaks {
 	return map[string]breaks{
+		"the unknown kind 3": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[*dynamov1.Envelope_Track](t, b)
+			m.Track.Kind = 3
+		},
+		"filters of 0 bytes": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[*dynamov1.Envelope_Track](t, b)
+			m.Track.FilterBytes = 0
+		},
+		"a filter has 262145 bytes": func(t *testing.T, b *dynamov1.Batch) {
+			_, m := only[*dynamov1.Envelope_Tracked](t, b)
+			m.Tracked.Changed = make([]byte, core.MaxFilterBytes+1)
+		},
 		"a round has 0 keys": func(t *testing.T, b *dynamov1.Batch) {
 			_, m := only[confirmOf](t, b)
 			m.Confirm.Keys = nil

@@ -148,14 +148,8 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		c.list(out, m)
 	case *core.TreeCompare, *core.TreeDiffer, *core.CellsAsk, *core.CellsReply, *core.BucketAsk, *core.BucketReply:
 		encodeTree(out, m)
-	case *core.Confirm:
-		out.Message = &dynamov1.Envelope_Confirm{Confirm: &dynamov1.Confirm{Round: m.Round, Again: m.Again, Members: m.Members, Keys: keyDigests(m.Keys)}}
-	case *core.Confirmed:
-		out.Message = &dynamov1.Envelope_Confirmed{Confirmed: &dynamov1.Confirmed{Except: m.Except}}
-	case *core.Forget:
-		out.Message = &dynamov1.Envelope_Forget{Forget: &dynamov1.Forget{Round: m.Round, Members: m.Members, Keys: keyDigests(m.Keys)}}
-	case *core.Forgotten:
-		out.Message = &dynamov1.Envelope_Forgotten{Forgotten: &dynamov1.Forgotten{Except: m.Except}}
+	case *core.Track, *core.Tracked, *core.Confirm, *core.Confirmed, *core.Forget, *core.Forgotten:
+		encodeRemoval(out, m)
 	case *core.Vote:
 		out.Message = &dynamov1.Envelope_Vote{Vote: encodeVote(&m.Question)}
 	case *core.Voted:

@@ -304,6 +304,21 @@ func liveLayouts(t rapid.TB, live, members int) []*ring.Layout {
 	return []*ring.Layout{first, second}
 }
 
+func genRemoval(t *rapid.T) core.Message {
+	round, members, set := rapid.Uint64().Draw(t, "round"), rapid.Uint64().Draw(t, "members"), rapid.Bool().Draw(t, "flag")
+	return rapid.SampledFrom([]core.Message{
+		&core.Track{
+			Round: round, Members: members, Collect: set, Kind: core.RoundKind(round % uint64(core.RoundKinds)),
+			FilterBytes: rapid.IntRange(1, core.MaxFilterBytes).Draw(t, "size"),
+		},
+		&core.Tracked{Serial: round, Empty: set, Changed: genBytes(t, "filter")},
+		&core.Confirm{Round: round, Members: members, Keys: genKeyDigests(t)},
+		&core.Confirmed{Except: genExcept(t)},
+		&core.Forget{Round: round, Members: members, Keys: genKeyDigests(t)},
+		&core.Forgotten{Except: genExcept(t)},
+	}).Draw(t, "removal")
+}
+
 func genKeyDigests(t *rapid.T) (keys []core.KeyDigest) {
 	for range rapid.IntRange(1, 4).Draw(t, "keys") {
 		keys = append(keys, core.KeyDigest{Key: genKey(t), Digest: rapid.Uint64().Draw(t, "digest")})
@@ -396,17 +411,8 @@ func genMessage(t *rapid.T) core.Message {
 		return &core.Hint{Key: genKey(t), Set: genSet(t), Owner: genNode(t)}
 	case 15:
 		return &core.Hinted{}
-	case 16:
-		return &core.Confirm{
-			Round: rapid.Uint64().Draw(t, "round"), Again: rapid.Bool().Draw(t, "again"),
-			Members: rapid.Uint64().Draw(t, "members"), Keys: genKeyDigests(t),
-		}
-	case 17:
-		return &core.Confirmed{Except: genExcept(t)}
-	case 18:
-		return &core.Forget{Round: rapid.Uint64().Draw(t, "round"), Members: rapid.Uint64().Draw(t, "members"), Keys: genKeyDigests(t)}
-	case 19:
-		return &core.Forgotten{Except: genExcept(t)}
+	case 16, 17, 18, 19:
+		return genRemoval(t)
 	case 20:
 		return genVote(t)
 	case 21:
@@ -481,11 +487,11 @@ func isReply(t rapid.TB, m core.Message) bool {
 	switch m.(type) {
 	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
 		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan,
-		*core.Follow, *core.Lease, *core.Changed:
+		*core.Follow, *core.Lease, *core.Changed, *core.Track:
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
-		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed:
+		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked:
 		return true
 	}
 	t.Fatalf("is %T a reply?", m)
@@ -565,7 +571,9 @@ func samples(tb testing.TB) []core.Message {
 		&core.CellsReply{Depth: 1, Cells: []core.TreeCell{{Sum: 1, Weighted: 2}, {Sum: 3, Weighted: 4}}},
 		&core.BucketAsk{Leaves: []uint32{1, 1023}, Spans: []core.TreeSpan{{First: 1, Last: 1}, {First: 4, Last: 7}}, After: core.NewKey("key")},
 		&core.BucketReply{Keys: []core.KeyHash{{Key: core.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true, Pause: time.Second},
-		&core.Confirm{Round: 1, Again: true, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},
+		&core.Track{Round: 1, Members: 2, Kind: core.RoundIdleClocks, FilterBytes: 3, Collect: true},
+		&core.Tracked{Serial: 1, Empty: true, Changed: []byte{1, 2, 3}},
+		&core.Confirm{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},
 		&core.Confirmed{Except: []uint32{4, 1023}},
 		&core.Forget{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},
 		&core.Forgotten{Except: []uint32{0, 4}},

@@ -111,6 +111,10 @@ func messageSize(m core.Message) int {
 		return stateSize(m.State)
 	case *core.GossipReply:
 		return stateSize(m.State)
+	case *core.Track:
+		return 2*fixedBytes + 2*flagBytes + varintBytes
+	case *core.Tracked:
+		return fixedBytes + flagBytes + fieldBytes + len(m.Changed)
 	case *core.Confirm:
 		return 2*varintBytes + fixedBytes + keyDigestsSize(m.Keys)
 	case *core.Forget:

@@ -1,0 +1,120 @@
+package forget
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// holders describes the members that may store keys of a partition in the live layouts. It is immutable.
+type holders struct {
+	starts map[id.Node]uint64 // of the holders
+	// digest covers these starts and the IDs of all members. Nodes compare it, because the leader of a round may not have
+	// heard of a member that has a hint.
+	digest uint64
+}
+
+// holdersOf returns the holders of a partition.
+func (f *Forget) holdersOf(p ring.Partition) *holders {
+	if !f.view.LimitsFallbacks() {
+		p = 0 // all partitions have the same holders
+	}
+	if h := f.holders[p]; h != nil {
+		return h
+	}
+	h := &holders{starts: make(map[id.Node]uint64)}
+	b := []byte("holders")
+	for _, n := range slices.Sorted(maps.Keys(f.starts)) {
+		if f.view.IsHolder(n, p) {
+			h.starts[n] = f.starts[n]
+		}
+		b = append(binary.AppendUvarint(b, uint64(len(n))), n...)
+		b = binary.BigEndian.AppendUint64(b, h.starts[n])
+	}
+	h.digest = xxhash.Sum64(b)
+	f.holders[p] = h
+	return h
+}
+
+// participantsOf returns the members that a round must ask, beginning with this node. These are the holders, and each other member
+// until it is released, because it may have been a holder in an earlier layout.
+func (f *Forget) participantsOf(p *partition, out *core.Out) []participant {
+	all := []participant{{node: f.config.Self, start: f.config.Start, owner: true}}
+	starts := f.holdersOf(p.number).starts
+	for i := range f.view.Peers {
+		peer := &f.view.Peers[i]
+		_, holds := starts[peer.ID]
+		owner := f.owns(peer.ID, p.number)
+		switch {
+		case !owner && bug.On(bug.ReapWithoutOthers):
+		case !holds && f.isReleased(p, peer.ID, out):
+		default:
+			all = append(all, participant{node: peer.ID, start: peer.Start, owner: owner, former: !holds})
+		}
+	}
+	return all
+}
+
+// owns reports whether a member owns a partition in the layout of its site.
+func (f *Forget) owns(n id.Node, p ring.Partition) bool {
+	return f.layout.Owns(n, p) || slices.ContainsFunc(f.view.Sites, func(s core.Site) bool { return s.Layouts.Newest().Owns(n, p) })
+}
+
+// isReleased reports whether a member has stored nothing of a partition throughout a round in the live layouts.
+func (f *Forget) isReleased(p *partition, n id.Node, out *core.Out) bool {
+	if p.released == nil {
+		p.released = make(map[uint64]bool)
+		for b := f.local.ReleaseRecord(p.number, out); len(b) >= 8; b = b[8:] {
+			p.released[binary.BigEndian.Uint64(b)] = true
+		}
+	}
+	return p.released[f.releaseOf(n)] || bug.On(bug.ReleaseAtOnce)
+}
+
+// releaseOf returns the entry of a member in the record at core.ReleaseKey. It is valid only for the member's disk and the live layouts.
+func (f *Forget) releaseOf(n id.Node) uint64 {
+	peer, _ := f.view.Peer(n)
+	b := binary.BigEndian.AppendUint64([]byte(n), peer.Instance)
+	return xxhash.Sum64(binary.BigEndian.AppendUint64(b, f.layouts))
+}
+
+// release releases the former holders that have stored nothing throughout a round. If a crash loses the record, they are asked again.
+func (f *Forget) release(r *round, out *core.Out) {
+	p, before := r.partition, len(r.partition.released)
+	for i := range r.participants {
+		if a := &r.participants[i]; a.former && a.empty && !a.changed {
+			p.released[f.releaseOf(a.node)] = true
+		}
+	}
+	if len(p.released) == before {
+		return
+	}
+	var record []byte
+	for i := range f.view.Peers {
+		if entry := f.releaseOf(f.view.Peers[i].ID); p.released[entry] {
+			record = binary.BigEndian.AppendUint64(record, entry)
+		}
+	}
+	out.Writes = append(out.Writes, core.Write{Key: core.ReleaseKey(p.number), Value: record})
+}
+
+// digestOfLayouts returns a digest of the stamps of all sites.
+func digestOfLayouts(v *core.View) uint64 {
+	b := fmt.Append(nil, v.Cluster)
+	add := func(site string, s core.Stamp) {
+		b = fmt.Appendf(b, " %q %d %d %d", site, s.Layout.Number, s.Layout.Digest, s.Phase)
+	}
+	add(v.Site, v.Stamp())
+	for i := range v.Sites {
+		add(v.Sites[i].Name, v.Sites[i].Layouts.Stamp())
+	}
+	return xxhash.Sum64(b)
+}

@@ -1,0 +1,224 @@
+package forget
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+const (
+	// roundGap is the time for which no key of a round may change. A longer Config.TTL passes before the round, when the key needs
+	// no memory.
+	roundGap = id.MinTombstoneTTL
+
+	// trackGaps is the time, in gaps, for which a holder keeps a track that is not collected. The leader compares keys for at most
+	// half a gap, waits for a gap, and retries for another gap.
+	trackGaps = 3
+
+	// maxActive limits the rounds of a shard that exchange messages at the same time. With several, a distant or silent member does
+	// not delay the other partitions.
+	maxActive = 8
+
+	// batchKeys and batchBytes limit the records that each owner reads for one request. Client requests of the same shard wait meanwhile.
+	batchKeys  = 256
+	batchBytes = 256 << 10
+)
+
+// phase is the progress of a round. The package documentation describes the phases.
+type phase uint8
+
+const (
+	announcing phase = iota
+	comparing
+	waiting
+	collecting
+	removing
+)
+
+// round removes keys or clock entries from one partition. Only its leader has this state.
+type round struct {
+	partition    *partition
+	kind         core.RoundKind
+	number       uint64
+	phase        phase
+	participants []participant // this node is the first one
+	own          *track        // of this node
+
+	// keys has the sorted hashes of the keys that the search has found. After the comparison it has only the confirmed keys.
+	keys      []uint64
+	confirmed []uint64 // during the comparison
+	spans     []span   // of the due index, in which the keys are
+	cursor    cursor
+	changed   filter // of all participants
+
+	exchange exchange
+	dueAt    time.Duration // Mono, when the round goes on, while it is not active
+	deadline time.Duration // Mono, of the comparison, and later of retries
+}
+
+// gap returns the time for which a round waits.
+func (f *Forget) gap() time.Duration { return min(f.config.TTL, roundGap) }
+
+// hasWork reports whether a round may remove a key or release a member.
+func (r *round) hasWork() bool {
+	return len(r.keys) > 0 || r.kind == core.RoundKeys && slices.ContainsFunc(r.participants, func(a participant) bool { return a.former })
+}
+
+func (r *round) covers(entry []byte) bool {
+	return slices.ContainsFunc(r.spans, func(s span) bool { return s.contains(entry) })
+}
+
+// includes reports whether a key belongs to the round, and is not known to have changed.
+func (r *round) includes(key core.Key, hash uint64) bool {
+	_, found := slices.BinarySearch(r.keys, hash)
+	found = found || r.phase == removing && bug.On(bug.ReapUncompared)
+	return found && !r.own.changed.mayHave(key.Position()) && !r.changed.mayHave(key.Position())
+}
+
+// begin announces a round.
+func (f *Forget) begin(now core.Now, r *round, out *core.Out) {
+	p := r.partition
+	r.number, r.deadline = f.newNumber(), now.Mono+f.gap()/2
+	r.changed = filter{seed: r.number, size: filterSizeFor(len(r.keys))}
+	slices.Sort(r.keys)
+	f.keys[r.kind] += len(r.keys)
+	f.active, p.rounds = append(f.active, r), append(p.rounds, r)
+	f.ask(now, r, r.trackRequest(f.holdersOf(p.number)), out)
+	r.own = f.tracker.find(p.number, r.number) // if it is nil, ask has cancelled the round
+}
+
+func (r *round) trackRequest(h *holders) *core.Track {
+	return &core.Track{Round: r.number, Members: h.digest, Kind: r.kind, FilterBytes: r.changed.size, Collect: r.phase == collecting}
+}
+
+// advance does the next step of a round, when all participants have answered the latest request.
+func (f *Forget) advance(now core.Now, r *round, out *core.Out) {
+	switch r.phase {
+	case announcing:
+		f.unblock(r.partition)
+		r.beginScan(comparing)
+		f.compare(now, r, out)
+	case comparing:
+		f.compare(now, r, out)
+	case waiting:
+		r.phase = collecting
+		f.ask(now, r, r.trackRequest(r.own.holders), out)
+	case collecting:
+		f.unblock(r.partition)
+		if r.kind == core.RoundKeys {
+			f.release(r, out)
+		}
+		r.beginScan(removing)
+		f.remove(now, r, out)
+	case removing:
+		f.remove(now, r, out)
+	}
+}
+
+func (r *round) beginScan(next phase) { r.phase, r.cursor = next, cursor{spans: slices.Clone(r.spans)} }
+
+// compare notes which keys of the latest batch are confirmed, and sends the next batch.
+func (f *Forget) compare(now core.Now, r *round, out *core.Out) {
+	_, _, sent := fieldsOf(r.exchange.request)
+	for i, k := range sent {
+		if !r.exchange.unconfirmed[i] {
+			r.confirmed = append(r.confirmed, f.hashOf(k.Key))
+		}
+	}
+	r.exchange = exchange{}
+	if now.Mono >= r.deadline {
+		r.cursor = cursor{} // a later round takes the other keys
+	}
+	if keys := f.nextBatch(now, r, out); len(keys) > 0 {
+		f.ask(now, r, &core.Confirm{Round: r.number, Members: r.own.holders.digest, Keys: keys}, out)
+	} else if r.cursor.isDone() {
+		f.wait(now, r)
+	}
+}
+
+// wait ends the comparison.
+func (f *Forget) wait(now core.Now, r *round) {
+	f.keys[r.kind] += len(r.confirmed) - len(r.keys)
+	r.keys, r.confirmed = slices.Clone(r.confirmed), nil
+	slices.Sort(r.keys)
+	f.progress.Waiting += len(r.keys)
+	r.phase, r.deadline = waiting, now.Mono+2*f.gap()
+	switch {
+	case !r.hasWork():
+		f.end(r)
+	case bug.On(bug.ReapEarly):
+		r.beginScan(removing)
+	case !bug.On(bug.SecondRoundAtOnce):
+		f.suspend(r, now.Mono+f.gap())
+	}
+}
+
+// remove tells the owners to remove the next batch.
+func (f *Forget) remove(now core.Now, r *round, out *core.Out) {
+	if keys := f.nextBatch(now, r, out); len(keys) > 0 {
+		f.ask(now, r, &core.Forget{Round: r.number, Members: r.own.holders.digest, Keys: keys}, out)
+	} else if r.cursor.isDone() {
+		f.end(r)
+	}
+}
+
+// nextBatch reads the next keys of a round. It may return none before the end.
+func (f *Forget) nextBatch(now core.Now, r *round, out *core.Out) (keys []core.KeyDigest) {
+	f.read(now, &r.cursor, out)
+	records, size := 0, 0
+	for len(r.cursor.entries) > 0 && records < batchKeys && size < batchBytes {
+		entry, key := r.cursor.take()
+		if !r.includes(key, f.hashOf(key)) {
+			continue
+		}
+		set, current := f.local.DueSet(entry, out)
+		records, size = records+1, size+key.Len()+set.Size()
+		switch h := r.own.holders; {
+		case !current:
+		case r.kind != core.RoundKeys && f.isBeingRemoved(r.partition, key):
+		case r.kind != core.RoundActiveClocks:
+			keys = append(keys, core.KeyDigest{Key: key, Digest: digestOf(set)})
+		case !set.Replaced(h.hasEnded).IsEmpty():
+			keys = append(keys, core.KeyDigest{Key: key, Digest: h.endedDigest(set)})
+		}
+	}
+	f.budget.chargeRemote(now.Mono, records*admission.ItemCost+size)
+	return keys
+}
+
+// isBeingRemoved reports whether a round removes a whole key. A change of its clock would make it wait for another round.
+func (f *Forget) isBeingRemoved(p *partition, key core.Key) bool {
+	hash := f.hashOf(key)
+	return slices.ContainsFunc(p.rounds, func(r *round) bool { return r.kind == core.RoundKeys && r.includes(key, hash) })
+}
+
+// suspend lets an active round wait until a time.
+func (f *Forget) suspend(r *round, until time.Duration) {
+	f.active, r.dueAt = without(f.active, r), until
+	at := sort.Search(len(f.suspended), func(i int) bool { return f.suspended[i].dueAt > until })
+	f.suspended = slices.Insert(f.suspended, at, r)
+}
+
+// cancel ends a round early. A later search finds its keys again.
+func (f *Forget) cancel(r *round) {
+	f.progress.Cancelled++
+	f.end(r)
+}
+
+// end frees what a round uses, which must not be suspended. Its tracks expire by themselves.
+func (f *Forget) end(r *round) {
+	f.active, r.partition.rounds = without(f.active, r), without(r.partition.rounds, r)
+	f.keys[r.kind] -= len(r.keys)
+	if r.phase >= waiting {
+		f.progress.Waiting -= len(r.keys)
+	}
+}
+
+func without(rounds []*round, r *round) []*round {
+	return slices.DeleteFunc(rounds, func(other *round) bool { return other == r })
+}

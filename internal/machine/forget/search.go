@@ -1,0 +1,179 @@
+package forget
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+const (
+	// maxRoundKeys limits the keys of a round. A search that finds more keys begins several rounds.
+	maxRoundKeys = core.MaxFilterBytes / filterBytesPerKey
+
+	// maxKeys limits the deleted and expired keys in all rounds that a shard leads. They take 64 MiB, and allow the shard to remove
+	// 20,000 keys a second. maxClocks is the limit for each other kind of round.
+	maxKeys   = 8 << 20
+	maxClocks = 256 << 10
+
+	// maxSearchesPerGap limits how many rounds overlap, because each of them makes writes a little slower.
+	maxSearchesPerGap = 14
+)
+
+// partition is a partition that this node owns.
+type partition struct {
+	number   ring.Partition
+	leads    bool          // this node runs its rounds
+	due      time.Duration // Mono, of the next search
+	rounds   []*round
+	released map[uint64]bool // see releaseOf; nil: not read yet
+	delay    delay
+}
+
+// search looks for keys of a partition that are due and in no round. It reads only the due index.
+type search struct {
+	partition *partition
+	kind      core.RoundKind
+	cursor    cursor
+	keys      []uint64 // for the next round; see hashOf
+	spans     []span   // in which these keys were found
+	spansLeft int      // of the cursor, at the latest of these keys
+	began     bool     // the search has found work for a round
+}
+
+// planSearches lists the partitions that this node owns. Their first searches are spread over an interval.
+func (f *Forget) planSearches(now core.Now) {
+	delays := make(map[ring.Partition]delay)
+	for _, p := range f.partitions {
+		delays[p.number] = delay{overdueSince: p.delay.overdueSince}
+	}
+	f.partitions, f.search = nil, nil
+	l := f.view.ReadLayout()
+	firstSite := len(f.view.Sites) == 0 || f.view.Site <= f.view.Sites[0].Name
+	for n := f.config.Shard; l != nil && n < l.Partitions(); n += f.config.Shards {
+		if p := ring.Partition(n); l.Owns(f.config.Self, p) {
+			f.partitions = append(f.partitions, &partition{
+				number: p, leads: f.layout != nil && firstSite && l.Owners(p)[0] == f.config.Self,
+				due: now.Mono + time.Duration(f.rng.Int64N(int64(f.config.Interval))), delay: delays[p],
+			})
+		}
+	}
+	slices.SortStableFunc(f.partitions, func(a, b *partition) int { return cmp.Compare(a.due, b.due) })
+}
+
+// dueSpans returns where the due index has the work for a kind of round. A round for a tombstone begins so late that it ends after
+// Config.TTL. Tombstones from the future were written by a wrong clock, and do not wait.
+func (f *Forget) dueSpans(now core.Now, p ring.Partition, kind core.RoundKind) []span {
+	if kind != core.RoundKeys {
+		return []span{spanOf(p, core.DueClock, 0, 0)}
+	}
+	return []span{
+		spanOf(p, core.DueEnded, 0, f.endedBy(now)),
+		spanOf(p, core.DueDeleted, 0, int64(now.Wall-(f.config.TTL-f.gap()))),
+		spanOf(p, core.DueDeleted, int64(now.Wall+core.MaxClockError), math.MaxInt64-1),
+	}
+}
+
+// stepSearch does one step of the search of the next partition.
+func (f *Forget) stepSearch(now core.Now, out *core.Out) {
+	p := f.partitions[0]
+	if f.search == nil {
+		f.checkOverdue(now, p, out)
+		if !p.leads {
+			f.endSearch(now, overdueInterval)
+			return
+		}
+		f.search = &search{partition: p, cursor: cursor{spans: f.dueSpans(now, p.number, core.RoundKeys)}}
+	}
+	s := f.search
+	for ; s.kind < core.RoundKinds; s.kind++ {
+		f.collectKeys(now, s, out)
+		if blocked := f.beginRound(now, s, out); blocked {
+			f.endSearch(now, 0)
+			return
+		}
+		if !s.cursor.isDone() {
+			return
+		}
+		s.cursor = cursor{spans: f.dueSpans(now, p.number, s.kind+1)}
+	}
+	if s.began {
+		f.endSearch(now, f.gap()/maxSearchesPerGap)
+		return
+	}
+	if len(p.rounds) == 0 {
+		f.unblock(p)
+	}
+	f.endSearch(now, 0)
+}
+
+// collectKeys adds the keys of the next entries to a search. At the limit of memory, it leaves the rest to a later search.
+func (f *Forget) collectKeys(now core.Now, s *search, out *core.Out) {
+	limit := maxClocks
+	if s.kind == core.RoundKeys {
+		limit = maxKeys
+	}
+	if f.keys[s.kind]+len(s.keys) >= limit {
+		s.cursor = cursor{}
+	}
+	for f.read(now, &s.cursor, out); len(s.cursor.entries) > 0 && len(s.keys) < f.roundKeys; {
+		entry, key := s.cursor.take()
+		hash := f.hashOf(key)
+		isTaken := func(r *round) bool { return r.kind == s.kind && r.covers(entry) && r.includes(key, hash) }
+		if slices.ContainsFunc(s.partition.rounds, isTaken) {
+			continue
+		}
+		if len(s.keys) == 0 || s.spansLeft != len(s.cursor.spans) {
+			s.spans, s.spansLeft = append(s.spans, span{from: bytes.Clone(entry)}), len(s.cursor.spans)
+		}
+		last := &s.spans[len(s.spans)-1]
+		last.to = append(append(last.to[:0], entry...), 0)
+		s.keys = append(s.keys, hash)
+	}
+}
+
+// beginRound begins a round for the keys of a search, when these are complete. A round without keys can release former holders.
+// beginRound reports whether a member blocks the partition, so that a long backlog is not read in vain.
+func (f *Forget) beginRound(now core.Now, s *search, out *core.Out) (blocked bool) {
+	p := s.partition
+	mayRelease := s.kind == core.RoundKeys && len(p.rounds) == 0 && f.view.LimitsFallbacks()
+	if len(s.keys) == 0 && !mayRelease {
+		return false
+	}
+	r := &round{partition: p, kind: s.kind, keys: s.keys, spans: s.spans, participants: f.participantsOf(p, out)}
+	if !r.hasWork() {
+		return false
+	}
+	if i := slices.IndexFunc(r.participants, func(a participant) bool { return f.isDown(a.node) }); i >= 0 && !bug.On(bug.ReapWithoutSilent) {
+		f.block(now, p, r.participants[i].node)
+		return true
+	}
+	if s.cursor.isDone() || len(s.keys) == f.roundKeys {
+		s.keys, s.spans, s.began = nil, nil, true
+		f.begin(now, r, out)
+	}
+	return false
+}
+
+// endSearch schedules the next search of the current partition, after Config.Interval or a longer pause.
+func (f *Forget) endSearch(now core.Now, pause time.Duration) {
+	p, others := f.partitions[0], f.partitions[1:]
+	f.search, p.due = nil, now.Mono+max(pause, f.config.Interval)
+	f.partitions = slices.Insert(others, sort.Search(len(others), func(i int) bool { return others[i].due > p.due }), p)
+}
+
+// hashOf returns the hash by which the leader remembers a key. Clients do not know its seed.
+func (f *Forget) hashOf(key core.Key) uint64 {
+	var d xxhash.Digest
+	d.ResetWithSeed(f.config.Seed)
+	_, _ = d.Write(key.Data()) // it never fails
+	return d.Sum64()
+}
