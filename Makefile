@@ -172,6 +172,14 @@ expiry: ## let a million values of 1 KiB end within a minute under load, in 20 m
 	@$(GO) test -vet=off -count=1 -v -timeout 1h -tags long ./test/cluster -run '^TestManyValuesEnd$$' \
 		-expiry.keys 1000000 -expiry.over 1m -expiry.rate 500 -expiry.fill 4000
 
+.PHONY: churn
+churn: ## write keys with a TTL for 45 minutes, and check that the nodes stop growing: make churn CHURN='-churn.engine memory'
+	@$(GO) test -vet=off -count=1 -v -timeout 24h -tags long,churn ./test/cluster -run '^TestChurn$$' $(CHURN)
+
+.PHONY: key-life
+key-life: ## measure the CPU time of a key from its put to its removal, in 20 minutes: make key-life CHURN='-churn.keys 100000'
+	@$(GO) test -vet=off -count=1 -v -timeout 24h -tags long,churn ./test/cluster -run '^TestKeyLife$$' $(CHURN)
+
 .PHONY: datacentres
 datacentres: ## measure two datacentres with a long link, and cut it under load: make datacentres CUT=1m RATE=200 KEYS=20000
 	@$(GO) test -vet=off -count=1 -v -parallel 1 -timeout 24h -tags long,tier3 ./test/cluster -run '^TestTier3(LongLink|CutLink)$$' \

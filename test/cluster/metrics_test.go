@@ -15,11 +15,23 @@ import (
 // metric returns the value of a series in the node's metrics, or −1 if it does not exist.
 func (p *process) metric(series string) float64 {
 	p.t.Helper()
+	return p.metricIn(p.metrics(), series)
+}
+
+// metrics returns the page with the node's metrics.
+func (p *process) metrics() []byte {
+	p.t.Helper()
 	a, err := p.do(http.MethodGet, "/metrics", nil)
 	if err != nil || a.Status != http.StatusOK {
 		p.t.Fatalf("/metrics of %s: status %d, %v", p.ID, a.Status, err)
 	}
-	lines := bufio.NewScanner(bytes.NewReader(a.Body))
+	return a.Body
+}
+
+// metricIn is metric for a page that was already read.
+func (p *process) metricIn(page []byte, series string) float64 {
+	p.t.Helper()
+	lines := bufio.NewScanner(bytes.NewReader(page))
 	for lines.Scan() {
 		if text, ok := strings.CutPrefix(lines.Text(), series+" "); ok {
 			v, err := strconv.ParseFloat(text, 64)
