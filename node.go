@@ -182,6 +182,9 @@ func (n *Node) Status() Status {
 	out.Availability = availabilityOf(nodestatus.AvailabilityOf(&st, n.service.Policy()))
 	out.TLS, out.UsersFault = TLSStatus(n.service.TLS()), n.service.UsersFault()
 	out.NotJoined = cmp.Or(out.NotJoined, n.service.SeedFault())
+	for _, c := range n.service.ClientCertificates() {
+		out.ClientCertificates = append(out.ClientCertificates, ClientCertificate(c))
+	}
 	return out
 }
 

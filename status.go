@@ -44,6 +44,9 @@ type Status struct {
 	TLS         TLSStatus // zero without TLS
 	// UsersFault says why the node cannot use the file Config.Users, so that it keeps the users that it had.
 	UsersFault string
+	// ClientCertificates has the ten certificates that expire first among those that clients of this node use, without those
+	// that are issued for less than four weeks.
+	ClientCertificates []ClientCertificate
 }
 
 // Availability says whether a node's clients can read and write, and how many more nodes may fail.
@@ -89,6 +92,12 @@ type Refill struct {
 	BytesLeft uint64
 	TimeLeft  time.Duration
 	WaitsFor  string // a member that must answer and does not, or empty
+}
+
+// ClientCertificate is a certificate that a client uses.
+type ClientCertificate struct {
+	Name  string    // its common name, or else another name or its serial number
+	Until time.Time // when it or its authority expires
 }
 
 // TLSStatus is what a node knows of its certificate, and of connections without TLS.
@@ -159,6 +168,13 @@ type Forgetting struct {
 	// list of members. It is empty if no member does.
 	BlockedBy    string
 	BlockedSince time.Time
+	// OverdueSince is when the oldest deleted or expired key of this node should have been removed, or zero if no key is
+	// overdue. OverdueFor is the member that this key waits for, or empty if no member is the cause.
+	OverdueSince time.Time
+	OverdueFor   string
+	// Paused says why no key is removed: "upgrade" until all members run the new release, or "layout" until a layout change
+	// ends. Otherwise it is empty.
+	Paused string
 }
 
 // Member is a member of the cluster, as another node sees it.
@@ -233,6 +249,7 @@ func statusOf(st core.ClusterStatus) Status {
 		Forgetting: Forgetting{
 			Reaped: s.Forgetting.Reaped, Pruned: s.Forgetting.Pruned, Waiting: s.Forgetting.Waiting,
 			BlockedBy: s.Forgetting.BlockedBy.ID, BlockedSince: s.Forgetting.BlockedBy.Since,
+			OverdueSince: s.Forgetting.Overdue.Since, OverdueFor: s.Forgetting.Overdue.WaitsFor, Paused: s.Forgetting.Paused,
 		},
 		Background: Background{
 			Throttled: s.Background.Throttled, Slots: s.Background.Slots, Held: s.Background.Held, Wanted: s.Background.Wanted,

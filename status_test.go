@@ -37,6 +37,13 @@ func TestStatusShowsTheRoom(t *testing.T) {
 	}
 }
 
+func TestStatusShowsOverdueKeys(t *testing.T) {
+	st := core.ClusterStatus{Forgetting: core.Forgetting{OverdueSince: time.Minute, OverdueFor: "n2", Pause: core.PausedForUpgrade}}
+	if got := statusOf(st).Forgetting; got.OverdueSince.Unix() != 60 || got.OverdueFor != "n2" || got.Paused != "upgrade" {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestStatusShowsForgetting(t *testing.T) {
 	st := core.ClusterStatus{Forgetting: core.Forgetting{Reaped: 1, Pruned: 2, Waiting: 3}}
 	if got, want := statusOf(st).Forgetting, (Forgetting{Reaped: 1, Pruned: 2, Waiting: 3}); got != want {

@@ -57,7 +57,13 @@ Start with a cluster on this machine:
 		SilenceErrors: true, // cli.Report prints them
 		SilenceUsage:  true,
 
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return remote.UseProfile(cmd) },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if err := remote.UseProfile(cmd); err != nil {
+				return err
+			}
+			remote.WarnOfExpiry(cmd)
+			return nil
+		},
 	}
 	root.Flags().Bool("version", false, "print the version of this program") // cobra would also take -v
 	root.SetVersionTemplate("{{.Version}}")

@@ -255,9 +255,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found two different values with the same dot."
           runbook_url: docs/runbook.md#dynamoconflicts
+      - alert: DynamoRemovalOverdue
+        expr: >-
+          max by (job, peer) (dynamo_forgetting_overdue_seconds) > 3600
+        for: 0m
+        labels: {severity: warning}
+        annotations:
+          summary: "The removal of deleted and expired keys is overdue by {{ $value | humanizeDuration }}{{ with $labels.peer }}, and waits for {{ . }}{{ end }}."
+          runbook_url: docs/runbook.md#dynamoremovaloverdue
       - alert: DynamoForgettingBlocked
         expr: >-
-          dynamo_forgetting_blocked == 1
+          dynamo_forgetting_blocked == 1 unless on (job) dynamo_forgetting_overdue_seconds > 3600
         for: 24h
         labels: {severity: warning}
         annotations:
@@ -430,6 +438,14 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           runbook_url: docs/runbook.md#dynamocertificateends
+      - alert: DynamoClientCertificateEnds
+        expr: >-
+          min by (job) (dynamo_client_certificate_end_time_seconds > 0) - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of a client expires in {{ $value | humanizeDuration }}."
+          runbook_url: docs/runbook.md#dynamoclientcertificateends
       - alert: DynamoCertificateFiles
         expr: >-
           dynamo_certificate_files_unusable == 1

@@ -32,6 +32,41 @@ tests:
       - {expr: 'count(ALERTS{alertname="DynamoStorageDamaged"})', eval_time: 140m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="DynamoLostData"})', eval_time: 106m, exp_samples: []}
 
+  - name: a member that delays the removal on several nodes causes one alert, and a blocked cluster without overdue keys has its own
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_forgetting_overdue_seconds{job="a",instance="n1",peer="n3"}', values: "0+60x1500 stale"}
+      - {series: 'dynamo_forgetting_overdue_seconds{job="a",instance="n2",peer="n3"}', values: "0+50x1500 stale"}
+      - {series: 'dynamo_forgetting_blocked{job="a",instance="n1"}', values: "1x1500 0"}
+      - {series: 'dynamo_forgetting_blocked{job="b",instance="n4"}', values: "1x1500 0"}
+    alert_rule_test:
+      - alertname: DynamoRemovalOverdue
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {job: a, peer: n3, severity: warning}
+            exp_annotations:
+              summary: The removal of deleted and expired keys is overdue by 2h 0m 0s, and waits for n3.
+              runbook_url: docs/runbook.md#dynamoremovaloverdue
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 59m, exp_samples: []}
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 1490m
+        exp_samples:
+          - {labels: '{job="a",alertname="DynamoRemovalOverdue"}', value: 1}
+          - {labels: '{job="b",alertname="DynamoForgettingBlocked"}', value: 1}
+      - {expr: 'count(ALERTS)', eval_time: 1503m, exp_samples: []}
+
+  - name: a client certificate causes one alert from two weeks before its expiry until it is renewed
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_client_certificate_end_time_seconds{instance="n1"}', values: "1210200x30 31536000x10"}
+      - {series: 'dynamo_client_certificate_end_time_seconds{instance="n2"}', values: "1210200x30 31536000x10"}
+      - {series: 'dynamo_client_certificate_end_time_seconds{instance="n3"}', values: "0x40"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 9m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="DynamoClientCertificateEnds",alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: "{}", value: 1}]}
+      - {expr: 'count(ALERTS)', eval_time: 35m, exp_samples: []}
+
   - name: events between two scrapes fire
     interval: 1m
     input_series:

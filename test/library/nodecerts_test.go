@@ -323,6 +323,29 @@ func TestAddressLeadsElsewhere(t *testing.T) {
 	}
 }
 
+// A node notes the certificate of its client, and not those of its peers. Other nodes learn of it when they are asked.
+func TestExpiringClientCertificate(t *testing.T) {
+	t.Parallel()
+	a := tlstest.NewAuthority(t)
+	nodes := startCertified(t, a, memoryConfig(2), "n1", "n2")
+	billing := httpsClient(tlstest.Open(t, a.OldClient("billing")).Config().Clone())
+	admin := httpsClient(tlstest.Open(t, a.Client("admin")).Config().Clone())
+	probe(t, billing, http.MethodGet, "https://"+nodes[0].Addr()+"/health")
+	noted := nodes[0].Status().ClientCertificates
+	if len(noted) != 1 || noted[0].Name != "billing" {
+		t.Fatalf("the certificates are %v", noted)
+	}
+	if got := value(t, nodes[0], "dynamo_client_certificate_end_time_seconds", ""); got != float64(noted[0].Until.Unix()) {
+		t.Errorf("the metric is %v for %v", got, noted)
+	}
+	for path, want := range map[string]string{"/v1/status?all=true": `"name":"billing"`, "/v1/overview": "client certificates expire soon"} {
+		eventually.Reaches(t, "the certificate in "+path, func() string {
+			_, body := probe(t, admin, http.MethodGet, "https://"+nodes[1].Addr()+path)
+			return body
+		}, func(body string) bool { return strings.Contains(body, want) })
+	}
+}
+
 // Renewed files are used for new connections. Files that cannot be used change nothing, and operators
 // learn of both.
 func TestRenewedCertificates(t *testing.T) {

@@ -203,7 +203,11 @@ func endOf(c *tls.Config) time.Time {
 	if chains == nil {
 		return leaf.NotAfter // only others know its authority
 	}
-	var end time.Time
+	return endOfChains(chains)
+}
+
+// endOfChains returns the time from which each of these chains has an expired certificate.
+func endOfChains(chains [][]*x509.Certificate) (end time.Time) {
 	for _, one := range chains {
 		first := slices.MinFunc(one, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 		if first.After(end) {

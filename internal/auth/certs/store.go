@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 )
 
 // checkInterval is the shortest time between two looks at the files. Reading them takes some
@@ -139,6 +140,15 @@ func (s *Store) Status() Status {
 		status.Invalid = err.Error()
 	}
 	return status
+}
+
+// ExpiresSoon reports whether the certificate is still valid, and it is time to warn about its expiry or that of its
+// authority. A short-lived certificate gets no warning.
+func (s *Store) ExpiresSoon(now time.Time) bool {
+	l := s.load()
+	leaf, left := leafOf(l.client), l.until.Sub(now)
+	watched := leaf != nil && !isShortLived(leaf)
+	return watched && left >= 0 && left < nodestatus.CertificateNotice
 }
 
 // Config returns the present configuration for connections to others. The caller must not change it.

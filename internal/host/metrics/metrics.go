@@ -26,6 +26,7 @@ import (
 
 // Reading has all figures of a scrape.
 type Reading struct {
+	Now       time.Time
 	Status    core.ClusterStatus
 	Counters  core.Counters
 	Queued    runtime.Queued
@@ -38,6 +39,8 @@ type Reading struct {
 	Connections Connections
 	// TLS has the certificate of the node.
 	TLS nodestatus.TLS
+	// ClientCertificates has the certificates of clients, in the order of their expiry.
+	ClientCertificates []nodestatus.ClientCertificate
 	// UsersUnusable means that the node cannot use its file of users.
 	UsersUnusable bool
 	// LogDropped counts log lines that were not written, because standard error was too slow.

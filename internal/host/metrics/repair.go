@@ -1,5 +1,12 @@
 package metrics
 
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+)
+
 func repairFamilies(r *Reading) []family {
 	return []family{
 		counter("antientropy_syncs_total", r.Status.Trees.Exchanges, "Exchanges of anti-entropy that this node has started with another owner."),
@@ -24,12 +31,24 @@ func repairFamilies(r *Reading) []family {
 }
 
 func forgettingFamilies(r *Reading) []family {
+	f := &r.Status.Forgetting
+	var overdue time.Duration
+	if f.OverdueSince != 0 {
+		overdue = max(0, r.Now.Sub(time.Unix(0, int64(f.OverdueSince))))
+	}
 	return []family{
 		counter("tombstones_reaped_total", r.Status.Forgetting.Reaped, "Tombstones of deleted or expired keys that this node has removed (garbage collection)."),
 		counter("clock_entries_pruned_total", r.Status.Forgetting.Pruned, "Clock entries that this node has removed."),
 		gauge("forgetting_keys_waiting", r.Status.Forgetting.Waiting, "Tombstones that all members have confirmed once, and that are removed after 7 minutes if nothing changes."),
 		counter("forgetting_rounds_cancelled_total", r.Status.Forgetting.Cancelled, "Rounds of tombstone garbage collection that were cancelled because a member restarted, joined or did not answer."),
 		gauge("forgetting_blocked", boolValue(r.Status.Forgetting.Blocker != ""), "1 if a member blocks the removal of tombstones, otherwise 0. The command dynamo status names the member."),
+		gauges("forgetting_overdue_seconds", "Time since the oldest deleted or expired key of this node should have been removed; 0 if none is overdue. The label names the member that it waits for, or is empty.",
+			[]string{"peer"}, func(emit emitValue) { emit(overdue.Seconds(), string(f.OverdueFor)) }),
+		gauges("forgetting_paused", "1 while a layout change or an unfinished upgrade pauses the removal of deleted and expired keys, otherwise 0.",
+			[]string{"reason"}, func(emit emitValue) {
+				emit(boolValue(f.Pause == core.PausedForLayout), nodestatus.PausedForLayout)
+				emit(boolValue(f.Pause == core.PausedForUpgrade), nodestatus.PausedForUpgrade)
+			}),
 		counter("lost_data_total", r.Status.Alarms.LostData, "Sibling sets which show that this node's disk has lost acknowledged data."),
 		counter("conflicts_total", r.Status.Alarms.Conflicts, "Sibling sets that were refused because one dot had two different values."),
 	}

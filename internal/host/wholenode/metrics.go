@@ -3,6 +3,7 @@ package wholenode
 import (
 	"maps"
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -24,6 +25,7 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 		return nil, false
 	}
 	return &metrics.Reading{
+		Now:       time.Now(),
 		Status:    p.Runtime.Status(),
 		Counters:  p.Runtime.Counters(),
 		Queued:    p.Runtime.Queued(),
@@ -38,7 +40,8 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 		LogDropped:  s.logDropped(),
 		TLS:         s.TLS(),
 
-		UsersUnusable: s.UsersFault() != "",
+		UsersUnusable:      s.UsersFault() != "",
+		ClientCertificates: s.ClientCertificates(),
 	}, true
 }
 

@@ -117,6 +117,7 @@ func (s *Service) startParts(addr, forRedis string, seeds []string) (*Parts, err
 	}
 	if s.certs != nil {
 		p.routines.Go(func() { s.watchValidity(ctx) })
+		p.routines.Go(func() { s.watchExpiry(ctx, p.Mux.Certificates()) })
 	}
 	if len(seeds) > 0 {
 		p.routines.Go(func() { s.watchSeeds(ctx, p, seeds) })
@@ -210,7 +211,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {
 			return s.change(ctx, p, c, dryRun, timeout)
 		},
-		TLS: s.TLS, SeedFault: s.SeedFault, Watches: p.watches,
+		TLS: s.TLS, ClientCertificates: s.ClientCertificates, SeedFault: s.SeedFault, Watches: p.watches,
 		Others: s.routes(p), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.WithState(p.Peers.HTTP.ConnContext(ctx, c), c)
 		},

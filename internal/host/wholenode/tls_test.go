@@ -2,12 +2,16 @@ package wholenode
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/auth/certs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/bubble"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
 )
@@ -37,6 +41,28 @@ func TestEndOfCertificateIsLogged(t *testing.T) {
 		for _, want := range []string{"of this node is not valid", "is valid again"} {
 			if strings.Count(log.String(), want) != 1 {
 				t.Errorf("the log does not say %q once:\n%s", want, log.String())
+			}
+		}
+	})
+}
+
+func TestExpiryIsLoggedDaily(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const day = 24 * time.Hour
+		var log strings.Builder
+		s, err := New(Options{CertFiles: tlstest.NewAuthority(t).OldClient("n1"), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var clients certs.Clients
+		leaf := &x509.Certificate{DNSNames: []string{"billing"}, NotAfter: time.Now().Add(16 * day)}
+		clients.Add(&tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{leaf}}}, &net.TCPAddr{Port: 7})
+		ctx, cancel := context.WithTimeout(t.Context(), 3*day+time.Hour)
+		defer cancel()
+		s.watchExpiry(ctx, &clients)
+		for text, want := range map[string]int{"of this node or its authority expires soon": 1, "name=billing": 2, "from=:7": 2} {
+			if strings.Count(log.String(), text) != want {
+				t.Errorf("the log does not say %q %d times:\n%s", text, want, log.String())
 			}
 		}
 	})

@@ -42,7 +42,9 @@ func (st *Status) Notes(now time.Time) []Note {
 	}
 	n.addClock(st.ClockOffset)
 	n.addWork(st)
+	n.addRemoval(st, now)
 	n.addCertificate(&st.TLS, now)
+	n.addClientCertificates(st.ClientCertificates, now)
 	n.urgentWhen(st.UsersFault != "", "the file of users cannot be used, so removed users keep their access, and the node would not start again: %s", st.UsersFault)
 	return n
 }
@@ -116,7 +118,7 @@ func (n *noteList) addClock(offsetSeconds float64) {
 
 // addWork adds the notes about the node's data and its background work.
 func (n *noteList) addWork(st *Status) {
-	h, b, room, blocker := &st.Hints, &st.Background, &st.Room, &st.Forgetting.BlockedBy
+	h, b, room := &st.Hints, &st.Background, &st.Room
 	n.when(st.UnownedPartitions > 0, "this node has unowned keys in %s", plural(st.UnownedPartitions, "partition"))
 	for _, m := range st.Members {
 		n.when(m.Breaker == "open" || m.Breaker == "half-open",
@@ -132,13 +134,11 @@ func (n *noteList) addWork(st *Status) {
 	free := fmt.Sprintf("%s of %s are free, and below %s", space.Size(room.Free), space.Size(room.Total), space.Size(room.FullAt))
 	n.urgentWhen(room.State == "full", "this node is full: %s it refuses writes except deletes", free)
 	n.urgentWhen(room.State == "low", "this node has little space left: %s it is full", free)
-	n.when(blocker.ID != "", "tombstones are not removed: since %s node %s has not confirmed them", blocker.Since.Format(time.RFC3339), blocker.ID)
 }
 
 // addCertificate adds the notes about the certificate of the node, and about connections without TLS.
 func (n *noteList) addCertificate(t *TLS, now time.Time) {
-	const soon = 14 * 24 * time.Hour // as in the alert DynamoCertificateEnds
-	n.urgentWhen(!t.Until.IsZero() && t.Until.Sub(now) < soon,
+	n.urgentWhen(!t.Until.IsZero() && t.Until.Sub(now) < CertificateNotice,
 		"the certificate expires soon or has expired; renew it with 'dynamo cert', or with the authority that has issued it")
 	n.urgentWhen(t.Fault != "", "the certificate files have changed and cannot be used, so the node keeps its certificate: %s", t.Fault)
 	last := "there was none since the start"

@@ -47,6 +47,11 @@ type Status struct {
 	TLS               TLS         `json:"tls,omitzero"`      // absent without TLS
 	// UsersFault says why the node cannot use its file of users, so that it keeps the users that it had.
 	UsersFault string `json:"users_fault,omitempty"`
+	// ClientCertificates has the ten certificates that expire first among those that clients use: at this node, or with
+	// all=true in the cluster.
+	ClientCertificates []ClientCertificate `json:"client_certificates,omitempty"`
+	// Unanswered has the members whose overdue keys and client certificates are missing in spite of all=true.
+	Unanswered []string `json:"unanswered,omitempty"`
 }
 
 // Guarded is the state of guarded keys, in the opinion of this node.
@@ -169,6 +174,11 @@ type Forgetting struct {
 	Waiting   int     `json:"waiting"`             // keys that wait for their second round
 	Cancelled uint64  `json:"cancelled"`           // cancelled rounds of this node
 	BlockedBy Blocker `json:"blocked_by,omitzero"` // the member that blocks all rounds; absent if none does
+	// Overdue is the oldest deleted or expired key that should already be removed: on this node, or with all=true in the
+	// cluster. It is absent if there is none.
+	Overdue Overdue `json:"overdue,omitzero"`
+	// Paused says why no key is removed: upgrade (until all members run the new release) or layout (until its change ends).
+	Paused string `json:"paused,omitempty"`
 }
 
 // Blocker is the member that blocks all rounds.
@@ -199,7 +209,8 @@ type Room struct {
 	FullAt uint64 `json:"full_at_bytes"`
 }
 
-// Of returns the status of a node, without Availability, Advice, TLS and UsersFault, which need more than st. Its times are in the location at.
+// Of returns the status of a node, without Availability, Advice, TLS, UsersFault and ClientCertificates, which need more than st.
+// Its times are in the location at.
 func Of(st core.ClusterStatus, at *time.Location) Status {
 	out := Status{
 		Node:              string(st.Self),
@@ -219,9 +230,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		},
 		Hints:      hintsOf(&st),
 		ReadRepair: ReadRepair(st.Repairs),
-		Forgetting: Forgetting{
-			Reaped: st.Forgetting.Reaped, Pruned: st.Forgetting.Pruned, Waiting: st.Forgetting.Waiting, Cancelled: st.Forgetting.Cancelled,
-		},
+		Forgetting: forgettingOf(&st, at),
 		Background: backgroundOf(&st.Background),
 		Guarded:    guardedOf(&st),
 	}
@@ -239,9 +248,6 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 	}
 	if st.Trees.Since > 0 {
 		out.AntiEntropy.Since = time.Unix(0, int64(st.Trees.Since)).In(at)
-	}
-	if f := &st.Forgetting; f.Blocker != "" {
-		out.Forgetting.BlockedBy = Blocker{ID: string(f.Blocker), Since: time.Unix(0, int64(f.BlockedSince)).In(at)}
 	}
 	if s := &st.Space; s.Measured {
 		out.Room = Room{State: s.State.String(), Free: s.Left, Total: s.Total, LowAt: s.Low, FullAt: s.Full}

@@ -104,7 +104,7 @@ func TestDescribedParameters(t *testing.T) {
 	list := regexp.MustCompile(`is unknown[a-z ]*; (?:it must be|use) ([a-z_, ]+?)(?:, each once)?"`)
 	for path, methods := range conform.Operations() {
 		described, known := describedParameters(path), []string(nil)
-		if len(described) == 0 || path == "/health" { // these ignore unknown ones
+		if len(described) == 0 || path == "/health" || path == statusPath { // these ignore unknown ones
 			continue
 		}
 		for method := range methods {

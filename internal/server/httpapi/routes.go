@@ -80,7 +80,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, methods route) {
 // PeerPaths returns the paths at which a node asks others what a client wants to know. It has checked the client, so
 // the others do not. Options.Others must have them, with ServePeer as their handler, and let only nodes use them.
 func PeerPaths() []string {
-	return []string{peerPrefix + explainPrefix, peerPrefix + layoutPath, peerPrefix + overviewPath}
+	return []string{peerPrefix + explainPrefix, peerPrefix + layoutPath, peerPrefix + overviewPath, peerPrefix + statusPath}
 }
 
 // ServePeer answers a request for one of PeerPaths.
@@ -91,6 +91,8 @@ func (s *Server) ServePeer(w http.ResponseWriter, r *http.Request) {
 		handle = func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, s.routes[explainPrefix]) }
 	case peerPrefix + overviewPath:
 		handle = s.overviewForPeer
+	case peerPrefix + statusPath:
+		handle = func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, read(s.statusForPeer)) }
 	}
 	http.StripPrefix(peerPrefix, http.HandlerFunc(handle)).ServeHTTP(w, r)
 }

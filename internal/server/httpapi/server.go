@@ -61,6 +61,8 @@ type Options struct {
 	Change Changer
 	// TLS returns the state of the node's certificate. It may be nil.
 	TLS func() nodestatus.TLS
+	// ClientCertificates returns the certificates of clients that expire first. It may be nil.
+	ClientCertificates func() []nodestatus.ClientCertificate
 	// SeedFault returns why the node cannot connect to a seed, or nothing. It may be nil.
 	SeedFault func() string
 	// Others has handlers for further paths, which must match exactly. One of PeerPaths that ends with a slash is the
@@ -104,6 +106,9 @@ type Server struct {
 
 // New returns a server that does not listen yet.
 func New(o Options) *Server {
+	if o.ClientCertificates == nil {
+		o.ClientCertificates = func() []nodestatus.ClientCertificate { return nil }
+	}
 	if o.TLS == nil {
 		o.TLS = func() nodestatus.TLS { return nodestatus.TLS{} }
 	}

@@ -406,7 +406,15 @@ paths:
       operationId: getStatus
       tags: [monitoring]
       summary: Read the status
-      description: Returns what the node knows of the cluster and of its own work, and whether clients can read and write.
+      description: >
+        Returns what the node knows of the cluster and of its own work, and whether clients can read and write. It ignores
+        unknown parameters.
+      parameters:
+        - name: all
+          in: query
+          description: Adds the overdue keys and client certificates of the other members. They get `timeout` to answer, by default `1s`.
+          schema: {type: boolean}
+        - timeout
       responses:
         <<: *errors
         200: {description: The status., json: Status}

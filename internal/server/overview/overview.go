@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -43,6 +44,7 @@ type Report struct {
 	Hints       nodestatus.Hints      `json:"hints"`
 	Room        nodestatus.Room       `json:"room,omitzero"`
 	ClockOffset float64               `json:"clock_offset_seconds,omitzero"`
+	Overdue     nodestatus.Overdue    `json:"overdue,omitzero"`
 	History     history.Series        `json:"history"`
 }
 
@@ -50,7 +52,7 @@ type Report struct {
 func Own(st *nodestatus.Status, release string, keys uint64, series history.Series, now time.Time) *Report {
 	return &Report{
 		Release: release, Keys: keys, Notes: st.Notes(now), Transition: st.Transition, Hints: st.Hints, Room: st.Room,
-		ClockOffset: st.ClockOffset, History: series,
+		ClockOffset: st.ClockOffset, Overdue: st.Forgetting.Overdue, History: series,
 	}
 }
 
@@ -79,7 +81,27 @@ func Collect(st *core.ClusterStatus, own func() *Report, ask Ask) Overview {
 		})
 	}
 	_ = asked.Wait() // the errors are in the answer
+	keepOldestOverdue(out.Nodes)
 	return out
+}
+
+// keepOldestOverdue leaves only the note about the oldest overdue key, if there is such a key. One dead member delays the
+// removal on many nodes, and each would report another time.
+func keepOldestOverdue(nodes []Node) {
+	var oldest nodestatus.Overdue
+	for _, n := range nodes {
+		if n.Report != nil && n.Report.Overdue.IsOlder(oldest) {
+			oldest = n.Report.Overdue
+		}
+	}
+	if oldest.Since.IsZero() {
+		return
+	}
+	for _, n := range nodes {
+		if n.Report != nil && n.ID != oldest.Node {
+			n.Report.Notes = slices.DeleteFunc(n.Report.Notes, nodestatus.Note.IsAboutRemoval)
+		}
+	}
 }
 
 // askMember asks another member for its report.

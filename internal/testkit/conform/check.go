@@ -90,7 +90,7 @@ func (x *exchange) checkParameters(o *Operation, key string) (err error) {
 			delete(query, p.Name)
 		}
 	}
-	if x.request.URL.Path == "/health" { // its description says that it ignores other parameters
+	if path := x.request.URL.Path; path == "/health" || path == "/v1/status" { // their descriptions say that they ignore other parameters
 		return err
 	}
 	for name := range query {

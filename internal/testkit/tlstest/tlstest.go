@@ -52,6 +52,14 @@ func (a *Authority) Client(name string) certs.Files {
 	return a.save(made, err, name)
 }
 
+// OldClient makes the certificate of a client that was issued a year ago, and expires with the authority.
+func (a *Authority) OldClient(name string) certs.Files {
+	a.tb.Helper()
+	const year = 365 * 24 * time.Hour
+	made, err := a.from.Client(name, time.Now().Add(-year), year+time.Hour)
+	return a.save(made, err, name)
+}
+
 // Unnamed makes a certificate for a host, which does not name a node.
 func (a *Authority) Unnamed(name string) certs.Files {
 	a.tb.Helper()

@@ -30,6 +30,8 @@ the node (STATUS: alive, suspected or dead), their membership (STATE), and the
 number of partitions that they own. The second line says whether clients of the
 node can read and write, and how many more nodes may fail. Above the table are
 notes about what needs attention, such as a node that refills an empty disk.
+The notes about overdue removal of keys and about client certificates cover all
+members that answer within a second.
 
 With --check the exit code is 10 if reads, writes or guarded keys fail in any
 partition.
@@ -62,7 +64,7 @@ also so with --wait if the cluster is too small to spare any node.`,
 			return cli.Usagef(cmd, "--wait needs --may-stop; 'dynamo layout --wait' waits for the layout")
 		}
 		var st status
-		a, err := o.Fetch(cmd.Context(), &nodehttp.Request{Path: "/v1/status"}, &st)
+		a, err := o.Fetch(cmd.Context(), &nodehttp.Request{Path: "/v1/status", Query: "all=true"}, &st)
 		if err == nil {
 			err = o.Print(cmd, a, st.text)
 		}

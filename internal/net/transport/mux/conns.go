@@ -200,6 +200,7 @@ type conn struct {
 	of      *conns      // all connections of the Mux
 	read    atomic.Bool // data has arrived since it became idle
 	plain   bool        // it has no TLS
+	release func()      // ends its use of a client certificate
 	onClose atomic.Pointer[func()]
 
 	// of.mu guards the fields below.
@@ -239,6 +240,7 @@ func (c *conn) NetConn() net.Conn { return c.Conn }
 // Close closes the connection and removes it from its group.
 func (c *conn) Close() error {
 	c.of.removeClosed(c)
+	c.release()
 	err := c.Conn.Close()
 	if f := c.onClose.Swap(nil); f != nil {
 		(*f)()

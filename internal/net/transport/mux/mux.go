@@ -65,6 +65,7 @@ type Mux struct {
 	running      sync.WaitGroup
 	closedLog    transport.LogLimiter // limits the log lines about closed connections
 	refusedLog   transport.LogLimiter // limits those about failed TLS handshakes
+	certificates certs.Clients
 	conns
 }
 
@@ -166,6 +167,9 @@ func (m *Mux) Connections() Connections {
 	return Connections{Open: m.clients.open, Limit: m.clients.limit, Closed: m.closed, LastPlain: m.lastPlain}
 }
 
+// Certificates returns the certificates that clients use.
+func (m *Mux) Certificates() *certs.Clients { return &m.certificates }
+
 // HadClients reports whether a client has ever connected.
 func (m *Mux) HadClients() bool {
 	m.mu.Lock()
@@ -258,7 +262,8 @@ func (m *Mux) route(c net.Conn, silent *list.Element, only *listener) {
 		}
 		return
 	}
-	known, group := &conn{Conn: c, head: head, of: &m.conns, plain: certs.StateOf(c) == nil}, &m.clients
+	state, group := certs.StateOf(c), &m.clients
+	known := &conn{Conn: c, head: head, of: &m.conns, plain: state == nil, release: m.certificates.Add(state, c.RemoteAddr())}
 	if to == m.http2 || to == m.frames || only == nil && strings.HasPrefix(string(head), peerHead) {
 		group = &m.peers
 	}
