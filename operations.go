@@ -140,6 +140,19 @@ func (n *Node) SetDatacentreReplicas(ctx context.Context, replicas map[string]in
 	return n.change(ctx, c, options)
 }
 
+// AllFallbacks is the default of [Node.SetFallbacks]: every node may be a fallback of every key.
+const AllFallbacks = ring.AllFallbacks
+
+// SetFallbacks gives each partition a fixed number of fallbacks, from 1 to 16, or lifts this limit with [AllFallbacks].
+// With a limit, a node that is down delays the removal of deleted and expired keys only in the partitions that it may
+// store. In exchange, a write needs W of its key's owners and fallbacks, instead of any W nodes.
+//
+// If datacentres have their own copies, it applies to that of this node. The error is ErrUnsupported while a member
+// may run an older release.
+func (n *Node) SetFallbacks(ctx context.Context, limit int, options ...ChangeOption) (*ChangeResult, error) {
+	return n.change(ctx, &clusterChange{Change: core.Change{Kind: core.SetFallbacks, Fallbacks: limit}}, options)
+}
+
 // CancelChange goes back to the owners from before the present change, and keeps nodes that are
 // leaving. What was removed stays removed. If all partitions are copied already, they move back as
 // in any other change.

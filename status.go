@@ -210,6 +210,7 @@ type Layout struct {
 	Replicas   int // N
 	R, W       int // of requests that do not choose their own; 0 if there is no layout yet
 	Owners     int // number of nodes that store each key: N, or fewer in a small cluster
+	Fallbacks  int // limit for each partition, or AllFallbacks
 	// Stable means that no partition, and no guarded key, is being copied from one node to another.
 	Stable bool
 	// Blocked has the suspected and dead nodes that the copying waits for. It continues when
@@ -237,7 +238,7 @@ func statusOf(st core.ClusterStatus) Status {
 		Members: make([]Member, len(s.Members)),
 		Layout: Layout{
 			Version: s.Layout.Version, Partitions: s.Layout.Partitions, Replicas: s.Layout.Replicas, R: s.Layout.R, W: s.Layout.W,
-			Stable: st.ShownPhase() == core.PhaseDone, Blocked: s.Transition.Blocked,
+			Stable: st.ShownPhase() == core.PhaseDone, Blocked: s.Transition.Blocked, Fallbacks: s.Layout.Fallbacks,
 		},
 		RemovedBy: s.RemovedBy, NotJoined: s.NotJoined, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
 		AntiEntropy: AntiEntropy(s.AntiEntropy),

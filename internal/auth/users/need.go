@@ -78,6 +78,7 @@ var needs = func() map[string]Need {
 		"POST /v1/remove":             adminAll,
 		"POST /v1/replace":            adminAll,
 		"POST /v1/layout":             adminAll,
+		"POST /v1/layout/fallbacks":   adminAll,
 		"POST /v1/layout/cancel":      adminAll,
 		"POST /v1/layout/accept-loss": adminAll,
 		"POST /v1/may-stop":           adminAll,

@@ -176,7 +176,8 @@ func (s *Service) restart(p *Parts, reason error) error {
 			return err
 		}
 		s.logger.Warn("the node's old data is set aside", "folder", folder)
-		if folder != "" && !errors.Is(reason, core.ErrReverted) && !errors.Is(reason, core.ErrRemoved) {
+		keepsNothing := errors.Is(reason, core.ErrReverted) || errors.Is(reason, core.ErrRemoved) || errors.Is(reason, core.ErrFormerHolder)
+		if folder != "" && !keepsNothing {
 			if err := s.keepWrites(folder, p.start, status.Layouts.Live); err != nil {
 				return fmt.Errorf("keep what was written since the start: %w", err)
 			}

@@ -170,9 +170,10 @@ func (c *Coordinator) execute(now core.Now, e *core.Envelope, key executionKey, 
 	case l == nil:
 		return core.RefusedNotOwner
 	}
-	standsIn := !l.Owns(c.shard.Self, l.At(m.Key.Position()))
+	partition := l.At(m.Key.Position())
+	standsIn := !l.Owns(c.shard.Self, partition)
 	switch {
-	case standsIn && (!m.Fallback || c.quorumKind(m.Options.Quorum) != core.QuorumSloppy):
+	case standsIn && (!m.Fallback || c.quorumKind(m.Options.Quorum) != core.QuorumSloppy), !c.holds(partition):
 		return core.RefusedNotOwner
 	case standsIn && !c.local.HasSpace():
 		return core.RefusedStorageFull

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -51,6 +52,11 @@ func (r *request) mayStandIn(live []*ring.Layout, n id.Node) bool {
 	}
 	isNoOwner := slices.ContainsFunc(live, func(l *ring.Layout) bool { return !l.Owns(n, r.partition) })
 	return isNoOwner && r.calls.fallback(n) == nil && !slices.Contains(r.fallbacks.nodes, n) && !r.lacksSpace(n)
+}
+
+// holds reports whether this node may store keys of a partition (scenario store-anywhere).
+func (c *Coordinator) holds(p ring.Partition) bool {
+	return c.view.IsHolder(c.shard.Self, p) || bug.On(bug.StoreAnywhere)
 }
 
 // takeFallback returns the next fallback in l.

@@ -315,12 +315,12 @@ func (f *forwarding) askNext(now core.Now, out *core.Out) outcome {
 }
 
 // askFallback has a fallback execute a write for which no owner can be reached. This node does it
-// itself, unless it is no member of the layout, leaves the cluster or lacks space. An overwrite goes to
+// itself, unless it is no fallback of the partition, leaves the cluster or lacks space. An overwrite goes to
 // the first fallback that is alive, so that overwrites in sequence meet there as well.
 func (f *forwarding) askFallback(now core.Now, out *core.Out) (o outcome, found bool) {
 	r, c := f.r, f.r.c
 	self, l := c.shard.Self, c.view.ReadLayout()
-	here := l.Has(self) && !l.Owns(self, r.partition) && c.mayHint(r.Key, r.Size())
+	here := l.Has(self) && !l.Owns(self, r.partition) && c.holds(r.partition) && c.mayHint(r.Key, r.Size())
 	if r.Options.Overwrite || !here {
 		for n, ok := r.takeFallback(l); ok; n, ok = r.takeFallback(l) {
 			if n == self && here {

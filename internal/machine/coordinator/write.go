@@ -56,7 +56,7 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 		return finishWith(core.NotExecuted(core.CodeTimeout))
 	case !r.mayFit():
 		return finishWith(core.NotExecuted(core.CodeStorageFull))
-	case r.standsIn && r.c.view.Leaving: // since it has begun to read for a delete
+	case r.standsIn && (r.c.view.Leaving || !r.c.holds(r.partition)): // since it has begun to read for a delete
 		return finishWith(r.withoutVotes(core.CodeQuorum))
 	}
 	local := w.localWrite(now)

@@ -43,6 +43,8 @@ type Machine struct {
 	upkeep   *upkeep.Upkeep
 	joiner   *joining.Joiner
 
+	firstStamp core.Stamp // of the layouts that the disk had at the start
+
 	started bool
 	now     time.Duration // time of the latest step
 	written written
@@ -66,6 +68,7 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 	self := initialRecord(&cfg)
 	self.Incarnation, self.Site, self.Renewed = s.Incarnation, s.Site, s.Guard.Renewed
 	m := &Machine{cfg: cfg, store: store, rng: core.Stream(cfg.Seed, fmt.Sprintf("membership %s %x", cfg.Self, cfg.Start))}
+	m.firstStamp = s.Layouts.Stamp()
 	count := &m.counters
 	count.Durations = histogram.New(cfg.Buckets)
 	m.topology = topology.New(topology.Site{Name: s.Site, Layouts: s.Layouts, Decisions: s.Decisions}, s.Sites, count)
@@ -262,6 +265,8 @@ func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 		refuse(core.CodeRefused, fmt.Sprintf("%s runs an older release, which does not know this operation; upgrade all nodes first", m.health.NonVoter()))
 	case len(q.Change.Copies) > 0 && m.health.Format() < core.FormatSites:
 		refuse(core.CodeRefused, "some members may run a release that does not know datacentres with their own copies; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
+	case q.Change.Fallbacks != 0 && m.health.Format() < core.FormatRounds:
+		refuse(core.CodeUnsupported, "some members may run a release that cannot limit fallbacks; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
 	default:
 		m.voting.Add(now, c, out)
 	}

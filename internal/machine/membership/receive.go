@@ -145,6 +145,7 @@ func (m *Machine) mergeState(now core.Now, e *core.Envelope, state *core.GossipS
 	}
 	answers := e.Reply && m.gossip.IsOwn(e)
 	m.disk.HandleStamps(now, p, e, answers, state, out)
+	out.Failed = m.judgeOldDisk(out.Failed, e, &sender, state)
 	if answers {
 		m.disk.HandleVoted(p, state.Voted)
 	}

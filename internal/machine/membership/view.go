@@ -29,7 +29,8 @@ func (m *Machine) View() *core.View {
 		MembersOnly: t.AnyDecisions(func(s *decision.State) bool { return len(s.RemovedSites) > 0 }),
 		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
 		Joined: m.filling.Disk.Joined, Kept: m.filling.Kept, Disks: m.filling.Disks(), Compared: r.Self.Compared,
-		Peers: make([]core.Peer, 0, len(r.Peers)),
+		Superseded: t.Decisions.HasReplaced(t.Published.Newest().Name()),
+		Peers:      make([]core.Peer, 0, len(r.Peers)),
 	}
 	for _, l := range t.Published.Live {
 		for _, member := range l.Members() {

@@ -214,10 +214,19 @@ func (s *Shard) pull(now core.Now, e *core.Envelope, m *core.Pull, out *core.Out
 	s.handoff.Serve(now, e, out)
 }
 
+// mayStore reports whether this node holds the partition of a message. Removal rounds do not ask other nodes. A sender with
+// newer layouts of this site knows the holders better, and these layouts make rounds ask all members again.
+func (s *Shard) mayStore(e *core.Envelope) bool {
+	if s.view.IsHolder(s.view.Self, e.Partition) || bug.On(bug.StoreAnywhere) {
+		return true
+	}
+	return s.view.Stamp().Older(e.Stamp) && !s.view.IsForeign(e.From)
+}
+
 // hint stores a hint, and acknowledges it when it is durable. A node that leaves stores none, because
 // it may be stopped at any time.
 func (s *Shard) hint(now core.Now, e *core.Envelope, m *core.Hint, out *core.Out) {
-	if s.view.Leaving {
+	if s.view.Leaving || !s.mayStore(e) {
 		s.reply(now, e, &core.Refused{Why: core.RefusedHintsFull}, 0, out)
 		return
 	}
@@ -235,7 +244,8 @@ func (s *Shard) hint(now core.Now, e *core.Envelope, m *core.Hint, out *core.Out
 // apply merges a peer's sibling set, and acknowledges it when it is durable. A node that leaves stores
 // only what it owns. Otherwise a late write could arrive after the operator was told to stop it.
 func (s *Shard) apply(now core.Now, e *core.Envelope, m *core.Apply, out *core.Out) {
-	if s.view.Leaving && !s.handoff.Owns(e.Partition) {
+	hasLeft := s.view.Leaving && !s.handoff.Owns(e.Partition)
+	if hasLeft || !s.mayStore(e) {
 		s.reply(now, e, &core.Refused{Why: core.RefusedNotOwner}, 0, out)
 		return
 	}

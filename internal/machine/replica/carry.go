@@ -20,6 +20,7 @@ const carryBytes = 1 << 20
 // process started, and calls put with hint records for them. When the node has started
 // again with an empty store, it delivers these hints to the owners of the keys. Older
 // versions are left out, because they may have been deleted and forgotten since.
+// After core.ErrFormerHolder it must not be called, because then this is true of all versions.
 func CarryOver(old core.Store, self id.Node, start uint64, layouts []*ring.Layout, put func([]core.Write) error) error {
 	if bug.On(bug.DropNewWrites) {
 		return nil

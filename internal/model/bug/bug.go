@@ -120,6 +120,10 @@ const (
 	// DropNewWrites: a node that sets an old disk aside loses what it has written since its
 	// start.
 	DropNewWrites Bug = "drop-new-writes"
+	// CarryFormerHolder: a node that sets an old disk aside keeps its latest writes, although rounds may have left it out.
+	CarryFormerHolder Bug = "carry-former-holder"
+	// StoreAnywhere: a node stores keys of partitions that it does not hold.
+	StoreAnywhere Bug = "store-anywhere"
 	// IgnoreBreaker: peers are called while their breakers are open.
 	IgnoreBreaker Bug = "ignore-breaker"
 	// NeverClose: an open breaker never closes, whatever its probes return.

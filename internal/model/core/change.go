@@ -8,7 +8,7 @@ import (
 // Change is what an operator wants to change in the cluster. Each one may be repeated.
 type Change struct {
 	Kind  ChangeKind
-	Nodes []id.Node // that it is about: one, or several for RemoveNodes; none for the last three kinds
+	Nodes []id.Node // that it is about: one, or several for RemoveNodes; none for the kinds from SetReplicas on
 	// Replacement takes over the partitions of a ReplaceNode.
 	Replacement id.Node
 	// Replicas and Quorums are the new N, R and W of a SetReplicas. Zero quorums mean majorities.
@@ -16,6 +16,8 @@ type Change struct {
 	Quorums  ring.Quorums
 	// Copies has the N of each datacentre of a SetReplicas, instead of Replicas. It divides the cluster into sites.
 	Copies []Copies
+	// Fallbacks is the limit of a SetFallbacks, or ring.AllFallbacks.
+	Fallbacks int
 	// Datacentre is removed as a whole by RemoveNodes, if it has its own copies.
 	Datacentre string
 	// Force removes nodes although writes may be lost, or although fewer than half of the
@@ -50,6 +52,8 @@ const (
 	CancelChange
 	// AcceptLoss lets the guarded keys of partitions that have lost too many disks go on with what is left. It needs Force.
 	AcceptLoss
+	// SetFallbacks limits the fallbacks of each partition in this node's site.
+	SetFallbacks
 )
 
 // String returns the name of the kind, as in logs.
@@ -65,6 +69,8 @@ func (k ChangeKind) String() string {
 		return "stop"
 	case SetReplicas:
 		return "replicas"
+	case SetFallbacks:
+		return "fallbacks"
 	case CancelChange:
 		return "cancel"
 	case AcceptLoss:

@@ -259,6 +259,8 @@ type View struct {
 	MembersOnly bool
 	// Gone has the members of the live layouts that were removed from the cluster.
 	Gone []id.Node
+	// Superseded is set if the voters of this site have allowed a layout that this node does not have yet.
+	Superseded bool
 	// Leaving is set if this node must not store anything new, because it leaves the cluster.
 	Leaving bool
 	// Joined is set if this node's disk has joined a cluster that could have data. Only the partitions that it has copied

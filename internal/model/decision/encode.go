@@ -23,6 +23,9 @@ const formatVersion = 1
 // guardedVersion begins a State with a Guard, which follows at once.
 const guardedVersion = 2
 
+// fallbacksVersion begins a State that has ever limited fallbacks. The limit follows, and then one of the other versions.
+const fallbacksVersion = 3
+
 const (
 	// MaxSites is the number of sites that a site can divide off, and of removed ones that are remembered.
 	MaxSites = 64
@@ -35,6 +38,9 @@ var ErrInvalid = errors.New("invalid decisions")
 
 // AppendBinary appends the encoded state to b.
 func (s *State) AppendBinary(b []byte) []byte {
+	if s.Fallbacks.EverLimited {
+		b = appendNumbers(append(b, fallbacksVersion), s.Fallbacks.Limit)
+	}
 	if s.Guard != nil {
 		b = append(append(b, guardedVersion), s.Guard.encoded...)
 	}
@@ -182,6 +188,11 @@ func (d *decoder) name() ring.Name {
 
 // state reads a state, which is the last part of each encoding.
 func (d *decoder) state() State {
+	var fallbacks Fallbacks
+	if d.Len() > 0 && d.Rest()[0] == fallbacksVersion {
+		d.Byte("format version")
+		fallbacks = Fallbacks{Limit: int(d.Uvarint(ring.MaxFallbacks)), EverLimited: true}
+	}
 	var guard *Guard
 	if d.Len() > 0 && d.Rest()[0] == guardedVersion {
 		d.Byte("format version")
@@ -197,6 +208,7 @@ func (d *decoder) state() State {
 	}
 	s.Replicas = int(d.Uvarint(ring.MaxReplicas))
 	s.Quorums = ring.Quorums{R: int(d.Uvarint(uint64(s.Replicas))), W: int(d.Uvarint(uint64(s.Replicas)))}
+	s.Fallbacks = fallbacks
 	s.Moved, s.Cancelled = d.name(), d.name()
 	s.Stop = Stop{d.node(), d.Uvarint(math.MaxUint64), int64(d.Uvarint(math.MaxInt64))}
 	if d.Len() > 0 {

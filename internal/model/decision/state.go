@@ -26,6 +26,8 @@ type State struct {
 	// Replicas is N of the next layouts, with their R and W. 0: those of the current layout.
 	Replicas int
 	Quorums  ring.Quorums
+	// Fallbacks is the limit of fallbacks in the next layouts.
+	Fallbacks Fallbacks
 	// Moved is the newest layout whose owners may answer reads. Until it is decided, the
 	// change to a layout can be cancelled. Reads never move to a layout whose name is Cancelled
 	// or lower: an operator has cancelled it, or a later plan has replaced it. Both only grow.
@@ -43,6 +45,18 @@ type State struct {
 	RemovedSites []RemovedSite
 	// Guard says who votes on guarded keys; nil: there were none yet. Only the first site decides on it.
 	Guard *Guard
+}
+
+// Fallbacks is the limit of the fallbacks of each partition.
+type Fallbacks struct {
+	Limit int // or ring.AllFallbacks
+	// EverLimited is set with the first limit, and stays. Since then, tombstones may have been removed without asking all members.
+	EverLimited bool
+}
+
+// WithLimit returns the setting with another limit.
+func (f Fallbacks) WithLimit(limit int) Fallbacks {
+	return Fallbacks{Limit: limit, EverLimited: f.EverLimited || limit != ring.AllFallbacks}
 }
 
 // RemovedSite is a site that no longer belongs to the cluster.
@@ -302,7 +316,7 @@ func (s *State) Ordered() bool { return len(s.Leaving)+len(s.Removed)+s.Replicas
 
 // Equal reports whether both states are the same.
 func (s *State) Equal(o *State) bool {
-	return s.Number == o.Number && s.Replicas == o.Replicas && s.Quorums == o.Quorums &&
+	return s.Number == o.Number && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Fallbacks == o.Fallbacks &&
 		s.Moved == o.Moved && s.Cancelled == o.Cancelled && s.Stop == o.Stop && s.Format == o.Format && s.Home == o.Home &&
 		slices.EqualFunc(s.Sites, o.Sites, func(a, b Site) bool { return a.equal(&b) }) &&
 		slices.Equal(s.RemovedSites, o.RemovedSites) && s.Guard.NameOrZero() == o.Guard.NameOrZero() &&

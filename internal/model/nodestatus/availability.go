@@ -180,6 +180,9 @@ func owners(l *ring.Layout, able map[id.Node]bool, need int) spare {
 
 // members returns the condition that enough members of the layout are able, as owners or as fallbacks.
 func members(l *ring.Layout, able map[id.Node]bool, need int) spare {
+	if l.LimitsFallbacks() {
+		return holders(l, able, need)
+	}
 	n := -need
 	for _, m := range l.Members() {
 		if able[m.ID] {
@@ -187,6 +190,20 @@ func members(l *ring.Layout, able map[id.Node]bool, need int) spare {
 		}
 	}
 	return func(ring.Partition) int { return n }
+}
+
+// holders returns the condition that enough owners and fixed fallbacks of the partition are able.
+func holders(l *ring.Layout, able map[id.Node]bool, need int) spare {
+	return func(p ring.Partition) int {
+		n := -need
+		l.Preference(p, func(holder id.Node) bool {
+			if able[holder] {
+				n++
+			}
+			return true
+		})
+		return n
+	}
 }
 
 // summary returns the line for people. It names other kinds of requests only if they are worse off than the default ones.

@@ -22,6 +22,8 @@ type Progress struct {
 	R        int    `json:"r"`
 	W        int    `json:"w"`
 	Nodes    []Node `json:"nodes"` // sorted by ID
+	// Fallbacks is the limit of fallbacks of each partition. It is absent if every node may be a fallback.
+	Fallbacks int `json:"fallbacks,omitzero"`
 	// WaitsFor has the members that the cluster waits for. If there are none and the phase is
 	// stable, no change is under way.
 	WaitsFor []Wait `json:"waits_for"`
@@ -40,6 +42,8 @@ type Datacentre struct {
 	Phase    string `json:"phase"` // of its layout; waiting if it has too few nodes, or still gives its partitions away
 	Replicas int    `json:"replicas"`
 	Nodes    int    `json:"nodes"`
+	// Fallbacks is the limit of fallbacks of each partition. It is absent if every node may be a fallback.
+	Fallbacks int `json:"fallbacks,omitzero"`
 }
 
 // Node is a member of the cluster with its part in a layout change.
@@ -84,6 +88,7 @@ func ProgressOf(st *core.ClusterStatus, waits []core.Wait, stop decision.Stop, a
 	}
 	if newest := st.Layouts.Newest(); newest != nil {
 		out.Version = newest.Name().Number
+		out.Fallbacks = newest.FallbackLimit()
 	}
 	for i, w := range waits {
 		out.WaitsFor[i] = Wait{string(w.Node), w.Why}
@@ -102,10 +107,10 @@ func ProgressOf(st *core.ClusterStatus, waits []core.Wait, stop decision.Stop, a
 
 // DatacentresOf returns all datacentres of a divided cluster, sorted by name.
 func DatacentresOf(st *core.ClusterStatus) []Datacentre {
-	all := []Datacentre{{Name: st.Decisions.Home, Phase: st.Layouts.Phase.String(), Replicas: st.Replicas}}
+	all := []Datacentre{{Name: st.Decisions.Home, Phase: st.Layouts.Phase.String(), Replicas: st.Replicas, Fallbacks: st.Decisions.Fallbacks.Limit}}
 	for i := range st.Sites {
 		s := &st.Sites[i]
-		all = append(all, Datacentre{Name: s.Datacentre(), Phase: s.Layouts.Phase.String(), Replicas: s.Layouts.Newest().Replicas()})
+		all = append(all, Datacentre{Name: s.Datacentre(), Phase: s.Layouts.Phase.String(), Replicas: s.Layouts.Newest().Replicas(), Fallbacks: s.Decisions.Fallbacks.Limit})
 	}
 	for _, s := range st.Decisions.Sites {
 		removed := len(s.Founders) > 0 && st.IsRemovedSite(s.Name())

@@ -120,6 +120,8 @@ type Layout struct {
 	R          int    `json:"r,omitzero"` // of requests that do not choose their own; absent without a layout
 	W          int    `json:"w,omitzero"` // like R
 	Phase      string `json:"phase"`      // stable, copying (also while only guarded keys move) or moved
+	// Fallbacks is the limit of fallbacks of each partition. It is absent if every node may be a fallback.
+	Fallbacks int `json:"fallbacks,omitzero"`
 }
 
 // Transition counts the partitions that this node copies in the current layout change.
@@ -242,6 +244,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		out.Layout.Name = newest.Name().String()
 		out.Layout.Partitions = newest.Partitions()
 		out.Layout.Replicas = newest.Replicas()
+		out.Layout.Fallbacks = newest.FallbackLimit()
 	}
 	if st.ClockOffset.Abs() > core.NormalClockError {
 		out.ClockOffset = st.ClockOffset.Round(time.Millisecond).Seconds()

@@ -14,10 +14,11 @@ import (
 
 // The encoding of a layout, in gossip messages and on disk:
 //
-//	version        1 byte: 1, or 2 if the layout has quorums
+//	version        1 byte: 1, or 2 if the layout has quorums, or 3 if it limits fallbacks
 //	log2(Q)        1 byte
 //	N              uvarint
-//	R, W           uvarint each, only in version 2
+//	R, W           uvarint each, from version 2 on; both may be 0 in version 3
+//	fallbacks      uvarint, only in version 3; chooseFallbacks says who they are
 //	number         uvarint
 //	parent         uvarint number, 8 bytes digest; both are 0 for number 1 only
 //	members        uvarint count, then for each member, sorted by ID:
@@ -29,9 +30,10 @@ import (
 // Fixed-width integers are big-endian. Uvarints have their shortest form, and no bytes
 // follow the digest. So each layout has exactly one encoding.
 const (
-	formatVersion  = 1
-	versionQuorums = 2
-	digestBytes    = 8
+	formatVersion    = 1
+	versionQuorums   = 2
+	versionFallbacks = 3
+	digestBytes      = 8
 
 	// maxBits is log2(id.MaxPartitions).
 	maxBits = 16
@@ -52,11 +54,17 @@ func (l *Layout) appendBody(b []byte) []byte {
 	if l.quorums != (Quorums{}) {
 		version = versionQuorums
 	}
+	if l.LimitsFallbacks() {
+		version = versionFallbacks
+	}
 	b = append(b, version, l.bits)
 	b = binary.AppendUvarint(b, uint64(l.replicas))
-	if version == versionQuorums {
+	if version >= versionQuorums {
 		b = binary.AppendUvarint(b, uint64(l.quorums.R))
 		b = binary.AppendUvarint(b, uint64(l.quorums.W))
+	}
+	if version == versionFallbacks {
+		b = binary.AppendUvarint(b, uint64(l.fallbackLimit))
 	}
 	b = binary.AppendUvarint(b, l.name.Number)
 	b = binary.AppendUvarint(b, l.parent.Number)
@@ -94,8 +102,8 @@ func indexBytes(members int) int {
 func DecodeLayout(b []byte) (*Layout, error) {
 	d := decoder{decode.NewReader(b)}
 	version := d.Byte("version")
-	if d.Err() == nil && version != formatVersion && version != versionQuorums {
-		return nil, fmt.Errorf("%w: format version is %d; this program reads %d and %d", ErrInvalid, version, formatVersion, versionQuorums)
+	if d.Err() == nil && (version < formatVersion || version > versionFallbacks) {
+		return nil, fmt.Errorf("%w: format version is %d; this program reads %d to %d", ErrInvalid, version, formatVersion, versionFallbacks)
 	}
 	bits := d.Byte("partitions")
 	if d.Err() == nil && bits > maxBits {
@@ -104,6 +112,7 @@ func DecodeLayout(b []byte) (*Layout, error) {
 	replicas := int(d.ShortestUvarint(MaxReplicas, "replicas"))
 	d.Check(checkReplicas(replicas))
 	quorums := d.quorums(version, replicas)
+	fallbacks := d.fallbackLimit(version)
 	number, parent := d.layoutNumbers()
 	members := d.members()
 	index := d.index(1<<min(bits, maxBits), min(replicas, len(members)), len(members))
@@ -115,7 +124,7 @@ func DecodeLayout(b []byte) (*Layout, error) {
 	if err := d.end(); err != nil {
 		return nil, err
 	}
-	return newLayout(number, parent, bits, replicas, quorums, members, index), nil
+	return newLayout(number, parent, bits, replicas, quorums, fallbacks, members, index), nil
 }
 
 // decoder reads the parts of a layout.
@@ -135,15 +144,26 @@ func (d *decoder) readString(limit uint64, what string) string {
 }
 
 func (d *decoder) quorums(version byte, replicas int) Quorums {
-	if version != versionQuorums {
+	if version < versionQuorums {
 		return Quorums{}
 	}
 	q := Quorums{R: int(d.ShortestUvarint(MaxReplicas, "R")), W: int(d.ShortestUvarint(MaxReplicas, "W"))}
-	if d.Err() == nil && q == (Quorums{}) {
+	if d.Err() == nil && version == versionQuorums && q == (Quorums{}) {
 		d.Failf("there are no quorums, but version %d is for layouts with quorums", version)
 	}
 	d.Check(q.check(replicas))
 	return q
+}
+
+func (d *decoder) fallbackLimit(version byte) int {
+	if version != versionFallbacks {
+		return AllFallbacks
+	}
+	limit := int(d.ShortestUvarint(MaxFallbacks, "fallbacks"))
+	if d.Err() == nil && limit == AllFallbacks {
+		d.Failf("fallbacks are not limited, but version %d is for layouts with a limit", version)
+	}
+	return limit
 }
 
 // layoutNumbers decodes the layout's number and its parent's name.

@@ -28,10 +28,15 @@ type Layout struct {
 	// owningMembers is the number of members that own a partition. Preference uses it to
 	// stop early.
 	owningMembers int
+
+	// fallbackLimit is the number of fallbacks of each partition, or AllFallbacks. With a limit, fallbackIndexes has
+	// equally many for each partition, as indexes into members.
+	fallbackLimit   int
+	fallbackIndexes []uint16
 }
 
 // newLayout creates a layout from valid parts. It keeps the slices.
-func newLayout(number uint64, parent Name, bits uint8, replicas int, quorums Quorums, members []Member, index []uint16) *Layout {
+func newLayout(number uint64, parent Name, bits uint8, replicas int, quorums Quorums, fallbacks int, members []Member, index []uint16) *Layout {
 	l := &Layout{
 		name:         Name{Number: number},
 		parent:       parent,
@@ -51,6 +56,8 @@ func newLayout(number uint64, parent Name, bits uint8, replicas int, quorums Quo
 			l.owningMembers++
 		}
 	}
+	l.fallbackLimit = fallbacks
+	l.fallbackIndexes = l.chooseFallbacks()
 	l.name.Digest = xxhash.Sum64(l.appendBody(nil))
 	return l
 }
@@ -94,7 +101,7 @@ func (l *Layout) WithQuorums(q Quorums) (*Layout, error) {
 	if err := q.check(l.replicas); err != nil {
 		return nil, err
 	}
-	return newLayout(l.name.Number, l.parent, l.bits, l.replicas, q, l.members, l.ownerIndexes), nil
+	return newLayout(l.name.Number, l.parent, l.bits, l.replicas, q, l.fallbackLimit, l.members, l.ownerIndexes), nil
 }
 
 // OwnerCount returns the number of owners of each partition: N, or the number of members

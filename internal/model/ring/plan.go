@@ -26,7 +26,7 @@ func Form(partitions, replicas int, members []Member) (*Layout, error) {
 // Plan returns the next layout after l, with the given members and number of replicas.
 // Its number must be higher than that of l. The result depends only on l and the
 // arguments, not on the order of the members. If the members and replicas are those of l,
-// no owner changes. The quorums stay, but are at most the number of replicas.
+// no owner changes. The quorums stay, but are at most the number of replicas. The limit of fallbacks stays too.
 func (l *Layout) Plan(number uint64, members []Member, replicas int) (*Layout, error) {
 	if number <= l.name.Number {
 		return nil, fmt.Errorf("%w: the number is %d; it must be above %d", ErrInvalid, number, l.name.Number)
@@ -47,7 +47,7 @@ func (l *Layout) next(number uint64, parent Name, members []Member, replicas int
 		return nil, fmt.Errorf("plan layout %d after %s with %d members, N=%d: %w",
 			number, parent, len(members), replicas, err)
 	}
-	return newLayout(number, parent, l.bits, replicas, l.quorums.limit(replicas), sorted, p.orderOwners()), nil
+	return newLayout(number, parent, l.bits, replicas, l.quorums.limit(replicas), l.fallbackLimit, sorted, p.orderOwners()), nil
 }
 
 // Replace returns the next layout after l, in which a new member owns what the member old
@@ -74,7 +74,7 @@ func (l *Layout) Replace(number uint64, old id.Node, replacement Member) (*Layou
 	for i, m := range l.ownerIndexes {
 		owners[i] = newIndex[m]
 	}
-	return newLayout(number, l.name, l.bits, l.replicas, l.quorums, sorted, owners), nil
+	return newLayout(number, l.name, l.bits, l.replicas, l.quorums, l.fallbackLimit, sorted, owners), nil
 }
 
 // planner computes the owners of a new layout from those of the old one.

@@ -5,9 +5,14 @@ import "github.com/dynamo-kv/dynamo/internal/model/id"
 // Preference calls yield for each node of a partition's preference list until yield
 // returns false. The list begins with the owners in order. Then follow the owners of the
 // next partitions, each node once. Members without partitions come last, sorted by ID. So
-// every member is in every list. It does not allocate memory.
+// every member is in every list, unless the layout limits fallbacks: then only the
+// partition's own fallbacks follow the owners. It does not allocate memory.
 func (l *Layout) Preference(p Partition, yield func(id.Node) bool) {
 	if !l.valid(p) {
+		return
+	}
+	if l.LimitsFallbacks() {
+		l.holders(p, yield)
 		return
 	}
 	var seen memberSet

@@ -101,6 +101,7 @@ func TestRightsOfRequests(t *testing.T) {
 			{"POST", "/v1/remove?node=n1", "op"},
 			{"POST", "/v1/replace?node=n1&with=n2", "op"},
 			{"POST", "/v1/layout?replicas=1", "op"},
+			{"POST", "/v1/layout/fallbacks?limit=3", "op"},
 			{"POST", "/v1/layout/cancel", "op"},
 			{"POST", "/v1/layout/accept-loss", "op"},
 			{"POST", "/v1/may-stop?node=n1", "op"},

@@ -34,6 +34,7 @@ func changeRoutes() map[string]changeRoute {
 		"/v1/replace":               {core.ReplaceNode, []string{"node", "with", "force", "dry_run", "timeout"}},
 		"/v1/may-stop":              {core.StopNode, []string{"node", "timeout"}},
 		layoutPath:                  {core.SetReplicas, []string{"replicas", "r", "w", "dry_run", "timeout"}},
+		layoutPath + "/fallbacks":   {core.SetFallbacks, []string{"limit", "dry_run", "timeout"}},
 		layoutPath + "/cancel":      {core.CancelChange, []string{"dry_run", "timeout"}},
 		layoutPath + "/accept-loss": {core.AcceptLoss, []string{"force", "dry_run", "timeout"}},
 	}
@@ -82,6 +83,9 @@ func parseChange(route changeRoute, r *http.Request) (changeQuery, error) {
 	if err := eachParam(r.URL.RawQuery, route.parameters, repeatable, q.parse); err != nil {
 		return q, err
 	}
+	if route.kind == core.SetFallbacks && !r.URL.Query().Has("limit") {
+		return q, rules.Invalidf("the query parameter limit is missing; it must be between 1 and %d, or all", ring.MaxFallbacks)
+	}
 	return q, rules.CheckChange(&q.change)
 }
 
@@ -105,6 +109,8 @@ func (q *changeQuery) parse(name, value string) (err error) {
 		} else {
 			c.Replicas, err = parseCopies(name, value)
 		}
+	case "limit":
+		c.Fallbacks, err = rules.ParseFallbacks(value)
 	case "r":
 		c.Quorums.R, err = parseCopies(name, value)
 	case "w":

@@ -480,6 +480,20 @@ paths:
         - &change [dry_run, changeTimeout]
       responses: *changed
 
+  /v1/layout/fallbacks:
+    post:
+      operationId: setFallbacks
+      tags: [cluster]
+      summary: Limit the fallbacks of each partition
+      parameters:
+        - name: limit
+          in: query
+          required: true
+          description: The fallbacks of each partition in this node's datacentre, from 1 to 16; or `all`.
+          schema: {type: string, pattern: '^(all|\+?0*([1-9]|1[0-6]))$', examples: ['3']}
+        - *change
+      responses: *changed
+
   /v1/layout/cancel:
     post:
       operationId: cancelChange

@@ -39,6 +39,10 @@ func CheckChange(c *core.Change) error {
 				return Invalidf("%s is %d; it must be between 1 and %d, the number of replicas", q.name, q.value, c.Replicas)
 			}
 		}
+	case core.SetFallbacks:
+		if c.Fallbacks < 0 || c.Fallbacks > ring.MaxFallbacks {
+			return Invalidf("the limit of fallbacks is %d; it must be between 1 and %d, or all", c.Fallbacks, ring.MaxFallbacks)
+		}
 	case core.CancelChange, core.AcceptLoss:
 	}
 	if c.Kind == core.ReplaceNode && c.Replacement == "" {
@@ -80,6 +84,18 @@ func ParseDatacentreCopies(text string) (all []core.Copies, err error) {
 		all = append(all, core.Copies{Datacentre: name, Replicas: n})
 	}
 	return all, nil
+}
+
+// ParseFallbacks parses a limit of fallbacks: a number, or all.
+func ParseFallbacks(text string) (int, error) {
+	if text == "all" {
+		return ring.AllFallbacks, nil
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 1 || n > ring.MaxFallbacks {
+		return 0, Invalidf("the limit of fallbacks is %q; it must be between 1 and %d, or all", text, ring.MaxFallbacks)
+	}
+	return n, nil
 }
 
 // ExplainChange returns a sentence that says why the cluster was not changed.

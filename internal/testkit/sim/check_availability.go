@@ -97,9 +97,7 @@ func (c availabilityChecker) mustSucceed(a *attempt, at reach) bool {
 		voters := bitsOf(l.Owners(at.partition))
 		need := min(c.votesFor(o), l.OwnerCount())
 		if bits.OnesCount32(voters&at.working) < need && !o.strict && c.plan.HintBytes == unlimitedHints {
-			for _, m := range l.Members() {
-				voters |= 1 << peerIndex(m.ID)
-			}
+			voters = bitsOf(l.AppendPreference(nil, at.partition, -1)) // all members, unless fallbacks are limited
 			failed |= voters &^ at.working
 		}
 		if max(o.options.R, o.options.W) > l.OwnerCount() || bits.OnesCount32(voters&at.working) < need {

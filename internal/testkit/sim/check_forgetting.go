@@ -90,7 +90,7 @@ func (c forgetChecker) checkPruned(p *process, k *keyHistory, old, set version.S
 
 // checkReplacedGone checks that no node has a version that a set has replaced. Without the set,
 // nothing would show that the version is old. Nodes whose disk is not confirmed do not count,
-// because they do not serve their data yet.
+// because they do not serve their data yet. Neither do old copies at released nodes, which will be set aside.
 func (c forgetChecker) checkReplacedGone(p *process, k *keyHistory, set version.Siblings) {
 	check := func(q *process, other version.Siblings) {
 		for i := range other.Versions {
@@ -101,7 +101,7 @@ func (c forgetChecker) checkReplacedGone(p *process, k *keyHistory, set version.
 		}
 	}
 	for _, q := range c.nodes {
-		if !q.created || q.waitsForDiskCheck() {
+		if !q.created || q.waitsForDiskCheck() || c.isReleasedOldCopy(q, p.view, k) {
 			continue
 		}
 		check(q, q.durable[k.index])

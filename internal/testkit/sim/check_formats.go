@@ -13,6 +13,9 @@ func (c formatChecker) observe(e event) {
 	switch e := e.(type) {
 	case viewChanges:
 		c.checkAgreed(e.of, e.view)
+		if e.view.LimitsFallbacks() {
+			c.checkReads(e.of, core.FormatRounds, e.view.Layouts.Newest())
+		}
 	case sent:
 		if f := formatOf(e.envelope.Msg); f != 0 {
 			c.checkReads(c.nodes[peerIndex(e.envelope.To)], f, e.envelope.Msg)

@@ -13,6 +13,9 @@ type oldDiskChecker struct{ *facts }
 func (c oldDiskChecker) observe(e event) {
 	switch e := e.(type) {
 	case viewChanges:
+		if e.of.view == nil {
+			e.of.lostDisk.firstStamp = e.view.Stamp()
+		}
 		c.checkOldDiskView(e.of)
 	case sent:
 		c.checkOldDiskSend(e.by, e.loop, e.envelope)
@@ -48,8 +51,11 @@ func (c oldDiskChecker) checkOldDiskSend(p *process, l *loop, e *core.Envelope) 
 }
 
 // checkSetAside checks that a node which sets its disk aside keeps all that it has minted since
-// its start.
+// its start. If rounds may have left it out, it must not: its disk then counts as lost.
 func (c oldDiskChecker) checkSetAside(p *process, kept table) {
+	if len(kept) == 0 && c.mayBeFormerHolder(p) {
+		return
+	}
 	hints := make(map[string]version.Clock)
 	for _, row := range kept {
 		if _, set, err := replica.StoredHint(row.value); err == nil {

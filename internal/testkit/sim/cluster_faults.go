@@ -94,6 +94,7 @@ func (c *Cluster) Revert(node int) error {
 	return c.changeDisk(p, func() {
 		c.w.replaceDisk(p, old.data)
 		p.instance, p.lostDisk.revertedOld = old.instance, c.w.now-old.at > id.MaxDiskAge
+		p.lostDisk.onOldCopy = p.lostDisk.revertedOld
 	})
 }
 

@@ -33,6 +33,7 @@ func newCheckers(w *facts) []checker {
 		availabilityChecker{w},
 		overwriteChecker{w},
 		resultChecker{w},
+		newHolderChecker(w), // before hintChecker, which notes the new record
 		hintChecker{w},
 		forgetChecker{w},
 		replicaChecker{w},

@@ -16,6 +16,8 @@ import (
 // facts is what has happened in a run so far. It is all that checkers get, so they cannot move the time, send a message or draw
 // a random number.
 type facts struct {
+	mayLimit bool // an operator has asked for a limit of fallbacks
+
 	plan   *Plan
 	manual bool // a Cluster steers the run, and no plan
 	now    time.Duration

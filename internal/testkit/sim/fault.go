@@ -71,6 +71,8 @@ const (
 	Damage
 	// Upgrade installs the newest release on a node, and restarts it.
 	Upgrade
+	// Limit sets the limit of fallbacks in one datacentre. It does not end.
+	Limit
 
 	faultKinds
 )
@@ -82,7 +84,7 @@ func (k FaultKind) String() string {
 		Duplicate: "duplicate", Reorder: "reorder", SlowDisk: "slow-disk", Skew: "skew", Stall: "stall", Misjudge: "misjudge", Reweigh: "reweigh",
 		Grow: "grow", Away: "away", Wipe: "wipe", Restore: "restore", Full: "full", Leave: "leave", Remove: "remove",
 		Cancel: "cancel", Divide: "divide", Cut: "cut", Lose: "lose", Pause: "pause", Swap: "swap", Damage: "damage",
-		Upgrade: "upgrade",
+		Upgrade: "upgrade", Limit: "limit",
 	}[k]
 }
 
@@ -125,7 +127,7 @@ type Fault struct {
 	Share  float64       // of messages, statuses or disk space
 	By     time.Duration // amount of the delay or skew, or age of the copy of a disk
 	On     trigger       // event that the fault waits for from At on
-	Count  int           // number of new nodes
+	Count  int           // number of new nodes, or limit of fallbacks
 }
 
 // String describes the fault, as failing tests print it.

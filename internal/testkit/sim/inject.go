@@ -88,6 +88,9 @@ func (w *injector) applyFault(i int, f *Fault) (affected bool) {
 		return true
 	case Leave, Remove, Cancel, Divide:
 		return w.crew.startOperator(i, f)
+	case Limit:
+		w.crew.addOperator(&operator{fault: i, kind: Limit, fallbacks: f.Count})
+		return true
 	case Swap:
 		return w.crew.startSwap(i, f)
 	case Upgrade:

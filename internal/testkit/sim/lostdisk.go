@@ -35,6 +35,9 @@ type lostDiskState struct {
 	// show the age of the disk.
 	provablyOld, wrongClock bool
 	revertedOld             bool // a Cluster has given the node an old copy, which others may not recognize
+	// onOldCopy is set while the disk is a copy that is older than id.MaxDiskAge.
+	onOldCopy  bool
+	firstStamp core.Stamp // of the first view of the process
 }
 
 // diskCopy is a copy of the disk of a running node.
@@ -157,6 +160,7 @@ func (w *injector) loseDisk(i int, f *Fault, p *process) bool {
 		s.OldCopies++
 		w.replaceDisk(p, old.data)
 		p.lostDisk.provablyOld = provable
+		p.lostDisk.onOldCopy = true
 	default:
 		s.YoungCopies++
 		w.replaceDisk(p, old.data)
@@ -216,13 +220,16 @@ func knownAddrs(p *process) []string {
 
 // setDiskAside replaces an old copy of a disk by an empty one, as a real node does. The node
 // joins the members that it knew.
-func (w *world) setDiskAside(p *process) {
+func (w *world) setDiskAside(p *process, formerHolder bool) {
 	w.report.Stats.LostDisks.SetAside++
 	seeds, layouts := knownAddrs(p), p.ctl.control.Status().Layouts.Live
 	p.disk.Sync(p.disk.Last())
 	w.noteSynced(p)
 	w.endProcess(p)
-	kept := w.carryOver(p, layouts)
+	var kept table
+	if !formerHolder {
+		kept = w.carryOver(p, layouts)
+	}
 	w.report.Stats.LostDisks.KeysKept += uint64(len(kept))
 	w.trace.printf(w.now, "%v sets its data aside and keeps %d keys", p.id, len(kept))
 	w.emit(diskSetAside{p, kept})
@@ -265,6 +272,7 @@ func (w *world) replaceDisk(p *process, data table) {
 	}
 	p.stamp, p.lostDisk.planned = core.Stamp{}, false
 	p.lostDisk.notRestored, p.lostDisk.provablyOld, p.lostDisk.revertedOld = true, false, false
+	p.lostDisk.onOldCopy = false
 	w.lossEvents++
 }
 

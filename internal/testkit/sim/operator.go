@@ -28,7 +28,7 @@ type crew struct {
 	nextLetJoin time.Duration // when letJoin may act again
 }
 
-// operator carries out one fault of the kinds Leave, Remove, Cancel, Divide, Lose and Swap.
+// operator carries out one fault of the kinds Leave, Remove, Cancel, Divide, Limit, Lose and Swap.
 type operator struct {
 	index  int // among all operators
 	fault  int
@@ -45,6 +45,7 @@ type operator struct {
 	decided uint64
 	// datacentre is the one that was lost, or whose nodes are asked to cancel.
 	datacentre string
+	fallbacks  int // the limit to set
 }
 
 type operatorState uint8
@@ -176,6 +177,10 @@ func (w *crew) askChange(o *operator) {
 		}
 		return
 	}
+	if o.kind == Limit && (w.healing || o.asked > maxLimitRequests) {
+		w.endOperator(o)
+		return
+	}
 	var able []*process
 	for _, p := range w.nodes {
 		if p.up && p.created && p.joined && (o.kind == Leave || o.kind == Swap || p != o.node) && (o.kind != Cancel || o.datacentre == "" || o.datacentre == w.datacentre(p.id)) {
@@ -196,6 +201,9 @@ func (w *crew) askChange(o *operator) {
 		c.Kind, c.Nodes = core.StopNode, []id.Node{o.node.id}
 	case Divide:
 		c = w.divide()
+	case Limit:
+		c.Kind, c.Fallbacks = core.SetFallbacks, o.fallbacks
+		w.mayLimit = true
 	case Lose:
 		c = w.changeOf(o)
 	default:
@@ -229,6 +237,8 @@ func (w *crew) changeAnswered(p *process, r *core.Reply) {
 		w.queue.push(w.now, func() { w.swapDisk(o, p) }) // the node that stops may be in the middle of this step
 	case Divide:
 		w.divided = true
+		w.endOperator(o)
+	case Limit:
 		w.endOperator(o)
 	case Lose:
 		if c := r.Request.Change; (c.Kind == core.RemoveNodes) == (o.state == opAsking) && o.state != opAway {

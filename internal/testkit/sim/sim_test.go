@@ -35,6 +35,7 @@ var (
 	swapsFlag        = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
 	restoresFlag     = flag.Bool("sim.restores", false, "whether clients restore keys in all clusters of TestSeed and TestHours")
 	applicationsFlag = flag.Bool("sim.applications", false, "whether applications use all clusters of TestSeed and TestHours")
+	fallbacksFlag    = flag.Bool("sim.fallbacks", false, "whether all clusters of TestSeed and TestHours that change layouts limit their fallbacks")
 	upgradeFlag      = flag.Bool("sim.upgrade", false, "whether all clusters of TestSeed and TestHours that restart nodes are upgraded")
 	damageFlag       = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
 )
@@ -94,6 +95,7 @@ func newPlan(seed uint64) *sim.Plan {
 		{*guardedFlag, 0.15, plan.WithGuarded},
 		{*applicationsFlag, 0.5, plan.WithApplications},
 		{*upgradeFlag, 0.4, plan.WithUpgrade},
+		{*fallbacksFlag, 0.25, plan.WithFallbackLimit},
 	} {
 		if rng.Float64() < feature.share || feature.always {
 			feature.add()

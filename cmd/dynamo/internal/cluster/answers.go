@@ -67,7 +67,7 @@ func (a *changeAnswer) duration() time.Duration {
 // text returns the layouts as text.
 func (l *layoutAnswer) text(coloured bool) string {
 	b := cli.Page{Coloured: coloured}
-	b.Linef("layout %d, %s: %s of each key, R = %d, W = %d", l.Version, l.Phase, cli.Plural(l.Replicas, "replica"), l.R, l.W)
+	b.Linef("layout %d, %s: %s of each key, R = %d, W = %d%s", l.Version, l.Phase, cli.Plural(l.Replicas, "replica"), l.R, l.W, fallbacksSuffix(l.Fallbacks))
 	b.Paint(cli.Yellow, l.notes()...)
 	b.Linef("")
 	if len(l.Datacentres) > 0 {

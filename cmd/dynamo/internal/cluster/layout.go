@@ -88,30 +88,42 @@ func (o *operation) layout(ctx context.Context, all bool) (l layoutAnswer, a nod
 // newLayoutSet returns the command dynamo layout set.
 func newLayoutSet() *cobra.Command {
 	var o operation
-	var replicas string
+	var replicas, fallbacks string
 	cmd := &cobra.Command{
-		Use:   "set --replicas N [--r N] [--w N]",
-		Short: "Change the number of replicas of each key",
+		Use:   "set --replicas N [--r N] [--w N] | --fallbacks N|all",
+		Short: "Change the number of replicas or fallbacks of each key",
 		Long: `Change the number of replicas of each key, and how many of them a request needs.
 The nodes copy what they lack, and clients continue meanwhile. R and W then hold
 for all nodes, whatever their own settings are. Requests can still choose their
 own R and W.
 
 With a number for each datacentre, each gets its own copies of every key, and
-serves its clients alone; docs/datacentres.md has more.`,
+serves its clients alone; docs/datacentres.md has more.
+
+--fallbacks limits the nodes that may store a write for unreachable owners, in
+the datacentre of the node that is asked. A node that is down then delays the
+removal of deleted and expired keys only in the partitions that it may store.
+In exchange, a write needs W of its key's owners and fallbacks, instead of any
+W nodes. Large clusters should choose 3.`,
 		Example: `  dynamo layout set --replicas 5 --dry-run
   dynamo layout set --replicas 5 --wait
   dynamo layout set --replicas 3 --r 1 --w 3
-  dynamo layout set --replicas eu=3,us=3 --wait`,
+  dynamo layout set --replicas eu=3,us=3 --wait
+  dynamo layout set --fallbacks 3 --wait`,
 		Args: cli.Arguments(0, 0),
 	}
 	o.register(cmd, "the layout is stable")
 	f := cmd.Flags()
-	f.StringVar(&replicas, "replicas", "", fmt.Sprintf("replicas of each key, between 1 and %d, or of each datacentre (required)", ring.MaxReplicas))
+	f.StringVar(&replicas, "replicas", "", fmt.Sprintf("replicas of each key, between 1 and %d, or of each datacentre", ring.MaxReplicas))
+	f.StringVar(&fallbacks, "fallbacks", "", fmt.Sprintf("fallbacks of each partition, between 1 and %d, or all", ring.MaxFallbacks))
 	f.Int("r", 0, "replicas that must answer a read, at least 1 and at most replicas (default: more than half)")
 	f.Int("w", 0, "replicas that must store a write, at least 1 and at most replicas (default: more than half)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := setReplicas(cmd, replicas)
+		set, text := setReplicas, replicas
+		if f.Changed("fallbacks") {
+			set, text = setFallbacks, fallbacks
+		}
+		c, err := set(cmd, text)
 		if err != nil {
 			return err
 		}
@@ -177,9 +189,9 @@ func newLayoutCancel() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel",
 		Short: "Go back to the layout before the current change",
-		Long: `Cancel the current layout change. Nodes that are leaving stay, and the number of
-replicas is the one from before. While the phase is 'copying', this takes effect
-at once. Later the partitions are copied back.
+		Long: `Cancel the current layout change. Nodes that are leaving stay, and the numbers
+of replicas and fallbacks are those from before. While the phase is 'copying',
+this takes effect at once. Later the partitions are copied back.
 
 A removal, a node's new weight or zone, and the copies of a datacentre cannot be
 cancelled.`,

@@ -105,8 +105,8 @@ func (st *status) text(coloured bool) string {
 	if a := st.Availability; a != nil { // older releases have none
 		b.Paint(colourOf(a), a.Summary)
 	}
-	b.Linef("layout %d, %s: %s, %s of each key", st.Layout.Version, st.Layout.Phase,
-		cli.Plural(st.Layout.Partitions, "partition"), cli.Plural(st.Layout.Replicas, "replica"))
+	b.Linef("layout %d, %s: %s, %s of each key%s", st.Layout.Version, st.Layout.Phase,
+		cli.Plural(st.Layout.Partitions, "partition"), cli.Plural(st.Layout.Replicas, "replica"), fallbacksSuffix(st.Layout.Fallbacks))
 	if line := st.antiEntropy(); line != "" {
 		b.Linef("%s", line)
 	}

@@ -108,9 +108,10 @@ type goal struct {
 	filled  bool
 	startBy time.Time
 	// replicas and quorums are those that the layout must have; 0: any.
-	replicas int
-	quorums  ring.Quorums
-	copies   []core.Copies // that the datacentres must have; empty: any
+	replicas  int
+	quorums   ring.Quorums
+	copies    []core.Copies // that the datacentres must have; empty: any
+	fallbacks *int          // the limit that the layout must have; nil: any
 
 	stays int // answers in a row by which the leaving node stays
 }
@@ -137,6 +138,9 @@ func (g *goal) reached(l *layoutAnswer) (bool, error) {
 		if i < 0 || l.Datacentres[i].Phase != "stable" || l.Datacentres[i].Replicas != c.Replicas {
 			return false, nil
 		}
+	}
+	if g.fallbacks != nil && l.Fallbacks != *g.fallbacks {
+		return true, cli.Exitf(cli.ExitNotDone, "the layout is stable with %s, because another change came after this one", describeFallbacks(l.Fallbacks))
 	}
 	if g.replicas != 0 && (l.Replicas != g.replicas || ring.Quorums{R: l.R, W: l.W} != g.quorums) {
 		return true, cli.Exitf(cli.ExitNotDone, "the layout is stable with %s of each key, R = %d and W = %d, because another change came after this one",

@@ -76,7 +76,9 @@ func (pl *Planner) SiteToEnter(now core.Now) (topology.Site, bool) {
 		pl.counters.Failed++
 		return topology.Site{}, false
 	}
-	return topology.Site{Name: s.Name(), Layouts: layouts, Decisions: firstDecisions(d, &s)}, true
+	first := firstDecisions(d, &s)
+	first.Fallbacks = d.Fallbacks.WithLimit(layouts.Newest().FallbackLimit()) // all founders have the same layout
+	return topology.Site{Name: s.Name(), Layouts: layouts, Decisions: first}, true
 }
 
 // firstLayouts returns the first layouts of a new site. Its members copy their partitions from the owners in the

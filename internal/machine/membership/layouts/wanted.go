@@ -22,6 +22,9 @@ func Next(current *ring.Layout, number uint64, d *decision.State, wanted []ring.
 	}
 	replicas, quorums := WantedCopies(current, d)
 	next, err := current.Plan(number, wanted, replicas)
+	if err == nil {
+		next, err = next.WithFallbackLimit(d.Fallbacks.Limit)
+	}
 	if err != nil || next.Quorums() == quorums {
 		return next, err
 	}
@@ -36,10 +39,10 @@ func WantedCopies(current *ring.Layout, d *decision.State) (replicas int, q ring
 	return d.Replicas, d.Quorums
 }
 
-// IsWanted reports whether a layout has the members and copies that the next one must have.
+// IsWanted reports whether a layout has the members, copies and fallbacks that the next one must have.
 func IsWanted(l *ring.Layout, wanted []ring.Member, d *decision.State) bool {
 	replicas, quorums := WantedCopies(l, d)
-	return slices.Equal(wanted, l.Members()) && replicas == l.Replicas() && quorums == l.Quorums()
+	return slices.Equal(wanted, l.Members()) && replicas == l.Replicas() && quorums == l.Quorums() && d.Fallbacks.Limit == l.FallbackLimit()
 }
 
 // wantedMembers returns the members that the layout after the current one must have. Nodes

@@ -34,6 +34,8 @@ func Apply(st *core.ClusterStatus, wall time.Duration, c *core.Change, s decisio
 		} else {
 			a.setReplicas()
 		}
+	case core.SetFallbacks:
+		a.setFallbacks()
 	case core.CancelChange:
 		a.cancel()
 	case core.AcceptLoss:
@@ -381,6 +383,7 @@ func (a *applier) cancel() {
 			a.state = a.state.WithoutLeaving(l.Node)
 		}
 	}
+	a.state.Fallbacks = a.state.Fallbacks.WithLimit(stable.FallbackLimit())
 	if a.state.Replicas != 0 {
 		a.state.Replicas, a.state.Quorums = stable.Replicas(), stable.Quorums()
 	}

@@ -1,0 +1,47 @@
+package membership
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/topology"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+)
+
+// judgeOldDisk decides whether this node may keep its latest writes, if a member's message has exposed its disk as old. It
+// returns the error with which the node stops. Other errors pass unchanged.
+//
+// A node writes only as a holder, and removal rounds ask all holders. So the writes are safe, unless a later layout has
+// limited fallbacks (scenario carry-former-holder). That the node is a holder in the newest layout is not enough, because
+// there may have been others in between.
+func (m *Machine) judgeOldDisk(failure error, e *core.Envelope, sender *core.Member, state *core.GossipState) error {
+	mayHaveWrites := errors.Is(failure, core.ErrOldDisk) && !errors.Is(failure, core.ErrReverted) && m.disk.Serving
+	if !mayHaveWrites || bug.On(bug.CarryFormerHolder) {
+		return failure
+	}
+	t := m.topology
+	known := append(slices.Clone(state.Sites), core.SiteVersion{Name: sender.Site, Stamp: e.Stamp, Decided: state.Decided})
+	stampAtSender, _ := topology.VersionOf(known, t.Site)
+	switch {
+	case t.Layouts.Stamp() == m.firstStamp && !m.firstStamp.Older(stampAtSender):
+		return failure
+	case t.AnyDecisions(func(s *decision.State) bool { return s.Fallbacks.EverLimited }):
+		return fmt.Errorf("%w; %w", failure, core.ErrFormerHolder)
+	case state.Format >= core.FormatRounds && slices.ContainsFunc(known, m.lacksDecisions):
+		return nil // the member has not confirmed the disk; its next answer has the decisions, and exposes the disk again
+	}
+	return failure
+}
+
+// lacksDecisions reports whether another node knows newer decisions of a site.
+func (m *Machine) lacksDecisions(v core.SiteVersion) bool {
+	t := m.topology
+	if v.Name == t.Site {
+		return v.Decided > t.Decisions.Number
+	}
+	_, decided := topology.VersionOf(t.Versions(), v.Name)
+	return v.Decided > decided && !t.IsRemovedSite(v.Name)
+}

@@ -1,0 +1,25 @@
+package operator
+
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// setFallbacks changes the limit of fallbacks in this site. The caller has checked that all members read such layouts.
+func (a *applier) setFallbacks() {
+	limit := a.change.Fallbacks
+	if limit < 0 || limit > ring.MaxFallbacks {
+		a.refuse("%d fallbacks; 1 to %d are allowed, or all", limit, ring.MaxFallbacks)
+		return
+	}
+	a.state.Fallbacks = a.state.Fallbacks.WithLimit(limit)
+	if limit != ring.AllFallbacks {
+		a.state.Format = max(a.state.Format, uint32(core.FormatRounds))
+		a.note("a write will need %d of the %d nodes that may store its key", a.st.Quorums.W, min(a.layout.OwnerCount()+limit, len(a.layout.Members())))
+	}
+	for i := range a.st.Sites {
+		if s := &a.st.Sites[i]; s.Decisions.Fallbacks.Limit != limit {
+			a.note("datacentre %s keeps its own setting; repeat this command at one of its nodes", s.Datacentre())
+		}
+	}
+}
