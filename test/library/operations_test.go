@@ -247,6 +247,27 @@ func TestSetDatacentreReplicas(t *testing.T) {
 	wantKeys(t, us)
 }
 
+func TestSetFallbacks(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 5, memoryConfig(3))
+	n := nodes[0]
+	fill(t, n)
+	awaitLayout(t, n)
+	for _, limit := range []int{1, dynamo.AllFallbacks} {
+		if r, err := n.SetFallbacks(t.Context(), limit); err != nil || r.Moves != nil {
+			t.Fatalf("the limit %d: %+v, %v", limit, r, err)
+		}
+		awaitLayout(t, n)
+		if got := n.Status().Layout.Fallbacks; got != limit {
+			t.Errorf("the layout has the limit %d; want %d", got, limit)
+		}
+		wantKeys(t, nodes...)
+	}
+	if _, err := n.SetFallbacks(t.Context(), 17); !errors.Is(err, dynamo.ErrInvalidRequest) {
+		t.Errorf("17 fallbacks: %v", err)
+	}
+}
+
 // Changes that wait for a dead node can be cancelled.
 func TestCancelChange(t *testing.T) {
 	t.Parallel()

@@ -179,6 +179,15 @@ func TestOperations(t *testing.T) {
 			sent: "POST /v1/replace?node=n4&with=n9", stdout: "n9 has replaced n4, which may be stopped\n", stderr: waitsForN3,
 		},
 		{
+			line: "layout set --fallbacks all --wait", layouts: []string{beforeLeave, goneLayout}, answers: []string{`{}`}, sent: "POST /v1/layout/fallbacks?limit=all",
+			stdout: "the layout is stable: all nodes as fallbacks\n",
+		},
+		{
+			line: "layout set --fallbacks 3 --wait", layouts: []string{beforeLeave, goneLayout}, answers: []string{`{}`}, sent: "POST /v1/layout/fallbacks?limit=3",
+			stderr: "dynamo: the layout is stable with all nodes as fallbacks, because another change came after this one\n",
+			code:   cli.ExitNotDone,
+		},
+		{
 			line: "layout set --replicas 5", layouts: []string{beforeLeave}, answers: []string{`{}`}, sent: "POST /v1/layout?replicas=5",
 			stdout: "the layout changes to 5 replicas of each key, R = 3, W = 3; 'dynamo layout' shows the progress\n",
 		},
@@ -266,6 +275,8 @@ func TestOperationsCheckArguments(t *testing.T) {
 		"layout --nodes 4":                          "--nodes needs --wait",
 		"layout --wait --nodes 0":                   "nodes is 0; it must be between 1 and",
 		"layout set":                                "set the number of replicas, such as --replicas 3",
+		"layout set --fallbacks 0":                  `the limit of fallbacks is "0"; it must be between 1 and 16, or all`,
+		"layout set --fallbacks 3 --w 1":            "--fallbacks cannot be combined with --replicas, --r or --w",
 		"layout set --replicas 17":                  "replicas is 17; it must be between 1 and 16",
 		"layout set --replicas 3 --r 0":             "r is 0; it must be at least 1 and at most replicas, which is 3",
 		"layout set --replicas 3 --w 4":             "w is 4; it must be at least 1 and at most replicas, which is 3",
