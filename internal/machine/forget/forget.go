@@ -74,6 +74,8 @@ type Forget struct {
 	layouts uint64                      // see digestOfLayouts
 	starts  map[id.Node]uint64          // of all members
 	holders map[ring.Partition]*holders // cache of holdersOf
+	// informedSince is the Mono since which core.View.KnowsHolders is true, or core.Never.
+	informedSince time.Duration
 
 	partitions []*partition // sorted by their next search
 	search     *search      // of the first partition; nil: it has not begun
@@ -115,6 +117,7 @@ func (f *Forget) SetView(now core.Now, v *core.View) {
 	if v.ReadLayout() == nil && f.starts == nil {
 		return
 	}
+	f.watchMajority(now)
 	before, layouts, pause := f.starts, digestOfLayouts(v), pauseOf(v)
 	f.starts = startsOf(v, f.config.Start)
 	sameLayouts := layouts == f.layouts && pause == f.progress.Pause

@@ -18,7 +18,8 @@ import (
 type holders struct {
 	starts map[id.Node]uint64 // of the holders
 	// digest covers these starts and the IDs of all members. Nodes compare it, because the leader of a round may not have
-	// heard of a member that has a hint.
+	// heard of a member that has a hint. With a limit of fallbacks it also covers the layouts of all sites, because
+	// messages have only the stamp of their sender's site (scenario release-unaware).
 	digest uint64
 }
 
@@ -39,13 +40,16 @@ func (f *Forget) holdersOf(p ring.Partition) *holders {
 		b = append(binary.AppendUvarint(b, uint64(len(n))), n...)
 		b = binary.BigEndian.AppendUint64(b, h.starts[n])
 	}
+	if f.view.LimitsFallbacks() && !bug.On(bug.ReleaseUnaware) {
+		b = binary.BigEndian.AppendUint64(b, f.layouts)
+	}
 	h.digest = xxhash.Sum64(b)
 	f.holders[p] = h
 	return h
 }
 
 // participantsOf returns the members that a round must ask, beginning with this node. These are the holders, and each other member
-// until it is released, because it may have been a holder in an earlier layout.
+// until it is released, because it may have been a holder in an earlier layout. Releases count only in contact with a majority.
 func (f *Forget) participantsOf(p *partition, out *core.Out) []participant {
 	all := []participant{{node: f.config.Self, start: f.config.Start, owner: true}}
 	starts := f.holdersOf(p.number).starts
@@ -55,7 +59,7 @@ func (f *Forget) participantsOf(p *partition, out *core.Out) []participant {
 		owner := f.owns(peer.ID, p.number)
 		switch {
 		case !owner && bug.On(bug.ReapWithoutOthers):
-		case !holds && f.isReleased(p, peer.ID, out):
+		case !holds && f.isReleased(p, peer.ID, out) && f.informedSince != core.Never:
 		default:
 			all = append(all, participant{node: peer.ID, start: peer.Start, owner: owner, former: !holds})
 		}
@@ -106,15 +110,31 @@ func (f *Forget) release(r *round, out *core.Out) {
 	out.Writes = append(out.Writes, core.Write{Key: core.ReleaseKey(p.number), Value: record})
 }
 
-// digestOfLayouts returns a digest of the stamps of all sites.
+// watchMajority notes since when this node would have heard of a layout with other holders.
+func (f *Forget) watchMajority(now core.Now) {
+	if f.view.KnowsHolders() || bug.On(bug.ReleasesInMinority) {
+		f.informedSince = min(f.informedSince, now.Mono)
+	} else {
+		f.informedSince = core.Never
+	}
+}
+
+// mayMissHolder reports whether a round has left out a member that a later layout may have made a holder (scenario
+// holders-cut-off). Gossip gets half a gap to bring that news. A layout that is even newer does not matter, because no
+// replaced version was left by then.
+func (f *Forget) mayMissHolder(now core.Now, r *round) bool {
+	asksAll := len(r.participants) == len(f.starts)
+	return f.view.LimitsFallbacks() && !asksAll && f.informedSince > now.Mono-f.gap()/2
+}
+
+// digestOfLayouts returns a digest of the stamps of all sites. It is the same in each site.
 func digestOfLayouts(v *core.View) uint64 {
-	b := fmt.Append(nil, v.Cluster)
-	add := func(site string, s core.Stamp) {
-		b = fmt.Appendf(b, " %q %d %d %d", site, s.Layout.Number, s.Layout.Digest, s.Phase)
+	digest := func(site string, s core.Stamp) uint64 {
+		return xxhash.Sum64(fmt.Appendf(nil, "%d %q %d %d %d", v.Cluster, site, s.Layout.Number, s.Layout.Digest, s.Phase))
 	}
-	add(v.Site, v.Stamp())
+	sum := digest(v.Site, v.Stamp())
 	for i := range v.Sites {
-		add(v.Sites[i].Name, v.Sites[i].Layouts.Stamp())
+		sum += digest(v.Sites[i].Name, v.Sites[i].Layouts.Stamp())
 	}
-	return xxhash.Sum64(b)
+	return sum
 }

@@ -101,6 +101,9 @@ func (f *Forget) advance(now core.Now, r *round, out *core.Out) {
 	switch r.phase {
 	case announcing:
 		f.unblock(r.partition)
+		if bug.On(bug.ReleaseEarly) {
+			f.release(r, out)
+		}
 		r.beginScan(comparing)
 		f.compare(now, r, out)
 	case comparing:
@@ -109,6 +112,10 @@ func (f *Forget) advance(now core.Now, r *round, out *core.Out) {
 		r.phase = collecting
 		f.ask(now, r, r.trackRequest(r.own.holders), out)
 	case collecting:
+		if f.mayMissHolder(now, r) {
+			f.cancel(r)
+			return
+		}
 		f.unblock(r.partition)
 		if r.kind == core.RoundKeys {
 			f.release(r, out)

@@ -72,6 +72,12 @@ const (
 	ReapUncompared Bug = "reap-uncompared"
 	// ReleaseAtOnce: rounds do not ask a member that was a holder in an earlier layout.
 	ReleaseAtOnce Bug = "release-at-once"
+	// ReleaseEarly: a former holder is released at the beginning of a round.
+	ReleaseEarly Bug = "release-early"
+	// ReleasesInMinority: rounds leave released members out, although a majority may have made them holders again.
+	ReleasesInMinority Bug = "releases-in-minority"
+	// ReleaseUnaware: a member of another site takes part in a round although the leader has another layout of that site.
+	ReleaseUnaware Bug = "release-unaware"
 	// NoRemovalCredit: writes do not pay for the removal of keys.
 	NoRemovalCredit Bug = "no-removal-credit"
 	// ChangesUntracked: a confirmation stays valid when its key changes.

@@ -83,6 +83,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.ReapWithoutOthers, bug.ReapWithoutSilent, bug.OverwriteOwnCopy, // less than one run in a hundred finds them
 		bug.ReapVolatile, bug.SecondRoundAtOnce, bug.ChangesUntracked, bug.OldMessages,
 		bug.RepeatClearsTrack, bug.AcceptAnyTrack, bug.ReapUncompared, bug.ReleaseAtOnce, bug.NoRemovalCredit,
+		bug.StoreAnywhere, bug.ReleaseEarly, bug.ReleasesInMinority, bug.ReleaseUnaware, bug.CarryFormerHolder,
 		bug.PassToFewer, bug.PlanAlone, bug.PlanBehind, bug.MoveReplacedPlan,
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,
