@@ -99,7 +99,7 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 		return rec, core.LocalResult{Code: w.ClockCode}
 	}
 	result, code := w.Update.Apply(known, types.Stamp{
-		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Lives: w.Lives, Unsure: !w.ReplaceEnded,
+		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Lives: w.Lives, Ordered: w.Ordered, Unsure: !w.ReplaceEnded,
 	})
 	if code != core.CodeOK {
 		return rec, core.LocalResult{Code: code}
@@ -140,9 +140,7 @@ const maxEnded = 100 * id.MaxSiblings
 
 // checkLimits reports whether a client's write may change a key's set from before to
 // after. Merges have no limits, so a set may already exceed them. Then a write is
-// allowed if it does not make the set larger. Siblings that have ended do not count. The
-// length of the clock only limits puts that leave siblings. So a client can always read the
-// key, and then replace or delete what it has read.
+// allowed if it does not make the set larger. Siblings that have ended do not count.
 func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
 	// An update adds no whole value. Its removals are tombstones, but no siblings that a client must resolve.
 	if n := len(after.Versions); n > id.MaxSiblings && n > len(before.Versions) && w.Update == nil {
@@ -158,10 +156,29 @@ func checkLimits(before, after version.Siblings, w *core.LocalWrite) core.Code {
 	if (w.Write.Kind != version.Value || len(w.More) > 0) && types.FieldsOverLimit(after, w.Wall) > types.FieldsOverLimit(before, w.Wall) {
 		return core.CodeSetTooLarge
 	}
-	if n := after.Clock.Len(); n > id.MaxClockEntries && n > before.Clock.Len() && len(after.Versions) > 1 && !w.Write.Tombstone {
+	if overfillsClock(before, after, w) {
 		return core.CodeClockTooLong
 	}
 	return core.CodeOK
+}
+
+// overfillsClock reports whether a write adds an entry to a clock that is too long for it. Removals never do, nor do writes
+// that replace all data. So a client can always read the key, and then replace or delete what it has read.
+func overfillsClock(before, after version.Siblings, w *core.LocalWrite) bool {
+	if after.Clock.Len() <= max(id.MaxClockEntries, before.Clock.Len()) {
+		return false
+	}
+	onlyRemoves := !adds(w) && !bug.On(bug.LimitRemovals)
+	keepsData := slices.ContainsFunc(after.Versions, func(v version.Version) bool { return v.IsLive() && before.Clock.Covers(v.Dot) })
+	if onlyRemoves || !keepsData {
+		return false
+	}
+	if w.Update == nil || bug.On(bug.LimitUsedEntries) {
+		return true
+	}
+	// An entry with a version stays as long as its member, field or share, and these have their own limits.
+	unused := before.Unused()
+	return unused >= id.MaxClockEntries && after.Unused() > unused
 }
 
 // adds reports whether a write may add data. Others are never too large, although what remains of a counter can be

@@ -16,6 +16,11 @@ import (
 func typeScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "lost-share", Bug: bug.ContinueShare, Run: lostShare},
+		{Name: "absorbed-in-order", Bug: bug.AbsorbEach, Run: absorbedInOrder},
+		{Name: "absorbed-together", Bug: bug.AbsorbUnordered, Run: absorbedTogether},
+		{Name: "order-after-agreement", Bug: bug.OrderEarly, Run: orderAfterAgreement},
+		{Name: "member-in-each-start", Bug: bug.LimitUsedEntries, Run: memberInEachStart},
+		{Name: "removal-with-long-clock", Bug: bug.LimitRemovals, Run: removalWithLongClock},
 		{Name: "half-deleted-set", Bug: bug.DeleteHalf, Run: halfDeletedSet},
 		{Name: "map-set-aside", Bug: bug.CarryHidesShares, Run: mapSetAside},
 		{Name: "trimmed-while-counting", Bug: bug.TrimOthers, Run: trimmedWhileCounting},

@@ -250,6 +250,16 @@ const (
 	CountAgain Bug = "count-again"
 	// ContinueShare: after a restart a node goes on counting from what its disk has.
 	ContinueShare Bug = "continue-share"
+	// AbsorbEach: a share absorbs each amount whose actor is forgotten, although a later share may still carry it.
+	AbsorbEach Bug = "absorb-each"
+	// AbsorbUnordered: a share absorbs amounts of unknown order one by one.
+	AbsorbUnordered Bug = "absorb-unordered"
+	// OrderEarly: a share stores the order of its amounts before all members can read it.
+	OrderEarly Bug = "order-early"
+	// LimitUsedEntries: the limit of a set's clock counts the entries that its members need.
+	LimitUsedEntries Bug = "limit-used-entries"
+	// LimitRemovals: the limit of a set's clock refuses the removal of a member.
+	LimitRemovals Bug = "limit-removals"
 	// DeleteHalf: a delete of a set or map removes half of it.
 	DeleteHalf Bug = "delete-half"
 	// DropHiddenType: a change of a key that has two types removes the hidden one.

@@ -33,6 +33,8 @@ type LocalWrite struct {
 	ClockCode Code
 	// Lives says that the members have agreed on FormatLives.
 	Lives bool
+	// Ordered says that the members have agreed on FormatRounds, so a share may store the order of its amounts.
+	Ordered bool
 	// For has the owners for which this node stores the version as a hint. It is set if this
 	// node does not own the key and no owner can be reached.
 	For []id.Node

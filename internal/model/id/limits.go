@@ -35,6 +35,8 @@ const (
 	// on, an owner that would add an entry forwards the write to an owner that already has one.
 	// At MaxClockEntries a write that would add an entry is refused, unless it is a delete or
 	// replaces all versions. These two are always possible, so that a client can repair any key.
+	// For a change of a counter, set or map, only the entries without a version count, and a
+	// removal is always possible too.
 	PruneClockEntries = 10
 	LongClockEntries  = 100
 	MaxClockEntries   = 1000

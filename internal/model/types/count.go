@@ -78,35 +78,9 @@ func latestOfActors(all []amount) []amount {
 	return slices.CompactFunc(all, func(a, b amount) bool { return a.actor == b.actor })
 }
 
-// settled returns the live shares. Where the clock has no entry for any actor that a share carries, all members
-// have confirmed that nothing else of these actors exists, and that they know this share. Then the share has the
-// amounts as its own, unless another one carries them too.
-func (t *tally) settled(clock version.Clock) []share {
-	if !slices.ContainsFunc(t.live, func(s share) bool { return len(s.carried) > 0 }) {
-		return t.live
-	}
-	out := slices.Clone(t.live)
-	for i := range out {
-		s := &out[i]
-		open := func(c amount) bool {
-			return clock.Max(c.actor) > 0 || slices.ContainsFunc(t.live, func(o share) bool { return o.compare(&s.amount) != 0 && o.carries(&c) })
-		}
-		if slices.ContainsFunc(s.carried, open) {
-			continue
-		}
-		seen := latestOfActors(slices.Clone(t.seen))
-		for j := range s.carried {
-			rest, _ := remaining(&s.carried[j], seen)
-			s.before += rest
-		}
-		s.carried = nil
-	}
-	return out
-}
-
 // add returns the share of an actor after it has counted delta more. A new share carries the earlier ones of its
-// node.
-func (t *tally) add(actor version.Actor, delta int64, clock version.Clock) share {
+// node. ordered is Stamp.Ordered.
+func (t *tally) add(actor version.Actor, delta int64, clock version.Clock, ordered bool) share {
 	own := make([]share, 0, 1)
 	for _, s := range t.settled(clock) {
 		if s.actor.Node == actor.Node {
@@ -120,7 +94,7 @@ func (t *tally) add(actor version.Actor, delta int64, clock version.Clock) share
 	if len(own) == 1 && bug.On(bug.ContinueShare) {
 		return share{amount: amount{actor: actor, sum: own[0].sum + delta}}
 	}
-	return share{amount: amount{actor: actor, sum: delta}, carried: latest(amounts(own))}
+	return share{amount: amount{actor: actor, sum: delta, generation: nextGeneration(own, ordered)}, carried: latest(amounts(own))}
 }
 
 // replaced returns what a version must keep that replaces all of t: the latest amount of each actor that it has

@@ -14,7 +14,7 @@ import (
 func (c *counted) changeField(t fatal, n *countedNode, action Action, delta int64) {
 	c.wall++
 	u := Update{Type: Map, Changes: []Change{{Action: action, Field: []byte("f"), Number: delta}}}
-	r, code := u.Apply(n.set, Stamp{Actor: c.actor(n), Wall: c.wall})
+	r, code := u.Apply(n.set, Stamp{Actor: c.actor(n), Wall: c.wall, Ordered: !c.unordered})
 	if code != contract.CodeOK {
 		t.Fatalf("%s", code)
 	}

@@ -49,6 +49,8 @@ type counted struct {
 	wall   int64
 	starts uint64
 	next   int
+
+	unordered bool // the members have not agreed on the format with the order of amounts
 }
 
 type countedNode struct {
@@ -130,7 +132,7 @@ func (c *counted) add(t fatal, n *countedNode, delta int64) version.Siblings {
 	c.wall++
 	before, _ := n.seen.sum()
 	u := Update{Type: Value, Changes: []Change{{Action: Add, Number: delta}}}
-	r, code := u.Apply(n.set, Stamp{Actor: c.actor(n), Wall: c.wall})
+	r, code := u.Apply(n.set, Stamp{Actor: c.actor(n), Wall: c.wall, Ordered: !c.unordered})
 	if code != contract.CodeOK || r.Number != before+delta {
 		t.Fatalf("%d+%d=%d, %s", before, delta, r.Number, code)
 	}
@@ -198,6 +200,7 @@ func TestCounterModel(t *testing.T) {
 					c.restart(n)
 				}
 			},
+			"format": func(*rapid.T) { c.unordered = !c.unordered },
 			"settle": func(*rapid.T) { c.settle() },
 			"agree":  func(*rapid.T) { c.agree() },
 			"forget": func(*rapid.T) { node().forget() },

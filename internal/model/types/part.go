@@ -48,6 +48,10 @@ type amount struct {
 	// before is what earlier shares had counted that this one carried once. Whoever has seen any version of this
 	// share has seen it.
 	before int64
+	// generation orders the shares of a node. It is the same in all states of a share, and not below that of any amount
+	// that the share has ever carried. It is 0 in shares that began without core.FormatRounds. Amounts that were seen do
+	// not store it.
+	generation uint64
 }
 
 // compare orders amounts by their shares.
@@ -74,9 +78,10 @@ type part struct {
 
 // The encoding of a part. Integers are varints.
 //
-//	part    = flags (1 byte), [field], [text], [share], [amounts that were seen]
+//	part    = flags (1 byte), [field], [text], [share], [order], [amounts that were seen]
 //	field   = length, bytes; text too
 //	share   = first, sum, before, amounts that it carries
+//	order   = generation of the share, {generation of each amount that it carries}
 //	amounts = number, {actor, first, at, sum, before}
 //	actor   = length of the node ID, node ID, start (8 bytes), sequence
 //
@@ -86,7 +91,8 @@ const (
 	hasText  = 1 << 2
 	hasShare = 1 << 3
 	hasSeen  = 1 << 4
-	allFlags = typeBits | hasText | hasShare | hasSeen
+	hasOrder = 1 << 5 // since core.FormatRounds; without it all generations are 0
+	allFlags = typeBits | hasText | hasShare | hasSeen | hasOrder
 )
 
 // usualAmountBytes is enough for an encoded amount with a short node ID and small numbers.
@@ -103,6 +109,9 @@ func (p *part) encode() []byte {
 	if len(p.seen) > 0 {
 		flags |= hasSeen
 	}
+	if p.share.generation > 0 {
+		flags |= hasOrder
+	}
 	b := append(make([]byte, 0, 16+len(p.field)+len(p.text)+usualAmountBytes*len(p.seen)), flags)
 	if p.typ != Value {
 		b = appendBytes(b, p.field)
@@ -112,6 +121,9 @@ func (p *part) encode() []byte {
 	}
 	if p.counts {
 		b = appendShare(b, &p.share)
+	}
+	if flags&hasOrder != 0 {
+		b = appendOrder(b, &p.share)
 	}
 	if len(p.seen) > 0 {
 		b = appendAmounts(b, p.seen)
@@ -133,6 +145,14 @@ func appendShare(b []byte, s *share) []byte {
 	b = binary.AppendUvarint(b, s.first)
 	b = binary.AppendVarint(binary.AppendVarint(b, s.sum), s.before)
 	return appendAmounts(b, s.carried)
+}
+
+func appendOrder(b []byte, s *share) []byte {
+	b = binary.AppendUvarint(b, s.generation)
+	for i := range s.carried {
+		b = binary.AppendUvarint(b, s.carried[i].generation)
+	}
+	return b
 }
 
 func appendAmounts(b []byte, list []amount) []byte {
@@ -178,7 +198,8 @@ func decodePart(v *version.Version) (part, error) {
 	d := decoder{decode.NewReader(v.Data)}
 	flags := d.Byte("flags")
 	p := part{typ: Type(flags & typeBits), hasText: flags&hasText != 0, counts: flags&hasShare != 0}
-	if p.typ == None || flags&^allFlags != 0 {
+	orderWithoutShare := flags&hasOrder != 0 && !p.counts
+	if p.typ == None || flags&^allFlags != 0 || orderWithoutShare {
 		return part{}, errMalformed
 	}
 	if p.typ != Value {
@@ -193,6 +214,9 @@ func decodePart(v *version.Version) (part, error) {
 		if p.share.first == 0 {
 			p.share.first = v.Dot.Counter
 		}
+	}
+	if flags&hasOrder != 0 {
+		d.order(&p.share)
 	}
 	if flags&hasSeen != 0 {
 		p.seen = d.amounts()
@@ -219,6 +243,13 @@ func (d *decoder) share() (s share) {
 	s.first, s.sum, s.before = d.Uvarint(math.MaxUint64), d.Varint(), d.Varint()
 	s.carried = d.amounts()
 	return s
+}
+
+func (d *decoder) order(s *share) {
+	s.generation = d.Uvarint(math.MaxInt64)
+	for i := range s.carried {
+		s.carried[i].generation = d.Uvarint(s.generation)
+	}
 }
 
 func (d *decoder) amounts() (list []amount) {

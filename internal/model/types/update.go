@@ -148,6 +148,8 @@ type Stamp struct {
 	Expires int64
 	// Lives says that all members read named lives, and ends that are versions of their own.
 	Lives bool
+	// Ordered says that all members read the order of the amounts that a share carries.
+	Ordered bool
 	// Unsure says that the clock was not compared with others. What has ended by it is not replaced.
 	Unsure bool
 }
@@ -319,7 +321,7 @@ func (w *writer) count(f *field, p *part, sum, delta int64) (total int64, code c
 	if delta > 0 && total > math.MaxInt64-delta || delta < 0 && total < math.MinInt64-delta {
 		return 0, contract.CodeNotNumber
 	}
-	p.counts, p.share = true, f.tally.add(w.stamp.Actor, delta, w.set.Clock)
+	p.counts, p.share = true, f.tally.add(w.stamp.Actor, delta, w.set.Clock, w.stamp.Ordered)
 	var seen []amount
 	for _, v := range f.versions {
 		h := headOf(v)

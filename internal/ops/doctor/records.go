@@ -150,7 +150,11 @@ func (c *checker) noteLimits(key []byte, set version.Siblings) {
 	if n := set.Size(); n > id.MaxSetBytes {
 		c.note("%s has a sibling set of %d bytes; puts are refused above %d", recordName(key), n, id.MaxSetBytes)
 	}
-	if n := set.Clock.Len(); n >= id.MaxClockEntries {
+	typed := parts > set.CountEnds()
+	if n := set.Unused(); typed && n >= id.MaxClockEntries {
+		c.note("%s has %d unused clock entries; from %d on, additions can be refused until entries are removed", recordName(key), n, id.MaxClockEntries)
+	}
+	if n := set.Clock.Len(); !typed && n >= id.MaxClockEntries {
 		c.note("%s has a clock of %d entries; from %d on, puts that leave siblings are refused until entries are removed", recordName(key), n, id.MaxClockEntries)
 	}
 }

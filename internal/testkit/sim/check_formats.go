@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 )
 
 // formatChecker checks that a node with an earlier release gets and stores only what that release reads, and is not locked out.
@@ -23,6 +24,9 @@ func (c formatChecker) observe(e event) {
 	case replicaChanges:
 		if e.set.HasLives() {
 			c.checkReads(e.at, core.FormatLives, &e.set)
+		}
+		if types.HasOrder(e.set) {
+			c.checkReads(e.at, core.FormatRounds, &e.set)
 		}
 		if !e.key.row.IsZero() {
 			c.checkReads(e.at, core.FormatRows, &e.key.row)

@@ -1,0 +1,78 @@
+package types
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// HasOrder reports whether a set has a share that needs core.FormatRounds.
+func HasOrder(set version.Siblings) bool {
+	return slices.ContainsFunc(set.Versions, func(v version.Version) bool {
+		return v.Kind == version.Count && len(v.Data) > 0 && v.Data[0]&hasOrder != 0
+	})
+}
+
+// nextGeneration returns the generation of a new share that carries the earlier ones. Unless ordered is set, it repeats the
+// highest of their generations, which is 0 until the members have agreed on the format.
+func nextGeneration(earlier []share, ordered bool) (generation uint64) {
+	step := uint64(0)
+	if ordered || bug.On(bug.OrderEarly) {
+		step = 1
+	}
+	for i := range earlier {
+		generation = max(generation, earlier[i].generation+step)
+	}
+	return generation
+}
+
+// settled returns the live shares after each has absorbed the amounts that no other version can have any more.
+func (t *tally) settled(clock version.Clock) []share {
+	if !slices.ContainsFunc(t.live, func(s share) bool { return len(s.carried) > 0 }) {
+		return t.live
+	}
+	out, seen := slices.Clone(t.live), latestOfActors(slices.Clone(t.seen))
+	for i := range out {
+		t.absorb(&out[i], seen, clock)
+	}
+	return out
+}
+
+// absorb makes the carried amounts a part of s whose generation is above those of all open amounts. An unknown state of an
+// open amount's share may carry the others, which would then count twice. seen is as for remaining.
+func (t *tally) absorb(s *share, seen []amount, clock version.Clock) {
+	lowest := uint64(0) // the lowest generation that is absorbed
+	for i := range s.carried {
+		if c := &s.carried[i]; c.generation >= lowest && t.isOpen(c, s, clock) {
+			lowest = c.generation + 1
+		}
+	}
+	absorbs := func(c amount) bool {
+		if bug.On(bug.AbsorbEach) || bug.On(bug.AbsorbUnordered) && c.generation+1 == lowest {
+			return !t.isOpen(&c, s, clock)
+		}
+		return c.generation >= lowest
+	}
+	if !slices.ContainsFunc(s.carried, absorbs) {
+		return
+	}
+	var kept []amount
+	for _, c := range s.carried {
+		if absorbs(c) {
+			rest, _ := remaining(&c, seen)
+			s.before += rest
+		} else {
+			kept = append(kept, c)
+		}
+	}
+	s.carried = kept
+}
+
+// isOpen reports whether an amount that s carries can also appear outside s: its actor is still in the clock, or another
+// share of its node carries it too.
+func (t *tally) isOpen(c *amount, s *share, clock version.Clock) bool {
+	return clock.Max(c.actor) > 0 || slices.ContainsFunc(t.live, func(o share) bool {
+		return o.actor.Node == s.actor.Node && o.compare(&s.amount) != 0 && o.carries(c)
+	})
+}
