@@ -60,6 +60,28 @@ func lateStateOfShare(t *testing.T, ordered bool) string {
 	return ""
 }
 
+// A counts 100, and 10 in its second start. It forgets its first actor, counts 5 that B gets, and loses both in a crash.
+// Then it counts 1 before it hears from B, and 1 afterwards.
+func absorbedBeforeCrash(t *testing.T) string {
+	a := newHarness(t)
+	first := a.countField(100, true).Clock
+	a.restart(2)
+	a.countField(10, true)
+	disk := a.store.Clone()
+	if a.Drop(newKey("k"), first, &a.out) != 1 {
+		t.Fatal("the first actor is not forgotten")
+	}
+	atB := a.countField(5, true)
+	a.store = disk
+	a.restart(3)
+	a.countField(1, true)
+	a.apply(atB)
+	if _, fields := types.Read(a.countField(1, true), 1); len(fields) != 1 || string(fields[0].Value) != "117" {
+		return fmt.Sprintf("the map is %q, want f=117", fields)
+	}
+	return ""
+}
+
 // A counts in three starts. The members agree on the format before the third one.
 func orderAfterAgreement(t *testing.T) string {
 	a := newHarness(t)

@@ -18,6 +18,7 @@ func typeScenarios() []coretest.Scenario {
 		{Name: "lost-share", Bug: bug.ContinueShare, Run: lostShare},
 		{Name: "absorbed-in-order", Bug: bug.AbsorbEach, Run: absorbedInOrder},
 		{Name: "absorbed-together", Bug: bug.AbsorbUnordered, Run: absorbedTogether},
+		{Name: "absorbed-before-crash", Bug: bug.CountAbsorbedTwice, Run: absorbedBeforeCrash},
 		{Name: "order-after-agreement", Bug: bug.OrderEarly, Run: orderAfterAgreement},
 		{Name: "member-in-each-start", Bug: bug.LimitUsedEntries, Run: memberInEachStart},
 		{Name: "removal-with-long-clock", Bug: bug.LimitRemovals, Run: removalWithLongClock},

@@ -254,6 +254,8 @@ const (
 	AbsorbEach Bug = "absorb-each"
 	// AbsorbUnordered: a share absorbs amounts of unknown order one by one.
 	AbsorbUnordered Bug = "absorb-unordered"
+	// CountAbsorbedTwice: an amount counts in a share that has absorbed it, and again in one that carries it.
+	CountAbsorbedTwice Bug = "count-absorbed-twice"
 	// OrderEarly: a share stores the order of its amounts before all members can read it.
 	OrderEarly Bug = "order-early"
 	// LimitUsedEntries: the limit of a set's clock counts the entries that its members need.

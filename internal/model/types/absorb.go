@@ -62,6 +62,7 @@ func (t *tally) absorb(s *share, seen []amount, clock version.Clock) {
 		if absorbs(c) {
 			rest, _ := remaining(&c, seen)
 			s.before += rest
+			s.absorbed++
 		} else {
 			kept = append(kept, c)
 		}

@@ -73,18 +73,24 @@ func TestAbsorbModel(t *testing.T) {
 			}
 			c.checkField(t, c.merged())
 		}
-		upgrade := rapid.IntRange(0, 5).Draw(t, "starts before the upgrade")
-		for start := range 12 {
+		upgrade := rapid.IntRange(0, 12).Draw(t, "starts before the upgrade")
+		for start := range 24 {
 			c.unordered = start < upgrade
 			maybe("put a field", func() { c.pin(t, n) })
-			maybe("hear a peer", func() { n.receive(t, peer().state) })
+			if rapid.IntRange(0, 7).Draw(t, "hear a peer") == 5 {
+				n.receive(t, peer().state)
+			}
 			add()
 			c.nodes[1].receive(t, n.state)
 			c.nodes[2].receive(t, n.state)
+			disk := n.state
 			maybe("forget", c.forgetInUse)
 			maybe("add", add)
+			// Only a share with an order counts exactly if a crash brings forgotten clock entries back.
+			if c.unordered || rapid.Bool().Draw(t, "sync") {
+				disk = n.state
+			}
 			maybe("lose an increment", func() {
-				disk := n.state
 				add()
 				peer().receive(t, n.state)
 				n.state = disk
@@ -130,11 +136,11 @@ func TestLastingFieldKeepsOneAmount(t *testing.T) {
 func TestFormatOfOrder(t *testing.T) {
 	actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: 2, Seq: 1}}
 	p := part{typ: Value, counts: true, share: share{
-		amount:  amount{actor: actor, first: 4, at: 9, sum: 5, generation: 7},
-		carried: []amount{{actor: actor, first: 1, at: 2, sum: 3, generation: 6}},
+		amount:  amount{actor: actor, first: 4, at: 9, sum: 5, generation: 7, absorbed: 2},
+		carried: []amount{{actor: actor, first: 1, at: 2, sum: 3, generation: 6, absorbed: 1}},
 	}}
 	const unordered = "040a00" + "01" + "026e31020000000000000001" + "01020600"
-	const want = "29" + unordered + "07" + "06"
+	const want = "29" + unordered + "0702" + "0601"
 	if got := hex.EncodeToString(p.encode()); got != want {
 		t.Errorf("encoded as\n%s, want\n%s", got, want)
 	}
@@ -143,9 +149,9 @@ func TestFormatOfOrder(t *testing.T) {
 		t.Errorf("decoded as %+v, %v", got, err)
 	}
 	for name, text := range map[string]string{
-		"an order without a share":       "21" + "07",
-		"a missing generation":           "29" + unordered + "07",
-		"an amount later than its share": "29" + unordered + "07" + "08",
+		"an order without a share":       "21" + "0702",
+		"a missing generation":           "29" + unordered + "0702",
+		"an amount later than its share": "29" + unordered + "0702" + "0801",
 	} {
 		v.Data, _ = hex.DecodeString(text)
 		if _, err := decodePart(&v); err == nil {

@@ -64,8 +64,17 @@ func appendAmountsOf(all []amount, shares []share) []amount {
 }
 
 // latest returns the latest amount of each share, in order. It modifies all.
+//
+// If another state of a share has absorbed less, all also has the amounts that this state still carries. So the result takes
+// before from that state.
 func latest(all []amount) []amount {
 	slices.SortFunc(all, func(a, b amount) int { return cmp.Or(a.compare(&b), cmp.Compare(b.at, a.at)) })
+	for i := len(all) - 1; i > 0; i-- {
+		earlier, later := &all[i], &all[i-1]
+		if earlier.absorbed < later.absorbed && earlier.compare(later) == 0 && !bug.On(bug.CountAbsorbedTwice) {
+			later.before, later.absorbed = earlier.before, earlier.absorbed
+		}
+	}
 	return slices.CompactFunc(all, func(a, b amount) bool { return a.compare(&b) == 0 })
 }
 

@@ -52,6 +52,8 @@ type amount struct {
 	// that the share has ever carried. It is 0 in shares that began without core.FormatRounds. Amounts that were seen do
 	// not store it.
 	generation uint64
+	// absorbed is the number of amounts in before. It is stored only together with the generation.
+	absorbed uint64
 }
 
 // compare orders amounts by their shares.
@@ -81,7 +83,7 @@ type part struct {
 //	part    = flags (1 byte), [field], [text], [share], [order], [amounts that were seen]
 //	field   = length, bytes; text too
 //	share   = first, sum, before, amounts that it carries
-//	order   = generation of the share, {generation of each amount that it carries}
+//	order   = generation and absorbed of the share, {the same of each amount that it carries}
 //	amounts = number, {actor, first, at, sum, before}
 //	actor   = length of the node ID, node ID, start (8 bytes), sequence
 //
@@ -148,9 +150,9 @@ func appendShare(b []byte, s *share) []byte {
 }
 
 func appendOrder(b []byte, s *share) []byte {
-	b = binary.AppendUvarint(b, s.generation)
+	b = binary.AppendUvarint(binary.AppendUvarint(b, s.generation), s.absorbed)
 	for i := range s.carried {
-		b = binary.AppendUvarint(b, s.carried[i].generation)
+		b = binary.AppendUvarint(binary.AppendUvarint(b, s.carried[i].generation), s.carried[i].absorbed)
 	}
 	return b
 }
@@ -246,9 +248,9 @@ func (d *decoder) share() (s share) {
 }
 
 func (d *decoder) order(s *share) {
-	s.generation = d.Uvarint(math.MaxInt64)
+	s.generation, s.absorbed = d.Uvarint(math.MaxInt64), d.Uvarint(math.MaxInt64)
 	for i := range s.carried {
-		s.carried[i].generation = d.Uvarint(s.generation)
+		s.carried[i].generation, s.carried[i].absorbed = d.Uvarint(s.generation), d.Uvarint(math.MaxInt64)
 	}
 }
 

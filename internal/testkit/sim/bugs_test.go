@@ -96,7 +96,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.IgnoreStandstill, bug.RepeatReplaced, bug.RepeatUnasked, bug.OverwriteReplaced, bug.RefuseForeignResult,
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,
 		bug.DropHiddenType, bug.CarryHidesShares, bug.TrimOthers, bug.TrimVolatile,
-		bug.AbsorbEach, bug.AbsorbUnordered, bug.OrderEarly, bug.LimitUsedEntries, bug.LimitRemovals,
+		bug.AbsorbEach, bug.AbsorbUnordered, bug.CountAbsorbedTwice, bug.OrderEarly, bug.LimitUsedEntries, bug.LimitRemovals,
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,
 		bug.RemoveKnownDisks, bug.ReuseSites, bug.RemovalsEnd, bug.ServeStrangers,
 		bug.CompareUnfilled, bug.UnfilledSource, bug.SkipUnfilled, bug.SkipOtherSite, bug.SkipHints, bug.SkipDeadHints,
