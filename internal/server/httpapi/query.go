@@ -50,6 +50,8 @@ type params struct {
 	timeout  time.Duration // 0: not set
 	lifetime contract.Lifetime
 	wait     *time.Duration // nil: not set
+
+	declinesContext bool // the answer must not have the header Dynamo-Context
 }
 
 // parseQuery parses the query of a request for a key or a row.
@@ -59,6 +61,9 @@ func (s *Server) parseQuery(r *http.Request, isRow bool) (p params, err error) {
 		return p, nil
 	}
 	names := []string{"r", "w", "timeout", "quorum", "repair", "overwrite", "latest", "ttl", "expires", "wait"}
+	if mayDeclineContext(r.URL.Path) {
+		names = append(names, "context")
+	}
 	if isRow {
 		names = append(names, "row")
 	}
@@ -115,6 +120,10 @@ func (s *Server) parseParam(p *params, name, value string) (err error) {
 		p.lifetime.Expires, err = parseExpires(value)
 	case "wait":
 		p.wait, err = parseWait(value)
+	case "context":
+		var wanted bool
+		wanted, err = parseFlag(name, value)
+		p.declinesContext = !wanted
 	}
 	return err
 }

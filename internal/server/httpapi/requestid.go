@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
@@ -71,15 +72,19 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, c *keyRequest) core.
 	if s.Tracer != nil {
 		q.Trace, end = s.Tracer.Begin(r.Context(), q.Op, r.Header.Get("Traceparent"), w.Header().Get(HeaderRequestID))
 	}
-	if !s.Logger.Enabled(r.Context(), slog.LevelDebug) {
-		result := s.Backend.Do(r.Context(), q, timeout)
-		end(result)
-		return result
+	var began time.Time
+	logs := s.Logger.Enabled(r.Context(), slog.LevelDebug)
+	if logs {
+		began = time.Now()
 	}
-	began := time.Now()
 	result := s.Backend.Do(r.Context(), q, timeout)
 	end(result)
-	s.logDone(r.Context(), w, q, result, time.Since(began))
+	if logs {
+		s.logDone(r.Context(), w, q, result, time.Since(began))
+	}
+	if c.declinesContext {
+		result.Context = version.Clock{}
+	}
 	return result
 }
 

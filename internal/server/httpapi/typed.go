@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
@@ -15,6 +16,12 @@ const (
 	setsPrefix     = "/v1/sets/"
 	mapsPrefix     = "/v1/maps/"
 )
+
+// mayDeclineContext reports whether a path takes ?context=false. Changes through these paths need no context, and that of
+// an old set or map can be too long for a proxy or an HTTP library.
+func mayDeclineContext(path string) bool {
+	return slices.Contains([]string{countersPrefix, setsPrefix, mapsPrefix, ttlPrefix}, patternOf(path))
+}
 
 // getTyped answers with the content of a counter, set or map.
 func (s *Server) getTyped(w http.ResponseWriter, r *http.Request, typ types.Type) {

@@ -132,3 +132,24 @@ func TestTypedRequests(t *testing.T) {
 	k.refuses = core.CodeOverloaded
 	wantStatus(t, callBackend(t, k, "POST", "/v1/sets/k", "{"), http.StatusServiceUnavailable)
 }
+
+// A client can decline the context of counters, sets and maps, but not that of values, whose writes need it.
+func TestDeclineContext(t *testing.T) {
+	for typ, change := range map[string]string{"counters": `{"add":1}`, "sets": `{"add":["x"]}`, "maps": `{"add":{"x":1}}`} {
+		k, path := &keeper{}, "/v1/"+typ+"/k?"
+		for _, q := range [][3]string{
+			{"POST", path, change}, {"GET", path}, {"GET", path + "row=a&"}, {"GET", "/v1/ttl/k?"}, {"DELETE", "/v1/ttl/k?"}, {"DELETE", path},
+		} {
+			for query, want := range map[string]bool{"r=2": true, "context=true": true, "context=false": false} {
+				w := callBackend(t, k, q[0], q[1]+query, q[2])
+				_, got := w.Header()[HeaderContext]
+				if w.Code > http.StatusNoContent || got != want || w.Header().Get(HeaderQuorum) == "" {
+					t.Errorf("%s %s%s: %d with the headers %v", q[0], q[1], query, w.Code, w.Header())
+				}
+			}
+		}
+	}
+	for _, target := range []string{"/v1/sets/k?context=maybe", "/v1/kv/k?context=false"} {
+		wantStatus(t, callBackend(t, &keeper{}, "GET", target, ""), http.StatusBadRequest)
+	}
+}

@@ -213,7 +213,7 @@ paths:
           content: {application/x-ndjson: {schema: {anyOf: [{$ref: '#/components/schemas/Row'}, {$ref: '#/components/schemas/WatchLine'}]}}}
 
   /v1/counters/{key}:
-    parameters: [row]
+    parameters: [row, context]
     get:
       operationId: getCounter
       tags: [counters]
@@ -237,7 +237,7 @@ paths:
     delete: {operationId: deleteCounter, tags: [counters], summary: Delete a counter, <<: *deleteTyped}
 
   /v1/sets/{key}:
-    parameters: [row]
+    parameters: [row, context]
     get:
       operationId: getSet
       tags: [sets]
@@ -260,7 +260,7 @@ paths:
     delete: {operationId: deleteSet, tags: [sets], summary: Delete a set, <<: *deleteTyped}
 
   /v1/maps/{key}:
-    parameters: [row]
+    parameters: [row, context]
     get:
       operationId: getMap
       tags: [maps]
@@ -285,6 +285,7 @@ paths:
   /v1/ttl/{key}:
     parameters:
       - row
+      - context
       - {name: db, in: query, description: The database of a guarded key. Without it the key is an ordinary one., schema: &database {type: integer, minimum: 1, maximum: 15}}
     get:
       operationId: getTtl
@@ -676,6 +677,13 @@ components:
     overwrite:
       in: query
       description: Replaces all that the replicas store, so that the last write wins. It excludes `Dynamo-Context`. Alone it means `true`.
+      allowEmptyValue: true
+      schema: {type: boolean}
+    context:
+      in: query
+      description: >
+        With `false`, the answer has no header `Dynamo-Context`, which grows with the age of a set or map. Guarded keys have no
+        context, and do not take this parameter.
       allowEmptyValue: true
       schema: {type: boolean}
     latest:
