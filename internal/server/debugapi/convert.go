@@ -260,11 +260,17 @@ func (c *Clock) clock() (version.Clock, error) {
 // dots.
 func versionsOf(set version.Siblings) []Version {
 	out := make([]Version, len(set.Versions))
+	// An old set can have a clock entry for each member, so a clock for each version would need gigabytes.
+	omitsClocks := set.Clock.Len() > id.MaxClockEntries && set.CountParts() > id.MaxSiblings
 	for i := range set.Versions {
 		v := &set.Versions[i]
+		var seen version.Clock
+		if !omitsClocks {
+			seen = set.ClockOf(i)
+		}
 		out[i] = Version{
 			Data:        orEmpty(v.Data),
-			VectorClock: clockOf(set.ClockOf(i)).Vector,
+			VectorClock: clockOf(seen).Vector,
 			Timestamp:   Time{time.Unix(0, v.Timestamp).UTC()},
 			IsTombstone: v.Tombstone,
 			IsDropped:   v.Dropped,

@@ -322,3 +322,21 @@ func TestLivesRoundTrip(t *testing.T) {
 		}
 	}
 }
+
+// The JSON of a set with a clock entry for each member grows only linearly, and still has the whole set.
+func TestSetWithLongClock(t *testing.T) {
+	var set version.Siblings
+	const members = 1100
+	for start := range uint64(members) {
+		actor := version.Actor{Node: "n1", Epoch: version.Epoch{Start: start, Seq: 1}}
+		removed := version.DotClock(version.Dot{Actor: actor, Counter: 1})
+		set, _ = set.Put(removed, actor, version.Write{Kind: version.Part, Timestamp: 1, Data: []byte("m")})
+	}
+	versions := SetOf(set)
+	if b, err := json.Marshal(versions); err != nil || len(b) > 300*members {
+		t.Errorf("the JSON has %d bytes, %v", len(b), err)
+	}
+	if back, err := versions.set([]byte("key")); err != nil || !back.Equal(set) {
+		t.Errorf("the set has changed, %v", err)
+	}
+}

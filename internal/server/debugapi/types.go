@@ -160,7 +160,8 @@ type Version struct {
 	Data Data `json:"data"` // empty for a tombstone, and if IsDropped
 	// VectorClock is the largest vector within the clock of the set that covers the dot of
 	// no other sibling, by actor. It includes the version's own dot if that follows the
-	// covered ones without a gap.
+	// covered ones without a gap. It is empty in a counter, set or map with more than 100
+	// versions and 1,000 clock entries.
 	VectorClock map[string]uint64 `json:"vector_clock"`
 	// Timestamp is the wall clock of the coordinator, in RFC 3339 format with nanoseconds,
 	// in UTC. It does not order versions.
