@@ -22,7 +22,8 @@ import "github.com/dynamo-kv/dynamo/internal/model/core"
 //   - siblings: A put would leave more than 100 siblings, and is refused.
 //   - set_bytes: A put would leave siblings of more than 32 MiB together, and is refused.
 //   - clock_entries: A put that leaves siblings would add an entry to a clock that has 1000, and is
-//     refused. Deletes, and writes that replace all siblings, are not.
+//     refused. So is an addition to a counter, set or map with 1000 unused entries. Removals, and writes
+//     that replace all siblings, are not.
 //   - hint_bytes: Hints use --max-hint-bytes. Another node is asked to store the hint.
 //   - storage: The node is full. It refuses writes and hints, but not deletes.
 //   - members: A new member would exceed the limit of 1024, and is not added.

@@ -56,7 +56,8 @@ const (
 	// more than 10,000 members or fields. Merge the siblings, or remove members or fields.
 	CodeSetTooLarge
 	// CodeClockTooLong means that the vector clock of the key has 1,000 entries, which is too long for another
-	// sibling. Read the key, and write the merged value with the context of the read.
+	// sibling. Read the key, and write the merged value with the context of the read. For a counter, set or map, only
+	// unused entries count, which the nodes remove like tombstones: `dynamo status` shows what blocks that.
 	CodeClockTooLong
 	// CodeNotReady means that the node has no layout yet, its disk hangs, or it has not compared its clock
 	// with its peers for a request that depends on a TTL. Nothing was written. Ask another node.
