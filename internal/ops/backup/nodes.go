@@ -56,8 +56,10 @@ type node struct {
 // say gets lines for the user.
 func NewNodes(st *nodestatus.Status, addr string, o nodehttp.Options, say func(string)) *Nodes {
 	o.IdlePerNode, o.Silence = max(readersPerNode, writersPerNode), silence
-	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
+	if o.Dial == nil {
+		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
+		}
 	}
 	n := &Nodes{client: nodehttp.New(o), all: []*node{{addr: addr}}, cluster: st.Cluster, highestVersion: highestVersionOf(st), say: say}
 	for _, m := range st.Members {
