@@ -47,15 +47,17 @@ func lateStateOfShare(t *testing.T, ordered bool) string {
 	a.store = disk
 	a.restart(3)
 	b.apply(a.countField(1, true))
-	b.commit()
-	for _, h := range []*harness{a, b} {
+	for _, h := range []*harness{a, b} { // the owners forget one after the other
+		h.commit()
 		if h.Drop(newKey("k"), first, &h.out) != 1 {
 			t.Fatal("the first actor is not forgotten")
 		}
-	}
-	b.apply(a.countField(1, true))
-	if _, fields := types.Read(b.read(), 1); len(fields) != 2 || string(fields[0].Value) != "117" {
-		return fmt.Sprintf("the map is %q, want f=117", fields)
+		if h == a {
+			b.apply(a.countField(1, true))
+		}
+		if _, fields := types.Read(b.read(), 1); len(fields) != 2 || string(fields[0].Value) != "117" {
+			return fmt.Sprintf("the map is %q, want f=117", fields)
+		}
 	}
 	return ""
 }
