@@ -35,7 +35,7 @@ type member struct {
 	down    bool
 }
 
-// cluster simulates four nodes in virtual time. Three of them own the partition of key.
+// cluster simulates nodes in virtual time. Three of them own the partition of key.
 type cluster struct {
 	*coretest.Cluster
 	t        *testing.T
@@ -52,17 +52,27 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
+	c := newClusterOf(t, 4, 8, ring.AllFallbacks)
+	c.other = c.members[slices.IndexFunc(c.members, func(m *member) bool { return !slices.Contains(c.owners, m) })]
+	return c
+}
+
+func newClusterOf(t *testing.T, nodes, partitions, fallbacks int) *cluster {
+	t.Helper()
 	c := &cluster{t: t, key: []byte("key"), agreed: core.FormatNewest}
 	c.Cluster = coretest.NewCluster(t, time.Hour, c.receive)
 	c.Origin, c.OnDeliver = 999*time.Hour, func(e *core.Envelope) { c.log = append(c.log, *e) }
 	var of []ring.Member
-	for i := range 4 {
+	for i := range nodes {
 		m := &member{store: coretest.NewDisk()}
-		m.id = id.Node(rune('a' + i))
+		m.id = id.Node(fmt.Sprintf("n%02d", i))
 		c.members = append(c.members, m)
 		of = append(of, ring.Member{ID: m.id, Weight: 1})
 	}
-	l, err := ring.Form(8, 3, of)
+	l, err := ring.Form(partitions, 3, of)
+	if err == nil {
+		l, err = l.WithFallbackLimit(fallbacks)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,8 +84,6 @@ func newCluster(t *testing.T) *cluster {
 	for _, owner := range l.Owners(l.Partition(c.key)) {
 		c.owners = append(c.owners, c.member(owner))
 	}
-	i := slices.IndexFunc(c.members, func(m *member) bool { return !slices.Contains(c.owners, m) })
-	c.other = c.members[i]
 	return c
 }
 
@@ -186,6 +194,7 @@ func (c *cluster) run(d time.Duration) {
 		loops = append(loops, coretest.Loop{Next: m.due, Tick: func() {
 			m.Tick(c.at(m), &m.out)
 			m.expiry.Tick(c.at(m), &m.out)
+			m.budget.pool.EndRound(c.Now)
 			c.collect(m)
 		}})
 	}

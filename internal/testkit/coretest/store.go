@@ -13,6 +13,7 @@ import (
 // Store implements core.Store with a map. It is not safe for concurrent use.
 type Store struct {
 	pairs   map[string][]byte
+	sorted  []string // the keys of pairs, and perhaps deleted ones; nil: Scan must sort them again
 	damaged map[string]bool
 	Broken  error // if set, the error of every read
 }
@@ -27,7 +28,7 @@ func (s *Store) Commit(batch []core.Write) {
 		if w.Delete {
 			delete(s.pairs, string(w.Key))
 		} else {
-			s.pairs[string(w.Key)] = w.Value
+			s.pairs[string(w.Key)], s.sorted = w.Value, nil
 		}
 	}
 }
@@ -76,18 +77,23 @@ func (s *Store) Scan(from, to []byte, limit core.Limit, f func(key, value []byte
 	if s.Broken != nil {
 		return nil, s.Broken
 	}
-	var keys []string
-	for k := range s.pairs { // sorted below
-		if k >= string(from) && (to == nil || k < string(to)) {
-			keys = append(keys, k)
-		}
+	if s.sorted == nil {
+		s.sorted = slices.Sorted(maps.Keys(s.pairs))
 	}
-	slices.Sort(keys)
-	size := 0
-	for i, k := range keys {
-		if i > 0 && (i >= limit.Keys || size >= limit.Bytes) || !f([]byte(k), s.pairs[k]) {
+	first, _ := slices.BinarySearch(s.sorted, string(from))
+	keys, size := 0, 0
+	for _, k := range s.sorted[first:] {
+		if to != nil && k >= string(to) {
+			break
+		}
+		if _, found := s.pairs[k]; !found {
+			continue
+		}
+		full := keys > 0 && (keys >= limit.Keys || size >= limit.Bytes)
+		if full || !f([]byte(k), s.pairs[k]) {
 			return []byte(k), nil
 		}
+		keys++
 		size += len(k) + len(s.pairs[k])
 	}
 	return nil, nil
