@@ -20,6 +20,7 @@ func clockScenarios() []coretest.Scenario {
 		{Name: "prune-late-hint", Bug: bug.ChangesUntracked, Run: pruneLateHint},
 		{Name: "prune-one-round", Bug: bug.ReapEarly, Run: pruneOneRound},
 		{Name: "prune-volatile", Bug: bug.ReapVolatile, Run: pruneVolatile},
+		{Name: "prune-lost-share", Bug: bug.PruneBesideLostShare, Run: pruneLostShare},
 	}
 }
 
@@ -250,4 +251,22 @@ func pruneVolatile(t *testing.T) string {
 	w.view()
 	w.store(w.read(m), w.owners[0])
 	return w.restored()
+}
+
+// pruneLostShare: all owners have a version of an ended actor, but only one owner has that actor's share of a counter.
+func pruneLostShare(t *testing.T) string {
+	t.Helper()
+	w, old := newWriter(t)
+	withShare, _ := old.Put(version.Clock{}, old.Versions[0].Dot.Actor, version.Write{Kind: version.Count, Data: []byte("share")})
+	w.store(withShare, w.owners[1])
+	w.run(2 * removalTime)
+	if !w.read(w.owners[0]).Equal(old) {
+		return "clock entries are removed although an owner lacks a share"
+	}
+	w.store(withShare, w.owners...)
+	w.run(removalTime)
+	if n := w.longestClock(); n != 1 {
+		t.Errorf("%d clock entries are left when all owners have the share; want 1", n)
+	}
+	return ""
 }

@@ -3,6 +3,7 @@ package forget
 import (
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -34,19 +35,34 @@ func (h *holders) fits(set version.Siblings, digest uint64) bool {
 	return own == 0 || own == digest
 }
 
+// comparedDigest is endedDigest, and also covers which shares of counters the ended actors have. A node that has lost a share in a
+// crash must get it back before it absorbs the amounts that this share carries (scenario prune-lost-share).
+func (h *holders) comparedDigest(set version.Siblings) uint64 {
+	digest := h.endedDigest(set)
+	for i := range set.Versions {
+		if v := &set.Versions[i]; v.Kind == version.Count && h.hasEnded(v.Dot.Actor) && !bug.On(bug.PruneBesideLostShare) {
+			digest += uint64(version.ValueLife(v.Dot)) // a hash of the dot
+		}
+	}
+	return digest
+}
+
 // confirmEntries reports whether this node's replica and hint have no version of an ended actor that the leader lacks. If so,
 // it tracks the key.
 func (k *track) confirmEntries(key core.KeyDigest, owner bool, set, hint version.Siblings) bool {
-	at, same := key.Key.Position(), set.IsEmpty()
+	h, at := k.holders, key.Key.Position()
+	same, tracked := set.IsEmpty(), h.endedDigest(hint)
 	if owner {
-		same = k.holders.endedDigest(set) == key.Digest
+		same, tracked = h.comparedDigest(set) == key.Digest, h.endedDigest(set)
 	}
+	hinted := h.comparedDigest(hint)
+	otherHint := hinted != 0 && hinted != key.Digest
 	earlier, taken := k.endedDigests[at] // perhaps by another key at this position
-	conflict := taken && earlier != key.Digest
-	if !same || conflict || !k.holders.fits(hint, key.Digest) {
+	conflict := taken && earlier != tracked
+	if !same || otherHint || conflict {
 		return false
 	}
-	k.endedDigests[at] = key.Digest
+	k.endedDigests[at] = tracked
 	return true
 }
 

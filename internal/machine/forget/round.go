@@ -191,7 +191,7 @@ func (f *Forget) nextBatch(now core.Now, r *round, out *core.Out) (keys []core.K
 		case r.kind != core.RoundActiveClocks:
 			keys = append(keys, core.KeyDigest{Key: key, Digest: digestOf(set)})
 		case !set.Replaced(h.hasEnded).IsEmpty():
-			keys = append(keys, core.KeyDigest{Key: key, Digest: h.endedDigest(set)})
+			keys = append(keys, core.KeyDigest{Key: key, Digest: h.comparedDigest(set)})
 		}
 	}
 	f.budget.chargeRemote(now.Mono, records*admission.ItemCost+size)

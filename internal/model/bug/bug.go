@@ -78,6 +78,8 @@ const (
 	ReleasesInMinority Bug = "releases-in-minority"
 	// ReleaseUnaware: a member of another site takes part in a round although the leader has another layout of that site.
 	ReleaseUnaware Bug = "release-unaware"
+	// PruneBesideLostShare: clock entries are removed although the owners have different shares of ended actors.
+	PruneBesideLostShare Bug = "prune-beside-lost-share"
 	// NoRemovalCredit: writes do not pay for the removal of keys.
 	NoRemovalCredit Bug = "no-removal-credit"
 	// ChangesUntracked: a confirmation stays valid when its key changes.

@@ -82,7 +82,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.PullFromOne, bug.IgnoreStamp, bug.RetireAtOnce, bug.SyncedByNumber,
 		bug.ReapWithoutOthers, bug.ReapWithoutSilent, bug.OverwriteOwnCopy, // less than one run in a hundred finds them
 		bug.ReapVolatile, bug.SecondRoundAtOnce, bug.ChangesUntracked, bug.OldMessages,
-		bug.RepeatClearsTrack, bug.AcceptAnyTrack, bug.ReapUncompared, bug.ReleaseAtOnce, bug.NoRemovalCredit,
+		bug.RepeatClearsTrack, bug.AcceptAnyTrack, bug.ReapUncompared, bug.ReleaseAtOnce, bug.NoRemovalCredit, bug.PruneBesideLostShare,
 		bug.StoreAnywhere, bug.ReleaseEarly, bug.ReleasesInMinority, bug.ReleaseUnaware, bug.CarryFormerHolder,
 		bug.PassToFewer, bug.PlanAlone, bug.PlanBehind, bug.MoveReplacedPlan,
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
