@@ -209,6 +209,9 @@ func (h *Handoff) receivers(p ring.Partition, owner id.Node) (peers []id.Node, t
 		return []id.Node{h.receiverIn(site, p)}, false
 	}
 	all := h.liveOwners(p)
+	if bug.On(bug.HintToFormerOwner) {
+		all = []id.Node{owner}
+	}
 	toSelf = slices.Contains(all, h.config.Self)
 	return slices.DeleteFunc(all, func(n id.Node) bool { return n == h.config.Self }), toSelf
 }

@@ -149,8 +149,16 @@ func (h *Handoff) needsHints(p *pull, n id.Node) bool {
 		return true
 	}
 	// If a copy is lost, the dead member may have the only other one (scenario refill-dead-fallback).
-	lost := p.refill || slices.ContainsFunc(p.from.Owners(p.partition), h.isRemoved)
+	lost := p.refill || slices.ContainsFunc(p.from.Owners(p.partition), h.isRemoved) || h.replacesRefill(p)
 	return lost && p.from.Has(n) && !bug.On(bug.SkipDeadHints)
+}
+
+// replacesRefill reports whether a pull takes its partition from an owner that is not filled. The layout change ends that
+// owner's refill, so the pull must wait for the same hints (scenario replace-unfilled).
+func (h *Handoff) replacesRefill(p *pull) bool {
+	return !bug.On(bug.ReplaceRefill) && slices.ContainsFunc(p.from.Owners(p.partition), func(n id.Node) bool {
+		return h.isFilling(n) && !h.view.Layouts.Newest().Owns(n, p.partition)
+	})
 }
 
 // isOfOtherSite reports whether a pull copies the first data of this site from another one.

@@ -483,11 +483,25 @@ func (w *world) checkView(n *node, v *core.View) {
 }
 
 func (w *world) checkSynced(n *node, l *ring.Layout) {
+	old, involved := w.truth.layouts[l.Parent()], map[id.Node]bool{}
+	for p := range ring.Partition(l.Partitions()) {
+		if old != nil && staysInPlace(old, l, p) {
+			continue
+		}
+		for _, o := range l.Members() {
+			involved[o.ID] = involved[o.ID] || old == nil || old.Owns(o.ID, p) || l.Owns(o.ID, p)
+		}
+	}
 	for _, member := range l.Members() {
-		if !w.truth.synced[member.ID][l.Name()] && !n.knowsRemoved(member.ID) {
+		if involved[member.ID] && !w.truth.synced[member.ID][l.Name()] && !n.knowsRemoved(member.ID) {
 			w.addFault("%s moved to %v, but %s has not copied its data", n.cfg.Self, l.Name(), member.ID)
 		}
 	}
+}
+
+// staysInPlace reports whether a partition has the same owners and quorums in two layouts.
+func staysInPlace(old, next *ring.Layout, p ring.Partition) bool {
+	return old.Quorums() == next.Quorums() && slices.Equal(slices.Sorted(slices.Values(old.Owners(p))), slices.Sorted(slices.Values(next.Owners(p))))
 }
 
 // knowsRemoved reports whether a node knows that another one was removed from the cluster.
@@ -517,7 +531,7 @@ func (w *world) checkRetired(n *node, l *ring.Layout) {
 				left++
 			}
 		}
-		if need := min(left, len(owners)-old.ReadQuorum(n.cfg.R)+1); confirmed < need {
+		if need := min(left, len(owners)-old.ReadQuorum(n.cfg.R)+1); confirmed < need && !staysInPlace(old, l, ring.Partition(p)) {
 			w.addFault("%s retired %v, but only %d owners of partition %d refuse reads by it; %d are needed", n.cfg.Self, l.Parent(), confirmed, p, need)
 		}
 	}

@@ -109,6 +109,18 @@ const (
 	RetireAtOnce Bug = "retire-at-once"
 	// SyncedByNumber: copies count for every layout with the same number.
 	SyncedByNumber Bug = "synced-by-number"
+	// SkipDeadOwner: a layout change ends without a dead member that owns or gains a moving partition.
+	SkipDeadOwner Bug = "skip-dead-owner"
+	// SkipAtNewQuorums: a change of R or W ends without a dead member, because no partition gets other owners.
+	SkipAtNewQuorums Bug = "skip-at-new-quorums"
+	// SkipBesideLostCopy: a layout change ends without a dead bystander although a moving partition has lost a copy.
+	SkipBesideLostCopy Bug = "skip-beside-lost-copy"
+	// MoveToDeadVoters: a layout change ends although half of the next layout's members are dead.
+	MoveToDeadVoters Bug = "move-to-dead-voters"
+	// ReplaceRefill: a node that takes a partition from an unfilled owner does not wait for the hints of dead members.
+	ReplaceRefill Bug = "replace-refill"
+	// HintToFormerOwner: a hint waits for its owner although that node has lost the partition.
+	HintToFormerOwner Bug = "hint-to-former-owner"
 	// PlanAlone: a node uses the layout that it has planned without a decision.
 	PlanAlone Bug = "plan-alone"
 	// PlanBehind: a node plans from a layout although it knows that reads have moved to a later one.

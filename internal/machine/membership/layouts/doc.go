@@ -23,12 +23,15 @@
 //   - A node whose plan was replaced, and that does not get the later one, plans again.
 //   - PhaseCopy ends when each member of the new layout has reported the new layout's
 //     name as Synced, and the voters have decided that its owners answer reads.
-//   - PhaseMoved ends when N-R+1 old owners of each partition refuse reads by the old
+//   - A bystander is a member that neither owns nor gains a moving partition. PhaseCopy
+//     ends without a dead one, unless a copy is lost or half of the new layout's members
+//     are dead (bystander.go).
+//   - PhaseMoved ends when N-R+1 old owners of each moving partition refuse reads by the old
 //     layout. N is the old layout's number of owners. R is the configured one, but at
 //     most N.
 //
-// A dead new owner blocks the end of PhaseCopy. More than R-1 dead old owners of a
-// partition block the end of PhaseMoved. Both layouts stay live until the members return
+// Any other dead member of the new layout blocks the end of PhaseCopy. More than R-1 dead old owners of a
+// moving partition block the end of PhaseMoved. Both layouts stay live until the members return
 // or are removed, and the status names these members. Failure detection never changes a
 // layout, because the data of a dead member would be lost with it.
 //

@@ -25,7 +25,7 @@ func (pl *Planner) AdvancePhase() {
 			pl.goBack()
 		}
 	case core.PhaseMoved:
-		if pl.readsRetired(t.Layouts.Live[0]) {
+		if pl.readsRetired(t.Layouts.Live[0], t.Layouts.Live[1]) {
 			t.SetLayouts(core.LayoutState{Live: t.Layouts.Live[1:], Phase: core.PhaseDone})
 		}
 	case core.PhaseNone, core.PhaseDone:
@@ -45,8 +45,9 @@ func (pl *Planner) goBack() {
 }
 
 // AllSynced reports whether each member of the layout has copied all partitions that it
-// gained in this layout, and is filled if the change waits for that.
+// gained in this layout, and is filled if the change waits for that. It skips the dead members that the change does not need.
 func (pl *Planner) AllSynced(l *ring.Layout) bool {
+	change := pl.change(pl.topology.Layouts.Live[0], l)
 	mustBeFilled := WaitsForFilled(pl.topology.Layouts.Live[0], l, &pl.topology.Decisions)
 	for _, member := range l.Members() {
 		rec, ok := pl.roster.Record(member.ID)
@@ -56,7 +57,8 @@ func (pl *Planner) AllSynced(l *ring.Layout) bool {
 		if bug.On(bug.SyncedByNumber) && ok && rec.Synced.Number == l.Name().Number {
 			continue
 		}
-		if !ok || rec.Synced != l.Name() || mustBeFilled && rec.Fill.IsFilling() {
+		awaited := rec.Synced != l.Name() && change.Needs(member.ID) != NeedsNothing
+		if !ok || awaited || mustBeFilled && rec.Fill.IsFilling() {
 			return false
 		}
 	}
@@ -64,9 +66,9 @@ func (pl *Planner) AllSynced(l *ring.Layout) bool {
 }
 
 // readsRetired reports whether reads by the old layout can no longer succeed, because
-// fewer than R owners of each partition would answer them. Owners that were removed are not
-// waited for.
-func (pl *Planner) readsRetired(old *ring.Layout) bool {
+// fewer than R owners of each moving partition would answer them. Owners that were removed are not
+// waited for. For the other partitions, reads by both layouts ask the same owners.
+func (pl *Planner) readsRetired(old, next *ring.Layout) bool {
 	if bug.On(bug.RetireAtOnce) || pl.comesFromOtherSite(old) {
 		return true
 	}
@@ -80,6 +82,7 @@ func (pl *Planner) readsRetired(old *ring.Layout) bool {
 			refusing = append(refusing, member.ID)
 		}
 	}
+	change := pl.change(old, next)
 	for p := range old.Partitions() {
 		confirmed, left := 0, 0
 		for _, owner := range old.Owners(ring.Partition(p)) {
@@ -90,7 +93,7 @@ func (pl *Planner) readsRetired(old *ring.Layout) bool {
 				left++
 			}
 		}
-		if confirmed < min(need, left) {
+		if confirmed < min(need, left) && change.moves(ring.Partition(p)) {
 			return false
 		}
 	}
@@ -105,9 +108,15 @@ func (pl *Planner) Blocking() []id.Node {
 	live, stamp := pl.topology.Published.Live, pl.topology.Published.Stamp()
 	switch pl.topology.Published.Phase {
 	case core.PhaseCopy:
-		members, blocks = live[1].Members(), func(rec core.Member) bool { return rec.Synced != live[1].Name() }
+		members = live[1].Members()
+		blocks = func(rec core.Member) bool {
+			return rec.Synced != live[1].Name() && pl.change(live[0], live[1]).Needs(rec.ID) != NeedsNothing
+		}
 	case core.PhaseMoved:
-		members, blocks = live[0].Members(), func(rec core.Member) bool { return rec.Stamp.Older(stamp) }
+		members = live[0].Members()
+		blocks = func(rec core.Member) bool {
+			return rec.Stamp.Older(stamp) && pl.change(live[0], live[1]).Involves(rec.ID)
+		}
 	case core.PhaseNone, core.PhaseDone:
 		return nil
 	}

@@ -40,7 +40,11 @@ func (w *waits) keeping() {
 	const why = "keeps damaged tables that an operator must salvage; 'dynamo status' says how"
 	for i := range w.st.Members {
 		m := &w.st.Members[i]
-		if awaited := w.st.Layouts.Phase == core.PhaseCopy || m.State == core.Leaving; awaited && m.Fill.Kept == core.KeptNeeded {
+		if m.Fill.Kept != core.KeptNeeded {
+			continue
+		}
+		awaited := w.st.Layouts.Phase == core.PhaseCopy && layouts.ChangeOf(w.st).Needs(m.ID) != layouts.NeedsNothing
+		if awaited || m.State == core.Leaving {
 			w.add(m, "it "+why, why)
 		}
 	}
@@ -88,20 +92,51 @@ func (w *waits) copying(old, next *ring.Layout) {
 		if m.Fill.IsFilling() && layouts.WaitsForFilled(old, next, &w.st.Decisions) {
 			w.add(m, describeFilling(m)+", and no node may give its copies away until then", "has a new disk that is not filled")
 		}
-		if m.Synced == next.Name() {
-			continue
+		if m.Synced != next.Name() {
+			w.unsynced(m)
 		}
+	}
+	switch {
+	case len(w.all) > 0:
+		w.sources(old, next)
+		w.hints(old)
+	case !w.filling(old):
+		w.voting()
+	}
+}
+
+// mayHaveHints is why a change that lacks a copy waits for a dead member.
+const mayHaveHints = "its hints may have the only copy of writes that were on a lost disk"
+
+// unsynced adds a member that has not reported its copies of the next layout, if the change needs that member.
+func (w *waits) unsynced(m *core.MemberStatus) {
+	switch layouts.ChangeOf(w.st).Needs(m.ID) {
+	case layouts.NeedsOwner:
 		doing := "it copies its partitions"
 		if m.ID == w.st.Self && w.st.Pulls > 0 {
 			doing = fmt.Sprintf("it has copied %d of %d partitions", w.st.Pulls-w.st.PullsLeft, w.st.Pulls)
 		}
 		w.add(m, doing, "has not copied its partitions")
+	case layouts.NeedsAnswer:
+		w.add(m, "it has not confirmed the next layout", "has not confirmed the next layout")
+	case layouts.NeedsHints:
+		w.add(m, "", mayHaveHints)
+	case layouts.NeedsVote:
+		w.add(m, "", "more than half of the nodes in the next layout must be running")
+	case layouts.NeedsNothing:
 	}
-	switch {
-	case len(w.all) > 0:
-		w.sources(old, next)
-	case !w.filling(old):
-		w.voting()
+}
+
+// hints adds the dead members of the old layout, if others cannot finish copying without their hints.
+func (w *waits) hints(old *ring.Layout) {
+	if !layouts.ChangeOf(w.st).LacksCopy() {
+		return
+	}
+	self := w.st.Member(w.st.Self)
+	for _, m := range w.members(old) {
+		if m.Status == core.Dead && m.Site == self.Site {
+			w.add(m, "", mayHaveHints)
+		}
 	}
 }
 
@@ -180,11 +215,11 @@ func (w *waits) majority(silent []*core.MemberStatus, of int) {
 	}
 }
 
-// moving adds the old owners that may still answer reads by the old layout.
+// moving adds the old owners of moving partitions that may still answer reads by the old layout.
 func (w *waits) moving(old *ring.Layout) {
 	stamp := w.st.Layouts.Stamp()
 	for _, m := range w.members(old) {
-		if m.Stamp.Older(stamp) {
+		if m.Stamp.Older(stamp) && layouts.ChangeOf(w.st).Involves(m.ID) {
 			w.add(m, "it still answers reads by the old layout", "may still answer reads by the old layout")
 		}
 	}
