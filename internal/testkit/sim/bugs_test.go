@@ -85,6 +85,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.RepeatClearsTrack, bug.AcceptAnyTrack, bug.ReapUncompared, bug.ReleaseAtOnce, bug.NoRemovalCredit,
 		bug.StoreAnywhere, bug.ReleaseEarly, bug.ReleasesInMinority, bug.ReleaseUnaware, bug.CarryFormerHolder,
 		bug.PassToFewer, bug.PlanAlone, bug.PlanBehind, bug.MoveReplacedPlan,
+		bug.SkipDeadOwner, bug.SkipAtNewQuorums, bug.SkipBesideLostCopy, bug.MoveToDeadVoters, bug.ReplaceRefill, bug.HintToFormerOwner,
 		bug.ServeOldDisk, bug.ServeBeforeConfirmation, bug.TrustClock, bug.DropNewWrites,
 		bug.ServeForming, bug.LeaveFounder, bug.AcceptRemoved, bug.KeepRemovedDisk, bug.DecideAlone,
 		bug.KeepEarlierVoter, bug.KeepEarlierDisk, bug.AcceptEarlierDisk, bug.WarnAtLastCopy, bug.CancelMoved, bug.StayWithoutCopy,

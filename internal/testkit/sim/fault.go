@@ -93,16 +93,17 @@ func (k FaultKind) String() string {
 type trigger uint8
 
 const (
-	noTrigger trigger = iota
-	onCommit          // one of the fault's nodes commits a batch; the fault begins around the fsync
-	onCopy            // a layout change begins
-	onMoved           // reads begin to use the newer layout
-	onIngest          // one of the fault's nodes begins an ingest; the fault begins before it ends
+	noTrigger   trigger = iota
+	onCommit            // one of the fault's nodes commits a batch; the fault begins around the fsync
+	onCopy              // a layout change begins
+	onMoved             // reads begin to use the newer layout
+	onIngest            // one of the fault's nodes begins an ingest; the fault begins before it ends
+	onBystander         // a layout change begins that moves no partition of the fault's node; otherwise the fault never begins
 )
 
 // String returns the name of the trigger.
 func (t trigger) String() string {
-	return [...]string{noTrigger: "nothing", onCommit: "commit", onCopy: "copy", onMoved: "moved", onIngest: "ingest"}[t]
+	return [...]string{noTrigger: "nothing", onCommit: "commit", onCopy: "copy", onMoved: "moved", onIngest: "ingest", onBystander: "bystander"}[t]
 }
 
 // maxWait returns how long a fault waits for the trigger.

@@ -24,15 +24,21 @@ func (w *injector) scheduleFault(i int) {
 		return
 	}
 	w.waitingFaults = append(w.waitingFaults, i)
-	w.queue.push(w.now+f.On.maxWait(), func() { w.startFault(i) })
+	w.queue.push(w.now+f.On.maxWait(), func() {
+		if f.On != onBystander {
+			w.startFault(i)
+			return
+		}
+		w.waitingFaults = slices.DeleteFunc(w.waitingFaults, func(n int) bool { return n == i })
+	})
 }
 
-// fireTrigger starts the faults that wait for t, after a random delay up to within. A commit or an ingest
+// fireTrigger starts the faults that wait for t, after a random delay up to within. A commit, an ingest or a bystander
 // triggers only faults of its own node.
 func (w *injector) fireTrigger(t trigger, p *process, within time.Duration) {
 	w.waitingFaults = slices.DeleteFunc(w.waitingFaults, func(i int) bool {
 		f := &w.plan.Faults[i]
-		if f.On != t || (t == onCommit || t == onIngest) && !p.isIn(f.Nodes) {
+		if f.On != t || (t == onCommit || t == onIngest || t == onBystander) && !p.isIn(f.Nodes) {
 			return false
 		}
 		if f.Kind == Away { // before the node can send its unowned keys to their owners

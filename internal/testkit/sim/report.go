@@ -155,6 +155,7 @@ type FaultStats struct {
 	Restarts             uint64
 	AddressChanges       uint64 // restarts with a new address
 	LayoutChanges        uint64
+	Bystanders           BystanderStats
 	Joined               uint64
 	SettleTime           time.Duration // the longest time that a healed cluster needed to settle
 }
@@ -292,6 +293,7 @@ func (s *Stats) String() string {
 	line("faults", "%d (%.0f an hour): %s", s.FaultTotal(), float64(s.FaultTotal())/s.Hours(), counts(faults))
 	line("growth", "%d nodes joined, %d layout changes, %d times that nodes were added during faults, %d faults during layout changes, %d restarts, %d with a new address; settled within %v after healing",
 		s.Joined, s.LayoutChanges, s.NodesAddedUnderFault, s.FaultsInLayoutChange, s.Restarts, s.AddressChanges, s.SettleTime.Round(time.Second))
+	line("bystanders", "%d missed a layout change, %d of them not their first in a row", s.Bystanders.Missed, s.Bystanders.Again)
 	line("health", "%d peers suspected, %d dead and down, %d dead but up, %d alive again; %d long failures detected",
 		s.Suspected, s.DeadAndDown, s.DeadButUp, s.AliveAgain, s.Detected)
 	line("breakers", "%d opened, %d half-open, %d closed again, %d opened again after a probe",

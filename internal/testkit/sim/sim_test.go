@@ -33,6 +33,7 @@ var (
 	dividedFlag      = flag.Bool("sim.divided", false, "whether all clusters of TestSeed and TestHours have two datacentres")
 	guardedFlag      = flag.Bool("sim.guarded", false, "whether all clusters of TestSeed and TestHours have guarded keys")
 	swapsFlag        = flag.Bool("sim.swaps", false, "whether operators replace disks in all clusters of TestSeed and TestHours")
+	bystandersFlag   = flag.Bool("sim.bystanders", false, "whether the bystanders of layout changes fail in all clusters of TestSeed and TestHours")
 	restoresFlag     = flag.Bool("sim.restores", false, "whether clients restore keys in all clusters of TestSeed and TestHours")
 	applicationsFlag = flag.Bool("sim.applications", false, "whether applications use all clusters of TestSeed and TestHours")
 	fallbacksFlag    = flag.Bool("sim.fallbacks", false, "whether all clusters of TestSeed and TestHours that change layouts limit their fallbacks")
@@ -81,6 +82,9 @@ func newPlan(seed uint64) *sim.Plan {
 	plan := sim.NewPlan(seed, *lengthFlag)
 	if *dividedFlag {
 		plan = sim.NewDividedPlan(seed, *lengthFlag)
+	}
+	if core.Stream(seed, "sim/with-bystanders").IntN(5) == 0 || *bystandersFlag {
+		plan.WithBystanders() // first, because the other features depend on the numbers of nodes and partitions
 	}
 	rng := core.Stream(seed, "sim/features")
 	for _, feature := range []struct {
@@ -164,6 +168,14 @@ func TestApplications(t *testing.T) {
 	s := runFeature(t, 2, func(p *sim.Plan) *sim.Plan { return p.WithApplications().WithUpgrade() })
 	if s.Types.Modelled == 0 {
 		t.Error("no answer was compared with the model")
+	}
+}
+
+// TestBystanders runs clusters whose layout changes end without members that are cut off or down.
+func TestBystanders(t *testing.T) {
+	long.Only(t)
+	if s := runFeature(t, 6, (*sim.Plan).WithBystanders); s.Bystanders.Missed == 0 {
+		t.Error("no bystander has missed a layout change")
 	}
 }
 
@@ -271,6 +283,7 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 	if s.Hours() >= rareHours {
 		must["acknowledged versions lost with their disks"] = s.LostDisks.VersionsGone
 		must["reads with a reduced quorum"] = s.Reduced.Reads
+		must["bystanders that missed a layout change"] = s.Bystanders.Missed
 	}
 	for _, outcome := range []string{"get ok", "get not_found", "put ok", "put quorum unknown", "put timeout unknown", "put stopped not_written", "put too_many_siblings not_written", "delete ok"} {
 		must[outcome] = s.Results[outcome]
