@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -30,9 +31,9 @@ func (p *Plan) WithBystanders() *Plan {
 	}
 	rng := core.Stream(p.Seed, "sim/bystanders")
 	if p.Nodes < maxNodes {
-		p.Faults = append(p.Faults, Fault{At: drawTime(rng, p.Length/10), For: p.joinTime(), Kind: Grow, Count: maxNodes - p.Nodes})
+		p.growToMost(drawTime(rng, p.Length/10))
 	}
-	p.Nodes, p.Partitions = maxNodes, defaultPartition
+	p.Partitions = defaultPartition
 	for range p.times(bystanderChangesPerHour) {
 		at, length := drawTime(rng, p.Length), time.Minute+drawTime(rng, 5*time.Minute)
 		p.Faults = append(p.Faults, Fault{At: at, For: drawTime(rng, time.Second), Kind: Reweigh, Nodes: 1 << rng.IntN(p.Nodes)})
@@ -46,6 +47,21 @@ func (p *Plan) WithBystanders() *Plan {
 	p.sortFaults()
 	slices.SortStableFunc(p.Bursts, func(a, b Burst) int { return cmp.Compare(a.At, b.At) })
 	return p
+}
+
+// growToMost adds nodes until there are maxNodes. Faults of the whole cluster, or of a whole datacentre, hit these nodes too.
+func (p *Plan) growToMost(at time.Duration) {
+	p.Faults = append(p.Faults, Fault{At: at, For: p.joinTime(), Kind: Grow, Count: maxNodes - p.Nodes})
+	for added := p.Nodes; added < maxNodes; added++ {
+		for i := range p.Faults {
+			f := &p.Faults[i]
+			losesDatacentre := f.Kind == Lose && p.datacentreOf(bits.TrailingZeros32(f.Nodes)) == p.datacentreOf(added)
+			if losesDatacentre || f.Kind == Blackout {
+				f.Nodes |= 1 << added
+			}
+		}
+	}
+	p.Nodes = maxNodes
 }
 
 // maxFailedBystanders is how many bystanders of one change fail. With more, the others would seldom have a majority.
