@@ -38,7 +38,7 @@ const (
 	catchUpFactor = 16
 
 	// endedTogether is the span of time whose values are dropped together, so that one read of the index finds many of them.
-	endedTogether = 500 * time.Millisecond
+	endedTogether = 2 * time.Second
 
 	// rowsInterval is how often a node that is late drops the rows before the other keys, because watchers wait for that.
 	rowsInterval = time.Second
@@ -109,7 +109,7 @@ func (x *Expiry) drop(now core.Now, until int64, limit core.Limit, out *core.Out
 		limit = core.Limit{Keys: catchUpFactor * limit.Keys, Bytes: catchUpFactor * limit.Bytes}
 	}
 	cost, rowsDone := 0, true
-	if late >= rowsInterval && now.Mono >= x.rowsAt {
+	if late > endedTogether && now.Mono >= x.rowsAt {
 		if cost, rowsDone = x.records.DropEndedRows(until, limit, out); rowsDone {
 			x.rowsAt = now.Mono + rowsInterval
 		}

@@ -162,7 +162,7 @@ func TestEndedValuesAreDroppedGently(t *testing.T) {
 	}
 	c.owners[0].tracker.expiryCredit = 0
 	dropped := c.owners[0].replica.DroppedValues
-	c.run(time.Second + core.MaxClockError)
+	c.run(endedTogether + core.MaxClockError)
 	before := dropped()
 	c.run(time.Second)
 	if n := dropped() - before; n == 0 || n > uint64(endedKeys*(time.Second/endedPause+1)) {
@@ -201,8 +201,8 @@ func TestRowsAreDroppedFirst(t *testing.T) {
 		c.collect(m)
 	}
 	m.tracker.expiryCredit = 0
-	c.run(2*time.Second + core.MaxClockError + rowsInterval)
-	if n := m.replica.DroppedValues(); n > keys/2 {
+	c.run(2*endedTogether + core.MaxClockError + rowsInterval)
+	if n := m.replica.DroppedValues(); n > keys*2/3 {
 		t.Fatalf("%d values are dropped; the test needs a backlog", n)
 	}
 	for i := range rows {

@@ -126,7 +126,7 @@ func (x *dueIndex) addEnd(i int, at int64) {
 }
 
 // NextEnd returns the time at which the next value ends, in Unix nanoseconds, or math.MaxInt64 if none does.
-// 0 means that it is not known yet.
+// The result may be too early; 0 means that it is not known yet.
 func (r *Replica) NextEnd() int64 {
 	if len(r.due.ends) == 0 {
 		return never
@@ -160,8 +160,7 @@ func (r *Replica) DropEnded(until int64, limit core.Limit, out *core.Out) (bytes
 		entries, next := r.scanEnds(p, x.ends[i], until, limit, out)
 		for _, key := range entries {
 			if bytes >= limit.Bytes {
-				_, _, at, _, _ := core.ParseDueKey(key)
-				next = max(1, at)
+				next = timeOfEnd(key)
 				break
 			}
 			bytes += len(key) + r.dropEnded(key, until, out)
@@ -214,30 +213,34 @@ func (r *Replica) DropEndedRows(until int64, limit core.Limit, out *core.Out) (b
 	return 0, true
 }
 
-// scanEnds returns entries of the kind DueEnd until a time, and the time of the next one. There are none before
+// scanEnds returns entries of the kind DueEnd until a time, and a time before which no other entry is due. There are none before
 // first. An LSM tree would search among the entries that were removed there.
 func (r *Replica) scanEnds(p ring.Partition, first, until int64, limit core.Limit, out *core.Out) (entries [][]byte, next int64) {
 	if first == 1 {
 		first = 0 // addEnd rounds it up
 	}
-	from, to := core.DueRange(p, core.DueEnd, first, never-1)
-	next = never
-	more, err := r.store.base.Scan(from, to, limit, func(key, _ []byte) bool {
-		if _, _, at, _, _ := core.ParseDueKey(key); at > until {
-			next = at
-			return false
-		}
-		entries = append(entries, key)
-		return true
-	})
-	if err != nil {
-		r.fail(from, err, out)
+	from, to := core.DueRange(p, core.DueEnd, first, until)
+	entries, more := r.DueEntries(from, to, limit, out)
+	switch {
+	case more != nil:
+		return entries, timeOfEnd(more)
+	case len(entries) > 1:
+		return entries, until + 1 // a busy partition soon has more, so a search for the exact time would be wasted
 	}
-	if more != nil && next == never {
-		_, _, at, _, _ := core.ParseDueKey(more)
-		next = max(1, at)
+	_, end := core.DueRange(p, core.DueEnd, 0, never-1)
+	switch later, more := r.DueEntries(to, end, core.Limit{Keys: 1, Bytes: limit.Bytes}, out); {
+	case len(later) > 0:
+		return entries, timeOfEnd(later[0])
+	case more != nil: // the scan has skipped damaged entries
+		return entries, timeOfEnd(more)
 	}
-	return entries, next
+	return entries, never
+}
+
+// timeOfEnd returns the time of an entry for dueIndex.ends, in which 0 has another meaning.
+func timeOfEnd(entry []byte) int64 {
+	_, _, at, _, _ := core.ParseDueKey(entry)
+	return max(1, at)
 }
 
 // dropEnded handles one entry of the kind DueEnd, and returns the size of the record.

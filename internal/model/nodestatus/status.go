@@ -173,7 +173,7 @@ type ReadRepair struct {
 type Forgetting struct {
 	Reaped    uint64  `json:"reaped"`              // deleted keys that were removed from this node
 	Pruned    uint64  `json:"pruned"`              // clock entries that were removed from this node
-	Waiting   int     `json:"waiting"`             // keys that wait for their second round
+	Waiting   int     `json:"waiting"`             // keys that wait for the end of their removal round
 	Cancelled uint64  `json:"cancelled"`           // cancelled rounds of this node
 	BlockedBy Blocker `json:"blocked_by,omitzero"` // the member that blocks all rounds; absent if none does
 	// Overdue is the oldest deleted or expired key that should already be removed: on this node, or with all=true in the

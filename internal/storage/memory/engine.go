@@ -18,7 +18,7 @@ const pairOverhead = 112
 
 // shortScan is the largest number of pairs that a scan collects without a copy of the tree. Background work reads
 // chunks of this size.
-const shortScan = 256
+const shortScan = 1024
 
 // pair is a stored key. It shares its value with the committed batch.
 type pair struct {
