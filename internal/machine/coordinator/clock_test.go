@@ -111,3 +111,19 @@ func TestChangeByAWrongClockHasTheTimeOfTheOthers(t *testing.T) {
 		t.Errorf("the count has the time %v, and the own clock shows %v", got, b.now.Wall)
 	}
 }
+
+// A change with a TTL is forwarded only after the members have agreed on its format. Without lives, the receiver would write the
+// whole key again, which can undo concurrent changes.
+func TestForwardedChangeWithTTLHasALife(t *testing.T) {
+	b := newBench(t, "a", 3)
+	b.clockView(core.ClockRight)
+	b.Coordinator.view.Agreed = core.FormatTypes
+	m := b.forwardOf()
+	m.Op, m.Value, m.Update = core.OpUpdate, nil, increment(1)
+	m.Options.Overwrite, m.Options.Expires = true, int64(b.now.Wall+time.Minute)
+	b.forward(m, 1)
+	b.answerReads(0)
+	if set := b.take("b").Msg.(*core.Apply).Set; set.CountEnds() != 1 {
+		t.Errorf("the key is %+v; want its expiry as a version of its own", set)
+	}
+}

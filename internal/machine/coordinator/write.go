@@ -83,13 +83,14 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 // localWrite returns what this node's replica is to mint.
 func (w *writing) localWrite(now core.Now) core.LocalWrite {
 	r, c := w.r, w.r.c
+	agreed := max(c.view.Agreed, r.Format()) // the node that has forwarded the request may have heard of the agreement first
 	local := core.LocalWrite{
 		For: w.hintsFor(), RefuseLongClock: r.mayHandOver(), Earlier: core.EarlierUnknown, Replaced: r.found.replaced,
 		// Changes may come all the time, and a second version would replace those that have seen the first one.
 		RefuseParts: w.mayMiss() && w.read == quorum.Undecided,
 		Key:         r.Key, Context: r.Context, Overwrite: r.Options.Overwrite,
 		Wall: int64(now.Wall), ReplaceEnded: c.view.Clock.At(now) == core.ClockRight, Known: r.found.merged,
-		ClockCode: c.clockCode(now), Lives: c.view.Agreed >= core.FormatLives, Ordered: c.view.Agreed >= core.FormatRounds,
+		ClockCode: c.clockCode(now), Lives: agreed >= core.FormatLives, Ordered: agreed >= core.FormatRounds,
 		Write: version.Write{
 			ID: r.Options.WriteID, Tombstone: r.Op == core.OpDelete, Timestamp: int64(now.Wall), Expires: r.Options.Expires, Data: r.Value,
 		},
