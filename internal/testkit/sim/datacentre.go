@@ -95,8 +95,9 @@ type siteState struct {
 	name    string
 	stamp   core.Stamp
 	layouts []*ring.Layout
-	moved   ring.Name // the latest layout to which reads have moved
-	gone    bool      // the datacentre was removed
+	moved   ring.Name     // the latest layout to which reads have moved
+	movedAt time.Duration // when they did
+	gone    bool          // the datacentre was removed
 }
 
 // noteSite handles a view of a node that may belong to another site than before. The stamps of two sites cannot be compared.

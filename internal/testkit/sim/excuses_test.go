@@ -92,3 +92,29 @@ func TestOldDiskIsExcused(t *testing.T) {
 		t.Errorf("the excuse was needed %d times, and the violations are %v", n, c.Violations())
 	}
 }
+
+// With N=2 and W=2, a new owner copies from one old owner. Only the other one has a write with W=1, and hands it over later.
+func TestSmallWIsExcusedUntilHandedOver(t *testing.T) {
+	plan := manualPlan(1, 5)
+	plan.N, plan.R, plan.W = 2, 2, 2
+	s := newFillStage(t, plan)
+	s.isolate(true, s.a)
+	s.mustDo(Request{Node: s.a, Op: core.OpPut, Key: "k", Value: "x", Strict: true, Quorum: 1})
+	s.run(changeTime)
+	s.isolate(false, s.a)
+	s.noPulls = true
+	s.leave(s.a)
+	s.run(changeTime)
+	s.isolate(true, s.a)
+	s.noPulls = false
+	s.run(4 * changeTime)
+	if n := s.w.report.Stats.Excuses[smallWMoved]; n == 0 {
+		t.Errorf("the excuse was not needed; the layout is %v", s.layouts().Stamp())
+	}
+	s.noRepairs = false
+	s.isolate(false, s.a)
+	s.run(4 * changeTime)
+	if got := s.get(s.b, true); got.Code != core.CodeOK || len(s.Violations()) > 0 {
+		t.Errorf("a later get ends with %v, and the violations are %v", got.Code, s.Violations())
+	}
+}

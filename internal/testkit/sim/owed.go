@@ -39,9 +39,18 @@ func (w *facts) due(o owed) audit.Set {
 func (h *history) mustBeRead(k *keyHistory, site, r int) (must owed) {
 	h.updateKeyRestored(k)
 	p := h.plan
+	var uncopied audit.Set // a new owner reads only enough old ones for the configured W
 	for n := max(p.N-r+1, 1); n < len(k.strict[site]); n++ {
 		must.mints.AddAll(k.strict[site][n])
+		if n < p.W {
+			k.strict[site][n].Each(func(i int) {
+				if k.mints[i].minted <= h.sites[site].movedAt {
+					uncopied.Add(i)
+				}
+			})
+		}
 	}
+	must.except(uncopied, smallWMoved)
 	must.except(k.lost.Minus(h.mustSurvive(k)), allDisksLost)
 	must.except(k.reverted, recentCopy)
 	return must
