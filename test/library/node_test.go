@@ -29,10 +29,6 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(checker.Tests(m))
 }
 
-// patience limits all waiting in tests. It is much longer than necessary, because a machine can be
-// slow or suspended.
-const patience = 2 * time.Minute
-
 // memoryConfig returns a fast configuration with data in memory. DYNAMO_ENGINE and DYNAMO_TRANSPORT
 // select another engine and transport. The tests must pass with all of them, except where a comment
 // says why not.
@@ -118,15 +114,6 @@ func startCluster(t *testing.T, nodes int, c *dynamo.Config) []*dynamo.Node {
 		waitReady(t, n)
 	}
 	return out
-}
-
-func waitReady(t *testing.T, n *dynamo.Node) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := n.Ready(ctx); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func put(t *testing.T, n *dynamo.Node, key, value string, c *dynamo.Context, options ...dynamo.Option) *dynamo.Context {

@@ -1,8 +1,7 @@
-//go:build long || race || simbugs
-
 package library
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -31,6 +30,8 @@ import (
 // results. At the end, the checks of package audit compare them with the promises of the database.
 //
 // The tests always use pebble, because most other engines cannot store data on the disks in memory.
+//
+// This file has no tests and no build tag, so that a test which is added with -overlay can use inLab.
 
 const (
 	virtualKeys    = 16
@@ -492,4 +493,17 @@ func (l *lab) problems() []audit.Problem {
 		})
 	}
 	return l.log.Check(func(key string) []audit.Replica { return copies[key] })
+}
+
+// patience limits all waiting in tests. It is much longer than necessary, because a machine can be
+// slow or suspended.
+const patience = 2 * time.Minute
+
+func waitReady(t *testing.T, n *dynamo.Node) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := n.Ready(ctx); err != nil {
+		t.Fatal(err)
+	}
 }
