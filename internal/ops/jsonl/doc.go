@@ -3,6 +3,7 @@
 //
 // An export turns each record into a line (line.go). An import removes compression and UTF-16 (input.go), cuts the text
 // into objects (split.go), turns each into a record (parse.go, json.go), and refuses keys that it has had (seen.go).
+// Rows of CSV first become objects (csv.go), and templates turn such plain objects into lines (records.go).
 //
 // # Decisions
 //

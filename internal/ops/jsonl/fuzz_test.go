@@ -28,7 +28,7 @@ func checkRoundTrip(t rapid.TB, want *backup.Record) {
 	if err != nil || bytes.IndexFunc(text, unicode.IsControl) != len(text)-1 {
 		t.Fatalf("%q, %v", text, err)
 	}
-	got, err := parse(text, now)
+	got, err := parse(text, now, nil)
 	if got.Database == 0 {
 		got.Digest = want.Digest // it is not exported
 	}
@@ -48,7 +48,7 @@ func checkFile(t *testing.T, file []byte) (good int) {
 		if err != nil {
 			return good
 		}
-		r, err := parse(object, now)
+		r, err := parse(object, now, nil)
 		if err != nil {
 			if strings.ContainsFunc(err.Error(), unicode.IsControl) {
 				t.Fatalf("%q has the error %q", object, err)

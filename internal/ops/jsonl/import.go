@@ -17,7 +17,7 @@ import (
 // MaxBad is the number of bad lines at which an import stops, because the file is probably not meant for it.
 const MaxBad = 1000
 
-// ErrNotText is wrapped by the error for an input that cannot have JSON Lines. Nothing was written.
+// ErrNotText is wrapped by the error for an input that cannot have JSON or CSV. Nothing was written.
 var ErrNotText = errors.New("cannot be imported")
 
 // ImportOptions has the options of Import.
@@ -27,6 +27,8 @@ type ImportOptions struct {
 	Replace     bool   // also replace the values of keys that differ from their lines
 	DryRun      bool   // only check and count
 	SkipGuarded bool   // leave out guarded keys
+	Mapping     Mapping
+	Zone        *time.Location // of times that have none; nil: their lines are bad
 	// Progress is called often, from several goroutines, with the bytes that were read from the input.
 	Progress func(keys uint64, read int64)
 }
@@ -53,10 +55,11 @@ type BadLine struct {
 // importing is a running import.
 type importing struct {
 	*ImportOptions
-	objects *splitter
-	seen    *seen
-	result  Imported
-	err     error // of seen
+	objects   source
+	line, nth uint64 // the position of the latest object
+	seen      *seen
+	result    Imported
+	err       error // of seen
 }
 
 // Import writes the keys of a text into a cluster. It leaves out bad lines, and lists them. The result counts what was
@@ -65,14 +68,13 @@ func Import(ctx context.Context, o *ImportOptions, in io.Reader) (*Imported, err
 	m := &importing{ImportOptions: o, result: Imported{Bad: []BadLine{}}}
 	input := newInterruptible(ctx, in)
 	defer input.close()
-	text, err := openText(input)
-	if err != nil {
+	var err error
+	if m.objects, err = open(input, &o.Mapping); err != nil {
 		return &m.result, cmp.Or(ctx.Err(), fmt.Errorf("%w: %w", ErrNotText, err))
 	}
 	if m.seen, err = newSeen(); err != nil {
 		return &m.result, err
 	}
-	m.objects = newSplitter(text)
 	done, different, err := backup.WriteRecords(ctx, &backup.RestoreOptions{
 		Nodes: o.Nodes, Replace: o.Replace, DryRun: o.DryRun, Unordered: true,
 		Progress: func(keys uint64, _, _ int64) { o.Progress(keys, input.read.Load()) },
@@ -88,9 +90,12 @@ func (m *importing) readAll(ctx context.Context, yield func(backup.Record) bool)
 		if errors.Is(err, io.EOF) || ctx.Err() != nil {
 			return
 		}
+		m.line, m.nth = m.objects.position()
 		if err != nil {
 			m.noteBad(backup.Name{}, err)
-			m.result.StoppedAt = m.objects.line
+			if !errors.As(err, new(rowError)) {
+				m.result.StoppedAt = m.line
+			}
 		} else if r, ok := m.accept(object); ok && !yield(r) {
 			return
 		}
@@ -99,7 +104,7 @@ func (m *importing) readAll(ctx context.Context, yield func(backup.Record) bool)
 
 // accept returns the record of an object, and whether it is to be written.
 func (m *importing) accept(object []byte) (_ backup.Record, ok bool) {
-	r, err := parse(object, time.Now())
+	r, err := m.parse(object)
 	if err != nil {
 		m.noteBad(r.Name(), err)
 		return r, false
@@ -109,10 +114,20 @@ func (m *importing) accept(object []byte) (_ backup.Record, ok bool) {
 		return r, false
 	}
 	var earlier uint64
-	if earlier, m.err = m.seen.first(r.Name(), m.objects.line); earlier != 0 {
+	if earlier, m.err = m.seen.first(r.Name(), m.line); earlier != 0 {
 		m.noteBad(r.Name(), fmt.Errorf("line %d has it already; keep one of them, or list the values as siblings", earlier))
 	}
 	return r, earlier == 0 && m.err == nil
+}
+
+// parse returns the record of a line, or of a plain object.
+func (m *importing) parse(object []byte) (_ backup.Record, err error) {
+	if m.Mapping.Key != "" {
+		if object, err = m.Mapping.line(object); err != nil {
+			return backup.Record{}, err
+		}
+	}
+	return parse(object, time.Now(), m.Zone)
 }
 
 // noteBad lists the latest object as bad. The name is zero if it is not known.
@@ -121,11 +136,11 @@ func (m *importing) noteBad(n backup.Name, why error) {
 	if !n.IsZero() {
 		message = describe(n) + ": " + message
 	}
-	if m.objects.nth > 1 {
-		message = fmt.Sprintf("object %d: %s", m.objects.nth, message)
+	if m.nth > 1 {
+		message = fmt.Sprintf("object %d: %s", m.nth, message)
 	}
-	if m.result.Bad = append(m.result.Bad, BadLine{m.objects.line, message}); len(m.result.Bad) == MaxBad {
-		m.result.StoppedAt = m.objects.line
+	if m.result.Bad = append(m.result.Bad, BadLine{m.line, message}); len(m.result.Bad) == MaxBad {
+		m.result.StoppedAt = m.line
 	}
 }
 

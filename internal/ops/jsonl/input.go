@@ -39,7 +39,9 @@ func openText(file io.Reader) (*bufio.Reader, error) {
 		return nil, errors.New("it is a backup; use dynamo restore")
 	case begins("REDIS0", "VALKEY0"):
 		return nil, errors.New("it is an RDB file of Redis; examples/fromredis shows how to copy its keys")
-	case begins("\x1f\x8b", "\x28\xb5\x2f\xfd", "BZh", "\xfd7zXZ", "PK\x03\x04"):
+	case begins("PK\x03\x04", "\xd0\xcf\x11\xe0"):
+		return nil, errors.New(`it is compressed, or a spreadsheet; decompress it first, or save it as "CSV UTF-8"`)
+	case begins("\x1f\x8b", "\x28\xb5\x2f\xfd", "BZh", "\xfd7zXZ"):
 		return nil, errors.New("it is compressed, and not just with gzip; decompress it first")
 	case begins("\xff\xfe\x00\x00", "\x00\x00\xfe\xff"):
 		return nil, errors.New("it is in UTF-32; save it as UTF-8")

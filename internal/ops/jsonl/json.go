@@ -15,12 +15,13 @@ import (
 // tokens reads valid JSON. Unlike json.Unmarshal it loses nothing: it refuses repeated names, and bytes that would be
 // replaced. It keeps the first error, and reads no further after it.
 type tokens struct {
-	in  *json.Decoder
-	err error
+	in     *json.Decoder
+	source []byte
+	err    error
 }
 
 func newTokens(text []byte) *tokens {
-	t := &tokens{in: json.NewDecoder(bytes.NewReader(text))}
+	t := &tokens{in: json.NewDecoder(bytes.NewReader(text)), source: text}
 	t.in.UseNumber()
 	switch {
 	case !utf8.Valid(text):
@@ -96,16 +97,46 @@ func (t *tokens) object(what string, first json.Token, each func(name string, fi
 	t.next()
 }
 
-// text returns a string, or the digits of an integer. Other numbers are refused, because tools rewrite them.
+// text returns a string, or the digits of an integer, which pandas may print as 7.0. Other numbers are refused, because tools
+// rewrite them.
 func (t *tokens) text(what string, token json.Token) string {
 	if s, ok := token.(string); ok {
 		return s
 	}
 	n, ok := token.(json.Number)
-	if !ok || strings.ContainsAny(string(n), ".eE") {
-		t.failf("%s must be a string or an integer; put other JSON into a string, as tojson of jq does", what)
+	digits := strings.TrimSuffix(string(n), ".0")
+	if !ok || strings.ContainsAny(digits, ".eE") {
+		t.failf("%s must be a string or an integer", what)
 	}
-	return string(n)
+	return digits
+}
+
+// verbatim returns the content of a string, and other JSON as it was written. first must be the latest token.
+func (t *tokens) verbatim(what string, first json.Token) string {
+	if first == nil {
+		t.failf("%s must not be null", what)
+	}
+	if _, nests := first.(json.Delim); !nests {
+		return fmt.Sprint(first)
+	}
+	begin := t.in.InputOffset() - 1
+	for depth := 1; depth > 0 && t.err == nil; {
+		switch t.next() {
+		case json.Delim('{'), json.Delim('['):
+			depth++
+		case json.Delim('}'), json.Delim(']'):
+			depth--
+		}
+	}
+	return string(t.source[begin:t.in.InputOffset()])
+}
+
+// content is like bytes, but takes any JSON.
+func (t *tokens) content(field string, first json.Token) []byte {
+	if strings.HasSuffix(field, "_base64") {
+		return t.bytes(field, first)
+	}
+	return []byte(t.verbatim(field, first))
 }
 
 // bytes returns the bytes of a token in a field. They are decoded if the name of the field ends in _base64.

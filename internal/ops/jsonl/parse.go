@@ -3,7 +3,6 @@ package jsonl
 import (
 	"bytes"
 	"encoding/json"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
@@ -22,6 +20,7 @@ import (
 type parser struct {
 	*tokens
 	now    time.Time
+	zone   *time.Location // of times that have none; nil: they are refused
 	record backup.Record
 	own    backup.Value  // what the object has outside of siblings
 	fields []types.Field // of a set or map
@@ -30,8 +29,8 @@ type parser struct {
 
 // parse returns the record of an object. A ttl begins now, and so do values without a timestamp. After an error, the record
 // has its name if that is known.
-func parse(object []byte, now time.Time) (backup.Record, error) {
-	p := &parser{tokens: newTokens(object), now: now}
+func parse(object []byte, now time.Time, zone *time.Location) (backup.Record, error) {
+	p := &parser{tokens: newTokens(object), now: now, zone: zone}
 	p.readObject("a line", p.next(), p.readField)
 	if p.row != nil && !p.record.Key.IsZero() {
 		p.completeRow(p.record.Key.Bytes(), *p.row)
@@ -41,6 +40,9 @@ func parse(object []byte, now time.Time) (backup.Record, error) {
 		// Nodes derive the ID of the write from the digest, and execute an ID only once. So it must be the same when a
 		// line is imported again, and differ when the line has changed.
 		p.record.Digest = max(1, xxhash.Sum64(object))
+		if zone != nil {
+			p.record.Digest = max(1, p.record.Digest^xxhash.Sum64String(zone.String()))
+		}
 	}
 	return p.record, p.err
 }
@@ -98,14 +100,19 @@ func (p *parser) readField(name string, first json.Token) {
 		p.array(name, first, p.readSibling)
 	case "members", "members_base64":
 		p.own.Type = types.Set
-		p.array(name, first, func(member json.Token) { p.addField(p.bytes("an element of "+name, member), nil) })
+		p.array(name, first, func(member json.Token) { p.addField(p.content("an element of "+name, member), nil) })
 	case "fields", "fields_base64":
 		p.own.Type = types.Map
 		p.object(name, first, func(field string, value json.Token) {
-			p.addField(p.bytes("a name in "+name, field), p.bytes("a value in "+name, value))
+			if value != nil {
+				p.addField(p.bytes("a name in "+name, field), p.content("a value in "+name, value))
+			}
 		})
 	default:
 		if !p.readValueField(&p.own, name, first) {
+			if p.record.Key.IsZero() {
+				p.failf("the field %s is unknown; for plain records, name the key, as in --key 'user/{id}'", quote(name))
+			}
 			p.failf("the field %s is unknown; use key, row, value, siblings, members, fields, ttl, expires, timestamp, db and version", quote(name))
 		}
 	}
@@ -116,7 +123,7 @@ func (p *parser) readField(name string, first json.Token) {
 func (p *parser) readValueField(v *backup.Value, name string, token json.Token) bool {
 	switch name {
 	case "value", "value_base64":
-		v.Type, v.Data = types.Value, p.bytes(name, token)
+		v.Type, v.Data = types.Value, p.content(name, token)
 	case "ttl":
 		v.Expires = p.now.Add(p.ttl(token)).UnixNano()
 	case "expires":
@@ -229,32 +236,4 @@ func (p *parser) number(field string, token json.Token, most uint64) uint64 {
 		return 0
 	}
 	return n
-}
-
-// ttl returns a duration such as 90s, 30m or 7d, as in the HTTP API.
-func (p *parser) ttl(token json.Token) time.Duration {
-	text := p.text("ttl", token)
-	d, ok := contract.ParseTTL(text)
-	if !ok {
-		p.failf(`ttl is %s; it must be a time with a unit, such as "90s", "30m" or "7d", above 0 and at most 100 years`, quote(text))
-	}
-	return d
-}
-
-// time returns the Unix nanoseconds of a time in RFC 3339 format or in Unix seconds. It refuses 0, which could mean never
-// or long ago.
-func (p *parser) time(field string, token json.Token) int64 {
-	text := p.text(field, token)
-	normal := strings.Replace(strings.ToUpper(text), " ", "T", 1)
-	t, err := time.Parse(time.RFC3339, normal)
-	if err != nil {
-		t, err = time.Parse("2006-01-02T15:04:05Z0700", normal) // as strftime writes the zone
-	}
-	if seconds, notSeconds := strconv.ParseInt(text, 10, 64); notSeconds == nil {
-		t, err = time.Unix(min(seconds, math.MaxInt64/2), 0), nil // time.Time overflows above that
-	}
-	if err != nil || !t.After(time.Unix(0, 0)) || t.After(p.now.Add(contract.MaxTTL)) {
-		p.failf(`%s is %s; it must be a time such as "2030-01-31T10:00:00Z" or in Unix seconds, after 1970 and within 100 years`, field, quote(text))
-	}
-	return t.UnixNano()
 }

@@ -17,6 +17,8 @@ const stamp = `"timestamp":"2030-01-01T00:00:00Z"`
 
 // goodLines has lines as people write them, and as they are exported afterwards.
 var goodLines = [][2]string{
+	{`{"value": {"z": [1.50, {}],"a":null} ,"key":7.0}`, `{"key":"7","value":"{\"z\": [1.50, {}],\"a\":null}",` + stamp + `}`},
+	{`{"key":"a","fields":{"a":9.90,"b":true,"c":null,"d":[]},"expires":"infinity"}`, `{"key":"a","fields":{"a":"9.90","b":"true","d":"[]"},` + stamp + `}`},
 	{`{"key":"a","value":"b"}`, `{"key":"a","value":"b",` + stamp + `}`},
 	{`{"value":"","key":17,"ttl":null,"members":null,"db":0}`, `{"key":"17","value":"",` + stamp + `}`},
 	{`{"key":"a","value":-9223372036854775808}`, `{"key":"a","value":"-9223372036854775808",` + stamp + `}`},
@@ -39,7 +41,7 @@ var goodLines = [][2]string{
 
 func TestGoodLines(t *testing.T) {
 	for _, tt := range goodLines {
-		r, err := parse([]byte(tt[0]), now)
+		r, err := parse([]byte(tt[0]), now, nil)
 		if err != nil {
 			t.Errorf("%s: %v", tt[0], err)
 		} else if got, err := encode(&r); string(got) != tt[1]+"\n" || err != nil {
@@ -61,20 +63,20 @@ var badLines = [][2]string{
 	{`{"key":"a","value":"b","value_base64":"YQ=="}`, "both value and value_base64"},
 	{`{"key":"a","members":["b"],"fields":{"c":"d"}}`, "both members and fields"},
 	{`{"key":"a","value":"b","ttl":"1s","expires":1}`, "both ttl and expires"},
-	{`{"key":"a","value":{"b":1}}`, "value must be a string or an integer"},
-	{`{"key":"a","value":1.50}`, "value must be a string or an integer"},
+	{`{"key":1.5,"value":1}`, "key must be a string or an integer"},
 	{`{"key":"a","value":"b",}`, "not valid JSON"},
 	{"{\"key\":\"a\",\"value\":\"caf\xe9\"}", "not UTF-8"},
 	{`{"key":"a","value":"\udce9"}`, "half of a surrogate pair"},
 	{`{"key":"a","value":"\ud83dx"}`, "half of a surrogate pair"},
 	{`{"key":"a","value_base64":"YQ"}`, "value_base64 is not base64 with padding"},
 	{`{"key":"a","value_base64":1234}`, "value_base64 is not base64"},
-	{`{"key":"a","value":"b","ttl":60}`, "a time with a unit"},
+	{`{"key":"a","value":"b","ttl":"soon"}`, "a time with a unit"},
 	{`{"key":"a","value":"b","ttl":"-1s"}`, "above 0"},
 	{`{"key":"a","value":"b","expires":0}`, "after 1970"},
-	{`{"key":"a","value":"b","expires":1893456000000}`, "within 100 years"},
+	{`{"key":"a","value":"b","expires":18934560000}`, "within 100 years"},
 	{`{"key":"a","value":"b","expires":9223372036854775807}`, "within 100 years"},
-	{`{"key":"a","value":"b","expires":"2031-01-01T00:00:00"}`, "a time such as"},
+	{`{"key":"a","value":"b","expires":"2031-01-01T00:00:00"}`, "no time zone"},
+	{`{"key":"a","value":"b","expires":"01/02/2031"}`, "a time such as"},
 	{`{"key":"a","value":"b","db":16}`, "between 0 and 15"},
 	{`{"key":"a","value":"b","version":"1"}`, "only a guarded key has a version"},
 	{`{"key":"a","value":"b","db":1,"version":"4611686018427387904"}`, "between 0 and 4611686018427387903"},
@@ -84,16 +86,16 @@ var badLines = [][2]string{
 	{`{"key":"a","siblings":[{}]}`, "a sibling has no value"},
 	{`{"key":"a","siblings":[{"members":["b"]}]}`, `a sibling has the field "members"`},
 	{`{"key":"a","members":"b"}`, "members must be an array"},
-	{`{"key":"a","members":[null]}`, "an element of members must be a string"},
+	{`{"key":"a","members":[null]}`, "an element of members must not be null"},
 	{`{"key":"a","members":[]}`, "the set is empty"},
 	{`{"key":"a","fields":{"b":"1","b":"2"}}`, `the field "b" occurs twice`},
 	{`{"key":"a","fields":{"b":"1"},"fields_base64":{"Yg==":""}}`, `the field "b" occurs twice`},
-	{`{"key":"a","fields":{"b":null}}`, "a value in fields must be a string"},
+	{`{"key":"a","fields":{"b":null}}`, "the map is empty"},
 }
 
 func TestBadLines(t *testing.T) {
 	for _, tt := range badLines {
-		if _, err := parse([]byte(tt[0]), now); err == nil || !strings.Contains(err.Error(), tt[1]) {
+		if _, err := parse([]byte(tt[0]), now, nil); err == nil || !strings.Contains(err.Error(), tt[1]) {
 			t.Errorf("%s: %v; want %q", tt[0], err, tt[1])
 		}
 	}
@@ -116,8 +118,8 @@ func TestLimits(t *testing.T) {
 		{id.MaxSiblings, func(n int) string { return `{"key":1,"siblings":[` + list(n, `{"value":%d}`) + `]}` }},
 		{types.MaxFields, func(n int) string { return `{"key":1,"fields":{` + list(n, `"%d":1`) + `}}` }},
 	} {
-		_, atLimit := parse([]byte(tt.line(tt.most)), now)
-		_, above := parse([]byte(tt.line(tt.most+1)), now)
+		_, atLimit := parse([]byte(tt.line(tt.most)), now, nil)
+		_, above := parse([]byte(tt.line(tt.most+1)), now, nil)
 		if atLimit != nil || above == nil || !strings.Contains(above.Error(), fmt.Sprint(tt.most)) {
 			t.Errorf("%s: %v at the limit, and %v above it", tt.line(1), atLimit, above)
 		}
@@ -127,7 +129,7 @@ func TestLimits(t *testing.T) {
 // Nodes would take a changed line with the old digest for a repetition, and ignore it.
 func TestDigestFollowsTheLine(t *testing.T) {
 	digest := func(line string, at time.Time) uint64 {
-		r, _ := parse([]byte(line), at)
+		r, _ := parse([]byte(line), at, nil)
 		return r.Digest
 	}
 	const line = `{"key":"a","value":"b","ttl":"1h"}`

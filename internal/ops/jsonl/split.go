@@ -13,7 +13,7 @@ import (
 const (
 	// maxObjectBytes limits the text of a key. It is enough for the largest one, even if JSON escapes each byte with six.
 	maxObjectBytes = 6*id.MaxSetBytes + 8<<20
-	// maxDepth limits nested brackets. The format needs three levels; the others allow a message about the wrong field.
+	// maxDepth limits nested brackets. The format needs three levels; the others are for documents in values.
 	maxDepth = 100
 )
 
@@ -61,10 +61,12 @@ func (s *splitter) next() ([]byte, error) {
 			s.begin()
 			_ = s.in.UnreadRune() // cannot fail after ReadRune
 			rest, _ := s.in.ReadSlice('\n')
-			return nil, fmt.Errorf("%s is not a JSON object such as %s", quote(strings.TrimSpace(string(rest))), example)
+			return nil, fmt.Errorf("%s is not a JSON object such as %s; CSV needs --key", quote(strings.TrimSpace(string(rest))), example)
 		}
 	}
 }
+
+func (s *splitter) position() (line, nth uint64) { return s.line, s.nth }
 
 // begin notes that an object begins here.
 func (s *splitter) begin() {

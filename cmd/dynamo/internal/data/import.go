@@ -14,8 +14,9 @@ import (
 )
 
 // importHelp is the reference of the format. A test imports its examples.
-const importHelp = `Write keys from JSON Lines into a cluster, while clients continue. Without a
-file, they are read from standard input. Each line has one key:
+const importHelp = `Write keys from JSON or CSV into a cluster, while clients continue. Without a
+file, they are read from standard input. Without --key, the input has JSON
+Lines as dynamo export writes them, with one key in each line:
 
   {"key":"greeting","value":"hello"}
   {"key":"visits","value":42,"ttl":"30m"}
@@ -27,12 +28,12 @@ file, they are read from standard input. Each line has one key:
 
   key        1 to 2048 bytes; for a row, the name of its collection
   row        the sort key of a row
-  value      a string or an integer; a counter is a value with its number
+  value      a string, or other JSON as it is written; a number for a counter
   siblings   concurrent values, each with its own ttl, expires and timestamp
   members    a set
   fields     a map, which is a hash in Redis
-  ttl        the time to live, from the import on
-  expires    when the key expires, in RFC 3339 format or in Unix seconds
+  ttl        the time to live, from the import on: 1800, 30m or 00:30:00
+  expires    when the key expires, as a date or in Unix seconds or milliseconds
   timestamp  when it was written, in the same format; by default now
   db         1 to 15 for a guarded key
   version    of a guarded key; the imported key gets a higher one
@@ -41,6 +42,15 @@ Bytes that are not UTF-8 go into key_base64, row_base64, value_base64,
 members_base64 and fields_base64, which has names and values in base64. A field
 that is null counts as missing. The file may be compressed with gzip, be in
 UTF-16, have a JSON array, or spread objects over several lines.
+
+With --key, the input has plain records: any JSON objects, or CSV with a header.
+In a template such as 'user/{id}', {id} stands for that field or column; write
+{{ and }} for braces. The value is the whole record as JSON, unless you give
+--value or --map. Cells of CSV are strings, and empty cells are null. Commas,
+semicolons, tabs or bars may separate them.
+
+A date begins with the year, as in 2030-01-31T10:00:00Z or 2030-01-31 10:00+01.
+If it has no time zone, you must give --timezone.
 
 Keys that are missing, deleted or expired are written. Other keys stay as they
 are, and the command counts those that differ from their lines. --replace gives
@@ -59,6 +69,7 @@ To find repeated keys, it needs up to 100 bytes for each in a temporary file.`
 type importation struct {
 	remote.Node
 	prefix  string
+	zone    string
 	options jsonl.ImportOptions
 }
 
@@ -67,11 +78,12 @@ func newImport() *cobra.Command {
 	var m importation
 	cmd := &cobra.Command{
 		Use:   "import [FILE|-]",
-		Short: "Write keys from JSON Lines into a cluster",
+		Short: "Write keys from JSON or CSV into a cluster",
 		Long:  importHelp,
 		Example: `  dynamo import all.jsonl.gz --addr 10.0.0.1:7171
   dynamo import changed.jsonl --replace --dry-run
-  jq '.[] | {key: "user/\(.id)", value: tojson}' users.json | dynamo import`,
+  dynamo import users.json --key 'user/{id}'
+  dynamo import orders.csv --key 'orders/{customer}' --row '{id}' --map`,
 		Args: cli.Arguments(0, 1),
 	}
 	m.Register(cmd, "print the result as JSON")
@@ -79,7 +91,11 @@ func newImport() *cobra.Command {
 	cmd.Flags().BoolVar(&m.options.Replace, "replace", false, "also replace the values of keys that differ from their lines")
 	cmd.Flags().BoolVar(&m.options.DryRun, "dry-run", false, "only check the lines and count the keys, and change nothing")
 	cmd.Flags().BoolVar(&m.options.SkipGuarded, "skip-guarded", false, "leave out guarded keys")
+	m.registerMapping(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := errors.Join(m.checkMapping(cmd), m.loadZone()); err != nil {
+			return cli.Usagef(cmd, "%v", err)
+		}
 		path, err := fileOf(cmd, args)
 		switch {
 		case err != nil:

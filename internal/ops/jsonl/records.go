@@ -1,0 +1,109 @@
+package jsonl
+
+import (
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+var (
+	// damaged matches what spreadsheets make of long numbers and of failed formulas.
+	damaged = regexp.MustCompile(`^(\d([.,]\d+)?E\+\d\d|#N/A|#NAME\?|#(REF|VALUE|NUM|DIV/0)!)$`)
+	// dayNumber matches a date that a spreadsheet has saved as a number. In Unix seconds, it would have expired long ago.
+	dayNumber = regexp.MustCompile(`^(\d{5}|\d{8})(\.\d+)?$`)
+)
+
+// Mapping says how a plain record becomes a key. Without Key, the input has lines as an export writes them.
+type Mapping struct {
+	Key, Row     Template
+	Value        Template // if empty, the value is the record's JSON
+	TTL, Expires Template // if the result is empty, the key does not expire
+	Map          bool     // store a map with the record's fields
+}
+
+// fields returns the fields that the templates use.
+func (m *Mapping) fields() []string {
+	return slices.Concat(m.Key.Fields(), m.Row.Fields(), m.Value.Fields(), m.TTL.Fields(), m.Expires.Fields())
+}
+
+// record has the fields of a JSON object. Its methods keep their first error in tokens.
+type record struct {
+	*tokens
+	names  []string
+	firsts []json.Token      // the first token of each field
+	texts  map[string]string // of the fields that are not null
+}
+
+// line converts a record to a line of an export.
+func (m *Mapping) line(object []byte) ([]byte, error) {
+	r := &record{tokens: newTokens(object), texts: map[string]string{}}
+	r.object("a record", r.next(), func(name string, first json.Token) {
+		r.names = append(r.names, name)
+		r.firsts = append(r.firsts, first)
+		if first != nil {
+			r.texts[name] = r.verbatim(name, first)
+		}
+	})
+	fields := map[string]any{"key": m.Key.fill(r.keyPart)}
+	if m.Row != "" {
+		fields["row"] = m.Row.fill(r.keyPart)
+	}
+	switch {
+	case m.Map:
+		fields["fields"] = r.texts
+	case m.Value != "":
+		fields["value"] = m.Value.fill(r.field)
+	default:
+		fields["value"] = string(object)
+	}
+	if ttl := strings.TrimSpace(m.TTL.fill(r.field)); ttl != "" {
+		fields["ttl"] = ttl
+	}
+	if expires := strings.TrimSpace(m.Expires.fill(r.field)); dayNumber.MatchString(expires) {
+		r.failf("expires is %s, which looks like a date that was saved as a number; format it as 2030-01-31", quote(expires))
+	} else if expires != "" {
+		fields["expires"] = expires
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	return json.Marshal(fields)
+}
+
+// field returns the text of a field, which is empty for null.
+func (r *record) field(name string) string {
+	i := indexOf(r.names, name)
+	if i < 0 {
+		r.failf("the field %s is missing; the record has %s", quote(name), quote(strings.Join(r.names, ", ")))
+		return ""
+	}
+	return r.texts[r.names[i]]
+}
+
+// keyPart returns the text of a field for a key or a sort key.
+func (r *record) keyPart(name string) string {
+	switch text := trim(r.field(name)); {
+	case text == "":
+		r.failf("the field %s is empty, but the key needs it", quote(name))
+	case damaged.MatchString(text):
+		r.failf("the field %s is %s, so a spreadsheet has lost its content; format the column as text", quote(name), quote(text))
+	default:
+		return trim(r.text("the field "+quote(name), r.firsts[indexOf(r.names, name)]))
+	}
+	return ""
+}
+
+// indexOf finds a name. If no name is equal, it ignores case and surrounding spaces.
+func indexOf(names []string, name string) int {
+	if i := slices.Index(names, name); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(names, func(other string) bool { return strings.EqualFold(trim(other), trim(name)) })
+}
+
+// trim removes spaces around a text, including invisible ones.
+func trim(text string) string {
+	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("\ufeff\u200b\x1a", r) })
+}
