@@ -1,0 +1,123 @@
+"""Counters, sets, maps and TTLs."""
+
+import json
+import secrets
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Unpack
+
+from .._types import Data, Duration, Options, WriteOptions
+from .._wire import Json, Request, fields_of, members_of, path_of, to_base64
+from .cluster import Cluster
+
+
+class _Handle:
+    _route: str
+
+    def __init__(self, cluster: Cluster, key: Data, row: Data | None) -> None:
+        self._cluster = cluster
+        self._path = path_of(self._route, key)
+        self._row = row
+
+    def _request(self, method: str, options: Mapping[str, object]) -> Request:
+        # The context of a set or map can outgrow the header limits of proxies.
+        request = Request(method, self._path, {**options, "row": self._row, "context": False})
+        if method != "GET":
+            request.headers["Idempotency-Key"] = secrets.token_hex(16)
+        return request
+
+
+class _Typed(_Handle):
+    async def _read(self, options: Options) -> Json:
+        request = self._request("GET", options)
+        request.missing_ok = True
+        return (await self._cluster.call(request)).json()
+
+    async def _change(self, change: Json, options: WriteOptions, *, repeatable: bool = True) -> Json:
+        request = self._request("POST", options)
+        request.body = json.dumps(change).encode()
+        request.repeatable = repeatable
+        return (await self._cluster.call(request)).json()
+
+    async def delete(self, **options: Unpack[Options]) -> None:
+        """Deletes the whole key."""
+        await self._cluster.call(self._request("DELETE", options))
+
+
+class Counter(_Typed):
+    """An integer of 64 bits whose concurrent increments all count."""
+
+    _route = "counters"
+
+    async def add(self, amount: int = 1, **options: Unpack[WriteOptions]) -> int:
+        """Returns the new number. Do not retry after an error with `may_be_stored`."""
+        return int((await self._change({"add": amount}, options, repeatable=False))["value"])
+
+    async def get(self, **options: Unpack[Options]) -> int:
+        """Returns the number, which is 0 for a missing key."""
+        return int((await self._read(options)).get("value", 0))
+
+
+class Set(_Typed):
+    """A set in which an addition wins over a concurrent removal."""
+
+    _route = "sets"
+
+    async def add(self, *members: Data, **options: Unpack[WriteOptions]) -> None:
+        if members:
+            await self._change({"add_base64": [to_base64(m) for m in members]}, options)
+
+    async def remove(self, *members: Data, **options: Unpack[WriteOptions]) -> None:
+        if members:
+            await self._change({"remove_base64": [to_base64(m) for m in members]}, options)
+
+    async def get(self, **options: Unpack[Options]) -> set[str]:
+        """Returns all members."""
+        return members_of(await self._read(options))
+
+
+class Map(_Typed):
+    """A map whose fields merge independently."""
+
+    _route = "maps"
+
+    async def put(self, field: Data, value: Data, **options: Unpack[WriteOptions]) -> None:
+        await self._change({"put_base64": {to_base64(field): to_base64(value)}}, options)
+
+    async def update(self, fields: Mapping[str, Data], **options: Unpack[WriteOptions]) -> None:
+        """Puts several fields in one step."""
+        if fields:
+            await self._change(
+                {"put_base64": {to_base64(k): to_base64(v) for k, v in fields.items()}}, options
+            )
+
+    async def add(self, field: Data, amount: int = 1, **options: Unpack[WriteOptions]) -> int:
+        """Returns the field's new number. Do not retry after an error with `may_be_stored`."""
+        change = {"add_base64": {to_base64(field): amount}}
+        return int((await self._change(change, options, repeatable=False))["value"])
+
+    async def remove(self, *fields: Data, **options: Unpack[WriteOptions]) -> None:
+        if fields:
+            await self._change({"remove_base64": [to_base64(f) for f in fields]}, options)
+
+    async def get(self, **options: Unpack[Options]) -> dict[str, bytes]:
+        """Returns all fields."""
+        return fields_of(await self._read(options))
+
+
+class Expiry(_Handle):
+    """The TTL of a key of any type. All methods raise NotFoundError for a missing key."""
+
+    _route = "ttl"
+
+    async def get(self, **options: Unpack[Options]) -> float | None:
+        """Returns the seconds until the key expires, or None if it never does."""
+        body = (await self._cluster.call(self._request("GET", options))).json()
+        return body["ttl_ms"] / 1000 if "ttl_ms" in body else None
+
+    async def set(self, when: Duration | datetime, **options: Unpack[Options]) -> None:
+        name = "expires" if isinstance(when, datetime) else "ttl"
+        await self._cluster.call(self._request("PUT", {**options, name: when}))
+
+    async def remove(self, **options: Unpack[Options]) -> None:
+        await self._cluster.call(self._request("DELETE", options))

@@ -1,0 +1,102 @@
+"""What both clients remember of sessions and batches, without IO."""
+
+import json
+import threading
+from collections import OrderedDict
+from collections.abc import Iterator
+
+from ._errors import DynamoError, UnavailableError, error_of
+from ._wire import Json, Request, Response
+
+SESSION_KEYS = 2000  # about as many as a session of the Go client has
+BATCH_REQUESTS = 250  # nodes allow 1,000; smaller batches are retried sooner
+BATCH_BYTES = 4 << 20  # nodes allow 16 MiB
+SECONDS_PER_REQUEST = 0.005  # of a batch, added to its time limit
+
+Name = tuple[bytes | None, bytes]  # the collection, if there is one, and the key
+
+
+class Seen:
+    """The latest contexts of the keys that a session has used most recently."""
+
+    def __init__(self, size: int) -> None:
+        self._size = size
+        self._mutex = threading.Lock()
+        self._contexts: OrderedDict[Name, str] = OrderedDict()
+
+    def get(self, name: Name) -> str | None:
+        return self._contexts.get(name)
+
+    def wrote(self, name: Name, context: str | None) -> None:
+        with self._mutex:
+            self._store(name, context)
+
+    def read(self, name: Name, sent: str | None, context: str | None) -> None:
+        """Stores the context of a read, unless the read may have missed a write of the session."""
+        with self._mutex:
+            if self.get(name) == sent:
+                self._store(name, context)
+
+    def _store(self, name: Name, context: str | None) -> None:
+        if context:
+            self._contexts[name] = context
+            self._contexts.move_to_end(name)
+        if len(self._contexts) > self._size:
+            self._contexts.popitem(last=False)
+
+
+class Batch:
+    """The items of one HTTP request. Each retry has only the items that have failed temporarily."""
+
+    def __init__(self, path: str, query: Json, items: list[Json]) -> None:
+        self.results: list[Json | DynamoError] = [{} for _ in items]
+        self.request = Request("POST", path, query, accept=self._accept)
+        self.request.extra_time = len(items) * SECONDS_PER_REQUEST
+        self._items = items
+        self._uncertain: set[int] = set()  # items that had the outcome unknown
+        self._prepare(list(range(len(items))))
+
+    def _prepare(self, pending: list[int]) -> None:
+        self._pending = pending
+        self.request.body = json.dumps({"requests": [self._items[i] for i in pending]}).encode()
+
+    def _accept(self, response: Response) -> None:
+        temporary: dict[int, DynamoError] = {}
+        for i, result in zip(self._pending, response.json()["results"], strict=True):
+            if "error" not in result or result["error"]["code"] == "not_found":
+                self.results[i] = result
+                continue
+            error = error_of(result["error"])
+            self._note(i, error)
+            if isinstance(error, UnavailableError):
+                temporary[i] = error
+        self._prepare(list(temporary))
+        for error in temporary.values():
+            raise UnavailableError(error.args[0], error.code)
+
+    def _note(self, i: int, error: DynamoError) -> None:
+        if error.may_be_stored or self.request.may_be_stored:
+            self._uncertain.add(i)
+        error.may_be_stored = i in self._uncertain and self._items[i]["op"] != "get"
+        self.results[i] = error
+
+    def fail(self, error: DynamoError) -> None:
+        """Gives an error to all items that have no final result."""
+        for i in self._pending:
+            self._note(i, type(error)(error.args[0], error.code))
+
+
+def split(items: list[Json]) -> Iterator[list[Json]]:
+    """Divides items among HTTP requests."""
+    part: list[Json] = []
+    total = 0
+    for item in items:
+        size = sum(len(value) for value in item.values() if isinstance(value, str))
+        full = len(part) == BATCH_REQUESTS or total + size > BATCH_BYTES
+        if part and full:
+            yield part
+            part, total = [], 0
+        part.append(item)
+        total += size
+    if part:
+        yield part

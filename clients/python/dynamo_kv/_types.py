@@ -1,0 +1,92 @@
+"""Arguments and results."""
+
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from typing import Literal, TypedDict
+
+from ._errors import DynamoError
+
+Data = str | bytes
+Duration = float | timedelta  # a number counts seconds
+
+
+class Options(TypedDict, total=False):
+    """The quorum of a request. The nodes' settings are the defaults."""
+
+    r: int
+    w: int
+    quorum: Literal["sloppy", "strict", "local", "each"]
+
+
+class WriteOptions(Options, total=False):
+    """The quorum of a write, and when its data expires."""
+
+    ttl: Duration | None
+    expires: datetime | None
+
+
+@dataclass(frozen=True)
+class Result:
+    """The values of a key, newest first. A write with `context` replaces all of them."""
+
+    siblings: list[bytes]
+    context: str | None
+
+    @property
+    def value(self) -> bytes | None:
+        """The newest sibling, or None if the key does not exist."""
+        return self.siblings[0] if self.siblings else None
+
+    def __bool__(self) -> bool:
+        return bool(self.siblings)
+
+
+@dataclass(frozen=True)
+class Row(Result):
+    """A row of a range or watch. Content above 2 MiB is `omitted`; read it by its key."""
+
+    key: str
+    members: set[str] = field(default_factory=set)
+    fields: dict[str, bytes] = field(default_factory=dict)
+    omitted: bool = False
+
+    def __bool__(self) -> bool:
+        return True
+
+
+@dataclass(frozen=True)
+class GuardedValue:
+    """The state of a guarded key. A missing key has no value and the version 0."""
+
+    value: bytes | None
+    version: int
+
+
+@dataclass(frozen=True)
+class Reset:
+    """Discard your copy of the rows and your cursor. All existing rows follow."""
+
+
+@dataclass(frozen=True)
+class Deleted:
+    """A row was deleted or has expired."""
+
+    key: str
+
+
+@dataclass(frozen=True)
+class Current:
+    """The watch has delivered all changes of one replica, which reaches `owners` replicas."""
+
+    cursor: str
+    owners: int
+
+
+@dataclass(frozen=True)
+class Interrupted:
+    """The watch has lost its node, and tries the next one."""
+
+    error: DynamoError
+
+
+Event = Reset | Row | Deleted | Current | Interrupted

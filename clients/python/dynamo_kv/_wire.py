@@ -1,0 +1,148 @@
+"""Encodes requests and decodes responses of the HTTP API, without IO."""
+
+import json
+import math
+from base64 import b64decode, b64encode
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
+from typing import Any
+from urllib.parse import quote
+
+from ._errors import DynamoError, error_of
+from ._types import Current, Data, Deleted, Duration, Event, Reset, Result, Row
+
+Json = dict[str, Any]
+
+
+def to_bytes(data: Data) -> bytes:
+    if isinstance(data, str):
+        return data.encode("utf-8", "surrogateescape")
+    if isinstance(data, bytes | bytearray | memoryview):
+        return bytes(data)
+    raise TypeError(f"keys and values must be str or bytes, not {type(data).__name__}")
+
+
+def to_base64(data: Data) -> str:
+    return b64encode(to_bytes(data)).decode()
+
+
+def seconds(duration: Duration) -> float:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+def path_of(route: str, key: Data) -> str:
+    return f"/v1/{route}/{quote(to_bytes(key), safe='')}"
+
+
+def parameter(name: str, value: Any) -> Data:
+    """Returns the value of a parameter as nodes expect it."""
+    if name in ("ttl", "wait", "timeout"):
+        return f"{math.ceil(seconds(value) * 1000)}ms"
+    if isinstance(value, datetime):
+        return value.astimezone(UTC).isoformat()
+    return json.dumps(value) if isinstance(value, int) else to_bytes(value).decode("utf-8", "surrogateescape")
+
+
+@dataclass
+class Response:
+    status: int
+    headers: dict[str, str]  # with names in lower case
+    body: bytes = b""
+
+    @property
+    def context(self) -> str | None:
+        return self.headers.get("dynamo-context")
+
+    @property
+    def version(self) -> int:
+        return int(self.headers["etag"].removeprefix("W/").strip('"'))
+
+    def json(self) -> Json:
+        return dict(json.loads(self.body))
+
+    def error(self) -> DynamoError:
+        try:
+            return error_of(self.json()["error"], self.status)
+        except (ValueError, KeyError, TypeError):  # a proxy has answered, and may have passed the request on
+            message = f"HTTP status {self.status}: {self.body[:200]!r}"
+            outcome = "unknown" if self.status >= 500 else "not_written"
+            return error_of({"code": "http", "message": message, "outcome": outcome}, self.status)
+
+
+@dataclass
+class Request:
+    method: str
+    path: str
+    query: dict[str, Any] = field(default_factory=dict)  # None is left out, here and in headers
+    headers: dict[str, str | None] = field(default_factory=dict)
+    body: bytes = b""
+    repeatable: bool = True  # may be retried after the outcome unknown
+    missing_ok: bool = False  # not_found is a response, not an error
+    extra_time: float = 0  # seconds that the node may need beyond those of a simple request
+    accept: Callable[[Response], None] | None = None  # raises UnavailableError to ask for a retry
+    may_be_stored: bool = False  # an attempt had the outcome unknown
+
+    def head(self, query: Mapping[str, Any], headers: Mapping[str, str | None]) -> bytes:
+        """Returns the request line and the headers, with those of one attempt."""
+        given = {**self.query, **query}.items()
+        pairs = [f"{k}={quote(to_bytes(parameter(k, v)), safe='')}" for k, v in given if v is not None]
+        lines = [f"{self.method} {self.path}?{'&'.join(pairs)} HTTP/1.1", f"Content-Length: {len(self.body)}"]
+        for name, value in {**self.headers, **headers}.items():
+            if value and not (value.isascii() and value.isprintable()):
+                raise ValueError(f"the value for {name} must be printable ASCII")
+            if value:
+                lines.append(f"{name}: {value}")
+        return "\r\n".join([*lines, "", ""]).encode()
+
+
+def _decode_name(text: str) -> str:
+    return b64decode(text).decode("utf-8", "surrogateescape")
+
+
+def name_of(entry: Json, name: str) -> str:
+    return str(entry[name]) if name in entry else _decode_name(entry[name + "_base64"])
+
+
+def siblings_of(values: list[Json]) -> list[bytes]:
+    # Timestamps are in UTC, with fractions of any length. Without the Z they sort as text.
+    ordered = sorted(values, key=lambda v: v["timestamp"].rstrip("Z"), reverse=True)
+    return [
+        to_bytes(v.get("value", "")) or b64decode(v.get("data") or v.get("value_base64", "")) for v in ordered
+    ]
+
+
+def result_of(response: Response) -> Result:
+    if response.status == 300:
+        body = response.json()
+        return Result(siblings_of(body["siblings"]), body["context"])
+    return Result([] if response.status == 404 else [response.body], response.context)
+
+
+def members_of(body: Json) -> set[str]:
+    return {*(body.get("members") or []), *map(_decode_name, body.get("members_base64", []))}
+
+
+def fields_of(body: Json) -> dict[str, bytes]:
+    text = {name: to_bytes(value) for name, value in (body.get("fields") or {}).items()}
+    return text | {_decode_name(k): b64decode(v or "") for k, v in body.get("fields_base64", {}).items()}
+
+
+def row_of(row: Json) -> Row:
+    siblings = siblings_of(row.get("values", []))
+    return Row(
+        siblings, row.get("context"), name_of(row, "row"), members_of(row), fields_of(row), "omitted" in row
+    )
+
+
+def event_of(line: Json) -> Event | None:
+    """Converts a line of a watch, or raises its error. It returns None for lines of later releases."""
+    if "error" in line:
+        raise error_of(line["error"], 503 if line.get("unavailable") else 0)
+    if line.get("reset"):
+        return Reset()
+    if line.get("current"):
+        return Current(line["cursor"], line.get("owners", 1))
+    if line.get("deleted"):
+        return Deleted(name_of(line, "row"))
+    return row_of(line) if "row" in line or "row_base64" in line else None

@@ -1,0 +1,90 @@
+"""Tests with answers that real nodes do not give on demand."""
+
+import json
+import unittest
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from itertools import islice
+from threading import Thread
+from typing import Any
+
+from dynamo_kv import AccessError, BatchError, Client, UnavailableError
+
+
+def failure(code: str, outcome: str = "not_written", message: str = "") -> object:
+    return {"error": {"code": code, "outcome": outcome, "message": message}}
+
+
+class AnswersTest(unittest.TestCase):
+    def serve(self, *answers: tuple[int, object]) -> Client:
+        """Returns a client that gets these statuses and bodies, and notes its requests in `sent`."""
+        self.sent: list[Any] = []
+        sent = self.sent
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                self.body = self.rfile.read(int(self.headers["Content-Length"]))
+                status, body = answers[len(sent)]
+                sent.append(self)
+                self.wfile.write(f"HTTP/1.0 {status}\r\nDynamo-Context: c{len(sent)}\r\n\r\n".encode())
+                self.wfile.write(json.dumps(body).encode() + b"\n")
+
+            do_PUT = do_POST = do_GET  # noqa: N815
+
+        server = self.enterContext(HTTPServer(("127.0.0.1", 0), Handler))
+        Thread(target=server.serve_forever, args=[0.01]).start()
+        self.addCleanup(server.shutdown)
+        return Client(f"127.0.0.1:{server.server_port}", timeout=60, attempt_timeout=60)
+
+    def test_put_keeps_its_id_and_an_unknown_outcome(self) -> None:
+        with self.assertRaises(AccessError) as caught:
+            self.serve((502, "proxy"), (403, failure("forbidden"))).put("k", "v")
+        self.assertTrue(caught.exception.may_be_stored)
+        first, second = (request.headers["Idempotency-Key"] for request in self.sent)
+        self.assertTrue(first and first == second)
+
+    def test_increment_is_retried_only_if_not_written(self) -> None:
+        probe = (200, "")
+        with self.assertRaises(UnavailableError) as caught:
+            self.serve(probe, (503, failure("quorum")), probe, (503, failure("quorum", "unknown"))).counter(
+                "k"
+            ).add()
+        self.assertTrue(caught.exception.may_be_stored)
+        self.assertEqual([request.command for request in self.sent], ["GET", "POST"] * 2)
+
+    def test_release_without_the_parameter_context(self) -> None:
+        refusal = failure("invalid_request", message='the query parameter "context" is unknown')
+        counter = self.serve((400, refusal), (200, {"value": 1}), (200, {"value": 2})).counter("k")
+        self.assertEqual([counter.get(), counter.get()], [1, 2])
+        self.assertEqual(["context=false" in request.path for request in self.sent], [True, False, False])
+
+    def test_session_sends_the_context_of_its_write(self) -> None:
+        session = self.serve((200, ""), (200, "")).session()
+        session.put("k", "v")
+        session.get("k")
+        self.assertEqual(self.sent[1].headers["Dynamo-Seen"], "c1")
+
+    def test_batch_retries_only_temporary_failures(self) -> None:
+        results = [{}, failure("timeout", "unknown"), failure("too_large")]
+        db = self.serve((200, {"results": results}), (200, {"results": [failure("storage_full")]}))
+        with self.assertRaises(BatchError) as caught:
+            db.put_many({"a": "1", "b": "2", "c": "3"})
+        self.assertEqual(
+            {k: e.may_be_stored for k, e in caught.exception.errors.items()}, {"b": True, "c": False}
+        )
+        first, second = (json.loads(request.body)["requests"] for request in self.sent)
+        self.assertEqual(second, first[1:2])
+
+    def test_range_continues_after_an_empty_page(self) -> None:
+        db = self.serve((200, {"rows": [], "cursor": "x"}), (200, {"rows": [{"row": "a"}]}))
+        self.assertEqual([row.key for row in db.collection("c").range()], ["a"])
+        self.assertIn("cursor=x", self.sent[1].path)
+
+    def test_watch_drops_its_cursor_at_a_reset(self) -> None:
+        reset = (200, {"reset": True})
+        db = self.serve((200, {"current": True, "cursor": "x", "owners": 3}), reset, reset)
+        list(islice(db.collection("c").watch(), 5))
+        self.assertEqual(["cursor=x" in request.path for request in self.sent], [False, True, False])
+
+    def test_secret_needs_tls(self) -> None:
+        with self.assertRaisesRegex(ValueError, "only with TLS"):
+            Client("db.invalid", user="ann", secret="x")  # noqa: S106

@@ -1,0 +1,64 @@
+/** A key or a value. Strings are stored in UTF-8. */
+export type Data = string | Uint8Array;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** In a name that is not UTF-8, a byte above 127 is a lone surrogate, as in Python's "surrogateescape". */
+const ESCAPED_BYTE = /[\udc80-\udcff]/u;
+const ESCAPE_BASE = 0xdc00;
+
+/** Returns the bytes of a value, or of a key, member or field name that the client has returned. */
+export function toBytes(data: Data): Uint8Array {
+  if (typeof data !== "string") {
+    if (!ArrayBuffer.isView(data)) throw new TypeError(`keys and values must be strings or Uint8Arrays, not ${typeof data}`);
+    return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
+  }
+  if (!ESCAPED_BYTE.test(data)) return encoder.encode(data);
+  return Uint8Array.from(
+    [...data].flatMap((c) => (ESCAPED_BYTE.test(c) ? c.charCodeAt(0) - ESCAPE_BASE : [...encoder.encode(c)])),
+  );
+}
+
+export function toText(bytes: Uint8Array): string {
+  return decoder.decode(bytes);
+}
+
+export function toBase64(data: Data): string {
+  const bytes = toBytes(data);
+  const step = 8192; // below the limit for the arguments of a call
+  let binary = "";
+  for (let at = 0; at < bytes.length; at += step)
+    binary += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + step));
+  return btoa(binary);
+}
+
+export function fromBase64(text: string): Uint8Array {
+  const binary = atob(text);
+  const bytes = new Uint8Array(binary.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i);
+  return bytes;
+}
+
+export function nameFromBase64(text: string): string {
+  const bytes = fromBase64(text);
+  const name = toText(bytes);
+  const isText = toBase64(name) === text;
+  return isText ? name : String.fromCharCode(...Array.from(bytes, (byte) => (byte < 128 ? byte : ESCAPE_BASE + byte)));
+}
+
+function hex(byte: number): string {
+  return byte.toString(16).padStart(2, "0");
+}
+
+/** Percent-encodes bytes. That includes slashes, so that fetch finds no "/../" to remove. */
+export function percentEncode(data: Data): string {
+  return Array.from(toBytes(data), (byte) => String.fromCharCode(byte).replace(/[^\w.~-]/, `%${hex(byte)}`)).join("");
+}
+
+/** Returns 32 random hexadecimal digits. They must be unique, but need not be secret. */
+export function uniqueId(): string {
+  const bytes = new Uint8Array(16);
+  // Node.js 18 has no global crypto.
+  return Array.from(globalThis.crypto?.getRandomValues(bytes) ?? bytes.map(() => Math.random() * 256), hex).join("");
+}

@@ -1,0 +1,72 @@
+import { type Data, toBytes, toText } from "./bytes.js";
+import { backoff, type Cluster, sleep } from "./cluster.js";
+import { ConditionFailedError } from "./errors.js";
+import { queryOf, type Reply, type Request, type WriteOptions } from "./wire.js";
+
+/** The state of a guarded key. A missing key has no value and the version 0n. */
+export interface GuardedValue {
+  value: Uint8Array | undefined;
+  text: string | undefined;
+  version: bigint;
+}
+
+export interface GuardedOptions extends Pick<WriteOptions, "ttlMs" | "expires" | "signal"> {
+  /** The version that the key must have. 0n requires that the key is missing. */
+  ifVersion?: bigint;
+}
+
+export interface GuardedKey {
+  path: string;
+  db: number | undefined;
+}
+
+export function guardedRequest(method: Request["method"], { path, db }: GuardedKey, options: GuardedOptions = {}): Request {
+  const { ifVersion, signal } = options;
+  const request: Request = { method, path, query: { ...queryOf(options), db }, signal, missingOk: method === "GET" };
+  if (ifVersion !== undefined) request.headers = ifVersion ? { "If-Match": `"${ifVersion}"` } : { "If-None-Match": "*" };
+  return request;
+}
+
+export function guardedValue(reply: Reply): GuardedValue {
+  if (reply.status === 404) return { value: undefined, text: undefined, version: 0n };
+  return { value: reply.body, text: toText(reply.body), version: reply.version };
+}
+
+/** A linearizable key. Its writes are not retried once they may be stored. */
+export class Guarded {
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly key: GuardedKey,
+  ) {}
+
+  async get(options?: Pick<GuardedOptions, "signal">): Promise<GuardedValue> {
+    return guardedValue(await this.cluster.call(guardedRequest("GET", this.key, options)));
+  }
+
+  /** Returns the new version. */
+  async put(value: Data, options?: GuardedOptions): Promise<bigint> {
+    return (await this.cluster.call({ ...guardedRequest("PUT", this.key, options), body: toBytes(value), once: true })).version;
+  }
+
+  async delete(options?: Pick<GuardedOptions, "ifVersion" | "signal">): Promise<void> {
+    await this.cluster.call({ ...guardedRequest("DELETE", this.key, options), once: true });
+  }
+
+  /** Stores the result of `change`. If another write comes first, it starts again, until the timeout. */
+  async update(
+    change: (old: GuardedValue) => Data | Promise<Data>,
+    options: Omit<GuardedOptions, "ifVersion"> = {},
+  ): Promise<bigint> {
+    const deadline = performance.now() + this.cluster.timeoutMs;
+    for (let conflicts = 0; ; conflicts++) {
+      const old = await this.get({ signal: options.signal });
+      const value = await change(old);
+      try {
+        return await this.put(value, { ...options, ifVersion: old.version });
+      } catch (error) {
+        if (!(error instanceof ConditionFailedError) || performance.now() > deadline) throw error;
+      }
+      await sleep(backoff(conflicts) / 4, options.signal);
+    }
+  }
+}

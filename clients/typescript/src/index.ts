@@ -1,0 +1,22 @@
+export { type Data, toBytes } from "./bytes.js";
+export { Client, type Collection, type Database, type RangeOptions } from "./client.js";
+export type { ClientOptions } from "./cluster.js";
+export {
+  AccessError,
+  BatchError,
+  ConditionFailedError,
+  DynamoError,
+  InvalidRequestError,
+  LockedError,
+  LockLostError,
+  NotFoundError,
+  UnavailableError,
+  WrongTypeError,
+} from "./errors.js";
+export type { Guarded, GuardedOptions, GuardedValue } from "./guarded.js";
+export type { Lock, LockOptions } from "./lock.js";
+export type { Result, Row } from "./results.js";
+export type { DeleteOptions, GetOptions, PutOptions, Store } from "./store.js";
+export type { Counter, DynamoMap, DynamoSet, Expiry } from "./typed.js";
+export type { WatchEvent, WatchOptions } from "./watch.js";
+export type { Options, WriteOptions } from "./wire.js";

@@ -1,0 +1,140 @@
+import { uniqueId } from "./bytes.js";
+import { backoff, type Cluster, sleep } from "./cluster.js";
+import { ConditionFailedError, LockedError, LockLostError, UnavailableError } from "./errors.js";
+import { type GuardedKey, type GuardedValue, guardedRequest, guardedValue } from "./guarded.js";
+import { aborted } from "./node.js";
+import { duration, type Request } from "./wire.js";
+
+export interface LockOptions {
+  /** How long the lock outlives a holder that has crashed: 15,000 by default, at least 1,000. */
+  ttlMs?: number;
+  /** Limits the wait for another holder. */
+  waitMs?: number;
+  db?: number;
+  /** Ends the wait. It has no effect on an acquired lock. */
+  signal?: AbortSignal | undefined;
+}
+
+// Shares of the TTL. The first two are those of the Go client.
+const RENEW_AFTER = 1 / 3;
+const LOST_AFTER = 4 / 5;
+const ATTEMPT = 1 / 8; // several nodes can be asked before the lock is lost
+const LONG_POLL_MS = 2000; // short, so that a waiter soon notices a frozen node
+
+/** The guarded key of a lock, as one holder knows it. */
+class Lease {
+  version = 0n;
+  /** Unique, so that a read shows whether a write without an answer has won. */
+  readonly #holder = uniqueId();
+  /** The time before the latest successful write. */
+  #written = { monotonic: 0, wall: 0 };
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly key: GuardedKey,
+    private readonly ttlMs: number,
+  ) {}
+
+  /** Returns the milliseconds until a share of the TTL is over. The monotonic clock stops while a machine is suspended. */
+  until(share: number): number {
+    return this.ttlMs * share - Math.max(performance.now() - this.#written.monotonic, Date.now() - this.#written.wall);
+  }
+
+  /** Puts or deletes the key at the known version. It returns what the key has if that fails. */
+  async write(method: "PUT" | "DELETE", timeoutMs = Infinity): Promise<GuardedValue | undefined> {
+    const deadline = performance.now() + timeoutMs;
+    const call = (request: Request) => this.cluster.call(request, deadline - performance.now(), this.ttlMs * ATTEMPT);
+    const isPut = method === "PUT";
+    for (;;) {
+      const request = guardedRequest(method, this.key, { ifVersion: this.version, ttlMs: isPut ? this.ttlMs : undefined });
+      if (isPut) request.body = this.#holder;
+      const began = { monotonic: performance.now(), wall: Date.now() };
+      try {
+        this.version = (await call(request)).version;
+        this.#written = began;
+        return undefined;
+      } catch (error) {
+        if (!(error instanceof ConditionFailedError)) throw error;
+      }
+      const found = guardedValue(await call(guardedRequest("GET", this.key)));
+      const deletedEarlier = !isPut && request.mayBeStored;
+      if (found.text !== this.#holder) return deletedEarlier ? undefined : found;
+      this.version = found.version; // an attempt without an answer has won
+    }
+  }
+}
+
+export async function acquire(cluster: Cluster, key: GuardedKey, options: LockOptions): Promise<Lock> {
+  const { ttlMs = 15_000, waitMs = Infinity, signal } = options;
+  if (!(ttlMs >= 1000)) throw new RangeError(`the ttlMs of a lock is ${ttlMs}; it must be at least 1000`);
+  const deadline = performance.now() + waitMs;
+  const lease = new Lease(cluster, key, ttlMs);
+  for (;;) {
+    if (signal?.aborted) throw aborted(signal, false);
+    lease.version = 0n;
+    let other = await lease.write("PUT");
+    if (!other && lease.until(RENEW_AFTER) <= 0) other = await lease.write("PUT"); // a failover has used up much of the TTL
+    if (!other) return new Lock(lease);
+    const extraMs = Math.min(deadline - performance.now(), LONG_POLL_MS);
+    if (extraMs <= 0) throw new LockedError("another client holds the lock", "locked");
+    if (!other.version) continue;
+    const query = { db: key.db, wait: duration(extraMs) };
+    const headers = { "If-None-Match": `"${other.version}"` };
+    await cluster.call({ ...guardedRequest("GET", key, { signal }), query, headers, extraMs });
+  }
+}
+
+/** An acquired lock, which renews itself until it is released. */
+export class Lock {
+  /** The fencing token. Renewals do not change it. */
+  readonly token: bigint;
+  readonly #lease: Lease;
+  readonly #lost = new AbortController();
+  readonly #stop = new AbortController();
+  readonly #renewing: Promise<void>;
+  /** Is aborted with a LockLostError when the holder must stop its work. */
+  readonly signal: AbortSignal = this.#lost.signal;
+
+  constructor(lease: Lease) {
+    this.token = lease.version;
+    this.#lease = lease;
+    this.#renewing = this.#renew();
+  }
+
+  /** Throws LockLostError unless the lock is held. Unlike `signal`, it is right even after a pause of the program. */
+  check(): void {
+    if (this.#stop.signal.aborted || this.#lease.until(LOST_AFTER) <= 0) this.#lose();
+    this.signal.throwIfAborted();
+  }
+
+  /** Releases the lock, but never that of another holder. Throws LockLostError if it was lost. */
+  async release(): Promise<void> {
+    if (this.#stop.signal.aborted) return;
+    if (this.#lease.until(LOST_AFTER) <= 0) this.#lose();
+    this.#stop.abort();
+    await this.#renewing;
+    try {
+      if (await this.#lease.write("DELETE")) this.#lose();
+    } catch (error) {
+      if (!this.signal.aborted) throw error;
+    }
+    this.signal.throwIfAborted();
+  }
+
+  #lose(cause?: unknown): void {
+    this.#lost.abort(new LockLostError("the lock is not held any more", "lock_lost", { cause }));
+  }
+
+  async #renew(): Promise<void> {
+    while (!this.signal.aborted) {
+      await sleep(Math.max(this.#lease.until(RENEW_AFTER), backoff(1)), this.#stop.signal);
+      if (this.#stop.signal.aborted) return;
+      try {
+        this.check();
+        if (await this.#lease.write("PUT", this.#lease.until(LOST_AFTER))) this.#lose();
+      } catch (error) {
+        if (!(error instanceof UnavailableError)) this.#lose(error);
+      }
+    }
+  }
+}

@@ -1,0 +1,80 @@
+import { fromBase64, nameFromBase64, toBytes, toText } from "./bytes.js";
+
+export interface ValueJson {
+  data?: string;
+  value?: string;
+  value_base64?: string;
+  timestamp: string;
+}
+
+export interface ContentJson {
+  values?: ValueJson[];
+  context?: string;
+  members?: string[];
+  members_base64?: string[];
+  fields?: Record<string, string>;
+  fields_base64?: Record<string, string | null>;
+}
+
+export interface RowJson extends ContentJson {
+  row?: string;
+  row_base64?: string;
+  omitted?: boolean;
+}
+
+/** The values of a key, newest first. A write with `context` replaces all of them. */
+export class Result {
+  constructor(
+    readonly siblings: Uint8Array[],
+    readonly context: string | undefined,
+  ) {}
+
+  /** The newest sibling, or undefined if the key does not exist. */
+  get value(): Uint8Array | undefined {
+    return this.siblings[0];
+  }
+
+  /** `value`, decoded from UTF-8. */
+  get text(): string | undefined {
+    return this.value && toText(this.value);
+  }
+
+  /** `siblings`, decoded from UTF-8. */
+  get texts(): string[] {
+    return this.siblings.map(toText);
+  }
+}
+
+/** A row of a range or watch. */
+export class Row extends Result {
+  readonly key: string;
+  readonly members: Set<string>;
+  readonly fields: Map<string, Uint8Array>;
+  /** The content has more than 2 MiB; read it by its key. */
+  readonly omitted: boolean;
+
+  constructor(json: RowJson) {
+    super(siblingsOf(json.values), json.context);
+    this.key = json.row ?? nameFromBase64(json.row_base64 ?? "");
+    this.members = membersOf(json);
+    this.fields = fieldsOf(json);
+    this.omitted = json.omitted ?? false;
+  }
+}
+
+export function siblingsOf(values: ValueJson[] = []): Uint8Array[] {
+  // Timestamps are in UTC, with fractions of any length. Without the Z they sort as text.
+  const time = (v: ValueJson) => v.timestamp.slice(0, -1);
+  values.sort((a, b) => Number(time(a) < time(b)) - Number(time(a) > time(b)));
+  return values.map((v) => (v.value ? toBytes(v.value) : fromBase64(v.data ?? v.value_base64 ?? "")));
+}
+
+export function membersOf(json: ContentJson): Set<string> {
+  return new Set([...(json.members ?? []), ...(json.members_base64 ?? []).map(nameFromBase64)]);
+}
+
+export function fieldsOf(json: ContentJson): Map<string, Uint8Array> {
+  const fields = new Map(Object.entries(json.fields ?? {}).map(([name, value]) => [name, toBytes(value)]));
+  for (const [name, value] of Object.entries(json.fields_base64 ?? {})) fields.set(nameFromBase64(name), fromBase64(value ?? ""));
+  return fields;
+}

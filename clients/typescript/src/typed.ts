@@ -1,0 +1,128 @@
+import { type Data, toBase64, toText, uniqueId } from "./bytes.js";
+import type { Cluster } from "./cluster.js";
+import { type ContentJson, fieldsOf, membersOf } from "./results.js";
+import { type Options, queryOf, type Reply, type Request, type WriteOptions } from "./wire.js";
+
+/** Pairs of a name and a value: an object, a Map or an array. */
+export type Entries = Record<string, Data> | Iterable<readonly [Data, Data]>;
+
+export function entriesOf(entries: Entries): (readonly [Data, Data])[] {
+  return Symbol.iterator in entries ? [...(entries as Iterable<readonly [Data, Data]>)] : Object.entries(entries);
+}
+
+export function listOf(names: Data | Iterable<Data>): Data[] {
+  return typeof names === "string" || ArrayBuffer.isView(names) ? [names as Data] : [...names];
+}
+
+class Handle {
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly path: string,
+    private readonly row: Data | undefined,
+  ) {}
+
+  protected call(method: Request["method"], options: WriteOptions = {}, more: Partial<Request> = {}): Promise<Reply> {
+    // The context of a set or map can outgrow the header limits of Node.js and of proxies.
+    const query = { ...queryOf(options), row: this.row, context: false };
+    // An increment needs this header too: browsers resend a request to the same node if a reused connection breaks.
+    const headers = method === "GET" ? {} : { "Idempotency-Key": uniqueId() };
+    return this.cluster.call({ method, path: this.path, query, headers, signal: options.signal, ...more });
+  }
+}
+
+class Typed extends Handle {
+  /** Deletes the whole key. */
+  async delete(options?: Options): Promise<void> {
+    await this.call("DELETE", options);
+  }
+
+  protected async read(options?: Options): Promise<ContentJson & { value?: number }> {
+    return (await this.call("GET", options, { missingOk: true })).json();
+  }
+
+  protected async change(field: string, names: Data | Iterable<Data>, options?: WriteOptions): Promise<void> {
+    const encoded = listOf(names).map(toBase64);
+    if (encoded.length > 0) await this.call("POST", options, { body: JSON.stringify({ [field]: encoded }) });
+  }
+
+  protected async increment(body: string, options?: WriteOptions): Promise<number> {
+    return (await this.call("POST", options, { body, once: true })).json<{ value: number }>().value;
+  }
+}
+
+/** An integer of 64 bits whose concurrent increments all count. Results beyond 2^53 are rounded. */
+export class Counter extends Typed {
+  /** Returns the new number. Do not retry after an error with `mayBeStored`. */
+  async add(amount: number | bigint = 1, options?: WriteOptions): Promise<number> {
+    return this.increment(`{"add":${BigInt(amount)}}`, options);
+  }
+
+  /** Returns the number, which is 0 for a missing key. */
+  async get(options?: Options): Promise<number> {
+    return (await this.read(options)).value ?? 0;
+  }
+}
+
+/** A set in which an addition wins over a concurrent removal. */
+export class DynamoSet extends Typed {
+  add(members: Data | Iterable<Data>, options?: WriteOptions): Promise<void> {
+    return this.change("add_base64", members, options);
+  }
+
+  remove(members: Data | Iterable<Data>, options?: WriteOptions): Promise<void> {
+    return this.change("remove_base64", members, options);
+  }
+
+  async get(options?: Options): Promise<Set<string>> {
+    return membersOf(await this.read(options));
+  }
+}
+
+/** A map whose fields merge independently. */
+export class DynamoMap extends Typed {
+  put(field: Data, value: Data, options?: WriteOptions): Promise<void> {
+    return this.update([[field, value]], options);
+  }
+
+  /** Puts several fields in one step. */
+  async update(fields: Entries, options?: WriteOptions): Promise<void> {
+    const encoded = entriesOf(fields).map((pair) => pair.map(toBase64));
+    if (encoded.length > 0)
+      await this.call("POST", options, { body: JSON.stringify({ put_base64: Object.fromEntries(encoded) }) });
+  }
+
+  /** Returns the field's new number. Do not retry after an error with `mayBeStored`. */
+  async add(field: Data, amount: number | bigint = 1, options?: WriteOptions): Promise<number> {
+    return this.increment(`{"add_base64":{"${toBase64(field)}":${BigInt(amount)}}}`, options);
+  }
+
+  remove(fields: Data | Iterable<Data>, options?: WriteOptions): Promise<void> {
+    return this.change("remove_base64", fields, options);
+  }
+
+  async get(options?: Options): Promise<Map<string, Uint8Array>> {
+    return fieldsOf(await this.read(options));
+  }
+
+  /** Returns all fields, with their values decoded from UTF-8. */
+  async texts(options?: Options): Promise<Record<string, string>> {
+    return Object.fromEntries(Array.from(await this.get(options), ([name, value]) => [name, toText(value)]));
+  }
+}
+
+/** The TTL of a key of any type. All methods throw NotFoundError for a missing key. */
+export class Expiry extends Handle {
+  /** Returns the milliseconds until the key expires, or undefined if it never does. */
+  async get(options?: Options): Promise<number | undefined> {
+    return (await this.call("GET", options)).json<{ ttl_ms?: number }>().ttl_ms;
+  }
+
+  /** Lets the key expire after some milliseconds, or at a time. */
+  async set(when: number | Date, options?: Options): Promise<void> {
+    await this.call("PUT", typeof when === "number" ? { ...options, ttlMs: when } : { ...options, expires: when });
+  }
+
+  async remove(options?: Options): Promise<void> {
+    await this.call("DELETE", options);
+  }
+}

@@ -1,0 +1,79 @@
+// Tests with answers that real nodes do not give on demand.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Client } from "dynamo-kv";
+
+const failure = (code, outcome = "not_written", message = "") => ({ error: { code, outcome, message } });
+
+/** Returns a client that gets these statuses and bodies, and the requests that it has sent. */
+function serve(...answers) {
+  const sent = [];
+  const fetch = async (url, init) => {
+    const [status, body] = answers[sent.push({ url, ...init }) - 1];
+    return new Response(`${JSON.stringify(body)}\n`, { status, headers: { "Dynamo-Context": `c${sent.length}` } });
+  };
+  const urlsWith = (text) => sent.map(({ url }) => url.includes(text));
+  return { db: new Client("db.invalid", { fetch, timeoutMs: 60_000 }), sent, urlsWith };
+}
+
+test("a put keeps its ID and an unknown outcome", async () => {
+  const { db, sent } = serve([502, "proxy"], [403, failure("forbidden")]);
+  await assert.rejects(db.put("k", "v"), { name: "AccessError", mayBeStored: true });
+  const [first, second] = sent.map(({ headers }) => headers.get("Idempotency-Key"));
+  assert.ok(first && first === second);
+});
+
+test("an increment is retried only if it was not written", async () => {
+  const probe = [200, ""];
+  const { db, urlsWith } = serve(probe, [503, failure("quorum")], probe, [503, failure("quorum", "unknown")]);
+  await assert.rejects(db.counter("k").add(), { name: "UnavailableError", mayBeStored: true });
+  assert.deepEqual(urlsWith("/counters/"), [false, true, false, true]);
+});
+
+test("a release without the parameter context", async () => {
+  const refusal = failure("invalid_request", undefined, 'the query parameter "context" is unknown');
+  const { db, urlsWith } = serve([400, refusal], [200, { value: 1 }], [200, { value: 2 }]);
+  assert.deepEqual([await db.counter("k").get(), await db.counter("k").get()], [1, 2]);
+  assert.deepEqual(urlsWith("context=false"), [true, false, false]);
+});
+
+test("a session sends the context of its write", async () => {
+  const { db, sent } = serve([200, ""], [200, ""]);
+  const session = db.session();
+  await session.put("k", "v");
+  await session.get("k");
+  assert.equal(sent[1].headers.get("Dynamo-Seen"), "c1");
+});
+
+test("a batch retries only temporary failures", async () => {
+  const results = [{}, failure("timeout", "unknown"), failure("too_large")];
+  const { db, sent } = serve([200, { results }], [200, { results: [failure("storage_full")] }]);
+  const { errors } = await db.putMany({ a: "1", b: "2", c: "3" }).catch((error) => error);
+  assert.equal([...errors].map(([key, error]) => `${key} ${error.mayBeStored}`).join(), "b true,c false");
+  const [first, second] = sent.map(({ body }) => JSON.parse(body).requests);
+  assert.deepEqual(second, [first[1]]);
+});
+
+test("a range continues after an empty page", async () => {
+  const { db, urlsWith } = serve([200, { rows: [], cursor: "x" }], [200, { rows: [{ row: "a" }] }]);
+  assert.equal((await db.collection("c").range().next()).value.key, "a");
+  assert.deepEqual(urlsWith("cursor=x"), [false, true]);
+});
+
+test("a watch drops its cursor at a reset", async () => {
+  const reset = [200, { reset: true }];
+  const { db, sent, urlsWith } = serve([200, { current: true, cursor: "x", owners: 3 }], reset, reset);
+  for await (const _ of db.collection("c").watch()) if (sent.length === 3) break;
+  assert.deepEqual(urlsWith("cursor=x"), [false, true, false]);
+});
+
+test("bad arguments send nothing", async () => {
+  const { db, sent } = serve();
+  await assert.rejects(db.put("k", "v", { signal: AbortSignal.abort() }), { code: "aborted", mayBeStored: false });
+  await assert.rejects(db.put("k", undefined), TypeError);
+  await assert.rejects(db.put("k", "v", { ttl: 60 }), /use ttlMs/);
+  assert.throws(() => db.counter(".."), { name: "InvalidRequestError" });
+  assert.throws(() => new Client("db.invalid", { user: "ann", secret: "x" }), /only with TLS/);
+  assert.deepEqual(sent, []);
+});
