@@ -61,6 +61,9 @@ func build(ctx context.Context, repository string, v version, platforms []platfo
 		return err
 	}
 	progress("build %s from commit %.12s; the first build for a platform takes minutes", v, s.commit)
+	if err := s.packClients(ctx, out); err != nil {
+		return err
+	}
 	completions, err := s.completions(ctx, work)
 	if err != nil {
 		return err

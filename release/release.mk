@@ -4,7 +4,7 @@
 RELEASE_TOOL := cd release && $(GO) run .
 
 .PHONY: release
-release: ## build archives, packages and images in dist: make release VERSION=1.0.0 [PLATFORMS=linux/amd64] [SIGN=<GnuPG key>]
+release: ## build archives, packages, images and clients in dist: make release VERSION=1.0.0 [PLATFORMS=linux/amd64] [SIGN=<GnuPG key>]
 	@$(RELEASE_TOOL) build -version "$$VERSION" -platforms "$$PLATFORMS" -sign "$$SIGN"
 
 .PHONY: publish

@@ -14,8 +14,8 @@ func TestSameBytes(t *testing.T) {
 	var lists []string
 	for _, repository := range []string{"first", "second"} {
 		folder := inWork(repository, "dist", newVersion)
-		if checked := onHost(t, folder, "sha256sum", "--check", "--strict", "SHA256SUMS"); strings.Count(checked, ": OK") != 4 {
-			t.Errorf("the checksums are not those of an archive, two packages and an image:\n%s", checked)
+		if checked := onHost(t, folder, "sha256sum", "--check", "--strict", "SHA256SUMS"); strings.Count(checked, ": OK") != 6 {
+			t.Errorf("the checksums are not those of an archive, two packages, an image and two clients:\n%s", checked)
 		}
 		lists = append(lists, onHost(t, folder, "cat", "SHA256SUMS"))
 	}
