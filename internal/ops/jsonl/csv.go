@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -26,6 +27,12 @@ const (
 	notUTF8    = `it is not UTF-8; save the file as "CSV UTF-8"`
 )
 
+var (
+	// totalLabel matches the first cell of a row with totals, and pointZero an integer that was saved as a fraction.
+	totalLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum):?$`)
+	pointZero  = regexp.MustCompile(`^\d+[.,]0+$`)
+)
+
 // source yields the JSON objects of an input.
 type source interface {
 	// next returns an object, io.EOF at the end, a rowError, or another error after which nothing can be read.
@@ -39,11 +46,13 @@ type rowError struct{ error }
 
 // table turns the rows of CSV into JSON objects. A cell becomes a string, or null if it is empty.
 type table struct {
-	rows    *csv.Reader
-	input   *io.LimitedReader
-	columns []string // "" for a column without a name
-	skipped int      // lines above the header
-	line    int      // of the latest row, with 1 for the header
+	rows     *csv.Reader
+	input    *io.LimitedReader
+	columns  []string // "" for a column without a name
+	inKey    []string // the columns of the key and the sort key
+	numbered bool     // the first cell of the previous row was a number
+	skipped  int      // lines above the header
+	line     int      // of the latest row, with 1 for the header
 }
 
 // open recognizes JSON and CSV.
@@ -73,7 +82,7 @@ func open(file io.Reader, m *Mapping) (source, error) {
 	for skipped := range headLines {
 		if separator := separatorOf(rest, m.fields()); separator != 0 {
 			_, _ = text.Discard(len(head) - len(rest)) // these bytes are buffered
-			return newTable(in, separator, skipped)
+			return newTable(in, separator, skipped, slices.Concat(m.Key.Fields(), m.Row.Fields()))
 		}
 		_, rest, _ = strings.Cut(rest, "\n")
 	}
@@ -105,8 +114,8 @@ func separatorOf(text string, needed []string) (best rune) {
 }
 
 // newTable reads the header.
-func newTable(in io.Reader, separator rune, skipped int) (*table, error) {
-	t := &table{input: &io.LimitedReader{R: in}, skipped: skipped}
+func newTable(in io.Reader, separator rune, skipped int, inKey []string) (*table, error) {
+	t := &table{input: &io.LimitedReader{R: in}, skipped: skipped, inKey: inKey}
 	t.rows = newRows(t.input, separator)
 	names, err := t.read()
 	for _, name := range names {
@@ -173,6 +182,9 @@ func (t *table) object(cells []string) ([]byte, error) {
 	if len(cells) < len(t.columns) && strings.Join(t.columns[len(cells):], "") != "" {
 		return nil, rowError{fmt.Errorf("the row has only %d of the header's %d columns", len(cells), len(t.columns))}
 	}
+	if err := t.checkKey(cells); err != nil {
+		return nil, rowError{err}
+	}
 	var fields []string
 	for i, cell := range cells {
 		switch hasName := i < len(t.columns) && t.columns[i] != ""; {
@@ -183,6 +195,21 @@ func (t *table) object(cells []string) ([]byte, error) {
 		}
 	}
 	return []byte("{" + strings.Join(fields, ",") + "}"), nil
+}
+
+// checkKey returns an error if a row would probably get a key that nobody has meant.
+func (t *table) checkKey(cells []string) error {
+	first := trim(cells[0])
+	if t.numbered && totalLabel.MatchString(first) {
+		return fmt.Errorf("the row begins with %s, so it seems to have totals; remove it", quote(first))
+	}
+	t.numbered = decimal.MatchString(first)
+	for _, name := range t.inKey {
+		if i := indexOf(t.columns, name); i >= 0 && i < len(cells) && pointZero.MatchString(trim(cells[i])) {
+			return fmt.Errorf("the column %s has %s; save it as an integer, or use a string in JSON if the key needs the fraction", quote(name), quote(cells[i]))
+		}
+	}
+	return nil
 }
 
 func jsonOf(cell string) string {

@@ -62,6 +62,8 @@ func TestRecords(t *testing.T) {
 		`{"id":7.5}`:                    `line 1: the field "id" must be a string or an integer`,
 		`{"di":7}`:                      `line 1: the field "id" is missing`,
 		"a,b\n1,2":                      `is a header with the columns ["id"]; line 1 is "a,b"`,
+		"id,a\n1,2\nTotal,2":            `line 3: the row begins with "Total"`,
+		"id,a\n1.0,2":                   `line 2: the column "id" has "1.0"`,
 		"id,a,a\n":                      `line 1: two columns are named "a"`,
 		"Title\n\nid,a\n1,\"x\ny\"\n,z": `line 6: the field "id" is empty`,
 		"id,a\n1\n2,x":                  `line 2: the row has only 1 of the header's 2 columns{"key":"{2}"`,
