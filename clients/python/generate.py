@@ -12,7 +12,6 @@ REPLACEMENTS = {
     r"\b(async|await) ": "",
     r"\bAsync(?=[A-Z])": "",
     r"\b__a(enter|exit)__": r"__\1__",
-    r"\basynccontextmanager\b": "contextmanager",
     r"\baclosing\b": "closing",
     r"Generator\[(\w+), None\]": r"Generator[\1, None, None]",
 }

@@ -1,5 +1,6 @@
 """Tests with answers that real nodes do not give on demand."""
 
+import asyncio
 import json
 import unittest
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -8,6 +9,7 @@ from threading import Thread
 from typing import Any
 
 from dynamo_kv import AccessError, BatchError, Client, UnavailableError
+from dynamo_kv.asyncio import Client as AsyncClient
 
 
 def failure(code: str, outcome: str = "not_written", message: str = "") -> object:
@@ -33,7 +35,8 @@ class AnswersTest(unittest.TestCase):
         server = self.enterContext(HTTPServer(("127.0.0.1", 0), Handler))
         Thread(target=server.serve_forever, args=[0.01]).start()
         self.addCleanup(server.shutdown)
-        return Client(f"127.0.0.1:{server.server_port}", timeout=60, attempt_timeout=60)
+        self.address = f"127.0.0.1:{server.server_port}"
+        return Client(self.address, timeout=60, attempt_timeout=60)
 
     def test_put_keeps_its_id_and_an_unknown_outcome(self) -> None:
         with self.assertRaises(AccessError) as caught:
@@ -84,6 +87,17 @@ class AnswersTest(unittest.TestCase):
         db = self.serve((200, {"current": True, "cursor": "x", "owners": 3}), reset, reset)
         list(islice(db.collection("c").watch(), 5))
         self.assertEqual(["cursor=x" in request.path for request in self.sent], [False, True, False])
+
+    def test_open_watches_end_quietly_with_the_event_loop(self) -> None:
+        self.serve(*[(200, {"reset": True})] * 10)
+        watches = [AsyncClient(self.address).collection("c").watch() for _ in range(10)]
+
+        async def begin() -> None:
+            for watch in watches:
+                await anext(watch)
+
+        with self.assertNoLogs("asyncio"):
+            asyncio.run(begin())
 
     def test_secret_needs_tls(self) -> None:
         with self.assertRaisesRegex(ValueError, "only with TLS"):

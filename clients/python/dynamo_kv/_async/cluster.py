@@ -81,7 +81,7 @@ class Cluster:
         if time.monotonic() - node.refused_context < OLD_RELEASE:
             query["context"] = None
         head = self._head(node, request, query)
-        async with node.connect(patience, limit) as connection:
+        with node.use(await node.connect(patience), limit) as connection:
             response = await connection.exchange(head, request.body)
             response.body = await connection.read_body()
         if response.status <= 300 or response.status == 304:
@@ -98,7 +98,7 @@ class Cluster:
 
     async def _probe(self, node: Node, limit: float) -> None:
         try:
-            async with node.connect(limit, limit) as connection:
+            with node.use(await node.connect(limit), limit) as connection:
                 await connection.exchange(self._head(node, Request("GET", "/health"), {}), b"")
                 await connection.read_body()
         except UnavailableError as error:
@@ -151,7 +151,7 @@ class Cluster:
 
     async def _events(self, node: Node, request: Request) -> AsyncGenerator[Event, None]:
         head = self._head(node, request, {})
-        async with node.connect(self._attempt, WATCH_SILENCE) as connection:
+        with node.use(await node.connect(self._attempt), WATCH_SILENCE) as connection:
             response = await connection.exchange(head, b"")
             if response.status != 200:
                 response.body = await connection.read_body()

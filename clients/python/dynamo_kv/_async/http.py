@@ -7,8 +7,8 @@ depend on both.
 import math
 import time
 from collections import deque
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from ipaddress import ip_address
 from ssl import SSLContext, create_default_context
 from urllib.parse import urlsplit
@@ -129,29 +129,36 @@ class Node:
             return bool(self._tls) or self._host == "localhost" or ip_address(self._host).is_loopback
         return False
 
-    @asynccontextmanager
-    async def connect(self, connect_timeout: float, timeout: float) -> AsyncIterator[Connection]:
-        """Lends a connection, and converts its failures."""
-        connection = self._take_idle()
+    async def connect(self, timeout: float) -> Connection:
+        """Returns a connection, which the caller must pass to `use`."""
+        try:
+            return self._take_idle() or Connection(
+                await Socket.connect(self._host, self._port, self._tls, timeout)
+            )
+        except OSError as error:
+            raise self._failure(error, sent=False) from error
+
+    # An asynchronous generator would not do here: a stopping event loop could close it before its watch.
+    @contextmanager
+    def use(self, connection: Connection, timeout: float) -> Iterator[Connection]:
+        """Converts the failures of a connection, and keeps or closes it afterwards."""
+        connection.timeout = timeout
         keep = False
         try:
-            if not connection:
-                connection = Connection(
-                    await Socket.connect(self._host, self._port, self._tls, connect_timeout)
-                )
-            connection.timeout = timeout
             yield connection
             self.answered = time.monotonic()
             keep = len(self._idle) < MAX_IDLE_CONNECTIONS and connection.is_reusable()
         except (OSError, ValueError) as error:
-            code = "timeout" if isinstance(error, TimeoutError) else "network"
-            message = f"{self.name}: {str(error) or code}"
-            raise UnavailableError(message, code, may_be_stored=connection is not None) from error
+            raise self._failure(error, sent=True) from error
         finally:
-            if connection and keep:
+            if keep:
                 self._idle.append(connection)
-            elif connection:
+            else:
                 connection.socket.close()
+
+    def _failure(self, error: Exception, *, sent: bool) -> UnavailableError:
+        code = "timeout" if isinstance(error, TimeoutError) else "network"
+        return UnavailableError(f"{self.name}: {str(error) or code}", code, may_be_stored=sent)
 
     def _take_idle(self) -> Connection | None:
         with suppress(IndexError):

@@ -82,7 +82,7 @@ class Cluster:
         if time.monotonic() - node.refused_context < OLD_RELEASE:
             query["context"] = None
         head = self._head(node, request, query)
-        with node.connect(patience, limit) as connection:
+        with node.use(node.connect(patience), limit) as connection:
             response = connection.exchange(head, request.body)
             response.body = connection.read_body()
         if response.status <= 300 or response.status == 304:
@@ -99,7 +99,7 @@ class Cluster:
 
     def _probe(self, node: Node, limit: float) -> None:
         try:
-            with node.connect(limit, limit) as connection:
+            with node.use(node.connect(limit), limit) as connection:
                 connection.exchange(self._head(node, Request("GET", "/health"), {}), b"")
                 connection.read_body()
         except UnavailableError as error:
@@ -149,7 +149,7 @@ class Cluster:
 
     def _events(self, node: Node, request: Request) -> Generator[Event, None, None]:
         head = self._head(node, request, {})
-        with node.connect(self._attempt, WATCH_SILENCE) as connection:
+        with node.use(node.connect(self._attempt), WATCH_SILENCE) as connection:
             response = connection.exchange(head, b"")
             if response.status != 200:
                 response.body = connection.read_body()
