@@ -43,7 +43,9 @@ class Lease {
   /** Puts or deletes the key at the known version. It returns what the key has if that fails. */
   async write(method: "PUT" | "DELETE", timeoutMs = Infinity): Promise<GuardedValue | undefined> {
     const deadline = performance.now() + timeoutMs;
-    const call = (request: Request) => this.cluster.call(request, deadline - performance.now(), this.ttlMs * ATTEMPT);
+    // An acquisition is not hurried: its late copy could take the lock again after the release.
+    const attemptMs = this.version ? this.ttlMs * ATTEMPT : Infinity;
+    const call = (request: Request) => this.cluster.call(request, deadline - performance.now(), attemptMs);
     const isPut = method === "PUT";
     for (;;) {
       const request = guardedRequest(method, this.key, { ifVersion: this.version, ttlMs: isPut ? this.ttlMs : undefined });

@@ -172,7 +172,9 @@ class Lock:
         """Puts or deletes the key at the known version. It returns what the key has if that fails."""
 
         def call(request: Request) -> Response:
-            return self._cluster.call(request, deadline - time.monotonic(), self._ttl * ATTEMPT)
+            # An acquisition is not hurried: its late copy could take the lock again after the release.
+            attempt = self._ttl * ATTEMPT if self._version else math.inf
+            return self._cluster.call(request, deadline - time.monotonic(), attempt)
 
         while True:
             request = _request(method, self._key, self._db, self._version)
