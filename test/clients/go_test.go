@@ -64,6 +64,14 @@ func describe(err error) string {
 	return fmt.Sprintf("%s %s # %v", kind, outcome, err)
 }
 
+// marked returns the request ID by which the proxies recognize a write whose answer they must lose.
+func marked(key string) []client.Option {
+	if id := "id-" + key; losingKey.MatchString(id) {
+		return []client.Option{client.WithRequestID(id)}
+	}
+	return nil
+}
+
 func number(text string) int {
 	n, _ := strconv.Atoi(text) // 0 for a missing argument
 	return n
@@ -132,7 +140,7 @@ func (g *goDriver) execute(ctx context.Context, op, key string, args []string) (
 		}
 		return done(g.session.Put(ctx, key, []byte(args[0]), nil, options...))
 	case "sibling":
-		return done(g.session.Put(ctx, key, []byte(args[0]), nil))
+		return done(g.session.Put(ctx, key, []byte(args[0]), nil, marked(key)...))
 	case "delete":
 		return done(g.session.Delete(ctx, key, nil, client.Overwrite()))
 	case "update":
@@ -161,11 +169,11 @@ func (g *goDriver) execute(ctx context.Context, op, key string, args []string) (
 func (g *goDriver) executeTyped(ctx context.Context, op, key string, args []string) (any, error) {
 	switch op {
 	case "add":
-		return g.db.Counter(key).Add(ctx, int64(number(args[0])))
+		return g.db.Counter(key, marked(key)...).Add(ctx, int64(number(args[0])))
 	case "count":
 		return g.db.Counter(key, client.WithR(number(cmp.Or(args[0], "2")))).Value(ctx)
 	case "sadd":
-		return "ok", g.db.Set(key).Add(ctx, slices.DeleteFunc(args, func(arg string) bool { return arg == "" })...)
+		return "ok", g.db.Set(key, marked(key)...).Add(ctx, slices.DeleteFunc(args, func(arg string) bool { return arg == "" })...)
 	case "sremove":
 		return "ok", g.db.Set(key).Remove(ctx, args[0])
 	case "members":
@@ -174,7 +182,7 @@ func (g *goDriver) executeTyped(ctx context.Context, op, key string, args []stri
 	case "mput":
 		return "ok", g.db.Map(key).Put(ctx, args[0], []byte(args[1]))
 	case "madd":
-		return g.db.Map(key).Add(ctx, args[0], int64(number(args[1])))
+		return g.db.Map(key, marked(key)...).Add(ctx, args[0], int64(number(args[1])))
 	case "mremove":
 		return "ok", g.db.Map(key).Remove(ctx, args[0])
 	case "fields":
@@ -218,7 +226,7 @@ func (g *goDriver) executeRows(ctx context.Context, op, key string, args []strin
 }
 
 func (g *goDriver) executeGuarded(ctx context.Context, op, key string, args []string) (any, error) {
-	switch guarded := g.db.Guarded(key); op {
+	switch guarded := g.db.Guarded(key, marked(key)...); op {
 	case "gget":
 		v, err := guarded.Get(ctx)
 		if errors.Is(err, client.ErrKeyNotFound) {

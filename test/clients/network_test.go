@@ -16,8 +16,9 @@ import (
 )
 
 var (
-	nodeID    = regexp.MustCompile(`node-[123]`)
-	losingKey = regexp.MustCompile(`lose-[a-z-]+\.`)
+	nodeID = regexp.MustCompile(`node-[123]`)
+	// losingKey matches a path or a request ID. The bare key would also match the Go client's probes of other nodes.
+	losingKey = regexp.MustCompile(`(/|id-)lose-[a-z-]+\.`)
 )
 
 // network has a proxy in front of each node, for peers and clients. It cuts links without needing root.
