@@ -75,7 +75,10 @@ func (k *link) inspect(data []byte) bool {
 		}
 	}
 	isPreflight := bytes.HasPrefix(data, []byte("OPTIONS "))
-	if key := losingKey.Find(data); key != nil && !k.isPeer && !isPreflight {
+	if k.isPeer || isPreflight {
+		return true
+	}
+	for _, key := range losingKey.FindAll(data, -1) { // the Go client sends several requests at once
 		if loser, _ := k.losers.LoadOrStore(string(key), k.to); loser == k.to {
 			k.doomed.Store(true)
 		}
