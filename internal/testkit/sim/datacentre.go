@@ -92,12 +92,12 @@ const cutsPerHour = 6
 
 // siteState is a site as the nodes use it: the newest stamp that any of them has used, with its layouts.
 type siteState struct {
-	name    string
-	stamp   core.Stamp
-	layouts []*ring.Layout
-	moved   ring.Name     // the latest layout to which reads have moved
-	movedAt time.Duration // when they did
-	gone    bool          // the datacentre was removed
+	name       string
+	stamp      core.Stamp
+	layouts    []*ring.Layout
+	moved      ring.Name // the latest layout to which reads have moved
+	movedInUse bool      // they have moved after the first write
+	gone       bool      // the datacentre was removed
 }
 
 // noteSite handles a view of a node that may belong to another site than before. The stamps of two sites cannot be compared.

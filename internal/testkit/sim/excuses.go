@@ -22,7 +22,7 @@ const (
 	allDisksLost
 	recentCopy
 	oldDisk
-	smallWMoved
+	smallQuorumMoved
 	unfinishedRestore
 	clocksDiffer
 	readerClock
@@ -97,8 +97,8 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"old-disk", "reads", "while a node runs on an old disk with its old clock",
 			"design.md", "A node that starts from an old disk, or was removed from the cluster, may show deleted values while it reaches no peer.",
 		},
-		smallWMoved: {
-			"small-w-moved", "strict reads of a write below the configured W", "if reads have moved to another layout since",
+		smallQuorumMoved: {
+			"small-quorum-moved", "strict requests below the configured R or W", "once reads have moved to another layout",
 			"design.md", "Across a layout change, a read can miss a write if either request asked for a smaller R or W than the cluster is configured with.",
 		},
 		unfinishedRestore: {

@@ -108,7 +108,7 @@ func TestSmallWIsExcusedUntilHandedOver(t *testing.T) {
 	s.isolate(true, s.a)
 	s.noPulls = false
 	s.run(4 * changeTime)
-	if n := s.w.report.Stats.Excuses[smallWMoved]; n == 0 {
+	if n := s.w.report.Stats.Excuses[smallQuorumMoved]; n == 0 {
 		t.Errorf("the excuse was not needed; the layout is %v", s.layouts().Stamp())
 	}
 	s.noRepairs = false

@@ -39,18 +39,19 @@ func (w *facts) due(o owed) audit.Set {
 func (h *history) mustBeRead(k *keyHistory, site, r int) (must owed) {
 	h.updateKeyRestored(k)
 	p := h.plan
-	var uncopied audit.Set // a new owner reads only enough old ones for the configured W
+	var small audit.Set
 	for n := max(p.N-r+1, 1); n < len(k.strict[site]); n++ {
 		must.mints.AddAll(k.strict[site][n])
 		if n < p.W {
-			k.strict[site][n].Each(func(i int) {
-				if k.mints[i].minted <= h.sites[site].movedAt {
-					uncopied.Add(i)
-				}
-			})
+			small.AddAll(k.strict[site][n])
 		}
 	}
-	must.except(uncopied, smallWMoved)
+	if h.sites[site].movedInUse { // a layout change waits only for as many old owners as the configured R and W need
+		if r < p.R {
+			small.AddAll(must.mints)
+		}
+		must.except(small, smallQuorumMoved)
+	}
 	must.except(k.lost.Minus(h.mustSurvive(k)), allDisksLost)
 	must.except(k.reverted, recentCopy)
 	return must

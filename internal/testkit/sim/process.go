@@ -136,7 +136,7 @@ func (w *world) noteView(p *process, v *core.View) {
 		w.faults.fireTrigger(onCopy, p, w.triggerDelay())
 		w.faults.failBystanders(p, v.Layouts.Live[0], v.Layouts.Live[1])
 	case core.PhaseMoved:
-		site.moved, site.movedAt = stamp.Layout, w.now
+		site.moved, site.movedInUse = stamp.Layout, w.history.records > 0
 		w.countBystanders(v.Layouts.Live[0], v.Layouts.Live[1])
 		w.faults.fireTrigger(onMoved, p, w.triggerDelay())
 		w.emit(readsMoved{siteLayout{v.Layouts.Live[1], p.site}})
