@@ -57,7 +57,7 @@ const (
 	CodeSetTooLarge
 	// CodeClockTooLong means that the vector clock of the key has 1,000 entries, which is too long for another
 	// sibling. Read the key, and write the merged value with the context of the read. For a counter, set or map, only
-	// unused entries count, which the nodes remove like tombstones: `dynamo status` shows what blocks that.
+	// unused entries count, which the nodes remove like tombstones. The status shows what blocks that.
 	CodeClockTooLong
 	// CodeNotReady means that the node has no layout yet, its disk hangs, or it has not compared its clock
 	// with its peers for a request that depends on a TTL. Nothing was written. Ask another node.

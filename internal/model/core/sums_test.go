@@ -83,7 +83,10 @@ func TestReportsAddUp(t *testing.T) {
 	checkPlus(t, core.HintReport.Plus)
 	checkPlus(t, func(a, b core.Forgetting) core.Forgetting {
 		sum := a.Plus(b)
-		sum.BlockedSince *= time.Duration(max(1, sum.Reaped/b.Reaped)) // it is a time, not a count
+		factor := max(1, sum.Reaped/b.Reaped) // for the fields that are no counts
+		sum.BlockedSince *= time.Duration(factor)
+		sum.OverdueSince *= time.Duration(factor)
+		sum.Pause *= core.RemovalPause(factor)
 		return sum
 	})
 }

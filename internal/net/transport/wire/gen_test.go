@@ -513,6 +513,7 @@ func samples(tb testing.TB) []core.Message {
 		Sites:        []decision.Site{{Datacentre: "us", Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2}, Founders: []decision.Disk{disk}, Layout: name}},
 		RemovedSites: []decision.RemovedSite{{Name: "0123", Datacentre: "us"}},
 		Guard:        sampleGuard(tb, []decision.Disk{disk}),
+		Fallbacks:    decision.Fallbacks{Limit: 3, EverLimited: true},
 	}
 	next := decided
 	next.Number++
