@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	churnPeak   = flag.Duration("churn.peak", 30*time.Second, "time for measuring the highest rate")
+	churnPeak   = flag.Duration("churn.peak", 20*time.Minute, "time for measuring the highest rate; keys must be removed throughout its second half")
 	churnShare  = flag.Float64("churn.share", 0.8, "share of the highest rate")
 	churnRate   = flag.Float64("churn.rate", 0, "puts a second, instead of a share of the highest rate")
 	churnLength = flag.Duration("churn.length", 45*time.Minute, "length of TestChurn, and the longest wait of TestKeyLife")
@@ -61,17 +61,21 @@ func TestChurn(t *testing.T) {
 	checkFlat(t, "disk in MB", maxByteGrowth, judged, func(s churnSample) float64 { return s.disk / 1e6 })
 }
 
-// highestRate returns the puts a second that a new cluster takes in a closed loop.
+// highestRate returns the puts a second that a cluster takes in a closed loop while it also removes keys. A new cluster takes more,
+// but only until its first keys expire.
 func highestRate(t *testing.T) float64 {
 	c := startChurn(t)
-	before := c.sample()
-	result, err := c.load(1).Run(t.Context(), bench.Plan{Duration: *churnPeak})
-	if err != nil {
-		t.Fatal(err)
+	load, rate := c.load(1), 0.0
+	for _, half := range []string{"first", "second"} {
+		before := c.sample()
+		result, err := load.Run(t.Context(), bench.Plan{Duration: *churnPeak / 2})
+		if err != nil {
+			t.Fatal(err)
+		}
+		rate = result.Rate
+		t.Logf("the highest rate in the %s half: %s", half, c.sample().lineSince(before))
 	}
-	after := c.sample()
-	t.Logf("the highest rate is %.0f puts/s, with %.0f errors and %.0f µs of CPU time for a put", result.Rate, after.failed, 1e6*(after.cpu-before.cpu)/after.written)
-	return result.Rate
+	return rate
 }
 
 // checkFlat compares the means of a figure in the two halves of the samples.
