@@ -216,7 +216,7 @@ func (g *goDriver) executeRows(ctx context.Context, op, key string, args []strin
 		return strings.Join(all, ","), nil
 	case "watch":
 		var running sync.WaitGroup
-		running.Go(func() { g.watch(rows) })
+		running.Go(func() { g.watch(rows) }) //nolint:contextcheck // the watch outlives the step
 		g.t.Cleanup(running.Wait)
 		return "ok", nil
 	case "watched":

@@ -174,6 +174,7 @@ func TestStrictQuorum(t *testing.T) {
 func TestAnsweredAfterFilling(t *testing.T) {
 	s := newStory(t)
 	o, _, dot := s.put(version.Siblings{}, nil)
+	s.w.history.sites = append(s.w.history.sites, s.w.history.sites[0])
 	o.answeredIn = 1
 	s.acked(o, dot)
 	if must := s.w.history.mustBeRead(s.k, 1, 2); !must.mints.IsEmpty() {
