@@ -3688,11 +3688,13 @@ type Track struct {
 	Round uint64 `protobuf:"fixed64,1,opt,name=round,proto3" json:"round,omitempty"`
 	// Members is a digest of the IDs of all members, and of the starts of the partition's holders.
 	Members uint64 `protobuf:"fixed64,2,opt,name=members,proto3" json:"members,omitempty"`
-	// Kind is 0 for whole keys, 1 for the clocks of keys at rest, and 2 for the clocks of keys in use.
+	// Kind is 0 for whole keys, 1 for the clocks of keys at rest, 2 for the clocks of keys in use, and 3 for hidden lives.
 	Kind        uint32 `protobuf:"varint,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	FilterBytes uint32 `protobuf:"varint,4,opt,name=filter_bytes,json=filterBytes,proto3" json:"filter_bytes,omitempty"`
 	// Collect asks for the changes since the first Track of the round.
-	Collect       bool `protobuf:"varint,5,opt,name=collect,proto3" json:"collect,omitempty"`
+	Collect bool `protobuf:"varint,5,opt,name=collect,proto3" json:"collect,omitempty"`
+	// Cutoff is the latest expiry of the hidden lives that the round removes, in Unix nanoseconds.
+	Cutoff        int64 `protobuf:"varint,6,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3760,6 +3762,13 @@ func (x *Track) GetCollect() bool {
 		return x.Collect
 	}
 	return false
+}
+
+func (x *Track) GetCutoff() int64 {
+	if x != nil {
+		return x.Cutoff
+	}
+	return 0
 }
 
 // Tracked answers a Track.
@@ -6777,13 +6786,14 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\athrough\x18\x02 \x01(\fR\athrough\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\bR\x04done\x12\x12\n" +
 	"\x04same\x18\x04 \x01(\bR\x04same\x12\x1a\n" +
-	"\bunfilled\x18\x05 \x01(\bR\bunfilled\"\x88\x01\n" +
+	"\bunfilled\x18\x05 \x01(\bR\bunfilled\"\xa0\x01\n" +
 	"\x05Track\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x06R\x05round\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\x06R\amembers\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\rR\x04kind\x12!\n" +
 	"\ffilter_bytes\x18\x04 \x01(\rR\vfilterBytes\x12\x18\n" +
-	"\acollect\x18\x05 \x01(\bR\acollect\"Q\n" +
+	"\acollect\x18\x05 \x01(\bR\acollect\x12\x16\n" +
+	"\x06cutoff\x18\x06 \x01(\x03R\x06cutoff\"Q\n" +
 	"\aTracked\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x06R\x06serial\x12\x14\n" +
 	"\x05empty\x18\x02 \x01(\bR\x05empty\x12\x18\n" +

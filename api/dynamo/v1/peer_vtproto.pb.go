@@ -3371,6 +3371,11 @@ func (m *Track) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Cutoff != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Cutoff))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Collect {
 		i--
 		if m.Collect {
@@ -7239,6 +7244,9 @@ func (m *Track) SizeVT() (n int) {
 	}
 	if m.Collect {
 		n += 2
+	}
+	if m.Cutoff != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Cutoff))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -15418,6 +15426,25 @@ func (m *Track) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Collect = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Cutoff", wireType)
+			}
+			m.Cutoff = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Cutoff |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -123,7 +123,7 @@ func (r *Runtime) sampleKeys(in keyRange, first ring.Position, count *byDatabase
 func databaseOf(key, record []byte, now int64) (database uint8, exists bool) {
 	if !core.IsGuardedKey(key) {
 		set, err := replica.StoredSet(record)
-		return 0, err == nil && len(set.Live()) > 0 && !core.IsRowRecord(key)
+		return 0, err == nil && set.Exists(now) && !core.IsRowRecord(key)
 	}
 	_, _, v, err := guarded.Inspect(record)
 	database = core.GuardedKeyAt(key).Database()

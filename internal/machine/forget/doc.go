@@ -54,6 +54,13 @@
 // After that minute it brings them back, because owners must become equal, and they are removed
 // again later.
 //
+// # Hidden lives
+//
+// An expired counter, set or map keeps its content, because another node may have extended it. If the
+// whole key has expired, it is removed as a tombstone is. If it has a later life or a tombstone, a
+// round of its own removes its oldest hidden lives (lives.go). The owners confirm only the versions of
+// these lives, and the key counts as changed only if they change or are extended.
+//
 // # Owners that miss a removal
 //
 // An owner may not get the request to remove a key, or may have lost its track. Anti-entropy

@@ -57,12 +57,12 @@ func (k *track) confirmEntries(key core.KeyDigest, owner bool, set, hint version
 	}
 	hinted := h.comparedDigest(hint)
 	otherHint := hinted != 0 && hinted != key.Digest
-	earlier, taken := k.endedDigests[at] // perhaps by another key at this position
+	earlier, taken := k.digests[at] // perhaps by another key at this position
 	conflict := taken && earlier != tracked
 	if !same || otherHint || conflict {
 		return false
 	}
-	k.endedDigests[at] = tracked
+	k.digests[at] = tracked
 	return true
 }
 
@@ -71,7 +71,7 @@ func (k *track) confirmEntries(key core.KeyDigest, owner bool, set, hint version
 func (f *Forget) forgetEntries(now core.Now, k *track, key core.Key, out *core.Out) bool {
 	set, _ := f.local.Read(key, out)
 	gone := set.Replaced(k.holders.hasEnded)
-	digest, confirmed := k.endedDigests[key.Position()]
+	digest, confirmed := k.digests[key.Position()]
 	if !confirmed || k.holders.endedDigest(set) != digest || gone.IsEmpty() {
 		return false
 	}

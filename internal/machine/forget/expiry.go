@@ -19,6 +19,9 @@ type Records interface {
 	DropEnded(until int64, limit core.Limit, out *core.Out) (bytes int)
 	// DropEndedRows is DropEnded for rows only. done is false if it must be called again.
 	DropEndedRows(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
+	// LacksSpace reports whether the node is nearly full. EvictHidden then drops hidden data too, in the way of DropEndedRows.
+	LacksSpace() bool
+	EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool)
 	// BuildsDue reports whether the index may lack records, for example of earlier releases. BuildDue
 	// adds them, up to the limit, and returns the bytes that it has read.
 	BuildsDue() bool
@@ -48,6 +51,9 @@ const (
 	endedPause = 40 * time.Millisecond
 	endedLate  = 15 * time.Minute
 
+	// evictionPause is the time between two passes over the hidden data of a nearly full node.
+	evictionPause = 30 * time.Second
+
 	// clockPause is the time after which a node looks again whether it can trust its clock.
 	clockPause = 10 * time.Second
 
@@ -66,6 +72,7 @@ type Expiry struct {
 	pause   time.Duration // Mono, before which nothing is done
 	rest    time.Duration // Mono, before which only a step with credit drops values
 	rowsAt  time.Duration // Mono, when rows go first again
+	evictAt time.Duration // Mono, when a nearly full node goes on dropping hidden data
 	latest  time.Duration // Mono, of the latest step
 }
 
@@ -96,6 +103,12 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 		x.pause = now.Mono + clockPause
 	case x.records.NextEnd() <= until:
 		x.drop(now, until, limit, out)
+	case x.records.LacksSpace() && now.Mono >= x.evictAt:
+		cost, done := x.records.EvictHidden(until, limit, out)
+		x.budget.charge(now.Mono, admission.MessageCost+cost)
+		if done {
+			x.evictAt = now.Mono + evictionPause
+		}
 	}
 	if now.Mono < x.due() {
 		x.budget.release(now.Mono)
@@ -135,6 +148,14 @@ func (x *Expiry) due() time.Duration {
 	if x.records.BuildsRows() || x.records.BuildsDue() || x.pause == core.Never {
 		return x.pause
 	}
+	if x.records.LacksSpace() {
+		return min(max(x.pause, x.evictAt), x.dropDue())
+	}
+	return x.dropDue()
+}
+
+// dropDue returns when the next values are dropped.
+func (x *Expiry) dropDue() time.Duration {
 	end := x.records.NextEnd()
 	if end == math.MaxInt64 {
 		return core.Never

@@ -45,6 +45,8 @@ type Local interface {
 	// unchanged.
 	Remove(key core.Key, set version.Siblings, out *core.Out) bool
 	Prune(key core.Key, set version.Siblings, out *core.Out) (actors int)
+	// RemoveVersions removes versions, and keeps the clock.
+	RemoveVersions(key core.Key, versions version.Clock, out *core.Out)
 	// Drop removes some clock entries, even if the set has changed.
 	Drop(key core.Key, gone version.Clock, out *core.Out) (actors int)
 }

@@ -40,11 +40,12 @@ const (
 	removing
 )
 
-// round removes keys or clock entries from one partition. Only its leader has this state.
+// round removes keys, hidden lives or clock entries from one partition. Only its leader has this state.
 type round struct {
 	partition    *partition
 	kind         core.RoundKind
 	number       uint64
+	cutoff       int64 // see core.Track
 	phase        phase
 	participants []participant // this node is the first one
 	own          *track        // of this node
@@ -85,6 +86,7 @@ func (f *Forget) begin(now core.Now, r *round, out *core.Out) {
 	p := r.partition
 	r.number, r.deadline = f.newNumber(), now.Mono+f.gap()/2
 	r.changed = filter{seed: r.number, size: filterSizeFor(len(r.keys))}
+	r.cutoff = f.endedBy(now)
 	slices.Sort(r.keys)
 	f.keys[r.kind] += len(r.keys)
 	f.active, p.rounds = append(f.active, r), append(p.rounds, r)
@@ -93,7 +95,7 @@ func (f *Forget) begin(now core.Now, r *round, out *core.Out) {
 }
 
 func (r *round) trackRequest(h *holders) *core.Track {
-	return &core.Track{Round: r.number, Members: h.digest, Kind: r.kind, FilterBytes: r.changed.size, Collect: r.phase == collecting}
+	return &core.Track{Round: r.number, Members: h.digest, Kind: r.kind, Cutoff: r.cutoff, FilterBytes: r.changed.size, Collect: r.phase == collecting}
 }
 
 // advance does the next step of a round, when all participants have answered the latest request.
@@ -188,6 +190,10 @@ func (f *Forget) nextBatch(now core.Now, r *round, out *core.Out) (keys []core.K
 		switch h := r.own.holders; {
 		case !current:
 		case r.kind != core.RoundKeys && f.isBeingRemoved(r.partition, key):
+		case r.kind == core.RoundLives:
+			if digest := r.own.hiddenIn(set).digest; digest != 0 {
+				keys = append(keys, core.KeyDigest{Key: key, Digest: digest})
+			}
 		case r.kind != core.RoundActiveClocks:
 			keys = append(keys, core.KeyDigest{Key: key, Digest: digestOf(set)})
 		case !set.Replaced(h.hasEnded).IsEmpty():
@@ -198,7 +204,7 @@ func (f *Forget) nextBatch(now core.Now, r *round, out *core.Out) (keys []core.K
 	return keys
 }
 
-// isBeingRemoved reports whether a round removes a whole key. A change of its clock would make it wait for another round.
+// isBeingRemoved reports whether a round removes a whole key. Any other removal would make it wait for another round.
 func (f *Forget) isBeingRemoved(p *partition, key core.Key) bool {
 	hash := f.hashOf(key)
 	return slices.ContainsFunc(p.rounds, func(r *round) bool { return r.kind == core.RoundKeys && r.includes(key, hash) })

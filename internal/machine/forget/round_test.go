@@ -15,6 +15,9 @@ import (
 // roundScenarios are the counterexamples about tracks and filters.
 func roundScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
+		{Name: "life-extended-in-hint", Bug: bug.RemoveLivesUncompared, Run: lifeExtendedInHint},
+		{Name: "life-extended-in-round", Bug: bug.ChangesUntracked, Run: lifeExtendedInRound},
+		{Name: "life-with-delete", Bug: bug.EvictDeletes, Run: lifeWithDelete},
 		{Name: "reap-extended-in-hint", Bug: bug.ReapWithoutOthers, Run: reapExtendedInHint},
 		{Name: "reap-between-scans", Bug: bug.ReapUncompared, Run: reapBetweenScans},
 		{Name: "reap-unwritten-entry", Bug: bug.ReapUncompared, Run: reapUnwrittenEntry},

@@ -20,8 +20,9 @@ const (
 	maxRoundKeys = core.MaxFilterBytes / filterBytesPerKey
 
 	// maxKeys limits the deleted and expired keys in all rounds that a shard leads. They take 64 MiB, and allow the shard to remove
-	// 20,000 keys a second. maxClocks is the limit for each other kind of round.
+	// 20,000 keys a second. The other kinds of rounds take more memory for a key, also at the other owners.
 	maxKeys   = 8 << 20
+	maxLives  = 2 << 20
 	maxClocks = 256 << 10
 
 	// maxSearchesPerGap limits how many rounds overlap, because each of them makes writes a little slower.
@@ -72,6 +73,9 @@ func (f *Forget) planSearches(now core.Now) {
 // dueSpans returns where the due index has the work for a kind of round. A round for a tombstone begins so late that it ends after
 // Config.TTL. Tombstones from the future were written by a wrong clock, and do not wait.
 func (f *Forget) dueSpans(now core.Now, p ring.Partition, kind core.RoundKind) []span {
+	if kind == core.RoundLives {
+		return []span{spanOf(p, core.DueHidden, 0, f.endedBy(now))}
+	}
 	if kind != core.RoundKeys {
 		return []span{spanOf(p, core.DueClock, 0, 0)}
 	}
@@ -117,10 +121,7 @@ func (f *Forget) stepSearch(now core.Now, out *core.Out) {
 
 // collectKeys adds the keys of the next entries to a search. At the limit of memory, it leaves the rest to a later search.
 func (f *Forget) collectKeys(now core.Now, s *search, out *core.Out) {
-	limit := maxClocks
-	if s.kind == core.RoundKeys {
-		limit = maxKeys
-	}
+	limit := [...]int{core.RoundKeys: maxKeys, core.RoundIdleClocks: maxClocks, core.RoundActiveClocks: maxClocks, core.RoundLives: maxLives}[s.kind]
 	if f.keys[s.kind]+len(s.keys) >= limit {
 		s.cursor = cursor{}
 	}

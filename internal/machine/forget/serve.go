@@ -102,11 +102,11 @@ func (f *Forget) track(now core.Now, p ring.Partition, k *track, m *core.Track, 
 		return &core.Tracked{Serial: k.serial, Empty: k.empty, Changed: slices.Clone(k.changed.bits)}
 	case k == nil:
 		k = &track{
-			round: m.Round, kind: m.Kind, serial: f.newNumber(), holders: f.holdersOf(p), until: now.Mono + trackGaps*f.gap(),
-			empty:        !f.layout.Owns(f.config.Self, p) && f.holdsNothing(p, out),
-			confirmed:    filter{seed: ^m.Round, size: m.FilterBytes},
-			changed:      filter{seed: m.Round, size: m.FilterBytes},
-			endedDigests: make(map[ring.Position]uint64),
+			round: m.Round, kind: m.Kind, cutoff: m.Cutoff, serial: f.newNumber(), holders: f.holdersOf(p), until: now.Mono + trackGaps*f.gap(),
+			empty:     !f.layout.Owns(f.config.Self, p) && f.holdsNothing(p, out),
+			confirmed: filter{seed: ^m.Round, size: m.FilterBytes},
+			changed:   filter{seed: m.Round, size: m.FilterBytes},
+			digests:   make(map[ring.Position]uint64),
 		}
 		f.tracker.tracks[p] = append(f.tracker.tracks[p], k)
 	case bug.On(bug.RepeatClearsTrack):
@@ -139,6 +139,8 @@ func (f *Forget) confirm(now core.Now, p ring.Partition, k *track, keys []core.K
 		case k.kind == core.RoundActiveClocks:
 			hint, _ := f.local.ReadHint(key.Key, out)
 			confirmed = k.confirmEntries(key, owner, set, hint)
+		case k.kind == core.RoundLives:
+			confirmed = (!hinted || bug.On(bug.RemoveLivesUncompared)) && k.confirmLives(key, owner, set, f.endedBy(now))
 		case hinted:
 		case owner && f.isSameAndDue(now, k.kind, set, key.Digest), !owner && set.IsEmpty():
 			confirmed = true
@@ -170,6 +172,8 @@ func (f *Forget) forget(now core.Now, p ring.Partition, k *track, keys []core.Ke
 		case !owner || k.changed.mayHave(key.Key.Position()):
 		case k.kind == core.RoundActiveClocks:
 			done = f.forgetEntries(now, k, key.Key, out)
+		case k.kind == core.RoundLives:
+			done = f.forgetLives(k, key, out)
 		default:
 			done = f.forgetKey(now, k.kind, key, out)
 		}

@@ -32,16 +32,17 @@ type track struct {
 	kind    core.RoundKind
 	serial  uint64 // see core.Tracked
 	holders *holders
+	cutoff  int64         // see core.Track
 	until   time.Duration // Mono, when the track expires
 
 	// empty is set if this node is no owner, and has stored nothing of the partition when the track began. It then confirms all
 	// keys without seeing them.
 	empty     bool
 	confirmed filter
-	// endedDigests replaces confirmed in a round for active clocks. It has the confirmed holders.endedDigest of each key.
-	endedDigests map[ring.Position]uint64
-	changed      filter // the confirmed keys that have changed since
-	removing     bool   // the current change is this round's own removal
+	// digests replaces confirmed if the keys may be in use. It has the confirmed holders.endedDigest or hiddenLives.digest of each key.
+	digests  map[ring.Position]uint64
+	changed  filter // the confirmed keys that have changed since
+	removing bool   // the current change is this round's own removal
 }
 
 // NewTracker returns a Tracker without tracks.
@@ -76,11 +77,15 @@ func costOf(set version.Siblings) int { return admission.ItemCost + set.Size() }
 
 // isInvalidatedBy reports whether a change may undo what this node has confirmed.
 func (k *track) isInvalidatedBy(at ring.Position, set version.Siblings) bool {
-	if k.kind != core.RoundActiveClocks {
-		return k.empty || k.confirmed.mayHave(at)
+	digest, confirmed := k.digests[at]
+	switch k.kind {
+	case core.RoundActiveClocks:
+		return (k.empty || confirmed) && !k.holders.fits(set, digest)
+	case core.RoundLives:
+		return k.empty || confirmed && k.hiddenIn(set).digest != digest
+	case core.RoundKeys, core.RoundIdleClocks, core.RoundKinds:
 	}
-	digest, confirmed := k.endedDigests[at]
-	return (k.empty || confirmed) && !k.holders.fits(set, digest)
+	return k.empty || k.confirmed.mayHave(at)
 }
 
 // find returns the track of a round, or nil.

@@ -412,6 +412,7 @@ func (s *Shard) Count(to *core.Counters) {
 	s.guarded.Count(to)
 	to.ExpiredMessages += s.expired
 	to.Dropped += s.replica.DroppedValues()
+	to.Evictions.Add(s.replica.Evictions())
 	to.LargestPartition = max(to.LargestPartition, s.replica.LargestPartition())
 	cache := s.replica.Cache()
 	to.Records.Hits += cache.Hits

@@ -155,7 +155,7 @@ func (r *Replica) updateRows(dataKey []byte, before, after record, out *core.Out
 		entry := core.Write{Key: core.RowIndexKey(p, core.RowArrival, uint64(at), after.arrival), Value: core.ClientKey(dataKey)}
 		out.Writes, r.rows.arrived = append(out.Writes, entry), append(r.rows.arrived, entry)
 		r.useNumber(p, a, out)
-	case removed && len(before.set.Live()) == 0:
+	case removed && len(before.set.ReadAt(r.due.until).Live()) == 0:
 		r.raiseFloor(p, a, at, before.arrival, out)
 	case removed, before.set.IsEmpty(): // a row has moved to other owners, or was copied from them
 		r.resetWatchers(p, out)

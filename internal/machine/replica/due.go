@@ -32,6 +32,7 @@ type dueIndex struct {
 	rowsIn   int                       // the index in ends at which DropEndedRows goes on
 	rowsFrom map[ring.Partition]string // the entry at which it goes on in each partition
 
+	until   int64            // of the latest DropEnded
 	dropped uint64           // entries of the kind DueEnd whose data was dropped
 	since   uint64           // core.View.Indexed; 0: not known
 	toIndex []ring.Partition // whose index may lack records
@@ -40,23 +41,27 @@ type dueIndex struct {
 }
 
 // due has the times of a record's entries by their kind, in Unix nanoseconds, or never.
-type due [core.DueClock + 1]int64
+type due [core.DueHidden + 1]int64
 
 // dueOf returns the entries of a record with this set.
 func dueOf(storeKey []byte, set version.Siblings) due {
-	d := due{never, never, never, never, never}
-	set = set.Resolved()
+	d := due{never, never, never, never, never, never}
+	if set.Hides() {
+		d.addHiding(set)
+	} else {
+		d.add(set.Resolved())
+	}
 	if core.IsHintKey(storeKey) {
-		for i := range set.Versions {
-			if v := &set.Versions[i]; v.Expires != 0 && v.IsLive() {
-				d[core.DueEnd] = min(d[core.DueEnd], v.Expires)
-			}
-		}
-		return d
+		return due{never, d[core.DueEnd], never, never, never, never}
 	}
 	if set.Clock.Len() > id.PruneClockEntries && set.Unused() > 0 {
 		d[core.DueClock] = 0
 	}
+	return d
+}
+
+// add adds the entries of a resolved set that does not hide.
+func (d *due) add(set version.Siblings) {
 	latest, left, tombstones := int64(0), false, false
 	for i := range set.Versions {
 		switch v := &set.Versions[i]; {
@@ -79,7 +84,6 @@ func dueOf(storeKey []byte, set version.Siblings) due {
 	default:
 		d[core.DueEnded] = latest
 	}
-	return d
 }
 
 // open must be called with the number of partitions before the first write.
@@ -97,9 +101,13 @@ func (r *Replica) updateDue(storeKey []byte, before, after version.Siblings, out
 		return // only tests write before OpenHints
 	}
 	old, d := dueOf(storeKey, before), dueOf(storeKey, after)
-	if old == d {
-		return
+	if old != d {
+		r.replaceEntries(storeKey, &old, &d, out)
 	}
+	r.updateHidingTimes(storeKey, before, after, &old, &d, out)
+}
+
+func (r *Replica) replaceEntries(storeKey []byte, old, d *due, out *core.Out) {
 	p := r.hints.partitionAt(core.DataPosition(storeKey))
 	for kind, at := range old {
 		if at != d[kind] && at != never {
@@ -150,6 +158,7 @@ func (r *Replica) DropEnded(until int64, limit core.Limit, out *core.Out) (bytes
 	if invariant.Checking() {
 		invariant.Check(x.next == slices.Min(x.ends), "the next end of a shard is the earliest one of its partitions")
 	}
+	x.until = until
 	for range maxEndScans {
 		i := slices.Index(x.ends, slices.Min(x.ends))
 		full := limit.Keys <= 0 || bytes >= limit.Bytes
@@ -245,9 +254,12 @@ func timeOfEnd(entry []byte) int64 {
 
 // dropEnded handles one entry of the kind DueEnd, and returns the size of the record.
 func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int) {
-	_, _, _, storeKey, _ := core.ParseDueKey(entry)
+	_, _, at, storeKey, _ := core.ParseDueKey(entry)
 	rec, current := r.loadDue(entry, out)
 	if !current {
+		if slices.Contains(hidingTimes(storeKey, rec.set), at) {
+			r.announceHidden(storeKey, rec, out)
+		}
 		return rec.set.Size()
 	}
 	after := rec
@@ -261,9 +273,7 @@ func (r *Replica) dropEnded(entry []byte, until int64, out *core.Out) (bytes int
 	} else {
 		after.set = withoutData(rec.set, until)
 		invariant.Check(len(after.set.Versions) == len(rec.set.Versions), "a version stays when its data is dropped")
-		r.store.watch = nil // the versions stay, so an owner that drops the data late does not disturb a removal round
-		r.put(storeKey, rec, after, out)
-		r.store.watch = r.config.Watch
+		r.unwatched(func() { r.put(storeKey, rec, after, out) })
 	}
 	return rec.set.Size()
 }

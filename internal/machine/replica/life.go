@@ -33,8 +33,11 @@ func nameLives(w *core.LocalWrite, known version.Siblings, actor version.Actor) 
 	default:
 		next := version.Dot{Actor: actor, Counter: known.Clock.Max(actor) + 1}
 		w.Write.Life, w.More = version.CollectionLife(next), slices.Clone(w.More)
+		if w.Hides {
+			w.Write.Born = w.Wall
+		}
 		for i := range w.More {
-			w.More[i].Life = w.Write.Life
+			w.More[i].Life, w.More[i].Born = w.Write.Life, w.Write.Born
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // lifeScenarios are the scenarios of the lives of keys.
 func lifeScenarios() []coretest.Scenario {
-	return []coretest.Scenario{
+	return append([]coretest.Scenario{
 		{Name: "end-beside-count", Bug: bug.EndWritesAgain, Run: endBesideCount},
 		{Name: "end-beside-delete", Bug: bug.EndWritesAgain, Run: endBesideDelete},
 		{Name: "end-of-siblings", Bug: bug.EndWritesAgain, Run: endOfSiblings},
@@ -25,7 +25,7 @@ func lifeScenarios() []coretest.Scenario {
 		{Name: "end-stays", Bug: bug.ReplaceEnds, Run: endStays},
 		{Name: "later-end-unheard", Bug: bug.RemoveEndedAtOnce, Run: laterEndUnheard},
 		{Name: "ended-by-lone-clock", Bug: bug.TrustUncomparedClock, Run: endedByLoneClock},
-	}
+	}, hiddenScenarios()...)
 }
 
 func TestLifeScenarios(t *testing.T) { coretest.RunScenarios(t, lifeScenarios()) }
@@ -35,6 +35,7 @@ type owner struct {
 	*harness
 	wall   int64
 	unsure bool // it has not compared its clock
+	hides  bool // it has also agreed on core.FormatRounds
 	old    bool // it has not heard of the agreement
 }
 
@@ -52,6 +53,7 @@ func (o *owner) do(w core.LocalWrite) version.Siblings {
 	o.wall++
 	w.Key, w.Wall, w.ReplaceEnded, w.Lives = newKey("k"), o.wall, !o.unsure, !o.old
 	w.Write.ID, w.Write.Timestamp = version.WriteID{o.ids}, o.wall
+	w.Hides = o.hides
 	res := o.Write(w, &o.out)
 	if res.Code != core.CodeOK {
 		o.t.Fatal(res.Code)
@@ -338,7 +340,7 @@ func TestDataIsDroppedAtTheEndOfItsLife(t *testing.T) {
 		t.Errorf("before the end: %v, the next end is %d", a.read(), a.NextEnd())
 	}
 	a.drop(200)
-	if d := dueOf(newKey("k").Data(), a.read()); len(a.read().Live()) != 0 || d != (due{never, never, 200, never, never}) {
+	if d := dueOf(newKey("k").Data(), a.read()); len(a.read().Live()) != 0 || d != (due{never, never, 200, never, never, never}) {
 		t.Errorf("after the end: %v, due %+v", a.read(), d)
 	}
 }

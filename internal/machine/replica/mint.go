@@ -99,7 +99,8 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 		return rec, core.LocalResult{Code: w.ClockCode}
 	}
 	result, code := w.Update.Apply(known, types.Stamp{
-		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Lives: w.Lives, Ordered: w.Ordered, Unsure: !w.ReplaceEnded,
+		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Lives: w.Lives, Ordered: w.Ordered,
+		Hides: w.Hides, Unsure: !w.ReplaceEnded,
 	})
 	if code != core.CodeOK {
 		return rec, core.LocalResult{Code: code}
@@ -114,6 +115,7 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 			result.Set, result.Delta = set, version.Siblings{} // without a delta the owners get the whole set
 		}
 	}
+	r.eviction.evictions.ByWrites += uint64(result.Evicted)
 	rec.epoch, rec.set = actor.Epoch, result.Set
 	return rec, core.LocalResult{Code: core.CodeOK, Set: result.Delta, Number: result.Number, Context: result.Set.Clock, Previous: known}
 }

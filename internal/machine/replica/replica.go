@@ -57,6 +57,7 @@ type Replica struct {
 	store    overlay
 	hints    hints
 	due      dueIndex
+	eviction eviction
 	rows     rowIndex
 	epochs   uint64 // number of epochs used since the start
 	alarms   core.Alarms

@@ -198,6 +198,38 @@ const (
 	OneLife Bug = "one-life"
 	// ReplaceEnds: a put or delete replaces the ends that it has seen.
 	ReplaceEnds Bug = "replace-ends"
+	// ReplaceHidden: a change of an expired counter, set or map replaces its content.
+	ReplaceHidden Bug = "replace-hidden"
+	// DropHidden: a node drops expired members, fields and shares as it does values.
+	DropHidden Bug = "drop-hidden"
+	// RemovalSkipsHidden: a removal writes nothing if the key has expired.
+	RemovalSkipsHidden Bug = "removal-skips-hidden"
+	// VoidOtherLives: a share cancels the earlier shares of its actor in other lives.
+	VoidOtherLives Bug = "void-other-lives"
+	// ShareChangesLife: a node has one share for all lives.
+	ShareChangesLife Bug = "share-changes-life"
+	// ContinueOlderShare: an actor continues a share although it has begun a later one.
+	ContinueOlderShare Bug = "continue-older-share"
+	// EvictOldest: a key keeps only its newest hidden lives.
+	EvictOldest Bug = "evict-oldest"
+	// EvictDeletes: a hidden share is removed together with the deletes that it records.
+	EvictDeletes Bug = "evict-deletes"
+	// LivesExpireAlone: overlapping lives keep their own expiries.
+	LivesExpireAlone Bug = "lives-expire-alone"
+	// JoinOnlyFirst: lives expire together only if they overlap the first one.
+	JoinOnlyFirst Bug = "join-only-first"
+	// NoLinks: an emptied life no longer extends the others.
+	NoLinks Bug = "no-links"
+	// YoungerExtendsOlder: a life of a counter also extends an older one.
+	YoungerExtendsOlder Bug = "younger-extends-older"
+	// JoinPersisted: a life whose TTL was removed takes that of another life.
+	JoinPersisted Bug = "join-persisted"
+	// JoinEmptied: a life that begins after a delete takes the TTL of the deleted one.
+	JoinEmptied Bug = "join-emptied"
+	// IgnoreBirths: a node shows a life that had expired when the next one began.
+	IgnoreBirths Bug = "ignore-births"
+	// RemoveLivesUncompared: each holder confirms hidden lives, whatever it stores.
+	RemoveLivesUncompared Bug = "remove-lives-uncompared"
 	// RemoveEndedAtOnce: a put removes each sibling that has ended as far as its node knows.
 	RemoveEndedAtOnce Bug = "remove-ended-at-once"
 	// AgreeWithoutDead: members that are dead do not count when the members agree on a format.

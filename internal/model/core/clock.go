@@ -1,10 +1,14 @@
 package core
 
-import "time"
+import (
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
 
 // MaxClockError is the largest difference between the wall clocks of a cluster at which values end
 // as they should. It is also the time after the end of a value for which its data is kept.
-const MaxClockError = 10 * time.Second
+const MaxClockError = id.MaxClockError
 
 // NormalClockError is the difference between wall clocks up to which nobody needs to care.
 const NormalClockError = time.Second

@@ -36,7 +36,8 @@ type Counters struct {
 	Guarded     GuardedCounters
 
 	// Dropped counts copies of values that have ended, whose data this node has dropped.
-	Dropped uint64
+	Dropped   uint64
+	Evictions Evictions
 
 	// SkippedRows counts the deleted and expired rows that ranges have read.
 	SkippedRows uint64
@@ -103,6 +104,7 @@ func (c *Counters) Add(o *Counters) {
 	c.Keys += o.Keys
 	c.Guarded = c.Guarded.Plus(o.Guarded)
 	c.Dropped += o.Dropped
+	c.Evictions.Add(o.Evictions)
 	c.SkippedRows += o.SkippedRows
 	c.LargestPartition = max(c.LargestPartition, o.LargestPartition)
 	c.Records.Hits += o.Records.Hits
@@ -234,4 +236,16 @@ func (l LimitName) String() string {
 		return "storage"
 	}
 	return "unknown"
+}
+
+// Evictions counts expired content of counters, sets and maps that was destroyed without a removal round.
+type Evictions struct {
+	ByWrites uint64 // lives
+	ForSpace uint64 // copies of keys
+}
+
+// Add adds o to e.
+func (e *Evictions) Add(o Evictions) {
+	e.ByWrites += o.ByWrites
+	e.ForSpace += o.ForSpace
 }

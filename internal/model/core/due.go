@@ -20,6 +20,7 @@ const (
 	DueEnded                  // all values of the key have ended; the time is the latest end
 	DueDeleted                // the key was deleted at that time
 	DueClock                  // the clock has entries that may be removed; the time is 0
+	DueHidden                 // the first life of a key that stays expires at that time; since FormatRounds
 	dueKinds
 )
 

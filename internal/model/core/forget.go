@@ -14,6 +14,7 @@ const (
 	RoundKeys         RoundKind = iota // whole keys, which were deleted or have expired
 	RoundIdleClocks                    // all clock entries without a version, from keys that do not change
 	RoundActiveClocks                  // clock entries of ended actors, even from keys that change
+	RoundLives                         // hidden lives of keys that stay
 	RoundKinds                         // the number of kinds
 )
 
@@ -28,6 +29,7 @@ type (
 		Kind        RoundKind
 		FilterBytes int // 1 to MaxFilterBytes
 		Collect     bool
+		Cutoff      int64 // of RoundLives: the latest expiry that it removes, in Unix nanoseconds
 	}
 	// Tracked describes a holder's track of a round.
 	Tracked struct {

@@ -35,6 +35,8 @@ type LocalWrite struct {
 	Lives bool
 	// Ordered says that the members have agreed on FormatRounds, so a share may store the order of its amounts.
 	Ordered bool
+	// Hides says the same for the births of lives.
+	Hides bool
 	// For has the owners for which this node stores the version as a hint. It is set if this
 	// node does not own the key and no owner can be reached.
 	For []id.Node

@@ -71,3 +71,6 @@ const MaxDiskAge = 5 * time.Minute
 // MinTombstoneTTL is the minimum time for which a removal round waits. A copy of old state
 // that was being sent during the first round has arrived or expired before the second one.
 const MinTombstoneTTL = MaxDiskAge + 2*MaxMessageAge
+
+// MaxClockError is how far a wall clock may be from the others and still count as right.
+const MaxClockError = 10 * time.Second

@@ -2,6 +2,7 @@ package types
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -16,10 +17,12 @@ type content struct {
 	lapsed int64             // see lapsedBefore
 	ends   int64             // when the key ends; 0: never
 	life   version.Life      // that changes continue, and that ends then; 0: nothing exists
+	hides  bool              // expired content stays
+	spans  version.Spans     // only if it hides
 	latest []byte            // the name of the field that was written last
 	fields map[string]*field // a value has one, with an empty name
-	// rest has the versions that say nothing about the present content: deletes, and values that have ended. The next
-	// change replaces them.
+	// rest has the versions that say nothing about the present content: deletes, and values that have ended and are not hidden. The
+	// next change replaces them.
 	rest []*version.Version
 }
 
@@ -41,9 +44,15 @@ func (c *content) isGone(v *version.Version, h head) bool {
 	return !v.IsLive() || v.Ended(c.at) || lapsed
 }
 
+// isHidden reports whether a version that is gone stays, because another node may have extended its life.
+func (c *content) isHidden(v *version.Version) bool {
+	return c.hides && !v.Tombstone && (v.Life != 0 || v.Kind == version.Value) && !bug.On(bug.ReplaceHidden)
+}
+
 // field is a value, a member of a set or a field of a map.
 type field struct {
 	versions []*version.Version // all that say something about it, also deletes that have seen shares
+	hidden   []*version.Version // the expired ones that stay; they are not in versions
 	newest   *version.Version   // that has a text; nil: there is none
 	text     []byte
 	tally    tally
@@ -52,8 +61,26 @@ type field struct {
 // read returns the content of a set at a time. If nothing exists, the type is as. wants says which fields are
 // needed; nil: all of them.
 func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool) content {
-	set = set.Resolved()
-	c := content{at: at, lapsed: lapsedBefore(set, at), fields: make(map[string]*field)}
+	c, resolved := contentAt(set, at, false)
+	c.read(resolved, as, wants)
+	return c
+}
+
+// contentAt returns a content without fields, and the resolved set. hides is set for a write after which the set will hide.
+func contentAt(set version.Siblings, at int64, hides bool) (c content, resolved version.Siblings) {
+	c.at, c.hides = at, hides || set.Hides()
+	if c.hides {
+		c.spans = set.Spans(make([]version.Span, min(len(set.Versions), set.CountEnds()+1)))
+		c.at, resolved = max(at, latestBirth(c.spans, at)), c.spans.Resolve(set)
+	} else {
+		resolved = set.Resolved()
+	}
+	c.lapsed = lapsedBefore(resolved, c.at)
+	return c, resolved
+}
+
+// findType finds the type of a resolved set, and the life that changes continue.
+func (c *content) findType(set version.Siblings, as Type) {
 	var newest, put *version.Version // put is the newest whole value
 	for i := range set.Versions {
 		v := &set.Versions[i]
@@ -77,12 +104,22 @@ func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool)
 		c.latest = nameOf(newest)
 		c.findLife(set)
 	}
+}
+
+// read adds the type and the fields of a resolved set.
+func (c *content) read(set version.Siblings, as Type, wants func(name []byte) bool) {
+	c.findType(set, as)
+	c.fields = make(map[string]*field)
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		h := headOf(v)
 		gone := c.isGone(v, h)
 		switch {
 		case v.Kind == version.End: // only another end of its life replaces it
+		case gone && c.isHidden(v):
+			if h.typ == c.typ && h.typ != None && (wants == nil || wants(nameOf(v))) {
+				c.field(nameOf(v)).addHidden(v, h)
+			}
 		case gone && v.Kind == version.Count && h.typ != c.typ && h.typ != None:
 			// It stays, because it says what was deleted. Otherwise a late increment could bring the old type back.
 		case h.typ == None, gone && v.Kind != version.Count:
@@ -99,7 +136,6 @@ func read(set version.Siblings, at int64, as Type, wants func(name []byte) bool)
 			}
 		}
 	}
-	return c
 }
 
 // findLife finds the life that lasts longest. There are several if nodes have begun the key at the same time.
@@ -115,10 +151,19 @@ func (c *content) findLife(set version.Siblings) {
 		}
 	}
 	for life, end := range ends {
-		if later := end != c.ends && (end == 0 || c.ends != 0 && end > c.ends); c.life == 0 || later || end == c.ends && life < c.life {
+		if later := end != c.ends && (end == 0 || c.ends != 0 && end > c.ends); c.life == 0 || later || end == c.ends && c.prefers(life, c.life) {
 			c.life, c.ends = life, end
 		}
 	}
+}
+
+// prefers reports which of two lives with the same expiry changes continue: the one that has this expiry itself, or else the older one.
+func (c *content) prefers(life, other version.Life) bool {
+	if !c.hides {
+		return life < other
+	}
+	a, b := c.spans.Find(life), c.spans.Find(other)
+	return cmp.Or(cmp.Compare(b.Own, a.Own), cmp.Compare(a.Born, b.Born), cmp.Compare(life, other)) < 0
 }
 
 // partOf returns the content of a version. A whole value is a part without a field. The type is None if the
@@ -188,6 +233,24 @@ func (f *field) add(v *version.Version, p *part, gone bool) {
 	if p.counts {
 		f.tally.live = append(f.tally.live, p.share)
 	}
+}
+
+// addHidden adds a hidden version of the field. The deletes that it has seen still hold.
+func (f *field) addHidden(v *version.Version, h head) {
+	f.hidden = append(f.hidden, v)
+	if h.hasSeen {
+		f.tally.seen = append(f.tally.seen, partOf(v).seen...)
+	}
+}
+
+// hiddenShares returns the shares of the hidden versions.
+func (f *field) hiddenShares() (shares []share) {
+	for _, v := range f.hidden {
+		if p := partOf(v); p.counts {
+			shares = append(shares, p.share)
+		}
+	}
+	return shares
 }
 
 // written returns when the field was last written, in Unix nanoseconds.

@@ -12,7 +12,7 @@ import (
 // tally adds the shares of a counter. Sums wrap around, so their order does not matter.
 type tally struct {
 	live []share  // present in the set, with a version each
-	seen []amount // replaced by puts and deletes, or ended
+	seen []amount // replaced by puts and deletes, or ended in a key that does not hide
 }
 
 // fewAmounts is enough for most counters. Functions that run for each field of a map keep so many on the stack.
@@ -44,12 +44,18 @@ func remaining(a *amount, seen []amount) (rest int64, left bool) {
 	return a.sum - seen[i].sum, true
 }
 
-// isVoid reports whether the actor of a share has begun another one since, which does not carry it. So the actor
+// isVoid reports whether the actor of a share has begun another one since, which should carry it and does not. So the actor
 // has seen its end.
 func (t *tally) isVoid(a *amount) bool {
 	return slices.ContainsFunc(t.live, func(s share) bool {
-		return s.actor == a.actor && s.first > a.first && !s.carries(a)
+		follows := s.actor == a.actor && s.first > a.first && !s.carries(a)
+		return follows && (!s.ofOneLife || t.isIn(s.life, a) || bug.On(bug.VoidOtherLives))
 	})
+}
+
+// isIn reports whether a live share of a life has or carries an amount.
+func (t *tally) isIn(life version.Life, a *amount) bool {
+	return slices.ContainsFunc(t.live, func(s share) bool { return s.life == life && (s.compare(a) == 0 || s.carries(a)) })
 }
 
 // amounts returns the amounts of shares, and those that they carry.
@@ -87,23 +93,37 @@ func latestOfActors(all []amount) []amount {
 	return slices.CompactFunc(all, func(a, b amount) bool { return a.actor == b.actor })
 }
 
-// add returns the share of an actor after it has counted delta more. A new share carries the earlier ones of its
-// node. ordered is Stamp.Ordered.
-func (t *tally) add(actor version.Actor, delta int64, clock version.Clock, ordered bool) share {
-	own := make([]share, 0, 1)
-	for _, s := range t.settled(clock) {
-		if s.actor.Node == actor.Node {
+// add returns the share of the writer's actor after it has counted delta more in a field. A new share carries the earlier ones that
+// it replaces.
+func (w *writer) add(f *field, delta int64) share {
+	actor, own := w.stamp.Actor, make([]share, 0, 1)
+	for _, s := range f.tally.settled(w.set.Clock) {
+		if w.replacesShare(s.actor, s.life) {
 			own = append(own, s)
 		}
 	}
-	if len(own) == 1 && own[0].actor == actor {
+	if len(own) == 1 && own[0].actor == actor && (w.born == 0 || f.isLatest(&own[0])) {
 		own[0].sum += delta
 		return own[0]
 	}
 	if len(own) == 1 && bug.On(bug.ContinueShare) {
 		return share{amount: amount{actor: actor, sum: own[0].sum + delta}}
 	}
-	return share{amount: amount{actor: actor, sum: delta, generation: nextGeneration(own, ordered)}, carried: latest(amounts(own))}
+	return share{amount: amount{actor: actor, sum: delta, generation: nextGeneration(own, w.stamp.Ordered)}, carried: latest(amounts(own))}
+}
+
+// replacesShare reports whether the new share takes the place of another one. A node has one share in each life.
+func (w *writer) replacesShare(of version.Actor, life version.Life) bool {
+	return of.Node == w.stamp.Actor.Node && (w.born == 0 || life == w.life || bug.On(bug.ShareChangesLife))
+}
+
+// isLatest reports whether the actor of a share has counted in no other life since. Only then may it continue the share, because a
+// delete that has seen a later share cancels all of this one.
+func (f *field) isLatest(s *share) bool {
+	isLater := func(v *version.Version) bool {
+		return v.Dot.Counter > s.at && v.Dot.Actor == s.actor && headOf(v).counts
+	}
+	return !slices.ContainsFunc(f.versions, isLater) && !slices.ContainsFunc(f.hidden, isLater) || bug.On(bug.ContinueOlderShare)
 }
 
 // replaced returns what a version must keep that replaces all of t: the latest amount of each actor that it has

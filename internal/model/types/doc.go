@@ -27,8 +27,10 @@
 // overrides the time in the other versions of that life.
 //
 // A change continues the life of the value that is shown, and otherwise the life that lasts
-// longest. A node has one share of a counter. So if it adds to a put that is concurrent with its
-// earlier increments, these end with that put.
+// longest. A node has one share of a counter in each life.
+//
+// An expired life is hidden: readers ignore it, removals replace it, and other changes leave it
+// alone. Lives that overlap in time expire together (version.Spans).
 //
 // # Remnants
 //

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -19,6 +20,79 @@ func (w *writer) chooseLife() version.Life {
 		return version.ValueLife(next)
 	}
 	return version.CollectionLife(next)
+}
+
+// latestBirth returns the latest birth or link that a right clock can have written until a time. A node whose clock is a little behind
+// goes by it. Otherwise it would show the previous life beside the new one, and extend both.
+func latestBirth(spans version.Spans, at int64) (latest int64) {
+	for i := range spans {
+		if born := max(spans[i].Born, spans[i].LinkedUntil); born-at <= int64(id.MaxClockError) && !bug.On(bug.IgnoreBirths) {
+			latest = max(latest, born)
+		}
+	}
+	return latest
+}
+
+// chooseBirth sets the birth that the versions of a change get. They also get their life's own expiry, and not that of other lives.
+func (w *writer) chooseBirth() {
+	switch l := w.content.spans.Find(w.life); {
+	case !w.stamp.Hides || w.life == 0:
+	case l != nil:
+		w.born, w.stamp.Expires = l.Born, l.Own
+	default:
+		w.born = max(w.stamp.Wall, latestBirth(w.content.spans, w.content.at)+1, version.BornUnknown+1)
+	}
+}
+
+// begins reports whether the change begins a life of a set or map.
+func (w *writer) begins() bool {
+	hasContent := func(out version.Write) bool { return !out.Tombstone }
+	return w.content.life == 0 && w.life.IsCollection() && slices.ContainsFunc(w.writes, hasContent)
+}
+
+// link writes a link for each life that loses members, because other lives may have their expiry from it.
+func (w *writer) link() {
+	lives, until, hasTTL := 0, int64(0), false
+	if w.begins() {
+		lives, until = 1, w.born
+	}
+	for i := range w.content.spans {
+		if l := &w.content.spans[i]; l.Matters() && l.Life.IsCollection() {
+			lives++
+			until, hasTTL = max(until, l.Born), hasTTL || l.Own != 0
+		}
+	}
+	if lives < 2 || !hasTTL || bug.On(bug.NoLinks) {
+		return
+	}
+	for _, life := range w.shrunk {
+		l := w.content.spans.Find(life)
+		if l.LinkedUntil >= until {
+			continue
+		}
+		for i := range w.set.Versions {
+			if v := &w.set.Versions[i]; v.IsLink() && v.Life == life {
+				w.replaced = append(w.replaced, v.Dot)
+			}
+		}
+		link := w.stamp.endOf(life)
+		link.Born, link.Timestamp, link.Expires = l.Born, until, l.Own
+		w.writes = append(w.writes, link)
+	}
+}
+
+// separate says that a new life never expires, if the key was emptied before its expiry. Otherwise a concurrent addition to the emptied
+// life would give the old TTL to the new one.
+func (w *writer) separate() {
+	wasEmptied := func(l version.Span) bool { return l.Life.IsCollection() && l.Expires > w.content.at }
+	if w.begins() && slices.ContainsFunc(w.content.spans, wasEmptied) && !bug.On(bug.JoinEmptied) {
+		w.writes = append(w.writes, w.stamp.endOf(w.life))
+	}
+}
+
+// endOf returns the version that gives a life the expiry of the stamp.
+func (s *Stamp) endOf(life version.Life) version.Write {
+	return version.Write{ID: s.ID, Tombstone: true, Timestamp: s.Wall, Expires: s.Expires, Kind: version.End, Life: life}
 }
 
 // afterDropped returns the time for the versions of a change: wall, unless the clock is behind an end whose data was
@@ -45,8 +119,7 @@ func end(set version.Siblings, s Stamp) Result {
 	if !s.Lives || bug.On(bug.EndWritesAgain) {
 		return writeAgain(set, s)
 	}
-	resolved := set.Resolved()
-	c := content{at: s.Wall, lapsed: lapsedBefore(resolved, s.Wall)}
+	c, resolved := contentAt(set, s.Wall, false)
 	var lives []version.Life
 	for i := range resolved.Versions {
 		v := &resolved.Versions[i]
@@ -57,15 +130,20 @@ func end(set version.Siblings, s Stamp) Result {
 	if len(lives) == 0 {
 		return Result{Set: set}
 	}
+	for _, l := range c.spans { // an emptied life extends the others through its link, or when a concurrent addition arrives
+		if !l.HasContent && l.Own > max(c.at, s.Expires) {
+			lives = append(lives, l.Life)
+		}
+	}
 	replaced := set.SurplusEnds()
 	for i := range set.Versions {
-		if v := &set.Versions[i]; v.Kind == version.End && slices.Contains(lives, v.Life) {
+		if v := &set.Versions[i]; v.Kind == version.End && !v.IsLink() && slices.Contains(lives, v.Life) {
 			replaced = append(replaced, *v)
 		}
 	}
 	writes := make([]version.Write, len(lives))
 	for i, life := range lives {
-		writes[i] = version.Write{ID: s.ID, Tombstone: true, Timestamp: s.Wall, Expires: s.Expires, Kind: version.End, Life: life}
+		writes[i] = s.endOf(life)
 	}
 	set, _ = set.PutAll(version.DotsOf(replaced), s.Actor, writes)
 	return Result{Set: set, Number: 1}

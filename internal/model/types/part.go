@@ -64,7 +64,10 @@ func (a *amount) compare(o *amount) int {
 // share is an amount with those of earlier shares that it carries, since it began.
 type share struct {
 	amount
-	carried []amount // sorted by actor
+	carried []amount     // sorted by actor
+	life    version.Life // of its version
+	// ofOneLife is set for a share that carries only shares of its own life. All shares do so since core.FormatRounds.
+	ofOneLife bool
 }
 
 // part is the content of a version.Part or version.Count.
@@ -169,8 +172,8 @@ func appendAmounts(b []byte, list []amount) []byte {
 
 // head is what the flags of a part say. A pass over all versions of a large key decodes no more than this and the name.
 type head struct {
-	typ             Type
-	hasText, counts bool
+	typ                      Type
+	hasText, counts, hasSeen bool
 }
 
 // headOf returns the flags of what partOf returns. It does not notice if the rest of the data is malformed.
@@ -181,7 +184,8 @@ func headOf(v *version.Version) head {
 	case len(v.Data) == 0 || v.Data[0]&^allFlags != 0:
 		return head{}
 	}
-	return head{typ: Type(v.Data[0] & typeBits), hasText: v.Data[0]&hasText != 0, counts: v.Data[0]&hasShare != 0}
+	flags := v.Data[0]
+	return head{typ: Type(flags & typeBits), hasText: flags&hasText != 0, counts: flags&hasShare != 0, hasSeen: flags&hasSeen != 0}
 }
 
 // nameOf returns the member or field of a version.
@@ -213,6 +217,7 @@ func decodePart(v *version.Version) (part, error) {
 	if p.counts {
 		p.share = d.share()
 		p.share.actor, p.share.at = v.Dot.Actor, v.Dot.Counter
+		p.share.life, p.share.ofOneLife = v.Life, v.Born != 0
 		if p.share.first == 0 {
 			p.share.first = v.Dot.Counter
 		}

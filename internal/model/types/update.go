@@ -150,6 +150,8 @@ type Stamp struct {
 	Lives bool
 	// Ordered says that all members read the order of the amounts that a share carries.
 	Ordered bool
+	// Hides says that all members read the births of lives, and keep expired content hidden.
+	Hides bool
 	// Unsure says that the clock was not compared with others. What has ended by it is not replaced.
 	Unsure bool
 }
@@ -165,12 +167,15 @@ type Result struct {
 	Number int64
 	// Grows says that readers see more members or fields than before.
 	Grows bool
+	// Evicted is the number of hidden lives that the update has destroyed.
+	Evicted int
 }
 
 // Apply applies the update to the versions of a key. If it returns another code than CodeOK, nothing has changed.
 // An update without an effect, such as the removal of a missing field, creates no version.
 func (u *Update) Apply(set version.Siblings, s Stamp) (Result, contract.Code) {
 	s.Lives = s.Lives || set.HasLives() // another node may have heard of the agreement first
+	s.Hides = s.Hides || set.Hides()
 	if u.IsEnd() {
 		return end(set, s), contract.CodeOK
 	}
@@ -191,7 +196,9 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 		last[string(u.Changes[i].Field)] = i
 	}
 	wants := func(name []byte) bool { _, found := last[string(name)]; return found }
-	w := writer{set: set, stamp: s, content: read(set, s.Wall, u.Type, wants)}
+	c, resolved := contentAt(set, s.Wall, s.Hides)
+	c.read(resolved, u.Type, wants)
+	w := writer{set: set, stamp: s, content: c}
 	if w.content.typ != u.Type {
 		return Result{}, contract.CodeWrongType
 	}
@@ -199,6 +206,7 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 	if s.Unsure {
 		w.stamp.Wall = afterDropped(set, s.Wall)
 	}
+	w.chooseBirth()
 	w.writes, w.replaced = make([]version.Write, 0, len(last)), make([]version.Dot, 0, len(last))
 	number := int64(0)
 	for i := range u.Changes {
@@ -211,7 +219,17 @@ func (u *Update) changeFields(set version.Siblings, s Stamp) (Result, contract.C
 		}
 		number += n
 	}
-	return w.result(number), contract.CodeOK
+	if len(w.writes) == 0 || !s.Hides {
+		return w.result(number), contract.CodeOK
+	}
+	w.link()
+	if s.Expires == 0 {
+		w.separate()
+	}
+	var times [version.UsualLives]int64
+	r := w.result(number)
+	r.evictSurplus(c.spans.Expiries(times[:], c.at), &s)
+	return r, contract.CodeOK
 }
 
 // Repeated returns the number for an update that was applied before, with versions of this ID in the set. It is the
@@ -242,7 +260,9 @@ type writer struct {
 	set      version.Siblings
 	stamp    Stamp
 	content  content
-	life     version.Life // of the writes
+	life     version.Life   // of the writes
+	born     int64          // of that life; 0: the writes have none
+	shrunk   []version.Life // from which members or fields are replaced
 	replaced []version.Dot
 	writes   []version.Write
 	amounts  []amount // of earlier versions, which the writes keep
@@ -274,8 +294,10 @@ func (w *writer) change(c *Change) (number int64, code contract.Code) {
 			number = 1
 		}
 	case Remove:
-		if exists {
+		if exists || len(f.hidden) > 0 && !bug.On(bug.RemovalSkipsHidden) {
 			w.replace(f, &p)
+		}
+		if exists {
 			number = 1
 		}
 	case End: // is the only change of an update; see end
@@ -283,18 +305,27 @@ func (w *writer) change(c *Change) (number int64, code contract.Code) {
 	return number, contract.CodeOK
 }
 
-// replace adds the version that replaces all of a field. A part without text is a delete.
+// replace adds the version that replaces all of a field. A part without text is a delete. A member that is added again also stays in
+// its hidden lives, which may outlast the new one.
 func (w *writer) replace(f *field, p *part) {
+	if p.typ != Set || !p.hasText {
+		f.versions = append(f.versions, f.hidden...)
+		f.tally.live = append(f.tally.live, f.hiddenShares()...)
+	}
 	p.seen = f.tally.replaced(w.set.Clock)
 	for _, v := range f.versions {
 		w.replaced = append(w.replaced, v.Dot)
+		staysInLife := p.hasText && v.Life == w.life
+		if v.Born > version.BornUnknown && !staysInLife && !slices.Contains(w.shrunk, v.Life) {
+			w.shrunk = append(w.shrunk, v.Life)
+		}
 	}
 	w.write(p)
 }
 
 func (w *writer) write(p *part) {
 	w.amounts = append(append(w.amounts, p.seen...), p.share.carried...)
-	out := version.Write{ID: w.stamp.ID, Timestamp: w.stamp.Wall, Expires: w.stamp.Expires, Kind: version.Part, Life: w.life}
+	out := version.Write{ID: w.stamp.ID, Timestamp: w.stamp.Wall, Expires: w.stamp.Expires, Kind: version.Part, Life: w.life, Born: w.born}
 	if p.counts || len(p.seen) > 0 {
 		out.Kind = version.Count
 	}
@@ -321,12 +352,12 @@ func (w *writer) count(f *field, p *part, sum, delta int64) (total int64, code c
 	if delta > 0 && total > math.MaxInt64-delta || delta < 0 && total < math.MinInt64-delta {
 		return 0, contract.CodeNotNumber
 	}
-	p.counts, p.share = true, f.tally.add(w.stamp.Actor, delta, w.set.Clock, w.stamp.Ordered)
+	p.counts, p.share = true, w.add(f, delta)
 	var seen []amount
 	for _, v := range f.versions {
 		h := headOf(v)
 		gone := w.content.isGone(v, h)
-		if !gone && (h.hasText || v.Dot.Actor.Node != w.stamp.Actor.Node) || w.spares(v) {
+		if !gone && (h.hasText || !w.replacesShare(v.Dot.Actor, v.Life)) || w.spares(v) {
 			continue
 		}
 		old := partOf(v)
@@ -337,7 +368,7 @@ func (w *writer) count(f *field, p *part, sum, delta int64) (total int64, code c
 		}
 	}
 	if len(seen) > 0 {
-		p.seen = prune(seen, append(f.tally.live, p.share), w.set.Clock)
+		p.seen = prune(seen, slices.Concat(f.tally.live, f.hiddenShares(), []share{p.share}), w.set.Clock)
 	}
 	w.write(p)
 	return total + delta, contract.CodeOK

@@ -213,9 +213,6 @@ func (d *decoder) versions(clock Clock, table []Dot) []Version {
 // version reads the part of a version after its dot.
 func (d *decoder) version(v *Version) {
 	flags := d.Byte("flags")
-	if flags&^flagsKnown != 0 {
-		d.Failf("unknown flags %#x", flags)
-	}
 	v.Tombstone = flags&flagTombstone != 0
 	if flags&flagWriteID != 0 {
 		copy(v.WriteID[:], d.Take(uint64(len(v.WriteID)), "write ID"))
@@ -232,6 +229,11 @@ func (d *decoder) version(v *Version) {
 	if flags&flagLife != 0 {
 		if v.Life = Life(d.LittleEndian64("life")); v.Life == 0 {
 			d.Failf("the name of a life is 0")
+		}
+	}
+	if flags&flagBorn != 0 {
+		if v.Born = int64(d.LittleEndian64("birth")); v.Born == 0 {
+			d.Failf("the birth of a life is 0")
 		}
 	}
 	v.Dropped = flags&flagDropped != 0

@@ -23,7 +23,8 @@ import (
 //	versions = number, {version}
 //	version  = index of the actor, counter, flags (1 byte), write ID (16 bytes, if its
 //	           flag is set), timestamp (8 bytes), end (8 bytes, if its flag is set),
-//	           life (8 bytes, if its flag is set), length, data
+//	           life (8 bytes, if its flag is set), birth (8 bytes, if its flag is set),
+//	           length, data
 //
 // The table has each actor once. Actors, dots and versions are sorted as in memory. The gap of a
 // dot is the difference between its counter and the lowest possible one. That is 2 above the
@@ -40,9 +41,9 @@ const (
 	flagDropped
 	flagPart // since core.FormatTypes, and the next one too
 	flagCount
-	flagLife   // since core.FormatLives, and the next one too
-	flagsEnd   = flagPart | flagCount
-	flagsKnown = flagTombstone | flagWriteID | flagExpires | flagDropped | flagPart | flagCount | flagLife
+	flagLife // since core.FormatLives, and flagsEnd too
+	flagBorn // since core.FormatRounds
+	flagsEnd = flagPart | flagCount
 )
 
 // The sizes of the shortest encodings. Decoders use them to limit allocations: the memory for a
@@ -230,6 +231,9 @@ func (s Siblings) append(b []byte, own []Version) []byte {
 		if v.Life != 0 {
 			b = binary.LittleEndian.AppendUint64(b, uint64(v.Life))
 		}
+		if v.Born != 0 {
+			b = binary.LittleEndian.AppendUint64(b, uint64(v.Born))
+		}
 		b = binary.AppendUvarint(b, uint64(len(v.Data)))
 		b = append(b, v.Data...)
 		if own != nil && len(v.Data) > 0 {
@@ -255,6 +259,9 @@ func (v *Version) flags() byte {
 	}
 	if v.Life != 0 {
 		f |= flagLife
+	}
+	if v.Born != 0 {
+		f |= flagBorn
 	}
 	switch v.Kind {
 	case Value:
@@ -286,6 +293,9 @@ func (s Siblings) Size() int {
 			size += 8
 		}
 		if v.Life != 0 {
+			size += 8
+		}
+		if v.Born != 0 {
 			size += 8
 		}
 		size += uvarintLen(uint64(len(v.Data))) + len(v.Data)

@@ -40,10 +40,29 @@ func (s Siblings) ReadAt(at int64) Siblings {
 	})
 }
 
-// Drop returns s without the data of the values that have ended at a time. Counts keep theirs.
+// Drop returns s without the data of the values that have ended at a time. Counts keep theirs, and hidden content stays as it is.
 func (s Siblings) Drop(at int64) Siblings {
-	resolved := s.Resolved().Versions
-	return s.change(func(i int) bool { return !resolved[i].Dropped && resolved[i].Ended(at) }, func(v *Version) {
+	hides := s.Hides()
+	return s.drop(at, func(v *Version) bool { return !hides || !v.MayHide() })
+}
+
+// DropHidden returns s without the data of the members and fields that have ended at a time.
+func (s Siblings) DropHidden(at int64) Siblings {
+	return s.drop(at, func(v *Version) bool { return v.Kind == Part })
+}
+
+func (s Siblings) drop(at int64, may func(*Version) bool) Siblings {
+	var resolved []Version
+	applies := func(i int) bool {
+		if v := &s.Versions[i]; !v.IsLive() || !may(v) {
+			return false
+		}
+		if resolved == nil {
+			resolved = s.Resolved().Versions
+		}
+		return resolved[i].Ended(at)
+	}
+	return s.change(applies, func(v *Version) {
 		v.Dropped = true
 		if v.Kind != Count {
 			v.Data = nil
@@ -70,10 +89,14 @@ func (s Siblings) change(applies func(i int) bool, apply func(*Version)) Sibling
 }
 
 // WithoutEnded returns s without the values that have ended at a time, as if another version had
-// replaced them. It keeps counts.
+// replaced them. It keeps counts and hidden content.
 func (s Siblings) WithoutEnded(at int64) Siblings {
 	resolved := s.Resolved().Versions
-	ended := func(v Version) bool { return v.Kind != Count && v.Ended(at) }
+	hides := s.Hides()
+	ended := func(v Version) bool {
+		stays := v.Kind == Count || hides && v.MayHide()
+		return !stays && v.Ended(at)
+	}
 	if !slices.ContainsFunc(resolved, ended) {
 		return s
 	}

@@ -3,6 +3,7 @@ package version
 import (
 	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -43,8 +44,11 @@ func (v *Version) LifeOf() Life {
 	return max(v.Life, Unnamed)
 }
 
-// fitsLife reports whether v has a name of a life only if its kind allows one. An end must have one.
+// fitsLife reports whether v has a name of a life only if its kind allows one. An end must have one, and so must a birth.
 func (v *Version) fitsLife() bool {
+	if v.Born != 0 && v.Life <= OwnLife {
+		return false
+	}
 	if v.Kind == End {
 		return v.Tombstone && v.Life != 0
 	}
@@ -74,8 +78,14 @@ func (s Siblings) CountEnds() (n int) {
 //   - A count without either ends with the other values and counts of the key, if it was written before their end and
 //     its life has no put. Otherwise a counter that two nodes have begun at once would never end.
 //
+// In a set that hides, overlapping lives expire together instead of the last rule; see Spans.
+//
 // The versions keep their indexes. The result is for readers, and must not be stored or merged.
 func (s Siblings) Resolved() Siblings {
+	if s.Hides() {
+		var room [UsualLives]Span
+		return s.Spans(room[:]).Resolve(s)
+	}
 	var ends map[Life]int64
 	ending, endless := false, false
 	for i := range s.Versions {
@@ -135,18 +145,27 @@ func (s Siblings) endCounts(ends map[Life]int64) {
 // bring versions of such a life. The limit is for keys that are always in use, and so are never forgotten.
 const MaxPastEnds = 4
 
-// SurplusEnds returns the versions of the kind End that exceed MaxPastEnds: the oldest ones.
+// SurplusEnds returns the versions of the kind End that exceed MaxPastEnds: the oldest ones. A life is not past while its link may
+// hold for other content.
 func (s Siblings) SurplusEnds() []Version {
-	var past []Version
-	for i := range s.Versions {
-		if s.Versions[i].Kind == End {
-			past = append(past, s.Versions[i])
+	if s.CountEnds() <= MaxPastEnds {
+		return nil
+	}
+	var room [UsualLives]Span
+	spans, oldest := s.Spans(room[:]), int64(math.MaxInt64)
+	for i := range spans {
+		if l := &spans[i]; l.HasContent && l.joins() {
+			oldest = min(oldest, l.Born)
 		}
 	}
-	for i := 0; i < len(s.Versions) && len(past) > MaxPastEnds; i++ {
-		if v := &s.Versions[i]; !v.Tombstone {
-			life := v.LifeOf()
-			past = slices.DeleteFunc(past, func(end Version) bool { return end.Life == life })
+	var past []Version
+	for i := range s.Versions {
+		v := &s.Versions[i]
+		if v.Kind != End {
+			continue
+		}
+		if l := spans.Of(v); !l.HasContent && l.LinkedUntil < oldest {
+			past = append(past, *v)
 		}
 	}
 	slices.SortStableFunc(past, func(a, b Version) int { return cmp.Compare(b.Timestamp, a.Timestamp) })

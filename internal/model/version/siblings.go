@@ -16,12 +16,13 @@ var ErrConflict = errors.New("two versions with one dot differ")
 type Version struct {
 	Dot       Dot
 	WriteID   WriteID // of the client's write; zero if there is none
-	Tombstone bool    // the write was a delete, or has set an end; Data is empty
 	Timestamp int64   // wall clock of the coordinator in Unix nanoseconds; only informative
 	Expires   int64   // when the value ends, in Unix nanoseconds; 0: never. See Resolved.
+	Tombstone bool    // the write was a delete, or has set an end; Data is empty
 	Dropped   bool    // the value has ended, and this copy has no Data any more, unless it is a Count
 	Kind      Kind
 	Life      Life   // 0 for whole values, deletes, and versions without a name; see LifeOf
+	Born      int64  // when Life began, in Unix nanoseconds; 0 for puts and ends, and before core.FormatRounds
 	Data      []byte // immutable
 }
 
@@ -35,7 +36,7 @@ const (
 	// Count is a part that counts. Its data is kept until the version is replaced or forgotten, also by
 	// deletes, so that later versions of the same count can be compared with it.
 	Count
-	// End is a tombstone that says when a life of the key ends, or that it never does. It has no data.
+	// End is a tombstone that says when a life of the key ends, or that it never does. It has no data. Links have this kind too.
 	End
 )
 
@@ -43,7 +44,7 @@ const (
 // not known.
 func (v *Version) sameWrite(o *Version) bool {
 	return v.Dot == o.Dot && v.WriteID == o.WriteID && v.Tombstone == o.Tombstone && v.Kind == o.Kind && v.Life == o.Life &&
-		v.Timestamp == o.Timestamp && v.Expires == o.Expires && (v.Dropped || o.Dropped || bytes.Equal(v.Data, o.Data))
+		v.Born == o.Born && v.Timestamp == o.Timestamp && v.Expires == o.Expires && (v.Dropped || o.Dropped || bytes.Equal(v.Data, o.Data))
 }
 
 // Siblings is the sibling set of a key: the versions that no other version has replaced. The zero
@@ -69,6 +70,7 @@ type Write struct {
 	Expires   int64 // as in Version; ignored for a delete
 	Kind      Kind
 	Life      Life   // as in Version; ignored for a whole value and for a delete
+	Born      int64  // as in Version; ignored with Life
 	Data      []byte // ignored for a tombstone, unless it is a Count
 }
 
@@ -123,6 +125,9 @@ func (s Siblings) HasCounts() bool {
 
 // IsLive reports whether v has a value: it is no tombstone, and its data was not dropped.
 func (v *Version) IsLive() bool { return !v.Tombstone && !v.Dropped }
+
+// IsDelete reports whether v is the tombstone of a delete or removal.
+func (v *Version) IsDelete() bool { return v.Tombstone && v.Kind != End }
 
 // Live returns the versions that have values, sorted by dot. They may have ended; see ReadAt.
 func (s Siblings) Live() []Version {
@@ -328,6 +333,11 @@ func (s Siblings) appendUncovered(out []Version, n int, ctx Clock) []Version {
 	return out
 }
 
+// WithoutVersions returns s without the versions that gone covers, as if another version had replaced them.
+func (s Siblings) WithoutVersions(gone Clock) Siblings {
+	return Siblings{Clock: s.Clock, Versions: s.appendUncovered(nil, s.countUncovered(gone), gone)}
+}
+
 // Put applies a write with the context ctx, and returns the new set and the new version's dot. Actor
 // a mints the dot. Its counter is above all counters of a in the clock and in ctx.
 //
@@ -353,7 +363,7 @@ func (s Siblings) Put(ctx Clock, a Actor, w Write) (Siblings, Dot) {
 func (w *Write) version(dot Dot) Version {
 	v := Version{Dot: dot, WriteID: w.ID, Tombstone: w.Tombstone, Timestamp: w.Timestamp, Expires: w.Expires, Kind: w.Kind, Data: w.Data}
 	if w.Kind == End || w.Kind != Value && !w.Tombstone {
-		v.Life = w.Life
+		v.Life, v.Born = w.Life, w.Born
 	}
 	if w.Tombstone && w.Kind != End {
 		v.Expires = 0

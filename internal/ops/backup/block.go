@@ -82,6 +82,9 @@ func Digest(set version.Siblings, at int64) uint64 {
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Actor.Epoch.Start)
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Actor.Epoch.Seq)
 			b = binary.LittleEndian.AppendUint64(b, v.Dot.Counter)
+			if v.Born != 0 { // its expiry may be that of an emptied life
+				b = binary.LittleEndian.AppendUint64(b, uint64(v.Expires))
+			}
 		}
 	}
 	if len(b) == 0 {

@@ -166,6 +166,7 @@ func (v *Version) withoutDot() (out version.Version, err error) {
 		}
 		out.Life = version.Life(life)
 	}
+	out.Born = v.Born
 	if v.IsTombstone && len(v.Data) > 0 && out.Kind != version.Count {
 		return out, fmt.Errorf("the tombstone has %d bytes of data; it must have none", len(v.Data))
 	}
@@ -274,6 +275,7 @@ func versionsOf(set version.Siblings) []Version {
 			Timestamp:   Time{time.Unix(0, v.Timestamp).UTC()},
 			IsTombstone: v.Tombstone,
 			IsDropped:   v.Dropped,
+			Born:        v.Born,
 			Kind:        kindNames()[v.Kind],
 			Dot:         new(dotOf(v.Dot)),
 		}

@@ -176,6 +176,8 @@ type Version struct {
 	Kind string `json:"kind,omitempty"`
 	// Life names the life of the key that a part, count or end belongs to. It has 16 hexadecimal digits.
 	Life string `json:"life,omitempty"`
+	// Born is when that life began, in Unix nanoseconds.
+	Born int64 `json:"born,omitempty,string"`
 	// Dot is the dot of the version. It may be missing in a request with a single version that was not dropped.
 	Dot *Dot `json:"dot,omitempty"`
 	// WriteID is the same for all retries of a client's write. It has 32 hexadecimal

@@ -72,7 +72,7 @@ func setOf(set version.Siblings, now int64) Set {
 		out.Dots = append(out.Dots, dotOf(d))
 	}
 	if !set.IsEmpty() {
-		out.Digest = fmt.Sprintf("%016x", xxhash.Sum64(set.Drop(math.MaxInt64).AppendBinary(nil)))
+		out.Digest = fmt.Sprintf("%016x", xxhash.Sum64(set.Drop(math.MaxInt64).DropHidden(math.MaxInt64).AppendBinary(nil)))
 	}
 	resolved := set.Resolved()
 	for i, at := range listed {

@@ -22,6 +22,22 @@ func (r *request) removeAt(e syntax.End, previous bool) {
 	r.again(&core.Request{Op: core.OpDelete, Key: r.Key, Options: core.Options{Overwrite: true, Previous: previous, ByClock: e.At != syntax.Past}})
 }
 
+// ifExpiredValue follows a get that has found no value. It calls remove if the value has only expired, because another node may have
+// extended it. A get shows such a value as deleted, so that takes a second read.
+func (r *request) ifExpiredValue(remove func(*request)) {
+	if len(r.result.Set.Versions) == 0 {
+		return
+	}
+	r.then = func(r *request) {
+		expired := r.typ() == types.None && types.HasExpired(r.result.Set, true)
+		r.result.Set = version.Siblings{} // the reply is that of the get
+		if expired {
+			remove(r)
+		}
+	}
+	r.again(&core.Request{Op: core.OpGet, Key: r.Key, Options: core.Options{Typed: true}})
+}
+
 // expire tests its conditions on what a quorum has, so two clients can both pass them. Then the later end counts.
 func expire(u syntax.Unit) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
@@ -35,10 +51,14 @@ func expire(u syntax.Unit) func(*call, [][]byte) {
 			c.fail(line)
 			return
 		}
-		previous := c.session.server.returnsPrevious()
+		previous, unconditional := c.session.server.returnsPrevious(), len(args) == 3
 		c.read(func(r *request) {
 			switch {
-			case r.typ() == types.None || !only.Allow(types.Ends(r.result.Set, now()), e.At):
+			case r.typ() == types.None:
+				if e.IsPast(now()) && unconditional && types.HasExpired(r.result.Set, false) {
+					r.removeAt(e, false)
+				}
+			case !only.Allow(types.Ends(r.result.Set, now()), e.At):
 			case !e.IsPast(now()):
 				r.then = func(r *request) { r.found = r.result.Number > 0 }
 				r.end(e.At, false)
@@ -85,6 +105,8 @@ func getex(c *call, args [][]byte) {
 	c.get(c.key, func(r *request) {
 		before = r.value()
 		switch {
+		case before == nil && line == "" && e.IsPast(now()):
+			r.ifExpiredValue(func(r *request) { r.removeAt(e, false) })
 		case before == nil:
 		case line != "":
 			c.fail(line)

@@ -14,13 +14,13 @@ func keyCommands() []command {
 	}
 }
 
-// del deletes the keys that it finds. It counts those that still existed when they were deleted, because another client
+// del deletes the keys that it finds, also expired ones. It counts those that still existed when they were deleted, because another client
 // may have deleted them since the read.
 func del(c *call, args [][]byte) {
 	deleted := c.replyCount()
 	previous := c.session.server.returnsPrevious()
 	remove := func(r *request) {
-		if r.typ() == types.None {
+		if r.typ() == types.None && !types.HasExpired(r.result.Set, false) {
 			return
 		}
 		if previous {

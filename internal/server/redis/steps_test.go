@@ -217,3 +217,21 @@ func TestManyKeysStopAtAFailure(t *testing.T) {
 		b.wantReply("-CLUSTERDOWN")
 	})
 }
+
+// A command that deletes an expired key writes the delete, because another node may have extended the key. It replies as for a
+// missing key.
+func TestDeleteOfExpiredKey(t *testing.T) {
+	expired := withValue("v", 1)
+	missing := core.Result{Code: core.CodeNotFound, Set: expired.Set.ReadAt(2)}
+	for command, reply := range map[string]string{"DEL k": ":0", "EXPIRE k -1": ":0", "GETDEL k": "$-1", "GETEX k EXAT 1": "$-1"} {
+		withStepper(t, func(b *stepper) {
+			b.send(command)
+			if reply == "$-1" {
+				b.answer("get k", missing)
+			}
+			b.answer("get k", expired)
+			b.answer("delete k", expired)
+			b.wantReply(reply)
+		})
+	}
+}

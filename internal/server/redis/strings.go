@@ -111,6 +111,8 @@ func getdel(c *call, _ [][]byte) {
 	c.get(c.key, func(r *request) {
 		if r.value() != nil {
 			r.remove(true)
+		} else {
+			r.ifExpiredValue(func(r *request) { r.remove(true) })
 		}
 	})
 	c.reply = replyPrevious

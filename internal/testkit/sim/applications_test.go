@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -52,24 +51,20 @@ func (s *cart) extendInCut() {
 	s.runUntil(s.now + 20*time.Second)
 }
 
-// TestModelFindsLossesByTTLs plays the limits of TTLs in a network partition. The model must notice each of them, and need exactly its
-// excuse. When one is mended, remove its excuse and keep the case.
-func TestModelFindsLossesByTTLs(t *testing.T) {
-	for name, tt := range map[string]struct {
-		play  func(*cart)
-		needs []excuse
-	}{
-		"an extension alone loses nothing": {(*cart).extendInCut, nil},
-		"one write wipes the cart": {func(s *cart) {
+// TestTTLsInACut plays changes of a cart with a TTL in a network partition. None of them may need an excuse.
+func TestTTLsInACut(t *testing.T) {
+	for name, play := range map[string]func(*cart){
+		"an extension alone": (*cart).extendInCut,
+		"a write after the earlier expiry": func(s *cart) {
 			s.extendInCut()
 			s.put(s.us, "jam")
 			s.expire(s.us, time.Hour)
-		}, []excuse{laterExpiryHidden}},
-		"a logout is undone": {func(s *cart) {
+		},
+		"a logout after the earlier expiry": func(s *cart) {
 			s.extendInCut()
 			s.do(s.us, (*drawing).del)
-		}, []excuse{removalFindsNothing}},
-		"an amount outlives its TTL": {func(s *cart) {
+		},
+		"an increment of a cart that was begun twice": func(s *cart) {
 			add := func(d *drawing) *operation { return d.add(types.Map, "tea") }
 			s.inject(Fault{Kind: Cut, For: 3 * time.Second})
 			s.do(s.eu, add)
@@ -77,25 +72,25 @@ func TestModelFindsLossesByTTLs(t *testing.T) {
 			s.put(s.us, "jam")
 			s.runUntil(s.now + 40*time.Second)
 			s.do(s.eu, add)
-		}, []excuse{countMoves, createdTwice}},
-		"half of the cart expires": {func(s *cart) {
+		},
+		"two TTLs for a cart that was begun twice": func(s *cart) {
 			s.inject(Fault{Kind: Cut, For: 5 * time.Second})
 			s.put(s.eu, "tea")
 			s.expire(s.eu, time.Minute)
 			s.put(s.us, "jam")
 			s.expire(s.us, time.Hour)
-		}, []excuse{createdTwice}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newCart(t)
-			tt.play(s)
+			play(s)
 			s.runUntil(s.now + 90*time.Second)
 			s.checkEnd()
 			for _, v := range s.report.Violations {
 				t.Error(v)
 			}
 			for e, n := range s.report.Stats.Excuses {
-				if n > 0 != slices.Contains(tt.needs, excuse(e)) {
+				if n > 0 {
 					t.Errorf("the excuse %s was needed %d times", excuses()[e].name, n)
 				}
 			}

@@ -25,7 +25,7 @@ func (c formatChecker) observe(e event) {
 		if e.set.HasLives() {
 			c.checkReads(e.at, core.FormatLives, &e.set)
 		}
-		if types.HasOrder(e.set) {
+		if types.HasOrder(e.set) || e.set.Hides() {
 			c.checkReads(e.at, core.FormatRounds, &e.set)
 		}
 		if !e.key.row.IsZero() {

@@ -82,7 +82,6 @@ func (c modelChecker) checkFinal(k *keyHistory, final *version.Siblings) {
 // compare reports what the model finds wrong with a read.
 func (c modelChecker) compare(who string, k *keyHistory, read usermodel.Read) {
 	h := &usermodel.History{ClockError: c.clockError(), Writes: make([]usermodel.Write, len(k.mixed.writes))}
-	h.Limits = expiryLimits{c.facts, k, h}
 	var uncertain audit.Set
 	for i, wr := range k.mixed.writes {
 		if h.Writes[i] = c.modelWrite(i, wr); h.Writes[i].Outcome != audit.Done {
@@ -100,8 +99,8 @@ func (c modelChecker) compare(who string, k *keyHistory, read usermodel.Read) {
 // isExcused reports whether a limit holds for a whole item, whatever the other writes have seen.
 func (c modelChecker) isExcused(k *keyHistory, h *usermodel.History, p usermodel.Problem) bool {
 	hasTTL := h.Any(func(_ int, w *usermodel.Write) bool { return w.Expiry != 0 })
-	recounted := p.Write >= 0 && p.Promise != "counts once" && k.mixed.writes[p.Write].recounted
-	return hasTTL && (c.excusedIf(recounted, countMoves) || c.excusedIf(k.mixed.oldFormat, ttlOfOldRelease) ||
+	wasEvicted := p.Write >= 0 && p.Promise != "counts once" && k.mixed.writes[p.Write].evicted
+	return hasTTL && (c.excusedIf(wasEvicted, evicted) || c.excusedIf(k.mixed.oldFormat, ttlOfOldRelease) ||
 		c.excusedIf(k.mixed.wrongClock, writerClock))
 }
 
@@ -131,6 +130,9 @@ func (c modelChecker) modelWrite(i int, wr *write) usermodel.Write {
 		if last > m.Ended && (wr.outcome == audit.Unknown || c.excusedIf(wr.mayBeLate, lateWrite)) {
 			m.Ended = last
 		}
+	}
+	if m.ChangesTTL() && !slices.ContainsFunc(wr.mints, func(n int) bool { return k.mints[n].setsEnd || !k.mints[n].tombstone }) {
+		m.Expiry = 0 // a removal has left nothing that could expire
 	}
 	lost := slices.ContainsFunc(wr.mints, k.mixed.lost.Has) || len(wr.mints) == 0 && !wr.covered.And(k.mixed.lost).IsEmpty()
 	if m.Outcome != audit.NotWritten && c.excusedIf(lost, allDisksLost) { // a restored disk may have it

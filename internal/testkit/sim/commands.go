@@ -324,7 +324,7 @@ func (d *drawing) remove() *operation {
 func (d *drawing) del() *operation {
 	began := d.w.now
 	return d.after(d.read(), func(r *core.Result) *operation {
-		if typ, _ := types.Read(r.Set, d.wall()); typ != types.None {
+		if typ, _ := types.Read(r.Set, d.wall()); typ != types.None || types.HasExpired(r.Set, false) {
 			return d.removeAll(false)
 		}
 		wr := &write{key: d.k, began: began, ended: d.w.now, outcome: audit.Done, change: &usermodel.Write{Number: -1, RemovesAll: true, ByContext: true}}

@@ -14,10 +14,7 @@ const (
 	executedTwice excuse = iota
 	lateWrite
 	partOfLargeKey
-	laterExpiryHidden
-	removalFindsNothing
-	createdTwice
-	countMoves
+	evicted
 	ttlOfOldRelease
 	allDisksLost
 	recentCopy
@@ -65,25 +62,13 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"part-of-large-key", "counters, sets and maps", "once they have exceeded 4 KiB, or were kept from an old disk",
 			"design.md", "An owner that has missed a change of such a large key, or has started from an old disk, can show later changes without an earlier change until its replica is repaired.",
 		},
-		laterExpiryHidden: {
-			"later-expiry-hidden", "a key whose TTL was extended beside another write", "if a node lacked the extension at the earlier expiry",
-			"design.md", "If nodes have missed the extension of a TTL, a change that they execute after the earlier expiry can destroy all older content of the counter, set or map, on all replicas.",
-		},
-		removalFindsNothing: {
-			"removal-finds-nothing", "what a removal has seen", "if it has missed a change of a TTL that had passed",
-			"design.md", "On nodes that treat the key as expired, the removal of a member or field, or a Redis `DEL`, finds nothing to remove, so the content comes back when the extension arrives.",
-		},
-		createdTwice: {
-			"created-twice", "a key that two nodes have created", "for a TTL that has not seen the other part",
-			"design.md", "If two nodes create the same counter, set or map concurrently, each node's part keeps its own expiry until a client sets the TTL of the merged key.",
-		},
-		countMoves: {
-			"count-moves", "the increments of one node in a key with a TTL", "after it has added to a concurrent put or part",
-			"design.md", "If a node increments a counter that another node has concurrently put or created, all earlier increments of the first node can take the expiry of the other node's write.",
+		evicted: {
+			"evicted", "expired content", "once a write or a nearly full node has evicted it",
+			"design.md", "Evicted content does not come back when the extension arrives.",
 		},
 		ttlOfOldRelease: {
-			"ttl-of-old-release", "keys with a TTL", "if they were written with the format of release 0.2",
-			"upgrade.md", "Until the members have agreed on a newer format than that of 0.2, a change of the TTL writes the key's content again, which can undo concurrent changes.",
+			"ttl-of-old-release", "keys with a TTL", "if they were written with the format of release 0.4 or earlier",
+			"upgrade.md", "Counters, sets and maps that were written before that agreement can lose content in these ways until they have expired or are deleted.",
 		},
 		allDisksLost: {
 			"all-disks-lost", "a write", "once no disk has it",

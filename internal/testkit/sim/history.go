@@ -80,6 +80,7 @@ type mint struct {
 	minted    time.Duration // when
 	timestamp int64
 	tombstone bool
+	setsEnd   bool
 	life      version.Life
 	counts    bool          // the version is a Count
 	sum       uint64        // hash of the version's data, with its timestamp
@@ -117,10 +118,7 @@ type write struct {
 	mayBeLate bool
 	found     owed      // the mints of a mixed key that it had to find
 	covered   audit.Set // those that its context covers, or that were forgotten before it began
-	// missedAt is the latest time at which a node has stored the key without this change of its TTL.
-	missedAt time.Duration
-	// recounted is set for an increment that its node has later counted with another expiry.
-	recounted bool
+	evicted   bool      // a node has destroyed its expired content without a removal round
 }
 
 // clientContext is a context that a client got.
@@ -271,7 +269,7 @@ func (p *process) noteRecord(k *keyHistory, hint bool, set version.Siblings) {
 }
 
 func versionSum(v *version.Version) uint64 {
-	sum := xxhash.Sum64(v.Data) ^ mix(uint64(v.Timestamp)) ^ mix(uint64(v.Expires)+3) ^ mix(uint64(v.Life)+4) ^
+	sum := xxhash.Sum64(v.Data) ^ mix(uint64(v.Timestamp)) ^ mix(uint64(v.Expires)+3) ^ mix(uint64(v.Life)+uint64(v.Born)+4) ^
 		mix(binary.BigEndian.Uint64(v.WriteID[:8])+1) ^ mix(binary.BigEndian.Uint64(v.WriteID[8:])+2)
 	if v.Tombstone {
 		sum = ^sum
@@ -302,6 +300,7 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	m := mint{
 		dot: v.Dot, write: wr, site: h.readSite(p), record: h.records, minted: h.now, timestamp: v.Timestamp,
 		tombstone: v.Tombstone, counts: v.Kind == version.Count, life: v.LifeOf(), sum: versionSum(v),
+		setsEnd: v.Kind == version.End && !v.IsLink(),
 	}
 	for _, i := range wr.mints {
 		if k.mints[i].record == m.record {

@@ -2,10 +2,10 @@ package sim
 
 import (
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/testkit/audit"
 )
@@ -20,7 +20,7 @@ type mixedKey struct {
 	inTurn    bool
 	ofVisitor bool      // only an application uses the key
 	lost      audit.Set // mints that were on no disk at some time
-	// oldFormat is set if a node has written the key before it had agreed on core.FormatLives.
+	// oldFormat is set if a node has written the key before it had agreed on core.FormatLives, or changed it before core.FormatRounds.
 	oldFormat bool
 	// wrongClock is set if a node has written the key by a wrong clock that it could not compare with others.
 	wrongClock bool
@@ -92,36 +92,41 @@ func (wr *write) maySendTwice() bool { return wr.attempts > 1 || wr.forwardedTo 
 
 // noteMixedRecord records what the excuses must know of a record, before the process has it.
 func (h *history) noteMixedRecord(p *process, l *loop, k *keyHistory, set *version.Siblings) {
-	for _, wr := range k.mixed.writes {
-		if wr.change.ChangesTTL() && !set.IsEmpty() && !slices.ContainsFunc(wr.mints, func(i int) bool { return set.Clock.Covers(k.mints[i].dot) }) {
-			wr.missedAt = h.now
-		}
-	}
+	isMinted := false
 	for i := range set.Versions {
 		v := &set.Versions[i]
 		if _, known := k.At(v.Dot); known {
 			continue
 		}
-		k.mixed.oldFormat = k.mixed.oldFormat || l.view.Agreed < core.FormatLives
+		isMinted = true
+		tooOld := l.view.Agreed < core.FormatLives || l.view.Agreed < core.FormatRounds && v.Kind != version.Value
+		k.mixed.oldFormat = k.mixed.oldFormat || tooOld
 		uncompared := l.view.Clock.At(core.Now{Wall: h.wall(p), Mono: h.mono(p)}) == core.ClockUnknown
 		k.mixed.wrongClock = k.mixed.wrongClock || uncompared && p.skew.Abs() > core.MaxClockError
-		if wr := h.writeOf(k, v); wr != nil && wr.counts() && v.IsLive() {
-			k.noteRecounted(p, wr, v)
-		}
 	}
+	h.noteEvicted(p, k, set, isMinted)
 }
 
-// noteRecounted marks the earlier increments of a node that its new share v may have taken into another life.
-func (k *keyHistory) noteRecounted(p *process, wr *write, v *version.Version) {
-	own := p.latest[k.index]
+// noteEvicted marks the writes whose content a record lacks for one of the documented reasons: the node has been low on space, or
+// a write has left as many hidden lives as a key keeps.
+func (h *history) noteEvicted(p *process, k *keyHistory, set *version.Siblings, isMinted bool) {
+	if !set.Hides() {
+		return
+	}
+	isLow := p.view.Space != nil && p.view.Space.State != core.SpacePlenty
+	for _, v := range set.Versions {
+		if at, known := k.At(v.Dot); known && v.Dropped && v.Kind == version.Part && isLow {
+			k.mints[at].write.evicted = true
+		}
+	}
+	spans := set.Spans(nil)
+	if !isMinted || len(spans.Expiries(nil, int64(h.wall(p)))) < 2*types.KeptLives {
+		return
+	}
 	for i := range k.mints {
 		m := &k.mints[i]
-		if m.dot.Actor.Node != p.id || m.tombstone || !m.write.counts() || m.write.change.Adds[0].Field != wr.change.Adds[0].Field {
-			continue
-		}
-		isLive := func(o version.Version) bool { return o.IsLive() && o.LifeOf() == m.life && !o.Ended(v.Timestamp) }
-		if m.life != v.LifeOf() && (!own.Clock.Covers(m.dot) || slices.ContainsFunc(own.Resolved().Versions, isLive)) {
-			m.write.recounted = true
+		if l := spans.Find(m.life); set.Clock.Covers(m.dot) && (l == nil || !l.HasContent) {
+			m.write.evicted = true
 		}
 	}
 }

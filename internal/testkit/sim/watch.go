@@ -146,6 +146,9 @@ func (t *watcher) apply(e *core.Events) {
 			return
 		}
 		w.emit(watched{t.node, k, it.Set})
+		if it.Set.Hides() { // the watcher is not shown hidden content
+			it.Set = it.Set.ReadAt(int64(epoch + w.now))
+		}
 		if t.has[k.index] = it.Set; !e.Listing {
 			s.Events++
 		}

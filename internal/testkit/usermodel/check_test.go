@@ -17,12 +17,6 @@ const (
 	ahead    = 2 * time.Hour
 )
 
-type noLimits struct{}
-
-func (noLimits) MayNotRemove(_, _ int) bool    { return false }
-func (noLimits) MayNotApply(_, _ int) bool     { return false }
-func (noLimits) MayNotExtend(_, _, _ int) bool { return false }
-
 func put(digit int) Write { return Write{Type: Value, Adds: []Item{{Digit: digit}}, RemovesAll: true} }
 
 func add(digit int) Write           { return Write{Type: Value, Adds: []Item{{Digit: digit, Increment: true}}} }
@@ -84,7 +78,7 @@ func sequence(writes ...Write) *History {
 		w.Number, w.Began, w.Ended = i, now, now+time.Millisecond
 		earlier.Add(i)
 	}
-	return &History{Writes: writes, ClockError: time.Second, Limits: noLimits{}}
+	return &History{Writes: writes, ClockError: time.Second}
 }
 
 func values(numbers ...int64) Read {

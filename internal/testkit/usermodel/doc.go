@@ -7,5 +7,5 @@
 //   - The item must be there, because nothing can have removed it (there.go).
 //   - Both are allowed.
 //
-// The model excuses nothing. A caller that accepts a documented limit of the database says so in History.Limits.
+// The model excuses nothing. A caller that accepts a documented limit of the database ignores the problems that it causes.
 package usermodel

@@ -16,7 +16,7 @@ func (v verdicts) mustBeGone(item Item) bool {
 // addition."
 func (v verdicts) isRemoved(i int, item Item) bool {
 	return v.Any(func(n int, r *Write) bool {
-		return v.read.Seen.Has(n) && r.Seen.Has(i) && r.removes(v.Writes[i].Type, item.Field) && !v.Limits.MayNotRemove(n, i)
+		return v.read.Seen.Has(n) && r.Seen.Has(i) && r.removes(v.Writes[i].Type, item.Field)
 	})
 }
 
@@ -27,7 +27,7 @@ func (v verdicts) hasExpired(i int) bool {
 			return false
 		}
 		applies := n == i || e.ChangesTTL() && (e.Seen.Has(i) || v.keepsExpiry(i, n))
-		return applies && v.hasPassed(v.latestExpiry(n), v.read.Began) && !v.Limits.MayNotApply(n, i)
+		return applies && v.hasPassed(v.latestExpiry(n, i), v.read.Began)
 	})
 }
 
@@ -41,15 +41,22 @@ func (v verdicts) keepsExpiry(i, n int) bool {
 	return w.Seen.Has(n) && !v.Any(mayBeNewKey)
 }
 
-// latestExpiry returns the latest time to which other writes may have moved the expiry that write n has set: "the expiry that is
-// further in the future wins". A write that finds the key expired moves nothing.
-func (v verdicts) latestExpiry(n int) time.Duration {
+// latestExpiry returns the latest time to which other writes may have moved the expiry that write n has set for write i: "the expiry
+// that is further in the future wins". A write that finds the key expired moves nothing, unless a concurrent life has begun in time:
+// "Lives that overlap in time expire together".
+func (v verdicts) latestExpiry(n, i int) time.Duration {
 	e := &v.Writes[n]
-	latest := e.Expiry
+	latest, isIncrement := e.Expiry, v.Writes[i].Type == Value && !v.Writes[i].RemovesAll
+	mayBeginLife := func(k int, o *Write) bool {
+		return k != n && len(o.Adds) > 0 && !e.Seen.Has(k) && !v.hasPassed(latest, o.Began) && !v.keepsExpiry(k, n)
+	}
 	moves := func(k int, o *Write) bool {
 		replaced := e.Seen.Has(k) || e.RemovesAll && o.precedes(e)
-		tooLate := o.Seen.Has(n) && v.hasPassed(latest, o.Began)
-		if !o.ChangesTTL() || o.Expiry <= latest || replaced || tooLate {
+		extends := o.ChangesTTL() || isIncrement && !v.Writes[i].precedes(o) // a put can be the older life of a counter
+		if !extends || o.Expiry <= latest || replaced {
+			return false
+		}
+		if tooLate := o.Seen.Has(n) && v.hasPassed(latest, o.Began); tooLate && !v.Any(mayBeginLife) {
 			return false
 		}
 		latest = o.Expiry

@@ -21,21 +21,10 @@ const (
 // Never is later than all other times.
 const Never = time.Duration(1 << 62)
 
-// History has the writes of one key. Sets and Limits name a write by its index.
+// History has the writes of one key. Sets name a write by its index.
 type History struct {
 	Writes     []Write
 	ClockError time.Duration // how much too early or too late a key may expire
-	Limits     Limits
-}
-
-// Limits names the writes that need not keep a promise for what the write with the index of has added.
-type Limits interface {
-	// MayNotRemove reports whether a removal may leave it.
-	MayNotRemove(removal, of int) bool
-	// MayNotApply reports whether it may have another expiry than a write has given to the key.
-	MayNotApply(expiry, of int) bool
-	// MayNotExtend reports whether it may expire by the earlier write, although the later one has changed the TTL in time.
-	MayNotExtend(later, earlier, of int) bool
 }
 
 // Write is a write of a client.

@@ -54,7 +54,8 @@ func (v verdicts) mayApply(n, i int) bool {
 	case e.RemovesAll && w.Type != Value: // "A counter is also a value", and a set or map is none
 		return false
 	case v.hasPassed(e.Expiry, w.Began) && (e.RemovesAll || w.Seen.Has(n)): // the write has found the key expired, or extended
-		return false
+		removesTTL := func(k int, r *Write) bool { return r.Expiry == Never && !r.Seen.Has(n) && !e.Seen.Has(k) }
+		return !e.RemovesAll && v.Any(removesTTL) // it may have replaced the extension, and loses against write n
 	}
 	return !v.isDeletedBetween(n, i) // an expiry "includes what a node has added without having heard of the TTL."
 }
@@ -81,12 +82,36 @@ func (v verdicts) isChanged(n, i int) bool {
 		if !o.ChangesTTL() || !v.read.Seen.Has(k) || v.MayHavePassed(e, o.Ended) || !v.winsOver(o, n) {
 			return false
 		}
-		mayBeNewKey := func(d int, r *Write) bool { // then o and write i may have changed different keys of this name
-			beforeAll := o.Seen.Has(d) && v.Writes[i].Seen.Has(d) && r.precedes(e)
-			return r.mayEmptyKey() && !o.precedes(r) && !beforeAll
+		return k == i || v.reaches(o, n, i)
+	})
+}
+
+// reaches reports whether the TTL that o sets in place of that of write n also holds for the items of write i.
+func (v verdicts) reaches(o *Write, n, i int) bool {
+	e, w := &v.Writes[n], &v.Writes[i]
+	knowsLife := (o.Seen.Has(n) || o.Seen.Has(i)) && !v.mayFindExpired(o, i)
+	switch {
+	case knowsLife && o.Seen.Has(i):
+		return true
+	case w.RemovesAll:
+		return false
+	case w.Type == Value && !knowsLife: // "In a counter, a life does not extend an older one."
+		return false
+	}
+	return !v.Any(func(d int, r *Write) bool { // "A life that was emptied before a node knew of both extends nothing."
+		beforeAll := o.Seen.Has(d) && w.Seen.Has(d) && r.precedes(e)
+		afterBoth := o.precedes(r) && (knowsLife || r.Seen.Has(n) && r.Seen.Has(i))
+		return r.mayEmptyKey() && !beforeAll && !afterBoth
+	})
+}
+
+// mayFindExpired reports whether the items of write i may have expired by what a write has seen.
+func (v verdicts) mayFindExpired(o *Write, i int) bool {
+	return v.Any(func(n int, e *Write) bool {
+		changesInTime := func(k int, c *Write) bool {
+			return c.ChangesTTL() && o.Seen.Has(k) && c.Seen.Has(n) && !v.MayHavePassed(e, c.Ended)
 		}
-		applies := k == i || o.Seen.Has(i) || !v.Writes[i].RemovesAll && !v.Any(mayBeNewKey)
-		return applies && !v.Limits.MayNotApply(k, i) && !v.Limits.MayNotExtend(k, n, i)
+		return v.MayHavePassed(e, o.Ended) && !v.Any(changesInTime) && v.mayApply(n, i)
 	})
 }
 

@@ -308,7 +308,7 @@ func genRemoval(t *rapid.T) core.Message {
 	round, members, set := rapid.Uint64().Draw(t, "round"), rapid.Uint64().Draw(t, "members"), rapid.Bool().Draw(t, "flag")
 	return rapid.SampledFrom([]core.Message{
 		&core.Track{
-			Round: round, Members: members, Collect: set, Kind: core.RoundKind(round % uint64(core.RoundKinds)),
+			Round: round, Members: members, Collect: set, Cutoff: int64(members), Kind: core.RoundKind(round % uint64(core.RoundKinds)),
 			FilterBytes: rapid.IntRange(1, core.MaxFilterBytes).Draw(t, "size"),
 		},
 		&core.Tracked{Serial: round, Empty: set, Changed: genBytes(t, "filter")},

@@ -12,7 +12,7 @@ func encodeRemoval(out *dynamov1.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.Track:
 		out.Message = &dynamov1.Envelope_Track{Track: &dynamov1.Track{
-			Round: m.Round, Members: m.Members, Kind: uint32(m.Kind), FilterBytes: uint32(m.FilterBytes), Collect: m.Collect,
+			Round: m.Round, Members: m.Members, Kind: uint32(m.Kind), FilterBytes: uint32(m.FilterBytes), Collect: m.Collect, Cutoff: m.Cutoff,
 		}}
 	case *core.Tracked:
 		out.Message = &dynamov1.Envelope_Tracked{Tracked: &dynamov1.Tracked{Serial: m.Serial, Empty: m.Empty, Changed: m.Changed}}
@@ -34,7 +34,9 @@ func track(in *dynamov1.Track) (core.Message, error) {
 	if in.FilterBytes < 1 || in.FilterBytes > core.MaxFilterBytes {
 		return nil, fmt.Errorf("a round has filters of %d bytes; they must have 1 to %d", in.FilterBytes, core.MaxFilterBytes)
 	}
-	return &core.Track{Round: in.Round, Members: in.Members, Kind: core.RoundKind(in.Kind), FilterBytes: int(in.FilterBytes), Collect: in.Collect}, nil
+	return &core.Track{
+		Round: in.Round, Members: in.Members, Kind: core.RoundKind(in.Kind), FilterBytes: int(in.FilterBytes), Collect: in.Collect, Cutoff: in.Cutoff,
+	}, nil
 }
 
 func tracked(in *dynamov1.Tracked) (core.Message, error) {

@@ -1,0 +1,162 @@
+package replica
+
+import (
+	"math"
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// This file has what a replica does with the hidden content of counters, sets and maps (README.md, "Lives of keys").
+
+// eviction is the state of EvictHidden.
+type eviction struct {
+	ranges    int            // of the due index that this pass has finished; each partition has two
+	from      map[int][]byte // where each range goes on
+	evictions core.Evictions
+}
+
+// Evictions returns how often this shard has destroyed hidden content without a removal round.
+func (r *Replica) Evictions() core.Evictions { return r.eviction.evictions }
+
+// addHiding adds the entries of a set that hides. If it has no tombstone, it is removed as a whole after its last life has expired.
+// Otherwise its lives are removed first, because they need not wait as long as a tombstone.
+func (d *due) addHiding(set version.Siblings) {
+	var room [version.UsualLives]version.Span
+	var times [version.UsualLives]int64
+	spans := set.Spans(room[:])
+	deleted, stays := int64(-1), false
+	for i := range set.Versions {
+		switch v := &set.Versions[i]; {
+		case v.IsDelete():
+			deleted = max(deleted, v.Timestamp, 0)
+		case v.IsLive() && !v.MayHide():
+			stays = true
+			if expires := spans.ExpiryOf(v); expires != 0 {
+				d[core.DueEnd] = min(d[core.DueEnd], expires)
+			}
+		}
+	}
+	hasContent, latest := false, int64(0)
+	for i := range spans {
+		if l := &spans[i]; l.HasContent {
+			hasContent = true
+			stays = stays || l.Expires == 0
+			latest = max(latest, l.Expires)
+		}
+	}
+	switch {
+	case !hasContent && deleted >= 0:
+		d[core.DueDeleted] = deleted
+		return
+	case !stays && deleted < 0:
+		d[core.DueEnded] = latest
+	}
+	if first := spans.Expiries(times[:], d[core.DueEnded]-1); len(first) > 0 {
+		d[core.DueHidden] = first[0]
+	}
+}
+
+// hidingTimes returns when content of a row becomes hidden. Each time has an entry of the kind DueEnd, so that watchers hear of it.
+func hidingTimes(storeKey []byte, set version.Siblings) []int64 {
+	if !set.Hides() || core.IsHintKey(storeKey) || !core.IsRowRecord(storeKey) {
+		return nil
+	}
+	return set.Spans(nil).Expiries(nil, math.MaxInt64-1)
+}
+
+// updateHidingTimes updates these entries. old and d are the record's other entries, whose DueEnd may be one of them.
+func (r *Replica) updateHidingTimes(storeKey []byte, before, after version.Siblings, old, d *due, out *core.Out) {
+	was, is := hidingTimes(storeKey, before), hidingTimes(storeKey, after)
+	if len(was)+len(is) == 0 {
+		return
+	}
+	p := r.hints.partitionAt(core.DataPosition(storeKey))
+	for _, at := range was {
+		if !slices.Contains(is, at) && at != d[core.DueEnd] {
+			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueEnd, at, storeKey), Delete: true})
+		}
+	}
+	for _, at := range is {
+		if !slices.Contains(was, at) || at == old[core.DueEnd] {
+			out.Writes = append(out.Writes, core.Write{Key: core.DueKey(p, core.DueEnd, at, storeKey)})
+			r.due.addEnd(int(p)/r.config.Shards, at)
+		}
+	}
+}
+
+// announceHidden gives a row a new arrival without a change of its set.
+func (r *Replica) announceHidden(storeKey []byte, rec record, out *core.Out) {
+	after := rec
+	after.arrival = r.arrivalFor(storeKey, record{}, rec.set, out)
+	value, after := after.encode()
+	r.unwatched(func() { r.putEncoded(storeKey, rec, after, value, out) })
+}
+
+// unwatched makes a change that keeps all versions, and so must not disturb a removal round.
+func (r *Replica) unwatched(change func()) {
+	r.store.watch = nil
+	change()
+	r.store.watch = r.config.Watch
+}
+
+// RemoveVersions removes versions from a key, and keeps its clock. The caller must know from a removal round that they have expired
+// on all holders.
+func (r *Replica) RemoveVersions(key core.Key, versions version.Clock, out *core.Out) {
+	if rec, found, _, _ := r.load(key.Data(), out); found {
+		after := rec
+		after.set = rec.set.WithoutVersions(versions)
+		r.put(key.Data(), rec, after, out)
+	}
+}
+
+// LacksSpace reports whether the node is nearly full.
+func (r *Replica) LacksSpace() bool { return r.space.State != core.SpacePlenty }
+
+// EvictHidden drops the data of members and fields that have expired until a time, up to the limit. A nearly full node does that
+// instead of waiting for a removal round, which a dead member can block. done is true after the last partition.
+func (r *Replica) EvictHidden(until int64, limit core.Limit, out *core.Out) (bytes int, done bool) {
+	e, kinds := &r.eviction, [...]core.DueKind{core.DueEnded, core.DueHidden}
+	if e.ranges >= len(kinds)*len(r.due.ends) {
+		e.ranges = 0
+		return 0, true
+	}
+	if e.from == nil {
+		e.from = make(map[int][]byte)
+	}
+	kind := kinds[e.ranges%len(kinds)]
+	from, to := core.DueRange(ring.Partition(e.ranges/len(kinds)*r.config.Shards+r.config.Shard), kind, 0, until)
+	if earlier := e.from[e.ranges]; earlier != nil && string(earlier) < string(to) {
+		from = earlier
+	}
+	entries, next := r.DueEntries(from, to, limit, out)
+	for _, entry := range entries {
+		if bytes >= limit.Bytes {
+			next = entry
+			break
+		}
+		bytes += len(entry) + r.evictHidden(entry, until, out)
+	}
+	e.from[e.ranges] = next
+	if next == nil && kind == core.DueEnded { // these keys get no more hidden lives, so the next pass skips them
+		e.from[e.ranges] = to
+	}
+	if next == nil {
+		e.ranges++
+	}
+	return bytes, false
+}
+
+func (r *Replica) evictHidden(entry []byte, until int64, out *core.Out) (bytes int) {
+	_, _, _, storeKey, _ := core.ParseDueKey(entry)
+	rec, current := r.loadDue(entry, out)
+	after := rec
+	after.set = rec.set.DropHidden(until)
+	if current && !after.set.Equal(rec.set) {
+		r.eviction.evictions.ForSpace++
+		r.unwatched(func() { r.put(storeKey, rec, after, out) })
+	}
+	return rec.set.Size()
+}

@@ -1,0 +1,282 @@
+package replica
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+	"github.com/dynamo-kv/dynamo/internal/testkit/coretest"
+)
+
+// hiddenScenarios are the scenarios of hidden and overlapping lives. In most of them, EU extends a key while US is cut off.
+func hiddenScenarios() []coretest.Scenario {
+	return []coretest.Scenario{
+		{Name: "change-of-hidden", Bug: bug.ReplaceHidden, Run: changeOfHidden},
+		{Name: "removal-of-hidden", Bug: bug.RemovalSkipsHidden, Run: changeOfHidden},
+		{Name: "added-before-expiry", Bug: bug.DropHidden, Run: addedBeforeExpiry},
+		{Name: "hidden-count", Bug: bug.VoidOtherLives, Run: hiddenCount},
+		{Name: "share-for-each-life", Bug: bug.ShareChangesLife, Run: shareForEachLife},
+		{Name: "back-to-older-life", Bug: bug.ContinueOlderShare, Run: backToOlderLife},
+		{Name: "twenty-lives", Bug: bug.EvictOldest, Run: twentyLives},
+		{Name: "hidden-delete", Bug: bug.EvictDeletes, Run: hiddenDelete},
+		{Name: "added-again", Bug: bug.LivesExpireAlone, Run: addedAgain},
+		{Name: "chain-of-lives", Bug: bug.JoinOnlyFirst, Run: chainOfLives},
+		{Name: "emptied-life", Bug: bug.NoLinks, Run: emptiedLife},
+		{Name: "staggered-windows", Bug: bug.YoungerExtendsOlder, Run: staggeredWindows},
+		{Name: "persist-beside-change", Bug: bug.JoinPersisted, Run: persistBesideChange},
+		{Name: "life-after-delete", Bug: bug.JoinEmptied, Run: lifeAfterDelete},
+		{Name: "slow-clock-extends", Bug: bug.IgnoreBirths, Run: slowClockExtends},
+	}
+}
+
+// twoSites returns two owners that have agreed on core.FormatRounds. US has a due index.
+func twoSites(t *testing.T) (us, eu *owner) {
+	t.Helper()
+	us, eu = twoOwners(t)
+	us.hides, eu.hides = true, true
+	return us, eu
+}
+
+// at sets the clock, and drops what has expired.
+func (o *owner) at(wall int64) *owner {
+	o.wall = wall
+	o.DropEnded(wall, core.Limit{Keys: 100, Bytes: 1 << 20}, &o.out)
+	o.commit()
+	return o
+}
+
+// extendedSet returns two sites with a set that expires at 100. Only EU knows that it lasts until 9000.
+func extendedSet(t *testing.T) (us, eu *owner) {
+	t.Helper()
+	us, eu = twoSites(t)
+	us.sadd("tea")
+	us.sadd("milk")
+	us.expire(100)
+	us.exchange(eu)
+	eu.at(50).expire(9000)
+	return us, eu
+}
+
+// twoLives returns two sites that have each begun a set, and have not heard of each other.
+func twoLives(t *testing.T) (us, eu *owner) {
+	t.Helper()
+	us, eu = twoSites(t)
+	us.sadd("tea")
+	us.expire(100)
+	eu.at(50).sadd("jam")
+	eu.expire(200)
+	return us.at(60), eu
+}
+
+func changeOfHidden(t *testing.T) string {
+	us, eu := extendedSet(t)
+	us.at(200).sadd("jam")
+	us.srem("milk")
+	during := us.differs(210, "jam")
+	us.exchange(eu)
+	return during + us.differs(300, "jam tea until 9000") + us.differs(9000, "")
+}
+
+func addedBeforeExpiry(t *testing.T) string {
+	us, eu := extendedSet(t)
+	us.at(60).sadd("jam")
+	us.at(200).exchange(eu)
+	return eu.differs(300, "jam milk tea until 9000")
+}
+
+// extendedCounter returns two sites after US has added 1 to a hidden 150.
+func extendedCounter(t *testing.T) (us, eu *owner) {
+	t.Helper()
+	us, eu = twoSites(t)
+	us.change(types.Value, types.Change{Action: types.Add, Number: 150})
+	us.expire(100)
+	us.exchange(eu)
+	eu.at(50).expire(9000)
+	us.at(200).incr()
+	us.exchange(eu)
+	return us, eu
+}
+
+func hiddenCount(t *testing.T) string {
+	us, _ := extendedCounter(t)
+	return us.differs(300, "151 until 9000") + us.differs(9000, "")
+}
+
+// US counts, hears of a concurrent put that expires earlier, and adds to that.
+func shareForEachLife(t *testing.T) string {
+	us, eu := twoSites(t)
+	us.incr()
+	us.expire(9000)
+	eu.at(50).set("5", 100)
+	us.exchange(eu)
+	us.at(60).incr()
+	return us.differs(70, "7 until 100") + us.differs(100, "1 until 9000")
+}
+
+// US counts in its first life again, while EU deletes both of its shares.
+func backToOlderLife(t *testing.T) string {
+	us, eu := extendedCounter(t)
+	eu.at(300).del()
+	us.at(300).incr()
+	us.exchange(eu)
+	return us.differs(400, "1 until 9000")
+}
+
+func twentyLives(t *testing.T) string {
+	us, eu := extendedSet(t)
+	for i := range int64(20) {
+		us.at(200 + 100*i).sadd(string(rune('A' + i)))
+		us.expire(250 + 100*i)
+	}
+	us.at(3000).putWith(version.Clock{}, "a blind put")
+	us.do(core.LocalWrite{Context: version.DotsOf(us.read().Versions[len(us.read().Versions)-1:]), Write: version.Write{Tombstone: true}})
+	us.exchange(eu)
+	if n := us.Evictions().ByWrites; n != 12 {
+		return fmt.Sprintf("%d lives were evicted, want 12", n)
+	}
+	return us.differs(4000, "A B C P Q R S T milk tea until 9000")
+}
+
+// US deletes EU's share, and counts in windows. The share of the fifth window records the delete, and is evicted.
+func hiddenDelete(t *testing.T) string {
+	us, eu := twoSites(t)
+	add := func(o *owner, field string, n int64) {
+		o.change(types.Map, types.Change{Action: types.Add, Field: []byte(field), Number: n})
+	}
+	add(eu, "n", 100)
+	eu.expire(0)
+	us.exchange(eu)
+	us.del()
+	add(eu, "n", 1)
+	for i, field := range strings.Split("a a a a n a a a a a", " ") {
+		add(us.at(200+100*int64(i)), field, 7)
+		us.expire(us.wall + 50)
+	}
+	us.exchange(eu)
+	if _, fields := types.Read(us.read(), 5000); len(fields) != 1 || string(fields[0].Value) != "1" {
+		return fmt.Sprintf("the map is %q, want n=1", fields)
+	}
+	return ""
+}
+
+func addedAgain(t *testing.T) string {
+	us, eu := extendedSet(t)
+	us.at(200).sadd("tea")
+	us.sadd("jam")
+	us.expire(300)
+	us.at(400).exchange(eu)
+	return us.differs(400, "jam milk tea until 9000")
+}
+
+// The lives span 0 to 100, 50 to 200, and 150 to 1000.
+func chainOfLives(t *testing.T) string {
+	us, eu := twoLives(t)
+	us.at(150).sadd("milk")
+	us.expire(1000)
+	us.exchange(eu)
+	return us.differs(500, "jam milk tea until 1000")
+}
+
+func emptiedLife(t *testing.T) string {
+	us, eu := twoLives(t)
+	us.exchange(eu)
+	us.at(120).srem("jam")
+	stays := us.differs(150, "tea until 200")
+	us.expire(160)
+	shortened := us.differs(150, "tea until 160")
+	us.srem("tea")
+	us.sadd("milk")
+	return stays + shortened + us.differs(300, "milk")
+}
+
+func staggeredWindows(t *testing.T) string {
+	us, eu := twoSites(t)
+	for i := range int64(6) {
+		o := []*owner{us, eu}[i%2]
+		o.at(10 + 50*i).incr()
+		o.expire(110 + 50*i)
+	}
+	us.exchange(eu)
+	return us.differs(270, "2 until 360") + us.differs(320, "1 until 360")
+}
+
+// US has seen both lives and changes them, while EU removes the TTL of its own life.
+func persistBesideChange(t *testing.T) string {
+	us, eu := twoLives(t)
+	us.apply(eu.read())
+	us.sadd("tea")
+	eu.expire(0)
+	us.exchange(eu)
+	return us.differs(500, "jam tea")
+}
+
+func lifeAfterDelete(t *testing.T) string {
+	us, eu := extendedSet(t)
+	us.exchange(eu)
+	us.at(60).del()
+	us.sadd("jam")
+	eu.sadd("late")
+	us.exchange(eu)
+	return us.differs(9000, "jam")
+}
+
+// A rate limiter begins a window at one node, and sets its TTL at another one, whose clock is a little behind.
+func slowClockExtends(t *testing.T) string {
+	us, eu := twoSites(t)
+	us.incr()
+	us.expire(100)
+	us.at(100).incr()
+	us.exchange(eu)
+	eu.at(95).expire(200)
+	return eu.differs(150, "1 until 200")
+}
+
+// A key from before the upgrade hides from its first change on. Its life extends no other.
+func TestOlderLifeHides(t *testing.T) {
+	us, eu := twoOwners(t)
+	us.sadd("tea")
+	us.expire(100)
+	us.exchange(eu)
+	us.hides, eu.hides = true, true
+	eu.expire(9000)
+	us.at(200).sadd("jam")
+	us.expire(300)
+	us.exchange(eu)
+	if diff := us.differs(250, "jam tea until 9000") + us.differs(300, "tea until 9000"); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestLargeKeyEvicts(t *testing.T) {
+	us, _ := twoSites(t)
+	for i := range int64(3) {
+		us.at(100*i).change(types.Map, types.Change{Action: types.Put, Field: []byte{'a' + byte(i)}, Value: make([]byte, 12<<20)})
+		us.expire(100*i + 50)
+	}
+	if n := us.Evictions().ByWrites; n != 1 {
+		t.Errorf("%d lives were evicted, want 1", n)
+	}
+}
+
+// A nearly full node drops hidden members, and gets back those that the other side has.
+func TestEvictionForSpace(t *testing.T) {
+	us, eu := extendedSet(t)
+	us.at(60).sadd("jam")
+	for _, until := range []int64{99, 200, int64(time.Hour)} {
+		for done := false; !done; us.commit() {
+			_, done = us.EvictHidden(until, core.Limit{Keys: 1, Bytes: 1}, &us.out)
+		}
+		if n := us.Evictions().ForSpace; n != uint64(min(1, until/100)) {
+			t.Errorf("%d evictions until %d", n, until)
+		}
+	}
+	us.exchange(eu)
+	if diff := us.differs(300, "milk tea until 9000"); diff != "" {
+		t.Error(diff)
+	}
+}
