@@ -156,8 +156,10 @@ func (m *livesModel) check(o *modelOwner) string {
 		read.Type, read.Fields = m.modelType(), append(read.Fields, usermodel.Field{Name: string(f.Name), Number: max(number, 1)})
 	}
 	for _, p := range m.history.Check(&read) {
-		excused := map[string][]version.Life{"not lost": m.evicted, "stays gone": slices.Concat(m.evicted, m.withoutEnd)}[p.Promise]
-		if p.Write < 0 || !slices.Contains(excused, m.lives[p.Write]) {
+		wasEvicted := p.Write >= 0 && p.Promise != "counts once" && slices.Contains(m.evicted, m.lives[p.Write])
+		isLate := func(l version.Span) bool { return l.HasContent && slices.Contains(m.withoutEnd, l.Life) }
+		lostTTL := p.Promise == "stays gone" && slices.ContainsFunc(o.record.set.Spans(nil), isLate)
+		if !wasEvicted && !lostTTL {
 			return fmt.Sprintf("%s\nat %d %s: %s\n%+v", strings.Join(m.log, "\n"), at, o.config.Self, p.Detail, o.record.set.Spans(nil))
 		}
 	}

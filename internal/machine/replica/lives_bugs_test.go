@@ -1,0 +1,28 @@
+//go:build simbugs
+
+package replica
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+)
+
+// The audit must notice in random histories when a rule for lives is missing.
+func TestLivesModelNeedsTheRules(t *testing.T) {
+	t.Cleanup(func() { bug.Set(bug.None) })
+	for _, b := range []bug.Bug{
+		bug.ReplaceHidden, bug.DropHidden, bug.RemovalSkipsHidden, bug.VoidOtherLives, bug.ShareChangesLife,
+		bug.LivesExpireAlone, bug.JoinOnlyFirst, bug.NoLinks,
+	} {
+		bug.Set(b)
+		problem := ""
+		for seed := uint64(0); seed < 4000 && problem == ""; seed++ {
+			problem, _ = playLives([]types.Type{types.Value, types.Map}[seed%2], seed)
+		}
+		if problem == "" {
+			t.Errorf("no history shows the bug %s", b)
+		}
+	}
+}
