@@ -101,13 +101,18 @@ func (n *Node) send(ctx context.Context, r *request) (core.Result, error) {
 	if err != nil {
 		return core.Result{}, err
 	}
-	result := watches.Await(ctx, &r.Request, rules.WaitWhile(r.wait.Tag, r.wait.For), func(q *core.Request) core.Result {
+	waiter, err := watches.Admit(rules.WaitingClient{})
+	if err != nil {
+		return core.NotExecuted(core.CodeOverloaded), nil //nolint:nilerr // the error is for a node that does not run
+	}
+	defer waiter.Close()
+	result, err := waiter.Await(ctx, &r.Request, rules.WaitWhile(r.wait.Tag, r.wait.For), func(q *core.Request) core.Result {
 		return backend{n.service}.Do(ctx, q, within(ctx, timeout))
 	})
 	if ctx.Err() != nil {
 		result = core.NotExecuted(core.CodeTimeout)
 	}
-	return result, nil
+	return result, err
 }
 
 // maxMargin limits the time by which a request ends before the deadline of its context. So the

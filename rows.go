@@ -93,7 +93,12 @@ func (s rowSource) NextEvents(ctx context.Context, prefix, cursor string, wait b
 	if err != nil {
 		return nil, "", err
 	}
-	b, result, err := watches.Next(ctx, r.limits, rules.WatchQuery{Collection: *r.collection, Prefix: []byte(prefix), Cursor: cursor, Wait: wait})
+	waiter, err := watches.Admit(rules.WaitingClient{Watches: true})
+	if err != nil {
+		return nil, "", r.errorOf(ctx, core.Result{}, err)
+	}
+	defer waiter.Close()
+	b, result, err := waiter.Next(ctx, r.limits, rules.WatchQuery{Collection: *r.collection, Prefix: []byte(prefix), Cursor: cursor, Wait: wait})
 	if b == nil {
 		return nil, "", r.errorOf(ctx, result, err)
 	}

@@ -23,18 +23,19 @@ import (
 
 // Client reads and writes the keys of a cluster. It is safe for concurrent use.
 type Client struct {
-	cfg      Config
-	seeds    []string // the addresses given to New
-	logger   *slog.Logger
-	given    []*node // the nodes at these addresses
-	created  time.Time
-	dial     []grpc.DialOption
-	topology atomic.Pointer[topology]
-	learned  chan struct{} // closed when the first useful topology arrives
-	first    string        // the address that has sent the first topology; only follow uses it
-	doubts   chan struct{} // capacity 1; signals that a request has timed out
-	requests sync.Pool     // of *request
-	budget   budget
+	cfg        Config
+	seeds      []string // the addresses given to New
+	logger     *slog.Logger
+	given      []*node // the nodes at these addresses
+	created    time.Time
+	dial       []grpc.DialOption
+	topology   atomic.Pointer[topology]
+	learned    chan struct{} // closed when the first useful topology arrives
+	first      string        // the address that has sent the first topology; only follow uses it
+	doubts     chan struct{} // capacity 1; signals that a request has timed out
+	requests   sync.Pool     // of *request
+	budget     budget
+	waitBudget budget // of watches and reads that wait
 
 	ctx     context.Context // of all goroutines; ends with Close
 	cancel  context.CancelFunc

@@ -100,7 +100,7 @@ func (c *Client) sendNext(r *request) {
 		}
 		r.tried = append(r.tried, n)
 		a := r.attempt(n)
-		if !n.throttle.allows(time.Since(c.created), rand.Float64()) {
+		if !n.throttleFor(r).allows(time.Since(c.created), rand.Float64()) {
 			r.unanswered++
 			a.throttled = true
 			a.answer(throttledReply(r.op), nil)
@@ -179,7 +179,7 @@ func (c *Client) handleTimer(r *request, now time.Time) {
 		r.next = r.deadline
 		return
 	}
-	if c.budget.spend(r) {
+	if c.budgetFor(r).spend(r) {
 		c.sendNext(r)
 		return
 	}
@@ -202,14 +202,14 @@ func (c *Client) handleAnswer(r *request, a *attempt) (ended bool, err error) {
 	}
 	f := a.reply.GetFailure()
 	if !a.throttled {
-		a.node.throttle.answered(time.Since(c.created), f.GetReason() == dynamov1.Reason_REASON_OVERLOADED)
+		a.node.throttleFor(r).answered(time.Since(c.created), f.GetReason() == dynamov1.Reason_REASON_OVERLOADED)
 	}
 	r.avoidFailed(a.node, f)
 	if f == nil {
 		if !r.op.answeredBy(a.reply) {
 			return true, malformed(r, errors.New("the reply has the type of another operation"))
 		}
-		c.budget.earn(r)
+		c.budgetFor(r).earn(r)
 		return true, nil
 	}
 	if strings.HasPrefix(f.Message, unknownOperation) {
@@ -222,7 +222,7 @@ func (c *Client) handleAnswer(r *request, a *attempt) (ended bool, err error) {
 		r.last = errors.New(f.Message)
 		return false, nil
 	}
-	c.budget.earn(r)
+	c.budgetFor(r).earn(r)
 	return true, failed(r, f)
 }
 
@@ -256,7 +256,7 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 		return true
 	case dynamov1.Reason_REASON_QUORUM, dynamov1.Reason_REASON_STALE:
 		// Another coordinator may reach replicas that this one cannot.
-		if r.unanswered == 0 && !r.askedAnother && c.budget.spend(r) {
+		if r.unanswered == 0 && !r.askedAnother && c.budgetFor(r).spend(r) {
 			r.askedAnother = true
 			c.sendNext(r)
 		}
@@ -270,7 +270,7 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 		r.late++
 		return r.backsOff()
 	case dynamov1.Reason_REASON_OVERLOADED:
-		return r.backsOff() && (r.unanswered > 0 || c.budget.spend(r))
+		return r.backsOff() && (r.unanswered > 0 || c.budgetFor(r).spend(r))
 	default:
 		return false
 	}

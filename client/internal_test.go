@@ -224,7 +224,7 @@ func TestPick(t *testing.T) {
 			top := &topology{width: 3, owners: []uint16{0, 1, 2}, nodes: make([]member, len(test.states))}
 			for i, s := range test.states {
 				n := &node{addr: fmt.Sprint(i)}
-				n.links = []*link{newLink(c, n)}
+				n.links, n.waitLink = []*link{newLink(c, n)}, newLink(c, n)
 				n.p99.Store(int64(s.slow))
 				n.stalled.Store(s.stalled)
 				n.probed.Store(math.MaxInt64 / 2) // prevents probes
@@ -325,7 +325,7 @@ func queued(t *testing.T) (*link, *Client) {
 	t.Cleanup(c.cancel)
 	n := &node{addr: "a:1", window: latency.New(latency.Default())}
 	l := newLink(c, n)
-	n.links = []*link{l}
+	n.links, n.waitLink = []*link{l}, newLink(l.client, n)
 	n.once.Do(func() {})
 	c.topology.Store(&topology{width: 1, owners: []uint16{0}, nodes: []member{{node: n, addr: n.addr}}})
 	return l, c

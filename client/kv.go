@@ -92,7 +92,7 @@ func (c *Client) newRequest(o op, key string, seen *Context, options []Option) *
 // recycle returns the request to the pool, unless an attempt still uses it.
 func (c *Client) recycle(r *request) {
 	if r.unanswered > 0 {
-		r.abandoned.Store(true)
+		r.abandon()
 		return
 	}
 	clear(r.tried)

@@ -51,6 +51,7 @@ type link struct {
 	bytes        int                 // of all requests in queue
 	pending      map[uint64]*attempt // sent and not answered, by ID
 	pendingBytes int                 // of all requests in pending
+	cancelled    []uint64            // IDs in pending that the next messages cancel
 	paused       bool                // queue waits until pendingBytes has decreased
 	next         uint64              // the latest ID that was assigned
 	encoded      uint64              // the latest ID in a complete message; replies to later IDs are ignored
@@ -178,6 +179,7 @@ func (l *link) setConnected(s *frame.Sender, end func(why error)) {
 // Next implements [frame.Source]. It writes the next message of requests.
 func (l *link) Next(alloc func(size int) []byte, _ bool) frame.Waiting {
 	e := &l.encoder
+	e.requests.Cancel = l.takeCancelled() // first, because a message cannot cancel its own requests
 	for more := true; more && len(e.requests.Requests) == 0; {
 		l.expired, more = l.take(e, l.expired[:0])
 		for _, a := range l.expired { // take has put the others into e
@@ -185,7 +187,7 @@ func (l *link) Next(alloc func(size int) []byte, _ bool) frame.Waiting {
 		}
 		clear(l.expired)
 	}
-	if len(e.requests.Requests) == 0 && !l.takePing() {
+	if len(e.requests.Requests)+len(e.requests.Cancel) == 0 && !l.takePing() {
 		return frame.Nothing
 	}
 	e.encode(alloc)
@@ -241,9 +243,10 @@ func (l *link) take(e *encoder, expired []*attempt) (_ []*attempt, more bool) {
 		}
 		a.sent = now
 		size += a.request.size()
-		l.pendingBytes += a.request.size()
+		l.pendingBytes += a.request.pendingSize()
 		l.next++
-		l.pending[l.next] = a
+		a.id = l.next
+		l.pending[a.id] = a
 		a.timeout = max(left-a.request.margin(left), minTimeout)
 		var beginBy time.Duration
 		if a.request.op.writes() {
@@ -338,7 +341,7 @@ func (l *link) takePending(id uint64) *attempt {
 	a := l.pending[id]
 	if a != nil {
 		delete(l.pending, id)
-		l.pendingBytes -= a.request.size()
+		l.pendingBytes -= a.request.pendingSize()
 	}
 	return a
 }
@@ -360,6 +363,7 @@ func (l *link) fail(s linkState, err error) {
 	l.mu.Lock()
 	queue, pending := l.queue, l.pending
 	l.queue, l.bytes, l.pending, l.pendingBytes, l.paused = nil, 0, map[uint64]*attempt{}, 0, false
+	l.cancelled = nil
 	l.sender, l.down, l.clock = nil, down, remoteclock.Reading{}
 	l.state.Store(int32(s))
 	l.mu.Unlock()

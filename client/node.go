@@ -19,6 +19,7 @@ type node struct {
 	addr     string
 	created  time.Time // when the client was created; latencies are recorded relative to it
 	links    []*link
+	waitLink *link         // for watches and reads that wait; it connects when the first one comes
 	nextLink atomic.Uint32 // index of the link that gets the next request, modulo len(links)
 	p99      atomic.Int64  // 99th percentile of its latency in nanoseconds; 0 if not known
 	// stalled: a request timed out, and the node has answered none since.
@@ -31,7 +32,7 @@ type node struct {
 	serves  atomic.Pointer[string] // see servedDatacentre
 	once    sync.Once              // starts the links
 
-	throttle throttle
+	throttle, waitThrottle throttle
 
 	// The client's mu guards the next two fields.
 	cancel  context.CancelFunc // ends the links; nil before they start
@@ -45,6 +46,9 @@ type node struct {
 // put queues an attempt at one of the node's links.
 func (n *node) put(a *attempt) error {
 	n.once.Do(n.start)
+	if a.request.isWaiter() {
+		return n.putWaiter(a)
+	}
 	err := errDown
 	first := n.nextLink.Add(1)
 	for i := range uint32(len(n.links)) {
@@ -64,12 +68,12 @@ func (n *node) start() {
 	n.cancel = cancel
 	if c.closed || n.retired {
 		cancel()
-		for _, l := range n.links {
+		for _, l := range n.allLinks() {
 			l.fail(linkClosed, nil)
 		}
 		return
 	}
-	for _, l := range n.links {
+	for _, l := range n.allLinks() {
 		c.running.Go(func() { l.run(ctx) })
 	}
 }
@@ -88,7 +92,7 @@ func (n *node) servedDatacentre() string {
 
 // ping asks the node to show that it is alive, if it is connected.
 func (n *node) ping() {
-	for _, l := range n.links {
+	for _, l := range n.allLinks() {
 		l.ping()
 	}
 }

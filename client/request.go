@@ -111,6 +111,7 @@ type attempts struct {
 	abandoned        atomic.Bool       // the caller has returned, so queued attempts must not be sent
 	unanswered       int               // number of attempts without an answer
 	latest           *attempt          // the one that was sent last; nil once it has its answer
+	waiting          []*attempt        // those of a waiter that were queued
 	late             int               // attempts that a node has refused because their time to begin was over
 	tried            []*node           // in order, since the latest pause
 	next             time.Time         // when handleTimer runs if there is no answer
@@ -191,6 +192,7 @@ func (r *request) attempt(n *node) *attempt {
 type attempt struct {
 	request   *request
 	node      *node
+	id        uint64 // in its link, whose mutex guards it; 0 before it is sent
 	repeat    dynamov1.RepeatKind
 	beginBy   time.Time     // after which the node must not begin a write, because the client asks the next one
 	sent      time.Time     // zero if it was not sent

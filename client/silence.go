@@ -41,7 +41,7 @@ func (c *Client) leave(t *topology) {
 	t.silent.Store(true)
 	t.endWatch(errSilent)
 	for m := range t.here() {
-		for _, l := range m.links {
+		for _, l := range m.allLinks() {
 			l.disconnect(errSilent)
 		}
 	}

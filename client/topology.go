@@ -184,5 +184,6 @@ func (c *Client) newNode(addr string) *node {
 	for range c.cfg.Connections {
 		n.links = append(n.links, newLink(c, n))
 	}
+	n.waitLink = newLink(c, n)
 	return n
 }

@@ -3262,6 +3262,9 @@ type Requests struct {
 	// Authorization says who the client is, from this message on. It has the value of the header
 	// Authorization in the HTTP API. Over gRPC, the metadata of the call can have it as well.
 	Authorization string `protobuf:"bytes,2,opt,name=authorization,proto3" json:"authorization,omitempty"`
+	// Cancel has the IDs of watches and waiting reads in earlier messages that the client has given up, at most 4,096. Each
+	// still gets one reply, without further delay. Other IDs are ignored, and nodes of older releases ignore all.
+	Cancel        []uint64 `protobuf:"varint,3,rep,packed,name=cancel,proto3" json:"cancel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3308,6 +3311,13 @@ func (x *Requests) GetAuthorization() string {
 		return x.Authorization
 	}
 	return ""
+}
+
+func (x *Requests) GetCancel() []uint64 {
+	if x != nil {
+		return x.Cancel
+	}
+	return nil
 }
 
 // Request is one request of a Stream.
@@ -4464,10 +4474,11 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\ropen_breakers\x18\b \x03(\tR\fopenBreakers\x12\x18\n" +
 	"\aversion\x18\t \x01(\x04R\aversion\x121\n" +
 	"\apresent\x18\n" +
-	" \x01(\v2\x17.dynamo.v1.GuardedValueR\apresent\"`\n" +
+	" \x01(\v2\x17.dynamo.v1.GuardedValueR\apresent\"x\n" +
 	"\bRequests\x12.\n" +
 	"\brequests\x18\x01 \x03(\v2\x12.dynamo.v1.RequestR\brequests\x12$\n" +
-	"\rauthorization\x18\x02 \x01(\tR\rauthorization\"\xf6\b\n" +
+	"\rauthorization\x18\x02 \x01(\tR\rauthorization\x12\x16\n" +
+	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\xf6\b\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x04R\atimeout\x12)\n" +

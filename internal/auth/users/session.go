@@ -41,6 +41,14 @@ func (g *Guard) Session(c Client) *Session {
 	return &Session{guard: g, client: c}
 }
 
+// Clone returns a session of the same client, for another goroutine.
+func (s *Session) Clone() *Session {
+	if s == nil {
+		return nil
+	}
+	return new(*s)
+}
+
 // Identify replaces what the client has said about itself in Client.Authorization.
 func (s *Session) Identify(authorization string) {
 	if s != nil {

@@ -200,12 +200,13 @@ func (s *Service) spaceMeter(engine storage.Engine) runtime.Meter {
 func (s *Service) serve(p *Parts, listener net.Listener) {
 	o := &s.options
 	p.client = nodehttp.New(nodehttp.Options{Dial: s.dialPeer, IdlePerNode: 2, MaxIdle: 16}) // it has few requests, all on behalf of users
-	p.Mux = mux.New(s.withTLS(listener), s.connectionLimits(), s.logger)
+	connections := s.connectionLimits()
+	p.Mux = mux.New(s.withTLS(listener), connections, s.logger)
 	var tracer rules.Tracer
 	if p.tracer != nil {
 		tracer = p.tracer
 	}
-	p.watches = rules.NewWatches(p.Runtime, p.Runtime.Subscribe)
+	p.watches = rules.NewWatches(p.Runtime, p.Runtime.Subscribe, connections.Clients)
 	p.http = httpapi.New(httpapi.Options{
 		Backend: p.Runtime, Limits: o.Limits, Policy: s.Policy(), Logger: s.logger, Peers: p.client, Tracer: tracer, Users: s.users,
 		Change: func(ctx context.Context, c *core.Change, dryRun bool, timeout time.Duration) (core.Reply, nodestatus.Plan) {

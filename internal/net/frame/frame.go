@@ -33,6 +33,9 @@ func (m *Message) Bytes() []byte { return m.buffer.ReadOnlyData() }
 // Free releases the memory of a received message.
 func (m *Message) Free() { m.buffer.Free() }
 
+// Parts is an encoded message to send, in parts that are not copied. Nobody may modify them any more.
+type Parts [][]byte
+
 // Codec is a gRPC codec that sends and receives a Message without encoding it. It encodes other types.
 type Codec struct{}
 
@@ -53,6 +56,12 @@ func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
 	case *Message:
 		return mem.BufferSlice{m.buffer}, nil
+	case Parts:
+		all := make(mem.BufferSlice, len(m))
+		for i, part := range m {
+			all[i] = mem.SliceBuffer(part)
+		}
+		return all, nil
 	case vtMessage:
 		var out Message
 		_, err := m.MarshalToSizedBufferVT(out.Alloc(m.SizeVT()))

@@ -47,6 +47,9 @@ func (g checked) RegisterService(d *grpc.ServiceDesc, impl any) {
 			if err := g.service.admit(stream.Context(), path, nil); err != nil {
 				return err
 			}
+			if !m.ClientStreams {
+				stream = singleRequest{stream, g.service}
+			}
 			return handle(impl, stream)
 		}
 	}
@@ -119,7 +122,19 @@ func keysIn(message any) string {
 
 // opOf returns the operation of a request, for its failure.
 func opOf(message any) core.Op {
-	switch message.(type) {
+	switch m := message.(type) {
+	case *dynamov1.RowRequest:
+		return opOfRow(m)
+	case *dynamov1.RangeRequest:
+		return core.OpRange
+	case *dynamov1.WatchRequest:
+		return core.OpWatch
+	case *dynamov1.KeysRequest:
+		return core.OpList
+	case *dynamov1.GuardedKeysRequest:
+		return core.OpGuardedList
+	case *dynamov1.GuardedGetRequest:
+		return core.OpGuardedGet
 	case *dynamov1.PutRequest:
 		return core.OpPut
 	case *dynamov1.DeleteRequest:
@@ -130,6 +145,19 @@ func opOf(message any) core.Op {
 		return core.OpGuardedWrite
 	}
 	return core.OpGet
+}
+
+// opOfRow is opOf for a row. A request that was refused before it was decoded may be a write, so it counts as one.
+func opOfRow(m *dynamov1.RowRequest) core.Op {
+	switch m.GetOp().(type) {
+	case *dynamov1.RowRequest_Get, *dynamov1.RowRequest_Fields, *dynamov1.RowRequest_GetExpiry:
+		return core.OpGet
+	case *dynamov1.RowRequest_Delete:
+		return core.OpDelete
+	case *dynamov1.RowRequest_Update, *dynamov1.RowRequest_SetExpiry:
+		return core.OpUpdate
+	}
+	return core.OpPut
 }
 
 // pathOf returns the single call that needs the same as a request in a stream.

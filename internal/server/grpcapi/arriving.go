@@ -51,18 +51,21 @@ type rawStream interface {
 	RecvCompress() string
 	ReadMessageHeader(header []byte) error
 	Read(n int) (mem.BufferSlice, error)
+	WriteStatus(*status.Status) error
 }
 
 // headerBytes is the size of what precedes a message in gRPC: a flag for compression, and the length.
 const headerBytes = 5
 
-// rawStreamOf returns the stream of a call, or nil if gRPC must read its messages.
+// rawStreamOf returns the stream of a call, or nil.
 func rawStreamOf(ctx context.Context) rawStream {
-	raw, ok := grpc.ServerTransportStreamFromContext(ctx).(rawStream)
-	if !ok || raw.RecvCompress() != "" && raw.RecvCompress() != "identity" {
-		return nil
-	}
+	raw, _ := grpc.ServerTransportStreamFromContext(ctx).(rawStream)
 	return raw
+}
+
+// isCompressed reports whether gRPC must read the messages of a stream.
+func isCompressed(raw rawStream) bool {
+	return raw.RecvCompress() != "" && raw.RecvCompress() != "identity"
 }
 
 // readMessage decodes the next message of a stream into m. It returns io.EOF if there is none. For a large message it
@@ -98,15 +101,20 @@ func readMessage(from rawStream, m any, reserve func(size int64) error) error {
 	return err
 }
 
-// readRequest decodes the request of a unary call into m. decode is gRPC's way to do that. A large request is refused
+// readRequest decodes the only request of a call into m. decode is gRPC's way to do that. A large request is refused
 // at once if there is no memory, because gRPC buffers megabytes for each call that waits.
 func (s *Service) readRequest(ctx context.Context, m any, decode func(any) error) error {
 	raw := rawStreamOf(ctx)
 	if raw == nil {
 		return decode(m)
 	}
+	timed := &timedStream{raw, endIfStalled(raw)}
+	defer timed.stop()
+	if isCompressed(raw) {
+		return decode(m)
+	}
 	held := int64(0)
-	err := readMessage(raw, m, func(size int64) error {
+	err := readMessage(timed, m, func(size int64) error {
 		if !s.arriving.TryAcquire(size) {
 			return s.turnAway(ctx, opOf(m), failed(opOf(m), overloaded()))
 		}
@@ -114,12 +122,23 @@ func (s *Service) readRequest(ctx context.Context, m any, decode func(any) error
 		return nil
 	})
 	if held > 0 {
-		s.arriving.Release(held)
+		defer s.arriving.Release(held) // m has the data while the client delays the end of its call
 	}
 	if errors.Is(err, io.EOF) || err == nil && !errors.Is(raw.ReadMessageHeader(make([]byte, headerBytes)), io.EOF) {
-		return status.Error(codes.Internal, "a unary call must have exactly one request")
+		return status.Error(codes.Internal, "the call must have exactly one request")
 	}
 	return err
+}
+
+// singleRequest is a stream in which only the node sends several messages.
+type singleRequest struct {
+	grpc.ServerStream
+	service *Service
+}
+
+// RecvMsg implements grpc.ServerStream.
+func (s singleRequest) RecvMsg(m any) error {
+	return s.service.readRequest(s.Context(), m, s.ServerStream.RecvMsg)
 }
 
 // limitedStream is a stream whose large messages wait for their memory.
@@ -133,8 +152,13 @@ func (l *limitedStream) RecvMsg(m any) error {
 	l.release()
 	ctx := l.Context()
 	raw := rawStreamOf(ctx)
-	if raw == nil {
+	if raw == nil || isCompressed(raw) {
 		return l.ServerStream.RecvMsg(m)
 	}
-	return readMessage(raw, m, func(size int64) error { return l.reserve(ctx, size) })
+	timed := &timedStream{rawStream: raw}
+	defer timed.stop()
+	return readMessage(timed, m, func(size int64) error {
+		timed.stop() // the client is not to blame for this wait
+		return l.reserve(ctx, size)
+	})
 }

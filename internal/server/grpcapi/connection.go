@@ -25,7 +25,9 @@ func connOf(ctx context.Context) net.Conn {
 // keeps memory that others need.
 func (t *session) watchWrites(conn net.Conn, latest *arrival) *watchdog.Watchdog {
 	return watchdog.New(rules.StallInterval, func(_ watchdog.Step, lasted time.Duration) {
-		if held := t.held.Load(); lasted >= rules.MaxStall && (t.service.memory.IsShort(held) || latest.held.Load() > 0) {
+		held := t.held.Load()
+		needed := t.service.memory.IsShort(held) || latest.held.Load() > 0 || t.delaysWaiters()
+		if lasted >= rules.MaxStall && needed {
 			rules.CloseStalled(conn, held, t.service.Logger)
 		}
 	})

@@ -11,7 +11,8 @@ import (
 
 // The numbers of the fields that the decoder looks at.
 const (
-	fieldRequests, fieldAuthorization = 1, 2 // of Requests
+	fieldRequests, fieldAuthorization = 1, 2 // of Requests, as the next one
+	fieldCancel                       = 3
 	fieldGet, fieldPut                = 3, 4 // of Request, as the next three
 	fieldFields, fieldUpdate          = 10, 11
 	fieldEndingUpdate, fieldRow       = 18, 21
@@ -26,7 +27,8 @@ type decoder struct {
 	slots    []*decoded
 	entries  int // names and changes in the latest message; see maxEntries
 
-	authorization string // of the latest message; empty if it has none
+	authorization string   // of the latest message; empty if it has none
+	cancelled     []uint64 // IDs in the latest message
 }
 
 // decoded has the structs of one request, which are reused.
@@ -39,9 +41,11 @@ type decoded struct {
 // decode decodes a Requests message. The requests, and the keys, contexts and write IDs in them, are valid until clear.
 // The caller may keep all other parts.
 func (d *decoder) decode(message []byte) ([]*dynamov1.Request, error) {
-	d.authorization, d.entries = "", 0
+	d.authorization, d.entries, d.cancelled = "", 0, nil
 	err := eachField(message, func(number protowire.Number, kind protowire.Type, value []byte) error {
 		switch {
+		case number == fieldCancel:
+			return d.addCancelled(kind, value)
 		case number != fieldRequests && number != fieldAuthorization:
 			return nil
 		case kind != protowire.BytesType:
@@ -53,6 +57,25 @@ func (d *decoder) decode(message []byte) ([]*dynamov1.Request, error) {
 		return d.add(value)
 	})
 	return d.requests, err
+}
+
+// addCancelled decodes one ID, or a packed list of them.
+func (d *decoder) addCancelled(kind protowire.Type, ids []byte) error {
+	if kind != protowire.BytesType && kind != protowire.VarintType {
+		return fmt.Errorf("field %d has the wire type %d; it must have varints", fieldCancel, kind)
+	}
+	for len(ids) > 0 {
+		id, size := protowire.ConsumeVarint(ids)
+		if size < 0 {
+			return protowire.ParseError(size)
+		}
+		if len(d.cancelled) == maxRequests {
+			return fmt.Errorf("the message cancels more than %d requests", maxRequests)
+		}
+		d.cancelled = append(d.cancelled, id)
+		ids = ids[size:]
+	}
+	return nil
 }
 
 // add decodes one request.
@@ -138,17 +161,17 @@ func emptied(b []byte) []byte {
 	return b[:0]
 }
 
-// eachField calls f for each field of a message. value is nil unless the field has bytes.
+// eachField calls f for each field of a message. value is the encoded number unless the field has bytes.
 func eachField(message []byte, f func(number protowire.Number, kind protowire.Type, value []byte) error) error {
 	for len(message) > 0 {
 		number, kind, size := protowire.ConsumeField(message)
 		if size < 0 {
 			return protowire.ParseError(size)
 		}
-		var value []byte
+		_, _, tag := protowire.ConsumeTag(message)
+		value := message[tag:size]
 		if kind == protowire.BytesType {
-			_, _, tag := protowire.ConsumeTag(message)
-			value, _ = protowire.ConsumeBytes(message[tag:])
+			value, _ = protowire.ConsumeBytes(value)
 		}
 		if err := f(number, kind, value); err != nil {
 			return err

@@ -10,11 +10,15 @@ import (
 const (
 	// maxRunning limits the requests of one session that have no reply yet. It is the
 	// number that can wait for one shard. When it is reached, the session reads no further
-	// messages.
+	// messages. Watches and reads that wait do not count; rules.MaxWatchers limits them.
 	maxRunning = 4096
 
-	// maxWaiting limits those of them that are ranges, watches and reads that wait.
-	maxWaiting = maxRunning * 3 / 4
+	// maxRanges limits those of them that are ranges, which a node under load delays.
+	maxRanges = maxRunning * 3 / 4
+
+	// maxWaitingCalls limits the calls of one gRPC connection that watch or wait. It is half of the streams that the server
+	// allows a connection, so that other calls find one.
+	maxWaitingCalls = 100
 
 	// maxHeld is the largest size, in bytes, that one reply counts for. Merges can leave
 	// siblings that exceed rules.MaxHeldBytes together. They must stay readable, or nobody could

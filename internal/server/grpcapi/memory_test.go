@@ -130,6 +130,8 @@ type rawBytes struct{ from io.Reader }
 
 func (rawBytes) RecvCompress() string { return "" }
 
+func (rawBytes) WriteStatus(*status.Status) error { return nil }
+
 func (r rawBytes) ReadMessageHeader(header []byte) error {
 	_, err := io.ReadFull(r.from, header)
 	return err

@@ -123,37 +123,37 @@ func watchQueryOf(m *dynamov1.WatchRequest) rules.WatchQuery {
 	return rules.WatchQuery{Collection: string(m.Collection), Prefix: m.Prefix, Cursor: string(m.Cursor), Wait: m.Wait}
 }
 
+// watchReplyOf returns a batch without its rows. See protoRows.
 func watchReplyOf(b *rules.Batch) *dynamov1.WatchReply {
-	return &dynamov1.WatchReply{Anew: b.Reset, Rows: rowsOf(b.Rows), Current: b.Current, Owners: uint32(b.Owners), Cursor: []byte(b.Cursor)}
+	return &dynamov1.WatchReply{Anew: b.Reset, Current: b.Current, Owners: uint32(b.Owners), Cursor: []byte(b.Cursor)}
 }
 
 // Watch serves a watch. No message can say that the owners do not answer, so it ends with the first read that fails.
 func (v rowsService) Watch(m *dynamov1.WatchRequest, stream grpc.ServerStreamingServer[dynamov1.WatchReply]) error {
 	s, ctx := v.service, stream.Context()
 	defer s.markIdle(s.markBusy(ctx))
-	q, access := watchQueryOf(m), s.sessionOf(ctx)
+	q := watchQueryOf(m)
 	q.Wait = false
-	check := func(r core.Result) *failure {
-		return rowsFailure(core.OpWatch, r, s.check(ctx, access, pathOf(core.OpWatch), q.Collection))
+	var waiter *rules.Waiter
+	err := s.check(ctx, s.sessionOf(ctx), pathOf(core.OpWatch), q.Collection)
+	if err == nil {
+		waiter, err = s.admitCall(ctx, core.OpWatch, q.Collection)
 	}
 	var sent error
-	f := check(core.Result{Code: core.CodeOK})
+	var f *failure
 	send := func(b *rules.Batch, r core.Result) bool {
-		if f = check(r); f != nil {
+		if f = rowsFailure(core.OpWatch, r, nil); f != nil {
 			return false
 		}
-		if !s.memory.Reserve(0, int64(b.Bytes)) {
-			f = failed(core.OpWatch, overloaded())
-			return false
-		}
-		defer s.memory.Release(int64(b.Bytes))
-		sent = stream.Send(watchReplyOf(b))
+		sent = s.sendBatch(stream, b, waiter.Encoded())
 		return sent == nil
 	}
-	if f == nil {
-		r, err := s.Watches.Stream(ctx, s.Limits, q, send)
-		f = cmp.Or(f, rowsFailure(core.OpWatch, r, err))
+	var r core.Result
+	if err == nil {
+		defer waiter.Close()
+		r, err = waiter.Stream(ctx, s.Limits, q, send)
 	}
+	f = cmp.Or(f, rowsFailure(core.OpWatch, r, err))
 	if f != nil {
 		o, _ := incoming(ctx)
 		return s.fail(ctx, &o, &core.Request{Op: core.OpWatch}, f)
@@ -172,20 +172,39 @@ func (t *session) acceptRows(ctx context.Context, r *dynamov1.Request, op core.O
 		c.refuse(failed(op, core.NotExecuted(core.CodeStopped)))
 	case op == core.OpRange:
 		m := r.GetRange()
-		t.runWaiting(c, func() core.Flusher {
+		t.runRange(c, func() core.Flusher {
 			page, result, f := s.readRange(ctx, m, timeout)
 			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Range{Range: page}}, result, f)
 		})
 	default:
 		q := watchQueryOf(r.GetWatch())
-		t.runWaiting(c, func() core.Flusher {
-			b, result, err := s.Watches.Next(ctx, s.Limits, q)
+		t.runWaiting(ctx, c, q.Collection, func(ctx context.Context) core.Flusher {
+			b, result, err := c.waiter.Next(ctx, s.Limits, q)
 			if f := rowsFailure(op, result, err); f != nil {
 				return c.refuse(f)
 			}
-			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Watch{Watch: watchReplyOf(b)}}, result, nil)
+			c.result = result
+			c.setBatch(b)
+			return t.finish(c)
 		})
 	}
+}
+
+// runRange runs a range in a goroutine of its own. It refuses the call if there are too many, because they would keep the
+// session from reading further requests.
+func (t *session) runRange(c *call, run func() core.Flusher) {
+	if t.ranges.Add(1) > maxRanges {
+		t.ranges.Add(-1)
+		c.refuse(failed(c.request.Op, overloaded()))
+		return
+	}
+	t.lists.Go(func() {
+		f := run()
+		t.ranges.Add(-1)
+		if f != nil {
+			f.Flush()
+		}
+	})
 }
 
 // finishRows completes a call with a reply, or with a failure if that is not nil.

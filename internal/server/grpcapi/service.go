@@ -144,14 +144,14 @@ func unaryWaiting[R any](
 	if !q.Options.WriteID.IsZero() { // a single call cannot say whether it is the first one
 		q.Options.Repeat = core.RepeatNamed
 	}
-	need := sizeOf(q)
-	if !s.memory.Reserve(0, need) {
-		return nil, s.fail(ctx, &o, q, failed(q.Op, overloaded()))
-	}
-	defer s.memory.Release(need)
 	s.startTrace(ctx, &o, q, traceparent)
-	_, limited := ctx.Deadline()
-	r := rules.AsValue(q, s.await(ctx, q, wait, s.callTimeout(ctx, q), limited))
+	r, err := s.execute(ctx, q, wait)
+	if err != nil {
+		f := refusal(q.Op, err)
+		o.endTrace(core.NotExecuted(f.code))
+		return nil, s.fail(ctx, &o, q, f)
+	}
+	r = rules.AsValue(q, r)
 	o.endTrace(r)
 	if r.Code != core.CodeOK && r.Code != core.CodeNotFound {
 		return nil, s.fail(ctx, &o, q, s.failedAtKey(q, r))

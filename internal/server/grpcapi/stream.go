@@ -33,6 +33,11 @@ type call struct {
 	names   [][]byte        // of a FieldsRequest
 	present bool            // the failure of a guarded write may have the value of the key
 	failure *failure        // set instead of result if the request failed
+
+	// Only watches and gets that wait have these fields.
+	waiter      *rules.Waiter // has their memory, in place of held
+	waiterBytes int64         // size of the reply
+	cancel      context.CancelFunc
 }
 
 // rejection is a request that was refused on arrival because of overload. It has no call.
@@ -52,7 +57,9 @@ type session struct {
 	answered chan struct{}  // capacity 1; signals that running has decreased
 	held     atomic.Int64   // bytes reserved for all calls of the session
 	lists    sync.WaitGroup // goroutines that read pages, or wait
-	waiting  atomic.Int32   // see maxWaiting
+	ranges   atomic.Int32   // see maxRanges
+
+	releaseCopy atomic.Pointer[func()] // for the message that is being sent; see reserveCopy
 
 	// Only the sender uses these fields. calls and nextRejections are still to be encoded.
 	// sending and sendingRejections are in the message that is being sent.
@@ -73,6 +80,9 @@ type session struct {
 	running    int         // requests whose reply is not in a message yet
 	closed     bool        // nothing will be sent any more
 	from       net.Addr    // address of the client; nil if connections is not informed
+
+	waiting int              // those of running that watch or wait
+	waiters map[uint64]*call // these calls, by their IDs
 }
 
 // carrier receives messages of requests from a client and sends messages of replies.
@@ -86,6 +96,7 @@ type carrier interface {
 
 func (s *Service) newSession(ctx context.Context, maxReply int64, over carrier, access *users.Session) *session {
 	t := &session{service: s, ctx: ctx, maxReply: maxReply, access: access, answered: make(chan struct{}, 1), encoder: encoder{overloaded: s.overloaded}}
+	t.waiters = map[uint64]*call{}
 	t.sender = frame.NewSender(over, t)
 	return t
 }
@@ -160,6 +171,9 @@ func (t *session) acceptAll(ctx context.Context, d *decoder, message []byte) err
 		t.access.Identify(d.authorization)
 		d.authorization = "" // it may be large
 	}
+	if len(d.cancelled) > 0 {
+		t.cancel(d.cancelled)
+	}
 	if len(requests) == 0 {
 		t.requireMessage()
 	}
@@ -186,7 +200,7 @@ func (t *session) requireMessage() {
 func (t *session) admit(ctx context.Context) bool {
 	for {
 		t.mu.Lock()
-		ok := t.running < maxRunning
+		ok := t.running-t.waiting < maxRunning
 		if ok {
 			t.count(1)
 		}
@@ -249,7 +263,7 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 		t.reject(r.Id, q.Op)
 		return
 	}
-	c := &call{session: t, id: r.Id, request: q, requestInfo: infoOf(r.RequestId)}
+	c := &call{session: t, id: r.Id, request: q, requestInfo: infoOf(r.RequestId), wait: waitOf(r)}
 	c.request.Value, c.request.Update, c.request.Guarded = nil, nil, nil // until their memory is reserved
 	if op, ok := r.Op.(*dynamov1.Request_Fields); ok {
 		c.names = op.Fields.Names
@@ -261,25 +275,26 @@ func (t *session) acceptSingle(ctx context.Context, r *dynamov1.Request) {
 		c.refuse(failed(q.Op, core.NotExecuted(code)))
 	case t.service.isStopping():
 		c.refuse(failed(q.Op, core.NotExecuted(core.CodeStopped)))
-	case !c.reserve(sizeOf(&q)):
+	case c.wait == nil && !c.reserve(sizeOf(&q)):
 		c.refuse(failed(q.Op, overloaded()))
 	default:
 		c.request.Value, c.request.Update, c.request.Guarded = q.Value, q.Update, q.Guarded
 		c.present = q.Op == core.OpGuardedWrite && t.returnsPresent(ctx, r, q.Key)
 		t.service.startTrace(ctx, &c.requestInfo, &c.request, r.Traceparent)
-		if c.wait = waitOf(r); c.wait == nil {
+		if c.wait == nil {
 			t.service.Backend.Enqueue(&c.request, timeout, c)
 			return
 		}
-		limited := r.Timeout != 0
-		t.runWaiting(c, func() core.Flusher {
-			return c.Take(&core.Reply{Result: t.service.await(ctx, &c.request, c.wait, timeout, limited)})
-		})
+		t.acceptWait(ctx, c, timeout, r.Timeout != 0)
 	}
 }
 
 // reserve reserves memory for the call and reports whether there was enough.
 func (c *call) reserve(n int64) bool {
+	if c.waiter != nil {
+		c.waiterBytes += n
+		return c.waiter.Shares() || c.waiter.Reserve(n)
+	}
 	if !c.session.service.memory.Reserve(c.session.held.Load(), n) {
 		return false
 	}
@@ -375,11 +390,12 @@ func (c *call) refuse(f *failure) core.Flusher {
 
 // finish queues the reply to a call. The caller must flush the result, unless it is nil.
 func (t *session) finish(c *call) core.Flusher {
-	slow := c.held > maxPrompt || t.service.logs(t.ctx, c)
+	slow := c.held+c.waiterBytes > maxPrompt || t.service.logs(t.ctx, c)
 	t.mu.Lock()
 	if t.closed {
 		t.mu.Unlock()
 		t.freeMemory(c.held)
+		t.endWaits(c)
 		return nil
 	}
 	t.finished = append(t.finished, c)
@@ -409,7 +425,7 @@ func (t *session) Next(alloc func(size int) []byte, prompt bool) frame.Waiting {
 	}
 	n, size := 0, 0
 	for n < len(t.calls) && n < maxReplies && (n == 0 || size < maxReplyBytes) {
-		size += int(t.calls[n].held)
+		size += int(t.calls[n].held + t.calls[n].waiterBytes)
 		t.encoder.add(t.calls[n])
 		n++
 	}
@@ -419,8 +435,10 @@ func (t *session) Next(alloc func(size int) []byte, prompt bool) frame.Waiting {
 	}
 	t.sending, t.calls = t.calls[:n], t.calls[n:]
 	t.sendingRejections, t.nextRejections = rejected, t.nextRejections[rejected:]
+	t.reserveCopy(t.sending)
 	t.encoder.replies.Clock = t.service.now()
 	t.encoder.encode(alloc)
+	t.endWaits(t.sending...) // before the client can ask again
 	return frame.Written
 }
 
@@ -462,6 +480,9 @@ func (t *session) log(calls []*call) {
 
 // Sent implements frame.Source. It releases the memory of the calls in the latest message.
 func (t *session) Sent() {
+	if release := t.releaseCopy.Swap(nil); release != nil {
+		(*release)()
+	}
 	t.release(t.sending, t.sendingRejections)
 	clear(t.sending)
 	t.sending, t.sendingRejections = nil, 0
@@ -475,6 +496,7 @@ func (t *session) release(calls []*call, rejected int) {
 		held += c.held
 	}
 	t.freeMemory(held)
+	t.endWaits(calls...)
 	t.mu.Lock()
 	t.count(-len(calls) - rejected)
 	t.mu.Unlock()

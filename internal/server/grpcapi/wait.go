@@ -6,6 +6,7 @@ import (
 	"time"
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
@@ -38,10 +39,13 @@ func tagFor(w *dynamov1.Wait, r *core.Result) uint64 {
 	return rules.TagOf(r)
 }
 
-// await executes a request, and waits if w is not nil. If the client has limited the time, the wait leaves a tenth of it.
-func (s *Service) await(ctx context.Context, q *core.Request, w *dynamov1.Wait, timeout time.Duration, limited bool) core.Result {
-	if w == nil {
-		return s.Backend.Do(ctx, q, timeout)
+// await executes a get that waits. If the client has limited the time, the wait leaves a tenth of it. The error is a
+// *rules.Refused.
+func (s *Service) await(
+	ctx context.Context, waiter *rules.Waiter, q *core.Request, w *dynamov1.Wait, timeout time.Duration, limited bool,
+) (core.Result, error) {
+	if !waiter.Reserve(sizeOf(q)) {
+		return overloaded(), nil
 	}
 	wait, deadline := rules.WaitWhile(w.Tag, timeOfWait(w)), time.Now().Add(timeout)
 	if limited {
@@ -49,24 +53,134 @@ func (s *Service) await(ctx context.Context, q *core.Request, w *dynamov1.Wait, 
 	} else {
 		deadline = deadline.Add(wait.For)
 	}
-	return s.Watches.Await(ctx, q, wait, func(q *core.Request) core.Result {
+	return waiter.Await(ctx, q, wait, func(q *core.Request) core.Result {
 		return s.Backend.Do(ctx, q, min(time.Until(deadline), rules.MaxTimeout))
 	})
 }
 
-// runWaiting runs a call that may wait, in a goroutine of its own. It refuses the call if too many do, because they would
-// keep the session from reading further requests.
-func (t *session) runWaiting(c *call, run func() core.Flusher) {
-	if t.waiting.Add(1) > maxWaiting {
-		t.waiting.Add(-1)
-		c.endTrace(overloaded())
-		c.refuse(failed(c.request.Op, overloaded()))
+// waitingClient describes the client of a watch or of a get that waits. name is its key or collection.
+func (s *Service) waitingClient(conn any, access *users.Session, op core.Op, name string) rules.WaitingClient {
+	return rules.WaitingClient{
+		Watches: op == core.OpWatch, Conn: conn, Encoding: protoRows{},
+		Check: func(ctx context.Context) error { return s.check(ctx, access, pathOf(op), name) },
+	}
+}
+
+// admitCall gives a slot to a gRPC call that watches or waits, or returns a *rules.Refused.
+func (s *Service) admitCall(ctx context.Context, op core.Op, name string) (*rules.Waiter, error) {
+	c := s.waitingClient(ctx, s.sessionOf(ctx), op, name) // the call stands for its connection if that is not known
+	if conn := connOf(ctx); conn != nil {
+		c.Conn, c.MostOnConn = conn, maxWaitingCalls
+	}
+	return s.Watches.Admit(c)
+}
+
+// execute executes the request of a unary call, and waits if w is not nil. The error is a *rules.Refused.
+func (s *Service) execute(ctx context.Context, q *core.Request, w *dynamov1.Wait) (core.Result, error) {
+	if w == nil {
+		need := sizeOf(q)
+		if !s.memory.Reserve(0, need) {
+			return overloaded(), nil
+		}
+		defer s.memory.Release(need)
+		return s.Backend.Do(ctx, q, s.callTimeout(ctx, q)), nil
+	}
+	waiter, err := s.admitCall(ctx, q.Op, string(q.Key.Name()))
+	if err != nil {
+		return core.Result{}, err
+	}
+	defer waiter.Close()
+	_, limited := ctx.Deadline()
+	return s.await(ctx, waiter, q, w, s.callTimeout(ctx, q), limited)
+}
+
+// acceptWait starts a get that waits.
+func (t *session) acceptWait(ctx context.Context, c *call, timeout time.Duration, limited bool) {
+	t.runWaiting(ctx, c, string(c.request.Key.Name()), func(ctx context.Context) core.Flusher {
+		r, err := t.service.await(ctx, c.waiter, &c.request, c.wait, timeout, limited)
+		if err != nil {
+			return c.refuseTraced(err)
+		}
+		if ctx.Err() != nil { // nobody needs the value
+			r = core.NotExecuted(core.CodeTimeout)
+		}
+		return c.Take(&core.Reply{Result: r})
+	})
+}
+
+// refuseTraced completes a call whose trace may have begun with a *rules.Refused.
+func (c *call) refuseTraced(err error) core.Flusher {
+	f := refusal(c.request.Op, err)
+	c.endTrace(core.NotExecuted(f.code))
+	return c.refuse(f)
+}
+
+// runWaiting runs a watch or a get that waits in a goroutine of its own, unless the node has too many. The context of run
+// ends when the client cancels the call. name is the key or the collection.
+func (t *session) runWaiting(ctx context.Context, c *call, name string, run func(context.Context) core.Flusher) {
+	var err error
+	c.waiter, err = t.service.Watches.Admit(t.service.waitingClient(t, t.access.Clone(), c.request.Op, name))
+	if err != nil {
+		c.refuseTraced(err)
 		return
 	}
+	ctx, c.cancel = context.WithCancel(ctx)
+	t.mu.Lock()
+	t.waiters[c.id] = c
+	t.waiting++
+	t.mu.Unlock()
 	t.lists.Go(func() {
-		f := run()
-		if t.waiting.Add(-1); f != nil {
+		defer c.cancel()
+		if f := run(ctx); f != nil {
 			f.Flush()
 		}
 	})
+}
+
+// cancel ends the waits of the calls with these IDs.
+func (t *session) cancel(ids []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, id := range ids {
+		if c := t.waiters[id]; c != nil {
+			c.cancel()
+		}
+	}
+}
+
+// endWaits releases the slots and the memory of those calls that have waited. It is idempotent.
+func (t *session) endWaits(calls ...*call) {
+	for _, c := range calls {
+		if c.waiter == nil {
+			continue
+		}
+		c.waiter.Close()
+		c.waiter, c.page, c.result = nil, nil, core.Result{}
+		t.mu.Lock()
+		delete(t.waiters, c.id)
+		t.waiting--
+		t.mu.Unlock()
+	}
+}
+
+// reserveCopy waits until the large replies to waiters among calls may be copied into a message. Many connections
+// get the same reply at the same time. The sender may wait here, because such calls are slow.
+func (t *session) reserveCopy(calls []*call) {
+	size := int64(0)
+	for _, c := range calls {
+		if c.waiterBytes > maxPrompt {
+			size += c.waiterBytes
+		}
+	}
+	if size > 0 {
+		t.releaseCopy.Store(new(t.service.Watches.ReserveCopy(t.ctx, size)))
+	}
+}
+
+// delaysWaiters reports whether the session may have memory that the waiters of others need.
+func (t *session) delaysWaiters() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	hasWaiters := t.waiting > 0 || t.releaseCopy.Load() != nil
+	return hasWaiters && t.service.Watches.IsShort()
 }

@@ -54,6 +54,13 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, pattern string) b
 	return err == nil
 }
 
+// accessTo returns a function that repeats the check of admit, for an answer that is delayed. keys is as from keysIn.
+func (s *Server) accessTo(r *http.Request, keys string) func(context.Context) error {
+	need, _, _ := users.NeedOfHTTP(r.Method, patternOf(r.URL.EscapedPath()))
+	session := s.sessionOf(r)
+	return func(ctx context.Context) error { return rules.CheckAccess(ctx, session, need, keys) }
+}
+
 // sessionOf returns the session of the client that has sent a request.
 func (s *Server) sessionOf(r *http.Request) *users.Session {
 	certificate, _ := r.Context().Value(certificateKey{}).(string)

@@ -48,8 +48,15 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	control := http.NewResponseController(w)
 	reader := dump.NewReader(s.Backend, s.Limits, *q)
+	access := s.accessTo(r, "")
 	for blocks := 0; ; blocks++ {
 		block, result := reader.Next(ctx)
+		if err := access(r.Context()); err != nil {
+			if blocks == 0 {
+				s.fail(w, r, refusal(core.OpGet, err))
+			}
+			return
+		}
 		if what := tooNew(block, r.Header.Get(backup.FormatHeader)); result.Code == core.CodeOK && what != "" {
 			if blocks == 0 {
 				s.fail(w, r, refusal(core.OpGet, &rules.Refused{

@@ -25,7 +25,12 @@ func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	result := rules.AsValue(&c.Request, s.doWaiting(w, r, c, cond.unchanged()))
+	defer c.endWait()
+	result, ok := s.doWaiting(w, r, c, cond.unchanged())
+	if !ok {
+		return
+	}
+	result = rules.AsValue(&c.Request, result)
 	if c.wait != nil && result.Code == core.CodeNotFound {
 		setETag(w, 0)
 	}
@@ -44,13 +49,13 @@ func (s *Server) getGuarded(w http.ResponseWriter, r *http.Request) {
 	case cond.header == headerIfMatch && !cond.matches(v.Version):
 		s.fail(w, r, failed(c.Op, core.Result{Code: core.CodeConditionFailed, Guarded: v}))
 	default:
-		s.sendGuarded(w, r, v.Data)
+		s.sendGuarded(w, r, c, v.Data)
 	}
 }
 
 // sendGuarded sends the value of a guarded key, if there is memory for it.
-func (s *Server) sendGuarded(w http.ResponseWriter, r *http.Request, data []byte) {
-	release, ok := s.bodies.reserve(int64(len(data)))
+func (s *Server) sendGuarded(w http.ResponseWriter, r *http.Request, c *keyRequest, data []byte) {
+	release, ok := s.reserveAnswer(c, int64(len(data)))
 	if !ok {
 		s.fail(w, r, failed(core.OpGuardedGet, core.Result{Code: core.CodeOverloaded}))
 		return

@@ -16,6 +16,7 @@ import (
 type keyRequest struct {
 	core.Request
 	params
+	waiter *rules.Waiter // nil unless it is a get that waits
 }
 
 // beginTTL lets the ttl of a write begin. That is after its body, which can take longer than a short ttl.
@@ -43,7 +44,7 @@ func (s *Server) accept(w http.ResponseWriter, r *http.Request, op core.Op, adju
 func (s *Server) withoutBody(op core.Op, adjust func(*keyRequest) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := s.accept(w, r, op, adjust); ok {
-			s.answer(w, r, &c.Request, s.do(w, r, c))
+			s.answer(w, r, c, s.do(w, r, c))
 		}
 	}
 }
@@ -60,7 +61,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request) {
 	defer release()
 	c.Value = value
 	c.beginTTL()
-	s.answer(w, r, &c.Request, s.do(w, r, c))
+	s.answer(w, r, c, s.do(w, r, c))
 }
 
 // readValue returns the body of a write, and a function that releases its memory. If ok is false, it has answered the
@@ -100,12 +101,13 @@ func (s *Server) parse(q *core.Request, r *http.Request) (p params, err error) {
 }
 
 // answer sends the result of a request.
-func (s *Server) answer(w http.ResponseWriter, r *http.Request, q *core.Request, result core.Result) {
+func (s *Server) answer(w http.ResponseWriter, r *http.Request, c *keyRequest, result core.Result) {
+	q := &c.Request
 	var memory [usualHead]byte
 	h := head{text: memory[:0]}
 	h.result(q, &result)
 	if result.Code == core.CodeOK && q.Op == core.OpGet {
-		s.sendValues(w, r, q, result.Set, &h)
+		s.sendValues(w, r, c, result.Set, &h)
 		return
 	}
 	h.setIn(w.Header())
@@ -117,13 +119,13 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, q *core.Request,
 }
 
 // sendValues answers a read that has found versions.
-func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, q *core.Request, set version.Siblings, h *head) {
+func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, c *keyRequest, set version.Siblings, h *head) {
 	var few [2]rules.Shown // most keys have one value
 	shown := rules.Show(few[:0], set)
 	size := sizeOf(shown)
-	release, ok := s.bodies.reserve(size)
+	release, ok := s.reserveAnswer(c, size)
 	if !ok {
-		s.fail(w, r, failed(q.Op, core.Result{Code: core.CodeOverloaded}))
+		s.fail(w, r, failed(c.Op, core.Result{Code: core.CodeOverloaded}))
 		return
 	}
 	defer release()
@@ -131,7 +133,7 @@ func (s *Server) sendValues(w http.ResponseWriter, r *http.Request, q *core.Requ
 	switch len(shown) {
 	case 0: // only tombstones, and the backend did not report CodeNotFound
 		h.setIn(w.Header())
-		s.fail(w, r, failed(q.Op, core.Result{Code: core.CodeNotFound}))
+		s.fail(w, r, failed(c.Op, core.Result{Code: core.CodeNotFound}))
 	case 1:
 		h.time(HeaderTimestamp, shown[0].Timestamp)
 		if shown[0].Expires != 0 {

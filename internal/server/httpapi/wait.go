@@ -36,7 +36,11 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	result := s.doWaiting(w, r, c, unchanged)
+	defer c.endWait()
+	result, ok := s.doWaiting(w, r, c, unchanged)
+	if !ok {
+		return
+	}
 	if c.wait != nil && (result.Code == core.CodeOK || result.Code == core.CodeNotFound) {
 		tag := rules.TagOf(&result)
 		w.Header().Set(headerETag, `"`+strconv.FormatUint(tag, 16)+"."+tokenOf(c.Key, result.Context)+`"`)
@@ -45,7 +49,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	s.answer(w, r, &c.Request, result)
+	s.answer(w, r, c, result)
 }
 
 // parseTag returns whether a tag is that in the header If-None-Match, or nil without it. It adds the context to q.
@@ -77,14 +81,38 @@ func (c condition) unchanged() func(version uint64) bool {
 	return func(version uint64) bool { return c.matches(version) && (version != 0 || !c.any) }
 }
 
-// doWaiting is do for a get that waits while its key is unchanged, if it asks for that. unchanged may be nil.
-func (s *Server) doWaiting(w http.ResponseWriter, r *http.Request, c *keyRequest, unchanged func(tag uint64) bool) core.Result {
+// doWaiting is do for a get that waits while its key is unchanged, if it asks for that. unchanged may be nil. If ok is false,
+// it has answered. The caller must call endWait after the answer.
+func (s *Server) doWaiting(w http.ResponseWriter, r *http.Request, c *keyRequest, unchanged func(tag uint64) bool) (result core.Result, ok bool) {
 	if c.wait == nil || unchanged == nil {
-		return s.do(w, r, c)
+		return s.do(w, r, c), true
 	}
-	return s.Watches.Await(r.Context(), &c.Request, rules.Wait{For: *c.wait, Unchanged: unchanged}, func(q *core.Request) core.Result {
-		return s.do(w, r, &keyRequest{Request: *q, params: c.params})
-	})
+	var err error
+	c.waiter, err = s.Watches.Admit(rules.WaitingClient{Conn: r, Check: s.accessTo(r, string(c.Key.Name()))})
+	if err == nil {
+		result, err = c.waiter.Await(r.Context(), &c.Request, rules.Wait{For: *c.wait, Unchanged: unchanged}, func(q *core.Request) core.Result {
+			return s.do(w, r, &keyRequest{Request: *q, params: c.params})
+		})
+	}
+	if err != nil {
+		s.fail(w, r, refusal(c.Op, err))
+	}
+	return result, err == nil
+}
+
+// endWait releases the slot and the memory of a get that has waited.
+func (c *keyRequest) endWait() {
+	if c.waiter != nil {
+		c.waiter.Close()
+	}
+}
+
+// reserveAnswer reserves the memory for the answer to a get. One that has waited uses the memory of waiters.
+func (s *Server) reserveAnswer(c *keyRequest, size int64) (release func(), ok bool) {
+	if c.waiter != nil {
+		return func() {}, c.waiter.Shares() || c.waiter.Reserve(size)
+	}
+	return s.bodies.reserve(size)
 }
 
 // checkWait refuses the parameter wait for a request that cannot wait.

@@ -1,11 +1,9 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 	"time"
 
-	"github.com/dynamo-kv/dynamo/internal/auth/users"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
@@ -28,12 +26,12 @@ type watchStream struct {
 	*Server
 	w       http.ResponseWriter
 	control *http.ResponseController
-	access  func(context.Context) error // says whether the client may still read the collection
-	begun   bool                        // the header is sent
-	failure *failure                    // that has ended the watch
+	format  watchFormat
+	waiter  *rules.Waiter
+	begun   bool // the header is sent
 }
 
-// watch answers with JSON lines until the client leaves or the node stops.
+// watch answers with JSON lines or server-sent events until the client leaves or the node stops.
 func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 	q := rules.WatchQuery{Collection: collectionIn(r)}
 	err := eachParam(r.URL.RawQuery, []string{"prefix", "cursor"}, "", func(name, value string) error {
@@ -44,79 +42,71 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 		}
 		return nil
 	})
-	t := &watchStream{Server: s, w: w, control: http.NewResponseController(w), access: s.accessTo(r, q.Collection)}
+	t := &watchStream{Server: s, w: w, control: http.NewResponseController(w), format: watchFormatOf(r.Header)}
+	q.Cursor = resumedCursor(r.Header, q.Cursor)
+	if err == nil {
+		t.waiter, err = s.Watches.Admit(rules.WaitingClient{Watches: true, Conn: r, Check: s.accessTo(r, q.Collection), Encoding: t.format})
+	}
 	var result core.Result
 	if err == nil {
-		ctx := r.Context()
-		result, err = s.Watches.Stream(ctx, s.Limits, q, func(b *rules.Batch, result core.Result) bool { return t.send(ctx, b, result) })
+		defer t.waiter.Close()
+		result, err = t.waiter.Stream(r.Context(), s.Limits, q, t.send)
 	}
 	switch {
 	case err != nil:
-		t.failure = new(refusal(core.OpWatch, asInvalid(err)))
+		t.end(r, refusal(core.OpWatch, asInvalid(err)))
 	case result.Code != core.CodeOK:
-		t.failure = new(failed(core.OpWatch, result))
-	}
-	if t.failure != nil && t.begun {
-		t.write(t.errorLine(*t.failure, false))
-	} else if t.failure != nil {
-		s.fail(w, r, *t.failure)
+		t.end(r, failed(core.OpWatch, result))
 	}
 }
 
-// accessTo returns a check of the client's right to watch a collection.
-func (s *Server) accessTo(r *http.Request, collection string) func(context.Context) error {
-	if s.Users == nil {
-		return func(context.Context) error { return nil }
+// end sends the failure that ends the watch.
+func (t *watchStream) end(r *http.Request, f failure) {
+	// An EventSource connects again when a stream ends, but never after a status other than 200.
+	reconnects := t.format == eventStream && f.status >= http.StatusServiceUnavailable
+	if t.begun || reconnects {
+		t.write(t.errorLine(f, false))
+	} else {
+		t.fail(t.w, r, f)
 	}
-	need, _, _ := users.NeedOfHTTP(http.MethodGet, watchPrefix)
-	session := s.sessionOf(r)
-	return func(ctx context.Context) error { return rules.CheckAccess(ctx, session, need, collection) }
 }
 
 // send sends a batch, or else why there is none. It reports whether the watch goes on.
-func (t *watchStream) send(ctx context.Context, b *rules.Batch, result core.Result) bool {
-	if err := t.access(ctx); err != nil {
-		t.failure = new(refusal(core.OpWatch, err))
-		return false
-	}
+func (t *watchStream) send(b *rules.Batch, result core.Result) bool {
 	if b == nil {
 		return t.write(t.errorLine(failed(core.OpWatch, result), true))
 	}
-	release, ok := t.bodies.reserve(int64(b.Bytes))
-	if !ok {
-		t.failure = new(failed(core.OpWatch, core.Result{Code: core.CodeOverloaded}))
-		return false
-	}
-	defer release()
-	var lines []byte
+	var before, after []byte
 	if b.Reset {
-		lines = encode(watchJSON{Reset: true})
-	}
-	for i := range b.Rows {
-		lines = append(lines, encode(rowOf(&b.Rows[i]))...)
+		before = t.format.line(watchJSON{Reset: true})
 	}
 	if b.Current {
-		lines = append(lines, encode(watchJSON{Current: true, Cursor: b.Cursor, Owners: b.Owners})...)
+		after = t.format.line(watchJSON{Current: true, Cursor: b.Cursor, Owners: b.Owners})
 	}
-	return t.write(lines)
+	return t.write(before, t.waiter.Encoded(), after)
 }
 
 func (t *watchStream) errorLine(f failure, goesOn bool) []byte {
 	f.RequestID = t.w.Header().Get(HeaderRequestID)
-	return encode(watchJSON{Unavailable: goesOn, Error: &f})
+	return t.format.line(watchJSON{Unavailable: goesOn, Error: &f})
 }
 
 // write sends lines at once, and reports whether the client has taken them.
-func (t *watchStream) write(lines []byte) bool {
+func (t *watchStream) write(parts ...[]byte) bool {
 	if !t.begun {
 		t.begun = true
-		t.w.Header().Set("Content-Type", "application/x-ndjson")
+		t.w.Header().Set("Content-Type", string(t.format))
 		t.w.Header()["X-Content-Type-Options"] = t.noSniff
 		t.w.Header().Set("X-Accel-Buffering", "no") // for nginx
 		t.writeHeader(t.w, http.StatusOK)
 		_ = t.control.SetReadDeadline(time.Time{}) // it would end the request; fails only for a recorder in tests
+		parts = append([][]byte{t.format.preamble()}, parts...)
 	}
 	_ = t.control.SetWriteDeadline(time.Now().Add(progressTimeout))
-	_, err := answerByProgress(t.w, int64(len(lines))).Write(lines)
-	return err == nil && t.control.Flush() == nil
+	for _, lines := range parts {
+		if _, err := answerByProgress(t.w, int64(len(lines))).Write(lines); err != nil {
+			return false
+		}
+	}
+	return t.control.Flush() == nil
 }

@@ -45,10 +45,11 @@ type transaction struct {
 	database uint8  // of the key
 	selected uint8  // the database of the next command, and of the connection after EXEC
 	commands []onekey.Command
-	scripts  int   // among the commands
-	size     int64 // their memory, in bytes
-	held     int64 // the part of size that is reserved from Server.arriving
-	aborted  bool  // a command was refused
+	uses     map[*command]bool // the commands with the key, whose rights EXEC checks again
+	scripts  int               // among the commands
+	size     int64             // their memory, in bytes
+	held     int64             // the part of size that is reserved from Server.arriving
+	aborted  bool              // a command was refused
 }
 
 // watch is what WATCH has read.
@@ -63,6 +64,11 @@ func (t *session) checkInTransaction(c *call) string {
 	switch name := c.command.name; {
 	case name == "exec" && t.transaction.key != nil:
 		c.keys, c.key, c.database = 1, core.NewKey(t.transaction.key), t.transaction.database
+		for cmd := range t.transaction.uses {
+			if err := t.mayUse(cmd, c.key); err != nil {
+				return refusalOf(err)
+			}
+		}
 	case c.command.flags&queues != 0, slices.Contains([]string{"exec", "discard", "reset", "quit"}, name):
 	case c.database == 0:
 		return errInTransaction
@@ -119,6 +125,7 @@ func (t *transaction) add(c *call, cmd onekey.Command, size int64) {
 	default:
 		if cmd.Key != nil {
 			t.key, t.database = cmd.Key, c.database
+			t.uses[c.command] = true
 		}
 		t.commands, c.text = append(t.commands, cmd), "QUEUED"
 	}
@@ -144,7 +151,7 @@ func replyOK() onekey.Reply { return onekey.Status("OK") }
 
 func multi(c *call, _ [][]byte) {
 	t := c.session
-	t.transaction = &transaction{selected: t.database}
+	t.transaction = &transaction{selected: t.database, uses: map[*command]bool{}}
 	if w := t.watch; w != nil {
 		t.transaction.key, t.transaction.database = w.key, w.database
 	}

@@ -39,30 +39,48 @@ func WaitWhile(tag uint64, d time.Duration) Wait {
 	return Wait{For: d, Unchanged: func(found uint64) bool { return found == tag }}
 }
 
-// Await executes a get of an ordinary or a guarded key with do, and again whenever the key may have changed. It returns the
-// first result that has changed or has failed, or else the latest one when the time is over or the node stops.
-func (w *Watches) Await(ctx context.Context, q *core.Request, wait Wait, do func(*core.Request) core.Result) core.Result {
-	if !w.watchers.TryAcquire(1) {
-		return core.NotExecuted(core.CodeOverloaded)
-	}
-	defer w.watchers.Release(1)
+// awaitChange is Await without the sharing of the result.
+func (w *Waiter) awaitChange(ctx context.Context, q *core.Request, wait Wait, do func(*core.Request) core.Result) (core.Result, error) {
 	for until, reads := time.Now().Add(wait.For), 1; ; reads++ {
 		changed, cancel := w.subscribe(q.Key.Position())
-		next := core.WatchInterval
-		if w.backend.Do(ctx, &core.Request{Op: core.OpLease, Key: q.Key}, stepTimeout).Code != core.CodeOK {
-			next = pollInterval
-		}
-		r := do(new(*q))
-		if ends := firstEnd(&r); ends != 0 {
-			next = min(next, max(endPause, time.Until(time.Unix(0, ends))))
+		r, next := w.readKey(ctx, q, do)
+		if err := w.checkAccess(ctx); err != nil {
+			cancel()
+			return core.Result{}, err
 		}
 		left := time.Until(until)
-		again := (r.Code == core.CodeOK || r.Code == core.CodeNotFound) && wait.Unchanged(TagOf(&r)) && left > 0 &&
-			w.pause(ctx, changed, min(next, left)) && (reads < promptNotices || w.pause(ctx, nil, quietPause))
-		if cancel(); !again {
-			return r
+		succeeded := r.Code == core.CodeOK || r.Code == core.CodeNotFound
+		again := succeeded && wait.Unchanged(TagOf(&r)) && left > 0
+		if _, size := valuesIn(&r); again && size > freeBytes {
+			// No limit would count the values during the wait. If the node stops, the client asks another one.
+			r = core.NotExecuted(core.CodeStopped)
+		}
+		again = again && w.pause(ctx, changed, min(next, left))
+		again = again && (reads < promptNotices || w.pause(ctx, nil, quietPause))
+		cancel()
+		if !again {
+			return r, nil
 		}
 	}
+}
+
+// readKey asks for a notice, and executes a get. next is the time after which the key must be read again without a notice.
+func (w *Waiter) readKey(ctx context.Context, q *core.Request, do func(*core.Request) core.Result) (r core.Result, next time.Duration) {
+	turn, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	if w.waiters.turns.Acquire(turn, 1) != nil {
+		return core.NotExecuted(core.CodeTimeout), 0
+	}
+	defer w.waiters.turns.Release(1)
+	next = core.WatchInterval
+	if w.backend.Do(ctx, &core.Request{Op: core.OpLease, Key: q.Key}, stepTimeout).Code != core.CodeOK {
+		next = pollInterval
+	}
+	r = do(new(*q))
+	if ends := firstEnd(&r); ends != 0 {
+		next = min(next, max(endPause, time.Until(time.Unix(0, ends))))
+	}
+	return r, next
 }
 
 // firstEnd returns when the first value of a get expires, in Unix nanoseconds, or 0 if none does.

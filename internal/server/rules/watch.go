@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 
 	"github.com/dynamo-kv/dynamo/internal/model/contract"
@@ -36,7 +35,7 @@ const (
 type Watches struct {
 	backend   Backend
 	subscribe func(ring.Position) (changed <-chan struct{}, cancel func())
-	watchers  *semaphore.Weighted
+	waiters   *waiters
 	reads     singleflight.Group // watchers with the same cursor share their next batch
 	stopping  <-chan struct{}
 	// Stop ends all watches with CodeStopped. It is idempotent.
@@ -44,10 +43,11 @@ type Watches struct {
 }
 
 // NewWatches returns the watches of a backend. subscribe returns a channel that its next notice for a topic closes.
-func NewWatches(b Backend, subscribe func(ring.Position) (changed <-chan struct{}, cancel func())) *Watches {
+// connections is the node's limit of client connections.
+func NewWatches(b Backend, subscribe func(ring.Position) (changed <-chan struct{}, cancel func()), connections int) *Watches {
 	stopping := make(chan struct{})
 	return &Watches{
-		backend: b, subscribe: subscribe, watchers: semaphore.NewWeighted(MaxWatchers), stopping: stopping,
+		backend: b, subscribe: subscribe, waiters: newWaiters(connections), stopping: stopping,
 		Stop: sync.OnceFunc(func() { close(stopping) }),
 	}
 }
@@ -122,17 +122,13 @@ type outcome struct {
 
 func failedWith(code core.Code) outcome { return outcome{result: core.NotExecuted(code)} }
 
-// Next returns the next batch of a watch. If the code of the result is not CodeOK, there is none. A query that is not valid
+// nextBatch returns the next batch of a watch. If the code of the result is not CodeOK, there is none. A query that is not valid
 // returns a *Refused.
-func (w *Watches) Next(ctx context.Context, l Limits, q WatchQuery) (*Batch, core.Result, error) {
+func (w *Watches) nextBatch(ctx context.Context, l Limits, q WatchQuery) (*Batch, core.Result, error) {
 	watch, err := q.watch(l)
 	if err != nil {
 		return nil, core.Result{}, err
 	}
-	if !w.watchers.TryAcquire(1) {
-		return nil, core.NotExecuted(core.CodeOverloaded), nil
-	}
-	defer w.watchers.Release(1)
 	o, scope := failedWith(core.CodeTimeout), q.cursorScope()
 	if q.Cursor == "" { // a list that has begun earlier may lack what this client has written
 		o = w.read(ctx, watch, scope, q.Wait)
@@ -200,7 +196,7 @@ func batchOf(e *core.Events, scope string) *Batch {
 
 // Stream calls send with each batch of a watch, and with nil for each later read that fails. It returns when send returns false or
 // ctx ends, and returns why if the first read fails or the node stops.
-func (w *Watches) Stream(ctx context.Context, l Limits, q WatchQuery, send func(*Batch, core.Result) bool) (core.Result, error) {
+func (w *Waiter) Stream(ctx context.Context, l Limits, q WatchQuery, send func(*Batch, core.Result) bool) (core.Result, error) {
 	for begun := false; ; begun = true {
 		b, r, err := w.Next(ctx, l, q)
 		switch {

@@ -33,6 +33,8 @@ func startFaulty(t *testing.T) *faulty {
 		})
 		routes.HandleFunc("/live", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintf(w, `{"node":"n%d"}`, i+1) })
 		routes.HandleFunc("/v1/kv/{key}", f.serveKey)
+		routes.HandleFunc("/v1/watch/", serveWaiter)
+		routes.HandleFunc("/v1/guarded/", serveWaiter)
 		server := httptest.NewServer(routes)
 		t.Cleanup(server.Close)
 		f.addrs, f.servers = append(f.addrs, server.Listener.Addr().String()), append(f.servers, server)

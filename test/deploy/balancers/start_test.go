@@ -54,7 +54,7 @@ func startNginx(t *testing.T, addrs []string) *balancer {
 	}
 	config := b.configure(t, "nginx/nginx.conf",
 		"user www-data;", "daemon off; master_process off;",
-		"worker_rlimit_nofile 65536;", "",
+		"worker_rlimit_nofile 131072;", "", "waiters 30000", "waiters 5",
 		"/run/nginx.pid", b.path("pid"),
 		"include /etc/nginx/modules-enabled/*.conf", "load_module "+unpacked(t, "usr/lib/nginx/modules/ngx_stream_module.so"),
 		"access_log off;", temporary+"access_log off;",
@@ -69,7 +69,7 @@ func startHAProxy(t *testing.T, addrs []string) *balancer {
 	t.Helper()
 	b := newBalancer(t)
 	config := b.configure(t, "haproxy/haproxy.cfg",
-		"user haproxy", "", "group haproxy", "", "/dev/log", "stderr", "maxconn 4096", "maxconn 100",
+		"user haproxy", "", "group haproxy", "", "/dev/log", "stderr", "maxconn 70000", "maxconn 100", "gt 60000", "gt 5",
 		" port 9090", "", // the main address has /health too
 		"bind :8080", "bind "+b.path("http"),
 		"bind :6379", "bind "+b.path("tcp"),

@@ -22,8 +22,8 @@ const (
 	ioBuffer = 64 << 10
 
 	// maxStreams limits the streams of one connection. A peer has one. A client with unary
-	// calls has one for each running call.
-	maxStreams = 100
+	// calls has one for each running call. Half of them may watch or wait.
+	maxStreams = 200
 
 	// maxHeaderBytes limits the HTTP/2 headers of a stream. Those of nodes have less than 1
 	// KiB.
