@@ -3,20 +3,21 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"maps"
-	"slices"
-	"sync"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"time"
 
 	"github.com/dynamo-kv/dynamo/store"
 )
 
-// inbox is a collection of messages, with a copy in memory that a watch keeps up to date. It works with a node and with a client.
+// collection has the messages. A real program takes the name from the user who has logged in.
+const collection = "inbox/ada"
+
+// inbox is a collection of messages. It works with a node and with a client.
 type inbox struct {
 	rows *store.Collection
-
-	mu       sync.Mutex
-	messages map[string]string // by sort key
+	addr string // of a node or a load balancer
 }
 
 // send adds a message for a month. Its sort key begins with the time, and the random rest keeps two senders apart.
@@ -32,35 +33,12 @@ func (b *inbox) remove(ctx context.Context, row string) error {
 	return err
 }
 
-// follow updates the copy until ctx ends. Asking for the rows after the latest one would miss those that arrive late.
-func (b *inbox) follow(ctx context.Context) error {
-	for e, err := range b.rows.Watch(ctx, "") {
-		if err != nil {
-			return err
-		}
-		b.mu.Lock()
-		switch e.Kind {
-		case store.EventReset:
-			b.messages = map[string]string{}
-		case store.EventRow:
-			b.messages[e.Row.Key] = string(e.Row.Values[0].Data) // each row is written once, so it has no siblings
-		case store.EventDeleted:
-			delete(b.messages, e.Row.Key)
-		case store.EventCurrent, store.EventUnavailable:
-		}
-		b.mu.Unlock()
-	}
-	return nil
-}
-
-type message struct{ Row, Text string }
-
-// list returns the messages in the copy, the latest one first.
-func (b *inbox) list() (all []message) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, row := range slices.Backward(slices.Sorted(maps.Keys(b.messages))) {
-		all = append(all, message{row, b.messages[row]})
-	}
-	return all
+// events passes the request of an EventSource to the node, which sends the messages and then their changes. The browser
+// can read nothing else there. If the cluster has users, set the header Authorization here.
+func (b *inbox) events() http.Handler {
+	return &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.Out.URL = &url.URL{Scheme: "http", Host: b.addr, Path: "/v1/watch/" + collection}
+		r.Out.Host = b.addr
+		r.Out.Header = http.Header{"Accept": {"text/event-stream"}, "Last-Event-Id": r.In.Header.Values("Last-Event-ID")}
+	}}
 }

@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	_ "embed"
+	"embed"
 	"flag"
 	"fmt"
 	"html/template"
@@ -14,13 +14,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/dynamo-kv/dynamo/examples/internal/twosites"
 )
 
-//go:embed page.html
-var pageText string
+//go:embed page.html page.css page.js
+var files embed.FS
 
 func main() {
 	addr := flag.String("listen", "127.0.0.1:8080", "address of the page")
@@ -39,38 +37,38 @@ func run(ctx context.Context, addr string, ready func(url string)) error {
 		if err != nil {
 			return err
 		}
-		inboxes := map[string]*inbox{"eu": {rows: c.EU.Collection("inbox/ada")}, "us": {rows: c.US.Collection("inbox/ada")}}
-		server := http.Server{Handler: newPage(c, inboxes), ReadHeaderTimeout: 10 * time.Second}
-		all, ctx := errgroup.WithContext(ctx)
-		for _, b := range inboxes {
-			all.Go(func() error { return b.follow(ctx) })
+		inboxes := map[string]*inbox{
+			"eu": {rows: c.EU.Collection(collection), addr: c.EU.Addr()},
+			"us": {rows: c.US.Collection(collection), addr: c.US.Addr()},
 		}
+		server := http.Server{Handler: newPage(c, inboxes), ReadHeaderTimeout: 10 * time.Second}
 		context.AfterFunc(ctx, func() { _ = server.Close() })
 		ready("http://" + listener.Addr().String())
 		if err := server.Serve(listener); ctx.Err() == nil {
 			return err
 		}
-		return all.Wait()
+		return nil
 	})
 }
 
-// newPage returns the handler of the page. It has a frame for each datacentre, which loads again each second.
+// newPage returns the handler of the page.
 func newPage(c *twosites.Cluster, inboxes map[string]*inbox) http.Handler {
-	page, mux := template.Must(template.New("page").Parse(pageText)), http.NewServeMux()
+	page, mux := template.Must(template.ParseFS(files, "page.html")), http.NewServeMux()
 	var cut atomic.Bool
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		_ = page.Execute(w, map[string]any{"Cut": cut.Load(), "Inboxes": inboxes}) // fails only if the browser has left
 	})
+	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("POST /link", func(w http.ResponseWriter, r *http.Request) {
 		if cut.Store(r.FormValue("state") == "cut"); cut.Load() {
 			c.Cut()
 		} else {
 			c.Restore()
 		}
-		http.Redirect(w, r, "/", http.StatusSeeOther)
+		w.WriteHeader(http.StatusNoContent)
 	})
 	for site, b := range inboxes {
-		mux.HandleFunc("GET /"+site, func(w http.ResponseWriter, _ *http.Request) { _ = page.ExecuteTemplate(w, "inbox", b.list()) })
+		mux.Handle("GET /"+site, b.events())
 		mux.HandleFunc("POST /"+site, func(w http.ResponseWriter, r *http.Request) {
 			var err error
 			if row := r.FormValue("delete"); row != "" {
@@ -82,7 +80,7 @@ func newPage(c *twosites.Cluster, inboxes map[string]*inbox) http.Handler {
 				http.Error(w, err.Error(), http.StatusServiceUnavailable)
 				return
 			}
-			http.Redirect(w, r, "/", http.StatusSeeOther)
+			w.WriteHeader(http.StatusNoContent)
 		})
 	}
 	return http.MaxBytesHandler(http.NewCrossOriginProtection().Handler(mux), 64<<10)
