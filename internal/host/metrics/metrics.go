@@ -21,6 +21,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/histogram"
 	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/net/transport"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
 	"github.com/dynamo-kv/dynamo/internal/storage"
 )
 
@@ -35,6 +36,7 @@ type Reading struct {
 	Build     Build
 	Process   Process
 	Users     users.Stats
+	Waiters   rules.WaiterStats
 	// Connections has the connections of clients, over HTTP and gRPC.
 	Connections Connections
 	// TLS has the certificate of the node.
@@ -53,6 +55,7 @@ type Reading struct {
 func families(r *Reading) []family {
 	return slices.Concat(
 		requestFamilies(r),
+		watcherFamilies(r),
 		clusterFamilies(r),
 		refillFamilies(r),
 		guardedFamilies(r),

@@ -34,6 +34,7 @@ func (s *Service) reading() (r *metrics.Reading, ok bool) {
 		Build:     metrics.ReadBuild(),
 		Process:   metrics.ReadProcess(),
 		Users:     s.users.Stats(),
+		Waiters:   p.watches.Stats(),
 		Buckets:   s.options.Buckets,
 
 		Connections: metrics.Connections(p.Mux.Connections()),

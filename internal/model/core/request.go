@@ -102,6 +102,12 @@ func (o Op) String() string {
 	return "unknown op"
 }
 
+// ClientOps returns the operations that metrics and the console count as requests of clients. The steps of watches, lists and
+// restores are not among them: their number and their pace would hide the failures and latencies of the others.
+func ClientOps() []Op {
+	return []Op{OpGet, OpPut, OpDelete, OpUpdate, OpGuardedGet, OpGuardedWrite, OpRange}
+}
+
 // IsWrite reports whether the operation can change a key, so that its failure has an outcome.
 func (o Op) IsWrite() bool {
 	return o == OpPut || o == OpDelete || o.restores() || o == OpUpdate || o == OpGuardedWrite
