@@ -32,6 +32,7 @@ type Config struct {
 	Datacentre string
 	// Connections is the number of connections to each node that is used: 1 to 16. One is
 	// cheapest. With more, large values delay other requests less.
+	// Watches and reads that wait share one further connection.
 	Connections int
 	// TLS encrypts all connections. It says which certificate authorities the client trusts
 	// and which certificate it presents. A node's certificate must be valid for the host of

@@ -10,6 +10,7 @@ from dynamo_client import Client, models
 from dynamo_client.api.counters import add_to_counter, delete_counter
 from dynamo_client.api.guarded import delete_guarded, put_guarded
 from dynamo_client.api.monitoring import get_status
+from dynamo_client.api.rows import get_range, put_row
 from dynamo_client.api.sets import change_set, delete_set, get_set
 from dynamo_client.api.ttl import get_ttl
 from dynamo_client.api.values import get_value, list_keys, put_value, run_batch
@@ -113,6 +114,15 @@ def put_and_list(db: Client) -> None:
     print("users:", sorted(users))
 
 
+def read_rows(db: Client) -> None:
+    """Write two rows, and read them with the latest one first."""
+    inbox = "example/inbox"
+    for day in ("2030-01-30", "2030-01-31"):
+        check(put_row.sync_detailed(inbox, client=db, row=day, body=value("hi"), overwrite=True))
+    page = body(models.RowPage, get_range.sync_detailed(inbox, client=db, reverse=True))
+    print("inbox:", [row.row for row in page.rows])
+
+
 def main() -> None:
     with Client(os.environ.get("DYNAMO_URL") or "http://127.0.0.1:7171") as db:
         print("nodes:", len(body(models.Status, get_status.sync_detailed(client=db)).members))
@@ -121,6 +131,7 @@ def main() -> None:
         collect(db)
         reserve(db)
         put_and_list(db)
+        read_rows(db)
 
 
 if __name__ == "__main__":

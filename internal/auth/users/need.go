@@ -46,6 +46,7 @@ var needs = func() map[string]Need {
 		"PUT /v1/rows/":         write,
 		"DELETE /v1/rows/":      write,
 		"POST /v1/rows/":        user, // like a batch
+		"GET /v1/range/":        read,
 		"GET /v1/watch/":        read,
 		"/dynamo.v1.Rows/Do":    user, // its operation needs what that for a key needs
 		"/dynamo.v1.Rows/Range": read,

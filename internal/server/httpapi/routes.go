@@ -38,6 +38,7 @@ func (s *Server) newRoutes() map[string]route {
 		guardedPath:        read(s.guardedKeys),
 		ttlPrefix:          read(s.getTTL, method{http.MethodPut, s.setTTL}, method{http.MethodDelete, s.setTTL}),
 		rowsPrefix:         read(s.getRows, method{http.MethodPut, s.put}, method{http.MethodDelete, s.withoutBody(core.OpDelete, nil)}, method{http.MethodPost, s.batch}),
+		rangePrefix:        read(s.getRange),
 		watchPrefix:        {{http.MethodGet, s.watch}},
 		batchPath:          {{http.MethodPost, s.batch}},
 		explainPrefix:      read(s.explain),
@@ -99,7 +100,7 @@ func (s *Server) ServePeer(w http.ResponseWriter, r *http.Request) {
 
 // patternOf returns the name of a path's route: the path, or its beginning if a key follows.
 func patternOf(path string) string {
-	for _, prefix := range [...]string{keyPrefix, rowsPrefix, watchPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix, rightsPrefix, peerPrefix + explainPrefix} {
+	for _, prefix := range [...]string{keyPrefix, rowsPrefix, rangePrefix, watchPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix, rightsPrefix, peerPrefix + explainPrefix} {
 		if strings.HasPrefix(path, prefix) {
 			return prefix
 		}

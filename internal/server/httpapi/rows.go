@@ -14,6 +14,9 @@ import (
 // rowsPrefix is the path before the name of a collection.
 const rowsPrefix = "/v1/rows/"
 
+// rangePrefix is the same for ranges alone. A generated client has one type for the answers of a route.
+const rangePrefix = "/v1/range/"
+
 // sortKeyJSON is the sort key of a row.
 type sortKeyJSON struct {
 	Row       string `json:"row,omitempty"`
@@ -104,6 +107,11 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 		s.get(w, r)
 		return
 	}
+	s.getRange(w, r)
+}
+
+// getRange answers with a page of a range.
+func (s *Server) getRange(w http.ResponseWriter, r *http.Request) {
 	var page rules.RowsPage
 	var result core.Result
 	q, err := s.parseRange(r)
@@ -134,7 +142,10 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) parseRange(r *http.Request) (q rules.RangeQuery, err error) {
 	var p params
-	names := []string{"row", "from", "to", "prefix", "reverse", "limit", "cursor", "latest", "r", "quorum", "timeout"}
+	names := []string{"from", "to", "prefix", "reverse", "limit", "cursor", "latest", "r", "quorum", "timeout"}
+	if patternOf(r.URL.Path) == rowsPrefix {
+		names = append([]string{"row"}, names...) // for the error about an unknown parameter
+	}
 	err = eachParam(r.URL.RawQuery, names, "", func(name, value string) (err error) {
 		switch name {
 		case "from":

@@ -153,13 +153,13 @@ paths:
       tags: [rows]
       summary: Read a range of rows, or one row
       description: >
-        Without `row` it returns a page of up to 1,000 rows and 2 MiB, in order. Repeat the request with the `cursor` of each page until
-        one has none, even if a page is empty. With `row` it is `getValue`, and has only the parameters of that.
+        With `row` it is `getValue`, and has only the parameters of that. Without `row` it is `getRange`; in a generated client use
+        that operation, whose answer has the type of a page.
       parameters:
         - row
-        - {name: from, in: query, description: The lowest sort key., schema: {type: string, maxLength: 512}}
-        - {name: to, in: query, description: The sort keys are below this one., schema: {type: string, maxLength: 512}}
-        - {name: reverse, in: query, description: Begins with the highest sort key., allowEmptyValue: true, schema: {type: boolean}}
+        - &from {name: from, in: query, description: The lowest sort key., schema: {type: string, maxLength: 512}}
+        - &to {name: to, in: query, description: The sort keys are below this one., schema: {type: string, maxLength: 512}}
+        - &reverse {name: reverse, in: query, description: Begins with the highest sort key., allowEmptyValue: true, schema: {type: boolean}}
         - [prefix, limit, cursor, latest, wait, waitTag]
         - *read
       responses:
@@ -194,8 +194,24 @@ paths:
       requestBody: {description: At most 16 MiB., required: true, json: Batch}
       responses: *batched
 
-  /v1/watch/{collection}:
+  /v1/range/{collection}:
     parameters: [collection]
+    get:
+      operationId: getRange
+      tags: [rows]
+      summary: Read a range of rows
+      description: >
+        Returns a page of up to 1,000 rows and 2 MiB, in order. Repeat the request with the `cursor` of each page until one has none,
+        even if a page is empty.
+      parameters: [*from, *to, *reverse, prefix, limit, cursor, latest, r, quorum, timeout]
+      responses:
+        <<: *clusterErrors
+        200: {description: A page of rows., headers: [Dynamo-Quorum], json: RowPage}
+
+  /v1/watch/{collection}:
+    parameters:
+      - collection
+      - {name: Last-Event-ID, in: header, description: 'The latest `id` of the server-sent events. It replaces `cursor`.', schema: {type: string}}
     get:
       operationId: watchRows
       tags: [rows]
@@ -209,8 +225,10 @@ paths:
       responses:
         <<: *clusterErrors
         200:
-          description: The lines.
-          content: {application/x-ndjson: {schema: {anyOf: [{$ref: '#/components/schemas/Row'}, {$ref: '#/components/schemas/WatchLine'}]}}}
+          description: 'The lines. With `Accept: text/event-stream`, each is the data of a server-sent event.'
+          content:
+            application/x-ndjson: {schema: {anyOf: [{$ref: '#/components/schemas/Row'}, {$ref: '#/components/schemas/WatchLine'}]}}
+            text/event-stream: {schema: {type: string}}
 
   /v1/counters/{key}:
     parameters: [row, context]
