@@ -304,7 +304,7 @@ func TestRightsForRows(t *testing.T) {
 	wantError(t, errorOf(bob.Put(ctx, "ann/1", nil, nil)), store.ErrForbidden)
 	wantError(t, errorOf(bob.Get(ctx, "ann/1")), store.ErrForbidden)
 	wantError(t, errorOf(sortKeysOf(bob.Range(ctx, store.Range{Prefix: "ann/"}))), store.ErrForbidden)
-	for _, path := range []string{"rows/bob?prefix=ann/", "rows/bob?row=ann/1", "sets/bob?row=ann/1", "watch/bob?prefix=ann/"} {
+	for _, path := range []string{"rows/bob?prefix=ann/", "range/bob?prefix=ann/", "rows/bob?row=ann/1", "sets/bob?row=ann/1", "watch/bob?prefix=ann/"} {
 		r := must(http.NewRequestWithContext(ctx, http.MethodGet, "http://ann:the%20right%20secret@"+n.Addr()+"/v1/"+path, http.NoBody))(t)
 		answer, err := http.DefaultClient.Do(r)
 		if err != nil || answer.Body.Close() != nil || answer.StatusCode != http.StatusForbidden {

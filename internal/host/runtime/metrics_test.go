@@ -824,10 +824,13 @@ func excuses() map[string]string {
 	for _, limit := range []string{"client_queue", "peer_queue", "requests", "stragglers", "forwards", "set_bytes", "members", "under_way", "storage"} {
 		all["dynamo_limits_hit_total{limit="+limit+"}"] = "the tests of the package that has the limit"
 	}
+	for _, name := range []string{"watchers", "watchers_refused_total", "watch_resets_total", "watch_memory_bytes", "request_steps_total", "request_duration_seconds{op=range}"} {
+		all["dynamo_"+name] = "library.TestMetricsOfRangesAndWatches, and the tests of rules.Waiter"
+	}
 	for _, reason := range []string{"refused", "expired", "unknown"} {
 		all["dynamo_transport_dropped_total{reason="+reason+"}"] = "transporttest"
 	}
-	for _, op := range []string{"get", "put", "delete", "update", "guarded_get", "guarded_write"} {
+	for _, op := range []string{"get", "put", "delete", "update", "guarded_get", "guarded_write", "range"} {
 		for _, code := range []string{
 			"ok", "not_found", "quorum", "timeout", "overloaded", "too_many_siblings", "set_too_large", "clock_too_long", "storage_full", "not_ready", "stopped",
 			"wrong_clock", "unsupported", "stale", "wrong_type", "not_a_number", "condition_failed", "no_majority",

@@ -44,7 +44,8 @@ func (s *Service) sendBatch(stream grpc.ServerStream, b *rules.Batch, rows []byt
 		return err
 	}
 	// gRPC queues one message of any size, and lets only the next one wait. This one tells the client nothing new.
-	return stream.SendMsg(&dynamov1.WatchReply{Current: m.Current, Owners: m.Owners, Cursor: m.Cursor})
+	m.Anew = false
+	return stream.SendMsg(m)
 }
 
 // setBatch sets the reply to the call of a watch in a session.

@@ -149,6 +149,31 @@ func TestUserReturns(t *testing.T) {
 	c.want("+OK", "SET", "k", strings.Repeat("x", 1<<20))
 }
 
+// EXEC needs the rights that the commands of its transaction have needed.
+func TestRightLostInTransaction(t *testing.T) {
+	long.Only(t)
+	path := usersFile(t)
+	n := startNode(t, func(c *dynamo.Config) { c.Users = path })
+	c, probe := connect(t, n.Addr()), connect(t, n.Addr())
+	probe.want("+OK", "AUTH", "ann", secret)
+	c.want("+OK", "AUTH", "ann", secret)
+	c.want("+OK", "SELECT", "1")
+	c.want("+OK", "MULTI")
+	c.want("+QUEUED", "GET", "stock/1")
+	lines, err := os.ReadFile(path)
+	if err == nil {
+		err = os.WriteFile(path, []byte(strings.Replace(string(lines), ",stock/", "", 1)), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually.Reaches(t, "the node reads the file", func() string { return probe.do("GET", "stock/1") },
+		func(reply string) bool { return strings.HasPrefix(reply, "-NOPERM") })
+	if got := c.do("EXEC"); !strings.HasPrefix(got, "-EXECABORT Transaction discarded because of: NOPERM") {
+		t.Error(got)
+	}
+}
+
 func TestTLS(t *testing.T) {
 	config := tlstest.Config(t)
 	c := connectTLS(t, startNode(t, func(c *dynamo.Config) { c.TLS = config }).Addr(), config)
