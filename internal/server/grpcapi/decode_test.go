@@ -74,7 +74,7 @@ func TestDecode(t *testing.T) {
 	shifted.Requests = append(shifted.Requests[1:], shifted.Requests[0])
 	for _, m := range []*dynamov1.Requests{full(), empty, {}, shifted, empty, full()} {
 		got, err := d.decode(encoded(t, m))
-		if err != nil || !proto.Equal(&dynamov1.Requests{Requests: got, Authorization: d.authorization}, m) {
+		if err != nil || !proto.Equal(&dynamov1.Requests{Requests: got, Authorization: d.authorization, Cancel: d.cancelled}, m) {
 			t.Errorf("%v, %v; want %v", got, err, m)
 		}
 		d.clear()
@@ -174,15 +174,15 @@ func FuzzDecode(f *testing.F) {
 		var d decoder
 		got, err := d.decode(message)
 		forget(&dynamov1.Requests{Requests: got})
-		if err == nil && (!known || !proto.Equal(&dynamov1.Requests{Requests: got, Authorization: d.authorization}, &generated)) {
+		if err == nil && (!known || !proto.Equal(&dynamov1.Requests{Requests: got, Authorization: d.authorization, Cancel: d.cancelled}, &generated)) {
 			t.Fatalf("%v; want %v", got, &generated)
 		}
 		d.clear()
-		if !known || len(generated.Requests) > maxRequests {
+		if !known || max(len(generated.Requests), len(generated.Cancel)) > maxRequests {
 			return
 		}
 		got, err = d.decode(encoded(t, &generated))
-		if err != nil || !proto.Equal(&dynamov1.Requests{Requests: got, Authorization: d.authorization}, &generated) {
+		if err != nil || !proto.Equal(&dynamov1.Requests{Requests: got, Authorization: d.authorization, Cancel: d.cancelled}, &generated) {
 			t.Fatalf("%v, %v; want %v", got, err, &generated)
 		}
 	})
