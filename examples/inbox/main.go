@@ -38,8 +38,8 @@ func run(ctx context.Context, addr string, ready func(url string)) error {
 			return err
 		}
 		inboxes := map[string]*inbox{
-			"eu": {rows: c.EU.Collection(collection), addr: c.EU.Addr()},
-			"us": {rows: c.US.Collection(collection), addr: c.US.Addr()},
+			"eu": {rows: c.EU.Collection(collection), addr: c.LocalAddr(c.EU)},
+			"us": {rows: c.US.Collection(collection), addr: c.LocalAddr(c.US)},
 		}
 		server := http.Server{Handler: newPage(c, inboxes), ReadHeaderTimeout: 10 * time.Second}
 		context.AfterFunc(ctx, func() { _ = server.Close() })

@@ -14,11 +14,14 @@ type Cluster struct {
 	EU, US *dynamo.Node
 }
 
+// LocalAddr returns the address of a node for clients in its own datacentre. The node's Addr leads through the link.
+func (c *Cluster) LocalAddr(n *dynamo.Node) string { return c.routes[n.Addr()] }
+
 // Run forms a cluster, calls use, and stops the cluster.
 //
 //nolint:contextcheck // the nodes and the link end when use returns
 func Run(ctx context.Context, use func(*Cluster) error) (err error) {
-	c := new(Cluster)
+	c := &Cluster{link: link{routes: map[string]string{}}}
 	defer c.close()
 	if c.EU, err = startNode(&c.link, "eu"); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 // program does not need it.
 type link struct {
 	listeners []net.Listener
+	routes    map[string]string // the address of a node, by the address of the link that leads to it
 	running   sync.WaitGroup
 
 	mu    sync.Mutex
@@ -65,6 +66,7 @@ func (l *link) newRoute() (node, proxy string, err error) {
 			l.forward(conn, free.Addr().String())
 		}
 	})
+	l.routes[listener.Addr().String()] = free.Addr().String()
 	return free.Addr().String(), listener.Addr().String(), free.Close()
 }
 
