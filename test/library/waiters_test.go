@@ -42,7 +42,7 @@ func awaitWatchers(t *testing.T, n *dynamo.Node, want int) {
 			}
 		}
 		return sum
-	}, func(got int) bool { return got == want })
+	}, func(got int) bool { return got <= want && got >= want-want/10 }) // of many, some are always between two requests
 }
 
 // openLines sends a GET with names and values of headers. Its answer stays open until the test ends.

@@ -10,6 +10,8 @@ import (
 const (
 	// maxRowReads is the maximum number of reads in a rowList. All watchers of a node that fails ask at once.
 	maxRowReads = 16384
+	// spareRanges is the number of further ranges, so that watchers cannot keep them out.
+	spareRanges = 4096
 
 	// rowTime is the time after which a drain takes no further read from a rowList, and rowsPerDrain limits their number.
 	rowTime      = time.Millisecond
@@ -25,6 +27,18 @@ const (
 type rowRead struct {
 	request *core.Request
 	message *core.Envelope
+}
+
+// limit returns the length at which a rowList refuses the read.
+func (r rowRead) limit() int {
+	isRange := r.request != nil && r.request.Op == core.OpRange
+	if r.message != nil {
+		_, isRange = r.message.Msg.(*core.List)
+	}
+	if isRange {
+		return maxRowReads + spareRanges
+	}
+	return maxRowReads
 }
 
 // rowList has the reads of clients, or those of peers. The mutex of its queue guards it.
@@ -53,7 +67,7 @@ func (q *queue) addRows(r rowRead) bool {
 	if r.request != nil {
 		list = &q.clientRows
 	}
-	if q.closed || q.draining && r.request != nil || len(list.waiting) >= maxRowReads {
+	if q.closed || q.draining && r.request != nil || len(list.waiting) >= r.limit() {
 		return false
 	}
 	list.waiting = append(list.waiting, r)

@@ -19,6 +19,12 @@ func TestWaitersLeaveConnections(t *testing.T) {
 	forEach(t, func(t *testing.T, start starter) {
 		b := start(t, startFaulty(t).addrs)
 		paths := []string{"/v1/watch/inbox", "/v1/guarded/lock?db=1&wait=1m"}
+		for range 7 { // waits that have ended do not count
+			if status, _, err := b.do(t.Context(), http.MethodGet, "/v1/kv/k?wait=1s", ""); status != http.StatusOK {
+				t.Fatalf("a wait gets %d, %v", status, err)
+			}
+		}
+		b.servers(t.Context()) // meanwhile the load balancer finishes the last one
 		for i := range 7 {
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+paths[i%2], http.NoBody)
 			if err != nil {

@@ -1,0 +1,22 @@
+package runtime
+
+import (
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+func TestWatchersLeavePlacesToRanges(t *testing.T) {
+	for step, page := range map[rowRead]rowRead{
+		{request: &core.Request{Op: core.OpWatch}}:     {request: &core.Request{Op: core.OpRange}},
+		{message: &core.Envelope{Msg: &core.Follow{}}}: {message: &core.Envelope{Msg: &core.List{}}},
+	} {
+		var q queue
+		for range maxRowReads {
+			q.addRows(step)
+		}
+		if q.addRows(step) || !q.addRows(page) {
+			t.Errorf("a list that is full of %+v takes another one, or no range", step)
+		}
+	}
+}
