@@ -3507,7 +3507,10 @@ type List struct {
 	// Root is the root of the sender's hash tree, as in a TreeCompare, or empty.
 	Root []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
 	// Rows asks for a range of rows in its order, in place of after and prefix.
-	Rows          *RowRange `protobuf:"bytes,8,opt,name=rows,proto3" json:"rows,omitempty"`
+	Rows *RowRange `protobuf:"bytes,8,opt,name=rows,proto3" json:"rows,omitempty"`
+	// Collections asks for the last row of each collection whose name has the prefix, behind the collection of the row in after.
+	// It needs format 15.
+	Collections   bool `protobuf:"varint,9,opt,name=collections,proto3" json:"collections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3596,6 +3599,13 @@ func (x *List) GetRows() *RowRange {
 		return x.Rows
 	}
 	return nil
+}
+
+func (x *List) GetCollections() bool {
+	if x != nil {
+		return x.Collections
+	}
+	return false
 }
 
 // Listed has sibling sets in the order of the store.
@@ -6771,7 +6781,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\"*\n" +
 	"\x04Item\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
-	"\x03set\x18\x02 \x01(\fR\x03set\"\xc5\x01\n" +
+	"\x03set\x18\x02 \x01(\fR\x03set\"\xe7\x01\n" +
 	"\x04List\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\fR\x05after\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\fR\x06prefix\x12\x14\n" +
@@ -6780,7 +6790,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x04keys\x18\x05 \x01(\rR\x04keys\x12\x14\n" +
 	"\x05bytes\x18\x06 \x01(\rR\x05bytes\x12\x12\n" +
 	"\x04root\x18\a \x01(\fR\x04root\x12'\n" +
-	"\x04rows\x18\b \x01(\v2\x13.dynamo.v1.RowRangeR\x04rows\"\x8d\x01\n" +
+	"\x04rows\x18\b \x01(\v2\x13.dynamo.v1.RowRangeR\x04rows\x12 \n" +
+	"\vcollections\x18\t \x01(\bR\vcollections\"\x8d\x01\n" +
 	"\x06Listed\x12%\n" +
 	"\x05items\x18\x01 \x03(\v2\x0f.dynamo.v1.ItemR\x05items\x12\x18\n" +
 	"\athrough\x18\x02 \x01(\fR\athrough\x12\x12\n" +

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/calc/admission"
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
@@ -61,6 +62,8 @@ func (c *Coordinator) SubmitBulk(q *core.Request, out *core.Out) {
 	case c.view.ReadLayout() == nil, c.isOfOtherCluster(q):
 		c.refuseRequest(q, core.CodeNotReady, out)
 	case max(c.view.Format, c.view.Agreed) < format: // these messages are not stored, so the members need not agree
+		c.refuseRequest(q, core.CodeUnsupported, out)
+	case q.ListsCollections() && c.view.Agreed < q.Format() && !bug.On(bug.CollectionsEarly): // an older node would list keys
 		c.refuseRequest(q, core.CodeUnsupported, out)
 	case len(c.bulk.waiting) >= maxWaitingBulk:
 		c.refuseRequest(q, core.CodeOverloaded, out)

@@ -68,6 +68,9 @@ func (l *listing) fits(p *core.Page) bool {
 	if l.options.Rows != nil {
 		return p.Begins(l.options.Rows)
 	}
+	if l.options.Collections {
+		return p.ListsCollections(l.r.c.view.ReadLayout(), l.r.partition, l.options.Prefix, l.r.Range.After)
+	}
 	return p.Continues(l.r.c.view.ReadLayout(), l.r.partition, l.r.Range.After)
 }
 
@@ -88,7 +91,7 @@ func (l *listing) readOwn(hints bool, out *core.Out) {
 	r := l.r
 	first, last := r.c.view.ReadLayout().Range(r.partition)
 	page, batch := r.c.local.List(first, last, l.question(hints), out)
-	if l.options.Rows != nil && !r.c.local.HasRowIndex(r.partition) {
+	if l.options.UsesRowIndex() && !r.c.local.HasRowIndex(r.partition) {
 		r.own.State = quorum.Failed
 		return
 	}
@@ -211,6 +214,8 @@ func (l *listing) cost(p *core.Page) int {
 	switch {
 	case p == nil:
 		return admission.MessageCost
+	case l.options.Collections: // each is a lookup
+		return admission.MessageCost + admission.ItemCost*len(p.Items)
 	case !l.options.Data && !p.Done:
 		return admission.MessageCost + listedCost*l.options.Limit.Keys
 	case !l.options.Data:

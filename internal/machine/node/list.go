@@ -20,7 +20,7 @@ func (s *Shard) list(now core.Now, e *core.Envelope, m *core.List, out *core.Out
 	}
 	first, last := l.Range(e.Partition)
 	page, batch := s.replica.List(first, last, m, out)
-	if m.Rows != nil && !s.replica.HasRowIndex(e.Partition) {
+	if m.UsesRowIndex() && !s.replica.HasRowIndex(e.Partition) {
 		s.reply(now, e, &core.Refused{Why: core.RefusedNoRows}, 0, out)
 	} else if out.Failed == nil {
 		s.reply(now, e, &core.Listed{Page: page, Unfilled: unfilled}, batch, out)

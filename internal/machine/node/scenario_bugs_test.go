@@ -15,6 +15,7 @@ func TestScenariosNeedTheirRules(t *testing.T) {
 	coretest.RunScenariosWithBugs(t, []coretest.Scenario{
 		{Name: "reap-old-message", Bug: bug.OldMessages, Run: reapOldMessage},
 		{Name: "read-gap-stamp", Bug: bug.IgnoreStamp, Run: readGapStamp},
+		{Name: "collections-lost-page", Bug: bug.CollectionsWithoutIndex, Run: collectionsLostPage},
 		{Name: "removed-stranger", Bug: bug.ServeStrangers, Run: removedStranger},
 		{Name: "read-gap-division", Bug: bug.IgnoreStamp, Run: readGapDivision},
 	})

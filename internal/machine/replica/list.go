@@ -14,6 +14,9 @@ func (r *Replica) List(first, last ring.Position, m *core.List, out *core.Out) (
 	if m.Rows != nil {
 		return r.listRows(m.Rows, m.Hints, m.Limit, out)
 	}
+	if m.Collections {
+		return r.listCollections(r.hints.partitionAt(first), m, out)
+	}
 	from, to := core.DataRange(first, last)
 	storeKey := core.Key.Data
 	if m.Hints {

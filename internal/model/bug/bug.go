@@ -446,6 +446,14 @@ const (
 	LargeRowAsKey Bug = "large-row-as-key"
 	// RangeWithoutHints: the index of rows lacks the hints.
 	RangeWithoutHints Bug = "range-without-hints"
+	// CollectionsEarlierRow: of the last rows that two owners have of a collection, a list takes the earlier one.
+	CollectionsEarlierRow Bug = "collections-earlier-row"
+	// CollectionsWithoutTombstones: an owner leaves a collection out of a list if its last row is deleted.
+	CollectionsWithoutTombstones Bug = "collections-without-tombstones"
+	// CollectionsWithoutIndex: a node lists collections while it builds the index of its rows.
+	CollectionsWithoutIndex Bug = "collections-without-index"
+	// CollectionsEarly: a node asks for collections before all members know that question.
+	CollectionsEarly Bug = "collections-early"
 	// CarryWithoutIndex: the hints from a disk that was set aside are in no index of rows.
 	CarryWithoutIndex Bug = "carry-without-index"
 	// DiscardKeepsIndex: a node goes on with an index of rows of which it has discarded a part.

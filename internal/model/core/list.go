@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
@@ -23,12 +24,23 @@ type ListOptions struct {
 	Data   bool   // whether the sets have their values
 	// Rows, unless it is nil, has the keys of an OpRange and their order. It needs FormatRows.
 	Rows *RowRange
+	// Collections asks for the last row of each collection whose name has the prefix. After is then any row of the collection
+	// behind which the list continues. It needs FormatRounds.
+	Collections bool
+}
+
+// UsesRowIndex reports whether only a node with a complete index of its rows may answer.
+func (o *ListOptions) UsesRowIndex() bool {
+	return o.Rows != nil || o.Collections && !bug.On(bug.CollectionsWithoutIndex)
 }
 
 // compare orders two keys as they are listed.
 func (o *ListOptions) compare(a, b Key) int {
 	if o.Rows != nil {
 		return o.Rows.compare(a, b)
+	}
+	if o.Collections {
+		return compareCollections(a, b)
 	}
 	return a.Compare(b)
 }
@@ -38,6 +50,9 @@ func (o ListOptions) Bounded() ListOptions {
 	o.Limit.Keys = min(max(1, cmp.Or(o.Limit.Keys, MaxListKeys)), MaxListKeys)
 	if o.Rows != nil {
 		o.Limit.Keys = min(o.Limit.Keys, MaxRangeRows)
+	}
+	if o.Collections {
+		o.Limit.Keys = min(o.Limit.Keys, MaxListCollections)
 	}
 	o.Limit.Bytes = min(max(1, cmp.Or(o.Limit.Bytes, MaxListBytes)), MaxListBytes)
 	return o
@@ -117,6 +132,9 @@ func (o *ListOptions) MergePages(a, b *Page) (*Page, error) {
 			out.Items, x = append(out.Items, x[0]), x[1:]
 		case order > 0:
 			out.Items, y = append(out.Items, y[0]), y[1:]
+		case o.Collections && !x[0].Key.Equal(y[0].Key):
+			out.Items = append(out.Items, laterRow(x[0], y[0]))
+			x, y = x[1:], y[1:]
 		default:
 			set, err := version.Merge(x[0].Set, y[0].Set)
 			if err != nil {

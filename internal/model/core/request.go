@@ -266,6 +266,8 @@ func sizeOf(value []byte, u *types.Update, r *Restore) int {
 // Format returns the format that all members must read before a request can begin.
 func (q *Request) Format() Format {
 	switch {
+	case q.ListsCollections():
+		return FormatRounds
 	case !q.Collection().IsZero():
 		return FormatRows
 	case q.Update != nil && q.Options.Expires != 0 && !q.Update.IsEnd():

@@ -104,7 +104,7 @@ func messageSize(m core.Message) int {
 	case *core.Slice:
 		return itemsSize(m.Items)
 	case *core.List:
-		return 3*fieldBytes + 4*varintBytes + m.After.Len() + len(m.Prefix) + treeHashBytes + rowRangeSize(m.Rows)
+		return 3*fieldBytes + 4*varintBytes + flagBytes + m.After.Len() + len(m.Prefix) + treeHashBytes + rowRangeSize(m.Rows)
 	case *core.Listed:
 		return 2*varintBytes + fieldBytes + m.Through.Len() + itemsSize(m.Items)
 	case *core.Gossip:

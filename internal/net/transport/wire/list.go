@@ -14,7 +14,7 @@ func (c *Encoder) list(out *dynamov1.Envelope, m core.Message) {
 	switch m := m.(type) {
 	case *core.List:
 		out.Message = &dynamov1.Envelope_List{List: &dynamov1.List{
-			After: m.After.Bytes(), Prefix: m.Prefix, Hints: m.Hints, Data: m.Data,
+			After: m.After.Bytes(), Prefix: m.Prefix, Hints: m.Hints, Data: m.Data, Collections: m.Collections,
 			Keys: uint32(m.Limit.Keys), Bytes: uint32(m.Limit.Bytes), Root: encodeRoot(m.Root), Rows: encodeRowRange(m.Rows),
 		}}
 	case *core.Listed:
@@ -47,6 +47,7 @@ func list(in *dynamov1.List) (core.Message, error) {
 	root, rootErr := rootOf(in.Root)
 	key, keyErr := after(in.After)
 	options, optionsErr := listOptions(in.Prefix, in.Data, in.Keys, in.Bytes)
+	options.Collections = in.Collections && in.Rows == nil
 	if in.Rows != nil && optionsErr == nil {
 		options.Rows, optionsErr = rowRange(in.Rows, in.Keys)
 	}

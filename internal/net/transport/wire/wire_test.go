@@ -64,9 +64,10 @@ func TestEveryFieldIsEncoded(t *testing.T) {
 			"Envelope.Msg.Result.Hint", // only used within a node, like the next one
 			"Envelope.Msg.Result.Page",
 			"Envelope.Msg.Result.Events",
-			"Envelope.Msg.ListOptions.Rows", // see TestRows
-			"Envelope.Msg.Result.Unfilled",  // of reads, which are not forwarded
-			"Envelope.Msg.Result.Guarded",   // guarded requests are not forwarded, but proposed
+			"Envelope.Msg.ListOptions.Rows", // see TestRows, like the next one
+			"Envelope.Msg.ListOptions.Collections",
+			"Envelope.Msg.Result.Unfilled", // of reads, which are not forwarded
+			"Envelope.Msg.Result.Guarded",  // guarded requests are not forwarded, but proposed
 			"Envelope.Msg.Result.GuardedPage")
 		got, _, err := decode(0, encode(0, e))
 		if err != nil {
@@ -270,7 +271,8 @@ func TestRows(t *testing.T) {
 	c := core.NewCollection(16, "inbox")
 	for first := range 2 {
 		ranged := &core.List{ListOptions: core.ListOptions{Rows: &core.RowRange{Collection: c, From: []byte("a"), To: []byte("b"), Reverse: true}, Limit: core.Limit{Keys: 5, Bytes: 6}}}
-		for _, m := range append(samples(t), ranged) {
+		collections := &core.List{After: core.NewKey("key"), ListOptions: core.ListOptions{Collections: true, Limit: ranged.Limit}}
+		for _, m := range append(samples(t), ranged, collections) {
 			n := first
 			var replace func(v reflect.Value)
 			replace = func(v reflect.Value) {

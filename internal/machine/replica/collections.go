@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// listCollections is List for the collections of a partition. It reads one record of each.
+func (r *Replica) listCollections(p ring.Partition, m *core.List, out *core.Out) (page core.Page, batch uint64) {
+	search, storeKey := collectionSearch{&r.rows.trees, p, replicaEntry, string(m.Prefix)}, core.Key.Data
+	if m.Hints {
+		search.kind, storeKey = hintEntry, core.Key.Hint
+	}
+	for after, limit := m.After, m.Bounded().Limit; out.Failed == nil; after = page.Through {
+		row, err := search.next(after.Collection())
+		if !r.checkIndex(p, err, out) {
+			break
+		}
+		if page.Done = row.IsZero(); page.Done || len(page.Items) == limit.Keys || limit.Bytes <= 0 {
+			break
+		}
+		// The set is empty if the entry has no record. The collection is still listed, because it may have other rows.
+		rec, _, pending, _ := r.load(storeKey(row), out)
+		page.Through = row
+		if bug.On(bug.CollectionsWithoutTombstones) && len(rec.set.Live()) == 0 {
+			continue
+		}
+		item := core.Item{Key: row, Set: rec.set}
+		if !m.Data {
+			item.Set = rec.set.Shape()
+		}
+		page.Items = append(page.Items, item)
+		batch = max(batch, pending)
+		limit.Bytes -= row.Len() + rec.set.Size()
+	}
+	return page, batch
+}
+
+// collectionSearch finds the collections with a prefix in the tree of a partition.
+type collectionSearch struct {
+	trees     *rowTrees
+	partition ring.Partition
+	kind      string // replicaEntry or hintEntry
+	prefix    string // of the names
+}
+
+// next returns the last row of the next collection, or the zero Key at the end. The tree orders names by their length first, so
+// the search seeks the prefix among the names of each length. That takes at most two seeks for a length.
+func (s *collectionSearch) next(after core.Collection) (core.Key, error) {
+	from := s.kind
+	if !after.IsZero() {
+		from = endOfEntries(s.kind + string(after.Bytes()))
+	}
+	for {
+		row, err := s.seek(keyWalk{from: from, to: endOfEntries(s.kind)})
+		if row.IsZero() {
+			return row, err
+		}
+		name, entries := string(row.Name()), s.kind+string(row.Collection().Bytes())
+		sameLength := strings.TrimSuffix(entries, name)
+		switch {
+		case strings.HasPrefix(name, s.prefix):
+			return s.seek(keyWalk{from: entries, to: endOfEntries(entries), reverse: true})
+		case name < s.prefix && len(name) >= len(s.prefix):
+			from = sameLength + s.prefix
+		default:
+			from = endOfEntries(sameLength)
+		}
+	}
+}
+
+// seek returns the first row of a walk, or the zero Key.
+func (s *collectionSearch) seek(w keyWalk) (core.Key, error) {
+	w.most = 1
+	if err := s.trees.walk(pageName{s.partition, rootPage}, 0, &w); err != nil || len(w.keys) == 0 {
+		return core.Key{}, err
+	}
+	row, err := core.ParseRow([]byte(w.keys[0][len(s.kind):]))
+	if err != nil {
+		return core.Key{}, fmt.Errorf("%w: %w", core.ErrDamaged, err)
+	}
+	return row, nil
+}
+
+// endOfEntries returns the lowest entry above all that have a prefix.
+func endOfEntries(prefix string) string { return string(core.PrefixEnd([]byte(prefix))) }

@@ -1,0 +1,45 @@
+package core
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// A list of collections has one row of each: the last one that a quorum stores, which may be a tombstone. If that row exists, so
+// does the collection. Otherwise only a range can tell. It is the last row because old rows are usually deleted first.
+
+// MaxListCollections limits the collections that a node lists in one step. Each may need two reads of the disk.
+const MaxListCollections = 32
+
+// compareCollections orders two rows by their collections, as the index does. The zero Key comes first.
+func compareCollections(a, b Key) int {
+	return strings.Compare(a.Collection().prefix, b.Collection().prefix)
+}
+
+// laterRow merges the last rows that two nodes have of one collection. The node with the earlier row does not store the later
+// one, so that row is what a get from both nodes would find. Of the earlier row only one answer is known.
+func laterRow(a, b Item) Item {
+	if aIsLater := bytes.Compare(a.Key.SortKey(), b.Key.SortKey()) > 0; aIsLater != bug.On(bug.CollectionsEarlierRow) {
+		return a
+	}
+	return b
+}
+
+// ListsCollections reports whether a page has collections of a partition that have a prefix, in order, behind that of a row.
+func (p *Page) ListsCollections(l *ring.Layout, partition ring.Partition, prefix []byte, after Key) bool {
+	for i := range p.Items {
+		row := p.Items[i].Key
+		wanted := row.IsRow() && l.At(row.Position()) == partition && bytes.HasPrefix(row.Name(), prefix)
+		if !wanted || compareCollections(after, row) >= 0 {
+			return false
+		}
+		after = row
+	}
+	return p.Done || len(p.Items) > 0 && compareCollections(p.Through, after) == 0
+}
+
+// ListsCollections reports whether a request asks for a list of collections.
+func (q *Request) ListsCollections() bool { return q.List != nil && q.List.Collections }
