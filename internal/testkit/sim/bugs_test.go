@@ -107,6 +107,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.PullBesideOldVote, bug.CursorAhead, bug.CursorBeforeIngest, bug.TreeBeforeIngest, bug.OldSlice, bug.SliceOldLayout, bug.ReapUnfilled, bug.StopUncompared, bug.RemoveBesideUnfilled,
 		bug.LeaveBesideUnfilled, bug.ShrinkWithoutCopy, bug.SkipNextOwners, bug.DiscardFilled,
 		bug.RemoveKeptEarly, bug.FillBesideKept, bug.ReapBesideKept, bug.StopWithKept, bug.ForgetKeptTombstone, bug.SearchBesideKept,
+		bug.CollectionsEarlierRow, bug.CollectionsWithoutIndex, bug.CollectionsEarly,
 		bug.RangeWithoutHints, bug.CarryWithoutIndex, bug.DiscardKeepsIndex, bug.WatchBelowFloor, bug.WatchAnyRun, bug.WatchAfterLoss,
 		bug.KeepOtherSources, bug.CompareWithoutEnds, bug.LargeRowAsKey,
 		bug.GuardedVolatilePromise, bug.GuardedVolatileValue, bug.GuardedOneGroup, bug.GuardedOldRounds, bug.GuardedLowBallot,
@@ -165,7 +166,10 @@ func TestSeededBugs(t *testing.T) {
 
 // rowBugs returns the bugs that runs with rows must find.
 func rowBugs() []seeded {
-	return []seeded{{bug.RangeWithoutTombstones, 5, []string{"strict quorum"}, nil}}
+	return []seeded{
+		{bug.RangeWithoutTombstones, 5, []string{"strict quorum"}, nil},
+		{bug.CollectionsWithoutTombstones, 10, []string{"strict quorum"}, nil},
+	}
 }
 
 // swapBugs returns the bugs that runs must find in which operators replace disks. They have scenarios, too.

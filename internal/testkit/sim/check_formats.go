@@ -74,6 +74,10 @@ func formatOf(m core.Message) core.Format {
 		if len(m.Spans) > 0 {
 			return core.FormatCells
 		}
+	case *core.List:
+		if m.Collections {
+			return core.FormatRounds
+		}
 	case *core.Slice:
 		return core.FormatSlices
 	case *core.Follow, *core.Lease, *core.Changed:

@@ -495,6 +495,10 @@ func (w *workload) handleReply(p *process, r *core.Reply) {
 		w.fail("reply", "%v answers request %d twice", p.id, uint64(r.Request.Req))
 		return
 	}
+	if withRows && r.Request.ListsCollections() {
+		w.answerCollectionList(p, a.slice, r)
+		return
+	}
 	if withRows && r.Request.Op == core.OpRange {
 		w.answerRange(p, a.slice, r)
 		return

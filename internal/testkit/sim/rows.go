@@ -26,6 +26,7 @@ const (
 // RowStats counts ranges and the steps of watchers.
 type RowStats struct {
 	Ranges, ShortRanges, SloppyRanges uint64 // with a page; that ends before the range; from fallbacks
+	CollectionLists, DeletedRows      uint64 // with a page; that a client has begun to delete after a range
 
 	Events    uint64 // rows that watchers got outside of lists
 	Notices   uint64 // that have woken a watcher
@@ -67,9 +68,24 @@ func (w *workload) drawRows(c *client) (core.RowRange, []*keyHistory) {
 	return rows, keys[first:end]
 }
 
-// startRange sends a request for a range. Each of its keys has an operation.
+// startRange sends a request for a range, which may be the first step of a delete, or for a list of collections.
 func (w *workload) startRange(c *client) {
+	if c.ranges.Float64() < collectionListShare {
+		w.startCollectionList(c)
+		return
+	}
 	rows, keys := w.drawRows(c)
+	list := &core.ListOptions{Rows: &rows, Data: true, Limit: core.Limit{Keys: pick(c.ranges, 0, 0, 1, 2, 3)}}
+	all := w.readRows(c, keys, &core.Request{Op: core.OpRange, List: list})
+	if c.ranges.Float64() < rangeDeleteShare {
+		for _, a := range all {
+			a.operation.done = func(r *core.Result) { w.deleteListed(a.operation, r) }
+		}
+	}
+}
+
+// readRows completes and sends a request that reads some keys. Each of them has an operation.
+func (w *workload) readRows(c *client, keys []*keyHistory, r *core.Request) []*attempt {
 	p, arrives := w.chooseNode(c), w.now+drawTime(c.ranges, 2*w.plan.Latency)
 	like := (&drawing{w: w.world, c: c, k: keys[0]}).list()
 	var all []*attempt
@@ -84,7 +100,6 @@ func (w *workload) startRange(c *client) {
 		all = append(all, a)
 	}
 	all[0].slice = all
-	list := &core.ListOptions{Rows: &rows, Data: true, Limit: core.Limit{Keys: pick(c.ranges, 0, 0, 1, 2, 3)}}
 	w.arriveAt(p, arrives, func() {
 		for _, a := range all {
 			if a.gen, a.sent = p.gen, p.up; !p.up { // the connection is refused
@@ -92,10 +107,12 @@ func (w *workload) startRange(c *client) {
 			}
 		}
 		if p.up {
-			r := &core.Request{Req: core.ReqID(all[0].number), Op: core.OpRange, List: list, Options: like.options, Arrived: w.mono(p), Deadline: w.mono(p) + like.timeout}
+			r.Req, r.Options = core.ReqID(all[0].number), like.options
+			r.Arrived, r.Deadline = w.mono(p), w.mono(p)+like.timeout
 			w.input(p, w.shardOf(p, r.Position()), r)
 		}
 	})
+	return all
 }
 
 // answerRange gives the attempt of each key what the page has of it.
@@ -110,8 +127,13 @@ func (w *workload) answerRange(p *process, all []*attempt, reply *core.Reply) {
 			w.fail("range", "%v answers a range with rows that are outside of it, or not in order", p.id)
 		}
 	}
+	w.answerRows(p, all, rows, &reply.Result)
+}
+
+// answerRows answers the attempts of some keys with the result of a range.
+func (w *workload) answerRows(p *process, all []*attempt, rows *core.RowRange, result *core.Result) {
 	for _, a := range all {
-		k, r := a.operation.key, reply.Result
+		k, r, page := a.operation.key, *result, result.Page
 		if r.Page = nil; page != nil {
 			w.takeRow(p, k, rows, page, &r)
 		}

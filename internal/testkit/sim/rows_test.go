@@ -11,6 +11,7 @@ import (
 func TestRows(t *testing.T) {
 	s := runFeature(t, 4, (*sim.Plan).WithRows).Rows
 	for what, n := range map[string]uint64{
+		"lists of collections": s.CollectionLists, "deletes of ranges": s.DeletedRows,
 		"short ranges": s.ShortRanges, "ranges with fallbacks": s.SloppyRanges, "events": s.Events, "notices": s.Notices,
 		"resets": s.Resets, "moves to another source": s.Moves, "restarts of a source": s.Restarted, "comparisons": s.Checked,
 	} {

@@ -19,6 +19,9 @@ import (
 func rowScenarios() []coretest.Scenario {
 	return []coretest.Scenario{
 		{Name: "range-tombstones", Bug: bug.RangeWithoutTombstones, Run: rangeTombstones},
+		{Name: "collections-last-row", Bug: bug.CollectionsEarlierRow, Run: collectionsLastRow},
+		{Name: "collections-hints", Bug: bug.RangeWithoutHints, Run: collectionsHints},
+		{Name: "collections-older-member", Bug: bug.CollectionsEarly, Run: collectionsOlderMember},
 		{Name: "range-hints", Bug: bug.RangeWithoutHints, Run: rangeHints},
 		{Name: "range-lost-page", Bug: bug.DiscardKeepsIndex, Run: rangeLostPage},
 		{Name: "watch-lost-entry", Bug: bug.DiscardKeepsIndex, Run: watchLostEntry},
@@ -175,6 +178,12 @@ func rangeTombstones(t *testing.T) string {
 // rangeHints: two fallbacks that reach no owner take a row. A range there must have it.
 func rangeHints(t *testing.T) string {
 	t.Helper()
+	s := stageWithHintedRow(t)
+	return s.read(s.f, "1")
+}
+
+func stageWithHintedRow(t *testing.T) *rowStage {
+	t.Helper()
 	s := newRowStage(t, 5)
 	s.cut(s.f, s.list[:3], true)
 	s.cut(s.list[4], s.list[:3], true)
@@ -182,7 +191,7 @@ func rangeHints(t *testing.T) string {
 	if code := s.do(Request{Node: s.f, Op: core.OpPut, Key: "k/1", Value: "x"}); code != core.CodeOK {
 		t.Fatalf("the put ends with %v", code)
 	}
-	return s.read(s.f, "1")
+	return s
 }
 
 // rangeLostPage: A loses the pages of its index. Its records are whole, so the others say that they have the same.
