@@ -21,6 +21,7 @@ type request struct {
 	cursor     *string           // of Keys; may be nil
 	name       string            // of WithRequestID
 	seen       *Context          // of WithSeen; may be nil
+	remember   func(*Context)    // of a session; may be nil
 	wait       *opaque.Wait      // of a get; may be nil
 	collection *string           // of a row; may be nil
 	limits     rules.Limits
@@ -59,7 +60,7 @@ func (n *Node) apply(r *request, options []Option) {
 // setOptions checks options, and copies them into the request.
 func (r *request) setOptions(o *wrap.Options) {
 	r.setErr(o.Check(r.kind))
-	r.seen, r.wait, r.collection = o.Seen, o.Wait, o.Collection
+	r.seen, r.remember, r.wait, r.collection = o.Seen, o.Remember, o.Wait, o.Collection
 	r.timeout, r.lifetime, r.met, r.cursor, r.name = o.Timeout, o.Lifetime, o.Report, o.Cursor, o.RequestID
 	r.Options = core.Options{R: int(o.R), W: int(o.W), Overwrite: o.Overwrite, Latest: o.Latest, WriteID: o.WriteID}
 	switch o.Quorum {

@@ -6,7 +6,7 @@ import (
 )
 
 // Session reads its own writes and never goes back in time, whichever nodes answer. It has the methods Get, Put,
-// Delete, Update, Forget, Collection and ForgetRows. See [store.Session].
+// Delete, Update, Counter, Set, Map, Forget, Collection and ForgetRows. See [store.Session].
 type Session = store.Session
 
 // NewSession returns a session that uses up to 1 MiB of memory, for some 2,000 keys.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/public/opaque"
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
@@ -42,6 +43,7 @@ func (k *typedKey) Fields(ctx context.Context, _ ...string) (types.Type, []types
 	if err != nil {
 		return types.None, nil, err
 	}
+	r.reportContext(&result)
 	typ, fields := types.Read(result.Set, time.Now().UnixNano())
 	for i := range fields {
 		fields[i].Value = bytes.Clone(fields[i].Value) // the caller may change it
@@ -56,5 +58,15 @@ func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 	u.Detach() // the request may outlive this call
 	r.Update = &u
 	result, err := k.node.do(ctx, r)
+	if err == nil {
+		r.reportContext(&result)
+	}
 	return result.Number, err
+}
+
+// reportContext gives a session the context of a result.
+func (r *request) reportContext(result *core.Result) {
+	if r.remember != nil {
+		r.remember(wrap.Context(version.ContextAt(uint64(r.Key.Position()), result.Context)))
+	}
 }

@@ -64,6 +64,10 @@ func (e *encoder) add(id uint64, a *attempt, beginBy time.Duration) {
 		s.request.Op = &dynamov1.Request_Keys{Keys: &dynamov1.KeysRequest{
 			Prefix: r.key, Cursor: []byte(r.page), R: r.R, Quorum: r.quorum(), Values: r.values, Latest: r.Latest,
 		}}
+	case opCollections:
+		s.request.Op = &dynamov1.Request_Collections{Collections: &dynamov1.CollectionsRequest{
+			Prefix: r.key, Cursor: []byte(r.page), R: r.R, Quorum: r.quorum(),
+		}}
 	case opFields:
 		s.request.Op = &dynamov1.Request_Fields{Fields: &dynamov1.FieldsRequest{
 			Key: r.key, R: r.R, Quorum: r.quorum(), Names: r.names, BlockingRepair: r.Blocking, Seen: r.context,

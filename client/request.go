@@ -19,6 +19,7 @@ const (
 	opPut
 	opDelete
 	opList
+	opCollections
 	opFields // reads a counter, set or map
 	opUpdate // changes one
 	opGetExpiry
@@ -38,7 +39,7 @@ func (o op) String() string {
 	return [...]string{
 		opGet: "get", opPut: "put", opDelete: "delete", opList: "list", opFields: "get", opUpdate: "update", opGetExpiry: "get", opSetExpiry: "update",
 		opGuardedGet: "guarded_get", opGuardedPut: "guarded_write", opGuardedDelete: "guarded_write", opGuardedList: "guarded_list",
-		opGuardedGetExpiry: "guarded_get", opGuardedSetExpiry: "guarded_write", opRange: "range", opWatch: "watch",
+		opGuardedGetExpiry: "guarded_get", opGuardedSetExpiry: "guarded_write", opRange: "range", opWatch: "watch", opCollections: "list",
 	}[o]
 }
 
@@ -49,7 +50,7 @@ func (o op) writes() bool {
 }
 
 // lists reports whether the operation returns a page of keys.
-func (o op) lists() bool { return o == opList || o == opGuardedList }
+func (o op) lists() bool { return o == opList || o == opCollections || o == opGuardedList }
 
 // isGuarded reports whether the operation is about guarded keys.
 func (o op) isGuarded() bool { return o >= opGuardedGet }
@@ -59,10 +60,10 @@ func (o op) answeredBy(r *dynamov1.Reply) bool {
 	switch o {
 	case opGet:
 		return r.GetGot() != nil
-	case opList, opGuardedList:
+	case opList, opCollections, opGuardedList:
 		return r.GetKeys() != nil
 	case opRange:
-		return r.GetRange() != nil
+		return r.GetRange() != nil || r.GetCounted() != nil
 	case opWatch:
 		return r.GetWatch() != nil
 	case opFields:
@@ -232,7 +233,7 @@ func (r *request) checkOptions() error {
 		return r.Check(opaque.SetExpiry)
 	case opDelete:
 		return r.Check(opaque.Delete)
-	case opList:
+	case opList, opCollections:
 		if r.values {
 			return r.Check(opaque.ListValues)
 		}
@@ -266,7 +267,7 @@ func invalid(format string, args ...any) *Error {
 // margin returns the time for the node's answer to arrive, if this much is left of the request's time.
 func (r *request) margin(left time.Duration) time.Duration {
 	most := maxMargin
-	if !r.op.writes() && len(r.context) > 0 {
+	if hasSeen := len(r.context) > 0 && (!r.op.writes() || r.op == opUpdate); hasSeen {
 		most = maxSeenMargin
 	}
 	return min(most, left/10)

@@ -5,6 +5,7 @@ import (
 
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/public/wrap"
 )
 
@@ -49,6 +50,7 @@ func (k *typedKey) Fields(ctx context.Context, names ...string) (types.Type, []t
 		})
 	}
 	r.reportQuorum(m.GetReplicas(), m.GetFallbacks(), m.GetRequired())
+	r.reportContext(m.GetContext())
 	return types.Type(m.GetType()), fieldsOf(m.GetFields()), nil
 }
 
@@ -69,17 +71,28 @@ func (k *typedKey) Update(ctx context.Context, u types.Update) (int64, error) {
 	// The types and actions have the same numbers in both packages.
 	r.update = &dynamov1.UpdateRequest{
 		Key: []byte(k.key), Type: dynamov1.KeyType(u.Type), Changes: make([]*dynamov1.Change, len(u.Changes)),
-		W: r.W, Quorum: r.quorum(), WriteId: r.WriteID[:], Ttl: uint64(r.Lifetime.TTL), Expires: expiresOf(r.Lifetime),
+		W: r.W, Quorum: r.quorum(), WriteId: r.WriteID[:], Ttl: uint64(r.Lifetime.TTL), Expires: expiresOf(r.Lifetime), Seen: r.context,
 	}
 	for i, c := range u.Changes {
 		r.update.Changes[i] = &dynamov1.Change{Action: dynamov1.Action(c.Action), Field: c.Field, Value: c.Value, Number: c.Number}
 	}
-	r.updateBytes = r.update.SizeVT()
+	r.updateBytes = r.update.SizeVT() - len(r.context)
 	reply, err := k.client.do(ctx, r)
 	if err != nil {
 		return 0, err
 	}
 	m := reply.GetUpdated()
 	r.reportQuorum(m.GetReplicas(), m.GetHinted(), m.GetRequired())
+	r.reportContext(m.GetContext())
 	return m.GetNumber(), nil
+}
+
+// reportContext gives a session the context of a reply. Older nodes send none.
+func (r *request) reportContext(encoded []byte) {
+	if r.Remember == nil {
+		return
+	}
+	if c, err := version.DecodeContext(encoded); err == nil {
+		r.Remember(wrap.Context(c))
+	}
 }

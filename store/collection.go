@@ -23,6 +23,9 @@ type RowStore interface {
 // A collection needs no creation, and is separate from a key with the same name. All its rows are on the same N nodes, so it
 // should stay below a million rows and 1 GiB.
 //
+// Each request takes those options of its collection that are meant for it: with [WithTTL], all rows that it writes expire, and
+// reads and deletes work as usual. The TTL or the time of a single call replaces that of the collection.
+//
 // [RowStore.Collection] and [Session.Collection] return one. It is safe for concurrent use.
 type Collection struct{ collectionBox }
 
@@ -37,6 +40,9 @@ type rowSource interface {
 // rowValues is the same node or client, or a session of it.
 type rowValues interface {
 	values
+	typedKeys
+	// CountPage counts some rows of a range from a cursor on, and returns the cursor of the rest.
+	CountPage(ctx context.Context, r Range, cursor string, options []Option) (rows int, next string, err error)
 	PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote]
 	DeleteMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote]
 	// RangePage returns the page of a range at a cursor, and the cursor of the next one.
@@ -46,61 +52,55 @@ type rowValues interface {
 func (c *Collection) source() rowSource { return opaque.Content(c.collectionBox).Source }
 func (c *Collection) values() rowValues { return opaque.Content(c.collectionBox).Values }
 
-// with returns the options of a request.
-func (c *Collection) with(ofCall []Option) []Option {
-	content := opaque.Open(c)
-	return slices.Concat(content.Options, ofCall, []Option{func(o *options) { o.Collection = &content.Name }})
-}
-
 // Get reads a row, like [Store.Get].
 func (c *Collection) Get(ctx context.Context, row string, options ...Option) (*GetResult, error) {
-	return c.values().Get(ctx, row, c.with(options)...)
+	return c.values().Get(ctx, row, c.withFor(opaque.Get, options)...)
 }
 
 // Put stores a value in a row, like [Store.Put].
 func (c *Collection) Put(ctx context.Context, row string, value []byte, seen *Context, options ...Option) (*Context, error) {
-	return c.values().Put(ctx, row, value, seen, c.with(options)...)
+	return c.values().Put(ctx, row, value, seen, c.withFor(opaque.Write, options)...)
 }
 
 // Delete deletes values of a row, like [Store.Delete].
 func (c *Collection) Delete(ctx context.Context, row string, seen *Context, options ...Option) (*Context, error) {
-	return c.values().Delete(ctx, row, seen, c.with(options)...)
+	return c.values().Delete(ctx, row, seen, c.withFor(opaque.Delete, options)...)
 }
 
 // Update reads a row, calls change with all siblings, and writes the result in their place, like Update of a node or client.
 func (c *Collection) Update(ctx context.Context, row string, change func(siblings []Version) ([]byte, error), options ...Option) (*Context, error) {
-	return c.values().Update(ctx, row, change, c.with(options)...)
+	return c.values().Update(ctx, row, change, c.withOnly(withoutOverwrite, options)...)
 }
 
 // PutMany writes many rows, like PutMany of a node or client. The key of an item is its sort key. Each write succeeds or
 // fails by itself, and nothing is written unless you iterate over the results.
 func (c *Collection) PutMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
-	return c.values().PutMany(ctx, items, c.with(options)...)
+	return c.values().PutMany(ctx, items, c.withFor(opaque.Write, options)...)
 }
 
 // DeleteMany is [Collection.PutMany] for deletes.
 func (c *Collection) DeleteMany(ctx context.Context, items iter.Seq[Item], options ...Option) iter.Seq[Wrote] {
-	return c.values().DeleteMany(ctx, items, c.with(options)...)
+	return c.values().DeleteMany(ctx, items, c.withFor(opaque.Delete, options)...)
 }
 
 // Counter returns a row as a counter, like [Store.Counter].
 func (c *Collection) Counter(row string, options ...Option) *Counter {
-	return c.source().Counter(row, c.with(options)...)
+	return c.values().Counter(row, c.withOnly(forTyped, options)...)
 }
 
 // Set returns a row as a set, like [Store.Set].
 func (c *Collection) Set(row string, options ...Option) *Set {
-	return c.source().Set(row, c.with(options)...)
+	return c.values().Set(row, c.withOnly(forTyped, options)...)
 }
 
 // Map returns a row as a map, like [Store.Map].
 func (c *Collection) Map(row string, options ...Option) *Map {
-	return c.source().Map(row, c.with(options)...)
+	return c.values().Map(row, c.withOnly(forTyped, options)...)
 }
 
 // Expiry returns the expiry of a row of any type.
 func (c *Collection) Expiry(row string, options ...Option) *Expiry {
-	return c.source().Expiry(row, c.with(options)...)
+	return c.source().Expiry(row, c.withOnly(forTyped, options)...)
 }
 
 // Range says which rows are read. Sort keys are compared as bytes. The zero Range has all rows.
@@ -160,8 +160,22 @@ func cursorOf(all []Option) *string {
 	return o.Cursor
 }
 
+// Count returns the number of rows that [Collection.Range] would yield. The nodes read all of them, so set a Limit if a
+// lower bound is enough. After an error it returns the rows so far.
+func (c *Collection) Count(ctx context.Context, r Range, options ...Option) (rows int, err error) {
+	for cursor, left := "", r; ; {
+		n, next, err := c.values().CountPage(ctx, left, cursor, c.with(options))
+		if rows += n; err != nil || next == "" || r.Limit > 0 && rows >= r.Limit {
+			return rows, err
+		}
+		cursor, left.Limit = next, max(0, r.Limit-rows)
+	}
+}
+
 // DeleteRange reads a range and deletes its rows, and returns how many it has deleted. A row or a value that is written
 // meanwhile may stay. It stops at the first error. The options apply to the reads and to the deletes.
+//
+// With the zero Range it deletes the collection.
 func (c *Collection) DeleteRange(ctx context.Context, r Range, options ...Option) (deleted int, err error) {
 	for cursor, left := "", r; ; {
 		rows, next, err := c.values().RangePage(ctx, left, cursor, c.with(options))
@@ -187,7 +201,7 @@ func (c *Collection) deleteRows(ctx context.Context, rows []Entry, options []Opt
 		}
 	}
 	for _, results := range [...]iter.Seq[Wrote]{
-		c.DeleteMany(ctx, slices.Values(seen), options...),
+		c.DeleteMany(ctx, slices.Values(seen), append(slices.Clip(options), withoutOverwrite)...),
 		c.DeleteMany(ctx, slices.Values(others), append(slices.Clip(options), Overwrite())...),
 	} {
 		for wrote := range results {

@@ -24,6 +24,7 @@ type sessionBox = opaque.Box[session]
 // session is the content of a Session. Package multi implements it.
 type session interface {
 	values
+	typedKeys
 	Forget(key string)
 	Collection(name string, options ...Option) *Collection
 	ForgetRows(collection string)
@@ -35,6 +36,13 @@ type values interface {
 	Put(ctx context.Context, key string, value []byte, seen *Context, options ...Option) (*Context, error)
 	Delete(ctx context.Context, key string, seen *Context, options ...Option) (*Context, error)
 	Update(ctx context.Context, key string, change func([]Version) ([]byte, error), options ...Option) (*Context, error)
+}
+
+// typedKeys has the counters, sets and maps.
+type typedKeys interface {
+	Counter(key string, options ...Option) *Counter
+	Set(key string, options ...Option) *Set
+	Map(key string, options ...Option) *Map
 }
 
 // Get reads key like the Get of a [Store]. The result covers what the session has seen of the key.
@@ -60,13 +68,29 @@ func (s *Session) Update(
 	return opaque.Content(s.sessionBox).Update(ctx, key, change, options...)
 }
 
+// Counter returns a counter like the Counter of a [Store]. Its reads cover what the session has seen of the key, and its
+// changes build on that. So a change can fail with [ErrStale] too.
+func (s *Session) Counter(key string, options ...Option) *Counter {
+	return opaque.Content(s.sessionBox).Counter(key, options...)
+}
+
+// Set returns a set, like [Session.Counter]. Remove removes a member that the session has added, whichever nodes answer.
+func (s *Session) Set(key string, options ...Option) *Set {
+	return opaque.Content(s.sessionBox).Set(key, options...)
+}
+
+// Map returns a map, like [Session.Counter].
+func (s *Session) Map(key string, options ...Option) *Map {
+	return opaque.Content(s.sessionBox).Map(key, options...)
+}
+
 // Forget forgets what the session has seen of key, so that the next read can return an older state. Use it
 // after [ErrStale] to go on without the writes that cannot be reached.
 func (s *Session) Forget(key string) { opaque.Content(s.sessionBox).Forget(key) }
 
-// Collection returns a collection whose values the session covers like those of other keys. A range has at least what the
+// Collection returns a collection whose rows the session covers like other keys. A range or a count has at least what the
 // session has written or got of its rows, which may need a get for each of them. The session does not remember the other rows of
-// a range, and does not cover counters, sets, maps and watches.
+// a range, and does not cover watches and [Collection.Expiry].
 func (s *Session) Collection(name string, options ...Option) *Collection {
 	return opaque.Content(s.sessionBox).Collection(name, options...)
 }

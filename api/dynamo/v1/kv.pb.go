@@ -501,6 +501,249 @@ func (NodeHealth) EnumDescriptor() ([]byte, []int) {
 	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{7}
 }
 
+// CollectionsRequest asks for a page of collections. Its fields mean the same as in a KeysRequest.
+type CollectionsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prefix        []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	Cursor        []byte                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	R             uint32                 `protobuf:"varint,4,opt,name=r,proto3" json:"r,omitempty"`
+	Quorum        QuorumKind             `protobuf:"varint,5,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CollectionsRequest) Reset() {
+	*x = CollectionsRequest{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CollectionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CollectionsRequest) ProtoMessage() {}
+
+func (x *CollectionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CollectionsRequest.ProtoReflect.Descriptor instead.
+func (*CollectionsRequest) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *CollectionsRequest) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *CollectionsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *CollectionsRequest) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *CollectionsRequest) GetR() uint32 {
+	if x != nil {
+		return x.R
+	}
+	return 0
+}
+
+func (x *CollectionsRequest) GetQuorum() QuorumKind {
+	if x != nil {
+		return x.Quorum
+	}
+	return QuorumKind_QUORUM_KIND_UNSPECIFIED
+}
+
+// CollectionRequest counts or deletes rows. Its fields mean the same as in a RangeRequest.
+type CollectionRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Collection []byte                 `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
+	From       []byte                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To         []byte                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	Prefix     []byte                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Limit is the most rows for this call. 0 means no limit.
+	Limit  uint32     `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	Cursor []byte     `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	R      uint32     `protobuf:"varint,7,opt,name=r,proto3" json:"r,omitempty"`
+	Quorum QuorumKind `protobuf:"varint,8,opt,name=quorum,proto3,enum=dynamo.v1.QuorumKind" json:"quorum,omitempty"`
+	// W is for the deletes, as in a PutRequest.
+	W             uint32 `protobuf:"varint,9,opt,name=w,proto3" json:"w,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CollectionRequest) Reset() {
+	*x = CollectionRequest{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CollectionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CollectionRequest) ProtoMessage() {}
+
+func (x *CollectionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CollectionRequest.ProtoReflect.Descriptor instead.
+func (*CollectionRequest) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *CollectionRequest) GetCollection() []byte {
+	if x != nil {
+		return x.Collection
+	}
+	return nil
+}
+
+func (x *CollectionRequest) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *CollectionRequest) GetTo() []byte {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *CollectionRequest) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *CollectionRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *CollectionRequest) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *CollectionRequest) GetR() uint32 {
+	if x != nil {
+		return x.R
+	}
+	return 0
+}
+
+func (x *CollectionRequest) GetQuorum() QuorumKind {
+	if x != nil {
+		return x.Quorum
+	}
+	return QuorumKind_QUORUM_KIND_UNSPECIFIED
+}
+
+func (x *CollectionRequest) GetW() uint32 {
+	if x != nil {
+		return x.W
+	}
+	return 0
+}
+
+// CollectionReply says how far a count or a delete has come.
+type CollectionReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Rows is the number of rows that this call has counted or deleted.
+	Rows uint64 `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`
+	// Cursor is for the next call. It is empty if no rows are left.
+	Cursor        []byte `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CollectionReply) Reset() {
+	*x = CollectionReply{}
+	mi := &file_dynamo_v1_kv_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CollectionReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CollectionReply) ProtoMessage() {}
+
+func (x *CollectionReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_kv_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CollectionReply.ProtoReflect.Descriptor instead.
+func (*CollectionReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CollectionReply) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *CollectionReply) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
 // RowRequest is a request for a row. The key of its operation is the sort key, and its database must be 0.
 type RowRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -521,7 +764,7 @@ type RowRequest struct {
 
 func (x *RowRequest) Reset() {
 	*x = RowRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[0]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +776,7 @@ func (x *RowRequest) String() string {
 func (*RowRequest) ProtoMessage() {}
 
 func (x *RowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[0]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +789,7 @@ func (x *RowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowRequest.ProtoReflect.Descriptor instead.
 func (*RowRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{0}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RowRequest) GetCollection() []byte {
@@ -694,7 +937,7 @@ type RangeRequest struct {
 
 func (x *RangeRequest) Reset() {
 	*x = RangeRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[1]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +949,7 @@ func (x *RangeRequest) String() string {
 func (*RangeRequest) ProtoMessage() {}
 
 func (x *RangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[1]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +962,7 @@ func (x *RangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeRequest.ProtoReflect.Descriptor instead.
 func (*RangeRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{1}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RangeRequest) GetCollection() []byte {
@@ -806,7 +1049,7 @@ type RangeReply struct {
 
 func (x *RangeReply) Reset() {
 	*x = RangeReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[2]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +1061,7 @@ func (x *RangeReply) String() string {
 func (*RangeReply) ProtoMessage() {}
 
 func (x *RangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[2]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +1074,7 @@ func (x *RangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RangeReply.ProtoReflect.Descriptor instead.
 func (*RangeReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{2}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RangeReply) GetRows() []*Row {
@@ -866,7 +1109,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[3]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +1121,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[3]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +1134,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{3}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Row) GetSortKey() []byte {
@@ -923,7 +1166,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[4]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +1178,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[4]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +1191,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{4}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WatchRequest) GetCollection() []byte {
@@ -996,7 +1239,7 @@ type WatchReply struct {
 
 func (x *WatchReply) Reset() {
 	*x = WatchReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[5]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1251,7 @@ func (x *WatchReply) String() string {
 func (*WatchReply) ProtoMessage() {}
 
 func (x *WatchReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[5]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1264,7 @@ func (x *WatchReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchReply.ProtoReflect.Descriptor instead.
 func (*WatchReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{5}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WatchReply) GetAnew() bool {
@@ -1072,7 +1315,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[6]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1084,7 +1327,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[6]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1097,7 +1340,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{6}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Wait) GetTime() uint64 {
@@ -1136,7 +1379,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1391,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[7]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1404,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{7}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetRequest) GetKey() []byte {
@@ -1233,7 +1476,7 @@ type GetReply struct {
 
 func (x *GetReply) Reset() {
 	*x = GetReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1488,7 @@ func (x *GetReply) String() string {
 func (*GetReply) ProtoMessage() {}
 
 func (x *GetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[8]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1501,7 @@ func (x *GetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReply.ProtoReflect.Descriptor instead.
 func (*GetReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{8}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetReply) GetValues() []*Value {
@@ -1320,7 +1563,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1575,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[9]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1588,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{9}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Value) GetData() []byte {
@@ -1402,7 +1645,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1657,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[10]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1670,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{10}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PutRequest) GetKey() []byte {
@@ -1509,7 +1752,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1764,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[11]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1777,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{11}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeleteRequest) GetKey() []byte {
@@ -1601,7 +1844,7 @@ type KeysRequest struct {
 
 func (x *KeysRequest) Reset() {
 	*x = KeysRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1856,7 @@ func (x *KeysRequest) String() string {
 func (*KeysRequest) ProtoMessage() {}
 
 func (x *KeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[12]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1869,7 @@ func (x *KeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRequest.ProtoReflect.Descriptor instead.
 func (*KeysRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{12}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *KeysRequest) GetPrefix() []byte {
@@ -1693,7 +1936,7 @@ type KeysReply struct {
 
 func (x *KeysReply) Reset() {
 	*x = KeysReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1705,7 +1948,7 @@ func (x *KeysReply) String() string {
 func (*KeysReply) ProtoMessage() {}
 
 func (x *KeysReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[13]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1718,7 +1961,7 @@ func (x *KeysReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysReply.ProtoReflect.Descriptor instead.
 func (*KeysReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{13}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *KeysReply) GetKeys() [][]byte {
@@ -1763,7 +2006,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +2018,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[14]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +2031,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{14}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Content) GetType() KeyType {
@@ -1857,7 +2100,7 @@ type GetExpiryRequest struct {
 
 func (x *GetExpiryRequest) Reset() {
 	*x = GetExpiryRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1869,7 +2112,7 @@ func (x *GetExpiryRequest) String() string {
 func (*GetExpiryRequest) ProtoMessage() {}
 
 func (x *GetExpiryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[15]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1882,7 +2125,7 @@ func (x *GetExpiryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExpiryRequest.ProtoReflect.Descriptor instead.
 func (*GetExpiryRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{15}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetExpiryRequest) GetKey() []byte {
@@ -1945,7 +2188,7 @@ type SetExpiryRequest struct {
 
 func (x *SetExpiryRequest) Reset() {
 	*x = SetExpiryRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2200,7 @@ func (x *SetExpiryRequest) String() string {
 func (*SetExpiryRequest) ProtoMessage() {}
 
 func (x *SetExpiryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[16]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2213,7 @@ func (x *SetExpiryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExpiryRequest.ProtoReflect.Descriptor instead.
 func (*SetExpiryRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{16}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetExpiryRequest) GetKey() []byte {
@@ -2041,7 +2284,7 @@ type ExpiryReply struct {
 
 func (x *ExpiryReply) Reset() {
 	*x = ExpiryReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2296,7 @@ func (x *ExpiryReply) String() string {
 func (*ExpiryReply) ProtoMessage() {}
 
 func (x *ExpiryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[17]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2309,7 @@ func (x *ExpiryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryReply.ProtoReflect.Descriptor instead.
 func (*ExpiryReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{17}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ExpiryReply) GetExists() bool {
@@ -2129,7 +2372,7 @@ type FieldsRequest struct {
 
 func (x *FieldsRequest) Reset() {
 	*x = FieldsRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2384,7 @@ func (x *FieldsRequest) String() string {
 func (*FieldsRequest) ProtoMessage() {}
 
 func (x *FieldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[18]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2397,7 @@ func (x *FieldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldsRequest.ProtoReflect.Descriptor instead.
 func (*FieldsRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{18}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FieldsRequest) GetKey() []byte {
@@ -2211,13 +2454,15 @@ type FieldsReply struct {
 	Required  uint32 `protobuf:"varint,5,opt,name=required,proto3" json:"required,omitempty"`
 	// Options_applied is always set, except by the releases that ignore blocking_repair and seen.
 	OptionsApplied bool `protobuf:"varint,6,opt,name=options_applied,json=optionsApplied,proto3" json:"options_applied,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Context covers what was read, for the field seen of a later request. Releases before 0.5 send none.
+	Context       []byte `protobuf:"bytes,7,opt,name=context,proto3" json:"context,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FieldsReply) Reset() {
 	*x = FieldsReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2229,7 +2474,7 @@ func (x *FieldsReply) String() string {
 func (*FieldsReply) ProtoMessage() {}
 
 func (x *FieldsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[19]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2242,7 +2487,7 @@ func (x *FieldsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldsReply.ProtoReflect.Descriptor instead.
 func (*FieldsReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{19}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FieldsReply) GetType() KeyType {
@@ -2287,6 +2532,13 @@ func (x *FieldsReply) GetOptionsApplied() bool {
 	return false
 }
 
+func (x *FieldsReply) GetContext() []byte {
+	if x != nil {
+		return x.Context
+	}
+	return nil
+}
+
 // Field is a member of a set, or a field of a map with its value.
 type Field struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2298,7 +2550,7 @@ type Field struct {
 
 func (x *Field) Reset() {
 	*x = Field{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2562,7 @@ func (x *Field) String() string {
 func (*Field) ProtoMessage() {}
 
 func (x *Field) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[20]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2575,7 @@ func (x *Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Field.ProtoReflect.Descriptor instead.
 func (*Field) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{20}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Field) GetName() []byte {
@@ -2353,15 +2605,18 @@ type UpdateRequest struct {
 	WriteId []byte     `protobuf:"bytes,6,opt,name=write_id,json=writeId,proto3" json:"write_id,omitempty"`
 	// Ttl or expires sets when the whole key expires, in one step with the changes. Without both, the key keeps its
 	// expiry. Older releases ignore them; see Request.ending_update.
-	Ttl           uint64 `protobuf:"varint,7,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	Expires       int64  `protobuf:"fixed64,8,opt,name=expires,proto3" json:"expires,omitempty"`
+	Ttl     uint64 `protobuf:"varint,7,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Expires int64  `protobuf:"fixed64,8,opt,name=expires,proto3" json:"expires,omitempty"`
+	// Seen is a context that the client got for this key. The changes apply to a state that covers it, or the request fails with
+	// REASON_STALE. Releases before 0.5 ignore it.
+	Seen          []byte `protobuf:"bytes,9,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateRequest) Reset() {
 	*x = UpdateRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2373,7 +2628,7 @@ func (x *UpdateRequest) String() string {
 func (*UpdateRequest) ProtoMessage() {}
 
 func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[21]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2386,7 +2641,7 @@ func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{21}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UpdateRequest) GetKey() []byte {
@@ -2445,6 +2700,13 @@ func (x *UpdateRequest) GetExpires() int64 {
 	return 0
 }
 
+func (x *UpdateRequest) GetSeen() []byte {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
 // Change is a change of a counter, a member or a field.
 type Change struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2458,7 +2720,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2470,7 +2732,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[22]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2483,7 +2745,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{22}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Change) GetAction() Action {
@@ -2521,16 +2783,18 @@ type UpdateReply struct {
 	// removed.
 	Number int64 `protobuf:"zigzag64,1,opt,name=number,proto3" json:"number,omitempty"`
 	// The rest has the same meaning as in a WriteReply.
-	Replicas      uint32 `protobuf:"varint,2,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	Hinted        uint32 `protobuf:"varint,3,opt,name=hinted,proto3" json:"hinted,omitempty"`
-	Required      uint32 `protobuf:"varint,4,opt,name=required,proto3" json:"required,omitempty"`
+	Replicas uint32 `protobuf:"varint,2,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	Hinted   uint32 `protobuf:"varint,3,opt,name=hinted,proto3" json:"hinted,omitempty"`
+	Required uint32 `protobuf:"varint,4,opt,name=required,proto3" json:"required,omitempty"`
+	// Context covers the update, as in a FieldsReply.
+	Context       []byte `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateReply) Reset() {
 	*x = UpdateReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2542,7 +2806,7 @@ func (x *UpdateReply) String() string {
 func (*UpdateReply) ProtoMessage() {}
 
 func (x *UpdateReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[23]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2819,7 @@ func (x *UpdateReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateReply.ProtoReflect.Descriptor instead.
 func (*UpdateReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UpdateReply) GetNumber() int64 {
@@ -2586,6 +2850,13 @@ func (x *UpdateReply) GetRequired() uint32 {
 	return 0
 }
 
+func (x *UpdateReply) GetContext() []byte {
+	if x != nil {
+		return x.Context
+	}
+	return nil
+}
+
 // WriteReply is the result of a write that W nodes have stored.
 type WriteReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2602,7 +2873,7 @@ type WriteReply struct {
 
 func (x *WriteReply) Reset() {
 	*x = WriteReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2614,7 +2885,7 @@ func (x *WriteReply) String() string {
 func (*WriteReply) ProtoMessage() {}
 
 func (x *WriteReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[24]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2627,7 +2898,7 @@ func (x *WriteReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteReply.ProtoReflect.Descriptor instead.
 func (*WriteReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WriteReply) GetContext() []byte {
@@ -2671,7 +2942,7 @@ type GuardedGetRequest struct {
 
 func (x *GuardedGetRequest) Reset() {
 	*x = GuardedGetRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2683,7 +2954,7 @@ func (x *GuardedGetRequest) String() string {
 func (*GuardedGetRequest) ProtoMessage() {}
 
 func (x *GuardedGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[25]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2696,7 +2967,7 @@ func (x *GuardedGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedGetRequest.ProtoReflect.Descriptor instead.
 func (*GuardedGetRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GuardedGetRequest) GetKey() []byte {
@@ -2735,7 +3006,7 @@ type GuardedValue struct {
 
 func (x *GuardedValue) Reset() {
 	*x = GuardedValue{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2747,7 +3018,7 @@ func (x *GuardedValue) String() string {
 func (*GuardedValue) ProtoMessage() {}
 
 func (x *GuardedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[26]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +3031,7 @@ func (x *GuardedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedValue.ProtoReflect.Descriptor instead.
 func (*GuardedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GuardedValue) GetVersion() uint64 {
@@ -2800,7 +3071,7 @@ type GuardedPutRequest struct {
 
 func (x *GuardedPutRequest) Reset() {
 	*x = GuardedPutRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +3083,7 @@ func (x *GuardedPutRequest) String() string {
 func (*GuardedPutRequest) ProtoMessage() {}
 
 func (x *GuardedPutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[27]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +3096,7 @@ func (x *GuardedPutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedPutRequest.ProtoReflect.Descriptor instead.
 func (*GuardedPutRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GuardedPutRequest) GetKey() []byte {
@@ -2882,7 +3153,7 @@ type GuardedDeleteRequest struct {
 
 func (x *GuardedDeleteRequest) Reset() {
 	*x = GuardedDeleteRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +3165,7 @@ func (x *GuardedDeleteRequest) String() string {
 func (*GuardedDeleteRequest) ProtoMessage() {}
 
 func (x *GuardedDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[28]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +3178,7 @@ func (x *GuardedDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedDeleteRequest.ProtoReflect.Descriptor instead.
 func (*GuardedDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GuardedDeleteRequest) GetKey() []byte {
@@ -2949,7 +3220,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2961,7 +3232,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[29]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2974,7 +3245,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{29}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Condition) GetKind() ConditionKind {
@@ -3016,7 +3287,7 @@ type GuardedWriteReply struct {
 
 func (x *GuardedWriteReply) Reset() {
 	*x = GuardedWriteReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3028,7 +3299,7 @@ func (x *GuardedWriteReply) String() string {
 func (*GuardedWriteReply) ProtoMessage() {}
 
 func (x *GuardedWriteReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[30]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3041,7 +3312,7 @@ func (x *GuardedWriteReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedWriteReply.ProtoReflect.Descriptor instead.
 func (*GuardedWriteReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{30}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GuardedWriteReply) GetVersion() uint64 {
@@ -3065,7 +3336,7 @@ type GuardedKeysRequest struct {
 
 func (x *GuardedKeysRequest) Reset() {
 	*x = GuardedKeysRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3077,7 +3348,7 @@ func (x *GuardedKeysRequest) String() string {
 func (*GuardedKeysRequest) ProtoMessage() {}
 
 func (x *GuardedKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[31]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3090,7 +3361,7 @@ func (x *GuardedKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardedKeysRequest.ProtoReflect.Descriptor instead.
 func (*GuardedKeysRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{31}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GuardedKeysRequest) GetPrefix() []byte {
@@ -3157,7 +3428,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3169,7 +3440,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[32]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3182,7 +3453,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Failure) GetReason() Reason {
@@ -3271,7 +3542,7 @@ type Requests struct {
 
 func (x *Requests) Reset() {
 	*x = Requests{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[33]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3283,7 +3554,7 @@ func (x *Requests) String() string {
 func (*Requests) ProtoMessage() {}
 
 func (x *Requests) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[33]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3296,7 +3567,7 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requests.ProtoReflect.Descriptor instead.
 func (*Requests) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{33}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Requests) GetRequests() []*Request {
@@ -3346,6 +3617,8 @@ type Request struct {
 	//	*Request_SetExpiry
 	//	*Request_Row
 	//	*Request_Range
+	//	*Request_Collections
+	//	*Request_Count
 	//	*Request_Watch
 	Op isRequest_Op `protobuf_oneof:"op"`
 	// Traceparent is the W3C trace context of the request. An empty or malformed one is ignored.
@@ -3365,7 +3638,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[34]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3377,7 +3650,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[34]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3390,7 +3663,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{34}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Request) GetId() uint64 {
@@ -3558,6 +3831,24 @@ func (x *Request) GetRange() *RangeRequest {
 	return nil
 }
 
+func (x *Request) GetCollections() *CollectionsRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Collections); ok {
+			return x.Collections
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetCount() *CollectionRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Count); ok {
+			return x.Count
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetWatch() *WatchRequest {
 	if x != nil {
 		if x, ok := x.Op.(*Request_Watch); ok {
@@ -3667,6 +3958,14 @@ type Request_Range struct {
 	Range *RangeRequest `protobuf:"bytes,22,opt,name=range,proto3,oneof"`
 }
 
+type Request_Collections struct {
+	Collections *CollectionsRequest `protobuf:"bytes,30,opt,name=collections,proto3,oneof"`
+}
+
+type Request_Count struct {
+	Count *CollectionRequest `protobuf:"bytes,31,opt,name=count,proto3,oneof"`
+}
+
 type Request_Watch struct {
 	Watch *WatchRequest `protobuf:"bytes,23,opt,name=watch,proto3,oneof"`
 }
@@ -3703,6 +4002,10 @@ func (*Request_Row) isRequest_Op() {}
 
 func (*Request_Range) isRequest_Op() {}
 
+func (*Request_Collections) isRequest_Op() {}
+
+func (*Request_Count) isRequest_Op() {}
+
 func (*Request_Watch) isRequest_Op() {}
 
 // Replies is one message from the node in a Stream.
@@ -3722,7 +4025,7 @@ type Replies struct {
 
 func (x *Replies) Reset() {
 	*x = Replies{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[35]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3734,7 +4037,7 @@ func (x *Replies) String() string {
 func (*Replies) ProtoMessage() {}
 
 func (x *Replies) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[35]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3747,7 +4050,7 @@ func (x *Replies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replies.ProtoReflect.Descriptor instead.
 func (*Replies) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{35}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Replies) GetReplies() []*Reply {
@@ -3787,6 +4090,7 @@ type Reply struct {
 	//	*Reply_GuardedWritten
 	//	*Reply_Expiry
 	//	*Reply_Range
+	//	*Reply_Counted
 	//	*Reply_Watch
 	Result        isReply_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
@@ -3795,7 +4099,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[36]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3807,7 +4111,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[36]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3820,7 +4124,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{36}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Reply) GetId() uint64 {
@@ -3927,6 +4231,15 @@ func (x *Reply) GetRange() *RangeReply {
 	return nil
 }
 
+func (x *Reply) GetCounted() *CollectionReply {
+	if x != nil {
+		if x, ok := x.Result.(*Reply_Counted); ok {
+			return x.Counted
+		}
+	}
+	return nil
+}
+
 func (x *Reply) GetWatch() *WatchReply {
 	if x != nil {
 		if x, ok := x.Result.(*Reply_Watch); ok {
@@ -3980,6 +4293,10 @@ type Reply_Range struct {
 	Range *RangeReply `protobuf:"bytes,11,opt,name=range,proto3,oneof"`
 }
 
+type Reply_Counted struct {
+	Counted *CollectionReply `protobuf:"bytes,20,opt,name=counted,proto3,oneof"`
+}
+
 type Reply_Watch struct {
 	Watch *WatchReply `protobuf:"bytes,12,opt,name=watch,proto3,oneof"`
 }
@@ -4004,6 +4321,8 @@ func (*Reply_Expiry) isReply_Result() {}
 
 func (*Reply_Range) isReply_Result() {}
 
+func (*Reply_Counted) isReply_Result() {}
+
 func (*Reply_Watch) isReply_Result() {}
 
 // TopologyRequest asks for the topology.
@@ -4015,7 +4334,7 @@ type TopologyRequest struct {
 
 func (x *TopologyRequest) Reset() {
 	*x = TopologyRequest{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[37]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4027,7 +4346,7 @@ func (x *TopologyRequest) String() string {
 func (*TopologyRequest) ProtoMessage() {}
 
 func (x *TopologyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[37]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4040,7 +4359,7 @@ func (x *TopologyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopologyRequest.ProtoReflect.Descriptor instead.
 func (*TopologyRequest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{37}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{40}
 }
 
 // TopologyReply lists the nodes and the owners of the partitions. If each datacentre has its own copies
@@ -4075,7 +4394,7 @@ type TopologyReply struct {
 
 func (x *TopologyReply) Reset() {
 	*x = TopologyReply{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[38]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4087,7 +4406,7 @@ func (x *TopologyReply) String() string {
 func (*TopologyReply) ProtoMessage() {}
 
 func (x *TopologyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[38]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4100,7 +4419,7 @@ func (x *TopologyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopologyReply.ProtoReflect.Descriptor instead.
 func (*TopologyReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{38}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TopologyReply) GetLayout() uint64 {
@@ -4184,7 +4503,7 @@ type TopologyNode struct {
 
 func (x *TopologyNode) Reset() {
 	*x = TopologyNode{}
-	mi := &file_dynamo_v1_kv_proto_msgTypes[39]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4196,7 +4515,7 @@ func (x *TopologyNode) String() string {
 func (*TopologyNode) ProtoMessage() {}
 
 func (x *TopologyNode) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_kv_proto_msgTypes[39]
+	mi := &file_dynamo_v1_kv_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4209,7 +4528,7 @@ func (x *TopologyNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopologyNode.ProtoReflect.Descriptor instead.
 func (*TopologyNode) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{39}
+	return file_dynamo_v1_kv_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TopologyNode) GetId() string {
@@ -4251,7 +4570,28 @@ var File_dynamo_v1_kv_proto protoreflect.FileDescriptor
 
 const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x12dynamo/v1/kv.proto\x12\tdynamo.v1\"\xa0\x03\n" +
+	"\x12dynamo/v1/kv.proto\x12\tdynamo.v1\"\x97\x01\n" +
+	"\x12CollectionsRequest\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\f\n" +
+	"\x01r\x18\x04 \x01(\rR\x01r\x12-\n" +
+	"\x06quorum\x18\x05 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\"\xe8\x01\n" +
+	"\x11CollectionRequest\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x01 \x01(\fR\n" +
+	"collection\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\fR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\fR\x02to\x12\x16\n" +
+	"\x06prefix\x18\x04 \x01(\fR\x06prefix\x12\x14\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x16\n" +
+	"\x06cursor\x18\x06 \x01(\fR\x06cursor\x12\f\n" +
+	"\x01r\x18\a \x01(\rR\x01r\x12-\n" +
+	"\x06quorum\x18\b \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\f\n" +
+	"\x01w\x18\t \x01(\rR\x01w\"=\n" +
+	"\x0fCollectionReply\x12\x12\n" +
+	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"\xa0\x03\n" +
 	"\n" +
 	"RowRequest\x12\x1e\n" +
 	"\n" +
@@ -4394,17 +4734,18 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06quorum\x18\x03 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x14\n" +
 	"\x05names\x18\x04 \x03(\fR\x05names\x12'\n" +
 	"\x0fblocking_repair\x18\x05 \x01(\bR\x0eblockingRepair\x12\x12\n" +
-	"\x04seen\x18\x06 \x01(\fR\x04seen\"\xde\x01\n" +
+	"\x04seen\x18\x06 \x01(\fR\x04seen\"\xf8\x01\n" +
 	"\vFieldsReply\x12&\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x12.dynamo.v1.KeyTypeR\x04type\x12(\n" +
 	"\x06fields\x18\x02 \x03(\v2\x10.dynamo.v1.FieldR\x06fields\x12\x1a\n" +
 	"\breplicas\x18\x03 \x01(\rR\breplicas\x12\x1c\n" +
 	"\tfallbacks\x18\x04 \x01(\rR\tfallbacks\x12\x1a\n" +
 	"\brequired\x18\x05 \x01(\rR\brequired\x12'\n" +
-	"\x0foptions_applied\x18\x06 \x01(\bR\x0eoptionsApplied\"1\n" +
+	"\x0foptions_applied\x18\x06 \x01(\bR\x0eoptionsApplied\x12\x18\n" +
+	"\acontext\x18\a \x01(\fR\acontext\"1\n" +
 	"\x05Field\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xfa\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\x8e\x02\n" +
 	"\rUpdateRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12&\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x12.dynamo.v1.KeyTypeR\x04type\x12+\n" +
@@ -4413,17 +4754,19 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x06quorum\x18\x05 \x01(\x0e2\x15.dynamo.v1.QuorumKindR\x06quorum\x12\x19\n" +
 	"\bwrite_id\x18\x06 \x01(\fR\awriteId\x12\x10\n" +
 	"\x03ttl\x18\a \x01(\x04R\x03ttl\x12\x18\n" +
-	"\aexpires\x18\b \x01(\x10R\aexpires\"w\n" +
+	"\aexpires\x18\b \x01(\x10R\aexpires\x12\x12\n" +
+	"\x04seen\x18\t \x01(\fR\x04seen\"w\n" +
 	"\x06Change\x12)\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x11.dynamo.v1.ActionR\x06action\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\fR\x05field\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x16\n" +
-	"\x06number\x18\x04 \x01(\x12R\x06number\"u\n" +
+	"\x06number\x18\x04 \x01(\x12R\x06number\"\x8f\x01\n" +
 	"\vUpdateReply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x12R\x06number\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\rR\breplicas\x12\x16\n" +
 	"\x06hinted\x18\x03 \x01(\rR\x06hinted\x12\x1a\n" +
-	"\brequired\x18\x04 \x01(\rR\brequired\"v\n" +
+	"\brequired\x18\x04 \x01(\rR\brequired\x12\x18\n" +
+	"\acontext\x18\x05 \x01(\fR\acontext\"v\n" +
 	"\n" +
 	"WriteReply\x12\x18\n" +
 	"\acontext\x18\x01 \x01(\fR\acontext\x12\x1a\n" +
@@ -4478,7 +4821,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\bRequests\x12.\n" +
 	"\brequests\x18\x01 \x03(\v2\x12.dynamo.v1.RequestR\brequests\x12$\n" +
 	"\rauthorization\x18\x02 \x01(\tR\rauthorization\x12\x16\n" +
-	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\xf6\b\n" +
+	"\x06cancel\x18\x03 \x03(\x04R\x06cancel\"\xef\t\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\atimeout\x18\x02 \x01(\x04R\atimeout\x12)\n" +
@@ -4503,7 +4846,9 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"set_expiry\x18\x14 \x01(\v2\x1b.dynamo.v1.SetExpiryRequestH\x00R\tsetExpiry\x12)\n" +
 	"\x03row\x18\x15 \x01(\v2\x15.dynamo.v1.RowRequestH\x00R\x03row\x12/\n" +
-	"\x05range\x18\x16 \x01(\v2\x17.dynamo.v1.RangeRequestH\x00R\x05range\x12/\n" +
+	"\x05range\x18\x16 \x01(\v2\x17.dynamo.v1.RangeRequestH\x00R\x05range\x12A\n" +
+	"\vcollections\x18\x1e \x01(\v2\x1d.dynamo.v1.CollectionsRequestH\x00R\vcollections\x124\n" +
+	"\x05count\x18\x1f \x01(\v2\x1c.dynamo.v1.CollectionRequestH\x00R\x05count\x12/\n" +
 	"\x05watch\x18\x17 \x01(\v2\x17.dynamo.v1.WatchRequestH\x00R\x05watch\x12 \n" +
 	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\x12\x1d\n" +
 	"\n" +
@@ -4514,7 +4859,7 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\aReplies\x12*\n" +
 	"\areplies\x18\x01 \x03(\v2\x10.dynamo.v1.ReplyR\areplies\x12\x18\n" +
 	"\aleaving\x18\x02 \x01(\bR\aleaving\x12\x14\n" +
-	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\xd4\x04\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\"\x8c\x05\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x03got\x18\x02 \x01(\v2\x13.dynamo.v1.GetReplyH\x00R\x03got\x121\n" +
@@ -4528,7 +4873,8 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x0fguarded_written\x18\t \x01(\v2\x1c.dynamo.v1.GuardedWriteReplyH\x00R\x0eguardedWritten\x120\n" +
 	"\x06expiry\x18\n" +
 	" \x01(\v2\x16.dynamo.v1.ExpiryReplyH\x00R\x06expiry\x12-\n" +
-	"\x05range\x18\v \x01(\v2\x15.dynamo.v1.RangeReplyH\x00R\x05range\x12-\n" +
+	"\x05range\x18\v \x01(\v2\x15.dynamo.v1.RangeReplyH\x00R\x05range\x126\n" +
+	"\acounted\x18\x14 \x01(\v2\x1a.dynamo.v1.CollectionReplyH\x00R\acounted\x12-\n" +
 	"\x05watch\x18\f \x01(\v2\x15.dynamo.v1.WatchReplyH\x00R\x05watchB\b\n" +
 	"\x06result\"\x11\n" +
 	"\x0fTopologyRequest\"\x90\x02\n" +
@@ -4640,7 +4986,11 @@ const file_dynamo_v1_kv_proto_rawDesc = "" +
 	"\x04Rows\x12-\n" +
 	"\x02Do\x12\x15.dynamo.v1.RowRequest\x1a\x10.dynamo.v1.Reply\x127\n" +
 	"\x05Range\x12\x17.dynamo.v1.RangeRequest\x1a\x15.dynamo.v1.RangeReply\x129\n" +
-	"\x05Watch\x12\x17.dynamo.v1.WatchRequest\x1a\x15.dynamo.v1.WatchReply0\x01B4Z2github.com/dynamo-kv/dynamo/api/dynamo/v1;dynamov1b\x06proto3"
+	"\x05Watch\x12\x17.dynamo.v1.WatchRequest\x1a\x15.dynamo.v1.WatchReply0\x012\xd1\x01\n" +
+	"\vCollections\x12;\n" +
+	"\x04List\x12\x1d.dynamo.v1.CollectionsRequest\x1a\x14.dynamo.v1.KeysReply\x12A\n" +
+	"\x05Count\x12\x1c.dynamo.v1.CollectionRequest\x1a\x1a.dynamo.v1.CollectionReply\x12B\n" +
+	"\x06Delete\x12\x1c.dynamo.v1.CollectionRequest\x1a\x1a.dynamo.v1.CollectionReplyB4Z2github.com/dynamo-kv/dynamo/api/dynamo/v1;dynamov1b\x06proto3"
 
 var (
 	file_dynamo_v1_kv_proto_rawDescOnce sync.Once
@@ -4655,7 +5005,7 @@ func file_dynamo_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_dynamo_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_dynamo_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_dynamo_v1_kv_proto_goTypes = []any{
 	(KeyType)(0),                 // 0: dynamo.v1.KeyType
 	(Action)(0),                  // 1: dynamo.v1.Action
@@ -4665,159 +5015,173 @@ var file_dynamo_v1_kv_proto_goTypes = []any{
 	(WriteOutcome)(0),            // 5: dynamo.v1.WriteOutcome
 	(RepeatKind)(0),              // 6: dynamo.v1.RepeatKind
 	(NodeHealth)(0),              // 7: dynamo.v1.NodeHealth
-	(*RowRequest)(nil),           // 8: dynamo.v1.RowRequest
-	(*RangeRequest)(nil),         // 9: dynamo.v1.RangeRequest
-	(*RangeReply)(nil),           // 10: dynamo.v1.RangeReply
-	(*Row)(nil),                  // 11: dynamo.v1.Row
-	(*WatchRequest)(nil),         // 12: dynamo.v1.WatchRequest
-	(*WatchReply)(nil),           // 13: dynamo.v1.WatchReply
-	(*Wait)(nil),                 // 14: dynamo.v1.Wait
-	(*GetRequest)(nil),           // 15: dynamo.v1.GetRequest
-	(*GetReply)(nil),             // 16: dynamo.v1.GetReply
-	(*Value)(nil),                // 17: dynamo.v1.Value
-	(*PutRequest)(nil),           // 18: dynamo.v1.PutRequest
-	(*DeleteRequest)(nil),        // 19: dynamo.v1.DeleteRequest
-	(*KeysRequest)(nil),          // 20: dynamo.v1.KeysRequest
-	(*KeysReply)(nil),            // 21: dynamo.v1.KeysReply
-	(*Content)(nil),              // 22: dynamo.v1.Content
-	(*GetExpiryRequest)(nil),     // 23: dynamo.v1.GetExpiryRequest
-	(*SetExpiryRequest)(nil),     // 24: dynamo.v1.SetExpiryRequest
-	(*ExpiryReply)(nil),          // 25: dynamo.v1.ExpiryReply
-	(*FieldsRequest)(nil),        // 26: dynamo.v1.FieldsRequest
-	(*FieldsReply)(nil),          // 27: dynamo.v1.FieldsReply
-	(*Field)(nil),                // 28: dynamo.v1.Field
-	(*UpdateRequest)(nil),        // 29: dynamo.v1.UpdateRequest
-	(*Change)(nil),               // 30: dynamo.v1.Change
-	(*UpdateReply)(nil),          // 31: dynamo.v1.UpdateReply
-	(*WriteReply)(nil),           // 32: dynamo.v1.WriteReply
-	(*GuardedGetRequest)(nil),    // 33: dynamo.v1.GuardedGetRequest
-	(*GuardedValue)(nil),         // 34: dynamo.v1.GuardedValue
-	(*GuardedPutRequest)(nil),    // 35: dynamo.v1.GuardedPutRequest
-	(*GuardedDeleteRequest)(nil), // 36: dynamo.v1.GuardedDeleteRequest
-	(*Condition)(nil),            // 37: dynamo.v1.Condition
-	(*GuardedWriteReply)(nil),    // 38: dynamo.v1.GuardedWriteReply
-	(*GuardedKeysRequest)(nil),   // 39: dynamo.v1.GuardedKeysRequest
-	(*Failure)(nil),              // 40: dynamo.v1.Failure
-	(*Requests)(nil),             // 41: dynamo.v1.Requests
-	(*Request)(nil),              // 42: dynamo.v1.Request
-	(*Replies)(nil),              // 43: dynamo.v1.Replies
-	(*Reply)(nil),                // 44: dynamo.v1.Reply
-	(*TopologyRequest)(nil),      // 45: dynamo.v1.TopologyRequest
-	(*TopologyReply)(nil),        // 46: dynamo.v1.TopologyReply
-	(*TopologyNode)(nil),         // 47: dynamo.v1.TopologyNode
+	(*CollectionsRequest)(nil),   // 8: dynamo.v1.CollectionsRequest
+	(*CollectionRequest)(nil),    // 9: dynamo.v1.CollectionRequest
+	(*CollectionReply)(nil),      // 10: dynamo.v1.CollectionReply
+	(*RowRequest)(nil),           // 11: dynamo.v1.RowRequest
+	(*RangeRequest)(nil),         // 12: dynamo.v1.RangeRequest
+	(*RangeReply)(nil),           // 13: dynamo.v1.RangeReply
+	(*Row)(nil),                  // 14: dynamo.v1.Row
+	(*WatchRequest)(nil),         // 15: dynamo.v1.WatchRequest
+	(*WatchReply)(nil),           // 16: dynamo.v1.WatchReply
+	(*Wait)(nil),                 // 17: dynamo.v1.Wait
+	(*GetRequest)(nil),           // 18: dynamo.v1.GetRequest
+	(*GetReply)(nil),             // 19: dynamo.v1.GetReply
+	(*Value)(nil),                // 20: dynamo.v1.Value
+	(*PutRequest)(nil),           // 21: dynamo.v1.PutRequest
+	(*DeleteRequest)(nil),        // 22: dynamo.v1.DeleteRequest
+	(*KeysRequest)(nil),          // 23: dynamo.v1.KeysRequest
+	(*KeysReply)(nil),            // 24: dynamo.v1.KeysReply
+	(*Content)(nil),              // 25: dynamo.v1.Content
+	(*GetExpiryRequest)(nil),     // 26: dynamo.v1.GetExpiryRequest
+	(*SetExpiryRequest)(nil),     // 27: dynamo.v1.SetExpiryRequest
+	(*ExpiryReply)(nil),          // 28: dynamo.v1.ExpiryReply
+	(*FieldsRequest)(nil),        // 29: dynamo.v1.FieldsRequest
+	(*FieldsReply)(nil),          // 30: dynamo.v1.FieldsReply
+	(*Field)(nil),                // 31: dynamo.v1.Field
+	(*UpdateRequest)(nil),        // 32: dynamo.v1.UpdateRequest
+	(*Change)(nil),               // 33: dynamo.v1.Change
+	(*UpdateReply)(nil),          // 34: dynamo.v1.UpdateReply
+	(*WriteReply)(nil),           // 35: dynamo.v1.WriteReply
+	(*GuardedGetRequest)(nil),    // 36: dynamo.v1.GuardedGetRequest
+	(*GuardedValue)(nil),         // 37: dynamo.v1.GuardedValue
+	(*GuardedPutRequest)(nil),    // 38: dynamo.v1.GuardedPutRequest
+	(*GuardedDeleteRequest)(nil), // 39: dynamo.v1.GuardedDeleteRequest
+	(*Condition)(nil),            // 40: dynamo.v1.Condition
+	(*GuardedWriteReply)(nil),    // 41: dynamo.v1.GuardedWriteReply
+	(*GuardedKeysRequest)(nil),   // 42: dynamo.v1.GuardedKeysRequest
+	(*Failure)(nil),              // 43: dynamo.v1.Failure
+	(*Requests)(nil),             // 44: dynamo.v1.Requests
+	(*Request)(nil),              // 45: dynamo.v1.Request
+	(*Replies)(nil),              // 46: dynamo.v1.Replies
+	(*Reply)(nil),                // 47: dynamo.v1.Reply
+	(*TopologyRequest)(nil),      // 48: dynamo.v1.TopologyRequest
+	(*TopologyReply)(nil),        // 49: dynamo.v1.TopologyReply
+	(*TopologyNode)(nil),         // 50: dynamo.v1.TopologyNode
 }
 var file_dynamo_v1_kv_proto_depIdxs = []int32{
-	15, // 0: dynamo.v1.RowRequest.get:type_name -> dynamo.v1.GetRequest
-	18, // 1: dynamo.v1.RowRequest.put:type_name -> dynamo.v1.PutRequest
-	19, // 2: dynamo.v1.RowRequest.delete:type_name -> dynamo.v1.DeleteRequest
-	26, // 3: dynamo.v1.RowRequest.fields:type_name -> dynamo.v1.FieldsRequest
-	29, // 4: dynamo.v1.RowRequest.update:type_name -> dynamo.v1.UpdateRequest
-	23, // 5: dynamo.v1.RowRequest.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
-	24, // 6: dynamo.v1.RowRequest.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
-	3,  // 7: dynamo.v1.RangeRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	11, // 8: dynamo.v1.RangeReply.rows:type_name -> dynamo.v1.Row
-	22, // 9: dynamo.v1.Row.content:type_name -> dynamo.v1.Content
-	11, // 10: dynamo.v1.WatchReply.rows:type_name -> dynamo.v1.Row
-	3,  // 11: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	14, // 12: dynamo.v1.GetRequest.wait:type_name -> dynamo.v1.Wait
-	17, // 13: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
-	3,  // 14: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 15: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 16: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	22, // 17: dynamo.v1.KeysReply.contents:type_name -> dynamo.v1.Content
-	0,  // 18: dynamo.v1.Content.type:type_name -> dynamo.v1.KeyType
-	17, // 19: dynamo.v1.Content.values:type_name -> dynamo.v1.Value
-	28, // 20: dynamo.v1.Content.fields:type_name -> dynamo.v1.Field
-	3,  // 21: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 22: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	3,  // 23: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	0,  // 24: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
-	28, // 25: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
-	0,  // 26: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
-	30, // 27: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
-	3,  // 28: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
-	1,  // 29: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
-	14, // 30: dynamo.v1.GuardedGetRequest.wait:type_name -> dynamo.v1.Wait
-	37, // 31: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
-	37, // 32: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
-	2,  // 33: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
-	4,  // 34: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
-	5,  // 35: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
-	34, // 36: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
-	42, // 37: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
-	15, // 38: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
-	18, // 39: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
-	19, // 40: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
-	20, // 41: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
-	18, // 42: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
-	26, // 43: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
-	29, // 44: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
-	33, // 45: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
-	35, // 46: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
-	36, // 47: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
-	39, // 48: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
-	29, // 49: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
-	23, // 50: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
-	24, // 51: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
-	8,  // 52: dynamo.v1.Request.row:type_name -> dynamo.v1.RowRequest
-	9,  // 53: dynamo.v1.Request.range:type_name -> dynamo.v1.RangeRequest
-	12, // 54: dynamo.v1.Request.watch:type_name -> dynamo.v1.WatchRequest
-	6,  // 55: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
-	44, // 56: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
-	16, // 57: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
-	32, // 58: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
-	40, // 59: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
-	21, // 60: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
-	27, // 61: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
-	31, // 62: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
-	34, // 63: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
-	38, // 64: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
-	25, // 65: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
-	10, // 66: dynamo.v1.Reply.range:type_name -> dynamo.v1.RangeReply
-	13, // 67: dynamo.v1.Reply.watch:type_name -> dynamo.v1.WatchReply
-	47, // 68: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
-	7,  // 69: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
-	15, // 70: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
-	18, // 71: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
-	19, // 72: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
-	41, // 73: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
-	45, // 74: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
-	45, // 75: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
-	20, // 76: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
-	26, // 77: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
-	29, // 78: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
-	33, // 79: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
-	35, // 80: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
-	36, // 81: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
-	39, // 82: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
-	23, // 83: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
-	24, // 84: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
-	8,  // 85: dynamo.v1.Rows.Do:input_type -> dynamo.v1.RowRequest
-	9,  // 86: dynamo.v1.Rows.Range:input_type -> dynamo.v1.RangeRequest
-	12, // 87: dynamo.v1.Rows.Watch:input_type -> dynamo.v1.WatchRequest
-	16, // 88: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
-	32, // 89: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
-	32, // 90: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
-	43, // 91: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
-	46, // 92: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
-	46, // 93: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
-	21, // 94: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
-	27, // 95: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
-	31, // 96: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
-	34, // 97: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
-	38, // 98: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
-	38, // 99: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
-	21, // 100: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
-	25, // 101: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
-	25, // 102: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
-	44, // 103: dynamo.v1.Rows.Do:output_type -> dynamo.v1.Reply
-	10, // 104: dynamo.v1.Rows.Range:output_type -> dynamo.v1.RangeReply
-	13, // 105: dynamo.v1.Rows.Watch:output_type -> dynamo.v1.WatchReply
-	88, // [88:106] is the sub-list for method output_type
-	70, // [70:88] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	3,  // 0: dynamo.v1.CollectionsRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 1: dynamo.v1.CollectionRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	18, // 2: dynamo.v1.RowRequest.get:type_name -> dynamo.v1.GetRequest
+	21, // 3: dynamo.v1.RowRequest.put:type_name -> dynamo.v1.PutRequest
+	22, // 4: dynamo.v1.RowRequest.delete:type_name -> dynamo.v1.DeleteRequest
+	29, // 5: dynamo.v1.RowRequest.fields:type_name -> dynamo.v1.FieldsRequest
+	32, // 6: dynamo.v1.RowRequest.update:type_name -> dynamo.v1.UpdateRequest
+	26, // 7: dynamo.v1.RowRequest.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
+	27, // 8: dynamo.v1.RowRequest.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
+	3,  // 9: dynamo.v1.RangeRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	14, // 10: dynamo.v1.RangeReply.rows:type_name -> dynamo.v1.Row
+	25, // 11: dynamo.v1.Row.content:type_name -> dynamo.v1.Content
+	14, // 12: dynamo.v1.WatchReply.rows:type_name -> dynamo.v1.Row
+	3,  // 13: dynamo.v1.GetRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	17, // 14: dynamo.v1.GetRequest.wait:type_name -> dynamo.v1.Wait
+	20, // 15: dynamo.v1.GetReply.values:type_name -> dynamo.v1.Value
+	3,  // 16: dynamo.v1.PutRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 17: dynamo.v1.DeleteRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 18: dynamo.v1.KeysRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	25, // 19: dynamo.v1.KeysReply.contents:type_name -> dynamo.v1.Content
+	0,  // 20: dynamo.v1.Content.type:type_name -> dynamo.v1.KeyType
+	20, // 21: dynamo.v1.Content.values:type_name -> dynamo.v1.Value
+	31, // 22: dynamo.v1.Content.fields:type_name -> dynamo.v1.Field
+	3,  // 23: dynamo.v1.GetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 24: dynamo.v1.SetExpiryRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	3,  // 25: dynamo.v1.FieldsRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	0,  // 26: dynamo.v1.FieldsReply.type:type_name -> dynamo.v1.KeyType
+	31, // 27: dynamo.v1.FieldsReply.fields:type_name -> dynamo.v1.Field
+	0,  // 28: dynamo.v1.UpdateRequest.type:type_name -> dynamo.v1.KeyType
+	33, // 29: dynamo.v1.UpdateRequest.changes:type_name -> dynamo.v1.Change
+	3,  // 30: dynamo.v1.UpdateRequest.quorum:type_name -> dynamo.v1.QuorumKind
+	1,  // 31: dynamo.v1.Change.action:type_name -> dynamo.v1.Action
+	17, // 32: dynamo.v1.GuardedGetRequest.wait:type_name -> dynamo.v1.Wait
+	40, // 33: dynamo.v1.GuardedPutRequest.condition:type_name -> dynamo.v1.Condition
+	40, // 34: dynamo.v1.GuardedDeleteRequest.condition:type_name -> dynamo.v1.Condition
+	2,  // 35: dynamo.v1.Condition.kind:type_name -> dynamo.v1.ConditionKind
+	4,  // 36: dynamo.v1.Failure.reason:type_name -> dynamo.v1.Reason
+	5,  // 37: dynamo.v1.Failure.outcome:type_name -> dynamo.v1.WriteOutcome
+	37, // 38: dynamo.v1.Failure.present:type_name -> dynamo.v1.GuardedValue
+	45, // 39: dynamo.v1.Requests.requests:type_name -> dynamo.v1.Request
+	18, // 40: dynamo.v1.Request.get:type_name -> dynamo.v1.GetRequest
+	21, // 41: dynamo.v1.Request.put:type_name -> dynamo.v1.PutRequest
+	22, // 42: dynamo.v1.Request.delete:type_name -> dynamo.v1.DeleteRequest
+	23, // 43: dynamo.v1.Request.keys:type_name -> dynamo.v1.KeysRequest
+	21, // 44: dynamo.v1.Request.ending_put:type_name -> dynamo.v1.PutRequest
+	29, // 45: dynamo.v1.Request.fields:type_name -> dynamo.v1.FieldsRequest
+	32, // 46: dynamo.v1.Request.update:type_name -> dynamo.v1.UpdateRequest
+	36, // 47: dynamo.v1.Request.guarded_get:type_name -> dynamo.v1.GuardedGetRequest
+	38, // 48: dynamo.v1.Request.guarded_put:type_name -> dynamo.v1.GuardedPutRequest
+	39, // 49: dynamo.v1.Request.guarded_delete:type_name -> dynamo.v1.GuardedDeleteRequest
+	42, // 50: dynamo.v1.Request.guarded_keys:type_name -> dynamo.v1.GuardedKeysRequest
+	32, // 51: dynamo.v1.Request.ending_update:type_name -> dynamo.v1.UpdateRequest
+	26, // 52: dynamo.v1.Request.get_expiry:type_name -> dynamo.v1.GetExpiryRequest
+	27, // 53: dynamo.v1.Request.set_expiry:type_name -> dynamo.v1.SetExpiryRequest
+	11, // 54: dynamo.v1.Request.row:type_name -> dynamo.v1.RowRequest
+	12, // 55: dynamo.v1.Request.range:type_name -> dynamo.v1.RangeRequest
+	8,  // 56: dynamo.v1.Request.collections:type_name -> dynamo.v1.CollectionsRequest
+	9,  // 57: dynamo.v1.Request.count:type_name -> dynamo.v1.CollectionRequest
+	15, // 58: dynamo.v1.Request.watch:type_name -> dynamo.v1.WatchRequest
+	6,  // 59: dynamo.v1.Request.repeat:type_name -> dynamo.v1.RepeatKind
+	47, // 60: dynamo.v1.Replies.replies:type_name -> dynamo.v1.Reply
+	19, // 61: dynamo.v1.Reply.got:type_name -> dynamo.v1.GetReply
+	35, // 62: dynamo.v1.Reply.written:type_name -> dynamo.v1.WriteReply
+	43, // 63: dynamo.v1.Reply.failure:type_name -> dynamo.v1.Failure
+	24, // 64: dynamo.v1.Reply.keys:type_name -> dynamo.v1.KeysReply
+	30, // 65: dynamo.v1.Reply.fields:type_name -> dynamo.v1.FieldsReply
+	34, // 66: dynamo.v1.Reply.updated:type_name -> dynamo.v1.UpdateReply
+	37, // 67: dynamo.v1.Reply.guarded_got:type_name -> dynamo.v1.GuardedValue
+	41, // 68: dynamo.v1.Reply.guarded_written:type_name -> dynamo.v1.GuardedWriteReply
+	28, // 69: dynamo.v1.Reply.expiry:type_name -> dynamo.v1.ExpiryReply
+	13, // 70: dynamo.v1.Reply.range:type_name -> dynamo.v1.RangeReply
+	10, // 71: dynamo.v1.Reply.counted:type_name -> dynamo.v1.CollectionReply
+	16, // 72: dynamo.v1.Reply.watch:type_name -> dynamo.v1.WatchReply
+	50, // 73: dynamo.v1.TopologyReply.nodes:type_name -> dynamo.v1.TopologyNode
+	7,  // 74: dynamo.v1.TopologyNode.health:type_name -> dynamo.v1.NodeHealth
+	18, // 75: dynamo.v1.KV.Get:input_type -> dynamo.v1.GetRequest
+	21, // 76: dynamo.v1.KV.Put:input_type -> dynamo.v1.PutRequest
+	22, // 77: dynamo.v1.KV.Delete:input_type -> dynamo.v1.DeleteRequest
+	44, // 78: dynamo.v1.KV.Stream:input_type -> dynamo.v1.Requests
+	48, // 79: dynamo.v1.KV.Topology:input_type -> dynamo.v1.TopologyRequest
+	48, // 80: dynamo.v1.KV.Watch:input_type -> dynamo.v1.TopologyRequest
+	23, // 81: dynamo.v1.Lists.Keys:input_type -> dynamo.v1.KeysRequest
+	29, // 82: dynamo.v1.Types.Fields:input_type -> dynamo.v1.FieldsRequest
+	32, // 83: dynamo.v1.Types.Update:input_type -> dynamo.v1.UpdateRequest
+	36, // 84: dynamo.v1.Guarded.Get:input_type -> dynamo.v1.GuardedGetRequest
+	38, // 85: dynamo.v1.Guarded.Put:input_type -> dynamo.v1.GuardedPutRequest
+	39, // 86: dynamo.v1.Guarded.Delete:input_type -> dynamo.v1.GuardedDeleteRequest
+	42, // 87: dynamo.v1.Guarded.Keys:input_type -> dynamo.v1.GuardedKeysRequest
+	26, // 88: dynamo.v1.Expiry.Get:input_type -> dynamo.v1.GetExpiryRequest
+	27, // 89: dynamo.v1.Expiry.Set:input_type -> dynamo.v1.SetExpiryRequest
+	11, // 90: dynamo.v1.Rows.Do:input_type -> dynamo.v1.RowRequest
+	12, // 91: dynamo.v1.Rows.Range:input_type -> dynamo.v1.RangeRequest
+	15, // 92: dynamo.v1.Rows.Watch:input_type -> dynamo.v1.WatchRequest
+	8,  // 93: dynamo.v1.Collections.List:input_type -> dynamo.v1.CollectionsRequest
+	9,  // 94: dynamo.v1.Collections.Count:input_type -> dynamo.v1.CollectionRequest
+	9,  // 95: dynamo.v1.Collections.Delete:input_type -> dynamo.v1.CollectionRequest
+	19, // 96: dynamo.v1.KV.Get:output_type -> dynamo.v1.GetReply
+	35, // 97: dynamo.v1.KV.Put:output_type -> dynamo.v1.WriteReply
+	35, // 98: dynamo.v1.KV.Delete:output_type -> dynamo.v1.WriteReply
+	46, // 99: dynamo.v1.KV.Stream:output_type -> dynamo.v1.Replies
+	49, // 100: dynamo.v1.KV.Topology:output_type -> dynamo.v1.TopologyReply
+	49, // 101: dynamo.v1.KV.Watch:output_type -> dynamo.v1.TopologyReply
+	24, // 102: dynamo.v1.Lists.Keys:output_type -> dynamo.v1.KeysReply
+	30, // 103: dynamo.v1.Types.Fields:output_type -> dynamo.v1.FieldsReply
+	34, // 104: dynamo.v1.Types.Update:output_type -> dynamo.v1.UpdateReply
+	37, // 105: dynamo.v1.Guarded.Get:output_type -> dynamo.v1.GuardedValue
+	41, // 106: dynamo.v1.Guarded.Put:output_type -> dynamo.v1.GuardedWriteReply
+	41, // 107: dynamo.v1.Guarded.Delete:output_type -> dynamo.v1.GuardedWriteReply
+	24, // 108: dynamo.v1.Guarded.Keys:output_type -> dynamo.v1.KeysReply
+	28, // 109: dynamo.v1.Expiry.Get:output_type -> dynamo.v1.ExpiryReply
+	28, // 110: dynamo.v1.Expiry.Set:output_type -> dynamo.v1.ExpiryReply
+	47, // 111: dynamo.v1.Rows.Do:output_type -> dynamo.v1.Reply
+	13, // 112: dynamo.v1.Rows.Range:output_type -> dynamo.v1.RangeReply
+	16, // 113: dynamo.v1.Rows.Watch:output_type -> dynamo.v1.WatchReply
+	24, // 114: dynamo.v1.Collections.List:output_type -> dynamo.v1.KeysReply
+	10, // 115: dynamo.v1.Collections.Count:output_type -> dynamo.v1.CollectionReply
+	10, // 116: dynamo.v1.Collections.Delete:output_type -> dynamo.v1.CollectionReply
+	96, // [96:117] is the sub-list for method output_type
+	75, // [75:96] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_kv_proto_init() }
@@ -4825,7 +5189,7 @@ func file_dynamo_v1_kv_proto_init() {
 	if File_dynamo_v1_kv_proto != nil {
 		return
 	}
-	file_dynamo_v1_kv_proto_msgTypes[0].OneofWrappers = []any{
+	file_dynamo_v1_kv_proto_msgTypes[3].OneofWrappers = []any{
 		(*RowRequest_Get)(nil),
 		(*RowRequest_Put)(nil),
 		(*RowRequest_Delete)(nil),
@@ -4834,7 +5198,7 @@ func file_dynamo_v1_kv_proto_init() {
 		(*RowRequest_GetExpiry)(nil),
 		(*RowRequest_SetExpiry)(nil),
 	}
-	file_dynamo_v1_kv_proto_msgTypes[34].OneofWrappers = []any{
+	file_dynamo_v1_kv_proto_msgTypes[37].OneofWrappers = []any{
 		(*Request_Get)(nil),
 		(*Request_Put)(nil),
 		(*Request_Delete)(nil),
@@ -4851,9 +5215,11 @@ func file_dynamo_v1_kv_proto_init() {
 		(*Request_SetExpiry)(nil),
 		(*Request_Row)(nil),
 		(*Request_Range)(nil),
+		(*Request_Collections)(nil),
+		(*Request_Count)(nil),
 		(*Request_Watch)(nil),
 	}
-	file_dynamo_v1_kv_proto_msgTypes[36].OneofWrappers = []any{
+	file_dynamo_v1_kv_proto_msgTypes[39].OneofWrappers = []any{
 		(*Reply_Got)(nil),
 		(*Reply_Written)(nil),
 		(*Reply_Failure)(nil),
@@ -4864,6 +5230,7 @@ func file_dynamo_v1_kv_proto_init() {
 		(*Reply_GuardedWritten)(nil),
 		(*Reply_Expiry)(nil),
 		(*Reply_Range)(nil),
+		(*Reply_Counted)(nil),
 		(*Reply_Watch)(nil),
 	}
 	type x struct{}
@@ -4872,9 +5239,9 @@ func file_dynamo_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_kv_proto_rawDesc), len(file_dynamo_v1_kv_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   40,
+			NumMessages:   43,
 			NumExtensions: 0,
-			NumServices:   6,
+			NumServices:   7,
 		},
 		GoTypes:           file_dynamo_v1_kv_proto_goTypes,
 		DependencyIndexes: file_dynamo_v1_kv_proto_depIdxs,

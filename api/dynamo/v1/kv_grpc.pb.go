@@ -1174,3 +1174,193 @@ var Rows_ServiceDesc = grpc.ServiceDesc{
 	},
 	Metadata: "dynamo/v1/kv.proto",
 }
+
+const (
+	Collections_List_FullMethodName   = "/dynamo.v1.Collections/List"
+	Collections_Count_FullMethodName  = "/dynamo.v1.Collections/Count"
+	Collections_Delete_FullMethodName = "/dynamo.v1.Collections/Delete"
+)
+
+// CollectionsClient is the client API for Collections service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Collections is the service for whole collections. A collection exists while it has a row. Repeat each call with the cursor of
+// its reply until that is empty. See docs/rows.md.
+type CollectionsClient interface {
+	// List returns a page of the names of collections, in KeysReply.keys.
+	List(ctx context.Context, in *CollectionsRequest, opts ...grpc.CallOption) (*KeysReply, error)
+	// Count counts rows for about a second.
+	Count(ctx context.Context, in *CollectionRequest, opts ...grpc.CallOption) (*CollectionReply, error)
+	// Delete deletes rows for about a second. It needs the rights to read and to write. It is safe to repeat after a failure.
+	Delete(ctx context.Context, in *CollectionRequest, opts ...grpc.CallOption) (*CollectionReply, error)
+}
+
+type collectionsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewCollectionsClient(cc grpc.ClientConnInterface) CollectionsClient {
+	return &collectionsClient{cc}
+}
+
+func (c *collectionsClient) List(ctx context.Context, in *CollectionsRequest, opts ...grpc.CallOption) (*KeysReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(KeysReply)
+	err := c.cc.Invoke(ctx, Collections_List_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *collectionsClient) Count(ctx context.Context, in *CollectionRequest, opts ...grpc.CallOption) (*CollectionReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CollectionReply)
+	err := c.cc.Invoke(ctx, Collections_Count_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *collectionsClient) Delete(ctx context.Context, in *CollectionRequest, opts ...grpc.CallOption) (*CollectionReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CollectionReply)
+	err := c.cc.Invoke(ctx, Collections_Delete_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// CollectionsServer is the server API for Collections service.
+// All implementations must embed UnimplementedCollectionsServer
+// for forward compatibility.
+//
+// Collections is the service for whole collections. A collection exists while it has a row. Repeat each call with the cursor of
+// its reply until that is empty. See docs/rows.md.
+type CollectionsServer interface {
+	// List returns a page of the names of collections, in KeysReply.keys.
+	List(context.Context, *CollectionsRequest) (*KeysReply, error)
+	// Count counts rows for about a second.
+	Count(context.Context, *CollectionRequest) (*CollectionReply, error)
+	// Delete deletes rows for about a second. It needs the rights to read and to write. It is safe to repeat after a failure.
+	Delete(context.Context, *CollectionRequest) (*CollectionReply, error)
+	mustEmbedUnimplementedCollectionsServer()
+}
+
+// UnimplementedCollectionsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedCollectionsServer struct{}
+
+func (UnimplementedCollectionsServer) List(context.Context, *CollectionsRequest) (*KeysReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method List not implemented")
+}
+func (UnimplementedCollectionsServer) Count(context.Context, *CollectionRequest) (*CollectionReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Count not implemented")
+}
+func (UnimplementedCollectionsServer) Delete(context.Context, *CollectionRequest) (*CollectionReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Delete not implemented")
+}
+func (UnimplementedCollectionsServer) mustEmbedUnimplementedCollectionsServer() {}
+func (UnimplementedCollectionsServer) testEmbeddedByValue()                     {}
+
+// UnsafeCollectionsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to CollectionsServer will
+// result in compilation errors.
+type UnsafeCollectionsServer interface {
+	mustEmbedUnimplementedCollectionsServer()
+}
+
+func RegisterCollectionsServer(s grpc.ServiceRegistrar, srv CollectionsServer) {
+	// If the following call panics, it indicates UnimplementedCollectionsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Collections_ServiceDesc, srv)
+}
+
+func _Collections_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CollectionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CollectionsServer).List(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Collections_List_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CollectionsServer).List(ctx, req.(*CollectionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Collections_Count_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CollectionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CollectionsServer).Count(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Collections_Count_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CollectionsServer).Count(ctx, req.(*CollectionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Collections_Delete_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CollectionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CollectionsServer).Delete(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Collections_Delete_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CollectionsServer).Delete(ctx, req.(*CollectionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Collections_ServiceDesc is the grpc.ServiceDesc for Collections service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Collections_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "dynamo.v1.Collections",
+	HandlerType: (*CollectionsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "List",
+			Handler:    _Collections_List_Handler,
+		},
+		{
+			MethodName: "Count",
+			Handler:    _Collections_Count_Handler,
+		},
+		{
+			MethodName: "Delete",
+			Handler:    _Collections_Delete_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "dynamo/v1/kv.proto",
+}

@@ -52,6 +52,14 @@ var needs = func() map[string]Need {
 		"/dynamo.v1.Rows/Range": read,
 		"/dynamo.v1.Rows/Watch": user, // each batch needs what a range needs
 
+		// The delete of a collection reads its rows, and tells their number and some of their sort keys.
+		"GET /v1/collections":           read,
+		"GET /v1/collections/":          read,
+		"DELETE /v1/collections/":       {rights: []Right{Read, Write}},
+		"/dynamo.v1.Collections/List":   read,
+		"/dynamo.v1.Collections/Count":  read,
+		"/dynamo.v1.Collections/Delete": {rights: []Right{Read, Write}},
+
 		// A guarded key needs the rights of the ordinary key with its name, whatever its database is.
 		"GET /v1/guarded/":          read,
 		"PUT /v1/guarded/":          write,

@@ -88,18 +88,21 @@ func (s sessionRows) refresh(ctx context.Context, r store.Range, rows []store.En
 	if !listed && k.absent || listed && rows[i].Omitted {
 		return rows, nil
 	}
-	got, err := s.Get(ctx, k.key, options...)
-	switch {
-	case errors.Is(err, store.ErrWrongType): // it has become a set or a map
-		return rows, nil
-	case err != nil && !errors.Is(err, store.ErrKeyNotFound):
-		return nil, err
-	case listed:
+	if listed {
 		rows = slices.Delete(rows, i, i+1)
 	}
-	if len(got.Values) == 0 {
+	row, err := s.getRow(ctx, k.key, options)
+	if errors.Is(err, store.ErrWrongType) { // its type has changed between two reads
+		row, err = s.getRow(ctx, k.key, options)
+	}
+	if errors.Is(err, store.ErrKeyNotFound) {
 		return rows, nil
 	}
-	newest := slices.MaxFunc(got.Values, func(a, b store.Version) int { return a.Timestamp.Compare(b.Timestamp) })
-	return slices.Insert(rows, i, store.Entry{Key: k.key, Type: store.TypeValue, Values: got.Values, Context: got.Context, Expires: newest.Expires}), nil
+	return slices.Insert(rows, i, row), err
+}
+
+// CountPage counts the rows of a page, because the count of a node may lack what the session has seen.
+func (s sessionRows) CountPage(ctx context.Context, r store.Range, cursor string, options []store.Option) (int, string, error) {
+	rows, next, err := s.RangePage(ctx, r, cursor, options)
+	return len(rows), next, err
 }

@@ -38,6 +38,10 @@ type Options[Context, QuorumMet, Version any] struct {
 	Report    *QuorumMet // the request sets it when it ends
 	Cursor    *string    // of a list of keys
 
+	// Remember gets the context of a read or a change of a counter, set or map that has succeeded. Only sessions set it. Their
+	// changes may have Seen too.
+	Remember func(*Context)
+
 	Wait *Wait // of a get
 	// Collection, unless it is nil, has the row whose sort key is the key of the request.
 	Collection *string
@@ -85,6 +89,16 @@ const (
 	ListValues           // of keys with their contents
 )
 
+// KeepFor removes the options of a collection that are meant for other kinds of requests.
+func (o *Options[_, _, _]) KeepFor(op Op) {
+	if op != Write {
+		o.Lifetime = contract.Lifetime{}
+	}
+	o.Overwrite = o.Overwrite && (op == Write || op == Delete)
+	o.Latest = o.Latest && (op == Get || op == ListValues)
+	o.Blocking = o.Blocking && (op == Get || op == Read)
+}
+
 // Check returns the error of an invalid option, or of one that does not fit a request for ordinary keys.
 func (o *Options[_, _, _]) Check(op Op) error {
 	reads, lists := op == Get || op == Read, op == List || op == ListValues
@@ -107,7 +121,7 @@ func (o *Options[_, _, _]) Check(op Op) error {
 		return errors.New("WaitWhile is only allowed for Get")
 	case o.Cursor != nil && !lists:
 		return errors.New("WithCursor is only allowed for Keys")
-	case o.Seen != nil && !reads:
+	case o.Seen != nil && !reads && o.Remember == nil:
 		return errors.New("WithSeen is only allowed for reads of a single key")
 	case o.Blocking && !reads:
 		return errors.New("BlockingRepair is only allowed for reads of a single key")

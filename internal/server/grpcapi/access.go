@@ -65,7 +65,11 @@ func (s *Service) admit(ctx context.Context, path string, message any) error {
 	if err == nil {
 		return nil
 	}
-	return s.turnAway(ctx, opOf(message), refusal(opOf(message), err))
+	op := opOf(message)
+	if path == dynamov1.Collections_Delete_FullMethodName { // a count has the same message
+		op = core.OpDelete
+	}
+	return s.turnAway(ctx, op, refusal(op, err))
 }
 
 // turnAway returns the error of a call that does not reach its method.
@@ -169,7 +173,7 @@ func pathOf(op core.Op) string {
 		return dynamov1.KV_Put_FullMethodName
 	case core.OpDelete:
 		return dynamov1.KV_Delete_FullMethodName
-	case core.OpList:
+	case core.OpList: // also Collections.List, which needs the same
 		return dynamov1.Lists_Keys_FullMethodName
 	case core.OpUpdate: // also Expiry.Set, which needs the same
 		return dynamov1.Types_Update_FullMethodName

@@ -45,7 +45,7 @@ func withUsers(t *testing.T) *users.Guard {
 
 // Each method needs something that package users knows, and each request of a stream is like one of them.
 func TestEachMethodHasItsNeed(t *testing.T) {
-	for _, d := range []grpc.ServiceDesc{dynamov1.KV_ServiceDesc, dynamov1.Lists_ServiceDesc, dynamov1.Types_ServiceDesc, dynamov1.Guarded_ServiceDesc, dynamov1.Rows_ServiceDesc} {
+	for _, d := range []grpc.ServiceDesc{dynamov1.KV_ServiceDesc, dynamov1.Lists_ServiceDesc, dynamov1.Types_ServiceDesc, dynamov1.Guarded_ServiceDesc, dynamov1.Rows_ServiceDesc, dynamov1.Collections_ServiceDesc} {
 		var names []string
 		for _, m := range d.Methods {
 			names = append(names, m.MethodName)

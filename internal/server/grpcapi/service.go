@@ -79,6 +79,7 @@ func (s *Service) Register(to grpc.ServiceRegistrar) {
 	dynamov1.RegisterTypesServer(to, s)
 	dynamov1.RegisterGuardedServer(to, guardedService{service: s})
 	dynamov1.RegisterExpiryServer(to, expiryService{service: s})
+	dynamov1.RegisterCollectionsServer(to, collectionsService{service: s})
 	dynamov1.RegisterRowsServer(to, rowsService{service: s})
 }
 
@@ -179,7 +180,7 @@ func (s *Service) callTimeout(ctx context.Context, q *core.Request) time.Duratio
 		return s.defaultTimeout(q)
 	}
 	margin := maxMargin
-	if q.Op == core.OpGet && q.HasContext {
+	if (q.Op == core.OpGet || q.Op == core.OpUpdate) && q.HasContext {
 		margin = maxSeenMargin
 	}
 	left := time.Until(deadline)

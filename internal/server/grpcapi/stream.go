@@ -236,6 +236,11 @@ func (t *session) accept(ctx context.Context, r *dynamov1.Request) {
 	case *dynamov1.Request_Keys:
 		query, err := t.service.parseKeys(op.Keys)
 		t.acceptKeys(ctx, r, query, err)
+	case *dynamov1.Request_Collections:
+		query, err := t.service.parseCollections(op.Collections)
+		t.acceptKeys(ctx, r, query, err)
+	case *dynamov1.Request_Count:
+		t.acceptCount(ctx, r)
 	case *dynamov1.Request_GuardedKeys:
 		query, err := t.service.parseGuardedKeys(op.GuardedKeys)
 		t.acceptKeys(ctx, r, query, err)

@@ -10,13 +10,14 @@ import (
 	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
 // Fields handles a unary call.
 func (s *Service) Fields(ctx context.Context, m *dynamov1.FieldsRequest) (*dynamov1.FieldsReply, error) {
 	var q core.Request
-	reply := func(_ *core.Request, r core.Result) *dynamov1.FieldsReply { return fieldsOf(&r, m.Names) }
+	reply := func(q *core.Request, r core.Result) *dynamov1.FieldsReply { return fieldsOf(q, &r, m.Names) }
 	return unary(ctx, s, &q, s.parseFields(&q, m), reply)
 }
 
@@ -45,15 +46,15 @@ func (s *Service) parseUpdate(q *core.Request, m *dynamov1.UpdateRequest) error 
 		return rules.Invalidf("%v", err)
 	}
 	q.Update = &u
-	return s.Limits.Check(q)
+	return cmp.Or(parseContext(q, m.Seen), s.Limits.Check(q))
 }
 
 // fieldsOf returns the reply to a read of a set or map. names says which fields it has; none: all of them.
-func fieldsOf(r *core.Result, names [][]byte) *dynamov1.FieldsReply {
+func fieldsOf(q *core.Request, r *core.Result, names [][]byte) *dynamov1.FieldsReply {
 	typ, fields := types.Read(r.Set, time.Now().UnixNano())
 	out := &dynamov1.FieldsReply{
 		Type: dynamov1.KeyType(typ), Replicas: uint32(r.Acknowledged), Fallbacks: uint32(r.Fallbacks), Required: uint32(r.Required),
-		OptionsApplied: true,
+		OptionsApplied: true, Context: coveredBy(q, r),
 	}
 	names = slices.SortedFunc(slices.Values(names), bytes.Compare)
 	for _, f := range fields {
@@ -65,8 +66,17 @@ func fieldsOf(r *core.Result, names [][]byte) *dynamov1.FieldsReply {
 }
 
 // updatedOf returns the reply to an update.
-func updatedOf(_ *core.Request, r core.Result) *dynamov1.UpdateReply {
+func updatedOf(q *core.Request, r core.Result) *dynamov1.UpdateReply {
 	return &dynamov1.UpdateReply{
 		Number: r.Number, Replicas: uint32(r.Acknowledged), Hinted: uint32(r.Fallbacks), Required: uint32(r.Required),
+		Context: coveredBy(q, &r),
 	}
 }
+
+// coveredBy returns the encoded context of a result, even an empty one, so that clients can tell it from an older node's reply.
+func coveredBy(q *core.Request, r *core.Result) []byte {
+	return version.ContextAt(uint64(q.Key.Position()), r.Context).AppendBinary(make([]byte, 0, usualContextBytes))
+}
+
+// usualContextBytes is enough for the context of a key that a few nodes have changed.
+const usualContextBytes = 96

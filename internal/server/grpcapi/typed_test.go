@@ -15,6 +15,7 @@ import (
 
 // Calls and requests in a stream read and change counters, sets and maps.
 func TestTypes(t *testing.T) {
+	covered := version.NewContext([]byte("k"), version.Clock{}).AppendBinary(nil)
 	u := types.Update{Type: types.Map, Changes: []types.Change{
 		{Action: types.Put, Field: []byte("name"), Value: []byte("Ada")}, {Action: types.Add, Field: []byte("visits"), Number: 3},
 	}}
@@ -40,13 +41,13 @@ func TestTypes(t *testing.T) {
 	fields, err := to.Fields(t.Context(), read)
 	want := &dynamov1.FieldsReply{
 		Type: dynamov1.KeyType_KEY_TYPE_MAP, Fields: []*dynamov1.Field{{Name: []byte("visits"), Value: []byte("3")}},
-		Replicas: 2, Fallbacks: 1, Required: 2, OptionsApplied: true,
+		Replicas: 2, Fallbacks: 1, Required: 2, OptionsApplied: true, Context: covered,
 	}
 	if err != nil || !proto.Equal(fields, want) || !proto.Equal(replies[1].GetFields(), want) {
 		t.Errorf("the fields are %v, %v, and in a stream %v", fields, err, replies[1])
 	}
 	updated, err := to.Update(t.Context(), update)
-	done := &dynamov1.UpdateReply{Number: 7, Replicas: 2, Hinted: 1, Required: 2}
+	done := &dynamov1.UpdateReply{Number: 7, Replicas: 2, Hinted: 1, Required: 2, Context: covered}
 	if err != nil || !proto.Equal(updated, done) || !proto.Equal(replies[2].GetUpdated(), done) {
 		t.Errorf("an update returns %v, %v, and in a stream %v", updated, err, replies[2])
 	}

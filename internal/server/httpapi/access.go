@@ -100,10 +100,10 @@ func authorizationIn(h http.Header) string { return strings.Join(h["Authorizatio
 // keysIn returns the key or the collection of a request, or the prefix of the keys that it lists. Other requests have none.
 func keysIn(r *http.Request, pattern string) (keys string, err error) {
 	switch pattern {
-	case keyPrefix, rowsPrefix, rangePrefix, watchPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix:
+	case keyPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix:
 		key, err := parseKey(r.URL.EscapedPath())
 		return key.String(), err
-	case keysPath, guardedPath:
+	case keysPath, guardedPath, collectionsPath:
 		given := slices.Sorted(maps.Keys(r.URL.Query())) // unknown ones are refused after the check of the user
 		err = eachParam(r.URL.RawQuery, given, "", func(name, value string) error {
 			if name == "prefix" {

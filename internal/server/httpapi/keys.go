@@ -53,6 +53,8 @@ func (s *Server) sendKeys(w http.ResponseWriter, r *http.Request, q rules.KeysQu
 		s.fail(w, r, refusal(q.Op(), err))
 	case result.Code != core.CodeOK:
 		s.fail(w, r, failed(q.Op(), result))
+	case q.Collections:
+		s.writeJSON(answerByProgress(w, keysMemory), http.StatusOK, collectionsOf(page))
 	default:
 		s.writeJSON(answerByProgress(w, keysMemory), http.StatusOK, keysOf(page))
 	}

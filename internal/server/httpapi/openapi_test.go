@@ -64,7 +64,7 @@ func TestDescriptionIsServed(t *testing.T) {
 func TestDescribedRoutes(t *testing.T) {
 	served := map[string][]string{"/health": {"GET", "HEAD"}, "/live": {"GET", "HEAD"}, "/metrics": {"GET", "HEAD"}}
 	for pattern, methods := range withConsole(newServer(&fake{}), 0).routes {
-		if pattern == rowsPrefix || pattern == rangePrefix || pattern == watchPrefix {
+		if pattern == rowsPrefix || pattern == rangePrefix || pattern == watchPrefix || pattern == collectionPrefix {
 			pattern += "{collection}"
 		} else if strings.HasSuffix(pattern, "/") {
 			pattern += "{key}"

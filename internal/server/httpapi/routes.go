@@ -54,6 +54,8 @@ func (s *Server) newRoutes() map[string]route {
 			method{http.MethodPost, func(w http.ResponseWriter, r *http.Request) { s.update(w, r, typ) }},
 			method{http.MethodDelete, s.withoutBody(core.OpDelete, overwriteWithoutContext)})
 	}
+	routes[collectionsPath] = read(s.collections)
+	routes[collectionPrefix] = read(s.countRows, method{http.MethodDelete, s.deleteRows})
 	if s.Console != nil {
 		routes[overviewPath], routes[rightsPrefix] = read(s.overview), read(s.rights)
 	}
@@ -100,7 +102,7 @@ func (s *Server) ServePeer(w http.ResponseWriter, r *http.Request) {
 
 // patternOf returns the name of a path's route: the path, or its beginning if a key follows.
 func patternOf(path string) string {
-	for _, prefix := range [...]string{keyPrefix, rowsPrefix, rangePrefix, watchPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix, rightsPrefix, peerPrefix + explainPrefix} {
+	for _, prefix := range [...]string{keyPrefix, rowsPrefix, rangePrefix, watchPrefix, collectionPrefix, guardedPrefix, countersPrefix, setsPrefix, mapsPrefix, ttlPrefix, explainPrefix, rightsPrefix, peerPrefix + explainPrefix} {
 		if strings.HasPrefix(path, prefix) {
 			return prefix
 		}

@@ -140,12 +140,17 @@ func (s *Server) getRange(w http.ResponseWriter, r *http.Request) {
 	s.writeJSON(answerByProgress(w, int64(page.Bytes)), http.StatusOK, out)
 }
 
-func (s *Server) parseRange(r *http.Request) (q rules.RangeQuery, err error) {
-	var p params
+func (s *Server) parseRange(r *http.Request) (rules.RangeQuery, error) {
 	names := []string{"from", "to", "prefix", "reverse", "limit", "cursor", "latest", "r", "quorum", "timeout"}
 	if patternOf(r.URL.Path) == rowsPrefix {
 		names = append([]string{"row"}, names...) // for the error about an unknown parameter
 	}
+	return s.parseRangeWith(r, names)
+}
+
+// parseRangeWith returns the range of a request that may have the parameters with these names.
+func (s *Server) parseRangeWith(r *http.Request, names []string) (q rules.RangeQuery, err error) {
+	var p params
 	err = eachParam(r.URL.RawQuery, names, "", func(name, value string) (err error) {
 		switch name {
 		case "from":

@@ -130,6 +130,46 @@ paths:
         <<: *clusterErrors
         200: {description: A page of keys., json: KeyPage}
 
+  /v1/collections:
+    get:
+      operationId: listCollections
+      tags: [rows]
+      summary: List collections
+      description: >
+        Returns a page of the collections that have a row, in no order. Repeat the request with the `cursor` of each page until
+        one has none, even if a page is empty. The default `timeout` is `30s`.
+      parameters: [prefix, limit, cursor, r, quorum, timeout]
+      responses:
+        <<: *clusterErrors
+        200: {description: A page of collections., json: CollectionPage}
+
+  /v1/collections/{collection}:
+    parameters: [collection]
+    get:
+      operationId: countRows
+      tags: [rows]
+      summary: Count the rows of a collection
+      description: >
+        Counts for about a second. Until `done` is true, repeat the request with the `cursor` of the answer, and add up the counts.
+      parameters: &sweep
+        - {name: from, in: query, description: The lowest sort key., schema: {type: string, maxLength: 512}}
+        - {name: to, in: query, description: The sort keys are below this one., schema: {type: string, maxLength: 512}}
+        - [prefix, limit, cursor, r, quorum, timeout]
+      responses:
+        <<: *clusterErrors
+        200: {description: The rows that this request has counted., json: RowCount}
+    delete:
+      operationId: deleteRows
+      tags: [rows]
+      summary: Delete the rows of a collection
+      description: >
+        Deletes for about a second. Until `done` is true, repeat the request with the `cursor` of the answer. Rows that are written
+        meanwhile may stay. It is safe to repeat after a failure. It needs the rights `read` and `write`.
+      parameters: [*sweep, w]
+      responses:
+        <<: *writeErrors
+        200: {description: The rows that this request has deleted., json: RowCount}
+
   /v1/batch:
     post:
       operationId: runBatch
@@ -866,6 +906,13 @@ components:
         timestamp: {description: When it was written., <<: *time}
         expires: {description: When it expires; absent if it never does., <<: *time}
       examples: [{data: bWlsaw==, timestamp: '2026-11-27T01:47:30.269505014Z'}]
+    CollectionPage:
+      go: httpapi.collectionsJSON
+      examples: [{collections: [{name: inbox/ada}]}]
+    Collection: {go: httpapi.collectionJSON}
+    RowCount:
+      go: httpapi.sweptJSON
+      examples: [{count: 152, done: true}]
     KeyPage:
       go: httpapi.keysJSON
       description: A page of a list of keys.

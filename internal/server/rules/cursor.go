@@ -14,17 +14,18 @@ import (
 
 // A cursor is base64url without padding of these parts:
 //
-//	format    1 byte; its high four bits are the database of the key; cursorAtRow if that is a row
+//	format    1 byte; its high four bits are the database of the key; cursorAtRow or cursorSearching for a row
 //	position  8 bytes, big endian: the first one of the partition, or that of the key
 //	key       the last one that was read; none: the partition was not begun
-//	checksum  4 bytes: xxhash of all this and the prefix, plus the database of the list
+//	checksum  4 bytes: xxhash of all this and the prefix, plus the database of the list; inverted in a list of collections
 //
 // It is valid for ever, because the number of partitions and the positions of keys never change.
 const (
-	cursorFormat = 1
-	cursorAtRow  = 2
-	cursorHead   = 1 + 8
-	cursorTail   = 4
+	cursorFormat    = 1
+	cursorAtRow     = 2
+	cursorSearching = 3 // see mark.searching
+	cursorHead      = 1 + 8
+	cursorTail      = 4
 
 	databaseShift = 4 // in the first byte
 )
@@ -39,6 +40,9 @@ func (p place) cursor(l *ring.Layout, q *KeysQuery) string {
 	if b = append(b, p.after.Bytes()...); p.after.IsRow() {
 		b[0] = cursorAtRow
 	}
+	if p.searching {
+		b[0] = cursorSearching
+	}
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, cursorSum(b, q)))
 }
 
@@ -46,8 +50,14 @@ func cursorSum(body []byte, q *KeysQuery) uint32 {
 	d := xxhash.New()
 	_, _ = d.Write(body) // never fails
 	_, _ = d.Write(q.Prefix)
+	if q.Collections {
+		return ^uint32(d.Sum64())
+	}
 	return uint32(d.Sum64()) + uint32(q.Database)
 }
+
+// isAtRow reports whether the key of a cursor with this first byte is a row.
+func isAtRow(format byte) bool { return format == cursorAtRow || format == cursorSearching }
 
 // decodeCursor returns the parts of a cursor. ok is false if it is malformed. The checksum is not checked.
 func decodeCursor(text string) (body []byte, sum uint32, ok bool) {
@@ -56,7 +66,7 @@ func decodeCursor(text string) (body []byte, sum uint32, ok bool) {
 		return nil, 0, false
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if err != nil || len(b) < cursorHead+cursorTail || b[0]&(1<<databaseShift-1) != cursorFormat && b[0] != cursorAtRow {
+	if err != nil || len(b) < cursorHead+cursorTail || b[0]&(1<<databaseShift-1) != cursorFormat && !isAtRow(b[0]) {
 		return nil, 0, false
 	}
 	n := len(b) - cursorTail
@@ -76,8 +86,9 @@ func parseCursor(q *KeysQuery, l *ring.Layout) (place, error) {
 	at := ring.Position(binary.BigEndian.Uint64(body[1:]))
 	p := place{partition: l.At(at)}
 	if key := body[cursorHead:]; len(key) > 0 {
-		after, err := core.ParseKeyOrRow(key, body[0] == cursorAtRow)
-		if p.mark = (mark{after, body[0] >> databaseShift}); err != nil || p.after.Position() != at || (p.database == 0) != (q.Database == 0) { // a client can compute the checksum
+		after, err := core.ParseKeyOrRow(key, isAtRow(body[0]))
+		p.mark = mark{after: after, database: body[0] >> databaseShift, searching: body[0] == cursorSearching}
+		if err != nil || p.after.Position() != at || !p.belongsTo(q, l) { // a client can compute the checksum
 			return place{}, damaged
 		}
 		return p, nil
@@ -89,6 +100,15 @@ func parseCursor(q *KeysQuery, l *ring.Layout) (place, error) {
 		return place{}, Invalidf("the cursor belongs to another cluster, which has more partitions")
 	}
 	return p, nil
+}
+
+// belongsTo reports whether a list can have this mark. A client must not make it search a collection without the prefix.
+func (m mark) belongsTo(q *KeysQuery, l *ring.Layout) bool {
+	if !q.Collections {
+		return !m.searching && (m.database == 0) == (q.Database == 0)
+	}
+	c := m.after.Collection()
+	return !c.IsZero() && c.Partitions() == l.Partitions() && strings.HasPrefix(c.Name(), string(q.Prefix))
 }
 
 // CursorPosition returns the position from which on a page with this cursor has keys. inside reports whether the pages

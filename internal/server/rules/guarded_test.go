@@ -103,7 +103,7 @@ func TestGuardedKeysAreListedOnce(t *testing.T) {
 
 func TestCursorBelongsToItsDatabase(t *testing.T) {
 	l := newLister(t, 8).status.Layouts.Live[0]
-	at := place{l.Partition([]byte("key")), mark{core.NewKey("key"), 15}}
+	at := place{l.Partition([]byte("key")), mark{after: core.NewKey("key"), database: 15}}
 	cursor := at.cursor(l, &KeysQuery{Database: 2})
 	for database := range uint8(core.MaxDatabase + 1) {
 		got, err := parseCursor(&KeysQuery{Database: database, Cursor: cursor}, l)

@@ -37,6 +37,8 @@ const (
 type KeysQuery struct {
 	// Database is 0 for ordinary keys, or that of guarded keys, to which Options do not apply.
 	Database uint8
+	// Collections asks for the names of the collections that have a row, in place of keys.
+	Collections bool
 
 	Prefix []byte // of the keys; empty: all keys
 	Limit  int    // most keys of the page; 0: the node's limit, which also applies to higher ones
@@ -84,6 +86,8 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 	switch {
 	case len(q.Prefix) > id.MaxKeyBytes:
 		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; a key has at most %d", len(q.Prefix), id.MaxKeyBytes)
+	case q.Collections && len(q.Prefix) > id.MaxCollectionBytes:
+		return KeysPage{}, core.Result{}, Invalidf("the prefix has %d bytes; the name of a collection has at most %d", len(q.Prefix), id.MaxCollectionBytes)
 	case q.Limit < 0:
 		return KeysPage{}, core.Result{}, Invalidf("limit is %d; it must be at least 1", q.Limit)
 	case q.Options.Latest && !q.Values:
@@ -105,8 +109,9 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 	case q.After.IsZero():
 		at.partition = q.Partition
 	default:
-		at = place{l.At(q.After.Position()), mark{q.After, q.Database}}
+		at = place{l.At(q.After.Position()), mark{after: q.After, database: q.Database}}
 	}
+	q.Private = q.Private && !q.Collections // nodes skip the collections without the prefix
 	now := time.Now()
 	w := &walk{
 		backend: b, query: &q, layout: l, now: now.UnixNano(), wrongClock: st.Clock == core.ClockWrong,
@@ -131,12 +136,22 @@ type mark struct {
 	after core.Key
 	// database is that of the key. The guarded keys of all databases are stored together, so it may not be the listed one.
 	database uint8
+	// searching says that a list of collections has found no row up to this one, and must read the rest of its collection.
+	// Otherwise such a list continues with the next collection.
+	searching bool
 }
 
-func (m mark) equal(o mark) bool { return m.database == o.database && m.after.Equal(o.after) }
+func (m mark) equal(o mark) bool {
+	return m.database == o.database && m.searching == o.searching && m.after.Equal(o.after)
+}
 
 // markAt returns the mark of a listed key.
-func (w *walk) markAt(key []byte) mark { return mark{core.NewKey(key), w.query.Database} }
+func (w *walk) markAt(key []byte) mark {
+	if w.query.Collections {
+		return markBehind(core.NewCollection(w.layout.Partitions(), key))
+	}
+	return mark{after: core.NewKey(key), database: w.query.Database}
+}
 
 // walk reads a page, one partition after the other.
 type walk struct {
@@ -275,9 +290,12 @@ func (w *walk) read(ctx context.Context, at place, left room) stretch {
 			q.List.Limit = core.Limit{}
 		}
 		had := len(s.Keys)
-		if w.query.Database == 0 {
+		switch {
+		case w.query.Collections:
+			w.readCollections(ctx, q, &s)
+		case w.query.Database == 0:
 			w.readOrdinary(ctx, q, &s)
-		} else {
+		default:
 			w.readGuarded(ctx, q, &s)
 		}
 		for i := had; i < len(s.Keys); i++ {
@@ -334,7 +352,7 @@ func (w *walk) readGuarded(ctx context.Context, q *core.Request, s *stretch) {
 		}
 	}
 	if s.done = page.Done; !page.Through.IsZero() {
-		s.mark = mark{core.NewKey(page.Through.Bytes()), page.Through.Database()}
+		s.mark = mark{after: core.NewKey(page.Through.Bytes()), database: page.Through.Database()}
 	}
 }
 
@@ -374,7 +392,7 @@ func inventKey(from, to ring.Position) []byte {
 // limit returns the limit of a request. It is for the keys that nodes read, and most of them may lack
 // the prefix.
 func (w *walk) limit(left room) core.Limit {
-	if len(w.query.Prefix) > 0 {
+	if len(w.query.Prefix) > 0 && !w.query.Collections {
 		return core.Limit{}
 	}
 	return core.Limit{Keys: left.keys}

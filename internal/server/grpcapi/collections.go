@@ -1,0 +1,86 @@
+package grpcapi
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/server/rules"
+)
+
+// collectionsService implements dynamo.v1.Collections.
+type collectionsService struct {
+	dynamov1.UnimplementedCollectionsServer
+	service *Service
+}
+
+// List handles a unary call.
+func (v collectionsService) List(ctx context.Context, m *dynamov1.CollectionsRequest) (*dynamov1.KeysReply, error) {
+	query, err := v.service.parseCollections(m)
+	return v.service.unaryKeys(ctx, query, err)
+}
+
+func (s *Service) parseCollections(m *dynamov1.CollectionsRequest) (rules.KeysQuery, error) {
+	q, err := s.parseKeys(&dynamov1.KeysRequest{Prefix: m.Prefix, Limit: m.Limit, Cursor: m.Cursor, R: m.R, Quorum: m.Quorum})
+	q.Collections = true
+	return q, err
+}
+
+// Count handles a unary call.
+func (v collectionsService) Count(ctx context.Context, m *dynamov1.CollectionRequest) (*dynamov1.CollectionReply, error) {
+	return v.service.unarySweep(ctx, core.OpRange, m)
+}
+
+// Delete handles a unary call.
+func (v collectionsService) Delete(ctx context.Context, m *dynamov1.CollectionRequest) (*dynamov1.CollectionReply, error) {
+	return v.service.unarySweep(ctx, core.OpDelete, m)
+}
+
+func (s *Service) unarySweep(ctx context.Context, op core.Op, m *dynamov1.CollectionRequest) (*dynamov1.CollectionReply, error) {
+	defer s.markIdle(s.markBusy(ctx))
+	o, _ := incoming(ctx)
+	q := &core.Request{Op: op}
+	reply, r, f := s.sweep(ctx, op, m, s.callTimeout(ctx, q))
+	if f != nil {
+		return nil, s.fail(ctx, &o, q, f)
+	}
+	s.logDone(ctx, &o, q, r)
+	return reply, nil
+}
+
+// sweep deletes rows if op is OpDelete, and counts them otherwise.
+func (s *Service) sweep(ctx context.Context, op core.Op, m *dynamov1.CollectionRequest, timeout time.Duration) (*dynamov1.CollectionReply, core.Result, *failure) {
+	quorum, err := quorumOf(m.Quorum)
+	if err != nil {
+		return nil, core.Result{}, refusal(op, err)
+	}
+	run := rules.CountRows
+	if op == core.OpDelete {
+		run = rules.DeleteRows
+	}
+	swept, r, err := run(ctx, s.Backend, s.Limits, rules.RangeQuery{
+		Collection: string(m.Collection), From: m.From, To: m.To, Prefix: m.Prefix, Limit: int(m.Limit), Cursor: string(m.Cursor),
+		Options: core.Options{R: int(m.R), W: int(m.W), Quorum: quorum}, Timeout: timeout,
+	})
+	return &dynamov1.CollectionReply{Rows: uint64(swept.Rows), Cursor: []byte(swept.Cursor)}, r, rowsFailure(op, r, err)
+}
+
+// acceptCount starts a count of rows.
+func (t *session) acceptCount(ctx context.Context, r *dynamov1.Request) {
+	s, m := t.service, r.GetCount()
+	c := &call{session: t, id: r.Id, request: core.Request{Op: core.OpRange}, requestInfo: infoOf(r.RequestId)}
+	timeout, err := s.timeoutOf(&c.request, r.Timeout)
+	switch err = cmp.Or(err, s.check(ctx, t.access, dynamov1.Collections_Count_FullMethodName, string(m.Collection))); {
+	case err != nil:
+		c.refuse(refusal(core.OpRange, err))
+	case s.isStopping():
+		c.refuse(failed(core.OpRange, core.NotExecuted(core.CodeStopped)))
+	default:
+		t.runRange(c, func() core.Flusher {
+			counted, result, f := s.sweep(ctx, core.OpRange, m, timeout)
+			return c.finishRows(&dynamov1.Reply{Result: &dynamov1.Reply_Counted{Counted: counted}}, result, f)
+		})
+	}
+}

@@ -1,0 +1,91 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+// maxRowDeletes limits the deletes of DeleteRows that run at once. They share syncs, and leave room for other clients.
+const maxRowDeletes = 32
+
+// Swept says how far a count or a delete of rows has come.
+type Swept struct {
+	Rows   int    // that this call has counted or deleted
+	Cursor string // for the next call; empty: no rows are left
+}
+
+// Sweeper is CountRows or DeleteRows. It works for about a second, on at most q.Limit rows unless that is 0. Swept is only valid
+// if the code of the result is CodeOK. A query that is not valid returns a *Refused.
+type Sweeper func(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept, core.Result, error)
+
+// CountRows is the Sweeper that counts the rows of a range.
+func CountRows(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept, core.Result, error) {
+	return sweep(ctx, b, l, q, func([]Row) core.Result { return core.Result{Code: core.CodeOK} })
+}
+
+// DeleteRows is the Sweeper that deletes the rows of a range. Rows that are written meanwhile may stay.
+func DeleteRows(ctx context.Context, b Backend, l Limits, q RangeQuery) (Swept, core.Result, error) {
+	options, outcome := q.Options, core.NotWritten
+	q.Options = forRanges(options)
+	swept, result, err := sweep(ctx, b, l, q, func(rows []Row) core.Result {
+		for some := range slices.Chunk(rows, maxRowDeletes) {
+			outcome = core.Unknown
+			if r := deleteTogether(ctx, b, some, options, cmp.Or(q.Timeout, l.Timeout)); r.Code != core.CodeOK {
+				return r
+			}
+		}
+		return core.Result{Code: core.CodeOK}
+	})
+	if result.Outcome = outcome; result.Code == core.CodeOK {
+		result.Outcome = core.Written
+	}
+	return swept, result, err
+}
+
+// sweep calls take with the pages of a range. If a read fails after others have succeeded, it ends early, and the next call
+// shows whether the reason lasts.
+func sweep(ctx context.Context, b Backend, l Limits, q RangeQuery, take func([]Row) core.Result) (s Swept, result core.Result, err error) {
+	began, timeout, most := time.Now(), cmp.Or(q.Timeout, l.Timeout), cmp.Or(q.Limit, math.MaxInt)
+	for {
+		q.Limit = min(most-s.Rows, core.MaxRangeRows)
+		page, read, err := ReadRange(ctx, b, l, q)
+		if err != nil || read.Code != core.CodeOK && s.Cursor == "" {
+			return s, read, err
+		}
+		if read.Code != core.CodeOK {
+			return s, result, nil
+		}
+		if result = take(page.Rows); result.Code != core.CodeOK {
+			return s, result, nil
+		}
+		s = Swept{Rows: s.Rows + len(page.Rows), Cursor: page.Cursor}
+		used := time.Since(began)
+		if s.Cursor == "" || s.Rows == most || used >= min(pageTime, timeout/4) {
+			return s, result, nil
+		}
+		q.Cursor, q.Timeout = s.Cursor, timeout-used
+	}
+}
+
+// deleteTogether deletes rows at the same time, and returns the result of a delete that has failed, if there is one. The deletes
+// overwrite, because that works for rows of all types and sizes.
+func deleteTogether(ctx context.Context, b Backend, rows []Row, options core.Options, timeout time.Duration) core.Result {
+	options.Overwrite = true
+	var running sync.WaitGroup
+	results := make([]core.Result, len(rows))
+	for i := range rows {
+		q := &core.Request{Op: core.OpDelete, Key: rows[i].Key, Options: options}
+		running.Go(func() { results[i] = b.Do(ctx, q, timeout) })
+	}
+	running.Wait()
+	if i := slices.IndexFunc(results, func(r core.Result) bool { return r.Code != core.CodeOK }); i >= 0 {
+		return results[i]
+	}
+	return core.Result{Code: core.CodeOK}
+}

@@ -1,0 +1,44 @@
+package store
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/public/opaque"
+)
+
+// with returns the options of a range or a watch.
+func (c *Collection) with(ofCall []Option) []Option { return c.withFor(opaque.ListValues, ofCall) }
+
+// withFor returns the options of one kind of request.
+func (c *Collection) withFor(op opaque.Op, ofCall []Option) []Option {
+	return c.withOnly(func(o *options) { o.KeepFor(op) }, ofCall)
+}
+
+// withOnly returns the options of the collection that a filter leaves, and then all those of a call.
+func (c *Collection) withOnly(filter Option, ofCall []Option) []Option {
+	content, ofCall := opaque.Open(c), slices.Clone(ofCall)
+	return []Option{func(o *options) {
+		for _, option := range content.Options {
+			option(o)
+		}
+		filter(o)
+		usual := o.Lifetime
+		for _, option := range ofCall {
+			option(o)
+		}
+		switch { // a request cannot have both
+		case usual.TTL != 0 && !o.Lifetime.Expires.Equal(usual.Expires):
+			o.Lifetime.TTL = 0
+		case !usual.Expires.IsZero() && o.Lifetime.TTL != usual.TTL:
+			o.Lifetime.Expires = time.Time{}
+		}
+		o.Collection = &content.Name
+	}}
+}
+
+// forTyped removes the options about siblings, which counters, sets, maps and expiries do not have.
+func forTyped(o *options) { o.Overwrite, o.Latest = false, false }
+
+// withoutOverwrite is for writes that have the context of their own read.
+func withoutOverwrite(o *options) { o.Overwrite = false }

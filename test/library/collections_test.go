@@ -1,0 +1,187 @@
+//go:build long || race || simbugs
+
+package library
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/dynamo-kv/dynamo"
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/client"
+	"github.com/dynamo-kv/dynamo/internal/auth/users"
+	"github.com/dynamo-kv/dynamo/store"
+)
+
+// Each request takes those options of its collection that are meant for it.
+func TestOptionsOfACollection(t *testing.T) {
+	t.Parallel()
+	onBothRows(t, func(t *testing.T, s store.RowStore) {
+		session := s.(interface{ NewSession() *store.Session }).NewSession()
+		options := []store.Option{store.WithTTL(time.Hour), store.Overwrite(), store.Latest()}
+		for _, c := range []*store.Collection{s.Collection("plain", options...), session.Collection("of a session", options...)} {
+			ctx, later := t.Context(), time.Now().Add(5*time.Hour)
+			eventsOf(t, c.Watch(ctx, ""))("reset")
+			putRows(t, c, "a")
+			must(c.Get(ctx, "a"))(t)
+			must(c.Update(ctx, "b", func([]store.Version) ([]byte, error) { return nil, nil }))(t)
+			must(c.Counter("c").Add(ctx, 1))(t)
+			must(c.Counter("c").Value(ctx))(t)
+			must(c.Map("d").Add(ctx, "f", 1))(t)
+			must(c.Expiry("d").TTL(ctx))(t)
+			must(c.Put(ctx, "later", nil, nil, store.WithExpires(later)))(t)
+			for row, err := range c.Range(ctx, store.Range{}) {
+				if err != nil || row.Expires.IsZero() || row.Expires.Equal(later) != (row.Key == "later") {
+					t.Errorf("the row %q expires at %v: %v", row.Key, row.Expires, err)
+				}
+			}
+			wantError(t, errorOf(c.Get(ctx, "a", store.WithTTL(time.Hour))), store.ErrInvalidRequest)
+			must(c.Delete(ctx, "a", nil))(t)
+			got := []int{must(c.Count(ctx, store.Range{Limit: 3}))(t), must(c.DeleteRange(ctx, store.Range{}))(t), must(c.Count(ctx, store.Range{}))(t)}
+			if !slices.Equal(got, []int{3, 4, 0}) {
+				t.Errorf("a count, a delete and a count return %v", got)
+			}
+		}
+	})
+}
+
+// The only owner of some counters, sets and maps fails. A session that has changed or read them must neither show nor change
+// an older state.
+func TestVirtualTypesOfASession(t *testing.T) {
+	oneCopy := func(c *dynamo.Config) { c.N, c.R, c.W = 1, 1, 1 }
+	onBothInLab(t, 2, oneCopy, func(t *testing.T, l *lab, c database) {
+		const keys = 8
+		ctx, s, stale := t.Context(), c.NewSession(), map[string]int{}
+		l.pass(time.Minute) // until the layout has both nodes
+		for _, key := range numberedRows(keys) {
+			err := errors.Join(errorOf(s.Counter("c"+key).Add(ctx, 1)), s.Collection(key).Set("s").Add(ctx, "x"),
+				c.Map("m"+key).Put(ctx, "f", nil), errorOf(s.Map("m"+key).All(ctx)))
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.powerOff(1)
+		l.pass(time.Minute)
+		check := func(what string, right bool, err error) {
+			if errors.Is(err, store.ErrStale) {
+				stale[what]++
+			} else if err != nil || !right {
+				t.Errorf("%s goes back in time: %v", what, err)
+			}
+		}
+		for _, key := range numberedRows(keys) {
+			n, err := s.Counter("c"+key).Add(ctx, 1)
+			check("an increment", n == 2, err)
+			has, err := s.Collection(key).Set("s").Contains(ctx, "x")
+			check("a set in a row", has, err)
+			rows, err := s.Collection(key).Count(ctx, store.Range{})
+			check("a count", rows == 1, err)
+			fields, err := s.Map("m" + key).All(ctx)
+			check("a map that was only read", len(fields) == 1, err)
+			s.Forget("c" + key)
+			must(s.Counter("c"+key).Add(ctx, 1))(t)
+		}
+		if len(stale) != 4 {
+			t.Errorf("only these requests were stale: %v", stale)
+		}
+	})
+}
+
+// A list needs the right to read its prefix, and a delete the rights to read and to write.
+func TestRightsForCollections(t *testing.T) {
+	t.Parallel()
+	cfg := memoryConfig(1)
+	cfg.Users = filepath.Join(t.TempDir(), "users.txt")
+	if err := os.WriteFile(cfg.Users, []byte("ann "+must(users.Hash("the-right-secret"))(t)+" read=r/,rw/ write=w/,rw/\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n, config := startNode(t, "n1", cfg), client.DefaultConfig()
+	config.User, config.Secret = "ann", "the-right-secret"
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer ann:the-right-secret")
+	c := must(client.New(t.Context(), []string{n.Addr()}, config))(t)
+	t.Cleanup(c.Close)
+	conn := must(grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
+	t.Cleanup(func() { _ = conn.Close() })
+	service := dynamov1.NewCollectionsClient(conn)
+	send := func(method, path string) error {
+		answer, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, method, "http://ann:the-right-secret@"+n.Addr()+"/v1/collections"+path, http.NoBody))(t))
+		if err != nil {
+			return err
+		}
+		_ = answer.Body.Close()
+		if known, ok := map[int]error{http.StatusOK: nil, http.StatusForbidden: store.ErrForbidden}[answer.StatusCode]; ok {
+			return known
+		}
+		return errors.New(answer.Status)
+	}
+	for _, name := range []string{"r", "r/", "w/", "rw/"} {
+		want := func(allowed bool, results ...error) {
+			t.Helper()
+			for i, err := range results {
+				forbidden := errors.Is(err, store.ErrForbidden) || status.Code(err) == codes.PermissionDenied
+				if allowed && err != nil || !allowed && !forbidden {
+					t.Errorf("request %d for %s ends with %v", i, name, err)
+				}
+			}
+		}
+		putRows(t, n.Collection(name), "rw/1")
+		rows := &dynamov1.CollectionRequest{Collection: []byte(name), Prefix: []byte("rw/")}
+		want(name == "r/" || name == "rw/",
+			send(http.MethodGet, "?prefix="+name), send(http.MethodGet, "/"+name+"?prefix=rw/"),
+			errorOf(service.List(ctx, &dynamov1.CollectionsRequest{Prefix: []byte(name)})), errorOf(service.Count(ctx, rows)),
+			errorOf(keysOf(c.Collections(ctx, name))), errorOf(c.Collection(name).Count(ctx, store.Range{Prefix: "rw/"})))
+		want(name == "rw/", send(http.MethodDelete, "/"+name+"?prefix=rw/"), errorOf(service.Delete(ctx, rows)))
+	}
+	if left := must(keysOf(n.Collections(ctx, "")))(t); len(left) != 3 || slices.Contains(left, "rw/") {
+		t.Errorf("the collections %q are left", left)
+	}
+}
+
+// BenchmarkCollections lists 200 collections of a node with the default engine.
+func BenchmarkCollections(b *testing.B) {
+	const collections = 200
+	for _, rows := range []int{100, 1000} {
+		cfg := memoryConfig(1)
+		cfg.StorageEngine = engineOr(dynamo.DefaultConfig().StorageEngine)
+		n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(b, cfg))
+		if err == nil {
+			err = n.Start()
+		}
+		if err != nil {
+			b.Fatal(err)
+		}
+		var items []store.Item
+		for _, row := range numberedRows(rows) {
+			items = append(items, store.Item{Key: row, Value: make([]byte, 200)})
+		}
+		for i := range collections {
+			for wrote := range n.Collection(fmt.Sprint("inbox/", i)).PutMany(b.Context(), slices.Values(items)) {
+				if wrote.Err != nil {
+					b.Fatal(wrote.Err)
+				}
+			}
+		}
+		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
+			for b.Loop() {
+				if names, err := keysOf(n.Collections(b.Context(), "")); err != nil || len(names) != collections {
+					b.Fatalf("the list has %d collections: %v", len(names), err)
+				}
+			}
+		})
+		if err := n.Stop(); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
