@@ -57,7 +57,7 @@ type group struct {
 func groups() []group {
 	return []group{
 		{"Run nodes", []string{"dev", "serve"}},
-		{"Read and write keys", []string{"get", "put", "delete", "keys", "rows", "watch", "ttl", "counter", "set", "map", "lock"}},
+		{"Read and write keys", []string{"get", "put", "delete", "keys", "collections", "rows", "watch", "ttl", "counter", "set", "map", "lock"}},
 		{"Copy data in and out", []string{"export", "import", "backup", "restore"}},
 		{"Check and change the cluster", []string{"status", "explain", "layout", "leave", "replace", "remove"}},
 		{"Work on a stopped node", []string{"doctor", "salvage", "migrate"}},

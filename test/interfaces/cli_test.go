@@ -21,6 +21,7 @@ type cliDriver struct{ program, addr string }
 // cliCommands has the command of each operation.
 var cliCommands = map[string]string{
 	"get": "get", "put": "put", "delete": "delete", "delete-prefix": "delete", "keys": "keys", "entries": "keys --values", "rows": "rows",
+	"collections": "collections", "count-rows": "rows --count", "delete-rows": "delete --all-rows",
 	"counter get": "counter get", "counter add": "counter add",
 	"set get": "set get", "set has": "set get", "set add": "set add", "set remove": "set remove", "set change": "set change",
 	"map get": "map get", "map field": "map get", "map put": "map put", "map add": "map add", "map remove": "map remove", "map change": "map change",
@@ -71,7 +72,7 @@ func (d cliDriver) do(ctx context.Context, q *request) ([]answer, error) {
 		a, all = all[len(all)-1], all[:len(all)-1]
 	}
 	switch code := cmd.ProcessState.ExitCode(); {
-	case code == 0 && len(out) == 0 && (q.op == "keys" || q.op == "entries" || q.op == "rows"):
+	case code == 0 && len(out) == 0 && (q.listsNames() || q.op == "rows"):
 		return nil, nil
 	case code == 0 && (q.op != "get" || len(a.items) == 1), code == 3 && len(a.items) > 1:
 	case code == 9:
@@ -94,7 +95,7 @@ func (d cliDriver) do(ctx context.Context, q *request) ([]answer, error) {
 // commandLine returns the arguments and the standard input for a request.
 func (d cliDriver) commandLine(q *request) (args []string, stdin string, err error) {
 	args = strings.Fields(cliCommands[q.op])
-	if len(args) == 0 || q.session {
+	if len(args) == 0 || q.session || q.op == "delete-rows" && q.has("prefix") {
 		return nil, "", noWay(q.op)
 	}
 	flags, err := cliFlags(q)

@@ -24,20 +24,21 @@ type goStore interface {
 	GetMany(ctx context.Context, keys iter.Seq[string], options ...store.Option) iter.Seq[store.Got]
 	PutMany(ctx context.Context, items iter.Seq[store.Item], options ...store.Option) iter.Seq[store.Wrote]
 	DeleteMany(ctx context.Context, items iter.Seq[store.Item], options ...store.Option) iter.Seq[store.Wrote]
+	Collections(ctx context.Context, prefix string, options ...store.Option) iter.Seq2[string, error]
 	NewSessionSize(maxBytes int) *store.Session
 }
 
 // goKeys has the methods that a collection has too.
 type goKeys interface {
 	goValues
-	Counter(key string, options ...store.Option) *store.Counter
-	Set(key string, options ...store.Option) *store.Set
-	Map(key string, options ...store.Option) *store.Map
 	Expiry(key string, options ...store.Option) *store.Expiry
 }
 
 // goValues has the methods that a session has too.
 type goValues interface {
+	Counter(key string, options ...store.Option) *store.Counter
+	Set(key string, options ...store.Option) *store.Set
+	Map(key string, options ...store.Option) *store.Map
 	Get(ctx context.Context, key string, options ...store.Option) (*store.GetResult, error)
 	Put(ctx context.Context, key string, value []byte, seen *store.Context, options ...store.Option) (*store.Context, error)
 	Delete(ctx context.Context, key string, seen *store.Context, options ...store.Option) (*store.Context, error)
@@ -71,7 +72,7 @@ func (d goDriver) do(ctx context.Context, q *request) ([]answer, error) {
 	}
 	switch kind, _, _ := strings.Cut(q.op, " "); {
 	case err != nil:
-	case kind == "keys" || kind == "entries":
+	case q.listsNames():
 		return c.list(ctx), nil
 	case kind == "rows" || kind == "watch":
 		return c.rows(ctx), nil
@@ -79,6 +80,8 @@ func (d goDriver) do(ctx context.Context, q *request) ([]answer, error) {
 		return c.wait(ctx)
 	case kind == "many":
 		return c.many(ctx), nil
+	case kind == "count-rows" || kind == "delete-rows":
+		err = c.sweep(ctx)
 	case kind == "ttl":
 		err = c.expiry(ctx)
 	case q.guarded || kind == "lock":
@@ -148,16 +151,20 @@ func (c *goCall) addOption(name, value string) (err error) {
 	return err
 }
 
-func (c *goCall) value(ctx context.Context) (err error) {
-	var (
-		s       goValues = c.keys
-		written *store.Context
-	)
-	if c.request.session && c.has("row") {
-		s = c.goDriver.session.Collection(c.collection)
-	} else if c.request.session {
-		s = c.goDriver.session
+// values returns the store, the collection or the session that gets the call.
+func (c *goCall) values() goValues {
+	switch {
+	case !c.request.session:
+		return c.keys
+	case c.has("row"):
+		return c.goDriver.session.Collection(c.collection)
 	}
+	return c.goDriver.session
+}
+
+func (c *goCall) value(ctx context.Context) (err error) {
+	var written *store.Context
+	s := c.values()
 	switch c.op {
 	case "get":
 		r, err := s.Get(ctx, c.key, c.with...)
@@ -200,7 +207,7 @@ func answerOfRead(r *store.GetResult) (a answer) {
 }
 
 func (c *goCall) typed(ctx context.Context) error {
-	counter, set, m := c.keys.Counter(c.key, c.with...), c.keys.Set(c.key, c.with...), c.keys.Map(c.key, c.with...)
+	counter, set, m := c.values().Counter(c.key, c.with...), c.values().Set(c.key, c.with...), c.values().Map(c.key, c.with...)
 	keepNumber := func(n int64, err error) error {
 		if err == nil {
 			c.answer.addNumber(n)
@@ -319,7 +326,10 @@ func (c *goCall) list(ctx context.Context) (all []answer) {
 	if c.guarded {
 		keys, entries = c.store.GuardedKeys, c.store.GuardedEntries
 	}
-	if c.op == "keys" {
+	if c.op == "collections" {
+		keys = c.store.Collections
+	}
+	if c.op != "entries" {
 		for key, err := range keys(ctx, c.key, c.with...) {
 			all = append(all, withError(answer{key: key}, err))
 		}

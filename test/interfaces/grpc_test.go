@@ -40,11 +40,13 @@ func (d grpcDriver) do(ctx context.Context, q *request) ([]answer, error) {
 		return d.many(ctx, q)
 	case kind == "wait":
 		return d.wait(ctx, q)
-	case kind == "keys" || kind == "entries" || kind == "rows" || kind == "watch":
+	case q.listsNames() || kind == "rows" || kind == "watch":
 		var all []answer
 		if all, err = d.list(ctx, q); err == nil {
 			return all, nil
 		}
+	case kind == "count-rows" || kind == "delete-rows":
+		a, err = d.sweep(ctx, q)
 	case kind == "ttl":
 		a, err = d.expiry(ctx, q)
 	case q.guarded:
@@ -242,6 +244,9 @@ func (d grpcDriver) guardedKey(ctx context.Context, q *request) (a answer, err e
 func (d grpcDriver) list(ctx context.Context, q *request) (all []answer, err error) {
 	if q.op == "rows" || q.op == "watch" {
 		return d.rows(ctx, q)
+	}
+	if q.op == "collections" {
+		return d.collections(ctx, q)
 	}
 	ordinary := &pb.KeysRequest{Prefix: []byte(q.key), Values: q.op == "entries"}
 	guarded := &pb.GuardedKeysRequest{Prefix: ordinary.Prefix, Values: ordinary.Values}

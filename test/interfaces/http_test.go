@@ -33,6 +33,7 @@ var httpRoutes = map[string]string{
 	"map get": "GET /v1/maps/", "map put": "POST /v1/maps/", "map add": "POST /v1/maps/", "map remove": "POST /v1/maps/", "map change": "POST /v1/maps/",
 	"ttl get": "GET /v1/ttl/", "ttl set": "PUT /v1/ttl/", "ttl until": "PUT /v1/ttl/", "ttl remove": "DELETE /v1/ttl/",
 	"keys": "GET /v1/keys", "entries": "GET /v1/keys", "rows": "GET /v1/rows/", "watch": "GET /v1/watch/", "wait": "GET /v1/kv/",
+	"collections": "GET /v1/collections", "count-rows": "GET /v1/collections/", "delete-rows": "DELETE /v1/collections/",
 	"many get": "POST /v1/batch", "many put": "POST /v1/batch", "many delete": "POST /v1/batch",
 }
 
@@ -81,7 +82,7 @@ func (d httpDriver) do(ctx context.Context, q *request) ([]answer, error) {
 		}
 	}
 	switch q.op {
-	case "keys", "entries":
+	case "keys", "entries", "collections":
 		return d.list(ctx, q, c)
 	case "rows", "watch":
 		return d.rows(ctx, c)
@@ -160,6 +161,7 @@ func (d httpDriver) list(ctx context.Context, q *request, c *httpCall) (all []an
 		if err != nil || a.code != "" {
 			return []answer{a}, err
 		}
+		page.Keys = append(page.Keys, page.Collections...)
 		for i := range page.Keys {
 			all = append(all, page.Keys[i].answer())
 		}

@@ -16,6 +16,8 @@ import (
 type document struct {
 	Key           string
 	KeyBase64     []byte `json:"key_base64"`
+	Name          string
+	NameBase64    []byte `json:"name_base64"`
 	Row           string
 	RowBase64     []byte `json:"row_base64"`
 	Type          string
@@ -33,6 +35,9 @@ type document struct {
 	Context       string
 	Version       *uint64 `json:",string"`
 	Deleted       *int64
+	Count         *int64
+	RowsDeleted   *int64 `json:"rows_deleted"`
+	Collections   []document
 	Error         *struct {
 		Code, Outcome, Message string
 		Version                *uint64 `json:",string"`
@@ -53,10 +58,10 @@ type valueJSON struct {
 
 func (d *document) answer() answer {
 	a := answer{
-		key: d.Key + string(d.KeyBase64) + d.Row + string(d.RowBase64), keyType: d.Type, omitted: d.Omitted, expires: d.Expires,
+		key: d.Key + string(d.KeyBase64) + d.Row + string(d.RowBase64) + d.Name + string(d.NameBase64), keyType: d.Type, omitted: d.Omitted, expires: d.Expires,
 		left: time.Duration(d.TTL) * time.Millisecond, version: d.Version, token: d.Context,
 	}
-	if n := cmp.Or(d.Value, d.Deleted); n != nil {
+	if n := cmp.Or(d.Value, d.Deleted, d.Count, d.RowsDeleted); n != nil {
 		a.addNumber(*n)
 	}
 	if d.Data != nil {

@@ -144,7 +144,7 @@ func (r *run) request(text string) (*request, error) {
 	if err != nil {
 		return nil, err
 	}
-	if q.key != "" || q.op == "keys" || q.op == "entries" {
+	if q.key != "" || q.listsNames() {
 		q.key = r.prefix + q.key
 	}
 	for i := range q.args {
@@ -188,7 +188,7 @@ func (r *run) describeAll(q *request, answers []answer) string {
 		texts[i] = r.describe(q, &answers[i])
 	}
 	switch {
-	case q.op != "keys" && q.op != "entries" || len(answers) == 1 && answers[0].code != "":
+	case !q.listsNames() || len(answers) == 1 && answers[0].code != "":
 	case len(answers) == 0 || q.has("limit") || q.has("cursor"): // the order of keys says which these are
 		return fmt.Sprint(len(answers), " listed")
 	default:
@@ -228,7 +228,7 @@ func (r *run) describe(q *request, a *answer) string {
 	switch key := quote(strings.TrimPrefix(a.key, r.prefix)); {
 	case a.key == "":
 		return cmp.Or(text, "ok")
-	case q.op == "keys":
+	case q.op == "keys" || q.op == "collections":
 		return strings.TrimSpace(key + " " + text)
 	default:
 		return key + ": " + cmp.Or(text, "ok")

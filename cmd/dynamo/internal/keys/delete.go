@@ -21,7 +21,7 @@ func newDelete() *cobra.Command {
 	k := keyList{deletes: true}
 	cmd := &cobra.Command{
 		Use:   "delete KEY | --prefix PREFIX",
-		Short: "Delete a key, or all keys with a prefix",
+		Short: "Delete a key or a collection, or all with a prefix",
 		Long: `Delete a key of any type. With --context, delete only the values that the
 context covers. Values that were written later remain.
 
@@ -31,11 +31,17 @@ It is no error if the key does not exist.
 number. It stops at the first failure; repeat the command to delete the rest.
 Keys that are written meanwhile may remain.
 
+Collections are separate from keys. --all-rows deletes the collection KEY, and
+leaves a key with that name. --prefix alone deletes no rows, and says how many
+collections remain; add --collections to delete them too.
+
 With --guarded it prints the version of the delete. If the condition of
 --if-version or --if-exists does not hold, nothing is written, and the exit code
 is 9.`,
 		Example: `  dynamo delete greeting
   dynamo delete --prefix session/
+  dynamo delete inbox/ada --all-rows
+  dynamo delete --prefix user/7/ --collections
   dynamo delete lock --guarded --if-version "$token"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("prefix") {
@@ -44,23 +50,32 @@ is 9.`,
 			return cli.Arguments(1, 1)(cmd, args)
 		},
 	}
-	k.register(cmd, `print the context that covers the delete, or the version, as JSON; with --prefix {"deleted"}`)
+	k.register(cmd, `print the context that covers the delete, or the version, as JSON; with --prefix {"deleted"} and, if any remain, "collections_left"; --collections adds "collections_deleted" and "rows_deleted"; with --all-rows {"rows_deleted"}`)
 	k.registerGuarded(cmd)
 	cmd.Flags().String("context", "", "delete only the values that this context covers")
 	registerWrite(cmd)
 	k.registerConditions(cmd)
 	cmd.Flags().StringVar(&k.prefix, "prefix", "", "delete all keys that begin with this text, which must not be empty")
+	collections := cmd.Flags().Bool("collections", false, "with --prefix: also delete the collections whose names begin with it")
+	allRows := cmd.Flags().Bool("all-rows", false, "delete all rows; KEY is then the name of their collection")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			return k.write(cmd, http.MethodDelete, args[0], nil)
+		switch {
+		case len(args) == 0 && *allRows:
+			return cli.Usagef(cmd, "--all-rows is for a single collection; use --collections with --prefix")
+		case len(args) == 0:
+			return k.deletePrefix(cmd, *collections)
+		case *collections:
+			return cli.Usagef(cmd, "--collections needs --prefix; use --all-rows for a single collection")
+		case *allRows:
+			return k.deleteCollection(cmd, args)
 		}
-		return k.deletePrefix(cmd)
+		return k.write(cmd, http.MethodDelete, args[0], nil)
 	}
 	return cmd
 }
 
-// deletePrefix deletes all keys with the prefix.
-func (k *keyList) deletePrefix(cmd *cobra.Command) error {
+// deletePrefix deletes all keys with the prefix. It deletes the collections too, or else says how many remain.
+func (k *keyList) deletePrefix(cmd *cobra.Command, collections bool) error {
 	if k.prefix == "" { // as from a variable that is not set
 		return cli.Usagef(cmd, "the prefix is empty, which would delete all keys; name their beginning")
 	}
@@ -69,9 +84,22 @@ func (k *keyList) deletePrefix(cmd *cobra.Command) error {
 			return cli.Usagef(cmd, "--%s is for a single key; leave it out with --prefix", name)
 		}
 	}
-	err := k.run(cmd)
+	if collections && k.guarded {
+		return cli.Usagef(cmd, "--collections and --guarded exclude each other; run the command once for each")
+	}
+	if err := k.run(cmd); err != nil {
+		return withHint(err, "Keys with the prefix may be left. Repeat the command to delete them.")
+	}
+	if collections {
+		return k.deleteCollections(cmd)
+	}
+	return k.reportDeleted(cmd)
+}
+
+// withHint adds a line to the hint of an error, unless the command was used wrongly.
+func withHint(err error, hint string) error {
 	if e, ok := errors.AsType[*cli.Error](err); ok && e.Code != cli.ExitUsage {
-		e.Hint = strings.TrimSpace(e.Hint + "\nKeys with the prefix may be left. Repeat the command to delete them.")
+		e.Hint = strings.TrimSpace(e.Hint + "\n" + hint)
 	}
 	return err
 }

@@ -228,8 +228,7 @@ func (k *keyList) showProgress() {
 func (k *keyList) finish(cmd *cobra.Command) error {
 	k.shown.End()
 	switch {
-	case k.deletes:
-		return cli.PrintResult(cmd, k.JSON, map[string]int{"deleted": k.found}, cli.Plural(k.found, "key")+" deleted\n")
+	case k.deletes: // the collections follow
 	case k.count:
 		return cli.PrintResult(cmd, k.JSON, map[string]int{"count": k.found}, fmt.Sprintln(k.found))
 	case k.cursor != "":

@@ -34,6 +34,7 @@ func missingFeature(r *nodehttp.Request, f nodehttp.Failure) string {
 		return map[string]string{
 			nodehttp.GuardedPath: "guarded keys", nodehttp.GuardedKeysPath: "guarded keys",
 			countersPath: "counters", setsPath: "sets", mapsPath: "maps", ttlPath: "'dynamo ttl'", rowsPath: "rows", watchPath: "rows",
+			collectionsPath: "lists of collections", collectionPath: "counts and deletes of collections",
 		}[r.Path]
 	case strings.HasPrefix(f.Message, `the query parameter "row" is unknown`):
 		return "rows"

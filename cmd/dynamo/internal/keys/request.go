@@ -27,7 +27,7 @@ const (
 
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{newPut(), newGet(), newDelete(), newCounter(), newSet(), newMap(), newTTL(), newKeys(), newRows(), newWatch(), newExplain()}
+	return []*cobra.Command{newPut(), newGet(), newDelete(), newCounter(), newSet(), newMap(), newTTL(), newKeys(), newCollections(), newRows(), newWatch(), newExplain()}
 }
 
 // request has the flags of the commands for keys. Those that only the node uses are not here; see queryOf and headerOf.

@@ -79,6 +79,7 @@ func oneCollection(cmd *cobra.Command, args []string) error {
 func newRows() *cobra.Command {
 	var q request
 	var limit int
+	var count bool
 	cmd := &cobra.Command{
 		Use:   "rows COLLECTION",
 		Short: "Print the rows of a collection in order",
@@ -91,21 +92,26 @@ If the list is interrupted, the exit code is not 0, and the message says how to
 go on.`,
 		Example: `  dynamo put inbox/ada --row 2026-12-26T10:00 hello
   dynamo rows inbox/ada --reverse --limit 20
+  dynamo rows inbox/ada --count
   dynamo rows inbox/ada --prefix 2026 --json | jq -r '.values[].data | @base64d'`,
 		Args: oneCollection,
 	}
-	q.register(cmd, `print {"row","values":[{"data"}],"context"} on each line, with the data in base64; sets and maps have "type", and "members" or "fields"`)
+	q.register(cmd, `print {"row","values":[{"data"}],"context"} on each line, with the data in base64; sets and maps have "type", and "members" or "fields"; with --count {"count"}`)
 	cmd.Flags().String("from", "", "the lowest sort key")
 	cmd.Flags().String("to", "", "only sort keys below this one")
 	cmd.Flags().String("prefix", "", "only sort keys that begin with this text")
 	cmd.Flags().Bool("reverse", false, "begin with the highest sort key")
 	cmd.Flags().IntVar(&limit, "limit", 0, "most rows to print (default: all)")
 	cmd.Flags().String("cursor", "", "where to go on, from the message of an earlier list with the same flags")
+	cmd.Flags().BoolVar(&count, "count", false, "print only the number of rows")
 	cmd.Flags().Bool("latest", false, "of several siblings, print only the latest one")
 	cmd.Flags().Int("r", 0, "replicas that must answer (default: the node's setting)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if limit < 1 && cmd.Flags().Changed("limit") {
 			return cli.Usagef(cmd, "limit is %d; it must be at least 1", limit)
+		}
+		if count {
+			return q.printCount(cmd, args[0])
 		}
 		return q.printRows(cmd, args[0], limit)
 	}
