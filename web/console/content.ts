@@ -42,8 +42,8 @@ export async function read(key: Name): Promise<Content> {
       return { type: "values", siblings: [], context: error.headers.get("Dynamo-Context") ?? "" };
     if (!isRefusal(error, "wrong_type")) throw error;
   }
-  return readCollection("set", key).catch((error) =>
-    isRefusal(error, "wrong_type") ? readCollection("map", key) : Promise.reject(error),
+  return readEntries("set", key).catch((error) =>
+    isRefusal(error, "wrong_type") ? readEntries("map", key) : Promise.reject(error),
   );
 }
 
@@ -58,16 +58,16 @@ async function siblingsOf(response: Response): Promise<Sibling[]> {
 }
 
 /** GET /v1/sets/{key} and GET /v1/maps/{key} */
-interface Collection {
+interface Entries {
   members?: string[];
   members_base64?: string[];
   fields?: Record<string, string>;
   fields_base64?: Record<string, string>;
 }
 
-async function readCollection(type: "set" | "map", key: Name): Promise<Content> {
+async function readEntries(type: "set" | "map", key: Name): Promise<Content> {
   const response = await request(pathOf(`${type}s`, key));
-  const body: Collection = await response.json();
+  const body: Entries = await response.json();
   const entriesOf = (bytesOf: (text: string) => Bytes, members: string[] = [], fields: Record<string, string> = {}): Entry[] => [
     ...members.map((name) => ({ name: bytesOf(name) })),
     ...Object.entries(fields).map(([name, value]) => ({ name: bytesOf(name), value: bytesOf(value) })),

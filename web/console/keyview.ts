@@ -3,10 +3,12 @@
 import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { drawVersion } from "../shared/key.ts";
 import { type Explanation, getJSON, messageOf, type Rights } from "./api.ts";
+import { countSome, describeRows, mayHaveRows, noRows, type RowCount, sweep } from "./collection.ts";
 import { type Content, type Name, pathOf, put, read, remove, type Sibling } from "./content.ts";
 import { dotOf, drawCopies, isSibling, versionsIn } from "./copies.ts";
 import { decode, maxShownBytes, moment, nameOf, size, visible } from "./format.ts";
 import { drawGuarded, type GuardedKey, readGuarded } from "./guarded.ts";
+import { addressOf } from "./route.ts";
 import { drawDownload, drawEntries, expiryOf } from "./value.ts";
 
 /** All that is known about a key. What the user may not see, or what has failed, is undefined. */
@@ -16,6 +18,8 @@ interface Found {
   content: Content | undefined;
   explanation: Explanation | undefined;
   guarded: GuardedKey[] | undefined;
+  /** Of the collection with the name of the key. */
+  rows: RowCount | undefined;
 }
 
 /** Counts the keys that were asked for, so that a late answer does not replace a newer one. */
@@ -50,15 +54,23 @@ async function show(key: Name, notes: HTMLElement[]): Promise<void> {
   const explanation = rights?.admin ? await attempt(() => getJSON<Explanation>(pathOf("explain", key))) : undefined;
   const content = rights?.read ? await attempt(() => read(key)) : undefined;
   const guarded = key.row ? [] : rights?.read ? await attempt(() => readGuarded(key.key)) : undefined;
+  const rows = key.row ? noRows : rights?.read ? await attempt(() => countSome(key.key)) : undefined;
   if (turn !== asked) return;
-  const found = rights && { key, rights, content, explanation, guarded };
+  const found = rights && { key, rights, content, explanation, guarded, rows };
   fill(byId("outcome", HTMLElement), notes);
   fill(
     byId("content", HTMLElement),
-    found && [el("div", { class: "stack" }, drawContent(found), guarded?.map(drawGuarded)), drawEditor(found)],
+    found && [
+      el("div", { class: "stack" }, drawContent(found), drawCollection(found), guarded?.map(drawGuarded)),
+      drawEditor(found),
+    ],
   );
   fill(
     byId("copies", HTMLElement),
+    explanation &&
+      rows &&
+      mayHaveRows(rows) &&
+      el("p", { class: "muted" }, "The copies below are those of the ordinary key. Open a row to see its copies."),
     explanation && drawCopies(explanation, siblingsOf(content)),
     rights?.admin === false && el("p", { class: "muted" }, "You need the right admin to see what each node stores."),
   );
@@ -74,7 +86,8 @@ function drawContent(found: Found): Child {
   if (!content) return heading(rights.read ? "could not be read" : "is hidden: you need the right read");
   if (content.type === "values") {
     const count = content.siblings.length;
-    const none = found.guarded?.length === 0 ? "does not exist" : "is no ordinary key";
+    const nothingElse = found.guarded?.length === 0 && found.rows && !mayHaveRows(found.rows);
+    const none = nothingElse ? "does not exist" : "is no ordinary key";
     const summary = [none, isCounter(found) ? "is a counter" : "has one value"][count] ?? `has ${count} siblings`;
     return [heading(summary), content.siblings.map((sibling) => drawSibling(found, sibling))];
   }
@@ -82,6 +95,25 @@ function drawContent(found: Found): Child {
     heading(`is a ${content.type} with ${plural(content.entries.length, content.type === "set" ? "member" : "field")}`),
     el("p", { class: "muted" }, `It ${expiryOf(content.expires)}.`),
     drawEntries(content.entries),
+  ];
+}
+
+function drawCollection({ key, rights, rows }: Found): Child {
+  if (!rows || !mayHaveRows(rows)) return null;
+  const deleteRows = () => {
+    if (!confirm(`Delete the collection ${titleOf(key)} with ${describeRows(rows)}?`)) return;
+    fill(byId("outcome", HTMLElement), el("p", { class: "muted" }, "Deleting the rows… Keep this page open."));
+    void change(key, "The collection is deleted.", sweep("DELETE", key.key));
+  };
+  return [
+    el("h2", {}, el("code", {}, titleOf(key)), ` is a collection with ${describeRows(rows)}`),
+    el(
+      "div",
+      { class: "row" },
+      el("a", { id: "show-rows", href: addressOf({ view: "list", prefix: key.key, scope: "rows" }) }, "Show the rows"),
+      rights.write &&
+        el("button", { id: "delete-rows", type: "button", class: "danger", onclick: deleteRows }, "Delete all rows"),
+    ),
   ];
 }
 
@@ -111,7 +143,7 @@ function drawSibling(found: Found, sibling: Sibling): HTMLElement {
   );
 }
 
-function drawEditor({ key, content, rights, guarded }: Found): Child {
+function drawEditor({ key, content, rights, guarded, rows }: Found): Child {
   if (!rights.write) return el("p", { class: "muted" }, "You need the right write to change this key.");
   if (rights.read && !content) return null; // a write would replace values that the user has not seen
   const siblings = siblingsOf(content);
@@ -132,7 +164,8 @@ function drawEditor({ key, content, rights, guarded }: Found): Child {
     const done = merges ? "The siblings are merged." : "The value is stored.";
     void change(key, done, put(key, content, value.value, { ttl: ttl.value.trim() }));
   };
-  const single = guarded?.length ? "New value of the ordinary key; guarded keys stay as they are" : "New value";
+  const others = [guarded?.length && "guarded keys", rows?.count && "rows"].filter(Boolean).join(" and ");
+  const single = others ? `New value of the ordinary key; ${others} stay as they are` : "New value";
   const putButton = el("button", { id: "put", class: "primary", type: "submit" }, merges ? "Merge" : "Put");
   return el(
     "form",

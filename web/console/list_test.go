@@ -128,6 +128,10 @@ func TestListStopsAndContinues(t *testing.T) {
 	waiting, cancelled := make(chan struct{}), make(chan struct{})
 	url := c.proxy("/v1/keys", func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		n, query := requests.Add(1), r.URL.Query()
+		if n > 4 { // a slow node has ended its page early
+			node.ServeHTTP(w, r)
+			return
+		}
 		if n > 1 && query.Get("cursor") != middle {
 			t.Errorf("request %d has the query %s", n, r.URL.RawQuery)
 		}

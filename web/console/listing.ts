@@ -1,20 +1,28 @@
-// Reads the keys with a prefix: the ordinary ones, and then the guarded ones of each database. Or it reads the rows of a collection.
+// Reads the names with a prefix: ordinary keys, the guarded keys of each database, and then collections.
+// Or it reads the rows of a collection.
 
 import { getJSON } from "./api.ts";
+import { maxNameBytes, sweep } from "./collection.ts";
 import { type Name, pathOf } from "./content.ts";
 import { type Bytes, encode, fromBase64, percentEncode } from "./format.ts";
 import { hasGuardedKeys } from "./guarded.ts";
 import { databases, type Scope } from "./route.ts";
 
+/** Stands for the collections, in place of a database. */
+export const collections = -1;
+
 export interface Listed extends Name {
   /** 0 for an ordinary key. */
   database: number;
+  /** Of a collection, once they are counted. */
+  rows?: number;
 }
 
-/** GET /v1/keys, GET /v1/guarded and GET /v1/rows/{collection} */
+/** GET /v1/keys, GET /v1/guarded, GET /v1/collections and GET /v1/rows/{collection} */
 interface Page {
   keys?: { key?: string; key_base64?: string }[];
   rows?: { row?: string; row_base64?: string }[];
+  collections?: { name?: string; name_base64?: string }[];
   cursor?: string;
 }
 
@@ -32,7 +40,9 @@ export class Listing {
     readonly prefix: Bytes,
     readonly scope: Scope,
   ) {
-    this.left = { all: [0, ...databases], ordinary: [0], rows: [0], guarded: [...databases] }[scope] ?? [Number(scope)];
+    const named = prefix.length > maxNameBytes ? [] : [collections];
+    const sources = { all: [0, ...databases, ...named], ordinary: [0], rows: [0], guarded: [...databases], collections: named };
+    this.left = new Map(Object.entries(sources)).get(scope) ?? [Number(scope)];
   }
 
   /** The database that is being read, and the share of it that is done; undefined at the end. */
@@ -44,23 +54,38 @@ export class Listing {
   /** Reads up to so many further keys. It may find none although there are more. After an error it can be called again. */
   async readMore(limit: number, stop: AbortSignal): Promise<void> {
     const [database = 0] = this.left;
-    if (database !== 0 && !(await hasGuardedKeys(stop))) {
-      this.left = [];
+    if (database > 0 && !(await hasGuardedKeys(stop))) {
+      this.left = this.left.filter((source) => source === collections);
       return;
     }
     const query = `limit=${limit}${this.cursor && `&cursor=${this.cursor}`}`;
-    const keys = `${database === 0 ? "v1/keys?" : `v1/guarded?db=${database}&`}prefix=${percentEncode(this.prefix)}&${query}`;
+    const route = { 0: "v1/keys?", [collections]: "v1/collections?" }[database] ?? `v1/guarded?db=${database}&`;
+    const keys = `${route}prefix=${percentEncode(this.prefix)}&${query}`;
     const path = this.scope === "rows" ? pathOf("rows", { key: this.prefix }, query) : keys;
     const page = await getJSON<Page>(path, AbortSignal.any([stop, AbortSignal.timeout(pageTimeoutMs)]));
     stop.throwIfAborted();
     for (const { key = "", key_base64 } of page.keys ?? []) {
       this.keys.push({ key: key_base64 ? fromBase64(key_base64) : encode(key), database });
     }
+    for (const { name = "", name_base64 } of page.collections ?? []) {
+      this.keys.push({ key: name_base64 ? fromBase64(name_base64) : encode(name), database });
+    }
     for (const { row = "", row_base64 } of page.rows ?? []) {
       this.keys.push({ key: this.prefix, row: row_base64 ? fromBase64(row_base64) : encode(row), database });
     }
     this.cursor = page.cursor ?? "";
     if (!this.cursor) this.left.shift();
+  }
+
+  /** The first collection whose rows are not counted. */
+  get uncounted(): Listed | undefined {
+    return this.keys.find(({ database, rows }) => database === collections && rows === undefined);
+  }
+
+  /** Counts the rows of that collection. */
+  async countMore(stop: AbortSignal): Promise<void> {
+    const next = this.uncounted;
+    if (next) next.rows = await sweep("GET", next.key, stop);
   }
 }
 

@@ -4,7 +4,7 @@ import { byId, type Child, el, fill, plural } from "../shared/dom.ts";
 import { update } from "../shared/render.ts";
 import { messageOf } from "./api.ts";
 import { type Bytes, nameOf } from "./format.ts";
-import { type Listed, Listing } from "./listing.ts";
+import { collections, type Listed, Listing } from "./listing.ts";
 import { addressOf, type Scope, scopes } from "./route.ts";
 
 const pageKeys = 100;
@@ -25,17 +25,20 @@ export class ListView {
     this.choice.append(...scopes.map(([value, name]) => el("option", { value }, name)));
     this.choice.addEventListener("change", () => ask(this.listing.prefix, this.choice.value));
     byId("list-run", HTMLElement).addEventListener("click", () => (this.running ? this.stop() : void this.read()));
+    byId("list-count", HTMLElement).addEventListener("click", () => void this.read(true));
     byId("previous", HTMLElement).addEventListener("click", () => this.turnTo(this.page - 1));
     byId("next", HTMLElement).addEventListener("click", () => this.turnTo(this.page + 1));
   }
 
-  /** Shows a list. It reads it anew if the user has asked for that, and otherwise reads nothing. */
+  /** Shows a list. It reads it anew if the user has asked for that, and otherwise reads only rows. */
   show(prefix: Bytes, scope: Scope, asked: boolean): void {
     if (asked || scope !== this.listing.scope || prefix.join() !== this.listing.prefix.join()) this.reset(prefix, scope);
     this.choice.value = scope;
-    const title = scope === "rows" ? "Rows of " : "Keys that begin with ";
-    fill(byId("list-title", HTMLElement), prefix.length > 0 ? [title, el("code", {}, nameOf(prefix))] : "Keys");
-    if (asked) void this.read();
+    const kind = scope === "collections" ? "Collections" : "Keys";
+    const title = scope === "rows" ? "Rows of " : `${kind} that begin with `;
+    fill(byId("list-title", HTMLElement), prefix.length > 0 ? [title, el("code", {}, nameOf(prefix))] : kind);
+    const cheap = scope === "rows" && prefix.length > 0 && !this.started; // one page of one collection
+    if (asked || cheap) void this.read();
     else this.draw();
   }
 
@@ -72,8 +75,8 @@ export class ListView {
     return this.listing.keys.length > (this.page + 1) * pageKeys;
   }
 
-  /** Reads until the page is full, the list ends, or the user stops it. */
-  private async read(): Promise<void> {
+  /** Reads until the page is full, the list ends, or the user stops it. Then it counts rows, if it is asked to. */
+  private async read(countRows = false): Promise<void> {
     this.running = new AbortController();
     const { signal } = this.running;
     this.started = true;
@@ -82,6 +85,10 @@ export class ListView {
       while (!signal.aborted && this.lacksKeys()) {
         this.draw();
         await this.listing.readMore(pageKeys + 1, signal);
+      }
+      while (countRows && !signal.aborted && this.listing.uncounted) {
+        this.draw();
+        await this.listing.countMore(signal);
       }
     } catch (error) {
       if (!signal.aborted) this.problem = messageOf(error);
@@ -94,7 +101,8 @@ export class ListView {
     const first = this.page * pageKeys;
     const shown = keys.slice(first, first + pageKeys);
     const run = byId("list-run", HTMLElement);
-    run.hidden = !this.lacksKeys();
+    run.hidden = !this.lacksKeys() && !this.running;
+    byId("list-count", HTMLElement).hidden = this.running !== undefined || !this.listing.uncounted;
     run.classList.toggle("primary", !this.running);
     fill(run, this.running ? "Stop" : this.started ? "Continue" : "List them");
     fill(byId("list-state", HTMLElement), this.describe());
@@ -113,10 +121,25 @@ export class ListView {
   private describe(): string {
     const { keys, place } = this.listing;
     if (this.listing.scope === "rows") return this.started ? `${plural(keys.length, "row")} ${place ? "so far" : "in all"}` : "";
+    const onlyCollections = this.listing.scope === "collections";
+    if (!this.started && onlyCollections) return "A list asks all partitions of the cluster.";
     if (!this.started) return "A list reads all keys of the cluster, also those without the prefix.";
-    if (!place) return keys.length > 0 ? `${plural(keys.length, "key")} in all` : "There is no such key.";
-    const source = place.database === 0 ? "the ordinary keys" : `the guarded keys in database ${place.database}`;
-    return `${plural(keys.length, "key")} so far, in ${Math.floor(100 * place.share)} % of ${source}`;
+    if (!place && keys.length === 0) return `There is no such ${onlyCollections ? "collection" : "key"}.`;
+    if (!place) return `${this.describeFound()} in all`;
+    const guarded = `the guarded keys in database ${place.database}`;
+    const source = { 0: "the ordinary keys", [collections]: "the collections" }[place.database] ?? guarded;
+    return `${this.describeFound()} so far, in ${Math.floor(100 * place.share)} % of ${source}`;
+  }
+
+  /** Returns a text such as "61 keys and 3 collections with 156 rows". */
+  private describeFound(): string {
+    const { keys, scope, uncounted } = this.listing;
+    const found = keys.filter(({ database }) => database === collections);
+    const rows = found.reduce((sum, { rows = 0 }) => sum + rows, 0);
+    const counted = found.length > 0 && !uncounted;
+    const ofCollections = plural(found.length, "collection") + (counted ? ` with ${plural(rows, "row")}` : "");
+    if (scope === "collections") return ofCollections;
+    return plural(keys.length - found.length, "key") + (found.length > 0 ? ` and ${ofCollections}` : "");
   }
 }
 
@@ -126,12 +149,13 @@ function drawKeys(keys: Listed[]): Child {
   return keys
     .map((listed) => ({ ...listed, name: nameOf(listed.row ?? listed.key) }))
     .sort((a, b) => (a.row ? 0 : compare(a.name, b.name) || a.database - b.database))
-    .map(({ key, row, name, database }) =>
+    .map(({ key, row, name, database, rows }) =>
       el(
         "li",
         {},
         el("a", { href: addressOf({ view: "key", key, row }), title: name }, name),
-        database !== 0 && el("span", { class: "pill" }, `guarded, db ${database}`),
+        database === collections && el("span", { class: "pill" }, rows === undefined ? "collection" : plural(rows, "row")),
+        database > 0 && el("span", { class: "pill" }, `guarded, db ${database}`),
       ),
     );
 }

@@ -2,7 +2,7 @@
 
 import { type Bytes, encode, nameOf, percentEncode } from "./format.ts";
 
-/** The keys of a list: "all", "ordinary", "guarded", the number of a database of guarded keys, or "rows" of a collection. */
+/** What a list has: one of the values in scopes. */
 export type Scope = string;
 
 export type Route =
@@ -16,8 +16,9 @@ export type Route =
 export const databases = Array.from({ length: 15 }, (_, i) => i + 1);
 
 export const scopes: [Scope, string][] = [
-  ["all", "all keys"],
+  ["all", "all keys and collections"],
   ["ordinary", "ordinary keys"],
+  ["collections", "collections"],
   ["rows", "rows of this collection"],
   ["guarded", "guarded keys"],
   ...databases.map((n): [Scope, string] => [String(n), `guarded keys, database ${n}`]),
