@@ -149,39 +149,53 @@ func TestRightsForCollections(t *testing.T) {
 	}
 }
 
-// BenchmarkCollections lists 200 collections of a node with the default engine.
+const benchCollections = 200
+
+// BenchmarkCollections lists the collections of two nodes, one of which has ten times the rows in each. The nodes take turns, so
+// that other work on the machine slows both alike. It reports the medians.
 func BenchmarkCollections(b *testing.B) {
-	const collections = 200
-	for _, rows := range []int{100, 1000} {
-		cfg := memoryConfig(1)
-		cfg.StorageEngine = engineOr(dynamo.DefaultConfig().StorageEngine)
-		n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(b, cfg))
-		if err == nil {
-			err = n.Start()
+	rows := [2]int{100, 1000}
+	nodes := [2]*dynamo.Node{nodeWithCollections(b, rows[0]), nodeWithCollections(b, rows[1])}
+	b.Run("list", func(b *testing.B) {
+		var took [2][]time.Duration
+		for b.Loop() {
+			for i, n := range nodes {
+				began := time.Now()
+				if names, err := keysOf(n.Collections(b.Context(), "")); err != nil || len(names) != benchCollections {
+					b.Fatalf("the list has %d collections: %v", len(names), err)
+				}
+				took[i] = append(took[i], time.Since(began))
+			}
 		}
+		for i, all := range took {
+			slices.Sort(all)
+			b.ReportMetric(all[len(all)/2].Seconds()*1000, fmt.Sprintf("ms-with-%d-rows", rows[i]))
+		}
+	})
+}
+
+// nodeWithCollections returns a node with the default engine, whose collections each have this number of rows.
+func nodeWithCollections(b *testing.B, rows int) *dynamo.Node {
+	b.Helper()
+	check := func(err error) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		var items []store.Item
-		for _, row := range numberedRows(rows) {
-			items = append(items, store.Item{Key: row, Value: make([]byte, 200)})
-		}
-		for i := range collections {
-			for wrote := range n.Collection(fmt.Sprint("inbox/", i)).PutMany(b.Context(), slices.Values(items)) {
-				if wrote.Err != nil {
-					b.Fatal(wrote.Err)
-				}
-			}
-		}
-		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
-			for b.Loop() {
-				if names, err := keysOf(n.Collections(b.Context(), "")); err != nil || len(names) != collections {
-					b.Fatalf("the list has %d collections: %v", len(names), err)
-				}
-			}
-		})
-		if err := n.Stop(); err != nil {
-			b.Fatal(err)
+	}
+	cfg := memoryConfig(1)
+	cfg.StorageEngine = engineOr(dynamo.DefaultConfig().StorageEngine)
+	n, err := dynamo.NewNode("n1", "127.0.0.1:0", inDirectory(b, cfg))
+	check(err)
+	check(n.Start())
+	b.Cleanup(func() { check(n.Stop()) })
+	var items []store.Item
+	for _, row := range numberedRows(rows) {
+		items = append(items, store.Item{Key: row, Value: make([]byte, 200)})
+	}
+	for i := range benchCollections {
+		for wrote := range n.Collection(fmt.Sprint("inbox/", i)).PutMany(b.Context(), slices.Values(items)) {
+			check(wrote.Err)
 		}
 	}
+	return n
 }
