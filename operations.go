@@ -155,7 +155,7 @@ func (n *Node) SetFallbacks(ctx context.Context, limit int, options ...ChangeOpt
 
 // CancelChange goes back to the owners from before the present change, and keeps nodes that are
 // leaving. What was removed stays removed. If all partitions are copied already, they move back as
-// in any other change.
+// in any other change. While this node's datacentre is leaving, it cancels only that.
 func (n *Node) CancelChange(ctx context.Context, options ...ChangeOption) (*ChangeResult, error) {
 	return n.change(ctx, changeOf(core.CancelChange), options)
 }

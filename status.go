@@ -35,6 +35,8 @@ type Status struct {
 	Reachable   int
 	Isolated    bool
 	AntiEntropy AntiEntropy
+	Replication []Replication // to and from each other datacentre with its own copies
+	Drain       Drain         // zero unless this node's datacentre is leaving
 	Hints       Hints
 	ReadRepair  ReadRepair
 	Forgetting  Forgetting
@@ -242,6 +244,7 @@ func statusOf(st core.ClusterStatus) Status {
 		},
 		RemovedBy: s.RemovedBy, NotJoined: s.NotJoined, UnderReplicated: s.UnderReplicated, Reachable: s.Reachable, Isolated: s.Isolated,
 		AntiEntropy: AntiEntropy(s.AntiEntropy),
+		Replication: replicationOf(s.Replication), Drain: drainOf(s.Drain),
 		Hints: Hints{
 			Bytes: s.Hints.Bytes, MaxBytes: s.Hints.MaxBytes, Pending: make(map[string]uint64, len(s.Hints.Pending)),
 			Stored: s.Hints.Stored, Delivered: s.Hints.Delivered, Refused: s.Hints.Refused, Expired: s.Hints.Expired,

@@ -26,7 +26,7 @@ groups:
           runbook_url: docs/runbook.md#dynamonodedown
       - alert: DynamoNotServing
         expr: >-
-          dynamo_serving == 0
+          dynamo_serving == 0 unless dynamo_datacentre_leaving == 1
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -56,6 +56,14 @@ groups:
         annotations:
           summary: "{{ $value }} keys have writes that {{ $labels.target }} has missed, and it cannot be reached."
           runbook_url: docs/runbook.md#dynamodatacentrecutoff
+      - alert: DynamoReplicationLag
+        expr: >-
+          min by (job, from, to) (dynamo_replication_lag_seconds) > 900
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.to }} may lack writes that {{ $labels.from }} acknowledged more than 15 minutes ago."
+          runbook_url: docs/runbook.md#dynamoreplicationlag
       - alert: DynamoNodesDisagree
         expr: >-
           max by (datacentre) (dynamo_layout_version * on (job, instance) group_left (datacentre) dynamo_datacentre_info) != min by (datacentre) ((dynamo_layout_version > 0) * on (job, instance) group_left (datacentre) dynamo_datacentre_info)

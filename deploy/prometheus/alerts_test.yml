@@ -32,6 +32,21 @@ tests:
       - {expr: 'count(ALERTS{alertname="DynamoStorageDamaged"})', eval_time: 140m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="DynamoLostData"})', eval_time: 106m, exp_samples: []}
 
+  - name: replication lag causes one alert for each direction, and none for a node that has not measured it or whose datacentre leaves
+    interval: 1m
+    input_series:
+      - {series: 'dynamo_replication_lag_seconds{job="a",instance="n1",from="eu",to="us"}', values: "0+60x40 60x10"}
+      - {series: 'dynamo_replication_lag_seconds{job="a",instance="n2",from="eu",to="us"}', values: "1000000x50"}
+      - {series: 'dynamo_replication_lag_seconds{job="a",instance="n1",from="us",to="eu"}', values: "60x50"}
+      - {series: 'dynamo_serving{job="a",instance="n1"}', values: "0x50"}
+      - {series: 'dynamo_datacentre_leaving{job="a",instance="n1"}', values: "1x50"}
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 14m, exp_samples: []}
+      - expr: count by (alertname, from) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="DynamoReplicationLag",from="eu"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 45m, exp_samples: []}
+
   - name: a member that delays the removal on several nodes causes one alert, and a blocked cluster without overdue keys has its own
     interval: 1m
     input_series:

@@ -27,6 +27,8 @@ export interface Status {
   availability: Availability;
   /** Missing until the cluster has had a request for a guarded key. */
   guarded?: object;
+  /** Missing unless datacentres have their own copies. The lag is missing until it has been measured. */
+  replication?: { from: string; to: string; lag_seconds?: number; skipped?: string[] }[];
   layout: { version: number; partitions: number; replicas: number; r?: number; w?: number; phase: string };
 }
 

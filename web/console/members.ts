@@ -63,7 +63,7 @@ export function ringOf(status: Status, rows: Row[], selected: string): ClusterVi
   };
 }
 
-export function drawFigures({ layout }: Status, rows: Row[]): HTMLElement[] {
+export function drawFigures({ layout, replication = [] }: Status, rows: Row[]): HTMLElement[] {
   const values = (figure: Figure) => rows.flatMap((row) => row.latest(figure) ?? []);
   const total = (numbers: number[]) => (numbers.length > 0 ? short(numbers.reduce((a, b) => a + b)) : "–");
   const p99 = values("p99_ms");
@@ -73,7 +73,15 @@ export function drawFigures({ layout }: Status, rows: Row[]): HTMLElement[] {
     "hints that wait": total(rows.flatMap((row) => row.report?.hints.records ?? [])),
     partitions: layout.partitions.toLocaleString("en"),
     "N / R / W": `${layout.replicas} / ${layout.r ?? "–"} / ${layout.w ?? "–"}`,
+    ...Object.fromEntries(replication.map((link) => [`lag ${link.from} → ${link.to}`, lagOf(link.lag_seconds, link.skipped)])),
   }).map(([name, value]) => drawFact(name, value));
+}
+
+/** Describes a replication lag. It rounds up, because the lag is an upper limit. */
+function lagOf(seconds: number | undefined, skipped: string[] | undefined): string {
+  if (seconds === undefined) return "not measured";
+  const limit = seconds < 120 ? `≤ ${seconds} s` : `≤ ${Math.ceil(seconds / 60)} min`;
+  return skipped ? `${limit} without ${skipped.join(", ")}` : limit;
 }
 
 function drawFact(name: string, value: Child): HTMLElement {

@@ -889,6 +889,8 @@ type Envelope struct {
 	//	*Envelope_Listed
 	//	*Envelope_Relay
 	//	*Envelope_Relayed
+	//	*Envelope_Barrier
+	//	*Envelope_BarrierReply
 	//	*Envelope_Propose
 	//	*Envelope_Proposed
 	//	*Envelope_Prepare
@@ -1278,6 +1280,24 @@ func (x *Envelope) GetRelayed() *Relayed {
 	return nil
 }
 
+func (x *Envelope) GetBarrier() *Barrier {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_Barrier); ok {
+			return x.Barrier
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetBarrierReply() *BarrierReply {
+	if x != nil {
+		if x, ok := x.Message.(*Envelope_BarrierReply); ok {
+			return x.BarrierReply
+		}
+	}
+	return nil
+}
+
 func (x *Envelope) GetPropose() *Propose {
 	if x != nil {
 		if x, ok := x.Message.(*Envelope_Propose); ok {
@@ -1542,6 +1562,14 @@ type Envelope_Relayed struct {
 	Relayed *Relayed `protobuf:"bytes,46,opt,name=relayed,proto3,oneof"`
 }
 
+type Envelope_Barrier struct {
+	Barrier *Barrier `protobuf:"bytes,80,opt,name=barrier,proto3,oneof"`
+}
+
+type Envelope_BarrierReply struct {
+	BarrierReply *BarrierReply `protobuf:"bytes,81,opt,name=barrier_reply,json=barrierReply,proto3,oneof"`
+}
+
 type Envelope_Propose struct {
 	Propose *Propose `protobuf:"bytes,47,opt,name=propose,proto3,oneof"`
 }
@@ -1663,6 +1691,10 @@ func (*Envelope_Listed) isEnvelope_Message() {}
 func (*Envelope_Relay) isEnvelope_Message() {}
 
 func (*Envelope_Relayed) isEnvelope_Message() {}
+
+func (*Envelope_Barrier) isEnvelope_Message() {}
+
+func (*Envelope_BarrierReply) isEnvelope_Message() {}
 
 func (*Envelope_Propose) isEnvelope_Message() {}
 
@@ -2317,6 +2349,170 @@ func (x *TreeDiffer) GetElsewhere() []uint32 {
 	return nil
 }
 
+// Barrier asks a shard to do a step of a barrier from the sender's site to another one. The envelope's partition is the index
+// of the shard. It needs format 15.
+type Barrier struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Target  string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`     // name of the site
+	Serial  uint64                 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`    // grows with each barrier of the sender's process
+	Members uint64                 `protobuf:"fixed64,3,opt,name=members,proto3" json:"members,omitempty"` // digest of the layouts, drains and processes of both sites
+	Skipped []string               `protobuf:"bytes,4,rep,name=skipped,proto3" json:"skipped,omitempty"`   // dead members that take no part
+	Step    uint32                 `protobuf:"varint,5,opt,name=step,proto3" json:"step,omitempty"`        // from 1 to 6
+	// Left and waits_for sum up the latest replies, for the status.
+	Left          uint32 `protobuf:"varint,6,opt,name=left,proto3" json:"left,omitempty"`
+	WaitsFor      string `protobuf:"bytes,7,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Barrier) Reset() {
+	*x = Barrier{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Barrier) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Barrier) ProtoMessage() {}
+
+func (x *Barrier) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
+func (*Barrier) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Barrier) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *Barrier) GetSerial() uint64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *Barrier) GetMembers() uint64 {
+	if x != nil {
+		return x.Members
+	}
+	return 0
+}
+
+func (x *Barrier) GetSkipped() []string {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+func (x *Barrier) GetStep() uint32 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *Barrier) GetLeft() uint32 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *Barrier) GetWaitsFor() string {
+	if x != nil {
+		return x.WaitsFor
+	}
+	return ""
+}
+
+// BarrierReply answers a Barrier.
+type BarrierReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shards        uint32                 `protobuf:"varint,1,opt,name=shards,proto3" json:"shards,omitempty"`                    // of the sender's node
+	Left          uint32                 `protobuf:"varint,2,opt,name=left,proto3" json:"left,omitempty"`                        // partitions or comparisons; 0: the step is complete
+	WaitsFor      string                 `protobuf:"bytes,3,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"` // a node that the rest needs
+	Cancelled     bool                   `protobuf:"varint,4,opt,name=cancelled,proto3" json:"cancelled,omitempty"`              // the barrier must begin again
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BarrierReply) Reset() {
+	*x = BarrierReply{}
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BarrierReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BarrierReply) ProtoMessage() {}
+
+func (x *BarrierReply) ProtoReflect() protoreflect.Message {
+	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BarrierReply.ProtoReflect.Descriptor instead.
+func (*BarrierReply) Descriptor() ([]byte, []int) {
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *BarrierReply) GetShards() uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return 0
+}
+
+func (x *BarrierReply) GetLeft() uint32 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *BarrierReply) GetWaitsFor() string {
+	if x != nil {
+		return x.WaitsFor
+	}
+	return ""
+}
+
+func (x *BarrierReply) GetCancelled() bool {
+	if x != nil {
+		return x.Cancelled
+	}
+	return false
+}
+
 // CellsAsk asks for the cells of some leaves of the partition's hash tree. It needs format 12.
 type CellsAsk struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2329,7 +2525,7 @@ type CellsAsk struct {
 
 func (x *CellsAsk) Reset() {
 	*x = CellsAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2537,7 @@ func (x *CellsAsk) String() string {
 func (*CellsAsk) ProtoMessage() {}
 
 func (x *CellsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[13]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2550,7 @@ func (x *CellsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsAsk.ProtoReflect.Descriptor instead.
 func (*CellsAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CellsAsk) GetLeaves() []uint32 {
@@ -2384,7 +2580,7 @@ type CellsReply struct {
 
 func (x *CellsReply) Reset() {
 	*x = CellsReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2396,7 +2592,7 @@ func (x *CellsReply) String() string {
 func (*CellsReply) ProtoMessage() {}
 
 func (x *CellsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[14]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2409,7 +2605,7 @@ func (x *CellsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CellsReply.ProtoReflect.Descriptor instead.
 func (*CellsReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CellsReply) GetDepth() uint32 {
@@ -2441,7 +2637,7 @@ type BucketAsk struct {
 
 func (x *BucketAsk) Reset() {
 	*x = BucketAsk{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2453,7 +2649,7 @@ func (x *BucketAsk) String() string {
 func (*BucketAsk) ProtoMessage() {}
 
 func (x *BucketAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[15]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2466,7 +2662,7 @@ func (x *BucketAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketAsk.ProtoReflect.Descriptor instead.
 func (*BucketAsk) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BucketAsk) GetLeaves() []uint32 {
@@ -2504,7 +2700,7 @@ type BucketReply struct {
 
 func (x *BucketReply) Reset() {
 	*x = BucketReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2516,7 +2712,7 @@ func (x *BucketReply) String() string {
 func (*BucketReply) ProtoMessage() {}
 
 func (x *BucketReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[16]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2529,7 +2725,7 @@ func (x *BucketReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketReply.ProtoReflect.Descriptor instead.
 func (*BucketReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BucketReply) GetKeys() []*KeyHash {
@@ -2564,7 +2760,7 @@ type KeyHash struct {
 
 func (x *KeyHash) Reset() {
 	*x = KeyHash{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2576,7 +2772,7 @@ func (x *KeyHash) String() string {
 func (*KeyHash) ProtoMessage() {}
 
 func (x *KeyHash) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[17]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2589,7 +2785,7 @@ func (x *KeyHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHash.ProtoReflect.Descriptor instead.
 func (*KeyHash) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *KeyHash) GetKey() []byte {
@@ -2620,7 +2816,7 @@ type Apply struct {
 
 func (x *Apply) Reset() {
 	*x = Apply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2828,7 @@ func (x *Apply) String() string {
 func (*Apply) ProtoMessage() {}
 
 func (x *Apply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[18]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2841,7 @@ func (x *Apply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Apply.ProtoReflect.Descriptor instead.
 func (*Apply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Apply) GetKey() []byte {
@@ -2683,7 +2879,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2891,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[19]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2904,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Applied) GetUnfilled() bool {
@@ -2737,7 +2933,7 @@ type Hint struct {
 
 func (x *Hint) Reset() {
 	*x = Hint{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2749,7 +2945,7 @@ func (x *Hint) String() string {
 func (*Hint) ProtoMessage() {}
 
 func (x *Hint) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[20]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2762,7 +2958,7 @@ func (x *Hint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hint.ProtoReflect.Descriptor instead.
 func (*Hint) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Hint) GetKey() []byte {
@@ -2795,7 +2991,7 @@ type Hinted struct {
 
 func (x *Hinted) Reset() {
 	*x = Hinted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +3003,7 @@ func (x *Hinted) String() string {
 func (*Hinted) ProtoMessage() {}
 
 func (x *Hinted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[21]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +3016,7 @@ func (x *Hinted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hinted.ProtoReflect.Descriptor instead.
 func (*Hinted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 // Read asks a replica for its own sibling set of a key.
@@ -2839,7 +3035,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2851,7 +3047,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[22]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2864,7 +3060,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Read) GetKey() []byte {
@@ -2919,7 +3115,7 @@ type ReadReply struct {
 
 func (x *ReadReply) Reset() {
 	*x = ReadReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2931,7 +3127,7 @@ func (x *ReadReply) String() string {
 func (*ReadReply) ProtoMessage() {}
 
 func (x *ReadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[23]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2944,7 +3140,7 @@ func (x *ReadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReply.ProtoReflect.Descriptor instead.
 func (*ReadReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReadReply) GetSet() []byte {
@@ -3034,7 +3230,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3046,7 +3242,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[24]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3059,7 +3255,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Forward) GetStart() uint64 {
@@ -3153,7 +3349,7 @@ type Forwarded struct {
 
 func (x *Forwarded) Reset() {
 	*x = Forwarded{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3165,7 +3361,7 @@ func (x *Forwarded) String() string {
 func (*Forwarded) ProtoMessage() {}
 
 func (x *Forwarded) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[25]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3178,7 +3374,7 @@ func (x *Forwarded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forwarded.ProtoReflect.Descriptor instead.
 func (*Forwarded) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Forwarded) GetResult() *Result {
@@ -3224,7 +3420,7 @@ type Pull struct {
 
 func (x *Pull) Reset() {
 	*x = Pull{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3236,7 +3432,7 @@ func (x *Pull) String() string {
 func (*Pull) ProtoMessage() {}
 
 func (x *Pull) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[26]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3249,7 +3445,7 @@ func (x *Pull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pull.ProtoReflect.Descriptor instead.
 func (*Pull) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Pull) GetLayoutNumber() uint64 {
@@ -3322,7 +3518,7 @@ type PullReply struct {
 
 func (x *PullReply) Reset() {
 	*x = PullReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3530,7 @@ func (x *PullReply) String() string {
 func (*PullReply) ProtoMessage() {}
 
 func (x *PullReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[27]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3543,7 @@ func (x *PullReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullReply.ProtoReflect.Descriptor instead.
 func (*PullReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PullReply) GetItems() []*Item {
@@ -3402,7 +3598,7 @@ type Slice struct {
 
 func (x *Slice) Reset() {
 	*x = Slice{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3414,7 +3610,7 @@ func (x *Slice) String() string {
 func (*Slice) ProtoMessage() {}
 
 func (x *Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[28]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3427,7 +3623,7 @@ func (x *Slice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slice.ProtoReflect.Descriptor instead.
 func (*Slice) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Slice) GetItems() []*Item {
@@ -3448,7 +3644,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3656,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[29]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3669,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Item) GetKey() []byte {
@@ -3517,7 +3713,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3725,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[30]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3738,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *List) GetAfter() []byte {
@@ -3627,7 +3823,7 @@ type Listed struct {
 
 func (x *Listed) Reset() {
 	*x = Listed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3639,7 +3835,7 @@ func (x *Listed) String() string {
 func (*Listed) ProtoMessage() {}
 
 func (x *Listed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[31]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3652,7 +3848,7 @@ func (x *Listed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listed.ProtoReflect.Descriptor instead.
 func (*Listed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Listed) GetItems() []*Item {
@@ -3711,7 +3907,7 @@ type Track struct {
 
 func (x *Track) Reset() {
 	*x = Track{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3723,7 +3919,7 @@ func (x *Track) String() string {
 func (*Track) ProtoMessage() {}
 
 func (x *Track) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[32]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3736,7 +3932,7 @@ func (x *Track) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Track.ProtoReflect.Descriptor instead.
 func (*Track) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Track) GetRound() uint64 {
@@ -3796,7 +3992,7 @@ type Tracked struct {
 
 func (x *Tracked) Reset() {
 	*x = Tracked{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3808,7 +4004,7 @@ func (x *Tracked) String() string {
 func (*Tracked) ProtoMessage() {}
 
 func (x *Tracked) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[33]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3821,7 +4017,7 @@ func (x *Tracked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracked.ProtoReflect.Descriptor instead.
 func (*Tracked) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Tracked) GetSerial() uint64 {
@@ -3862,7 +4058,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3874,7 +4070,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[34]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3887,7 +4083,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Confirm) GetRound() uint64 {
@@ -3929,7 +4125,7 @@ type KeyDigest struct {
 
 func (x *KeyDigest) Reset() {
 	*x = KeyDigest{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3941,7 +4137,7 @@ func (x *KeyDigest) String() string {
 func (*KeyDigest) ProtoMessage() {}
 
 func (x *KeyDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[35]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3954,7 +4150,7 @@ func (x *KeyDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDigest.ProtoReflect.Descriptor instead.
 func (*KeyDigest) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KeyDigest) GetKey() []byte {
@@ -3982,7 +4178,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3994,7 +4190,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[36]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4007,7 +4203,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Confirmed) GetExcept() []uint32 {
@@ -4029,7 +4225,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4041,7 +4237,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[37]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4054,7 +4250,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Forget) GetRound() uint64 {
@@ -4089,7 +4285,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4101,7 +4297,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[38]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4114,7 +4310,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Forgotten) GetExcept() []uint32 {
@@ -4146,7 +4342,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4158,7 +4354,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[39]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4171,7 +4367,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Propose) GetDatabase() uint32 {
@@ -4241,7 +4437,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4253,7 +4449,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[40]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4266,7 +4462,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ProposedWrite) GetCondition() WriteIf {
@@ -4323,7 +4519,7 @@ type ProposedValue struct {
 
 func (x *ProposedValue) Reset() {
 	*x = ProposedValue{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +4531,7 @@ func (x *ProposedValue) String() string {
 func (*ProposedValue) ProtoMessage() {}
 
 func (x *ProposedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[41]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +4544,7 @@ func (x *ProposedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedValue.ProtoReflect.Descriptor instead.
 func (*ProposedValue) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ProposedValue) GetType() uint32 {
@@ -4409,7 +4605,7 @@ type Proposed struct {
 
 func (x *Proposed) Reset() {
 	*x = Proposed{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4421,7 +4617,7 @@ func (x *Proposed) String() string {
 func (*Proposed) ProtoMessage() {}
 
 func (x *Proposed) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[42]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4434,7 +4630,7 @@ func (x *Proposed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposed.ProtoReflect.Descriptor instead.
 func (*Proposed) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Proposed) GetCode() Code {
@@ -4484,7 +4680,7 @@ type GuardName struct {
 
 func (x *GuardName) Reset() {
 	*x = GuardName{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4496,7 +4692,7 @@ func (x *GuardName) String() string {
 func (*GuardName) ProtoMessage() {}
 
 func (x *GuardName) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[43]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4509,7 +4705,7 @@ func (x *GuardName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardName.ProtoReflect.Descriptor instead.
 func (*GuardName) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GuardName) GetNumber() uint64 {
@@ -4544,7 +4740,7 @@ type Prepare struct {
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4556,7 +4752,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[44]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4569,7 +4765,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Prepare) GetGuard() *GuardName {
@@ -4636,7 +4832,7 @@ type Prepared struct {
 
 func (x *Prepared) Reset() {
 	*x = Prepared{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4648,7 +4844,7 @@ func (x *Prepared) String() string {
 func (*Prepared) ProtoMessage() {}
 
 func (x *Prepared) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[45]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4661,7 +4857,7 @@ func (x *Prepared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepared.ProtoReflect.Descriptor instead.
 func (*Prepared) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Prepared) GetDisk() uint64 {
@@ -4729,7 +4925,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4741,7 +4937,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[46]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4754,7 +4950,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Accept) GetGuard() *GuardName {
@@ -4813,7 +5009,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4825,7 +5021,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[47]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4838,7 +5034,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Accepted) GetDisk() uint64 {
@@ -4883,7 +5079,7 @@ type Erase struct {
 
 func (x *Erase) Reset() {
 	*x = Erase{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4895,7 +5091,7 @@ func (x *Erase) String() string {
 func (*Erase) ProtoMessage() {}
 
 func (x *Erase) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[48]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4908,7 +5104,7 @@ func (x *Erase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erase.ProtoReflect.Descriptor instead.
 func (*Erase) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Erase) GetGuard() *GuardName {
@@ -4959,7 +5155,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4971,7 +5167,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[49]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,7 +5180,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Scan) GetGuard() *GuardName {
@@ -5058,7 +5254,7 @@ type Scanned struct {
 
 func (x *Scanned) Reset() {
 	*x = Scanned{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5070,7 +5266,7 @@ func (x *Scanned) String() string {
 func (*Scanned) ProtoMessage() {}
 
 func (x *Scanned) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[50]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5083,7 +5279,7 @@ func (x *Scanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scanned.ProtoReflect.Descriptor instead.
 func (*Scanned) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Scanned) GetDisk() uint64 {
@@ -5136,7 +5332,7 @@ type AcceptedState struct {
 
 func (x *AcceptedState) Reset() {
 	*x = AcceptedState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5148,7 +5344,7 @@ func (x *AcceptedState) String() string {
 func (*AcceptedState) ProtoMessage() {}
 
 func (x *AcceptedState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[51]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5161,7 +5357,7 @@ func (x *AcceptedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptedState.ProtoReflect.Descriptor instead.
 func (*AcceptedState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AcceptedState) GetDatabase() uint32 {
@@ -5213,7 +5409,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5225,7 +5421,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[52]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5238,7 +5434,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Vote) GetBallot() *Ballot {
@@ -5282,7 +5478,7 @@ type Voted struct {
 
 func (x *Voted) Reset() {
 	*x = Voted{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5294,7 +5490,7 @@ func (x *Voted) String() string {
 func (*Voted) ProtoMessage() {}
 
 func (x *Voted) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[53]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5307,7 +5503,7 @@ func (x *Voted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voted.ProtoReflect.Descriptor instead.
 func (*Voted) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Voted) GetBallot() *Ballot {
@@ -5370,7 +5566,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5382,7 +5578,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[54]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5395,7 +5591,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Ballot) GetRound() uint64 {
@@ -5426,7 +5622,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5438,7 +5634,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[55]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5451,7 +5647,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Refused) GetWhy() Refusal {
@@ -5485,7 +5681,7 @@ type Gossip struct {
 
 func (x *Gossip) Reset() {
 	*x = Gossip{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5497,7 +5693,7 @@ func (x *Gossip) String() string {
 func (*Gossip) ProtoMessage() {}
 
 func (x *Gossip) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[56]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5510,7 +5706,7 @@ func (x *Gossip) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
 func (*Gossip) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Gossip) GetState() *GossipState {
@@ -5530,7 +5726,7 @@ type GossipReply struct {
 
 func (x *GossipReply) Reset() {
 	*x = GossipReply{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5738,7 @@ func (x *GossipReply) String() string {
 func (*GossipReply) ProtoMessage() {}
 
 func (x *GossipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[57]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5751,7 @@ func (x *GossipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipReply.ProtoReflect.Descriptor instead.
 func (*GossipReply) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GossipReply) GetState() *GossipState {
@@ -5614,7 +5810,7 @@ type GossipState struct {
 
 func (x *GossipState) Reset() {
 	*x = GossipState{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5626,7 +5822,7 @@ func (x *GossipState) String() string {
 func (*GossipState) ProtoMessage() {}
 
 func (x *GossipState) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[58]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5639,7 +5835,7 @@ func (x *GossipState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipState.ProtoReflect.Descriptor instead.
 func (*GossipState) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GossipState) GetCluster() uint64 {
@@ -5791,7 +5987,7 @@ type SiteVersion struct {
 
 func (x *SiteVersion) Reset() {
 	*x = SiteVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5803,7 +5999,7 @@ func (x *SiteVersion) String() string {
 func (*SiteVersion) ProtoMessage() {}
 
 func (x *SiteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[59]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5816,7 +6012,7 @@ func (x *SiteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteVersion.ProtoReflect.Descriptor instead.
 func (*SiteVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SiteVersion) GetName() string {
@@ -5872,7 +6068,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5884,7 +6080,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[60]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5897,7 +6093,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Bucket) GetIndex() uint32 {
@@ -5942,7 +6138,7 @@ type RecordVersion struct {
 
 func (x *RecordVersion) Reset() {
 	*x = RecordVersion{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5954,7 +6150,7 @@ func (x *RecordVersion) String() string {
 func (*RecordVersion) ProtoMessage() {}
 
 func (x *RecordVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[61]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5967,7 +6163,7 @@ func (x *RecordVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordVersion.ProtoReflect.Descriptor instead.
 func (*RecordVersion) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RecordVersion) GetMember() uint64 {
@@ -6048,7 +6244,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6060,7 +6256,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[62]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6073,7 +6269,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Member) GetId() string {
@@ -6280,7 +6476,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6292,7 +6488,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[63]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6305,7 +6501,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Fill) GetPartitions() uint32 {
@@ -6384,7 +6580,7 @@ type Options struct {
 
 func (x *Options) Reset() {
 	*x = Options{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6396,7 +6592,7 @@ func (x *Options) String() string {
 func (*Options) ProtoMessage() {}
 
 func (x *Options) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[64]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6409,7 +6605,7 @@ func (x *Options) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Options.ProtoReflect.Descriptor instead.
 func (*Options) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Options) GetR() uint32 {
@@ -6486,7 +6682,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6498,7 +6694,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_dynamo_v1_peer_proto_msgTypes[65]
+	mi := &file_dynamo_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6511,7 +6707,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_dynamo_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Result) GetCode() Code {
@@ -6585,7 +6781,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"PartAnswer\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\x06R\amessage\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\bR\arefused\"\xa6\x13\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\x96\x14\n" +
 	"\bEnvelope\x12\x10\n" +
 	"\x03req\x18\x01 \x01(\x06R\x03req\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12#\n" +
@@ -6632,6 +6828,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\x06listed\x18, \x01(\v2\x11.dynamo.v1.ListedH\x00R\x06listed\x12(\n" +
 	"\x05relay\x18- \x01(\v2\x10.dynamo.v1.RelayH\x00R\x05relay\x12.\n" +
 	"\arelayed\x18. \x01(\v2\x12.dynamo.v1.RelayedH\x00R\arelayed\x12.\n" +
+	"\abarrier\x18P \x01(\v2\x12.dynamo.v1.BarrierH\x00R\abarrier\x12>\n" +
+	"\rbarrier_reply\x18Q \x01(\v2\x17.dynamo.v1.BarrierReplyH\x00R\fbarrierReply\x12.\n" +
 	"\apropose\x18/ \x01(\v2\x12.dynamo.v1.ProposeH\x00R\apropose\x121\n" +
 	"\bproposed\x180 \x01(\v2\x13.dynamo.v1.ProposedH\x00R\bproposed\x12.\n" +
 	"\aprepare\x181 \x01(\v2\x12.dynamo.v1.PrepareH\x00R\aprepare\x121\n" +
@@ -6698,7 +6896,20 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"TreeDiffer\x12\x16\n" +
 	"\x06differ\x18\x01 \x03(\rR\x06differ\x12\x18\n" +
 	"\aunknown\x18\x02 \x03(\rR\aunknown\x12\x1c\n" +
-	"\telsewhere\x18\x03 \x03(\rR\telsewhere\"8\n" +
+	"\telsewhere\x18\x03 \x03(\rR\telsewhere\"\xb2\x01\n" +
+	"\aBarrier\x12\x16\n" +
+	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
+	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x18\n" +
+	"\amembers\x18\x03 \x01(\x06R\amembers\x12\x18\n" +
+	"\askipped\x18\x04 \x03(\tR\askipped\x12\x12\n" +
+	"\x04step\x18\x05 \x01(\rR\x04step\x12\x12\n" +
+	"\x04left\x18\x06 \x01(\rR\x04left\x12\x1b\n" +
+	"\twaits_for\x18\a \x01(\tR\bwaitsFor\"u\n" +
+	"\fBarrierReply\x12\x16\n" +
+	"\x06shards\x18\x01 \x01(\rR\x06shards\x12\x12\n" +
+	"\x04left\x18\x02 \x01(\rR\x04left\x12\x1b\n" +
+	"\twaits_for\x18\x03 \x01(\tR\bwaitsFor\x12\x1c\n" +
+	"\tcancelled\x18\x04 \x01(\bR\tcancelled\"8\n" +
 	"\bCellsAsk\x12\x16\n" +
 	"\x06leaves\x18\x01 \x03(\rR\x06leaves\x12\x14\n" +
 	"\x05depth\x18\x02 \x01(\rR\x05depth\"8\n" +
@@ -7129,7 +7340,7 @@ func file_dynamo_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_dynamo_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
+var file_dynamo_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_dynamo_v1_peer_proto_goTypes = []any{
 	(Phase)(0),            // 0: dynamo.v1.Phase
 	(State)(0),            // 1: dynamo.v1.State
@@ -7153,158 +7364,162 @@ var file_dynamo_v1_peer_proto_goTypes = []any{
 	(*Relayed)(nil),       // 19: dynamo.v1.Relayed
 	(*TreeCompare)(nil),   // 20: dynamo.v1.TreeCompare
 	(*TreeDiffer)(nil),    // 21: dynamo.v1.TreeDiffer
-	(*CellsAsk)(nil),      // 22: dynamo.v1.CellsAsk
-	(*CellsReply)(nil),    // 23: dynamo.v1.CellsReply
-	(*BucketAsk)(nil),     // 24: dynamo.v1.BucketAsk
-	(*BucketReply)(nil),   // 25: dynamo.v1.BucketReply
-	(*KeyHash)(nil),       // 26: dynamo.v1.KeyHash
-	(*Apply)(nil),         // 27: dynamo.v1.Apply
-	(*Applied)(nil),       // 28: dynamo.v1.Applied
-	(*Hint)(nil),          // 29: dynamo.v1.Hint
-	(*Hinted)(nil),        // 30: dynamo.v1.Hinted
-	(*Read)(nil),          // 31: dynamo.v1.Read
-	(*ReadReply)(nil),     // 32: dynamo.v1.ReadReply
-	(*Forward)(nil),       // 33: dynamo.v1.Forward
-	(*Forwarded)(nil),     // 34: dynamo.v1.Forwarded
-	(*Pull)(nil),          // 35: dynamo.v1.Pull
-	(*PullReply)(nil),     // 36: dynamo.v1.PullReply
-	(*Slice)(nil),         // 37: dynamo.v1.Slice
-	(*Item)(nil),          // 38: dynamo.v1.Item
-	(*List)(nil),          // 39: dynamo.v1.List
-	(*Listed)(nil),        // 40: dynamo.v1.Listed
-	(*Track)(nil),         // 41: dynamo.v1.Track
-	(*Tracked)(nil),       // 42: dynamo.v1.Tracked
-	(*Confirm)(nil),       // 43: dynamo.v1.Confirm
-	(*KeyDigest)(nil),     // 44: dynamo.v1.KeyDigest
-	(*Confirmed)(nil),     // 45: dynamo.v1.Confirmed
-	(*Forget)(nil),        // 46: dynamo.v1.Forget
-	(*Forgotten)(nil),     // 47: dynamo.v1.Forgotten
-	(*Propose)(nil),       // 48: dynamo.v1.Propose
-	(*ProposedWrite)(nil), // 49: dynamo.v1.ProposedWrite
-	(*ProposedValue)(nil), // 50: dynamo.v1.ProposedValue
-	(*Proposed)(nil),      // 51: dynamo.v1.Proposed
-	(*GuardName)(nil),     // 52: dynamo.v1.GuardName
-	(*Prepare)(nil),       // 53: dynamo.v1.Prepare
-	(*Prepared)(nil),      // 54: dynamo.v1.Prepared
-	(*Accept)(nil),        // 55: dynamo.v1.Accept
-	(*Accepted)(nil),      // 56: dynamo.v1.Accepted
-	(*Erase)(nil),         // 57: dynamo.v1.Erase
-	(*Scan)(nil),          // 58: dynamo.v1.Scan
-	(*Scanned)(nil),       // 59: dynamo.v1.Scanned
-	(*AcceptedState)(nil), // 60: dynamo.v1.AcceptedState
-	(*Vote)(nil),          // 61: dynamo.v1.Vote
-	(*Voted)(nil),         // 62: dynamo.v1.Voted
-	(*Ballot)(nil),        // 63: dynamo.v1.Ballot
-	(*Refused)(nil),       // 64: dynamo.v1.Refused
-	(*Gossip)(nil),        // 65: dynamo.v1.Gossip
-	(*GossipReply)(nil),   // 66: dynamo.v1.GossipReply
-	(*GossipState)(nil),   // 67: dynamo.v1.GossipState
-	(*SiteVersion)(nil),   // 68: dynamo.v1.SiteVersion
-	(*Bucket)(nil),        // 69: dynamo.v1.Bucket
-	(*RecordVersion)(nil), // 70: dynamo.v1.RecordVersion
-	(*Member)(nil),        // 71: dynamo.v1.Member
-	(*Fill)(nil),          // 72: dynamo.v1.Fill
-	(*Options)(nil),       // 73: dynamo.v1.Options
-	(*Result)(nil),        // 74: dynamo.v1.Result
+	(*Barrier)(nil),       // 22: dynamo.v1.Barrier
+	(*BarrierReply)(nil),  // 23: dynamo.v1.BarrierReply
+	(*CellsAsk)(nil),      // 24: dynamo.v1.CellsAsk
+	(*CellsReply)(nil),    // 25: dynamo.v1.CellsReply
+	(*BucketAsk)(nil),     // 26: dynamo.v1.BucketAsk
+	(*BucketReply)(nil),   // 27: dynamo.v1.BucketReply
+	(*KeyHash)(nil),       // 28: dynamo.v1.KeyHash
+	(*Apply)(nil),         // 29: dynamo.v1.Apply
+	(*Applied)(nil),       // 30: dynamo.v1.Applied
+	(*Hint)(nil),          // 31: dynamo.v1.Hint
+	(*Hinted)(nil),        // 32: dynamo.v1.Hinted
+	(*Read)(nil),          // 33: dynamo.v1.Read
+	(*ReadReply)(nil),     // 34: dynamo.v1.ReadReply
+	(*Forward)(nil),       // 35: dynamo.v1.Forward
+	(*Forwarded)(nil),     // 36: dynamo.v1.Forwarded
+	(*Pull)(nil),          // 37: dynamo.v1.Pull
+	(*PullReply)(nil),     // 38: dynamo.v1.PullReply
+	(*Slice)(nil),         // 39: dynamo.v1.Slice
+	(*Item)(nil),          // 40: dynamo.v1.Item
+	(*List)(nil),          // 41: dynamo.v1.List
+	(*Listed)(nil),        // 42: dynamo.v1.Listed
+	(*Track)(nil),         // 43: dynamo.v1.Track
+	(*Tracked)(nil),       // 44: dynamo.v1.Tracked
+	(*Confirm)(nil),       // 45: dynamo.v1.Confirm
+	(*KeyDigest)(nil),     // 46: dynamo.v1.KeyDigest
+	(*Confirmed)(nil),     // 47: dynamo.v1.Confirmed
+	(*Forget)(nil),        // 48: dynamo.v1.Forget
+	(*Forgotten)(nil),     // 49: dynamo.v1.Forgotten
+	(*Propose)(nil),       // 50: dynamo.v1.Propose
+	(*ProposedWrite)(nil), // 51: dynamo.v1.ProposedWrite
+	(*ProposedValue)(nil), // 52: dynamo.v1.ProposedValue
+	(*Proposed)(nil),      // 53: dynamo.v1.Proposed
+	(*GuardName)(nil),     // 54: dynamo.v1.GuardName
+	(*Prepare)(nil),       // 55: dynamo.v1.Prepare
+	(*Prepared)(nil),      // 56: dynamo.v1.Prepared
+	(*Accept)(nil),        // 57: dynamo.v1.Accept
+	(*Accepted)(nil),      // 58: dynamo.v1.Accepted
+	(*Erase)(nil),         // 59: dynamo.v1.Erase
+	(*Scan)(nil),          // 60: dynamo.v1.Scan
+	(*Scanned)(nil),       // 61: dynamo.v1.Scanned
+	(*AcceptedState)(nil), // 62: dynamo.v1.AcceptedState
+	(*Vote)(nil),          // 63: dynamo.v1.Vote
+	(*Voted)(nil),         // 64: dynamo.v1.Voted
+	(*Ballot)(nil),        // 65: dynamo.v1.Ballot
+	(*Refused)(nil),       // 66: dynamo.v1.Refused
+	(*Gossip)(nil),        // 67: dynamo.v1.Gossip
+	(*GossipReply)(nil),   // 68: dynamo.v1.GossipReply
+	(*GossipState)(nil),   // 69: dynamo.v1.GossipState
+	(*SiteVersion)(nil),   // 70: dynamo.v1.SiteVersion
+	(*Bucket)(nil),        // 71: dynamo.v1.Bucket
+	(*RecordVersion)(nil), // 72: dynamo.v1.RecordVersion
+	(*Member)(nil),        // 73: dynamo.v1.Member
+	(*Fill)(nil),          // 74: dynamo.v1.Fill
+	(*Options)(nil),       // 75: dynamo.v1.Options
+	(*Result)(nil),        // 76: dynamo.v1.Result
 }
 var file_dynamo_v1_peer_proto_depIdxs = []int32{
 	12, // 0: dynamo.v1.Batch.envelopes:type_name -> dynamo.v1.Envelope
 	10, // 1: dynamo.v1.Batch.part:type_name -> dynamo.v1.Part
 	11, // 2: dynamo.v1.Batch.answer:type_name -> dynamo.v1.PartAnswer
 	0,  // 3: dynamo.v1.Envelope.phase:type_name -> dynamo.v1.Phase
-	27, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
-	28, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
-	31, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
-	32, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
-	64, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
-	33, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
-	34, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
-	65, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
-	66, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
-	35, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
-	36, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
+	29, // 4: dynamo.v1.Envelope.apply:type_name -> dynamo.v1.Apply
+	30, // 5: dynamo.v1.Envelope.applied:type_name -> dynamo.v1.Applied
+	33, // 6: dynamo.v1.Envelope.read:type_name -> dynamo.v1.Read
+	34, // 7: dynamo.v1.Envelope.read_reply:type_name -> dynamo.v1.ReadReply
+	66, // 8: dynamo.v1.Envelope.refused:type_name -> dynamo.v1.Refused
+	35, // 9: dynamo.v1.Envelope.forward:type_name -> dynamo.v1.Forward
+	36, // 10: dynamo.v1.Envelope.forwarded:type_name -> dynamo.v1.Forwarded
+	67, // 11: dynamo.v1.Envelope.gossip:type_name -> dynamo.v1.Gossip
+	68, // 12: dynamo.v1.Envelope.gossip_reply:type_name -> dynamo.v1.GossipReply
+	37, // 13: dynamo.v1.Envelope.pull:type_name -> dynamo.v1.Pull
+	38, // 14: dynamo.v1.Envelope.pull_reply:type_name -> dynamo.v1.PullReply
 	20, // 15: dynamo.v1.Envelope.tree_compare:type_name -> dynamo.v1.TreeCompare
 	21, // 16: dynamo.v1.Envelope.tree_differ:type_name -> dynamo.v1.TreeDiffer
-	24, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
-	25, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
-	29, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
-	30, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
-	41, // 21: dynamo.v1.Envelope.track:type_name -> dynamo.v1.Track
-	42, // 22: dynamo.v1.Envelope.tracked:type_name -> dynamo.v1.Tracked
-	43, // 23: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
-	45, // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
-	46, // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
-	47, // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
-	61, // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
-	62, // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
-	39, // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
-	40, // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
+	26, // 17: dynamo.v1.Envelope.bucket_ask:type_name -> dynamo.v1.BucketAsk
+	27, // 18: dynamo.v1.Envelope.bucket_reply:type_name -> dynamo.v1.BucketReply
+	31, // 19: dynamo.v1.Envelope.hint:type_name -> dynamo.v1.Hint
+	32, // 20: dynamo.v1.Envelope.hinted:type_name -> dynamo.v1.Hinted
+	43, // 21: dynamo.v1.Envelope.track:type_name -> dynamo.v1.Track
+	44, // 22: dynamo.v1.Envelope.tracked:type_name -> dynamo.v1.Tracked
+	45, // 23: dynamo.v1.Envelope.confirm:type_name -> dynamo.v1.Confirm
+	47, // 24: dynamo.v1.Envelope.confirmed:type_name -> dynamo.v1.Confirmed
+	48, // 25: dynamo.v1.Envelope.forget:type_name -> dynamo.v1.Forget
+	49, // 26: dynamo.v1.Envelope.forgotten:type_name -> dynamo.v1.Forgotten
+	63, // 27: dynamo.v1.Envelope.vote:type_name -> dynamo.v1.Vote
+	64, // 28: dynamo.v1.Envelope.voted:type_name -> dynamo.v1.Voted
+	41, // 29: dynamo.v1.Envelope.list:type_name -> dynamo.v1.List
+	42, // 30: dynamo.v1.Envelope.listed:type_name -> dynamo.v1.Listed
 	18, // 31: dynamo.v1.Envelope.relay:type_name -> dynamo.v1.Relay
 	19, // 32: dynamo.v1.Envelope.relayed:type_name -> dynamo.v1.Relayed
-	48, // 33: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
-	51, // 34: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
-	53, // 35: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
-	54, // 36: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
-	55, // 37: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
-	56, // 38: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
-	57, // 39: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
-	58, // 40: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
-	59, // 41: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
-	22, // 42: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
-	23, // 43: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
-	37, // 44: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
-	14, // 45: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
-	15, // 46: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
-	16, // 47: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
-	17, // 48: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
-	38, // 49: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
-	26, // 50: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
-	2,  // 51: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
-	73, // 52: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
-	74, // 53: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
-	38, // 54: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
-	38, // 55: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
-	13, // 56: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
-	38, // 57: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
-	44, // 58: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
-	44, // 59: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
-	49, // 60: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
-	8,  // 61: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
-	50, // 62: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
-	4,  // 63: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
-	50, // 64: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
-	52, // 65: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
-	52, // 66: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
-	52, // 67: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
-	52, // 68: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
-	60, // 69: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
-	63, // 70: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
-	63, // 71: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
-	63, // 72: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
-	63, // 73: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
-	6,  // 74: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
-	67, // 75: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
-	67, // 76: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
-	71, // 77: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
-	0,  // 78: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
-	69, // 79: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
-	70, // 80: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
-	68, // 81: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
-	0,  // 82: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
-	1,  // 83: dynamo.v1.Member.state:type_name -> dynamo.v1.State
-	0,  // 84: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
-	72, // 85: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
-	3,  // 86: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
-	7,  // 87: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
-	4,  // 88: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
-	5,  // 89: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
-	9,  // 90: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
-	9,  // 91: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
-	91, // [91:92] is the sub-list for method output_type
-	90, // [90:91] is the sub-list for method input_type
-	90, // [90:90] is the sub-list for extension type_name
-	90, // [90:90] is the sub-list for extension extendee
-	0,  // [0:90] is the sub-list for field type_name
+	22, // 33: dynamo.v1.Envelope.barrier:type_name -> dynamo.v1.Barrier
+	23, // 34: dynamo.v1.Envelope.barrier_reply:type_name -> dynamo.v1.BarrierReply
+	50, // 35: dynamo.v1.Envelope.propose:type_name -> dynamo.v1.Propose
+	53, // 36: dynamo.v1.Envelope.proposed:type_name -> dynamo.v1.Proposed
+	55, // 37: dynamo.v1.Envelope.prepare:type_name -> dynamo.v1.Prepare
+	56, // 38: dynamo.v1.Envelope.prepared:type_name -> dynamo.v1.Prepared
+	57, // 39: dynamo.v1.Envelope.accept:type_name -> dynamo.v1.Accept
+	58, // 40: dynamo.v1.Envelope.accepted:type_name -> dynamo.v1.Accepted
+	59, // 41: dynamo.v1.Envelope.erase:type_name -> dynamo.v1.Erase
+	60, // 42: dynamo.v1.Envelope.scan:type_name -> dynamo.v1.Scan
+	61, // 43: dynamo.v1.Envelope.scanned:type_name -> dynamo.v1.Scanned
+	24, // 44: dynamo.v1.Envelope.cells_ask:type_name -> dynamo.v1.CellsAsk
+	25, // 45: dynamo.v1.Envelope.cells_reply:type_name -> dynamo.v1.CellsReply
+	39, // 46: dynamo.v1.Envelope.slice:type_name -> dynamo.v1.Slice
+	14, // 47: dynamo.v1.Envelope.follow:type_name -> dynamo.v1.Follow
+	15, // 48: dynamo.v1.Envelope.followed:type_name -> dynamo.v1.Followed
+	16, // 49: dynamo.v1.Envelope.lease:type_name -> dynamo.v1.Lease
+	17, // 50: dynamo.v1.Envelope.changed:type_name -> dynamo.v1.Changed
+	40, // 51: dynamo.v1.Followed.items:type_name -> dynamo.v1.Item
+	28, // 52: dynamo.v1.BucketReply.keys:type_name -> dynamo.v1.KeyHash
+	2,  // 53: dynamo.v1.Forward.op:type_name -> dynamo.v1.Op
+	75, // 54: dynamo.v1.Forward.options:type_name -> dynamo.v1.Options
+	76, // 55: dynamo.v1.Forwarded.result:type_name -> dynamo.v1.Result
+	40, // 56: dynamo.v1.PullReply.items:type_name -> dynamo.v1.Item
+	40, // 57: dynamo.v1.Slice.items:type_name -> dynamo.v1.Item
+	13, // 58: dynamo.v1.List.rows:type_name -> dynamo.v1.RowRange
+	40, // 59: dynamo.v1.Listed.items:type_name -> dynamo.v1.Item
+	46, // 60: dynamo.v1.Confirm.keys:type_name -> dynamo.v1.KeyDigest
+	46, // 61: dynamo.v1.Forget.keys:type_name -> dynamo.v1.KeyDigest
+	51, // 62: dynamo.v1.Propose.write:type_name -> dynamo.v1.ProposedWrite
+	8,  // 63: dynamo.v1.ProposedWrite.condition:type_name -> dynamo.v1.WriteIf
+	52, // 64: dynamo.v1.ProposedWrite.value:type_name -> dynamo.v1.ProposedValue
+	4,  // 65: dynamo.v1.Proposed.code:type_name -> dynamo.v1.Code
+	52, // 66: dynamo.v1.Proposed.value:type_name -> dynamo.v1.ProposedValue
+	54, // 67: dynamo.v1.Prepare.guard:type_name -> dynamo.v1.GuardName
+	54, // 68: dynamo.v1.Accept.guard:type_name -> dynamo.v1.GuardName
+	54, // 69: dynamo.v1.Erase.guard:type_name -> dynamo.v1.GuardName
+	54, // 70: dynamo.v1.Scan.guard:type_name -> dynamo.v1.GuardName
+	62, // 71: dynamo.v1.Scanned.states:type_name -> dynamo.v1.AcceptedState
+	65, // 72: dynamo.v1.Vote.ballot:type_name -> dynamo.v1.Ballot
+	65, // 73: dynamo.v1.Voted.ballot:type_name -> dynamo.v1.Ballot
+	65, // 74: dynamo.v1.Voted.promised:type_name -> dynamo.v1.Ballot
+	65, // 75: dynamo.v1.Voted.accepted:type_name -> dynamo.v1.Ballot
+	6,  // 76: dynamo.v1.Refused.why:type_name -> dynamo.v1.Refusal
+	69, // 77: dynamo.v1.Gossip.state:type_name -> dynamo.v1.GossipState
+	69, // 78: dynamo.v1.GossipReply.state:type_name -> dynamo.v1.GossipState
+	73, // 79: dynamo.v1.GossipState.members:type_name -> dynamo.v1.Member
+	0,  // 80: dynamo.v1.GossipState.phase:type_name -> dynamo.v1.Phase
+	71, // 81: dynamo.v1.GossipState.chunk:type_name -> dynamo.v1.Bucket
+	72, // 82: dynamo.v1.GossipState.versions:type_name -> dynamo.v1.RecordVersion
+	70, // 83: dynamo.v1.GossipState.sites:type_name -> dynamo.v1.SiteVersion
+	0,  // 84: dynamo.v1.SiteVersion.phase:type_name -> dynamo.v1.Phase
+	1,  // 85: dynamo.v1.Member.state:type_name -> dynamo.v1.State
+	0,  // 86: dynamo.v1.Member.phase:type_name -> dynamo.v1.Phase
+	74, // 87: dynamo.v1.Member.fill:type_name -> dynamo.v1.Fill
+	3,  // 88: dynamo.v1.Options.quorum:type_name -> dynamo.v1.Quorum
+	7,  // 89: dynamo.v1.Options.repeat:type_name -> dynamo.v1.Repeat
+	4,  // 90: dynamo.v1.Result.code:type_name -> dynamo.v1.Code
+	5,  // 91: dynamo.v1.Result.outcome:type_name -> dynamo.v1.Outcome
+	9,  // 92: dynamo.v1.Peer.Stream:input_type -> dynamo.v1.Batch
+	9,  // 93: dynamo.v1.Peer.Stream:output_type -> dynamo.v1.Batch
+	93, // [93:94] is the sub-list for method output_type
+	92, // [92:93] is the sub-list for method input_type
+	92, // [92:92] is the sub-list for extension type_name
+	92, // [92:92] is the sub-list for extension extendee
+	0,  // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_dynamo_v1_peer_proto_init() }
@@ -7342,6 +7557,8 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Listed)(nil),
 		(*Envelope_Relay)(nil),
 		(*Envelope_Relayed)(nil),
+		(*Envelope_Barrier)(nil),
+		(*Envelope_BarrierReply)(nil),
 		(*Envelope_Propose)(nil),
 		(*Envelope_Proposed)(nil),
 		(*Envelope_Prepare)(nil),
@@ -7359,14 +7576,14 @@ func file_dynamo_v1_peer_proto_init() {
 		(*Envelope_Lease)(nil),
 		(*Envelope_Changed)(nil),
 	}
-	file_dynamo_v1_peer_proto_msgTypes[24].OneofWrappers = []any{}
+	file_dynamo_v1_peer_proto_msgTypes[26].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dynamo_v1_peer_proto_rawDesc), len(file_dynamo_v1_peer_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   66,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

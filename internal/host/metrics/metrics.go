@@ -61,6 +61,7 @@ func families(r *Reading) []family {
 		guardedFamilies(r),
 		callFamilies(r),
 		hintFamilies(r),
+		replicationFamilies(r),
 		repairFamilies(r),
 		forgettingFamilies(r),
 		limitFamilies(r),

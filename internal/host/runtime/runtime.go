@@ -184,7 +184,10 @@ func (r *Runtime) publish() {
 	if before == nil {
 		before = &core.ClusterStatus{Alarms: status.Alarms}
 	}
-	if before.Serving && !status.Serving {
+	if !before.Draining && status.Draining {
+		r.logger.Warn("this node refuses clients, because its datacentre is leaving")
+	}
+	if before.HasStarted() && !status.HasStarted() {
 		r.logger.Error("this node has stopped serving", "waits_for", status.WaitsFor)
 	}
 	if before.Cluster != 0 && before.Cluster != status.Cluster && status.Serving {
@@ -258,6 +261,7 @@ func (r *Runtime) Mono() time.Duration { return r.clock.mono() }
 // modify it.
 func (r *Runtime) Status() core.ClusterStatus {
 	st := *r.status.Load()
+	st.Mono = r.clock.mono()
 	if r.engine.hangs.Load() {
 		st.DiskHangs, st.Serving, st.WaitsFor = true, false, waitsForDisk
 	}

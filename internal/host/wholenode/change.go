@@ -28,7 +28,7 @@ func (s *Service) change(ctx context.Context, p *Parts, c *core.Change, dryRun b
 		if reply.Result.Code != core.CodeOK {
 			return reply, nodestatus.Plan{}
 		}
-		s.logger.Info("an operator has changed the cluster", "change", c.Kind.String(), "nodes", c.Nodes,
+		s.logger.Info("an operator has changed the cluster", "change", c.Kind.String(), "nodes", c.Nodes, "datacentre", c.Datacentre,
 			"replacement", string(c.Replacement), "replicas", c.Replicas, "force", c.Force)
 		plan, _ := p.preview(&st, c)
 		return reply, plan

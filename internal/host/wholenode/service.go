@@ -110,9 +110,9 @@ func (s *Service) Start() error {
 	s.parts.Store(p)
 	go s.supervise(p)
 	if len(s.options.Seeds) == 0 {
-		p.Runtime.Await(formTimeout, func(st *core.ClusterStatus) bool { return st.Serving })
+		p.Runtime.Await(formTimeout, (*core.ClusterStatus).HasStarted)
 	} else if p.Runtime.Status().Cluster != 0 {
-		p.Runtime.Await(returnTimeout, func(st *core.ClusterStatus) bool { return st.Serving })
+		p.Runtime.Await(returnTimeout, (*core.ClusterStatus).HasStarted)
 	}
 	return nil
 }

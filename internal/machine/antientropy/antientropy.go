@@ -71,7 +71,7 @@ type Config struct {
 	Start         uint64 // the random number of this start of the process
 	Shard, Shards int
 	// Interval is the maximum time between two rounds with a peer that is alive. If it is 0,
-	// this node starts no exchanges, and only answers those of its peers.
+	// this node starts only required exchanges, and answers those of its peers.
 	Interval time.Duration
 	// ScrubInterval is the time in which each partition is scrubbed once; 0: never.
 	ScrubInterval time.Duration
@@ -90,6 +90,7 @@ type AntiEntropy struct {
 	view       *core.View
 	peers      []*peer        // other owners of this shard's partitions, sorted by ID
 	dirty      []*dirty       // oldest first
+	required   []*required    // oldest first
 	next       nextExchange   // the exchange that starts next
 	due        time.Duration  // Mono, when next starts; core.Never if there is none
 	exchange   *exchange      // the current exchange, or nil

@@ -16,6 +16,8 @@
 // When a member has another disk or is gone, its hints are lost, and all partitions become dirty. A
 // partition that is not filled is skipped until package handoff has copied it.
 //
+// Package barrier can require comparisons (required.go). They begin at once, and are repeated until no key was left out.
+//
 // # Exchange
 //
 //  1. The node sends the root hashes of all partitions. The peer answers which ones differ.

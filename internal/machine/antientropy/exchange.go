@@ -15,6 +15,7 @@ import (
 type exchange struct {
 	peer     *peer
 	dirty    bool          // it is about dirty partitions
+	required *required     // what it is for; nil: no barrier waits for it
 	began    time.Duration // Mono
 	compares bool          // at least one partition has a hash tree, so that the peer is asked
 	peerFull bool          // the peer has refused a set because its disk is full
@@ -28,6 +29,7 @@ type exchange struct {
 	differing  []ring.Partition // roots differ; the first is the one of walk
 	skipped    []ring.Partition // one of the nodes has no hash tree now
 	dirtyAgain []ring.Partition // marked as dirty since the exchange began
+	partial    []ring.Partition // a key was left out; only of a required exchange
 
 	treeRequest request // compares hash trees or lists keys
 	walk        *walk   // nil: no partition is being searched
@@ -91,7 +93,7 @@ func (x *exchange) pending(yield func(*request) bool) {
 
 // unresolved returns the partitions that must be compared again, in ascending order.
 func (x *exchange) unresolved() []ring.Partition {
-	left := slices.Concat(x.todo, x.comparing, x.differing, x.skipped)
+	left := slices.Concat(x.todo, x.comparing, x.differing, x.skipped, x.partial)
 	if x.dirty {
 		left = append(left, x.dirtyAgain...)
 	}
@@ -236,6 +238,9 @@ func (x *exchange) progressed(now core.Now) {
 
 // yields reports whether the exchange ends early, because another one is due.
 func (a *AntiEntropy) yields(now core.Now) bool {
+	if a.exchange.required != nil && a.exchange.walk != nil {
+		return false // under load, a search that begins again and again would never end
+	}
 	return a.exchange.mayEnd != 0 && now.Mono >= max(a.exchange.mayEnd, a.due)
 }
 
@@ -343,9 +348,11 @@ func (a *AntiEntropy) refused(now core.Now, n int, m *core.Refused, e *core.Enve
 	switch {
 	case n >= 0 && m.Why == core.RefusedInvalid:
 		a.local.Conflict()
+		a.notSent()
 		a.endKey(now, n)
 	case n >= 0 && m.Why == core.RefusedStorageFull:
 		a.exchange.peerFull = true
+		a.notSent()
 		a.endKey(now, n)
 	default:
 		a.end(now, retryPause)

@@ -40,6 +40,7 @@ func (a *AntiEntropy) startKeys(now core.Now, out *core.Out) {
 			case d.push:
 				a.push(now, i, out)
 			case d.missing && !a.local.HasSpace(): // this node could not store it
+				a.notFetched()
 			default:
 				a.sendKey(now, i, &core.Read{Key: d.key}, out)
 			}
@@ -87,7 +88,12 @@ func (a *AntiEntropy) sendKey(now core.Now, n int, m core.Message, out *core.Out
 func (a *AntiEntropy) push(now core.Now, n int, out *core.Out) {
 	it := &a.exchange.keys[n]
 	set, _ := a.local.Read(it.key, out)
-	if set.IsEmpty() || a.exchange.peerFull && len(set.Live()) > 0 {
+	if set.IsEmpty() {
+		a.endKey(now, n)
+		return
+	}
+	if a.exchange.peerFull && len(set.Live()) > 0 {
+		a.notSent()
 		a.endKey(now, n)
 		return
 	}
@@ -117,7 +123,9 @@ func (a *AntiEntropy) fetched(now core.Now, n int, m *core.ReadReply, out *core.
 			it.repaired = true
 			set, _ = a.local.Read(it.key, out)
 		case core.RefusedStorageFull: // the peer may still lack something
+			a.notFetched()
 		default:
+			a.notSent()
 			a.endKey(now, n) // one dot with different data, which Apply has counted
 			return
 		}

@@ -116,27 +116,33 @@ func (a *AntiEntropy) peerOf(n id.Node) *peer {
 
 // nextExchange is the exchange that starts next.
 type nextExchange struct {
-	peer  *peer
-	dirty bool // it is about dirty partitions
+	peer     *peer
+	dirty    bool // it is about dirty partitions
+	required *required
 }
 
 // schedule computes which exchange is due first, and when. It must be called after each change of
 // the peers, their times or the dirty partitions.
 func (a *AntiEntropy) schedule() {
 	a.next, a.due = nextExchange{}, core.Never
+	for _, r := range a.required {
+		if r.due < a.due && a.available(r.node) {
+			a.next, a.due = nextExchange{peer: a.peerOf(r.node), required: r}, r.due
+		}
+	}
 	if a.config.Interval == 0 {
 		return
 	}
 	for _, d := range a.dirty {
 		for _, n := range d.owners {
 			if q := a.peerOf(n); q.dirtyDue < a.due && a.available(n) {
-				a.next, a.due = nextExchange{q, true}, q.dirtyDue
+				a.next, a.due = nextExchange{peer: q, dirty: true}, q.dirtyDue
 			}
 		}
 	}
 	for _, q := range a.peers {
 		if len(q.partitions) > 0 && q.due < a.due && a.available(q.node) {
-			a.next, a.due = nextExchange{q, false}, q.due
+			a.next, a.due = nextExchange{peer: q}, q.due
 		}
 	}
 }
@@ -147,9 +153,11 @@ func (a *AntiEntropy) start(now core.Now) bool {
 		return false
 	}
 	q := a.next.peer
-	x := &exchange{peer: q, dirty: a.next.dirty, began: now.Mono, maxFetches: initialFetches}
+	x := &exchange{peer: q, dirty: a.next.dirty, required: a.next.required, began: now.Mono, maxFetches: initialFetches}
 	partitions := q.remaining
 	switch {
+	case x.required != nil:
+		partitions, x.required.due = x.required.partitions, core.Never
 	case x.dirty:
 		partitions = nil
 		for _, d := range a.dirty {
@@ -195,6 +203,10 @@ func (a *AntiEntropy) end(now core.Now, pause time.Duration) {
 		a.counters.Durations.Observe(now.Mono - x.began)
 	}
 	defer a.schedule()
+	if x.required != nil {
+		a.endRequired(now, x, pause)
+		return
+	}
 	q := x.peer
 	left := x.unresolved()
 	if x.dirty {

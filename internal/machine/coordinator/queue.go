@@ -184,6 +184,12 @@ func (c *Coordinator) Abandon(out *core.Out) {
 	}
 }
 
+// HasClients reports whether a client of this node waits for an answer.
+func (c *Coordinator) HasClients() bool {
+	queued := len(c.queue.waiting) + len(c.unagreed.waiting) + len(c.clock.uncompared.waiting) + len(c.bulk.waiting)
+	return queued > 0 || slices.ContainsFunc(c.slots, func(r *request) bool { return r.isRunning() && !r.replied && r.from == nil })
+}
+
 // running returns how many requests have begun and are not answered.
 func (c *Coordinator) running() int { return c.Active() - c.background }
 

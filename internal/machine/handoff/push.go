@@ -31,6 +31,9 @@ type pushes struct {
 	due        time.Duration    // when the next window is read
 }
 
+// HasUnowned reports whether a partition has keys that this node must still give to their owners.
+func (h *Handoff) HasUnowned(p ring.Partition) bool { return slices.Contains(h.pushes.partitions, p) }
+
 // push is one key that is sent to all of its owners.
 type push struct {
 	key   core.Key

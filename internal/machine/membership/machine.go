@@ -44,6 +44,7 @@ type Machine struct {
 	joiner   *joining.Joiner
 
 	firstStamp core.Stamp // of the layouts that the disk had at the start
+	drain      drain
 
 	started bool
 	now     time.Duration // time of the latest step
@@ -69,6 +70,7 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 	self.Incarnation, self.Site, self.Renewed = s.Incarnation, s.Site, s.Guard.Renewed
 	m := &Machine{cfg: cfg, store: store, rng: core.Stream(cfg.Seed, fmt.Sprintf("membership %s %x", cfg.Self, cfg.Start))}
 	m.firstStamp = s.Layouts.Stamp()
+	m.drain.durable = s.Decisions.Drain
 	count := &m.counters
 	count.Durations = histogram.New(cfg.Buckets)
 	m.topology = topology.New(topology.Site{Name: s.Site, Layouts: s.Layouts, Decisions: s.Decisions}, s.Sites, count)
@@ -265,6 +267,8 @@ func (m *Machine) Change(now core.Now, q *core.Request, out *core.Out) {
 		refuse(core.CodeRefused, fmt.Sprintf("%s runs an older release, which does not know this operation; upgrade all nodes first", m.health.NonVoter()))
 	case len(q.Change.Copies) > 0 && m.health.Format() < core.FormatSites:
 		refuse(core.CodeRefused, "some members may run a release that does not know datacentres with their own copies; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
+	case q.Change.Kind == core.DrainSite && max(m.health.Format(), m.topology.Agreed()) < core.FormatRounds:
+		refuse(core.CodeUnsupported, "some members may run a release that cannot drain a datacentre; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
 	case q.Change.Fallbacks != 0 && m.health.Format() < core.FormatRounds:
 		refuse(core.CodeUnsupported, "some members may run a release that cannot limit fallbacks; upgrade all nodes, and start those that are down; if they have just started, try again in a moment")
 	default:

@@ -16,7 +16,10 @@ type written struct {
 
 // batches has the number of the latest batch, and those of the batches that parts wait for. 0: a
 // part waits for none.
-type batches struct{ latest, identity, stamp, layouts, ownVote, guard uint64 }
+type batches struct{ latest, identity, stamp, layouts, ownVote, guard, decisions uint64 }
+
+// drain is the decision.State.Drain that this node would know after a crash. Only then may it confirm that it refuses clients.
+type drain struct{ durable, revision uint64 }
 
 // persist adds the changed records to the current batch.
 func (m *Machine) persist(now core.Now, out *core.Out) {
@@ -39,6 +42,7 @@ func (m *Machine) persist(now core.Now, out *core.Out) {
 		stored.Write(out, stored.SitesRecord, stored.EncodeSites(t.Site, t.Others, m.roster.Peers))
 	}
 	if w.decisions.Update(t.Revision.Decisions) && inCluster {
+		m.batches.decisions = batch
 		stored.Write(out, stored.DecisionsRecord, t.Decisions.AppendBinary(nil))
 	}
 	if w.guard.Update(m.guarding.Stored) {
@@ -94,6 +98,9 @@ func (m *Machine) Durable(now core.Now, batch uint64, out *core.Out) {
 	}
 	if ends(&m.batches.layouts) {
 		m.topology.Publish()
+	}
+	if ends(&m.batches.decisions) && m.drain.durable != m.topology.Decisions.Drain {
+		m.drain = drain{m.topology.Decisions.Drain, m.drain.revision + 1}
 	}
 	if ends(&m.batches.guard) {
 		m.guarding.Publish()

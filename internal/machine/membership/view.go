@@ -19,7 +19,7 @@ func (m *Machine) View() *core.View {
 	if !m.started || !m.disk.Serving && !bug.On(bug.ServeBeforeConfirmation) || len(t.Published.Live) == 0 || !r.IsPublished() || t.Forming() || t.LacksSite() {
 		return nil
 	}
-	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, m.health.Revision, r.Revision.Members, r.Revision.Filling, m.disk.Revision, m.guarding.Revision, m.filling.Revision) {
+	if !m.viewInputs.Update(t.Revision.Published, t.Revision.Decisions, t.Revision.Others, m.health.Revision, r.Revision.Members, r.Revision.Filling, m.disk.Revision, m.guarding.Revision, m.filling.Revision, m.drain.revision) {
 		return nil
 	}
 	v := &core.View{
@@ -30,6 +30,7 @@ func (m *Machine) View() *core.View {
 		Guard:       m.guarding.Published.Guard, Acceptor: m.guarding.Acceptor(), Votes: m.disk.Clock,
 		Joined: m.filling.Disk.Joined, Kept: m.filling.Kept, Disks: m.filling.Disks(), Compared: r.Self.Compared,
 		Superseded: t.Decisions.HasReplaced(t.Published.Newest().Name()),
+		Drain:      m.drain.durable,
 		Peers:      make([]core.Peer, 0, len(r.Peers)),
 	}
 	for _, l := range t.Published.Live {
@@ -76,6 +77,8 @@ func (m *Machine) Status() core.ClusterStatus {
 		Layouts:  m.topology.Published,
 		Sites:    m.topology.OthersView(),
 		Replicas: m.cfg.N,
+		Links:    m.planner.Reports[0].Links,
+		Mono:     m.now,
 
 		Decisions: m.topology.Decisions, Guard: m.guarding.Published.Guard, ExpelledBy: m.topology.ExpelledBy, StopKnown: m.gossip.StopKnown(),
 		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset,
@@ -101,6 +104,9 @@ func (m *Machine) Status() core.ClusterStatus {
 		s.Forgetting = s.Forgetting.Plus(r.Forgetting)
 	}
 	s.WaitsFor = m.waitReason()
+	if s.WaitsFor == "" && m.drain.durable != 0 {
+		s.Draining, s.WaitsFor = true, "the removal of datacentre "+s.Decisions.Home+", which is leaving and refuses clients"
+	}
 	s.Serving = s.WaitsFor == ""
 	s.NotJoined = m.joiner.NotJoined
 	s.FixedMembers = !m.cfg.LayoutAuto

@@ -12,7 +12,7 @@ import (
 
 // MayCompareKept reports whether a node has copied all that the other owners can give it.
 func MayCompareKept(st *core.ClusterStatus) bool {
-	return st.Serving && st.Copying == 0 && st.Member(st.Self).Stamp == st.Layouts.Stamp()
+	return st.HasStarted() && st.Copying == 0 && st.Member(st.Self).Stamp == st.Layouts.Stamp()
 }
 
 // CompareKept compares the records that a running node has discarded with its store. It calls missing with each key of which the

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/machine/antientropy"
+	"github.com/dynamo-kv/dynamo/internal/machine/barrier"
 	"github.com/dynamo-kv/dynamo/internal/machine/coordinator"
 	"github.com/dynamo-kv/dynamo/internal/machine/forget"
 	"github.com/dynamo-kv/dynamo/internal/machine/guarded"
@@ -25,6 +26,7 @@ type Shard struct {
 	coordinator *coordinator.Coordinator
 	handoff     *handoff.Handoff
 	antientropy *antientropy.AntiEntropy
+	barrier     *barrier.Machine
 	forget      *forget.Forget
 	expiry      *forget.Expiry
 	guarded     *guarded.Machine
@@ -58,6 +60,9 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Interval: o.AntiEntropyInterval, ScrubInterval: o.ScrubInterval,
 		Retry: o.Coordinator.Retry, Seed: o.Seed, Buckets: o.Buckets,
 	}, r, pool)
+	s.barrier = barrier.New(barrier.Config{
+		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards, Interval: o.AntiEntropyInterval,
+	}, barrierLocal{s.coordinator, s.handoff, r}, s.antientropy)
 	s.forget = forget.New(forget.Config{
 		Self: o.Self, Start: o.Start, Shard: index, Shards: o.Shards,
 		TTL: o.TombstoneTTL, Interval: o.TombstoneInterval, Seed: o.Seed,
@@ -72,6 +77,10 @@ func NewShard(o Options, index int, store core.Store) *Shard {
 
 // Submit starts a client's request.
 func (s *Shard) Submit(now core.Now, r *core.Request, out *core.Out) {
+	if s.refusesClients() {
+		out.Replies = append(out.Replies, core.Reply{Request: r, Result: core.NotExecuted(core.CodeNotReady)})
+		return
+	}
 	switch r.Op {
 	case core.OpInspect:
 		s.inspect(r, out)
@@ -112,6 +121,8 @@ func (s *Shard) Deliver(now core.Now, e *core.Envelope, out *core.Out) {
 		s.deliverReply(now, e, out)
 	case e.Req.Machine() == core.MachineGuarded: // it goes by guards, not by stamps
 		s.guarded.Serve(now, e, out)
+	case e.Req.Machine() == core.MachineBarrier: // it compares the layouts of both sites itself
+		s.barrier.Serve(now, e, out)
 	case e.Req.Machine() == core.MachineLease:
 		s.hear(now, e, out)
 	default:
@@ -129,6 +140,8 @@ func (s *Shard) deliverReply(now core.Now, e *core.Envelope, out *core.Out) {
 		s.handoff.Deliver(now, e, out)
 	case core.MachineAntiEntropy:
 		s.antientropy.Deliver(now, e, out)
+	case core.MachineBarrier:
+		s.barrier.Deliver(now, e, out)
 	case core.MachineForget:
 		s.forget.Deliver(now, e, out)
 	case core.MachineGuarded:
@@ -281,6 +294,7 @@ func (s *Shard) SendFailed(now core.Now, e *core.Envelope, out *core.Out) {
 		s.handoff.SendFailed(now, e, out)
 	case core.MachineAntiEntropy:
 		s.antientropy.SendFailed(now, e, out)
+	case core.MachineBarrier: // the leader asks again
 	case core.MachineForget:
 		s.forget.SendFailed(now, e, out)
 	case core.MachineGuarded:
@@ -310,6 +324,7 @@ func (s *Shard) Ingested(now core.Now, out *core.Out) {
 // Damaged handles records that the disk has lost. It must be called after the first view with a layout.
 func (s *Shard) Damaged(now core.Now, d core.Damage, out *core.Out) {
 	s.replica.Damaged(d, out)
+	s.barrier.Damaged()
 	s.guarded.Damaged(now, d, out)
 	s.report(now, out)
 }
@@ -331,6 +346,7 @@ func (s *Shard) SetView(now core.Now, v *core.View, out *core.Out) {
 	}
 	s.handoff.SetView(now, v, out)
 	s.coordinator.SetView(now, v, out)
+	s.barrier.SetView(now, v)
 	s.antientropy.SetView(now, v, out)
 	s.forget.SetView(now, v)
 	s.expiry.SetView(now, v)
@@ -347,6 +363,7 @@ func (s *Shard) Tick(now core.Now, out *core.Out) {
 		s.antientropy.MarkDirty(p)
 	}
 	s.antientropy.Tick(now, out)
+	s.barrier.Tick(now, out)
 	s.forget.Tick(now, out)
 	s.expiry.Tick(now, out)
 	s.guarded.Tick(now, out)
@@ -361,6 +378,7 @@ func (s *Shard) report(now core.Now, out *core.Out) {
 	s.notify(now, out)
 	s.reportLoad(now, out)
 	trees, changed := s.antientropy.Report(now)
+	links, linksChanged := s.barrier.Report()
 	repairs, repaired := s.coordinator.Repairs(now)
 	forgetting, compared := s.forget.Progress(), s.antientropy.Compared()
 	needs, guarded := s.coordinator.NeedsFormat(), s.guarded.Report(now)
@@ -368,12 +386,13 @@ func (s *Shard) report(now core.Now, out *core.Out) {
 		needs = core.FormatGuarded
 	}
 	changed = changed || repaired || forgetting != s.lastReport.Forgetting || needs != s.lastReport.NeedsFormat || guarded != s.lastReport.Guarded ||
-		compared != s.lastReport.Compared
+		compared != s.lastReport.Compared || linksChanged
 	if n := len(out.Shards); n > 0 {
 		s.lastReport = out.Shards[n-1]
 	}
 	s.lastReport.Trees, s.lastReport.Repairs, s.lastReport.Forgetting = trees, repairs, forgetting
 	s.lastReport.NeedsFormat, s.lastReport.Guarded, s.lastReport.Compared = needs, guarded, compared
+	s.lastReport.Links = links
 	switch n := len(out.Shards); {
 	case n > 0:
 		out.Shards[n-1] = s.lastReport
@@ -438,7 +457,7 @@ func (s *Shard) SlotsHeld() int { return s.load.pool.InUse() }
 
 // Next returns when Tick is due, and false if it is not needed.
 func (s *Shard) Next() (time.Duration, bool) {
-	at := min(s.coordinator.RepairsDue(), s.loadDue(), s.guarded.Next())
+	at := min(s.coordinator.RepairsDue(), s.loadDue(), s.guarded.Next(), s.barrier.Next())
 	if due, ok := s.coordinator.Next(); ok {
 		at = min(at, due)
 	}

@@ -254,6 +254,26 @@ const (
 	ChangeUnseen Bug = "change-unseen"
 	// RelayAtOnce: a write from another datacentre is acknowledged when its receiver has it.
 	RelayAtOnce Bug = "relay-at-once"
+	// BarrierTrustsMarkers: a barrier waits for the markers of the other datacentre, and compares nothing with it.
+	BarrierTrustsMarkers Bug = "barrier-trusts-markers"
+	// BarrierPairsOwners: only as many owners compare across the link as the other datacentre has.
+	BarrierPairsOwners Bug = "barrier-pairs-owners"
+	// CountPartialExchange: a comparison counts for a barrier, although a full owner has skipped keys.
+	CountPartialExchange Bug = "count-partial-exchange"
+	// BarrierSkipsHints: a barrier does not wait for hints.
+	BarrierSkipsHints Bug = "barrier-skips-hints"
+	// BarrierSkipsSpread: the owners in the target of a barrier do not compare with each other.
+	BarrierSkipsSpread Bug = "barrier-skips-spread"
+	// BarrierSkipsSync: a barrier does not wait until the compared data is durable.
+	BarrierSkipsSync Bug = "barrier-skips-sync"
+	// DrainSkipsDead: the barrier of a drain skips dead nodes.
+	DrainSkipsDead Bug = "drain-skips-dead"
+	// DrainServes: a datacentre that drains accepts new requests.
+	DrainServes Bug = "drain-serves"
+	// DrainSkipsRequests: a drain does not wait for the requests that have begun.
+	DrainSkipsRequests Bug = "drain-skips-requests"
+	// DrainOutlivesRestart: a datacentre counts as drained, although a node has restarted since the barrier.
+	DrainOutlivesRestart Bug = "drain-outlives-restart"
 	// VoteByOlderLayout: a vote from another datacentre counts, although its layout has changed.
 	VoteByOlderLayout Bug = "vote-by-older-layout"
 	// ServeWithoutSites: a new node serves before it knows the layouts of the other datacentres.

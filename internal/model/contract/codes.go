@@ -59,7 +59,7 @@ const (
 	// sibling. Read the key, and write the merged value with the context of the read. For a counter, set or map, only
 	// unused entries count, which the nodes remove like tombstones. The status shows what blocks that.
 	CodeClockTooLong
-	// CodeNotReady means that the node has no layout yet, its disk hangs, or it has not compared its clock
+	// CodeNotReady means that the node has no layout yet, its disk hangs, its datacentre is leaving, or it has not compared its clock
 	// with its peers for a request that depends on a TTL. Nothing was written. Ask another node.
 	CodeNotReady
 	// CodeStopped means that the node is stopping. Ask another node.
@@ -184,7 +184,7 @@ var infos = [...]CodeInfo{ //nolint:gochecknoglobals // a table that is never wr
 	},
 	CodeNotReady: {
 		Name: "not_ready", Err: ErrNotReady, HTTPStatus: 503, RetryAfter: true, GRPCStatus: grpcUnavailable,
-		Message: "the node is not ready: it has no layout yet, or has not compared its clock for a key with a TTL; /health says what it waits for",
+		Message: "the node is not ready: it has no layout yet, has not compared its clock for a key with a TTL, or its datacentre is leaving; /health says what it waits for",
 	},
 	CodeStopped: {
 		Name: "stopped", Err: ErrStopped, HTTPStatus: 503, RetryAfter: true, GRPCStatus: grpcUnavailable,

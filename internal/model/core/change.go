@@ -18,7 +18,7 @@ type Change struct {
 	Copies []Copies
 	// Fallbacks is the limit of a SetFallbacks, or ring.AllFallbacks.
 	Fallbacks int
-	// Datacentre is removed as a whole by RemoveNodes, if it has its own copies.
+	// Datacentre is removed as a whole by RemoveNodes, or drained by DrainSite, if it has its own copies.
 	Datacentre string
 	// Force removes nodes although writes may be lost, or although fewer than half of the
 	// members agree.
@@ -48,18 +48,20 @@ const (
 	StopNode
 	// SetReplicas changes the number of copies of each key.
 	SetReplicas
-	// CancelChange cancels the current layout change, and keeps nodes that are leaving.
+	// CancelChange cancels the current layout change, and keeps nodes that are leaving. During a drain it cancels only that.
 	CancelChange
 	// AcceptLoss lets the guarded keys of partitions that have lost too many disks go on with what is left. It needs Force.
 	AcceptLoss
 	// SetFallbacks limits the fallbacks of each partition in this node's site.
 	SetFallbacks
+	// DrainSite makes the site of a Datacentre refuse clients, and give all its writes to the other sites.
+	DrainSite
 )
 
 // String returns the name of the kind, as in logs.
 func (k ChangeKind) String() string {
 	switch k {
-	case LeaveNode:
+	case LeaveNode, DrainSite:
 		return "leave"
 	case RemoveNodes:
 		return "remove"

@@ -47,7 +47,7 @@ const (
 	// FormatRows adds rows, with their ranges, watches and leases.
 	FormatRows Format = 14
 
-	// FormatRounds adds removal rounds, layouts that limit fallbacks, and the order of the amounts that a share carries.
+	// FormatRounds adds removal rounds, barriers and drains, layouts that limit fallbacks, and the order of the amounts that a share carries.
 	FormatRounds Format = 15
 
 	// FormatNewest is the newest format that this node reads.

@@ -263,6 +263,8 @@ type View struct {
 	Superseded bool
 	// Leaving is set if this node must not store anything new, because it leaves the cluster.
 	Leaving bool
+	// Drain is the durable decision.State.Drain of this site. Unless it is 0, the shards refuse clients.
+	Drain uint64
 	// Joined is set if this node's disk has joined a cluster that could have data. Only the partitions that it has copied
 	// are filled then.
 	Joined bool
@@ -355,6 +357,9 @@ type ClusterStatus struct {
 	Layouts LayoutState
 	// Sites are the other sites of a divided cluster.
 	Sites []Site
+	// Links has the replication to and from each of them. Mono is the time from which its lag follows.
+	Links []Link
+	Mono  time.Duration
 	// Decisions are what operators have decided.
 	Decisions decision.State
 	// Guard is the newest one of all sites, or nil.
@@ -377,6 +382,7 @@ type ClusterStatus struct {
 	Serving   bool
 	WaitsFor  string
 	DiskHangs bool // this node's disk does not answer; the runtime sets it, because the disk may block Control
+	Draining  bool // the node does not serve only because its site leaves the cluster
 	// Reachable counts the other members that have answered this node recently. Isolated
 	// reports whether there are other members and none of them is reachable.
 	Reachable int

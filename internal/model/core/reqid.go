@@ -23,6 +23,7 @@ const (
 	MachineGuarded
 	// MachineLease sends messages that have no reply.
 	MachineLease
+	MachineBarrier
 )
 
 // The bits of each part of a ReqID. MaxSlots limits the pending requests of one machine in one

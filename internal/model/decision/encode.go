@@ -26,6 +26,9 @@ const guardedVersion = 2
 // fallbacksVersion begins a State that has ever limited fallbacks. The limit follows, and then one of the other versions.
 const fallbacksVersion = 3
 
+// drainVersion begins a State with a Drain. Its number follows, and then one of the other versions.
+const drainVersion = 4
+
 const (
 	// MaxSites is the number of sites that a site can divide off, and of removed ones that are remembered.
 	MaxSites = 64
@@ -38,6 +41,9 @@ var ErrInvalid = errors.New("invalid decisions")
 
 // AppendBinary appends the encoded state to b.
 func (s *State) AppendBinary(b []byte) []byte {
+	if s.Drain != 0 {
+		b = appendNumbers(append(b, drainVersion), s.Drain)
+	}
 	if s.Fallbacks.EverLimited {
 		b = appendNumbers(append(b, fallbacksVersion), s.Fallbacks.Limit)
 	}
@@ -186,8 +192,22 @@ func (d *decoder) name() ring.Name {
 	return ring.Name{Number: d.Uvarint(math.MaxUint64), Digest: d.Uvarint(math.MaxUint64)}
 }
 
+// drain reads State.Drain, if the encoding has it.
+func (d *decoder) drain() uint64 {
+	if d.Len() == 0 || d.Rest()[0] != drainVersion {
+		return 0
+	}
+	d.Byte("format version")
+	number := d.Uvarint(math.MaxUint64)
+	if number == 0 {
+		d.Failf("the number of the drain is 0")
+	}
+	return number
+}
+
 // state reads a state, which is the last part of each encoding.
 func (d *decoder) state() State {
+	drain := d.drain()
 	var fallbacks Fallbacks
 	if d.Len() > 0 && d.Rest()[0] == fallbacksVersion {
 		d.Byte("format version")
@@ -201,6 +221,7 @@ func (d *decoder) state() State {
 	d.version()
 	s := State{
 		Guard:   guard,
+		Drain:   drain,
 		Number:  d.Uvarint(math.MaxUint64),
 		Voters:  list(d, id.MaxMembers, d.disk),
 		Leaving: list(d, id.MaxMembers, func() Leaving { return Leaving{d.disk(), d.node()} }),

@@ -38,6 +38,8 @@ type State struct {
 	Format uint32
 	// Home is the datacentre of this site, if the cluster is divided into sites; empty: it is not.
 	Home string
+	// Drain is the number of the decision since which this site refuses clients, to leave the cluster; 0: it stays.
+	Drain uint64
 	// Sites are the sites that this one has divided off or will, sorted by datacentre.
 	Sites []Site
 	// RemovedSites are the sites that were removed whole, the oldest first. All disks of their members are removed with
@@ -317,7 +319,7 @@ func (s *State) Ordered() bool { return len(s.Leaving)+len(s.Removed)+s.Replicas
 // Equal reports whether both states are the same.
 func (s *State) Equal(o *State) bool {
 	return s.Number == o.Number && s.Replicas == o.Replicas && s.Quorums == o.Quorums && s.Fallbacks == o.Fallbacks &&
-		s.Moved == o.Moved && s.Cancelled == o.Cancelled && s.Stop == o.Stop && s.Format == o.Format && s.Home == o.Home &&
+		s.Moved == o.Moved && s.Cancelled == o.Cancelled && s.Stop == o.Stop && s.Format == o.Format && s.Home == o.Home && s.Drain == o.Drain &&
 		slices.EqualFunc(s.Sites, o.Sites, func(a, b Site) bool { return a.equal(&b) }) &&
 		slices.Equal(s.RemovedSites, o.RemovedSites) && s.Guard.NameOrZero() == o.Guard.NameOrZero() &&
 		slices.Equal(s.Voters, o.Voters) && slices.Equal(s.Leaving, o.Leaving) && slices.Equal(s.Removed, o.Removed)

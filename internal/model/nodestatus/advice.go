@@ -21,7 +21,7 @@ type Advice struct {
 // AdviceOf returns the advice of a node. allows reports whether operator.Apply allows a change.
 func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice) {
 	self := st.Member(st.Self)
-	if !st.Serving || self == nil || st.ExpelledBy != "" {
+	if !st.HasStarted() || self == nil || st.ExpelledBy != "" {
 		return a
 	}
 	var dead []id.Node

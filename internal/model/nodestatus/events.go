@@ -55,7 +55,7 @@ func memberEvents(before, after *core.ClusterStatus, m *core.MemberStatus) (even
 	}
 	old := before.Member(m.ID)
 	if old == nil {
-		if before.Serving { // until then, the node learns of members that were there before it
+		if before.HasStarted() { // until then, the node learns of members that were there before it
 			add("is a new member", false)
 		}
 		return events

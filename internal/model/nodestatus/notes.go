@@ -37,6 +37,7 @@ func (st *Status) Notes(now time.Time) []Note {
 	n := noteList{}
 	n.addCluster(st)
 	n.addRefills(st.Members)
+	n.addReplication(st)
 	if st.Guarded != nil {
 		n.addGuarded(st.Guarded, &st.Advice)
 	}
@@ -52,7 +53,7 @@ func (st *Status) Notes(now time.Time) []Note {
 // addCluster adds the notes about members and layouts.
 func (n *noteList) addCluster(st *Status) {
 	t := &st.Transition
-	n.urgentWhen(!st.Serving, "this node is not ready; it waits for %s", st.WaitsFor)
+	n.urgentWhen(!st.Serving && st.Drain == nil, "this node is not ready; it waits for %s", st.WaitsFor)
 	n.urgentWhen(st.RemovedBy != "",
 		"%s and others have removed this node with --force, and refuse its messages; to join them, start it with an empty data directory", st.RemovedBy)
 	n.urgentWhen(st.NotJoined != "", "%s", st.NotJoined)

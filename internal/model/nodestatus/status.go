@@ -45,6 +45,10 @@ type Status struct {
 	Guarded           *Guarded    `json:"guarded,omitempty"` // absent until the cluster has had a request for a guarded key
 	Room              Room        `json:"room,omitzero"`     // free space, and the limits below which it is low and full; absent if it is not measured
 	TLS               TLS         `json:"tls,omitzero"`      // absent without TLS
+	// Replication has the lag to and from each other datacentre with its own copies. It is absent without anti-entropy, and
+	// until an upgrade from release 0.4 is complete.
+	Replication []Replication `json:"replication,omitempty"`
+	Drain       *Drain        `json:"drain,omitempty"` // absent unless this node's datacentre is leaving
 	// UsersFault says why the node cannot use its file of users, so that it keeps the users that it had.
 	UsersFault string `json:"users_fault,omitempty"`
 	// ClientCertificates has the ten certificates that expire first among those that clients use: at this node, or with
@@ -236,6 +240,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		Background: backgroundOf(&st.Background),
 		Guarded:    guardedOf(&st),
 	}
+	out.Replication, out.Drain = ReplicationOf(&st), DrainOf(&st)
 	if st.Cluster != 0 {
 		out.Cluster = fmt.Sprintf("%016x", st.Cluster)
 	}

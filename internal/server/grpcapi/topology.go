@@ -38,9 +38,13 @@ func (s *Service) Watch(_ *dynamov1.TopologyRequest, stream grpc.ServerStreaming
 			return refusal(core.OpGet, err).status()
 		}
 		changed := s.Backend.Changed()
+		st := s.Backend.Status()
+		if st.Draining { // the client then follows another datacentre
+			return status.Error(codes.Unavailable, "the node's datacentre is leaving; use another datacentre")
+		}
 		// Under load the status changes thousands of times a second. Most of these changes
 		// do not affect the topology, which is large.
-		if st := s.Backend.Status(); st.Layouts.Reading() != nil && !sameTopology(&st, &sentStatus) {
+		if st.Layouts.Reading() != nil && !sameTopology(&st, &sentStatus) {
 			sentStatus = st
 			b, err := topologyOf(st).MarshalVT()
 			if err != nil {

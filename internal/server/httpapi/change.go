@@ -29,7 +29,7 @@ type changeRoute struct {
 // changeRoutes returns the paths that change the cluster.
 func changeRoutes() map[string]changeRoute {
 	return map[string]changeRoute{
-		"/v1/leave":                 {core.LeaveNode, []string{"node", "dry_run", "timeout"}},
+		"/v1/leave":                 {core.LeaveNode, []string{"node", "datacentre", "dry_run", "timeout"}},
 		"/v1/remove":                {core.RemoveNodes, []string{"node", "datacentre", "force", "dry_run", "timeout"}},
 		"/v1/replace":               {core.ReplaceNode, []string{"node", "with", "force", "dry_run", "timeout"}},
 		"/v1/may-stop":              {core.StopNode, []string{"node", "timeout"}},
@@ -85,6 +85,9 @@ func parseChange(route changeRoute, r *http.Request) (changeQuery, error) {
 	}
 	if route.kind == core.SetFallbacks && !r.URL.Query().Has("limit") {
 		return q, rules.Invalidf("the query parameter limit is missing; it must be between 1 and %d, or all", ring.MaxFallbacks)
+	}
+	if route.kind == core.LeaveNode && q.change.Datacentre != "" {
+		q.change.Kind = core.DrainSite
 	}
 	return q, rules.CheckChange(&q.change)
 }

@@ -92,7 +92,7 @@ func TestInvalidChanges(t *testing.T) {
 		"/v1/leave?node=":                                          "the query parameter node is invalid: the node ID is empty",
 		"/v1/leave?node=n%201":                                     `has the character`,
 		"/v1/leave?node=n1&node=n2":                                "the query parameter node occurs 2 times; use it once",
-		"/v1/leave?node=n1&force=true":                             `the query parameter "force" is unknown; it must be node, dry_run or timeout`,
+		"/v1/leave?node=n1&force=true":                             `the query parameter "force" is unknown; it must be node, datacentre, dry_run or timeout`,
 		"/v1/leave?node=%":                                         "the query is malformed",
 		"/v1/leave?node=n1&timeout=1h":                             "the timeout is 1h0m0s; it must be between 1ms and 1m0s",
 		"/v1/leave?node=n1&dry_run=perhaps":                        `dry_run is "perhaps"; it must be true or false`,

@@ -382,7 +382,7 @@ func TestFailures(t *testing.T) {
 		},
 		"not ready": {
 			"GET", result(core.CodeNotReady, 0, 0, 0), 503,
-			`{"error":{"code":"not_ready","message":"the node is not ready: it has no layout yet, or has not compared its clock for a key with a TTL; /health says what it waits for","request_id":"r1"}}`, true,
+			`{"error":{"code":"not_ready","message":"the node is not ready: it has no layout yet, has not compared its clock for a key with a TTL, or its datacentre is leaving; /health says what it waits for","request_id":"r1"}}`, true,
 		},
 		"stopped": {
 			"GET", result(core.CodeStopped, 0, 0, 0), 503,

@@ -574,8 +574,12 @@ paths:
     post:
       operationId: leaveCluster
       tags: [cluster]
-      summary: Let a node give its data to the others
-      parameters: [node, *change]
+      summary: Let a node or a datacentre give its data to the others
+      description: Needs either `node` or `datacentre`. The field `drain` of the status shows the progress of a datacentre.
+      parameters:
+        - {name: node, in: query, description: The ID of the node., schema: *nodeId}
+        - {name: datacentre, in: query, description: The datacentre of the node that gets the request. It refuses clients from then on., schema: {type: string}}
+        - *change
       responses: *changed
 
   /v1/remove:

@@ -41,6 +41,8 @@ type change struct {
 	doneRunning string
 	// question is asked on a terminal if the change lowers the number of copies; empty: none.
 	question string
+	// drains is the datacentre that leaves. Such a change has no goal and no texts, because no layout changes.
+	drains string
 }
 
 // register adds the flags of all these commands.
@@ -58,6 +60,7 @@ func (o *operation) registerForce(cmd *cobra.Command) {
 // newLeave returns the command dynamo leave.
 func newLeave() *cobra.Command {
 	var o operation
+	var datacentre string
 	cmd := &cobra.Command{
 		Use:   "leave NODE",
 		Short: "Move all data of a node to others, so that it can stop for good",
@@ -68,14 +71,33 @@ waits for this. For a node that is lost, use 'dynamo remove'.
 If too few nodes remain for all copies of a key, the command asks first, but
 only on a terminal and without --yes or --json.
 
-The command can be repeated. 'dynamo layout cancel' keeps the node.`,
+With --datacentre, a datacentre with its own copies is drained: it refuses
+clients, and gives all its writes to the other datacentres. Send the command to
+one of its nodes. When it is drained, stop its nodes, and use 'dynamo remove
+--datacentre'. The command is refused if guarded keys would be lost.
+
+The command can be repeated. 'dynamo layout cancel' keeps the node or the
+datacentre.`,
 		Example: `  dynamo leave n4 --dry-run
-  dynamo leave n4 --wait`,
-		Args: cli.Arguments(1, 1),
+  dynamo leave n4 --wait
+  dynamo leave --datacentre us --wait --addr 10.1.0.4:7171`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if datacentre == "" {
+				return cli.Arguments(1, 1)(cmd, args)
+			}
+			if len(args) > 0 {
+				return cli.Usagef(cmd, "name either a node or --datacentre")
+			}
+			return nil
+		},
 	}
-	o.register(cmd, "the node may be stopped")
+	o.register(cmd, "the node or datacentre may be stopped")
+	cmd.Flags().StringVar(&datacentre, "datacentre", "", "drain this datacentre instead of a node")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask before keys get fewer copies")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if datacentre != "" {
+			return o.run(cmd, &change{path: "/v1/leave", query: url.Values{"datacentre": {datacentre}}, drains: datacentre})
+		}
 		if err := checkNodes(cmd, args); err != nil {
 			return err
 		}
@@ -215,6 +237,8 @@ func (o *operation) run(cmd *cobra.Command, c *change) error {
 		return err
 	case o.dryRun:
 		return cli.Printf(cmd, "dry run: nothing has changed\n")
+	case c.drains != "":
+		return o.finishDrain(cmd, c.drains)
 	}
 	return o.finish(cmd, c, answer.duration())
 }

@@ -110,6 +110,9 @@ func (st *status) text(coloured bool) string {
 	if line := st.antiEntropy(); line != "" {
 		b.Linef("%s", line)
 	}
+	for i := range st.Replication {
+		b.Linef("%v", &st.Replication[i])
+	}
 	if g := st.Guarded; g != nil {
 		b.Linef("guarded keys: available in %d of %s", g.Partitions-g.Unavailable, cli.Plural(g.Partitions, "partition"))
 	}

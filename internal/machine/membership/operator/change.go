@@ -22,6 +22,8 @@ func Apply(st *core.ClusterStatus, wall time.Duration, c *core.Change, s decisio
 	switch c.Kind {
 	case core.LeaveNode:
 		a.leave(c.Nodes[0], "")
+	case core.DrainSite:
+		a.drain(c.Datacentre)
 	case core.RemoveNodes:
 		a.remove()
 	case core.ReplaceNode:
@@ -355,6 +357,10 @@ func (a *applier) setReplicas() {
 // cancel goes back to the owners before the current layout change, and keeps nodes that are
 // leaving.
 func (a *applier) cancel() {
+	if a.state.Drain != 0 {
+		a.cancelDrain()
+		return
+	}
 	if a.getsFirstCopies() {
 		a.refuse("this datacentre gets its first copies, and has no earlier owners to go back to; wait until 'dynamo status' shows the layout as stable")
 		return

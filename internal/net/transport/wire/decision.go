@@ -94,7 +94,7 @@ func decisionsSize(s *decision.State) int {
 		return 0
 	}
 	size := fieldBytes + 2*id.MaxNodeBytes + 16*10 + (len(s.Voters)+2*len(s.Leaving)+len(s.Removed))*diskBytes + 11*len(s.Removed)
-	size += len(s.Home) + 3*10
+	size += len(s.Home) + 3*10 + 11 // with the drain
 	if s.Guard != nil {
 		size += 1 + len(s.Guard.Encoded())
 	}

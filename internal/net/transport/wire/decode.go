@@ -132,7 +132,7 @@ func message(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
 	case *dynamov1.Envelope_Voted:
 		return asReply(voted(in.Voted))
 	}
-	return watchMessage(in)
+	return barrierMessage(in)
 }
 
 func asRequest(m core.Message, err error) (core.Message, bool, error) { return m, false, err }

@@ -150,6 +150,8 @@ func (c *Encoder) envelope(s *slot, now time.Duration, e *core.Envelope) {
 		encodeTree(out, m)
 	case *core.Track, *core.Tracked, *core.Confirm, *core.Confirmed, *core.Forget, *core.Forgotten:
 		encodeRemoval(out, m)
+	case *core.Barrier, *core.BarrierReply:
+		encodeBarrier(out, m)
 	case *core.Vote:
 		out.Message = &dynamov1.Envelope_Vote{Vote: encodeVote(&m.Question)}
 	case *core.Voted:

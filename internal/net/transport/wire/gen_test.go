@@ -487,11 +487,11 @@ func isReply(t rapid.TB, m core.Message) bool {
 	switch m.(type) {
 	case *core.Apply, *core.Slice, *core.Relay, *core.Hint, *core.Read, *core.Forward, *core.Pull, *core.Gossip, *core.TreeCompare, *core.BucketAsk,
 		*core.CellsAsk, *core.Confirm, *core.Forget, *core.Vote, *core.List, *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan,
-		*core.Follow, *core.Lease, *core.Changed, *core.Track:
+		*core.Follow, *core.Lease, *core.Changed, *core.Track, *core.Barrier:
 		return false
 	case *core.Applied, *core.Relayed, *core.Hinted, *core.ReadReply, *core.Forwarded, *core.PullReply, *core.Refused, *core.GossipReply,
 		*core.TreeDiffer, *core.CellsReply, *core.BucketReply, *core.Confirmed, *core.Forgotten, *core.Voted, *core.Listed,
-		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked:
+		*core.Proposed, *core.Prepared, *core.Accepted, *core.Scanned, *core.Followed, *core.Tracked, *core.BarrierReply:
 		return true
 	}
 	t.Fatalf("is %T a reply?", m)
@@ -509,7 +509,7 @@ func samples(tb testing.TB) []core.Message {
 	decided := decision.State{
 		Number: 5, Voters: []decision.Disk{disk}, Leaving: []decision.Leaving{{Disk: disk, Replacement: "n2"}},
 		Removed: []decision.Removal{{Disk: disk, Forced: true, Until: math.MaxUint64}}, Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2},
-		Moved: name, Cancelled: name, Stop: decision.Stop{Node: "n1", Start: 6, Until: 7}, Format: 8, Home: "eu",
+		Moved: name, Cancelled: name, Stop: decision.Stop{Node: "n1", Start: 6, Until: 7}, Format: 8, Home: "eu", Drain: 9,
 		Sites:        []decision.Site{{Datacentre: "us", Replicas: 3, Quorums: ring.Quorums{R: 2, W: 2}, Founders: []decision.Disk{disk}, Layout: name}},
 		RemovedSites: []decision.RemovedSite{{Name: "0123", Datacentre: "us"}},
 		Guard:        sampleGuard(tb, []decision.Disk{disk}),
@@ -572,6 +572,8 @@ func samples(tb testing.TB) []core.Message {
 		&core.CellsReply{Depth: 1, Cells: []core.TreeCell{{Sum: 1, Weighted: 2}, {Sum: 3, Weighted: 4}}},
 		&core.BucketAsk{Leaves: []uint32{1, 1023}, Spans: []core.TreeSpan{{First: 1, Last: 1}, {First: 4, Last: 7}}, After: core.NewKey("key")},
 		&core.BucketReply{Keys: []core.KeyHash{{Key: core.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true, Pause: time.Second},
+		&core.Barrier{Target: "us", Serial: 1, Members: 2, Skipped: []id.Node{"n3"}, Progress: core.BarrierProgress{Step: core.StepCross, Left: 4, WaitsFor: "n5"}},
+		&core.BarrierReply{Shards: 1, Left: 2, WaitsFor: "n3", Cancelled: true},
 		&core.Track{Round: 1, Members: 2, Kind: core.RoundIdleClocks, FilterBytes: 3, Collect: true},
 		&core.Tracked{Serial: 1, Empty: true, Changed: []byte{1, 2, 3}},
 		&core.Confirm{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},

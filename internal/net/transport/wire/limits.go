@@ -130,7 +130,7 @@ func messageSize(m core.Message) int {
 	case *core.Voted:
 		return 3*ballotBytes + 2*varintBytes + decisionsSize(&m.Answer.Value) + decisionsSize(&m.Answer.Decided)
 	}
-	return treeSize(m) + guardedSize(m) + watchSize(m)
+	return treeSize(m) + guardedSize(m) + watchSize(m) + barrierSize(m)
 }
 
 func clockSize(c version.Clock) int { return clockBytes + c.Len()*clockEntryBytes }

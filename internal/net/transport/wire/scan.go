@@ -33,6 +33,8 @@ const (
 	bucketReplyKeys     = 1
 	confirmKeys         = 4
 	forgetKeys          = 3
+	envelopeBarrier     = 80
+	barrierSkipped      = 4
 )
 
 // scan counts the repeated elements of a message before the decoder allocates memory for
@@ -63,6 +65,8 @@ func (s *scan) envelope(b []byte) (message protowire.Number, err error) {
 			return s.count(v, confirmKeys, confirmKeys)
 		case envelopeForget:
 			return s.count(v, forgetKeys, forgetKeys)
+		case envelopeBarrier:
+			return s.count(v, barrierSkipped, barrierSkipped)
 		case envelopeGossip, envelopeGossipReply:
 			return s.gossip(v)
 		case envelopeBucketReply:

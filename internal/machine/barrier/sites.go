@@ -1,0 +1,92 @@
+package barrier
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/ring"
+)
+
+// site is what a barrier needs to know of its source or target.
+type site struct {
+	name   string
+	layout *ring.Layout // nil while it changes, or if the site is not known
+	drain  uint64       // see decision.State
+}
+
+func (m *Machine) site(name string) site {
+	s := site{name: name}
+	var layouts core.LayoutState
+	if name == m.view.Site {
+		layouts, s.drain = m.view.Layouts, m.view.Drain
+	} else if other := m.view.FindSite(name); other != nil {
+		layouts, s.drain = other.Layouts, other.Decisions.Drain
+	}
+	if layouts.Phase == core.PhaseDone {
+		s.layout = layouts.Newest()
+	}
+	return s
+}
+
+// scope says which nodes take part in a barrier.
+type scope struct {
+	source, target site
+	skipped        []id.Node
+	members        []id.Node // of both sites, without the skipped ones; sorted
+	digest         uint64    // see core.Barrier.Members; 0: no barrier is possible
+}
+
+// scope returns the scope that a barrier has in the present view.
+func (m *Machine) scope(source, target string, skipped []id.Node) scope {
+	s := scope{source: m.site(source), target: m.site(target), skipped: skipped}
+	if s.source.layout == nil || s.target.layout == nil {
+		return s
+	}
+	b := fmt.Appendln(nil, s.source.layout.Name().Digest, s.source.drain, s.target.layout.Name().Digest, s.target.drain)
+	for _, p := range m.members {
+		if (p.site == source || p.site == target) && !slices.Contains(skipped, p.node) {
+			s.members = append(s.members, p.node)
+			b = fmt.Appendln(b, p.node, p.start, p.site)
+		}
+	}
+	s.digest = max(1, xxhash.Sum64(b))
+	return s
+}
+
+// isCurrent reports whether a scope is still that of the present view.
+func (m *Machine) isCurrent(s *scope) bool {
+	return m.scope(s.source.name, s.target.name, s.skipped).digest == s.digest
+}
+
+func (s *scope) has(n id.Node) bool {
+	_, found := slices.BinarySearch(s.members, n)
+	return found
+}
+
+// owners returns the owners of a partition that take part.
+func (s *scope) owners(in site, p ring.Partition) []id.Node {
+	return slices.DeleteFunc(slices.Clone(in.layout.Owners(p)), func(n id.Node) bool { return !s.has(n) })
+}
+
+// canPass reports whether each owner takes part or is skipped, and each partition has one that takes part in both sites.
+func (s *scope) canPass() bool {
+	if s.digest == 0 {
+		return false
+	}
+	isMissing := func(m ring.Member) bool { return !s.has(m.ID) && !slices.Contains(s.skipped, m.ID) }
+	for _, l := range []*ring.Layout{s.source.layout, s.target.layout} {
+		if slices.ContainsFunc(l.Members(), isMissing) {
+			return false
+		}
+		for p := range ring.Partition(l.Partitions()) {
+			if !slices.ContainsFunc(l.Owners(p), s.has) {
+				return false
+			}
+		}
+	}
+	return true
+}

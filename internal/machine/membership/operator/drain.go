@@ -1,0 +1,45 @@
+package operator
+
+import (
+	"slices"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+)
+
+// drain makes this site refuse clients, so that a barrier can carry all its writes to the other sites. The caller has checked
+// that all members know barriers.
+func (a *applier) drain(datacentre string) {
+	switch obstacle := nodestatus.DrainObstacle(a.st); {
+	case datacentre != a.state.Home:
+		a.refuseOtherDrain(datacentre)
+	case a.state.Drain != 0:
+		a.note("%s is leaving already", datacentre)
+	case obstacle != "":
+		a.refuse("%s", obstacle)
+	default:
+		a.state.Drain = a.state.Number + 1
+		a.state.Format = max(a.state.Format, uint32(core.FormatRounds))
+	}
+}
+
+// refuseOtherDrain says where to ask for the drain of another datacentre.
+func (a *applier) refuseOtherDrain(datacentre string) {
+	site := a.st.SiteIn(datacentre)
+	if site == nil {
+		a.refuse("there is no datacentre %s with its own copies", datacentre)
+		return
+	}
+	i := slices.IndexFunc(a.st.Members, func(m core.MemberStatus) bool { return m.Site == site.Name && m.Status == core.Alive })
+	if i < 0 {
+		a.refuse("no node of %s answers, so it cannot be drained; repair the link or start its nodes, or use 'dynamo remove --datacentre %[1]s --force' if it is lost for good", datacentre)
+		return
+	}
+	a.refuse("the nodes of %s decide whether it leaves; ask one of them, for example at %s", datacentre, a.st.Members[i].Addr)
+}
+
+// cancelDrain lets this site serve clients again.
+func (a *applier) cancelDrain() {
+	a.state.Drain = 0
+	a.note("%s stays in the cluster, and serves clients again", a.state.Home)
+}

@@ -1,0 +1,64 @@
+package operator_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dynamo-kv/dynamo/internal/machine/membership/operator"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
+)
+
+func TestDrainIsRefused(t *testing.T) {
+	alone, second := guarded(t, "aaa", "aaa"), guarded(t, "aaa", "aaa")
+	alone.Sites = nil
+	second.Sites[0].Decisions.Drain = 1
+	for _, c := range []struct {
+		st               *core.ClusterStatus
+		datacentre, want string
+	}{
+		{guarded(t, "aaa"), "eu", "there is no datacentre eu"},
+		{guarded(t, "aaa", "aaa"), "us", "ask one of them"},
+		{guarded(t, "aaa", "ddd"), "us", "no node of us answers"},
+		{guarded(t, "aaa", "aa"), "eu", "the guarded keys of"},
+		{renewed(guarded(t, "aaa", "aaa"), "n4"), "eu", "the guarded keys of"},
+		{alone, "eu", "the only datacentre"},
+		{second, "eu", "us is leaving too"},
+	} {
+		next, _, refusal := operator.Apply(c.st, 0, &core.Change{Kind: core.DrainSite, Datacentre: c.datacentre}, c.st.Decisions)
+		if next.Drain != 0 || !strings.Contains(refusal, c.want) {
+			t.Errorf("the drain is %d and the refusal %q; want %q", next.Drain, refusal, c.want)
+		}
+	}
+}
+
+// A barrier counts only for its own drain, and only while the cluster can be without the datacentre.
+func TestDrainNeedsItsOwnBarrier(t *testing.T) {
+	st := guarded(t, "aaa", "aaa")
+	decide := func(kind core.ChangeKind) {
+		next, _, refusal := operator.Apply(st, 0, &core.Change{Kind: kind, Datacentre: "eu"}, st.Decisions)
+		next.Number++
+		var err error
+		if st.Decisions, err = decision.DecodeState(next.AppendBinary(nil)); err != nil || refusal != "" {
+			t.Fatal(err, refusal)
+		}
+	}
+	expect := func(when string, drained bool) {
+		t.Helper()
+		if d := nodestatus.DrainOf(st); d == nil || d.Drained != drained {
+			t.Errorf("%s: %v", when, d)
+		}
+	}
+	decide(core.DrainSite)
+	expect("at first", false)
+	st.Links = []core.Link{{Target: st.Sites[0].Name, Drained: st.Decisions.Drain}}
+	decide(core.DrainSite)
+	expect("after a barrier and a repeated command", true)
+	st.Sites[0].Decisions.Drain = 1
+	expect("while both datacentres leave", false)
+	st.Sites[0].Decisions.Drain = 0
+	decide(core.CancelChange)
+	decide(core.DrainSite)
+	expect("in a second drain", false)
+}

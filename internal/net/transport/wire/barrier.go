@@ -1,0 +1,81 @@
+package wire
+
+import (
+	"errors"
+	"fmt"
+
+	dynamov1 "github.com/dynamo-kv/dynamo/api/dynamo/v1"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/id"
+)
+
+// encodeBarrier encodes a message of a barrier.
+func encodeBarrier(out *dynamov1.Envelope, m core.Message) {
+	switch m := m.(type) {
+	case *core.Barrier:
+		b := &dynamov1.Barrier{
+			Target: m.Target, Serial: m.Serial, Members: m.Members,
+			Step: uint32(m.Progress.Step), Left: m.Progress.Left, WaitsFor: string(m.Progress.WaitsFor),
+		}
+		for _, n := range m.Skipped {
+			b.Skipped = append(b.Skipped, string(n))
+		}
+		out.Message = &dynamov1.Envelope_Barrier{Barrier: b}
+	case *core.BarrierReply:
+		out.Message = &dynamov1.Envelope_BarrierReply{BarrierReply: &dynamov1.BarrierReply{
+			Shards: m.Shards, Left: m.Left, WaitsFor: string(m.WaitsFor), Cancelled: m.Cancelled,
+		}}
+	}
+}
+
+// barrierSize returns an upper limit for the size of such a message, or 0 for other messages.
+func barrierSize(m core.Message) int {
+	switch m := m.(type) {
+	case *core.Barrier:
+		return 3*varintBytes + fixedBytes + fieldBytes + len(m.Target) + (1+len(m.Skipped))*(fieldBytes+id.MaxNodeBytes)
+	case *core.BarrierReply:
+		return 2*varintBytes + flagBytes + fieldBytes + len(m.WaitsFor)
+	}
+	return 0
+}
+
+// barrierMessage continues the function message.
+func barrierMessage(in *dynamov1.Envelope) (m core.Message, reply bool, err error) {
+	switch in := in.Message.(type) {
+	case *dynamov1.Envelope_Barrier:
+		return asRequest(barrier(in.Barrier))
+	case *dynamov1.Envelope_BarrierReply:
+		return asReply(barrierReply(in.BarrierReply))
+	}
+	return watchMessage(in)
+}
+
+func barrier(in *dynamov1.Barrier) (core.Message, error) {
+	if in.Step < uint32(core.StepBegin) || in.Step > uint32(core.StepPassed) {
+		return nil, fmt.Errorf("a barrier has the unknown step %d", in.Step)
+	}
+	if len(in.Skipped) > id.MaxMembers {
+		return nil, fmt.Errorf("a barrier skips %d nodes; a cluster has at most %d", len(in.Skipped), id.MaxMembers)
+	}
+	skipped, skippedErr := each(in.Skipped, func(_ int, n string) (id.Node, error) { return id.ParseNode(n) })
+	waitsFor, err := optionalNode(in.WaitsFor)
+	return &core.Barrier{
+		Target: in.Target, Serial: in.Serial, Members: in.Members, Skipped: skipped,
+		Progress: core.BarrierProgress{Step: core.BarrierStep(in.Step), Left: in.Left, WaitsFor: waitsFor},
+	}, errors.Join(skippedErr, err)
+}
+
+func barrierReply(in *dynamov1.BarrierReply) (core.Message, error) {
+	if in.Shards < 1 || in.Shards >= core.MaxShards {
+		return nil, fmt.Errorf("a node has %d shards; it must have 1 to %d", in.Shards, core.MaxShards-1)
+	}
+	waitsFor, err := optionalNode(in.WaitsFor)
+	return &core.BarrierReply{Shards: in.Shards, Left: in.Left, WaitsFor: waitsFor, Cancelled: in.Cancelled}, err
+}
+
+func optionalNode(name string) (id.Node, error) {
+	if name == "" {
+		return "", nil
+	}
+	return id.ParseNode(name)
+}
