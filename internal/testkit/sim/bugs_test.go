@@ -99,6 +99,8 @@ func TestSeededBugs(t *testing.T) {
 		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce, bug.ChangeUnseen,
 		bug.IgnoreStandstill, bug.RepeatReplaced, bug.RepeatUnasked, bug.OverwriteReplaced, bug.RefuseForeignResult,
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,
+		bug.BarrierTrustsMarkers, bug.BarrierPairsOwners, bug.CountPartialExchange, bug.BarrierSkipsHints, bug.BarrierSkipsSpread,
+		bug.BarrierSkipsSync, bug.DrainSkipsDead, bug.DrainServes, bug.DrainSkipsRequests, bug.DrainOutlivesRestart,
 		bug.DropHiddenType, bug.CarryHidesShares, bug.TrimOthers, bug.TrimVolatile,
 		bug.AbsorbEach, bug.AbsorbUnordered, bug.CountAbsorbedTwice, bug.OrderEarly, bug.LimitUsedEntries, bug.LimitRemovals,
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,

@@ -82,7 +82,7 @@ func formatOf(m core.Message) core.Format {
 		return core.FormatSlices
 	case *core.Follow, *core.Lease, *core.Changed:
 		return core.FormatRows
-	case *core.Track:
+	case *core.Track, *core.Barrier:
 		return core.FormatRounds
 	}
 	return 0

@@ -39,13 +39,17 @@ type Link struct {
 type SiteStats struct {
 	Divided uint64 // times that a datacentre got its own copies
 	Lost    uint64 // datacentres that were lost whole and removed
+	Drained uint64 // datacentres that were drained before
+	Kept    uint64 // drains that operators have given up
+	Lags    uint64 // times that a lag has covered a write
 	Relayed uint64 // writes that another site has stored
 	Moves   uint64 // of clients to the other datacentre
 }
 
 // String lists the counts.
 func (s *SiteStats) String() string {
-	return fmt.Sprintf("%d got their own copies, %d were lost and removed; %d writes stored by another datacentre, %d clients moved to the other one", s.Divided, s.Lost, s.Relayed, s.Moves)
+	return fmt.Sprintf("%d got their own copies, %d were removed, %d drained, %d drains given up; %d writes stored by another datacentre, %d checked against the lag, %d clients moved to the other one",
+		s.Divided, s.Lost, s.Drained, s.Kept, s.Relayed, s.Lags, s.Moves)
 }
 
 // NewDividedPlan returns the plan for a seed with two datacentres.

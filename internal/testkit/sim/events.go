@@ -40,7 +40,7 @@ func newCheckers(w *facts) []checker {
 		treeChecker{w},
 	}
 	if withPlans {
-		all = append(all, w.trouble, formatChecker{w}, typeChecker{w}, modelChecker{w})
+		all = append(all, w.trouble, newLagChecker(w), formatChecker{w}, typeChecker{w}, modelChecker{w})
 	}
 	return all
 }
@@ -72,6 +72,14 @@ type (
 	}
 	// readsMoved is the first view in which the new owners answer reads.
 	readsMoved struct{ to siteLayout }
+	// lagReported is what a shard reports about the replication between sites.
+	lagReported struct {
+		by    *process
+		view  *core.View
+		links []core.Link
+	}
+	// siteDrained is a node whose datacentre an operator is about to stop, because the status allows it.
+	siteDrained struct{ node *process }
 	// shardStepped is a step of a shard.
 	shardStepped struct{ of *process }
 	// sent is a message to a node.

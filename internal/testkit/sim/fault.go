@@ -129,6 +129,7 @@ type Fault struct {
 	By     time.Duration // amount of the delay or skew, or age of the copy of a disk
 	On     trigger       // event that the fault waits for from At on
 	Count  int           // number of new nodes, or limit of fallbacks
+	Drains bool          // of Lose: an operator drains the datacentre first
 }
 
 // String describes the fault, as failing tests print it.
@@ -154,6 +155,9 @@ func (f Fault) String() string {
 	}
 	if f.Count > 0 {
 		s += fmt.Sprintf(" count %d", f.Count)
+	}
+	if f.Drains {
+		s += " after a drain"
 	}
 	if f.On != noTrigger {
 		s += " on " + f.On.String()

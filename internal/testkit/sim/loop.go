@@ -238,6 +238,9 @@ func (w *world) carryOut(p *process, l *loop) {
 		w.report.Stats.Cancelled += r.Forgetting.Cancelled - l.cancelledRounds
 		l.cancelledRounds = r.Forgetting.Cancelled
 		w.noteFill(l, &r)
+		if len(r.Links) > 0 {
+			w.emit(lagReported{p, l.view, r.Links})
+		}
 		w.input(p, controlLoop, r)
 	}
 	for _, r := range out.Loads {

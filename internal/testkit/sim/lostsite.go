@@ -15,32 +15,49 @@ import (
 // maxSiteRemovals limits the requests to remove a datacentre. The other nodes must first consider all its nodes dead.
 const maxSiteRemovals = 120
 
-// drawLostSite lets a datacentre be lost in a third of the runs.
+// drawLostSite lets a datacentre be lost in a third of the runs, and be drained and removed in another third.
 func (p *Plan) drawLostSite(rng *rand.Rand) {
 	f := Fault{At: p.Length/4 + drawTime(rng, p.Length/2), For: drawDuration(rng), Kind: Lose}
 	f.Nodes = p.nodesOf(pick(rng, "eu", "us"))
-	if rng.IntN(3) == 0 {
+	if third := rng.IntN(3); third < 2 {
+		f.Drains = third == 1
 		p.Faults = append(p.Faults, f)
 	}
 }
 
-// loseSite cuts the power of all nodes of a datacentre, if the other one can go on with its own copies.
+// loseSite begins to drain a datacentre or cuts its power, if the other one can go on with its own copies.
 func (w *crew) loseSite(i int, f *Fault) bool {
-	w.updateRestored()
-	incomplete := func(p *process) bool { return p.created && (!p.joined || p.lostDisk.notRestored) }
-	if !w.hasSites() || w.operatorsActive() || slices.ContainsFunc(w.nodes, incomplete) {
-		return false
-	}
 	o := &operator{fault: i, kind: Lose, within: f.For}
 	for p := range w.membersIn(f.Nodes) {
-		if p.up {
-			w.crash(p)
-		}
-		p.downBy = i
 		o.datacentre = w.datacentre(p.id)
+	}
+	switch {
+	case f.Drains && w.hasSites():
+		o.draining, o.next = true, w.now+pick(w.rng, 2*operatorPause, drainPatience, drainPatience, drainPatience)
+	case w.mayLoseSite(o):
+		w.cutSitePower(o)
+	default:
+		return false
 	}
 	w.addOperator(o)
 	return true
+}
+
+// mayLoseSite reports whether both datacentres have all their copies, and no other operator is at work.
+func (w *crew) mayLoseSite(o *operator) bool {
+	w.updateRestored()
+	incomplete := func(p *process) bool { return p.created && (!p.joined || p.lostDisk.notRestored) }
+	works := func(other *operator) bool { return other != o && other.state != opDone }
+	return w.hasSites() && !slices.ContainsFunc(w.operators, works) && !slices.ContainsFunc(w.nodes, incomplete)
+}
+
+func (w *crew) cutSitePower(o *operator) {
+	for p := range w.membersIn(w.plan.Faults[o.fault].Nodes) {
+		if p.up {
+			w.crash(p)
+		}
+		p.downBy = o.fault
+	}
 }
 
 // operateLoss does the next step after the loss of a datacentre.

@@ -45,7 +45,8 @@ type operator struct {
 	decided uint64
 	// datacentre is the one that was lost, or whose nodes are asked to cancel.
 	datacentre string
-	fallbacks  int // the limit to set
+	fallbacks  int  // the limit to set
+	draining   bool // it drains the datacentre before it removes it, and gives up at the time next
 }
 
 type operatorState uint8
@@ -142,6 +143,10 @@ func (w *crew) operate(o *operator) {
 		return
 	}
 	w.queue.push(w.now+operatorPause, func() { w.operate(o) })
+	if withPlans && o.draining {
+		w.operateDrain(o)
+		return
+	}
 	if o.kind == Lose {
 		w.operateLoss(o)
 		return
@@ -209,6 +214,10 @@ func (w *crew) askChange(o *operator) {
 	default:
 		c.Kind = core.CancelChange
 	}
+	w.sendChange(o, p, c)
+}
+
+func (w *crew) sendChange(o *operator, p *process, c *core.Change) {
 	o.asked++
 	req := changeReq | core.ReqID(o.index)<<16 | core.ReqID(o.asked)
 	w.trace.printf(w.now, "an operator asks %v to %v %v %v", p.id, c.Kind, c.Nodes, c.Copies)
@@ -224,7 +233,9 @@ func (w *crew) changeAnswered(p *process, r *core.Reply) {
 		o.force = o.force || strings.Contains(r.Detail, "--force") && w.rng.IntN(2) == 0
 		return
 	}
-	if o.state != opAsking && o.kind != Lose {
+	kind := r.Request.Change.Kind
+	ofDrain := o.kind == Lose && (kind == core.DrainSite || kind == core.CancelChange) // its operator looks at the status
+	if ofDrain || o.state != opAsking && o.kind != Lose {
 		return
 	}
 	w.lastDisturbance = w.now
@@ -389,14 +400,14 @@ func (w *world) setRemovedAside(p *process) {
 }
 
 // letJoin asks a member to cancel once more if nodes that joined have no partitions because of
-// an earlier cancellation.
+// an earlier cancellation, or if a datacentre still drains.
 func (w *crew) letJoin() {
 	leaves := func(o *operator) bool { return o.kind == Leave && o.state < opReturning }
 	if len(w.operators) == 0 || w.now < w.nextLetJoin || slices.ContainsFunc(w.operators, leaves) {
 		return
 	}
 	for i, p := range w.nodes {
-		if first := i == 0 || w.crossesLink(0, i); first && p.up && p.ctl != nil && len(p.ctl.control.Status().Decisions.Leaving) > 0 {
+		if first := i == 0 || w.crossesLink(0, i); first && p.up && p.ctl != nil && (len(p.ctl.control.Status().Decisions.Leaving) > 0 || p.drains()) {
 			w.nextLetJoin = w.now + 5*operatorPause
 			w.operators = append(w.operators, &operator{kind: Cancel, state: opDone})
 			w.askChange(&operator{index: len(w.operators) - 1, kind: Cancel, datacentre: w.datacentre(p.id)})

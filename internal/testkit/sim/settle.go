@@ -137,6 +137,9 @@ func (w *facts) whyUnfinished() string {
 		if p.lostDisk.kept.exist() {
 			return fmt.Sprintf("%v keeps discarded records", p.id)
 		}
+		if p.drains() {
+			return fmt.Sprintf("the datacentre of %v drains", p.id)
+		}
 		if p.isFilling() {
 			return fmt.Sprintf("%v is not filled", p.id)
 		}

@@ -274,7 +274,8 @@ func checkCoverage(t *testing.T, s *sim.Stats) {
 		"starts that waited for confirmation": s.LostDisks.Checked, "disks set aside": s.LostDisks.SetAside,
 		"versions on lost disks":              s.LostDisks.Versions,
 		"writes stored by another datacentre": s.Sites.Relayed, "clients that moved to another datacentre": s.Sites.Moves,
-		"answers that the model has judged": s.Types.Modelled, "agreements on a format": s.Upgrades.Agreed,
+		"writes checked against the replication lag": s.Sites.Lags,
+		"answers that the model has judged":          s.Types.Modelled, "agreements on a format": s.Upgrades.Agreed,
 		"waits for slots": s.SlotWaits, "views with fewer slots": s.Throttled, "disks that operators replaced": s.LostDisks.Swapped,
 	}
 	if !*dividedFlag { // two datacentres always have anti-entropy

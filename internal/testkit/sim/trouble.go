@@ -63,7 +63,7 @@ func (t *trouble) note(p *process) {
 	if p.skew.Abs() > core.MaxClockError/2 {
 		t.wrongClock = t.now
 	}
-	serves := p.up && p.joined && p.view != nil && !p.outsider
+	serves := p.up && p.joined && p.view != nil && !p.outsider && !p.drains()
 	if !serves || t.anyFault(func(f *Fault) bool { return f.hinders(p) }) {
 		t.node[p.index] = max(t.node[p.index], t.now+catchUpTime)
 	}
