@@ -107,6 +107,10 @@ tier3: ## test processes in network namespaces, as root, and syncs of folders wi
 	@$(GO) test -tags tier3 -vet=off -count=1 ./internal/osutil/safefile -run '^TestTier3'
 	@$(GO) test -tags long,tier3 -vet=off -count=1 -timeout 24h ./test/cluster -run '^TestTier3' -tier3.minutes=$(MINUTES)
 
+.PHONY: drill
+drill: ## cut, lose, rebuild and drain datacentres as the runbook says, under a load of carts, as root
+	@$(GO) test -tags long,tier3 -vet=off -count=1 -v ./test/cluster -run '^TestDrill$$'
+
 .PHONY: upgrade
 upgrade: ## upgrade clusters from earlier releases node by node, and downgrade them
 	@$(GO) test -tags long,upgrade -vet=off -count=1 -timeout 1h ./test/cluster -run '^TestUpgrade'

@@ -38,7 +38,19 @@ func (p *process) try(dir, command string) (string, error) {
 	}
 	cmd := shell(p.t, command, []string{filepath.Dir(path)}, "DYNAMO_ADDR="+p.Addr)
 	cmd.Dir = dir
-	return compiled.Output(cmd)
+	if p.Spawn == nil {
+		return compiled.Output(cmd)
+	}
+	// Outside the node's network namespace, its address may belong to another machine.
+	var stdout, stderr strings.Builder
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	if err := p.Spawn(cmd); err != nil {
+		return "", err
+	}
+	if err := cmd.Wait(); err != nil {
+		return stdout.String(), fmt.Errorf("%s: %w\n%s", command, err, &stderr)
+	}
+	return stdout.String(), nil
 }
 
 // backupCommands returns the commands of docs/backup.md before, in and after the steps for deleted keys.

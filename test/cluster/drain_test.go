@@ -1,0 +1,44 @@
+//go:build long
+
+package cluster
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestDrainDatacentre drains us under the load of a Go client that prefers it, and of which no request may fail.
+func TestDrainDatacentre(t *testing.T) {
+	t.Parallel()
+	eu, us := startDatacentres(t)
+	expect := func(p *process, command, want string) {
+		t.Helper()
+		if out := p.run(".", command+" 2>&1; echo exit $?"); !strings.Contains(out, want) {
+			t.Fatalf("%s at %s prints\n%s\nwant %q", command, p.ID, out, want)
+		}
+	}
+	load := loadDatacentre(t, "us", us[0].Addr)
+	expect(eu[0], "dynamo leave --datacentre us", "ask one of them, for example at "+us[0].Addr)
+	expect(us[0], "dynamo leave n4 --datacentre us", "name either a node or --datacentre")
+	expect(us[0], "dynamo leave --datacentre us --dry-run", "nothing has changed\nexit 0")
+	expect(us[1], "dynamo leave --datacentre us --wait", "us is drained; stop its nodes")
+	expect(us[1], "dynamo status", "replication lag from us to eu: at most ")
+	expect(us[2], "dynamo put k v", "its datacentre is leaving")
+	expect(eu[0], "dynamo leave --datacentre eu", "us is leaving too")
+	us[2].awaitMetric("dynamo_datacentre_leaving", 1)
+	if lag := us[1].metric(`dynamo_replication_lag_seconds{from="us",to="eu"}`); lag < 1 || lag > patience.Seconds() {
+		t.Errorf("the metric has a lag of %v s", lag)
+	}
+	untilRarely(t, "the client to write in eu", func() error {
+		_, err := eu[0].try(".", "dynamo get key-0-99")
+		return err
+	})
+	load.stop()
+
+	us[2].kill()
+	us[2].restart()
+	expect(us[2], "dynamo leave --datacentre us --wait", "us is leaving already")
+	expect(us[2], "dynamo layout cancel", "us stays in the cluster")
+	us[0].awaitMetric("dynamo_serving", 1)
+	expect(us[0], "dynamo put k v", "exit 0")
+}
