@@ -574,7 +574,7 @@ func samples(tb testing.TB) []core.Message {
 		&core.BucketReply{Keys: []core.KeyHash{{Key: core.NewKey("key"), Hash: core.TreeHash{5, 6}}}, More: true, Pause: time.Second},
 		&core.Barrier{Target: "us", Serial: 1, Members: 2, Skipped: []id.Node{"n3"}, Progress: core.BarrierProgress{Step: core.StepCross, Left: 4, WaitsFor: "n5"}},
 		&core.BarrierReply{Shards: 1, Left: 2, WaitsFor: "n3", Cancelled: true},
-		&core.Track{Round: 1, Members: 2, Kind: core.RoundIdleClocks, FilterBytes: 3, Collect: true},
+		&core.Track{Round: 1, Members: 2, Kind: core.RoundIdleClocks, FilterBytes: 3, Collect: true, Cutoff: 4},
 		&core.Tracked{Serial: 1, Empty: true, Changed: []byte{1, 2, 3}},
 		&core.Confirm{Round: 1, Members: 2, Keys: []core.KeyDigest{{Key: core.NewKey("key"), Digest: 3}}},
 		&core.Confirmed{Except: []uint32{4, 1023}},
