@@ -42,9 +42,21 @@ func (c *Coordinator) clockCode(now core.Now) core.Code {
 	return core.CodeOK
 }
 
+// writeClockCode returns why this node must not begin a write that needs its clock, or CodeOK.
+func (c *Coordinator) writeClockCode(now core.Now, q *core.Request) core.Code {
+	onlySetsTTL := q.Options.Expires != 0 && q.Restore == nil && !q.Options.ByClock
+	if onlySetsTTL && c.view.Clock.TieAt(now).AllowsTTL(time.Duration(q.Options.Expires)-now.Wall) {
+		return core.CodeOK
+	}
+	return c.clockCode(now)
+}
+
 // commonWall returns the wall time of most members. Changes get this time, because a count that seems older than an end
-// ends with it.
+// ends with it. For the same reason, both halves of a tie take the later time.
 func (c *Coordinator) commonWall(now core.Now) time.Duration {
+	if tie := c.view.Clock.TieAt(now); !tie.IsZero() {
+		return tie.Later
+	}
 	if c.view.Clock.At(now) == core.ClockWrong {
 		return now.Wall - c.view.Clock.Offset
 	}
@@ -56,10 +68,13 @@ func (c *Coordinator) commonWall(now core.Now) time.Duration {
 // one again that has ended.
 func (c *Coordinator) readClockCode(now core.Now, found version.Siblings, byClock bool) core.Code {
 	code := c.clockCode(now)
+	if c.view.Clock.TieAt(now).AgreesOn(found) {
+		return core.CodeOK
+	}
 	if code == core.CodeOK || byClock && found.DependsOnTime() {
 		return code
 	}
-	others := c.commonWall(now)
+	others := now.Wall - c.view.Clock.Offset
 	if code == core.CodeWrongClock && found.CountNotEnded(int64(now.Wall)) != found.CountNotEnded(int64(others)) && !bug.On(bug.ReadByWrongClock) {
 		return code
 	}

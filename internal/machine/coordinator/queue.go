@@ -81,7 +81,7 @@ func (c *Coordinator) mayBegin(now core.Now, q *core.Request) core.Code {
 	case f != core.FormatReleased && c.view.Agreed < f:
 		return core.CodeUnsupported
 	case q.NeedsClock():
-		return c.clockCode(now)
+		return c.writeClockCode(now, q)
 	}
 	return core.CodeOK
 }

@@ -26,6 +26,8 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"wrong-clock", bug.TrustWrongClock, playFile},
 		{"change-by-wrong-clock", bug.ChangeByWrongClock, playFile},
 		{"read-by-wrong-clock", bug.ReadByWrongClock, playFile},
+		{"tied-clocks-ttl", bug.TieAllowsShortTTL, playFile},
+		{"tied-clocks-expiry", bug.TieDecidesExpiry, playFile},
 		{"uncompared-clock", bug.TrustUncomparedClock, playFile},
 		{"reduced-too-early", bug.ReduceAtOnce, playFile},
 		{"reduced-unmarked", bug.NoMarkers, playFile},

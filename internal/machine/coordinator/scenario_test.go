@@ -178,7 +178,7 @@ func (s *scenario) play(d *datadriven.TestData) string {
 	case "clock":
 		states := map[string]core.ClockState{"right": core.ClockRight, "wrong": core.ClockWrong, "unknown": core.ClockUnknown}
 		v := *s.Coordinator.view
-		v.Clock = core.Clock{State: states[first], Origin: s.now.Wall - s.now.Mono, Offset: s.option(d, "ahead")}
+		v.Clock = core.Clock{State: states[first], Origin: s.now.Wall - s.now.Mono, Offset: s.option(d, "ahead"), Tied: d.HasArg("tied")}
 		s.SetView(s.now, &v, &s.out)
 		s.collect()
 	case "layout":

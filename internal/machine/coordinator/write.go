@@ -106,6 +106,7 @@ func (w *writing) localWrite(now core.Now) core.LocalWrite {
 		}
 	case r.Update != nil:
 		local.Update, local.Wall = r.Update, int64(c.commonWall(now))
+		local.Tie = c.view.Clock.TieAt(now)
 	}
 	return local
 }

@@ -20,6 +20,7 @@ func siteScenarios() []coretest.Scenario {
 		{Name: "late-votes", Bug: bug.MixDecisions, Run: lateVotes},
 		{Name: "unheard-site", Bug: bug.ServeWithoutSites, Run: unheardSite},
 		{Name: "fill-moved", Bug: bug.LeaveFilling, Run: fillMoved},
+		{Name: "tied-clocks", Bug: bug.TrustTiedClock, Run: tiedClocks},
 	}
 }
 

@@ -81,7 +81,7 @@ func (m *Machine) Status() core.ClusterStatus {
 		Mono:     m.now,
 
 		Decisions: m.topology.Decisions, Guard: m.guarding.Published.Guard, ExpelledBy: m.topology.ExpelledBy, StopKnown: m.gossip.StopKnown(),
-		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset,
+		Clock: m.health.Clock.State, ClockOffset: m.health.ClockOffset, ClockTied: m.health.Clock.Tied,
 	}
 	s.Members = m.memberStatuses()
 	s.Reachable, s.Isolated = m.health.Reachable(m.now, gossip.Fanout)

@@ -95,7 +95,7 @@ func checkMinted(w *core.LocalWrite, set version.Siblings, dot version.Dot, seen
 
 // applyUpdate is applyWrite for a change of a counter, set or map.
 func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.Actor, w *core.LocalWrite) (record, core.LocalResult) {
-	if w.ClockCode > core.CodeOK && known.DependsOnTime() && !bug.On(bug.ChangeByWrongClock) {
+	if w.ClockCode > core.CodeOK && known.DependsOnTime() && !w.Tie.AgreesOn(known) && !bug.On(bug.ChangeByWrongClock) {
 		return rec, core.LocalResult{Code: w.ClockCode}
 	}
 	result, code := w.Update.Apply(known, types.Stamp{

@@ -190,6 +190,12 @@ const (
 	ChangeByWrongClock Bug = "change-by-wrong-clock"
 	// ReadByWrongClock: a node with a wrong clock decides by it whether a value has ended.
 	ReadByWrongClock Bug = "read-by-wrong-clock"
+	// TieAllowsShortTTL: while half of the clocks differ from the others, a node accepts a TTL below the difference.
+	TieAllowsShortTTL Bug = "tie-allows-short-ttl"
+	// TieDecidesExpiry: such a node serves a key that has expired for only one half.
+	TieDecidesExpiry Bug = "tie-decides-expiry"
+	// TrustTiedClock: such a node takes its clock for right, and destroys expired data by it.
+	TrustTiedClock Bug = "trust-tied-clock"
 	// ChangeDropsTTL: a change of a counter, set or map ignores its TTL.
 	ChangeDropsTTL Bug = "change-drops-ttl"
 	// EndWritesAgain: a change of the end writes the whole content again.

@@ -3,7 +3,9 @@ package core
 import (
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
 // MaxClockError is the largest difference between the wall clocks of a cluster at which values end
@@ -42,6 +44,9 @@ type Clock struct {
 	Origin time.Duration
 	// Offset is how far a wrong clock is ahead of those of most members. It is 0 in the other states.
 	Offset time.Duration
+	// Tied is set for a wrong clock that half of the members share, so that nobody can tell which half is right. Offset is then
+	// the difference from the other half. The node destroys nothing by its clock, but serves what both halves agree on.
+	Tied bool
 }
 
 // At returns the state at a time. If the wall clock was set since the comparison, nothing is known
@@ -51,4 +56,33 @@ func (c Clock) At(now Now) ClockState {
 		return ClockUnknown
 	}
 	return c.State
+}
+
+// TieAt returns the times of both halves of the members if the clock is tied, and otherwise the zero value.
+func (c Clock) TieAt(now Now) Tie {
+	if !c.Tied || c.At(now) != ClockWrong {
+		return Tie{}
+	}
+	return NewTie(now.Wall, c.Offset)
+}
+
+// Tie has the wall times of two halves of a cluster whose clocks disagree. The zero value means that there is no tie.
+type Tie struct{ Earlier, Later time.Duration }
+
+// NewTie returns the tie of a node whose wall clock is ahead of the other half by offset.
+func NewTie(wall, offset time.Duration) Tie {
+	return Tie{Earlier: min(wall, wall-offset), Later: max(wall, wall-offset)}
+}
+
+// IsZero reports whether there is no tie.
+func (t Tie) IsZero() bool { return t == Tie{} }
+
+// AgreesOn reports whether there is a tie, and the same versions of a key have expired by both times.
+func (t Tie) AgreesOn(set version.Siblings) bool {
+	return !t.IsZero() && (set.CountNotEnded(int64(t.Earlier)) == set.CountNotEnded(int64(t.Later)) || bug.On(bug.TieDecidesExpiry))
+}
+
+// AllowsTTL reports whether there is a tie, and a TTL is longer than the difference of its times.
+func (t Tie) AllowsTTL(ttl time.Duration) bool {
+	return !t.IsZero() && (ttl > t.Later-t.Earlier || bug.On(bug.TieAllowsShortTTL))
 }

@@ -31,6 +31,8 @@ type LocalWrite struct {
 	ReplaceEnded bool
 	// ClockCode is the result of an Update of a key that has an end, if Wall may be wrong. Otherwise it is CodeOK or 0.
 	ClockCode Code
+	// Tie allows the Update in spite of ClockCode, if both of its times agree on what has expired.
+	Tie Tie
 	// Lives says that the members have agreed on FormatLives.
 	Lives bool
 	// Ordered says that the members have agreed on FormatRounds, so a share may store the order of its amounts.

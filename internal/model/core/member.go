@@ -409,6 +409,7 @@ type ClusterStatus struct {
 	// median of the cluster; it is positive if the clock is ahead, and 0 if the state is not known.
 	Clock       ClockState
 	ClockOffset time.Duration
+	ClockTied   bool // see Clock.Tied
 }
 
 // Member returns a member, or nil if there is none with this ID.

@@ -41,7 +41,7 @@ func (st *Status) Notes(now time.Time) []Note {
 	if st.Guarded != nil {
 		n.addGuarded(st.Guarded, &st.Advice)
 	}
-	n.addClock(st.ClockOffset)
+	n.addClock(st.ClockOffset, st.ClockTied)
 	n.addWork(st)
 	n.addRemoval(st, now)
 	n.addCertificate(&st.TLS, now)
@@ -104,13 +104,16 @@ func (g *Guarded) DescribeLoss(advice *Advice) string {
 }
 
 // addClock adds a note about a wrong clock.
-func (n *noteList) addClock(offsetSeconds float64) {
+func (n *noteList) addClock(offsetSeconds float64, tied bool) {
 	off := time.Duration(offsetSeconds * float64(time.Second))
 	direction, effect := "ahead of", ""
 	if off < 0 {
 		direction = "behind"
 	}
-	if off.Abs() > core.MaxClockError {
+	switch {
+	case tied:
+		effect = ", like half of all clocks, so it keeps expired data, and refuses shorter TTLs and all TTLs of guarded keys"
+	case off.Abs() > core.MaxClockError:
 		effect = ", so it refuses values with an expiry"
 	}
 	n.urgentWhen(off != 0, "this node's clock is %v %s those of other nodes%s; check the time services",

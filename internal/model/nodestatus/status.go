@@ -35,6 +35,7 @@ type Status struct {
 	// ClockOffset is this node's wall clock minus the median of the cluster, in seconds. It is absent
 	// if they differ by at most a second.
 	ClockOffset       float64     `json:"clock_offset_seconds,omitzero"`
+	ClockTied         bool        `json:"clock_tied,omitzero"` // the offset exceeds 10 s, but half of the members share this clock
 	Transition        Transition  `json:"transition"`
 	UnownedPartitions int         `json:"leftovers"` // partitions with unowned keys on this node
 	AntiEntropy       AntiEntropy `json:"anti_entropy"`
@@ -229,6 +230,7 @@ func Of(st core.ClusterStatus, at *time.Location) Status {
 		UnderReplicated:   st.UnderReplicated,
 		Reachable:         st.Reachable,
 		Isolated:          st.Isolated,
+		ClockTied:         st.ClockTied,
 		Transition:        Transition{Pulls: st.Pulls, Left: st.PullsLeft, Blocked: blockedOf(&st)},
 		UnownedPartitions: st.UnownedPartitions,
 		AntiEntropy: AntiEntropy{

@@ -151,3 +151,12 @@ func TestKeysWithValuesNeedTheClock(t *testing.T) {
 	b.items[0].Set.Versions[0].Expires = time.Now().Add(time.Hour).UnixNano()
 	wantStatus(t, b.ask(t, "/v1/keys?values"), http.StatusServiceUnavailable)
 }
+
+func TestKeysWithValuesByTiedClocks(t *testing.T) {
+	b := newLister(t, 1, "a")
+	b.status.Clock, b.status.ClockTied, b.status.ClockOffset = core.ClockWrong, true, -2*time.Hour
+	for ttl, want := range map[time.Duration]int{time.Hour: http.StatusServiceUnavailable, 3 * time.Hour: http.StatusOK} {
+		b.items[0].Set.Versions[0].Expires = time.Now().Add(ttl).UnixNano()
+		wantStatus(t, b.ask(t, "/v1/keys?values"), want)
+	}
+}

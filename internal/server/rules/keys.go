@@ -118,6 +118,9 @@ func ListKeys(ctx context.Context, b Backend, q KeysQuery) (KeysPage, core.Resul
 		until: now.Add(min(pageTime, q.Timeout/2)), deadline: now.Add(q.Timeout),
 		room: room{keys: maxPageKeys, bytes: MaxPageBytes},
 	}
+	if st.ClockTied {
+		w.tie = core.NewTie(time.Duration(w.now), st.ClockOffset)
+	}
 	if q.Limit != 0 {
 		w.room.keys = min(q.Limit, maxPageKeys)
 	}
@@ -164,7 +167,8 @@ type walk struct {
 	room     room         // for further keys in the page
 	reading  sync.WaitGroup
 
-	wrongClock bool // this node knows that its wall clock is wrong
+	wrongClock bool     // this node knows that its wall clock is wrong
+	tie        core.Tie // zero unless half of the members share that clock
 }
 
 // room is a number of keys, and their size.
@@ -318,7 +322,8 @@ func (w *walk) readOrdinary(ctx context.Context, q *core.Request, s *stretch) {
 	}
 	page := s.result.Page
 	// With the context of such a key, the client could replace a value that it was not shown.
-	if w.query.Values && w.wrongClock && slices.ContainsFunc(page.Items, func(it core.Item) bool { return it.Set.DependsOnTime() && !it.Key.IsRow() }) {
+	needsClock := func(it core.Item) bool { return it.Set.DependsOnTime() && !it.Key.IsRow() && !w.tie.AgreesOn(it.Set) }
+	if w.query.Values && w.wrongClock && slices.ContainsFunc(page.Items, needsClock) {
 		s.result = core.Result{Code: core.CodeWrongClock}
 		return
 	}

@@ -96,6 +96,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.JoinPersisted, bug.JoinEmptied, bug.IgnoreBirths, bug.RemoveLivesUncompared,
 		bug.DropAtEnd, bug.KeepEndedSiblings, bug.OverwriteUnread,
 		bug.TrustWrongClock, bug.AgreeWithoutDead, bug.AgreeWhileDown, bug.ServeOlder,
+		bug.TieAllowsShortTTL, bug.TieDecidesExpiry, bug.TrustTiedClock,
 		bug.NoMarkers, bug.SeekForgotten, bug.HintsLast, bug.SearchOnce, bug.ChangeUnseen,
 		bug.IgnoreStandstill, bug.RepeatReplaced, bug.RepeatUnasked, bug.OverwriteReplaced, bug.RefuseForeignResult,
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 )
 
@@ -65,12 +66,33 @@ func (h *Monitor) JudgeClock(now core.Now) {
 	h.ClockOffset = farthestMedian(offsets)
 	if h.ClockOffset.Abs() > core.MaxClockError {
 		next.State, next.Offset = core.ClockWrong, h.ClockOffset
+		next.Tied = h.halfSharesClock(now)
 	}
-	if last := h.Clock; next.State != last.State ||
+	if next.Tied && bug.On(bug.TrustTiedClock) {
+		next.State = core.ClockRight
+	}
+	if last := h.Clock; next.State != last.State || next.Tied != last.Tied ||
 		max((next.Origin-last.Origin).Abs(), (next.Offset-last.Offset).Abs()) > core.NormalClockError {
 		h.Clock = next
 		h.Revision++
 	}
+}
+
+// halfSharesClock reports whether at least half of the members have this node's time: of those that run, or of all by their
+// last answers. The second count keeps a datacentre serving while one of its nodes restarts.
+func (h *Monitor) halfSharesClock(now core.Now) bool {
+	leadOfAll, leadOfRunning := 1, 1 // members with this time minus the others
+	for _, p := range h.peers {
+		vote := -1
+		if p.clockKnown && p.hasSameClock(now) {
+			vote = 1
+		}
+		leadOfAll += vote
+		if p.Status != core.Dead {
+			leadOfRunning += vote
+		}
+	}
+	return leadOfAll >= 0 || leadOfRunning >= 0
 }
 
 // farthestMedian returns the median, and of two middle values the one that is farther from 0: if half of the
