@@ -57,6 +57,8 @@ type Availability struct {
 	// Available means that reads and writes with the node's settings work for all keys, also for guarded ones. Reduced
 	// means that some work only because of Config.MinR or Config.MinW.
 	Available, Reduced bool
+	// Ordinary is Available without guarded keys. Both are false if the node refuses all TTLs because of its clock.
+	Ordinary bool
 	// Reads and Writes are those with the node's settings, and Strict is both with a strict quorum. A read needs at least
 	// one filled owner.
 	Reads, Writes, Strict Margin
@@ -293,7 +295,7 @@ func availabilityOf(a *nodestatus.Availability) Availability {
 	none := new(nodestatus.Margin)
 	return Availability{
 		Summary: a.Summary, Available: a.Available, Reduced: a.Reduced, Reads: Margin(a.Reads), Writes: Margin(a.Writes), Strict: Margin(a.Strict),
-		Each: Margin(*cmp.Or(a.Each, none)), Guarded: Margin(*cmp.Or(a.Guarded, none)),
+		Ordinary: a.Ordinary, Each: Margin(*cmp.Or(a.Each, none)), Guarded: Margin(*cmp.Or(a.Guarded, none)),
 	}
 }
 

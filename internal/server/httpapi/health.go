@@ -25,36 +25,50 @@ type healthJSON struct {
 	NotJoined string `json:"not_joined,omitempty"`
 	// Reachable is the number of other members that the node reaches. It is absent if the request has no peers parameter.
 	Reachable *int               `json:"reachable,omitempty"`
-	Reason    string             `json:"reason,omitempty"` // says in words that the node reaches too few members, or is not filled
+	Reason    string             `json:"reason,omitempty"` // says in words that the node reaches too few members, is not filled, or which requests fail
 	Refill    *nodestatus.Refill `json:"refill,omitempty"` // absent unless the node copies its partitions to an empty disk
 }
 
 // health answers with 200 while the node serves. This includes an isolated node: if an
 // orchestrator restarted isolated nodes, a network failure would stop the whole cluster. A
-// load balancer that can choose other nodes uses the peers parameter, and a rolling update the filled parameter.
+// load balancer that can choose other nodes uses the parameters peers and available, and a rolling update the filled parameter.
 func (s *Server) health(w http.ResponseWriter, r *http.Request) {
-	peers, filled, err := parseHealth(r.URL.RawQuery)
+	q, err := parseHealth(r.URL.RawQuery)
 	if err != nil {
 		s.fail(w, r, refusal(core.OpGet, err))
 		return
 	}
 	st := s.Backend.Status()
 	out := s.healthOf(&st)
-	if peers > 0 {
+	if q.peers > 0 {
 		out.Reachable = &st.Reachable
 	}
-	switch {
+	switch unavailable := s.whyUnavailable(&st, q.available); {
 	case out.Status != "serving":
-	case st.Reachable < peers:
-		out.Reason = fmt.Sprintf("fewer other members are reachable (%d) than the request asks for (%d)", st.Reachable, peers)
-	case filled && out.Refill != nil && hasFilledOwner(&st):
+	case st.Reachable < q.peers:
+		out.Reason = fmt.Sprintf("fewer other members are reachable (%d) than the request asks for (%d)", st.Reachable, q.peers)
+	case q.filled && out.Refill != nil && hasFilledOwner(&st):
 		out.Reason = "this node " + out.Refill.Doing()
+	case unavailable != "":
+		out.Reason = unavailable
 	default:
 		s.writeJSON(w, http.StatusOK, out)
 		return
 	}
 	w.Header().Set("Retry-After", retryAfter)
 	s.writeJSON(w, http.StatusServiceUnavailable, out)
+}
+
+// whyUnavailable returns the summary of the status if requests fail for the keys of healthQuery.available, and otherwise "".
+func (s *Server) whyUnavailable(st *core.ClusterStatus, keys string) string {
+	if keys == "" {
+		return ""
+	}
+	a := nodestatus.AvailabilityOf(st, s.Policy)
+	if a.Available || keys == "ordinary" && a.Ordinary {
+		return ""
+	}
+	return a.Summary
 }
 
 func (s *Server) healthOf(st *core.ClusterStatus) healthJSON {
@@ -77,29 +91,40 @@ func (s *Server) healthOf(st *core.ClusterStatus) healthJSON {
 	return out
 }
 
-// hasFilledOwner reports whether a member with partitions is filled and not dead. Without one, a probe that fails for each
-// refill would leave clients no node.
+// hasFilledOwner reports whether a member with partitions, in any datacentre, is filled and not dead. Without one, a probe that
+// fails for each refill would leave clients no node.
 func hasFilledOwner(st *core.ClusterStatus) bool {
 	return slices.ContainsFunc(st.Members, func(m core.MemberStatus) bool {
-		return m.Status != core.Dead && !m.Fill.IsFilling() && st.Layouts.HasPartitions(m.ID)
+		ownsIn := func(s core.Site) bool { return s.Layouts.HasPartitions(m.ID) }
+		return m.Status != core.Dead && !m.Fill.IsFilling() && (st.Layouts.HasPartitions(m.ID) || slices.ContainsFunc(st.Sites, ownsIn))
 	})
 }
 
-// parseHealth returns how many other members must be reachable, and whether the node must be filled. It ignores other
-// parameters.
-func parseHealth(rawQuery string) (peers int, filled bool, err error) {
+// healthQuery has what a health check demands of a node that serves.
+type healthQuery struct {
+	peers     int    // other members that must be reachable
+	filled    bool   // the node must not be refilling
+	available string // the keys that its clients must be able to use: ordinary or all; empty: none
+}
+
+// parseHealth parses the query of a health check. It ignores unknown parameters.
+func parseHealth(rawQuery string) (q healthQuery, err error) {
 	values, err := url.ParseQuery(rawQuery)
 	if err != nil {
-		return 0, false, nil //nolint:nilerr // it has no parameters that could be read
+		return q, nil //nolint:nilerr // it has no parameters that could be read
 	}
 	if values.Has("peers") {
-		if peers, err = strconv.Atoi(values.Get("peers")); err != nil || peers < 0 || peers >= id.MaxMembers {
-			return 0, false, rules.Invalidf("peers is %q; it must be between 0 and %d, the number of other members that must be reachable",
+		if q.peers, err = strconv.Atoi(values.Get("peers")); err != nil || q.peers < 0 || q.peers >= id.MaxMembers {
+			return q, rules.Invalidf("peers is %q; it must be between 0 and %d, the number of other members that must be reachable",
 				values.Get("peers"), id.MaxMembers-1)
 		}
 	}
-	if values.Has("filled") {
-		filled, err = parseBool("filled", values.Get("filled"))
+	q.available = values.Get("available")
+	if values.Has("available") && q.available != "ordinary" && q.available != "all" {
+		return q, rules.Invalidf("available is %q; it must be ordinary, or all to include guarded keys", q.available)
 	}
-	return peers, filled, err
+	if values.Has("filled") {
+		q.filled, err = parseBool("filled", values.Get("filled"))
+	}
+	return q, err
 }

@@ -426,6 +426,10 @@ paths:
           in: query
           description: The node must also have refilled its disk, unless no filled node is alive.
           schema: {type: boolean}
+        - name: available
+          in: query
+          description: Reads and writes through the node must also work in all partitions, for ordinary keys or also for guarded ones.
+          schema: {type: string, enum: [ordinary, all]}
       responses:
         200: {description: 'The node serves, even if it is isolated.', json: Health}
         400: BadRequest

@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -9,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -80,11 +80,6 @@ func (a *applier) hasCompared(m *core.MemberStatus) bool {
 	return false
 }
 
-// describeFilling says how far a member's new disk is filled.
-func describeFilling(m *core.MemberStatus) string {
-	return fmt.Sprintf("it has a new disk, and must still copy %d of %d partitions", m.Fill.Left, m.Fill.Partitions)
-}
-
 // mayStillStop reports whether a node that may stop has not returned yet. It has returned when it can
 // be reached too: its name may still lead to the address that it had before.
 func (a *applier) mayStillStop(s decision.Stop) bool {
@@ -101,34 +96,25 @@ func (a *applier) mayStillStop(s decision.Stop) bool {
 // hasQuorumsWithout reports whether each partition keeps its quorums without a node. Owners that are not filled count as
 // missing.
 func (a *applier) hasQuorumsWithout(n id.Node) bool {
-	l := a.layout
-	need := max(l.ReadQuorum(a.st.Quorums.R), l.WriteQuorum(a.st.Quorums.W))
-	for p := range ring.Partition(l.Partitions()) {
-		if !l.Owns(n, p) {
-			continue
-		}
-		var silent, reasons []string
-		left := l.OwnerCount() - 1
-		for _, o := range l.Owners(p) {
-			switch m := a.st.Member(o); {
-			case o == n:
-			case m != nil && m.DiskHangs:
-				reasons = append(reasons, fmt.Sprintf("the disk of %s hangs", o))
-			case m == nil || m.Status != core.Alive:
-				silent = append(silent, string(o))
-			case bug.On(bug.StopBesideUnfilled):
-			case m.Fill.IsFilling():
-				reasons = append(reasons, fmt.Sprintf("%s is not filled: %s", o, describeFilling(m)))
-			case m.Stamp.Layout.Compare(l.Name()) < 0: // its record does not say yet whether it has these partitions
-				reasons = append(reasons, fmt.Sprintf("%s has not reported that it uses the present layout", o))
-			}
-		}
-		if left -= len(silent) + len(reasons); left < need {
-			a.refuse("partition %d would have %d of the %d owners that requests need%s", p, left, need, because(silent, reasons))
-			return false
+	verdict := nodestatus.Judge(a.st, nodestatus.Question{Policy: nodestatus.Policy{Strict: true}, Stopping: n})
+	if len(verdict.Failing) == 0 {
+		return true
+	}
+	l, p := a.layout, verdict.Failing[0]
+	var silent, reasons []string
+	for _, o := range l.Owners(p) {
+		switch m := a.st.Member(o); {
+		case o == n:
+		case m != nil && nodestatus.Doubt(a.st, m) != "":
+			reasons = append(reasons, nodestatus.Doubt(a.st, m))
+		case m == nil || m.Status != core.Alive:
+			silent = append(silent, string(o))
 		}
 	}
-	return true
+	left := l.OwnerCount() - 1 - len(silent) - len(reasons)
+	need := max(l.ReadQuorum(a.st.Quorums.R), l.WriteQuorum(a.st.Quorums.W))
+	a.refuse("partition %d would have %d of the %d owners that requests need%s", p, left, need, because(silent, reasons))
+	return false
 }
 
 // because returns the end of a sentence that says why owners are missing.
