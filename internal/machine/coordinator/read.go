@@ -31,6 +31,7 @@ type reading struct {
 	// giveUpAt is the Mono at which a write goes on without the quorum of its read. It is core.Never if the quorum is needed.
 	giveUpAt   time.Duration
 	unfinished unfinished
+	otherSite  otherSite
 }
 
 func newReading(r *request, giveUpAt time.Duration) *reading {
@@ -87,6 +88,9 @@ func (t *reading) readOwnHints(now core.Now, out *core.Out) { t.r.readOwn(now, t
 func (t *reading) settle(now core.Now, out *core.Out) outcome {
 	r := t.r
 	verdict, votes := r.quorum().Decide(r.layouts())
+	if t.otherSite.asked != "" {
+		verdict, votes = quorum.Won, t.otherSite.votes
+	}
 	if t.unfinished.puts > 0 { // the votes stay valid while their nodes are asked again
 		verdict, votes = quorum.Won, t.unfinished.votes
 	}
@@ -98,6 +102,8 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 	case verdict == quorum.Lost:
 		r.c.countQuorum(core.QuorumRead, quorum.Lost, votes)
 		return finishWith(votes.Result(core.CodeQuorum, core.NotWritten))
+	case t.mayAskOtherSite() && t.otherSite.awaits(now, r, votes, out):
+		return then(wait)
 	case r.lacksSeen():
 		return t.findSeen(now, votes, out)
 	case t.unfinished.awaits(now, r, votes, out):
@@ -105,6 +111,9 @@ func (t *reading) settle(now core.Now, out *core.Out) outcome {
 	}
 	return r.conclude(now, votes, out)
 }
+
+// mayAskOtherSite reports whether the read may wait for another datacentre: it is not optional, and waits for nothing else.
+func (t *reading) mayAskOtherSite() bool { return t.giveUpAt == core.Never && t.unfinished.puts == 0 }
 
 // askFurther asks further nodes while votes are missing. A read that can have a reduced quorum does not wait for nodes
 // that cannot be reached.
@@ -177,7 +186,9 @@ func (t *reading) planHedge(now core.Now) {
 	t.hedgeAt = now.Mono + min(delay, r.c.config.PeerTimeout)
 }
 
-func (t *reading) due() time.Duration { return min(t.hedgeAt, t.giveUpAt, t.unfinished.due()) }
+func (t *reading) due() time.Duration {
+	return min(t.hedgeAt, t.giveUpAt, t.unfinished.due(), t.otherSite.due())
+}
 
 // tick asks one more owner if it is time to, and has the percentiles of the slow ones show it.
 func (t *reading) tick(now core.Now, out *core.Out) outcome {

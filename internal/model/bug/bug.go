@@ -372,6 +372,8 @@ const (
 	SkipUnfilled Bug = "skip-unfilled"
 	// SkipOtherSite: a pull without enough filled sources leaves out the other sites.
 	SkipOtherSite Bug = "skip-other-site"
+	// ReadEmptySite: a sloppy read that no filled owner has answered does not ask another site.
+	ReadEmptySite Bug = "read-empty-site"
 	// SkipNextOwners: a new disk without enough filled sources leaves out the owners in the next layout.
 	SkipNextOwners Bug = "skip-next-owners"
 	// SkipHints: a pull leaves out the hints of the members.

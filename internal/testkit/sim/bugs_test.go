@@ -106,6 +106,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.AbsorbEach, bug.AbsorbUnordered, bug.CountAbsorbedTwice, bug.OrderEarly, bug.LimitUsedEntries, bug.LimitRemovals,
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,
 		bug.RemoveKnownDisks, bug.ReuseSites, bug.RemovalsEnd, bug.ServeStrangers,
+		bug.ReadEmptySite, bug.FirstGuardOnDemand, bug.MoveByMistake,
 		bug.CompareUnfilled, bug.UnfilledSource, bug.SkipUnfilled, bug.SkipOtherSite, bug.SkipHints, bug.SkipDeadHints,
 		bug.PullBesideOldVote, bug.CursorAhead, bug.CursorBeforeIngest, bug.TreeBeforeIngest, bug.OldSlice, bug.SliceOldLayout, bug.ReapUnfilled, bug.StopUncompared, bug.RemoveBesideUnfilled,
 		bug.LeaveBesideUnfilled, bug.ShrinkWithoutCopy, bug.SkipNextOwners, bug.DiscardFilled,

@@ -1,0 +1,62 @@
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// readInEmptySite begins a get in a datacentre whose owners are not filled, and lets all of them answer.
+func readInEmptySite(t *testing.T, others core.Status) *bench {
+	b := newSiteBench(t)
+	v := b.Coordinator.view
+	v.Sites[0].Layouts = core.LayoutState{Live: v.Sites[0].Layouts.Live[1:], Phase: core.PhaseDone}
+	for i := 2; i < len(v.Peers); i++ {
+		v.Peers[i].Status = others
+	}
+	get := b.getOwned()
+	b.replica.SetFilled(v.ReadLayout().At(get.Key.Position()), false)
+	b.submit(get)
+	for range 2 {
+		b.answer(b.take(b.targets()[0]), &core.ReadReply{Unfilled: true})
+	}
+	return b
+}
+
+// emptySiteRead is the scenario empty-site-read: only the other datacentre has x, and the first owner there fails.
+func emptySiteRead(t *testing.T) string {
+	b := readInEmptySite(t, core.Alive)
+	if len(b.sent) != 1 {
+		return fmt.Sprintf("the read has asked %v in the other datacentre", b.targets())
+	}
+	b.refuse(b.take(b.targets()[0]))
+	actor := version.Actor{Node: "x", Epoch: version.Epoch{Start: 1, Seq: 1}}
+	set, _ := version.Siblings{}.Put(version.Clock{}, actor, version.Write{Data: []byte("x")})
+	b.answer(b.take(b.targets()[0]), &core.ReadReply{Set: set})
+	if r := b.result(); r.Code != core.CodeOK {
+		return fmt.Sprintf("the client gets %v", r.Code)
+	}
+	return ""
+}
+
+func TestEmptySiteAsksTheOtherOne(t *testing.T) {
+	if failure := emptySiteRead(t); failure != "" {
+		t.Error(failure)
+	}
+}
+
+// A cut link does not make a sloppy read fail, whether or not the node has noticed it.
+func TestEmptySiteAnswersAlone(t *testing.T) {
+	for _, others := range []core.Status{core.Dead, core.Alive} {
+		b := readInEmptySite(t, others)
+		for others == core.Alive && b.running() > 0 {
+			b.pass(10 * time.Millisecond)
+		}
+		if r := b.result(); r.Code != core.CodeNotFound {
+			t.Errorf("the other datacentre looks %v, and the client gets %+v", others, r)
+		}
+	}
+}
