@@ -45,6 +45,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 	}
 	n := &o.Runtime.Node
 	n.Zone, n.Datacentre, n.Weight = c.Zone, c.Datacentre, c.Weight
+	n.MoveFrom = c.MoveFrom
 	n.Shards = cmp.Or(c.Shards, min(max(2, runtime.GOMAXPROCS(0)), core.MaxShards-1))
 	n.Coordinator = c.coordinatorConfig()
 	n.Partitions, n.N = c.Partitions, c.N

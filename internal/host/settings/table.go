@@ -138,6 +138,8 @@ func cluster() []Setting {
 			"name of the failure domain, such as a rack or an availability zone, %s; replicas are in different zones if possible"),
 		setting("Datacentre", "datacentre", "", upToBytes(ring.MaxZoneBytes),
 			"name of the datacentre, %s; each can have its own copies of all keys, see dynamo layout set"),
+		setting("MoveFrom", "move-from", "", upToBytes(ring.MaxZoneBytes),
+			"former datacentre of a node that moves to another one and gives its replicas away, %s"),
 		setting("Weight", "weight", uint32(1), between[uint32](1, 1<<16),
 			"share of the keys relative to other nodes, %s"),
 		setting("GossipInterval", "gossip-interval", time.Second, between(10*time.Millisecond, time.Minute),

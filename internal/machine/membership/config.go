@@ -46,6 +46,7 @@ type Config struct {
 	Addr       string // address at which peers reach this node
 	Zone       string
 	Datacentre string
+	MoveFrom   string // the datacentre that this node may leave for Datacentre
 	Weight     uint32
 	Seed       uint64 // seed of the random numbers
 

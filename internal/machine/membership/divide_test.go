@@ -13,7 +13,7 @@ import (
 func TestNamesOfDatacentres(t *testing.T) {
 	w, eu, _ := stretch(t)
 	for name, want := range map[string]string{
-		strings.Repeat("x", 64): "the name of datacentre xxxxxxxxxxxxxxxxxxxx… has 64 bytes; at most 63 are allowed",
+		strings.Repeat("x", 65): "the name of datacentre xxxxxxxxxxxxxxxxxxxx… has 65 bytes; at most 64 are allowed",
 		"z\xff":                 `the name of datacentre "z\xff" is not valid UTF-8`,
 	} {
 		eu[0].replies = nil

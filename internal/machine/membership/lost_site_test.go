@@ -228,7 +228,7 @@ func TestSitesRemoveEachOther(t *testing.T) {
 	w.run(2 * time.Minute)
 	expectSites(t, "after both removals", eu, `"" stable [n1 n2 n3]`)
 	expectSites(t, "after both removals", us, `"us" stable [n4 n5 n6]`)
-	if !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.machine.Status().ExpelledBy != "" }) {
+	if !slices.ContainsFunc(w.nodes, func(n *node) bool { return strings.Contains(n.notes(), "save both with 'dynamo backup'") }) {
 		t.Error("no node says that the others have removed it")
 	}
 }

@@ -66,6 +66,9 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkMove(&cfg, s); err != nil {
+		return nil, err
+	}
 	self := initialRecord(&cfg)
 	self.Incarnation, self.Site, self.Renewed = s.Incarnation, s.Site, s.Guard.Renewed
 	m := &Machine{cfg: cfg, store: store, rng: core.Stream(cfg.Seed, fmt.Sprintf("membership %s %x", cfg.Self, cfg.Start))}
@@ -89,6 +92,9 @@ func New(cfg Config, store core.Store) (*Machine, error) {
 	m.written = written{indexed: s.Indexed.Begin(s.Incarnation), left: s.Left}
 	m.written.layouts.Update(m.topology.Revision.Layouts)
 	m.written.decisions.Update(m.topology.Revision.Decisions)
+	if storedDatacentre(s, cfg.Self) != cfg.Datacentre {
+		m.written.members.Forget() // the next start must find the new name
+	}
 	return m, nil
 }
 

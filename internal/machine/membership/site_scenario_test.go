@@ -20,6 +20,8 @@ func siteScenarios() []coretest.Scenario {
 		{Name: "late-votes", Bug: bug.MixDecisions, Run: lateVotes},
 		{Name: "unheard-site", Bug: bug.ServeWithoutSites, Run: unheardSite},
 		{Name: "fill-moved", Bug: bug.LeaveFilling, Run: fillMoved},
+		{Name: "first-lock", Bug: bug.FirstGuardOnDemand, Run: firstLock},
+		{Name: "name-forgotten", Bug: bug.MoveByMistake, Run: nameForgotten},
 		{Name: "tied-clocks", Bug: bug.TrustTiedClock, Run: tiedClocks},
 	}
 }

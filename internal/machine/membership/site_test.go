@@ -322,16 +322,16 @@ func TestFirstCopiesAreNotCancelled(t *testing.T) {
 	expectSites(t, "after the refusal", us, `"us" stable [n4 n5 n6], knows "" [n1 n2 n3]`)
 }
 
-// A node that is started with the name of another datacentre moves there.
+// A node that is started with the name of another datacentre and with MoveFrom moves there.
 func TestNodeMovesToAnotherDatacentre(t *testing.T) {
 	w, eu, us := stretch(t)
 	eu[0].divide(t, core.Copies{Datacentre: "eu", Replicas: 3}, core.Copies{Datacentre: "us", Replicas: 2})
 	w.run(30 * time.Second)
-	us[2].cfg.Datacentre = "eu"
+	us[2].cfg.Datacentre, us[2].cfg.MoveFrom = "eu", "us"
 	us[2].restart(t)
 	w.run(time.Minute)
 	expectSites(t, "after the move of n6", append(eu, us[2]), `"" stable [n1 n2 n3 n6], knows "us" [n4 n5]`)
-	us[1].cfg.Datacentre = "ap"
+	us[1].cfg.Datacentre, us[1].cfg.MoveFrom = "ap", "us"
 	us[1].restart(t)
 	w.run(time.Minute)
 	eu[0].divide(t, core.Copies{Datacentre: "ap", Replicas: 1})

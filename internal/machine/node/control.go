@@ -33,6 +33,7 @@ func NewControl(o Options, store core.Store) (*Control, error) {
 		Addr:           o.Addr,
 		Zone:           o.Zone,
 		Datacentre:     o.Datacentre,
+		MoveFrom:       o.MoveFrom,
 		Weight:         o.Weight,
 		Seed:           o.Seed,
 		Shards:         o.Shards,

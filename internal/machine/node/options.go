@@ -24,6 +24,7 @@ type Options struct {
 	Addr       string // at which peers reach this node
 	Zone       string
 	Datacentre string
+	MoveFrom   string // the datacentre that this node may leave for Datacentre
 	Weight     uint32
 	Seed       uint64 // of all random numbers
 	Shards     int    // at least 1 and at most core.MaxShards−1; Control has the last number

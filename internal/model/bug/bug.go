@@ -284,6 +284,10 @@ const (
 	VoteByOlderLayout Bug = "vote-by-older-layout"
 	// ServeWithoutSites: a new node serves before it knows the layouts of the other datacentres.
 	ServeWithoutSites Bug = "serve-without-sites"
+	// FirstGuardOnDemand: a cluster with three datacentres has no guard until a request needs one.
+	FirstGuardOnDemand Bug = "first-guard-on-demand"
+	// MoveByMistake: a node that starts with another name of its datacentre gives its partitions away.
+	MoveByMistake Bug = "move-by-mistake"
 	// LeaveFilling: a datacentre changes its layout while another one copies its first data from it.
 	LeaveFilling Bug = "leave-filling"
 	// CountAllSites: members of all datacentres must confirm a disk.

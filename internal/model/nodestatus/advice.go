@@ -16,6 +16,8 @@ type Advice struct {
 	// Force means that they can only be removed together and by force, which may lose acknowledged writes.
 	Force      bool `json:"force,omitzero"`
 	AcceptLoss bool `json:"accept_loss,omitzero"` // guarded keys have lost too many disks, and it can let them go on
+	// RemoveDatacentres has the datacentres in which no node answers, and that it can remove by force.
+	RemoveDatacentres []string `json:"remove_datacentres,omitempty"`
 }
 
 // AdviceOf returns the advice of a node. allows reports whether operator.Apply allows a change.
@@ -37,6 +39,12 @@ func AdviceOf(st *core.ClusterStatus, allows func(*core.Change) bool) (a Advice)
 		a.Remove = names
 	case canDecide(st, dead) && allows(&core.Change{Kind: core.RemoveNodes, Nodes: dead, Force: true}):
 		a.Remove, a.Force = names, true
+	}
+	for i := range st.Sites {
+		name := st.Sites[i].Datacentre()
+		if name != "" && canDecide(st, nil) && allows(&core.Change{Kind: core.RemoveNodes, Datacentre: name, Force: true}) {
+			a.RemoveDatacentres = append(a.RemoveDatacentres, name)
+		}
 	}
 	a.AcceptLoss = st.Guarded().Lost > 0 && canDecide(st, nil) && allows(&core.Change{Kind: core.AcceptLoss, Force: true})
 	return a
@@ -73,11 +81,21 @@ func (a *Advice) ForDead(node string) string {
 	return fmt.Sprintf("start it, or use 'dynamo remove %s' if it is lost", node)
 }
 
-// ByForce says how to go on if the dead members can only be removed by force. Otherwise it is empty.
-func (a *Advice) ByForce() string {
-	if !a.Force {
-		return ""
+// ByForce says how to go on with dead members and datacentres that can only be removed by force.
+func (a *Advice) ByForce() (lines []string) {
+	if a.Force {
+		lines = append(lines, fmt.Sprintf(
+			"only if the dead nodes are lost for good, and not just cut off, use 'dynamo remove %s --force'; acknowledged writes may be lost",
+			strings.Join(a.Remove, " ")))
 	}
-	return fmt.Sprintf("only if the dead nodes are lost for good, and not just cut off, use 'dynamo remove %s --force'; acknowledged writes may be lost",
-		strings.Join(a.Remove, " "))
+	for _, name := range a.RemoveDatacentres {
+		lines = append(lines, fmt.Sprintf("no node in datacentre %s answers; %s", name, ForSilentDatacentre(name)))
+	}
+	return lines
+}
+
+// ForSilentDatacentre says what to do about a datacentre in which no node answers.
+func ForSilentDatacentre(name string) string {
+	return fmt.Sprintf("repair the link or start its nodes; only if %s is lost for good, and not just cut off, "+
+		"use 'dynamo remove --datacentre %[1]s --force', which loses the writes that only %[1]s has", name)
 }

@@ -55,7 +55,9 @@ func (n *noteList) addCluster(st *Status) {
 	t := &st.Transition
 	n.urgentWhen(!st.Serving && st.Drain == nil, "this node is not ready; it waits for %s", st.WaitsFor)
 	n.urgentWhen(st.RemovedBy != "",
-		"%s and others have removed this node with --force, and refuse its messages; to join them, start it with an empty data directory", st.RemovedBy)
+		"%s and others have removed this node with --force, so there are two clusters, and each may have writes that the other lacks; "+
+			"save both with 'dynamo backup', and choose one that keeps its disks; only then start each node of the other one "+
+			"with an empty data directory, and restore its backup", st.RemovedBy)
 	n.urgentWhen(st.NotJoined != "", "%s", st.NotJoined)
 	n.when(st.UnderReplicated, "under-replicated: fewer than %s", plural(st.Layout.Replicas, "node"))
 	n.when(t.Left > 0, "this node copies partitions of the new layout: %d of %s left", t.Left, plural(t.Pulls, "partition"))
@@ -64,9 +66,13 @@ func (n *noteList) addCluster(st *Status) {
 		n.urgentWhen(m.DiskHangs, "the disk of %s hangs; check it and the kernel's log, and if it does not recover, restart the machine or replace the disk", m.ID)
 		n.urgentWhen(m.State != "left" && m.Status == "dead" && !m.DiskHangs, "%s is dead; %s", m.ID, st.Advice.ForDead(m.ID))
 		n.when(m.State == "left" && m.Status == "alive", "%s has left and may be stopped", m.ID)
+		n.when(m.Unplaced, "%s gets no partitions, because its datacentre %q has no replicas; correct its --datacentre, or add the datacentre with 'dynamo layout set'",
+			m.ID, m.Datacentre)
 		n.urgentWhen(m.TooOld, "%s runs a release that is too old for this cluster, and is refused; install the release of the other nodes", m.ID)
 	}
-	n.urgentWhen(st.Advice.Force, "%s", st.Advice.ByForce())
+	for _, line := range st.Advice.ByForce() {
+		n.urgentWhen(true, "%s", line)
+	}
 }
 
 // addRefills adds the notes about members with new or damaged disks.

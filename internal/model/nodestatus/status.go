@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
@@ -108,6 +109,8 @@ type Member struct {
 	NeedsSalvage bool `json:"needs_salvage,omitzero"`
 	// DiskHangs means that the member has last reported that its disk does not answer. The others count it as dead.
 	DiskHangs bool `json:"disk_hangs,omitzero"`
+	// Unplaced means that datacentres have their own replicas, but not the one that the member names.
+	Unplaced bool `json:"unplaced,omitzero"`
 	// TooOld means that the member's release is too old for the cluster, so the others refuse it.
 	TooOld bool    `json:"too_old,omitzero"`
 	Refill *Refill `json:"refill,omitempty"` // absent unless it copies its partitions to an empty disk
@@ -305,7 +308,7 @@ func membersOf(st *core.ClusterStatus) []Member {
 		out[i] = Member{
 			ID: string(m.ID), Address: m.Addr, Zone: m.Zone, Datacentre: m.Datacentre,
 			Status: m.Status.String(), State: stateOf(st, &m.Member), Partitions: loads[m.ID], TooOld: m.Older,
-			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete), DiskHangs: m.DiskHangs,
+			Refill: RefillOf(&m), Incomplete: int(m.Fill.Incomplete), DiskHangs: m.DiskHangs, Unplaced: isUnplaced(st, m.Datacentre),
 			KeepsTables: m.Fill.Kept != core.KeptNone, NeedsSalvage: m.Fill.Kept == core.KeptNeeded,
 		}
 		if m.ID == st.Self {
@@ -315,6 +318,15 @@ func membersOf(st *core.ClusterStatus) []Member {
 		}
 	}
 	return out
+}
+
+// isUnplaced reports whether the cluster is divided, and a datacentre neither has replicas nor waits for them.
+func isUnplaced(st *core.ClusterStatus, datacentre string) bool {
+	places := func(d *decision.State) bool {
+		_, planned := d.FindSite(datacentre)
+		return planned || d.Home == datacentre || d.Home == ""
+	}
+	return !places(&st.Decisions) && !slices.ContainsFunc(st.Sites, func(s core.Site) bool { return places(&s.Decisions) })
 }
 
 // stateOf returns the state of a member for people. Only members that serve are active. One that

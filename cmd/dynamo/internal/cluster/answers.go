@@ -131,8 +131,8 @@ func (l *layoutAnswer) notes() (notes []string) {
 	for _, w := range l.WaitsFor {
 		notes = append(notes, "the cluster waits for "+w.Node+": "+w.Why+l.advice(w.Node))
 	}
-	if len(l.WaitsFor) > 0 && l.Advice.Force {
-		notes = append(notes, l.Advice.ByForce())
+	if len(l.WaitsFor) > 0 {
+		notes = append(notes, l.Advice.ByForce()...)
 	}
 	for _, n := range l.Nodes {
 		if n.Refill != nil {

@@ -161,8 +161,8 @@ func (g *goal) obstacles(l *layoutAnswer) []string {
 	if g.filled {
 		lines = append(lines, l.stuckRefills()...)
 	}
-	if len(lines) > 0 && l.Advice.Force {
-		lines = append(lines, l.Advice.ByForce())
+	if len(lines) > 0 {
+		lines = append(lines, l.Advice.ByForce()...)
 	}
 	if l.movesOnlyGuarded() && l.Guarded.Lost > 0 {
 		lines = append(lines, l.Guarded.DescribeLoss(&l.Advice))

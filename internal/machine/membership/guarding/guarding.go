@@ -1,7 +1,8 @@
 // Package guarding decides which disks vote on guarded keys, and with which one this node does.
 //
 // The first site decides on each decision.Guard, and every node goes by the newest one that it has heard of. There is
-// none until a request needs one. From then on it follows the newest layouts of all sites and the disks of their members:
+// none until a request needs one, or until the other sites could do without the first one. From then on it follows
+// the newest layouts of all sites and the disks of their members:
 //
 //  1. A guard gets the wanted group as its second one. A later wish replaces this group, or removes it again.
 //  2. When the new owners have copied their partitions, the next guard has only the second group.
@@ -116,7 +117,8 @@ func (g *Guarding) Acceptor() uint64 {
 func (g *Guarding) Next(needed uint64) *decision.Guard {
 	now := g.Newest.Guard
 	number := now.NameOrZero().Number + 1
-	if now == nil && needed == 0 || !g.topology.IsFirstSite() || g.topology.LacksSite() || g.topology.Agreed() < core.FormatGuarded {
+	unused := now == nil && needed == 0 && !g.mustPrepare()
+	if unused || !g.topology.IsFirstSite() || g.topology.LacksSite() || g.topology.Agreed() < core.FormatGuarded {
 		return nil
 	}
 	if now.NameOrZero() != g.topology.Decisions.Guard.NameOrZero() {
@@ -137,6 +139,21 @@ func (g *Guarding) Next(needed uint64) *decision.Guard {
 	default:
 		return decision.NewGuard(number, false, now.Live[0], wanted)
 	}
+}
+
+// mustPrepare reports whether the first guard is due before any request: there are three or more sites, and the others have a
+// majority without this one. They could not decide on it once this site is down (scenario first-lock). Two sites wait for a
+// request, because with a guard, each cut would fail the backups of clusters that never use guarded keys.
+func (g *Guarding) mustPrepare() bool {
+	t := g.topology
+	if len(t.Others) < 2 || t.Agreed() < core.FormatRounds || bug.On(bug.FirstGuardOnDemand) {
+		return false
+	}
+	others := 0
+	for _, site := range t.OthersView() {
+		others += site.Layouts.Newest().OwnerCount()
+	}
+	return others > t.Published.Newest().OwnerCount()
 }
 
 // Change returns the change of the decisions by which a guard follows the newest one, unless another node was faster.

@@ -99,7 +99,7 @@ func (a *applier) note(format string, args ...any) {
 func (a *applier) find(n id.Node) (core.MemberStatus, bool) {
 	if m := a.st.Member(n); m != nil {
 		if self := a.st.Member(a.st.Self); self != nil && m.Site != self.Site {
-			a.refuse("%s belongs to datacentre %s, whose nodes decide about it; ask one of them, for example at %s", n, m.Datacentre, m.Addr)
+			a.refuse("%s belongs to datacentre %s, whose nodes decide about it; %s", n, m.Datacentre, a.referTo(m.Site))
 			return core.MemberStatus{}, false
 		}
 		return *m, true

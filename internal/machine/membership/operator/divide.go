@@ -8,12 +8,12 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/bug"
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
-// maxSiteBytes limits the name of a datacentre with its own copies. Nodes cannot read a decision with a name that is
-// much longer.
-const maxSiteBytes = 63
+// maxSiteBytes limits the name of a datacentre with its own copies, like that in the settings of a node.
+const maxSiteBytes = ring.MaxZoneBytes
 
 // setCopies changes the number of copies in each datacentre. The first time it divides the cluster into sites.
 func (a *applier) setCopies() {
@@ -57,7 +57,7 @@ func (a *applier) setCopiesOf(c core.Copies) {
 	self := a.st.Member(a.st.Self)
 	switch copies, has := a.copiesIn(c.Datacentre); {
 	case self == nil || len(a.st.Sites) > 0 && a.st.Sites[0].Name < self.Site:
-		a.refuse("%s is a node of %s; ask a node of the first datacentre, for example at %s", a.st.Self, a.state.Home, a.firstAddr())
+		a.refuse("%s is a node of %s, and the nodes of the first datacentre decide this; %s", a.st.Self, a.state.Home, a.referTo(a.st.Sites[0].Name))
 	case has && copies != c.Replicas:
 		a.refuse("the nodes of %s decide on its copies; ask one of them", c.Datacentre)
 	case has:
@@ -186,14 +186,19 @@ func (a *applier) removeWith(m *core.MemberStatus, datacentre string, lost *core
 	return true
 }
 
-// firstAddr returns the address of a node of the first datacentre.
-func (a *applier) firstAddr() string {
+// referTo tells the operator how to get a decision of another site: from a node there that answers, if there is one.
+func (a *applier) referTo(site string) string {
 	for _, m := range a.st.Members {
-		if m.Site == a.st.Sites[0].Name {
-			return m.Addr
+		if m.Site == site && m.Status != core.Dead {
+			return "ask one of them, for example at " + m.Addr
 		}
 	}
-	return "any of its addresses"
+	for i := range a.st.Sites {
+		if s := &a.st.Sites[i]; s.Name == site {
+			return "none of them answers; " + nodestatus.ForSilentDatacentre(s.Datacentre())
+		}
+	}
+	return "none of them answers"
 }
 
 // getsFirstCopies reports whether the datacentre of this node still copies its first layout from another one.

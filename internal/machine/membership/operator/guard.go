@@ -19,7 +19,7 @@ func (a *applier) acceptLoss() {
 	case lost == 0:
 		a.note("no partition has lost its guarded keys; nothing was changed")
 	case self == nil || len(a.st.Sites) > 0 && a.st.Sites[0].Name < self.Site:
-		a.refuse("datacentre %s decides about guarded keys; ask one of its nodes", a.st.Sites[0].Datacentre())
+		a.refuse("the nodes of datacentre %s decide about guarded keys; %s", a.st.Sites[0].Datacentre(), a.referTo(a.st.Sites[0].Name))
 	case keeper >= 0:
 		a.refuse("%s keeps damaged tables, which may have guarded keys; stop it and use 'dynamo salvage' first", a.st.Members[keeper].ID)
 	case !a.change.Force:
