@@ -41,7 +41,7 @@ type Status struct {
 	ReadRepair  ReadRepair
 	Forgetting  Forgetting
 	Background  Background
-	Guarded     GuardedStatus // zero until the cluster has had a request for a guarded key
+	Guarded     GuardedStatus // zero until the cluster has chosen the owners of guarded keys
 	Room        Room
 	TLS         TLSStatus // zero without TLS
 	// UsersFault says why the node cannot use the file Config.Users, so that it keeps the users that it had.
@@ -62,8 +62,8 @@ type Availability struct {
 	// Reads and Writes are those with the node's settings, and Strict is both with a strict quorum. A read needs at least
 	// one filled owner.
 	Reads, Writes, Strict Margin
-	// Each is zero unless datacentres have their own copies, and Guarded until the cluster has had a request for a
-	// guarded key.
+	// Each is zero unless datacentres have their own copies, and Guarded until the cluster has chosen the owners of
+	// guarded keys.
 	Each, Guarded Margin
 }
 

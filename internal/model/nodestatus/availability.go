@@ -23,7 +23,7 @@ type Availability struct {
 	Writes  Margin  `json:"writes"`            // with the node's settings
 	Strict  Margin  `json:"strict"`            // reads and writes with a strict quorum
 	Each    *Margin `json:"each,omitempty"`    // those with the quorum each; only if datacentres have their own copies
-	Guarded *Margin `json:"guarded,omitempty"` // absent until the cluster has had a request for a guarded key
+	Guarded *Margin `json:"guarded,omitempty"` // absent until the cluster has chosen the owners of guarded keys
 }
 
 // Margin says how close one kind of request is to failing. A node that refills counts as not filled for all its partitions.

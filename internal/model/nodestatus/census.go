@@ -52,7 +52,7 @@ func Doubt(st *core.ClusterStatus, m *core.MemberStatus) string {
 		return fmt.Sprintf("the disk of %s hangs", m.ID)
 	case m.Status != core.Alive, bug.On(bug.StopBesideUnfilled):
 	case m.Fill.IsFilling():
-		return fmt.Sprintf("%s is not filled: it has a new disk, and must still copy %d of %d partitions", m.ID, m.Fill.Left, m.Fill.Partitions)
+		return fmt.Sprintf("%s is not filled: %s", m.ID, DescribeFilling(m))
 	case m.Stamp.Layout.Compare(st.Layouts.Newest().Name()) < 0: // its record does not say yet whether it has its partitions
 		return fmt.Sprintf("%s has not reported that it uses the present layout", m.ID)
 	}

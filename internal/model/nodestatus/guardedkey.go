@@ -16,7 +16,7 @@ type GuardedKey struct {
 	Position  string `json:"position"` // of the key's hash on the ring, as 16 hexadecimal digits
 	Partition int    `json:"partition"`
 	// Groups has the owners. There are two groups while the second one copies from the first, and none until the cluster
-	// has had a request for a guarded key.
+	// has chosen the owners of guarded keys.
 	Groups []Group `json:"groups"`
 	// Available is true if the node reaches a majority in each group.
 	Available bool   `json:"available"`

@@ -33,7 +33,7 @@ type Progress struct {
 	Datacentre  string       `json:"datacentre,omitempty"`
 	Datacentres []Datacentre `json:"datacentres,omitempty"` // all that have their own copies
 	Advice      Advice       `json:"advice,omitzero"`
-	Guarded     *Guarded     `json:"guarded,omitempty"` // absent until the cluster has had a request for a guarded key
+	Guarded     *Guarded     `json:"guarded,omitempty"` // absent until the cluster has chosen the owners of guarded keys
 }
 
 // Datacentre is a datacentre with its own copies.

@@ -56,3 +56,8 @@ func (r *Refill) Doing() string {
 	}
 	return text
 }
+
+// DescribeFilling says how far a member's new disk is filled.
+func DescribeFilling(m *core.MemberStatus) string {
+	return fmt.Sprintf("it has a new disk, and must still copy %d of %d partitions", m.Fill.Left, m.Fill.Partitions)
+}

@@ -44,7 +44,7 @@ type Status struct {
 	ReadRepair        ReadRepair  `json:"read_repair"`
 	Forgetting        Forgetting  `json:"forgetting"`
 	Background        Background  `json:"background"`
-	Guarded           *Guarded    `json:"guarded,omitempty"` // absent until the cluster has had a request for a guarded key
+	Guarded           *Guarded    `json:"guarded,omitempty"` // absent until the cluster has chosen the owners of guarded keys
 	Room              Room        `json:"room,omitzero"`     // free space, and the limits below which it is low and full; absent if it is not measured
 	TLS               TLS         `json:"tls,omitzero"`      // absent without TLS
 	// Replication has the lag to and from each other datacentre with its own copies. It is absent without anti-entropy, and

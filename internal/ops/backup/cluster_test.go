@@ -37,6 +37,7 @@ type cluster struct {
 	sets       map[string]version.Siblings
 	guarded    map[string]core.GuardedValue // by store key
 	failed     int                          // requests to fail before others succeed
+	noMajority int                          // lists of guarded keys to refuse before others succeed
 	lost       int                          // restored keys that are written, but whose answer is lost
 	lostSlices int                          // the same for slices
 	repeats    int                          // restored keys that have the versions of a failed slice

@@ -25,6 +25,10 @@ import (
 
 // doGuarded executes a request for guarded keys. The caller holds c.mu.
 func (c *cluster) doGuarded(q *core.Request) core.Result {
+	if q.Op == core.OpGuardedList && c.noMajority > 0 {
+		c.noMajority--
+		return core.Result{Code: core.CodeNoMajority}
+	}
 	if q.Op == core.OpGuardedList {
 		return core.Result{Code: core.CodeOK, GuardedPage: c.listGuarded(q)}
 	}
@@ -219,6 +223,16 @@ func TestBackupsWithoutGuardedKeysKeepTheirFormat(t *testing.T) {
 		if got := formatOf(t, filepath.Join(dir, name)); got != 1 {
 			t.Errorf("%s has the format %d", name, got)
 		}
+	}
+}
+
+func TestBackupWithoutMajorityNamesTheWayOut(t *testing.T) {
+	c := newCluster(t, 1, 2)
+	c.putGuarded(1, "lock", text("held"))
+	c.noMajority = 1
+	c.take(filepath.Join(t.TempDir(), "backup"))
+	if len(c.said) != 1 || !strings.Contains(c.said[0], "--skip-guarded") {
+		t.Errorf("the backup says %q", c.said)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
+	"github.com/dynamo-kv/dynamo/internal/model/nodestatus"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
 )
 
@@ -90,7 +91,7 @@ func (w *waits) copying(old, next *ring.Layout) {
 	}
 	for _, m := range w.members(next) {
 		if m.Fill.IsFilling() && layouts.WaitsForFilled(old, next, &w.st.Decisions) {
-			w.add(m, describeFilling(m)+", and no node may give its copies away until then", "has a new disk that is not filled")
+			w.add(m, nodestatus.DescribeFilling(m)+", and no node may give its copies away until then", "has a new disk that is not filled")
 		}
 		if m.Synced != next.Name() {
 			w.unsynced(m)
