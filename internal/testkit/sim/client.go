@@ -437,7 +437,7 @@ func (w *workload) submit(a *attempt) {
 	if o.seen != nil {
 		r.Context, r.HasContext = o.seen.clock, true
 	}
-	if o.key.mixed != nil && r.Options.Expires != 0 {
+	if o.key.mixed != nil && r.Options.Expires != 0 && !p.mayAcceptTTLsInTie() {
 		r.Options.Expires += int64(p.skew) // clients say for how long a value lives
 	}
 	if o.op == core.OpList {

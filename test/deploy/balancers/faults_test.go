@@ -19,6 +19,7 @@ type faulty struct {
 	// received counts the requests for keys. The first one for the key "crash" gets no answer.
 	received  atomic.Int64
 	unhealthy atomic.Bool // the first server answers /health with 503
+	noQuorum  atomic.Bool // all servers do so if the check has the parameter available
 }
 
 func startFaulty(t *testing.T) *faulty {
@@ -26,8 +27,8 @@ func startFaulty(t *testing.T) *faulty {
 	f := &faulty{}
 	for i := range 3 {
 		routes := http.NewServeMux()
-		routes.HandleFunc("/health", func(w http.ResponseWriter, _ *http.Request) {
-			if i == 0 && f.unhealthy.Load() {
+		routes.HandleFunc("/health", func(w http.ResponseWriter, r *http.Request) {
+			if i == 0 && f.unhealthy.Load() || f.noQuorum.Load() && r.URL.Query().Has("available") {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 		})

@@ -65,11 +65,17 @@ func startNginx(t *testing.T, addrs []string) *balancer {
 	return b
 }
 
+// startHAProxy takes a fourth address as that of a node in another datacentre.
 func startHAProxy(t *testing.T, addrs []string) *balancer {
 	t.Helper()
 	b := newBalancer(t)
+	failover := "#>"
+	if len(addrs) > 3 {
+		failover = ""
+	}
 	config := b.configure(t, "haproxy/haproxy.cfg",
 		"user haproxy", "", "group haproxy", "", "/dev/log", "stderr", "maxconn 70000", "maxconn 100", "gt 60000", "gt 5",
+		"#>", failover, "10.1.0.4:7171", addrs[len(addrs)-1],
 		" port 9090", "", // the main address has /health too
 		"bind :8080", "bind "+b.path("http"),
 		"bind :6379", "bind "+b.path("tcp"),
