@@ -31,6 +31,7 @@ type places struct {
 	changed chan struct{} // closed and replaced when one of the fields below changes
 	divided bool          // each datacentre has its own copies
 	down    string        // the datacentre whose processes are dead, or nothing
+	dead    []string      // hosts that the topology shows as dead
 	conns   map[net.Conn]string
 }
 
@@ -65,6 +66,9 @@ func (p *places) topology(datacentre string) *dynamov1.TopologyReply {
 		n := &dynamov1.TopologyNode{Id: host, Address: host + ":7171"}
 		if p.divided {
 			n.Datacentre = host[:2]
+		}
+		if slices.Contains(p.dead, host) {
+			n.Health = dynamov1.NodeHealth_NODE_HEALTH_DEAD
 		}
 		out.Nodes = append(out.Nodes, n)
 	}
@@ -237,6 +241,26 @@ func TestPreferredDatacentre(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The last node of a datacentre answers, but has no quorum. More requests than the retry budget allows must go on elsewhere.
+func TestLastNodeOfADatacentre(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := startPlaces(t, true, func(datacentre string, r *dynamov1.Request) *dynamov1.Reply {
+			if datacentre == "us" {
+				return succeeds(r)
+			}
+			return fails(dynamov1.Reason_REASON_QUORUM, dynamov1.Outcome_OUTCOME_UNKNOWN)(r)
+		})
+		p.change(func() { p.dead = []string{"eu2", "eu3"} })
+		c := p.connect(t, "eu", "eu1:7171")
+		defer c.Close()
+		for i := range 200 {
+			if _, err := c.Put(t.Context(), key, nil, nil); err != nil {
+				t.Fatalf("put %d: %v", i, err)
+			}
+		}
+	})
 }
 
 // TestDivision divides a cluster. Clients must then use their own datacentre.

@@ -256,7 +256,7 @@ func (c *Client) retries(r *request, a *attempt, f *dynamov1.Failure) bool {
 		return true
 	case dynamov1.Reason_REASON_QUORUM, dynamov1.Reason_REASON_STALE:
 		// Another coordinator may reach replicas that this one cannot.
-		if r.unanswered == 0 && !r.askedAnother && c.budgetFor(r).spend(r) {
+		if r.unanswered == 0 && !r.askedAnother && (c.topology.Load().needsOtherDatacentre() || c.budgetFor(r).spend(r)) {
 			r.askedAnother = true
 			c.sendNext(r)
 		}

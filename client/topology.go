@@ -102,6 +102,10 @@ func (t *topology) mostLive() bool {
 	return 2*live > all
 }
 
+// needsOtherDatacentre reports whether half of the nodes in the datacentre in use are down, and there are others. A missed quorum
+// is then no sign of overload, so its retry costs no budget.
+func (t *topology) needsOtherDatacentre() bool { return t.hasElsewhere() && !t.mostLive() }
+
 // greet asks a node for its cluster and its datacentre.
 func greet(ctx context.Context, kv dynamov1.KVClient) (*dynamov1.TopologyReply, error) {
 	ctx, cancel := context.WithCancel(ctx)
