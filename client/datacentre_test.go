@@ -250,7 +250,7 @@ func TestLastNodeOfADatacentre(t *testing.T) {
 			if datacentre == "us" {
 				return succeeds(r)
 			}
-			return fails(dynamov1.Reason_REASON_QUORUM, dynamov1.Outcome_OUTCOME_UNKNOWN)(r)
+			return fails(dynamov1.Reason_REASON_QUORUM, dynamov1.WriteOutcome_WRITE_OUTCOME_UNKNOWN)(r)
 		})
 		p.change(func() { p.dead = []string{"eu2", "eu3"} })
 		c := p.connect(t, "eu", "eu1:7171")
