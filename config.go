@@ -182,8 +182,8 @@ type Config struct {
 	// Name of the datacentre, up to 64 bytes of UTF-8; each can have its own copies of all keys,
 	// see dynamo layout set.
 	Datacentre string
-	// Former datacentre of a node that moves to another one and gives its replicas away, up to 64
-	// bytes of UTF-8.
+	// Former datacentre of a node that moves to another one and gives its replicas away, up to
+	// 64 bytes of UTF-8.
 	MoveFrom string
 	// Share of the keys relative to other nodes, between 1 and 65536 (default 1).
 	Weight uint32
