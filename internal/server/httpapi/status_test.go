@@ -19,7 +19,7 @@ func TestStatusWithoutCluster(t *testing.T) {
 	wantStatus(t, w, http.StatusOK)
 	want := `{"node":"n1","cluster":"","serving":false,"waits_for":"a seed to answer","members":[],` +
 		`"layout":{"version":0,"name":"","partitions":0,"replicas":3,"phase":"none"},` +
-		`"availability":{"summary":"clients cannot read or write through this node","available":false,` +
+		`"availability":{"summary":"clients cannot read or write through this node","available":false,"ordinary":false,` +
 		`"reads":{"unavailable":0,"may_fail":0},"writes":{"unavailable":0,"may_fail":0},"strict":{"unavailable":0,"may_fail":0}},` +
 		`"under_replicated":true,"reachable":0,"isolated":false,` +
 		`"transition":{"pulls":0,"left":0},"leftovers":0,` +
