@@ -84,10 +84,12 @@ func NewExpiry(r Records, t *Tracker, pool *admission.SlotPool) *Expiry {
 // SetView installs a new view.
 func (x *Expiry) SetView(now core.Now, v *core.View) {
 	x.clock, x.origin, x.pause = v.Clock, now.Wall-now.Mono, 0
+	x.releaseIfIdle(now) // the wall clock may have been set back, or space may have been freed
 }
 
 // Tick does the next step, if one is due.
 func (x *Expiry) Tick(now core.Now, out *core.Out) {
+	x.releaseIfIdle(now)
 	if now.Mono < x.due() || !x.budget.mayStep(now.Mono) {
 		return
 	}
@@ -110,6 +112,11 @@ func (x *Expiry) Tick(now core.Now, out *core.Out) {
 			x.evictAt = now.Mono + evictionPause
 		}
 	}
+	x.releaseIfIdle(now)
+}
+
+// releaseIfIdle gives up the background slot unless a step is due. Other work may wait for that slot.
+func (x *Expiry) releaseIfIdle(now core.Now) {
 	if now.Mono < x.due() {
 		x.budget.release(now.Mono)
 	}
