@@ -6675,7 +6675,9 @@ type Result struct {
 	// Context is a clock. It can be empty.
 	Context []byte `protobuf:"bytes,6,opt,name=context,proto3" json:"context,omitempty"`
 	// Number is the result of an update.
-	Number        int64 `protobuf:"zigzag64,7,opt,name=number,proto3" json:"number,omitempty"`
+	Number int64 `protobuf:"zigzag64,7,opt,name=number,proto3" json:"number,omitempty"`
+	// Found is the snapshot of the key before a transaction. It needs format 15.
+	Found         []byte `protobuf:"bytes,8,opt,name=found,proto3" json:"found,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6757,6 +6759,13 @@ func (x *Result) GetNumber() int64 {
 		return x.Number
 	}
 	return 0
+}
+
+func (x *Result) GetFound() []byte {
+	if x != nil {
+		return x.Found
+	}
+	return nil
 }
 
 var File_dynamo_v1_peer_proto protoreflect.FileDescriptor
@@ -7234,7 +7243,7 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\bwrite_id\x18\x05 \x01(\fR\awriteId\x12\x18\n" +
 	"\aexpires\x18\x06 \x01(\x10R\aexpires\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
-	"\x06repeat\x18\b \x01(\x0e2\x11.dynamo.v1.RepeatR\x06repeat\"\xdf\x01\n" +
+	"\x06repeat\x18\b \x01(\x0e2\x11.dynamo.v1.RepeatR\x06repeat\"\xf5\x01\n" +
 	"\x06Result\x12#\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x0f.dynamo.v1.CodeR\x04code\x12,\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x12.dynamo.v1.OutcomeR\aoutcome\x12\"\n" +
@@ -7242,7 +7251,8 @@ const file_dynamo_v1_peer_proto_rawDesc = "" +
 	"\brequired\x18\x04 \x01(\rR\brequired\x12\x10\n" +
 	"\x03set\x18\x05 \x01(\fR\x03set\x12\x18\n" +
 	"\acontext\x18\x06 \x01(\fR\acontext\x12\x16\n" +
-	"\x06number\x18\a \x01(\x12R\x06number*O\n" +
+	"\x06number\x18\a \x01(\x12R\x06number\x12\x14\n" +
+	"\x05found\x18\b \x01(\fR\x05found*O\n" +
 	"\x05Phase\x12\x15\n" +
 	"\x11PHASE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +

@@ -145,6 +145,7 @@ type Coordinator struct {
 	queue, unagreed queue
 	clock           ownClock
 
+	turns    turns
 	executed executions
 	// attempts is the number of the latest try of a forward, over all requests.
 	attempts uint32

@@ -19,6 +19,9 @@ const (
 	// rememberFor is how long after its limit a forward is remembered. So long, the sender of a late copy learns
 	// whether the write was executed.
 	rememberFor = 5 * time.Second
+
+	// maxRememberedBytes limits the snapshot in a remembered result. A large key would otherwise be kept once for each write.
+	maxRememberedBytes = 256
 )
 
 // executions remembers the writes that other nodes have forwarded here, so that each is executed once,
@@ -111,6 +114,9 @@ func (e *executions) remember(k executionKey, until time.Duration) *execution {
 }
 
 func (e *executions) finish(k executionKey, r core.Result) {
+	if r.Found != nil && r.Found.Size() > maxRememberedBytes {
+		r.Found = nil
+	}
 	if x := e.byKey[k]; x != nil {
 		x.ended, x.result = true, r
 	}

@@ -120,7 +120,7 @@ func (f *forwarding) listOwners() {
 			p.State = quorum.Skipped
 		}
 	}
-	if r.Options.Overwrite {
+	if r.Options.Overwrite || r.Options.FirstOwner {
 		slices.SortStableFunc(peers, func(a, b peer) int { return cmp.Compare(c.status(a.Node), c.status(b.Node)) })
 	} else {
 		c.rank(peers)
@@ -256,8 +256,8 @@ func (f *forwarding) mayBegin() bool {
 	return f.r.calls.first(func(p *peer) bool { return p.State == quorum.Asked && !p.overdue }) != nil
 }
 
-// counts reports whether the write adds to a counter. If a node may have done that, no other one is asked, because
-// it would count twice.
+// counts reports whether the write adds to a counter or is a transaction. If a node may have executed it, no other one
+// is asked, because it would take effect twice.
 func (f *forwarding) counts() bool {
 	return f.r.Update != nil && f.r.Update.Counts() && !bug.On(bug.CountAgain)
 }
@@ -275,6 +275,8 @@ func (f *forwarding) settle(now core.Now, out *core.Out) outcome {
 		if r.calls.inState(quorum.Asked) != nil {
 			return then(wait)
 		}
+		return f.fail()
+	case r.Options.FirstOwner && r.refusals.overloaded && !bug.On(bug.PassBusyOwner): // that owner still executes other writes
 		return f.fail()
 	case r.IsLate(now):
 		return f.expire(now, out)

@@ -14,7 +14,7 @@ import (
 type handover uint8
 
 const (
-	notHandedOver handover = iota // No other owner was asked because of the clock.
+	notHandedOver handover = iota // No other owner was asked because of the clock or Options.FirstOwner.
 	handedOver                    // Other owners are asked, and none has answered yet.
 	takenBack                     // No other owner has executed the write in time, so this node does.
 )
@@ -22,7 +22,7 @@ const (
 // mayHandOver reports whether this node may hand the write to another owner: a client's write, and once.
 // A forwarded one is executed here, since its sender asks the next owner when this one is slow.
 func (r *request) mayHandOver() bool {
-	return r.forwards.handover == notHandedOver && !r.standsIn && r.from == nil
+	return r.forwards.handover == notHandedOver && !r.standsIn && r.from == nil && !r.Options.FirstOwner
 }
 
 // handOver returns what follows a write that would add an entry to a long clock here. Another owner executes it. If none is

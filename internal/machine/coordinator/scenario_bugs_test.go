@@ -49,6 +49,10 @@ func TestCoordinatorScenariosNeedTheirRules(t *testing.T) {
 		{"overwrite-missed", bug.OverwriteOwnCopy, playFile},
 		{"overwrite-replaced", bug.OverwriteReplaced, playFile},
 		{"foreign-result", bug.RefuseForeignResult, foreignResult},
+		{"first-owner", bug.AnyOwnerDecides, playFile},
+		{"busy-first-owner", bug.PassBusyOwner, playFile},
+		{"pending-write", bug.CompareOnlyRead, playFile},
+		{"transaction-twice", bug.CountAgain, playFile},
 		{"counted-twice", bug.CountAgain, playFile},
 	} {
 		t.Run(s.name, func(t *testing.T) {

@@ -79,7 +79,11 @@ func (s *scenario) showResult(op core.Op, r core.Result) string {
 	switch {
 	case op == core.OpGet:
 		what = s.showSet(r.Set)
-	case op == core.OpUpdate && r.Code == core.CodeOK:
+	case r.Found != nil && r.Found.Type == types.None:
+		what += ", it has found nothing"
+	case r.Found != nil:
+		what += ", it has found " + string(r.Found.Fields[0].Value)
+	case op == core.OpUpdate && r.Code == core.CodeOK && r.Number != 0:
 		what += fmt.Sprintf(", the counter is %d", r.Number)
 	case !r.Set.IsEmpty():
 		what += ", it has replaced " + s.showSet(r.Set)

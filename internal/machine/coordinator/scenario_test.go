@@ -12,6 +12,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -22,6 +23,8 @@ import (
 //
 //	put|get|delete [OPTION...]       a client's request; the put with the write ID 1 has the value v1
 //	add [OPTION...]                  a client adds 1 to a counter
+//	setnx [OPTION...]                a client puts a value if the key is missing
+//	script [read=N] [waited=DURATION]   a script adds 1, after it has read this number or a missing key
 //	durable                          a's own batch is on its disk
 //	answer NODE... [release=old]     each node executes and answers its open questions; an old release names no replaced dots
 //	refuse NODE stale|full|overloaded   the node refuses its open questions
@@ -41,6 +44,7 @@ import (
 //	id=N                the write ID; the default is one more than the last
 //	repeat              the sender repeats a write that got no answer
 //	begin-by=DURATION   the write must begin within this time; if it is negative, the time is over
+//	first               the write must go to the first live owner
 //	forwarded           node e forwards the write, by default with begin-by=300ms
 //
 // The other commands create or print data. A PLACE is the replica of a node, such as b, or its hints, such as b.hints.
@@ -155,7 +159,7 @@ func (s *scenario) describe(l *ring.Layout) string {
 func (s *scenario) play(d *datadriven.TestData) string {
 	first := word(d, 0)
 	switch d.Cmd {
-	case "put", "get", "delete", "add":
+	case "put", "get", "delete", "add", "setnx", "script":
 		s.send(s.request(d), d.HasArg("forwarded"))
 	case "durable":
 		s.commit()
@@ -252,6 +256,8 @@ func (s *scenario) request(d *datadriven.TestData) core.Request {
 		q.Op = core.OpDelete
 	case "add":
 		q.Op, q.Update = core.OpUpdate, increment(1)
+	case "setnx", "script":
+		q.Op, q.Update = core.OpUpdate, &types.Update{Transaction: s.transaction(d)}
 	}
 	d.MaybeScanArgs(s.t, "r", &q.Options.R)
 	d.MaybeScanArgs(s.t, "w", &q.Options.W)
@@ -263,6 +269,8 @@ func (s *scenario) request(d *datadriven.TestData) core.Request {
 			q.BeginBy = s.now.Mono + s.option(d, arg.Key)
 		case "ttl":
 			q.Options.Expires = int64(s.now.Wall + s.option(d, arg.Key))
+		case "first":
+			q.Options.FirstOwner = true
 		case "strict":
 			q.Options.Quorum = core.QuorumStrict
 		case "blocking":
@@ -274,6 +282,17 @@ func (s *scenario) request(d *datadriven.TestData) core.Request {
 		}
 	}
 	return q
+}
+
+func (s *scenario) transaction(d *datadriven.TestData) *types.Transaction {
+	if d.Cmd == "setnx" {
+		return &types.Transaction{Steps: []types.Step{{Kind: types.StepPut, If: types.IfMissing, Value: []byte("mine")}}}
+	}
+	read, number := types.Snapshot{}, ""
+	if d.MaybeScanArgs(s.t, "read", &number) {
+		read = types.Snapshot{Type: types.Value, Fields: []types.Field{{Value: []byte(number)}}}
+	}
+	return &types.Transaction{Steps: []types.Step{{Update: increment(1)}}, Expected: read.Digest(), Waited: s.option(d, "waited")}
 }
 
 // send gives a the request, from a client or as a forward of node e.

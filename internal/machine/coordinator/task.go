@@ -148,6 +148,11 @@ func (r *request) route(now core.Now, out *core.Out) outcome {
 		return finishWith(core.NotExecuted(core.CodeTimeout))
 	case !owned && !r.standsIn:
 		return then(forward)
+	}
+	switch earlier := r.earlierOwners(); {
+	case len(earlier) > 0:
+		r.forwards.handover, r.own.State = handedOver, quorum.Idle
+		return outcome{next: forward, owners: earlier}
 	case r.mustRead():
 		return then(read)
 	case r.repeat() != core.NoRepeat && !bug.On(bug.RepeatUnasked):

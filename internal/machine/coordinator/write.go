@@ -8,6 +8,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/core"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/invariant"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -31,6 +32,8 @@ type writing struct {
 	context version.Clock
 	// number is the result of an update.
 	number int64
+	// found is the result of a transaction.
+	found *types.Snapshot
 	// previous is what an overwrite has replaced. It is kept only if the client has asked for it.
 	previous version.Siblings
 }
@@ -60,10 +63,10 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 		return finishWith(r.withoutVotes(core.CodeQuorum))
 	}
 	local := w.localWrite(now)
-	res := r.c.local.Write(local, out)
+	res := r.c.writeInTurn(now, &local, out)
 	switch {
 	case res.Code == core.CodeOK:
-		w.repeated = res.Repeated
+		w.repeated, w.found = res.Repeated, res.Found
 		w.openComparison(res)
 		return w.replicate(now, res, out)
 	case res.Code == core.CodeWrongType && local.RefuseParts:
@@ -77,7 +80,7 @@ func (w *writing) begin(now core.Now, out *core.Out) outcome {
 	case res.Code == core.CodeStorageFull:
 		r.own.State = quorum.Failed
 	}
-	return finishWith(core.NotExecuted(res.Code))
+	return finishWith(core.Result{Code: res.Code, Outcome: core.NotWritten, Found: res.Found})
 }
 
 // localWrite returns what this node's replica is to mint.
@@ -247,6 +250,7 @@ func (w *writing) awaitRest(now core.Now, out *core.Out) outcome {
 func (w *writing) result(v quorum.Verdict, votes quorum.Tally) core.Result {
 	result := votes.Result(core.CodeOK, core.Written)
 	result.Context, result.Number, result.Set = w.context, w.number, w.previous
+	result.Found = w.found
 	if v == quorum.Lost {
 		// This node has the version, so others may still get it.
 		result.Code, result.Outcome = core.CodeQuorum, core.Unknown

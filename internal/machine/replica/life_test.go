@@ -46,15 +46,20 @@ func twoOwners(t *testing.T) (a, b *owner) {
 	return a, b
 }
 
-// do executes a write, and returns what the other owners get.
-func (o *owner) do(w core.LocalWrite) version.Siblings {
-	o.t.Helper()
+// try executes a write that may fail.
+func (o *owner) try(w core.LocalWrite) core.LocalResult {
 	o.ids++
 	o.wall++
 	w.Key, w.Wall, w.ReplaceEnded, w.Lives = newKey("k"), o.wall, !o.unsure, !o.old
 	w.Write.ID, w.Write.Timestamp = version.WriteID{o.ids}, o.wall
 	w.Hides = o.hides
-	res := o.Write(w, &o.out)
+	return o.Write(w, &o.out)
+}
+
+// do executes a write, and returns what the other owners get.
+func (o *owner) do(w core.LocalWrite) version.Siblings {
+	o.t.Helper()
+	res := o.try(w)
 	if res.Code != core.CodeOK {
 		o.t.Fatal(res.Code)
 	}

@@ -98,6 +98,9 @@ func (r *Replica) applyUpdate(rec record, known version.Siblings, actor version.
 	if w.ClockCode > core.CodeOK && known.DependsOnTime() && !w.Tie.AgreesOn(known) && !bug.On(bug.ChangeByWrongClock) {
 		return rec, core.LocalResult{Code: w.ClockCode}
 	}
+	if w.Update.IsTransaction() {
+		return r.applyTransaction(rec, known, actor, w)
+	}
 	result, code := w.Update.Apply(known, types.Stamp{
 		ID: w.Write.ID, Actor: actor, Wall: w.Wall, Expires: w.Write.Expires, Lives: w.Lives, Ordered: w.Ordered,
 		Hides: w.Hides, Unsure: !w.ReplaceEnded,
@@ -189,5 +192,5 @@ func adds(w *core.LocalWrite) bool {
 	if w.Update == nil {
 		return !w.Write.Tombstone
 	}
-	return slices.ContainsFunc(w.Update.Changes, func(c types.Change) bool { return c.Action == types.Put || c.Action == types.Add })
+	return w.Update.Adds()
 }

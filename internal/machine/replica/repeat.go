@@ -67,7 +67,7 @@ func findWrites(set version.Siblings, w *core.LocalWrite) version.Clock {
 func repeated(w *core.LocalWrite, set version.Siblings, minted earlierVersions, batch uint64) core.LocalResult {
 	invariant.Check(!minted.left.IsEmpty() || minted.replaced != nil, "a write counts as repeated only if an earlier version of it is known")
 	r := core.LocalResult{Code: core.CodeOK, Set: set, Context: repeatedContext(w, set, minted), Batch: batch, Repeated: true}
-	if w.Update != nil {
+	if w.Update != nil && !w.Update.IsTransaction() {
 		r.Number = w.Update.Repeated(set, w.Write.ID, w.Wall)
 	}
 	return r

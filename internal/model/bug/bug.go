@@ -324,6 +324,18 @@ const (
 	ForgetCounts Bug = "forget-counts"
 	// CountAgain: another owner gets an increment that the first one may have executed.
 	CountAgain Bug = "count-again"
+	// AnyOwnerDecides: each owner tests the conditions of its own clients.
+	AnyOwnerDecides Bug = "any-owner-decides"
+	// PassBusyOwner: the next owner tests a condition if the first one is overloaded.
+	PassBusyOwner Bug = "pass-busy-owner"
+	// CompareOnlyRead: a transaction sees what its quorum read has found, without the writes that have come since.
+	CompareOnlyRead Bug = "compare-only-read"
+	// IgnoreExpected: the writes of a script are executed although the key has changed since the script read it.
+	IgnoreExpected Bug = "ignore-expected"
+	// ExpireBetweenSteps: a key can expire between two steps of a transaction.
+	ExpireBetweenSteps Bug = "expire-between-steps"
+	// SkipUnforeseen: a transaction skips a step that fails, although its sender takes the step for executed.
+	SkipUnforeseen Bug = "skip-unforeseen"
 	// ContinueShare: after a restart a node goes on counting from what its disk has.
 	ContinueShare Bug = "continue-share"
 	// AbsorbEach: a share absorbs each amount whose actor is forgotten, although a later share may still carry it.

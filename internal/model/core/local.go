@@ -86,6 +86,8 @@ type LocalResult struct {
 	Set version.Siblings
 	// Number is the result of an Update.
 	Number int64
+	// Found is as in Result.
+	Found *types.Snapshot
 	// Previous has what the replica and Known had before the write.
 	Previous version.Siblings
 	// Context covers the versions that the client has seen after the write.

@@ -37,7 +37,8 @@ const (
 	// OpList reads the sibling sets in a part of a partition from a quorum. The request has a Range
 	// and a List instead of a key, and the result has a Page.
 	OpList
-	// OpUpdate changes a counter, a set or a map. The request has an Update, and the result has a Number.
+	// OpUpdate changes a counter, a set or a map. The request has an Update, and the result has a Number. A
+	// transaction has Found instead, and ends with CodeRefused if it exceeds types.MaxWork.
 	OpUpdate
 	// OpGuardedGet reads a guarded key, OpGuardedWrite puts or deletes one if a condition holds, and OpGuardedList reads
 	// those in a part of a partition. The request has a Guarded.
@@ -182,6 +183,9 @@ type Options struct {
 	// ByClock says that a write depends on the clock of the node that has got the request: it is a delete because a time
 	// has passed, or it follows this get. Then the node refuses it, or a get of a key with an end, if its clock is wrong.
 	ByClock bool
+	// FirstOwner has the first live owner execute a write, even if the node that has got the request is an owner too. Only
+	// that node uses it.
+	FirstOwner bool
 }
 
 // Request is a client's request. The shell has checked its sizes and ranges. The machine
@@ -266,7 +270,7 @@ func sizeOf(value []byte, u *types.Update, r *Restore) int {
 // Format returns the format that all members must read before a request can begin.
 func (q *Request) Format() Format {
 	switch {
-	case q.ListsCollections():
+	case q.ListsCollections(), q.Update.IsTransaction():
 		return FormatRounds
 	case !q.Collection().IsZero():
 		return FormatRows
@@ -283,6 +287,9 @@ func (q *Request) Format() Format {
 // NeedsClock reports whether a request must not begin unless the clock is right. For other changes of counters, sets and
 // maps, that depends on whether the key has an end.
 func (q *Request) NeedsClock() bool {
+	if q.Update.IsTransaction() {
+		return q.Update.Transaction.HasExpiry()
+	}
 	return q.Options.Expires != 0 || q.Op.restores() || q.Options.ByClock && q.Op != OpGet
 }
 
@@ -352,6 +359,9 @@ type Result struct {
 	Page *Page
 	// Number is the result of OpUpdate; see types.Result.
 	Number int64
+	// Found is what a transaction has found before its first step, with CodeOK or CodeConditionFailed. It is nil if the key was
+	// reserved for another transaction, and can be nil if the owner has answered a copy of the request.
+	Found *types.Snapshot
 	// Guarded is the result of OpGuardedGet and OpGuardedWrite, and GuardedPage that of OpGuardedList.
 	Guarded     *GuardedValue
 	GuardedPage *GuardedPage

@@ -48,15 +48,17 @@ type Change struct {
 type Update struct {
 	Type    Type
 	Changes []Change
+	// Transaction takes the place of Type and Changes if it is not nil. Package replica applies its steps.
+	Transaction *Transaction
 }
 
 // Counts reports whether the update would have another result if it were executed twice.
 func (u *Update) Counts() bool {
-	return slices.ContainsFunc(u.Changes, func(c Change) bool { return c.Action == Add })
+	return u.IsTransaction() || slices.ContainsFunc(u.Changes, func(c Change) bool { return c.Action == Add })
 }
 
 // IsEnd reports whether the update only sets when the key ends.
-func (u *Update) IsEnd() bool { return u.Changes[0].Action == End }
+func (u *Update) IsEnd() bool { return !u.IsTransaction() && u.Changes[0].Action == End }
 
 // EndUpdate returns the update that sets when a key of any type ends.
 func EndUpdate() *Update { return &Update{Changes: []Change{{Action: End}}} }
@@ -64,6 +66,9 @@ func EndUpdate() *Update { return &Update{Changes: []Change{{Action: End}}} }
 // Encode returns the encoding: the type (1 byte), the number of changes, and for each change its action (1 byte),
 // field, value and number.
 func (u *Update) Encode() []byte {
+	if u.IsTransaction() {
+		return u.Transaction.encode()
+	}
 	b := binary.AppendUvarint([]byte{byte(u.Type)}, uint64(len(u.Changes)))
 	for i := range u.Changes {
 		c := &u.Changes[i]
@@ -75,6 +80,9 @@ func (u *Update) Encode() []byte {
 
 // Size returns the length of the encoding.
 func (u *Update) Size() int {
+	if u.IsTransaction() {
+		return u.Transaction.size()
+	}
 	var b [binary.MaxVarintLen64]byte
 	size := 1 + binary.PutUvarint(b[:], uint64(len(u.Changes)))
 	for i := range u.Changes {
@@ -97,7 +105,14 @@ func (u *Update) Detach() {
 }
 
 // DecodeUpdate decodes and checks an update.
-func DecodeUpdate(b []byte) (u Update, err error) {
+func DecodeUpdate(b []byte) (Update, error) {
+	if len(b) > 0 && b[0] == transactionMark {
+		return decodeTransaction(b[1:])
+	}
+	return decodeChanges(b)
+}
+
+func decodeChanges(b []byte) (u Update, err error) {
 	d := decoder{decode.NewReader(b)}
 	u.Type = Type(d.Byte("type"))
 	for n := d.count(); n > 0 && d.Err() == nil; n-- {

@@ -13,6 +13,7 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/model/decision"
 	"github.com/dynamo-kv/dynamo/internal/model/id"
 	"github.com/dynamo-kv/dynamo/internal/model/ring"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
 	"github.com/dynamo-kv/dynamo/internal/model/version"
 )
 
@@ -345,6 +346,11 @@ func forwarded(m *dynamov1.Forwarded) (core.Message, error) {
 	}
 	if len(in.GetContext()) > 0 {
 		if r.Context, err = clock(in.GetContext()); err != nil {
+			return nil, err
+		}
+	}
+	if len(in.GetFound()) > 0 {
+		if r.Found, err = types.DecodeSnapshot(in.GetFound()); err != nil {
 			return nil, err
 		}
 	}

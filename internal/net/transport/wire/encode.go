@@ -243,6 +243,9 @@ func (c *Encoder) forwarded(m *core.Forwarded) *dynamov1.Forwarded {
 	if !r.Context.IsEmpty() {
 		out.Context = c.clock(r.Context)
 	}
+	if r.Found != nil {
+		out.Found = r.Found.Encode()
+	}
 	return &dynamov1.Forwarded{Result: out, Fallbacks: uint32(r.Fallbacks), Clock: int64(m.Clock)}
 }
 

@@ -1,0 +1,103 @@
+package replica
+
+import (
+	"bytes"
+
+	"github.com/dynamo-kv/dynamo/internal/model/bug"
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
+)
+
+// transaction is a types.Transaction while the replica applies its steps. Nothing is stored before the last one.
+type transaction struct {
+	replica *Replica
+	write   core.LocalWrite
+	actor   version.Actor
+	stored  record           // before the first step
+	set     version.Siblings // after the steps so far
+	// typ is the type that the sender assumes unless the key is missing: what the first step found, or the latest one added.
+	typ types.Type
+}
+
+// applyTransaction is applyUpdate for a transaction. The result has no delta, so each owner gets all steps at once.
+func (r *Replica) applyTransaction(rec record, known version.Siblings, actor version.Actor, w *core.LocalWrite) (record, core.LocalResult) {
+	found := types.SnapshotOf(known, w.Wall)
+	if bug.On(bug.CompareOnlyRead) {
+		found = types.SnapshotOf(w.Known, w.Wall)
+	}
+	steps, expected := w.Update.Transaction.Steps, w.Update.Transaction.Expected
+	if len(expected) > 0 && !bytes.Equal(expected, found.Digest()) && !bug.On(bug.IgnoreExpected) {
+		return rec, core.LocalResult{Code: core.CodeConditionFailed, Found: found}
+	}
+	t := transaction{replica: r, write: *w, actor: actor, stored: rec, set: known, typ: found.Type}
+	work := 0
+	for i := range steps {
+		if work += len(t.set.Versions); work > types.MaxWork {
+			return rec, core.LocalResult{Code: core.CodeRefused}
+		}
+		if code := t.apply(&steps[i]); code != core.CodeOK {
+			return rec, core.LocalResult{Code: code}
+		}
+	}
+	rec.epoch, rec.set = actor.Epoch, t.set
+	return rec, core.LocalResult{Code: core.CodeOK, Context: t.set.Clock, Found: found}
+}
+
+// apply applies or skips a step. Any other code than CodeOK fails the whole transaction.
+func (t *transaction) apply(s *types.Step) core.Code {
+	if t.deletesNothing(s) || !s.Holds(t.set, t.write.Wall) {
+		return core.CodeOK
+	}
+	after, result := t.mint(s)
+	if result.Code == core.CodeOK {
+		t.set = after.set
+		if added := s.Adds(); added != types.None {
+			t.typ = added
+		}
+	} else if t.senderForesees(result.Code) {
+		return core.CodeOK
+	}
+	return result.Code
+}
+
+// deletesNothing reports whether a step deletes a missing key that has no expired content for it either.
+func (t *transaction) deletesNothing(s *types.Step) bool {
+	if s.Kind != types.StepDelete || types.TypeOf(t.set, t.write.Wall) != types.None {
+		return false
+	}
+	return !types.HasExpired(t.set, s.If.Has(types.IfNoCollection))
+}
+
+// senderForesees reports whether the sender can tell from the snapshot that a step has failed. It cannot if an earlier step
+// has uncovered content of another type.
+func (t *transaction) senderForesees(code core.Code) bool {
+	if code != core.CodeWrongType && code != core.CodeNotNumber {
+		return false
+	}
+	return t.typ != types.None && t.typ == types.TypeOf(t.set, t.write.Wall) || bug.On(bug.SkipUnforeseen)
+}
+
+// mint applies a step as a single write.
+func (t *transaction) mint(s *types.Step) (record, core.LocalResult) {
+	w := t.write
+	w.Update, w.Known, w.Overwrite = s.Update, version.Siblings{}, true
+	w.Write = version.Write{ID: w.Write.ID, Timestamp: w.Wall, Tombstone: s.Kind == types.StepDelete, Expires: t.expiryOf(s), Data: s.Value}
+	if s.Kind == types.StepUpdate { // it needs the stored record, to know which versions are durable
+		return t.replica.applyUpdate(t.stored, t.set, t.actor, &w)
+	}
+	return t.replica.applyWrite(record{epoch: t.actor.Epoch, set: t.set}, w)
+}
+
+// expiryOf returns the expiry that a step writes. The key must not expire between two steps, because the second one would
+// create it again without a TTL.
+func (t *transaction) expiryOf(s *types.Step) int64 {
+	at := t.write.Wall
+	switch {
+	case s.Kind == types.StepPutKeepTTL && types.TypeOf(t.set, at) != types.None:
+		return types.Ends(t.set, at)
+	case s.Expires == 0, bug.On(bug.ExpireBetweenSteps):
+		return s.Expires
+	}
+	return max(s.Expires, at+1)
+}
