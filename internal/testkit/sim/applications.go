@@ -102,6 +102,9 @@ func (v *visitor) sliding(o *operation) *operation {
 	case o == nil:
 	case o.write != nil && v.rng.IntN(2) == 0:
 		o.expireAt(v.drawExpiry())
+		if v.w.plan.Transactions && len(o.write.change.Adds) > 0 {
+			return v.inSteps(o)
+		}
 	default:
 		o.done = func(*core.Result) { v.send(v.expire()) }
 	}

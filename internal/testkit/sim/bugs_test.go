@@ -102,6 +102,7 @@ func TestSeededBugs(t *testing.T) {
 		bug.RelayAtOnce, bug.CountAllSites, bug.MixDecisions,
 		bug.BarrierTrustsMarkers, bug.BarrierPairsOwners, bug.CountPartialExchange, bug.BarrierSkipsHints, bug.BarrierSkipsSpread,
 		bug.BarrierSkipsSync, bug.DrainSkipsDead, bug.DrainServes, bug.DrainSkipsRequests, bug.DrainOutlivesRestart,
+		bug.PassBusyOwner, bug.ExpireBetweenSteps, bug.SkipUnforeseen,
 		bug.DropHiddenType, bug.CarryHidesShares, bug.TrimOthers, bug.TrimVolatile,
 		bug.AbsorbEach, bug.AbsorbUnordered, bug.CountAbsorbedTwice, bug.OrderEarly, bug.LimitUsedEntries, bug.LimitRemovals,
 		bug.VoteByOlderLayout, bug.ServeWithoutSites, bug.LeaveFilling,
@@ -126,7 +127,7 @@ func TestSeededBugs(t *testing.T) {
 	}
 	for _, declared := range regexp.MustCompile(`= "(.+)"`).FindAllSubmatch(source, -1) {
 		b := bug.Bug(declared[1])
-		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage, restores, rows), func(s seeded) bool { return s.bug == b }) {
+		if !slices.Contains(scenarios, b) && !slices.ContainsFunc(slices.Concat(list, guarded, swaps, damage, restores, rows, transactionBugs()), func(s seeded) bool { return s.bug == b }) {
 			t.Errorf("the bug %v is in neither list", b)
 		}
 	}
@@ -154,6 +155,12 @@ func TestSeededBugs(t *testing.T) {
 			s.mustBeFound(t, (*sim.Plan).WithRestores)
 		})
 	}
+	for _, s := range transactionBugs() {
+		t.Run(string(s.bug), func(t *testing.T) {
+			bug.Set(s.bug)
+			s.mustBeFound(t, (*sim.Plan).WithTransactions)
+		})
+	}
 	for _, s := range rows {
 		t.Run(string(s.bug), func(t *testing.T) {
 			bug.Set(s.bug)
@@ -165,6 +172,15 @@ func TestSeededBugs(t *testing.T) {
 			bug.Set(s.bug)
 			s.mustBeFound(t, (*sim.Plan).WithSwaps)
 		})
+	}
+}
+
+// transactionBugs returns the bugs that runs with transactions must find. They have scenarios, too.
+func transactionBugs() []seeded {
+	return []seeded{
+		{bug.AnyOwnerDecides, 20, []string{"one winner"}, nil},
+		{bug.IgnoreExpected, 20, []string{"condition"}, nil},
+		{bug.CompareOnlyRead, 20, []string{"not lost"}, nil},
 	}
 }
 

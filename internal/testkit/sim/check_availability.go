@@ -52,7 +52,8 @@ func (c availabilityChecker) checkAvailable(p *process, a *attempt, r *core.Resu
 		stats.WithoutOwner++
 	}
 	wrongType := r.Code == core.CodeWrongType && (o.key.isTyped() || o.key.mixed != nil)
-	if succeeded(r) || r.Code == core.CodeTooManySiblings || wrongType {
+	changed := r.Code == core.CodeConditionFailed && o.write.transaction() != nil // see transactionChecker
+	if succeeded(r) || changed || r.Code == core.CodeTooManySiblings || wrongType {
 		return
 	}
 	c.verify(func() {
@@ -173,7 +174,7 @@ func (c availabilityChecker) mayFail(a *attempt, at reach, code core.Code) bool 
 	default:
 	}
 	sharedFallback := !o.strict && o.write != nil && len(a.view.Layouts.Live) > 1 && bits.OnesCount32(at.owners&^at.working) > 1
-	lostForward := o.write != nil && o.write.counts() && o.write.forwardedTo&^at.working != 0
+	lostForward := o.write != nil && o.write.onlyOnce() && o.write.forwardedTo&^at.working != 0
 	return c.excusedIf(lostForward, incrementUnknown) || c.excusedIf(o.strict && c.lacksFilled(a, at), tooFewFilled) ||
 		c.excusedIf(sharedFallback, twoLayouts) ||
 		c.excusedIf(a.view.Agreed < a.format, formatVote) || c.mayRefuseByClock(code, a.began, at.working)

@@ -68,6 +68,10 @@ func formatOf(m core.Message) core.Format {
 	switch m := m.(type) {
 	case *core.Propose, *core.Prepare, *core.Accept, *core.Erase, *core.Scan:
 		return core.FormatGuarded
+	case *core.Forward:
+		if m.Update.IsTransaction() {
+			return core.FormatRounds
+		}
 	case *core.CellsAsk:
 		return core.FormatCells
 	case *core.BucketAsk:

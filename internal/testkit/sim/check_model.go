@@ -15,7 +15,10 @@ import (
 )
 
 // modelChecker gives the history of each mixed key to package usermodel, and checks each answer that shows its content.
-type modelChecker struct{ *facts }
+type modelChecker struct {
+	*facts
+	before *write // the transaction whose snapshot is checked, and which so has not happened yet; may be nil
+}
 
 func (c modelChecker) observe(e event) {
 	switch e := e.(type) {
@@ -48,6 +51,10 @@ func (c modelChecker) checkWrite(o *operation, r *core.Result) {
 	if !wr.change.ByContext && (c.plan.MinR == 0 || !c.mayReduce(o)) {
 		wr.found = o.stillOwed(r, o.mustFind)
 	}
+	if r.Found != nil {
+		o.mustSee, c.before = wr.found, wr
+		c.checkAnswer(o, r, r.Found.Type, r.Found.Fields)
+	}
 	if wr.counts() && wr.update.Type == types.Value && r.Number != 0 {
 		o.mustSee = wr.found
 		c.checkAnswer(o, r, types.Value, []types.Field{{Value: strconv.AppendInt(nil, r.Number, 10)}})
@@ -57,7 +64,7 @@ func (c modelChecker) checkWrite(o *operation, r *core.Result) {
 // checkAnswer checks what an operation has read. It must agree with its own context, and with the promise of a strict quorum.
 func (c modelChecker) checkAnswer(o *operation, r *core.Result, typ types.Type, fields []types.Field) {
 	k, read := o.key, c.readOf(o.began, typ, fields)
-	read.OneSibling = o.options.Latest
+	read.OneSibling = o.options.Latest || c.before != nil
 	covered, _ := k.CoveredBy(r.Context)
 	must := o.stillOwed(r, o.mustSee)
 	c.verify(func() {
@@ -120,7 +127,12 @@ func (c modelChecker) modelWrite(i int, wr *write) usermodel.Write {
 	if wr.context != nil {
 		m.Context = k.writesOf(wr.context.seen)
 	}
+	if wr.transaction() != nil && len(m.Adds) > 0 && !wr.hasAdded() { // transactionChecker checks that these steps had to be skipped
+		m.Adds, m.Removes = nil, nil
+	}
 	switch executed := len(wr.mints) > 0; {
+	case wr == c.before, wr.transaction() != nil && !executed:
+		m.Outcome = audit.NotWritten
 	case wr.outcome == audit.Unknown && !executed:
 		m.Outcome = audit.NotWritten // so far
 	case !executed:

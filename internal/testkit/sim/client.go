@@ -440,6 +440,9 @@ func (w *workload) submit(a *attempt) {
 	if o.key.mixed != nil && r.Options.Expires != 0 && !p.mayAcceptTTLsInTie() {
 		r.Options.Expires += int64(p.skew) // clients say for how long a value lives
 	}
+	if t := o.write.transaction(); withPlans && t != nil {
+		r.Update = skewed(*t, int64(p.skew))
+	}
 	if o.op == core.OpList {
 		w.listRequest(r)
 	}
@@ -583,7 +586,7 @@ func (w *workload) shouldRetry(o *operation, r *core.Result) bool {
 	if o.isSliced() && r.Outcome != core.Written && !w.healing {
 		return true
 	}
-	if r.Outcome == core.Written || !o.possiblyWritten || o.write.id.IsZero() || o.write.counts() || o.attempts >= maxAttempts || w.healing {
+	if r.Outcome == core.Written || !o.possiblyWritten || o.write.id.IsZero() || o.write.onlyOnce() || o.attempts >= maxAttempts || w.healing {
 		return false
 	}
 	return o.client.rng.Float64() < w.plan.RetryShare

@@ -110,6 +110,11 @@ func (c *client) drawMixed(w *world) *operation {
 	if d.k.mixed.inTurn && d.k.mixed.running > 0 {
 		return d.c.get(w, d.k)
 	}
+	if w.plan.Transactions && d.rng.IntN(3) == 0 {
+		if o := d.drawTransaction(); o != nil {
+			return o
+		}
+	}
 	all, shares := commands(), 0
 	for i := range all {
 		shares += all[i].share
@@ -240,6 +245,7 @@ func (d *drawing) write(op core.Op, change usermodel.Write) *operation {
 		o.write.required = o.options.W
 	}
 	o.options.WriteID, o.options.Expires = o.write.id, expiresOf(change.Expiry)
+	o.options.FirstOwner = d.w.plan.FirstOwner
 	h.writes, h.byID[o.write.id] = append(h.writes, o.write), o.write
 	change.Number = o.write.number
 	d.k.mixed.writes = append(d.k.mixed.writes, o.write)

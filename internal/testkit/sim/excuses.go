@@ -131,8 +131,8 @@ func excuses() [excuseCount]excuseTerms { //nolint:funlen // it is a table
 			"design.md", "A strict read fails unless min(R, N−W+1) of its R answers come from filled owners.",
 		},
 		incrementUnknown: {
-			"increment-unknown", "an increment", "if it was forwarded to a node that is down",
-			"design.md", "An increment fails with the outcome `unknown` if it was forwarded to an owner that does not answer.",
+			"increment-unknown", "an increment or a transaction", "if it was forwarded to a node that is down",
+			"design.md", "An increment or a transaction fails with the outcome `unknown` if it was forwarded to an owner that does not answer.",
 		},
 		twoLayouts: {
 			"two-layouts", "a sloppy write with two failed owners", "during a layout change",

@@ -337,6 +337,9 @@ func (h *history) noteMint(p *process, k *keyHistory, set *version.Siblings, v *
 	k.written = h.now
 	at := k.Add(past)
 	k.Name(at, m.dot)
+	if wr.transaction() != nil {
+		k.nameEarlierSteps(at, m.dot)
+	}
 	k.mints, wr.mints = append(k.mints, m), append(wr.mints, at)
 	h.emit(minted{p, wr, set})
 	h.trace.printf(h.now, "  minted %v of %s for write %d, context %v, overwrite %v", v.Dot, k.key, wr.number, wr.context != nil, wr.overwrite)
@@ -350,7 +353,7 @@ func (h *history) earlierMint(p *process, wr *write, m *mint) int {
 	second := wr.overwrite && !wr.tombstone && slices.ContainsFunc(wr.mints, func(i int) bool { return wr.key.mints[i].timestamp == m.timestamp })
 	for _, i := range wr.mints {
 		earlier := &wr.key.mints[i]
-		if earlier.record != m.record && (earlier.dot.Actor.Node == p.id && !second || wr.counts()) {
+		if earlier.record != m.record && (earlier.dot.Actor.Node == p.id && !second || wr.onlyOnce()) {
 			return i
 		}
 	}

@@ -50,6 +50,8 @@ type Plan struct {
 	RestoreShare float64      // of the operations of clients
 	FirstFormat  core.Format  // that the nodes read at the beginning; 0: the newest one
 	Visitors     int          // of applications; see WithApplications
+	Transactions bool         // see WithTransactions
+	FirstOwner   bool         // the writes of mixed keys go to their first owners
 	Rows         bool         // most keys are rows; see WithRows
 	Guarded      *GuardedPlan // nil: there are no guarded keys; see WithGuarded
 

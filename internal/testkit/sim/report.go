@@ -85,17 +85,19 @@ type Stats struct {
 	Guarded   GuardedStats
 	LostDisks LostDiskStats
 	Excuses   ExcuseStats
-	Operators OperatorStats
-	Sites     SiteStats
-	Breakers  BreakerStats
-	Hints     HintStats
-	Space     SpaceStats
-	Network   NetworkStats
-	Disk      DiskStats
-	Ingests   IngestStats
-	Restores  RestoreStats
-	Trees     TreeStats
-	Repairs   RepairStats
+
+	Transactions TransactionStats
+	Operators    OperatorStats
+	Sites        SiteStats
+	Breakers     BreakerStats
+	Hints        HintStats
+	Space        SpaceStats
+	Network      NetworkStats
+	Disk         DiskStats
+	Ingests      IngestStats
+	Restores     RestoreStats
+	Trees        TreeStats
+	Repairs      RepairStats
 }
 
 // AvailabilityStats counts the answers for ordinary keys.
@@ -304,6 +306,9 @@ func (s *Stats) String() string {
 		s.Space.Refused, s.Space.NotWritten, s.Space.Unknown, s.Space.Shrunk)
 	line("disks", "%d batches, %d fsyncs, %d crashes, %d unsynced batches dropped, %d kept, %d torn tails",
 		s.Disk.Batches, s.Disk.Fsyncs, s.Disk.Crashes, s.Disk.Dropped, s.Disk.Survived, s.Disk.Torn)
+	if t := &s.Transactions; t.Written > 0 {
+		line("transactions", "%d written, %d without an effect, %d lost against a change; %d writes had to go to the first owner", t.Written, t.Skipped, t.Changed, t.AtFirstOwner)
+	}
 	if s.Guarded.Guards > 0 {
 		line("guarded keys", "%v", &s.Guarded)
 		line("redis", "%v", &s.Guarded.Redis)

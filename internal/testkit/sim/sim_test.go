@@ -36,6 +36,7 @@ var (
 	bystandersFlag   = flag.Bool("sim.bystanders", false, "whether the bystanders of layout changes fail in all clusters of TestSeed and TestHours")
 	restoresFlag     = flag.Bool("sim.restores", false, "whether clients restore keys in all clusters of TestSeed and TestHours")
 	applicationsFlag = flag.Bool("sim.applications", false, "whether applications use all clusters of TestSeed and TestHours")
+	transactionsFlag = flag.Bool("sim.transactions", false, "whether clients send transactions to all clusters of TestSeed and TestHours")
 	fallbacksFlag    = flag.Bool("sim.fallbacks", false, "whether all clusters of TestSeed and TestHours that change layouts limit their fallbacks")
 	upgradeFlag      = flag.Bool("sim.upgrade", false, "whether all clusters of TestSeed and TestHours that restart nodes are upgraded")
 	damageFlag       = flag.Bool("sim.damage", false, "whether blocks are damaged in all clusters of TestSeed and TestHours that can copy them")
@@ -100,6 +101,7 @@ func newPlan(seed uint64) *sim.Plan {
 		{*applicationsFlag, 0.5, plan.WithApplications},
 		{*upgradeFlag, 0.4, plan.WithUpgrade},
 		{*fallbacksFlag, 0.25, plan.WithFallbackLimit},
+		{*transactionsFlag, 0.3, plan.WithTransactions},
 	} {
 		if rng.Float64() < feature.share || feature.always {
 			feature.add()
@@ -161,6 +163,15 @@ func runFeature(t *testing.T, seeds uint64, with func(*sim.Plan) *sim.Plan) (tot
 		total.Add(&r.Stats)
 	}
 	return total
+}
+
+// TestTransactions runs clusters whose clients send transactions, conditions and scripts.
+func TestTransactions(t *testing.T) {
+	long.Only(t)
+	s := runFeature(t, 4, (*sim.Plan).WithTransactions).Transactions
+	if min(s.Written, s.Skipped, s.Changed, s.AtFirstOwner) == 0 {
+		t.Errorf("a kind of result has never occurred: %+v", s)
+	}
 }
 
 // TestApplications runs clusters that applications use during an upgrade.

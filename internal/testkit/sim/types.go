@@ -109,9 +109,17 @@ func (c *client) update(w *world, k *keyHistory) *operation {
 	return o
 }
 
-// counts reports whether the write adds to a counter. Clients do not repeat such a write, because each execution of
-// it would count.
-func (wr *write) counts() bool { return wr.update != nil && wr.update.Counts() }
+// counts reports whether the write adds to a counter.
+func (wr *write) counts() bool {
+	if wr.transaction() != nil {
+		return len(wr.change.Adds) > 0 && wr.change.Adds[0].Increment
+	}
+	return wr.onlyOnce()
+}
+
+// onlyOnce reports whether the write is an increment or a transaction. Nobody repeats such a write, because each execution
+// of it would take effect.
+func (wr *write) onlyOnce() bool { return wr.update != nil && wr.update.Counts() }
 
 // replacesAll reports whether the write replaces the whole key.
 func (wr *write) replacesAll() bool { return wr.update == nil }
