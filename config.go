@@ -154,6 +154,10 @@ type Config struct {
 	// Additional host:port for clients of Redis, such as :6379; if empty, they use the main
 	// address.
 	RedisAddr string
+	// Whether database 0 of Redis takes NX, XX and scripts: off or local; local is unsafe for
+	// locks, because each datacentre and each side of a network partition has its own winner
+	// (default off).
+	RedisConditions string
 
 	// Protocol for messages to peers: tcp, grpc or http; tcp is the fastest, http sends JSON and
 	// is the slowest; every node accepts all of them (default tcp).
@@ -429,6 +433,12 @@ const (
 	QuorumSloppy = "sloppy"
 	QuorumStrict = "strict"
 	QuorumEach   = "each"
+)
+
+// The values of Config.RedisConditions.
+const (
+	RedisConditionsOff   = "off"
+	RedisConditionsLocal = "local"
 )
 
 // The values of Config.Transport.

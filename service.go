@@ -32,7 +32,7 @@ func (c *Config) serviceOptions(self id.Node, listenAddr string) wholenode.Optio
 		Limits:  rules.Limits{MaxValueBytes: c.MaxValueBytes, Timeout: c.RequestTimeout}, MaxClients: c.MaxConnections,
 		IdleTimeout: cmp.Or(c.IdleTimeout, settings.DefaultIdleTimeout),
 		StopDelay:   cmp.Or(c.StopDelay, settings.DefaultStopDelay),
-		Transport:   c.Transport, Origins: c.CORSOrigins, Hosts: c.AllowedHosts, Console: c.Console,
+		Transport:   c.Transport, Origins: c.CORSOrigins, Hosts: c.AllowedHosts, Console: c.Console, LocalConditions: c.RedisConditions == RedisConditionsLocal,
 		TLS: c.TLS, CertFiles: certs.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA},
 		PeerRule:     certs.Rule{NodeCertificates: c.NodeCertificates, Plain: c.TLSOptional},
 		MeasureSpace: c.Room.Enabled, Logger: c.Logger,

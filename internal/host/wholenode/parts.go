@@ -225,7 +225,7 @@ func (s *Service) serve(p *Parts, listener net.Listener) {
 	p.redis = redis.New(redis.Options{
 		Backend: p.Runtime, Limits: o.Limits, Tracer: tracer, Users: s.users, Logger: s.logger,
 		Connections: p.Mux, Version: metrics.ReadBuild().Version, InMemory: o.Storage.Engine == "memory", MaxMemory: o.Storage.MemoryBytes,
-		StoredKeys: p.Runtime.StoredKeys,
+		StoredKeys: p.Runtime.StoredKeys, LocalConditions: o.LocalConditions,
 	})
 	p.run("gRPC", func() error { return p.Peers.GRPC.Serve(p.Mux.HTTP2(), p.grpc.Register) })
 	p.run("frames of clients", func() error { return p.grpc.ServeFrames(p.Mux.ClientFrames()) })

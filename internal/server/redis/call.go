@@ -157,6 +157,7 @@ func (r *request) start(q *core.Request) {
 func (r *request) begin(q *core.Request) {
 	t, to := r.call.session, core.ResultReceiver(r)
 	s := t.server
+	q.Options.FirstOwner = s.LocalConditions
 	if s.Tracer != nil {
 		var end func(core.Result)
 		if q.Trace, end = s.Tracer.Begin(t.ctx, q.Op, "", ""); end != nil {
@@ -216,14 +217,21 @@ func (c *call) reserve(op core.Op, n int64) bool {
 	case c.held.Load()+n > maxCallBytes:
 		c.fail(fmt.Sprintf("ERR the command needs more than %d bytes of memory for its values; send several commands", maxCallBytes))
 		return false
-	case !c.session.server.memory.Reserve(c.session.held.Load(), n):
+	case !c.tryReserve(n):
 		c.failRequest(op, &core.Result{Code: core.CodeOverloaded, Outcome: core.NotWritten})
 		return false
-	default:
+	}
+	return true
+}
+
+// tryReserve is reserve without the limit of one call, and does not fail the call.
+func (c *call) tryReserve(n int64) bool {
+	ok := c.session.server.memory.Reserve(c.session.held.Load(), n)
+	if ok {
 		c.session.held.Add(n)
 		c.held.Add(n)
 	}
-	return true
+	return ok
 }
 
 // reserve is call.reserve for memory that the request needs.

@@ -16,6 +16,7 @@
 //	reading.go     fetches keys for the commands that only read; package onekey has their replies, for all databases
 //	strings.go …   the other handlers, one file for each group
 //	guarded.go     the table of the databases 1 to 15, whose commands are in package onekey and run in package batch
+//	ordinary.go    transactions, conditions and scripts in database 0, which use these packages too
 //	scripts.go     EVAL and SCRIPT; package script runs them
 //
 // A new command that only reads needs an entry in onekey.Readers. Any other needs a line in the table and a handler. The

@@ -48,7 +48,7 @@ func failureOf(op core.Op, r core.Result) string {
 	}
 }
 
-// failureOfJob is failureOf for a command with a guarded key. A timeout blames the owners only if they have caused it.
+// failureOfJob is failureOf for a job of package batch. A timeout blames the owners only if they have caused it.
 func failureOfJob(op core.Op, r *batch.Result) string {
 	if r.Code != core.CodeTimeout || r.Delay == batch.Owners {
 		return failureOf(op, r.Result)

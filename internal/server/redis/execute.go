@@ -90,7 +90,7 @@ func (t *session) check(c *call, args [][]byte) string {
 	if cmd.flags&(lists|barrier) != 0 {
 		c.keys = allKeys
 	}
-	c.writes = cmd.flags&(writes|barrier) != 0
+	c.writes = c.writes || cmd.flags&(writes|barrier) != 0
 	return ""
 }
 

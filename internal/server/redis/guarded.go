@@ -30,7 +30,7 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 		"guard.version": "the value of a key and its version, which is a fencing token",
 	}
 	for name, spec := range specs {
-		cmd := &command{name, spec.Arity, queues, 1, 1, 1, runGuarded(spec), table[name].about}
+		cmd := &command{name, spec.Arity, queues, 1, 1, 1, runAsJob(spec), table[name].about}
 		if text, ok := about[name]; ok {
 			cmd.about = text
 		}
@@ -45,7 +45,7 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 		}
 		table[name] = cmd
 	}
-	for _, cmd := range slices.Concat(scriptCommands(), guardedTransactionCommands(), refusedWithGuardedKeys()) {
+	for _, cmd := range slices.Concat(scriptCommands(), watchCommands(), refusedWithGuardedKeys()) {
 		table[cmd.name] = &cmd
 	}
 	return table
@@ -54,6 +54,7 @@ func newGuardedTable(specs onekey.Table) map[string]*command {
 // do executes a request of a batch. It does not end with a connection, because several may wait for it.
 func (s *Server) do(q *core.Request, timeout time.Duration) (r core.Result) {
 	ctx := context.Background()
+	q.Options.FirstOwner = s.LocalConditions
 	if s.Tracer != nil {
 		var end func(core.Result)
 		if q.Trace, end = s.Tracer.Begin(ctx, q.Op, "", ""); end != nil {
@@ -63,8 +64,8 @@ func (s *Server) do(q *core.Request, timeout time.Duration) (r core.Result) {
 	return s.Backend.Do(ctx, q, min(timeout+id.TransferTime(q.Size()), rules.MaxTimeout))
 }
 
-// runGuarded returns the handler of a command for guarded keys.
-func runGuarded(spec onekey.Spec) func(*call, [][]byte) {
+// runAsJob returns a handler that passes its command to package batch, or queues it in the transaction.
+func runAsJob(spec onekey.Spec) func(*call, [][]byte) {
 	return func(c *call, args [][]byte) {
 		if c.keys > 1 && c.session.transaction == nil {
 			c.runForEachKey(spec, args)
@@ -111,9 +112,12 @@ func (c *call) submit(cmd onekey.Command, size int64) {
 func (c *call) start(cmd onekey.Command, size int64) *onekey.Reply {
 	var reply onekey.Reply
 	c.reply = func(_ *call, w *writer) { w.reply(reply) }
-	if cmd.Key != nil {
-		c.startJob(cmd, size, func(r onekey.Reply) { reply = r })
-	} else {
+	switch keep := func(r onekey.Reply) { reply = r }; {
+	case cmd.Key != nil && c.database == 0:
+		c.startOrdinary(cmd, size, keep)
+	case cmd.Key != nil:
+		c.startJob(cmd, size, keep)
+	default:
 		reply = c.session.server.batches.ApplyWithoutKey(cmd)
 		c.reserve(core.OpGuardedGet, int64(reply.Size()))
 	}
@@ -132,7 +136,7 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 		return false
 	}
 	cmd.Apply = c.reserving(op, cmd.Apply)
-	done := func(r batch.Result) {
+	c.addJob(&batch.Job{Command: cmd}, func(r batch.Result) {
 		if r.Code != core.CodeOK {
 			c.failWith(op, r.Code, failureOfJob(op, &r))
 		} else {
@@ -144,14 +148,22 @@ func (c *call) startJob(cmd onekey.Command, size int64, then func(onekey.Reply))
 		if many {
 			c.release(size)
 		}
+	})
+	return true
+}
+
+// addJob starts a job after beginKey, and passes its result to done.
+func (c *call) addJob(j *batch.Job, done func(batch.Result)) {
+	j.Database, j.Patient = c.database, c.pipelined || c.keys > 1
+	j.Done = func(r batch.Result) {
+		done(r)
 		c.endKey()
 		if c.end() {
 			c.session.Flush()
 		}
 	}
 	c.running.Add(1)
-	c.session.jobs = append(c.session.jobs, &batch.Job{Command: cmd, Database: c.database, Patient: c.pipelined || many, Done: done})
-	return true
+	c.session.jobs = append(c.session.jobs, j)
 }
 
 // runJobs passes the jobs that were started to the runner. It gets them together, so that those of a pipeline share one write.

@@ -19,11 +19,7 @@ func hset(c *call, args [][]byte) {
 		c.fail(syntax.WrongArity(c.command.name))
 		return
 	}
-	changes := make([]types.Change, 0, len(args)/2-1)
-	for i := 2; i < len(args); i += 2 {
-		changes = append(changes, types.Change{Action: types.Put, Field: args[i], Value: args[i+1]})
-	}
-	c.update(types.Map, changes)
+	c.update(types.Map, syntax.PutPairs(args[2:]))
 }
 
 func hmset(c *call, args [][]byte) {

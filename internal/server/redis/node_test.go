@@ -47,11 +47,14 @@ func start(t testing.TB, id string, change func(*dynamo.Config)) *dynamo.Node {
 }
 
 // startCluster returns three nodes, each with all keys. Writes need two of them.
-func startCluster(t *testing.T) (nodes []*dynamo.Node) {
+func startCluster(t *testing.T, changes ...func(*dynamo.Config)) (nodes []*dynamo.Node) {
 	t.Helper()
 	for _, id := range []string{"n1", "n2", "n3"} {
 		nodes = append(nodes, start(t, id, func(c *dynamo.Config) {
 			c.N, c.R, c.W, c.GossipInterval, c.LayoutDelay = 3, 2, 2, 20*time.Millisecond, 0
+			for _, change := range changes {
+				change(c)
+			}
 			if len(nodes) > 0 {
 				c.Seeds = []string{nodes[0].Addr()}
 			}

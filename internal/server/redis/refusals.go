@@ -8,20 +8,21 @@ import (
 
 // The reasons why some commands do not exist, and what to use in place of them.
 const (
-	useGuarded     = "use database 1 (SELECT 1, or redis://host:port/1), whose keys are guarded"
-	noTransactions = "this database has no transactions, because nodes accept writes without asking each other; send the commands without MULTI (in redis-py: pipeline(transaction=False))"
-	noConditions   = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would be no lock; " + useGuarded
-	noConsensus    = "two nodes could execute it at the same time, so it would be no lock"
-	noChange       = "it reads and writes in two steps, and would lose concurrent writes; read the value, and write the whole new one"
-	noScripts      = "database 0 runs no scripts, because two nodes could run them at the same time; for scripts with one key, " + useGuarded
-	notYet         = "this type of value is not supported; keep the data in strings"
+	useGuarded   = "use database 1 (SELECT 1, or redis://host:port/1), whose keys are guarded"
+	noWatch      = "two nodes could change the key at the same time without noticing it; " + useGuarded
+	orLocal      = "; for sessions and rate limits, see the setting --redis-conditions"
+	noConditions = "ERR NX and XX are not supported: two nodes could fulfil the condition at the same time, so it would be no lock; " + useGuarded + orLocal
+	noConsensus  = "two nodes could execute it at the same time, so it would be no lock"
+	noChange     = "it reads and writes in two steps, and would lose concurrent writes; read the value, and write the whole new one"
+	noScripts    = "database 0 runs no scripts, because two nodes could run them at the same time; for scripts with one key, " + useGuarded + orLocal
+	notYet       = "this type of value is not supported; keep the data in strings"
 )
 
 // refusedCommands has the commands that would not do here what they do in Redis.
 func refusedCommands() []command {
 	var all []command
 	for _, group := range []struct{ why, names string }{
-		{noTransactions, "watch unwatch"},
+		{noWatch, "watch unwatch"},
 		{noConsensus + "; " + useGuarded, "setnx hsetnx"},
 		{noConsensus + "; for a single key, send SETNX, and " + useGuarded, "msetnx"},
 		{noConsensus + "; use RENAME, or a lock service", "renamenx"},

@@ -11,30 +11,21 @@ import (
 // copy before the old key is deleted. After a failure the client can repeat the command.
 func rename(c *call, args [][]byte) {
 	from, to := args[1], args[2]
-	var old snapshot
+	var old *types.Snapshot
 	read := func(r *request) {
-		at := now()
-		old.typ, old.fields = types.Read(r.result.Set, at)
-		old.ends = types.Ends(r.result.Set, at)
+		old = types.SnapshotOf(r.result.Set, now())
 		r.keep()
 	}
 	switch {
 	case !c.step(from, func(r *request) { r.read(read) }):
-	case old.typ == types.None:
+	case old.Type == types.None:
 		c.fail("ERR no such key")
 	case string(from) == string(to):
-	case len(old.fields) > types.MaxFields: // concurrent additions were merged
-		c.fail(fmt.Sprintf("ERR the key has %d members or fields; a copy can have at most %d, so remove some", len(old.fields), types.MaxFields))
+	case len(old.Fields) > types.MaxFields: // concurrent additions were merged
+		c.fail(fmt.Sprintf("ERR the key has %d members or fields; a copy can have at most %d, so remove some", len(old.Fields), types.MaxFields))
 	case c.write(to, old):
 		c.step(from, func(r *request) { r.remove(false) })
 	}
-}
-
-// snapshot is what a key had when it was read.
-type snapshot struct {
-	typ    types.Type
-	fields []types.Field
-	ends   int64 // Unix nanoseconds; 0: never
 }
 
 // step starts a request for a key, waits for it, and reports whether it has succeeded. It starts none after a failure. Only a
@@ -47,28 +38,28 @@ func (c *call) step(key []byte, start func(*request)) bool {
 }
 
 // write replaces a key by a snapshot, and reports whether that has succeeded.
-func (c *call) write(key []byte, s snapshot) bool {
-	if s.typ == types.Value {
-		return c.step(key, func(r *request) { r.put(s.fields[0].Value, s.ends) })
+func (c *call) write(key []byte, s *types.Snapshot) bool {
+	if s.Type == types.Value {
+		return c.step(key, func(r *request) { r.put(s.Fields[0].Value, s.Expires) })
 	}
 	ok := c.step(key, func(r *request) { r.remove(false) })
-	for _, u := range s.updates(c.session.server.Limits.MaxValueBytes) {
+	for _, u := range updatesFor(s, c.session.server.Limits.MaxValueBytes) {
 		ok = c.step(key, func(r *request) { r.update(u) })
 	}
-	if s.ends != 0 { // last, because fields that were written after the end would begin a key that has none
-		ok = c.step(key, func(r *request) { r.end(s.ends, false) })
+	if s.Expires != 0 { // last, because fields that were written after the end would begin a key that has none
+		ok = c.step(key, func(r *request) { r.end(s.Expires, false) })
 	}
 	return ok
 }
 
-// updates returns the updates that create a set or map. Each has at most limit bytes, or only one change.
-func (s snapshot) updates(limit int) (all []types.Update) {
+// updatesFor returns the updates that create a set or map. Each has at most limit bytes, or only one change.
+func updatesFor(s *types.Snapshot, limit int) (all []types.Update) {
 	const overhead = 2 + 2*binary.MaxVarintLen32 // at least that of an encoded change, and that of an update
 	left := 0
-	for _, f := range s.fields {
+	for _, f := range s.Fields {
 		size := overhead + len(f.Name) + len(f.Value)
 		if size > left {
-			all, left = append(all, types.Update{Type: s.typ}), limit-overhead
+			all, left = append(all, types.Update{Type: s.Type}), limit-overhead
 		}
 		u := &all[len(all)-1]
 		u.Changes = append(u.Changes, types.Change{Action: types.Put, Field: f.Name, Value: f.Value})

@@ -62,7 +62,12 @@ func TestScripts(t *testing.T) {
 	for _, file := range scripts(t) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
-			c := connect(t, startNode(t, func(c *dynamo.Config) { c.MaxMemoryBytes = 1 << 30 }).Addr())
+			c := connect(t, startNode(t, func(c *dynamo.Config) {
+				c.MaxMemoryBytes = 1 << 30
+				if strings.HasPrefix(filepath.Base(file), "local_") {
+					localConditions(c)
+				}
+			}).Addr())
 			for _, s := range readScript(t, file) {
 				if got := c.do(words(t, s.command)...); !matches(s.reply, got) {
 					t.Errorf("%s\ngot  %s\nwant %s", s.command, got, s.reply)
@@ -95,7 +100,7 @@ func TestRefusals(t *testing.T) {
 	for database := range 2 {
 		c.want("+OK", "SELECT", strconv.Itoa(database))
 		for name, refused := range redis.Commands(database) {
-			if !refused || name == "multi" || name == "exec" || name == "discard" { // see transactions.txt
+			if !refused {
 				continue
 			}
 			prefix := "-ERR " + strings.ToUpper(name) + " is not supported: "

@@ -31,6 +31,8 @@ type Options struct {
 	MaxMemory   int64             // for the data of such a node, in bytes; 0: no limit
 	StoredKeys  func() []uint64   // estimates the keys that this node stores, by database; nil: they are not known
 	Logger      *slog.Logger
+	// LocalConditions lets database 0 take NX, XX and scripts, and sends all its writes to the first live owner of their key.
+	LocalConditions bool
 }
 
 // Server serves clients of Redis. It is safe for concurrent use.
@@ -58,10 +60,11 @@ type Server struct {
 
 // New returns a Server.
 func New(o Options) *Server {
-	s := &Server{Options: o, began: time.Now(), lists: semaphore.NewWeighted(maxLists), table: newTable(), needs: newNeeds()}
+	s := &Server{Options: o, began: time.Now(), lists: semaphore.NewWeighted(maxLists), needs: newNeeds()}
 	commands := onekey.NewTable()
+	s.table = newOrdinaryTable(commands, o.LocalConditions)
 	s.guarded, s.scripts = newGuardedTable(commands), script.NewEngine(commands)
-	s.batches = batch.New(batch.Options{Do: s.do, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: min(o.Limits.MaxValueBytes, core.MaxGuardedBytes)}})
+	s.batches = batch.New(batch.Options{Do: s.do, Limits: batch.Limits{Timeout: o.Limits.Timeout, MaxBytes: o.Limits.MaxValueBytes}})
 	s.pollers = poll.NewGroup(max(1, runtime.GOMAXPROCS(0)/coresPerPoller), pollerPatience, o.Backend.Process)
 	s.conns = frame.NewAsyncServer(s.serve)
 	return s

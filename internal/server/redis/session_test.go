@@ -70,8 +70,8 @@ func TestPipeline(t *testing.T) {
 // A transaction has no effect at all, in whichever pieces it arrives.
 func TestTransactionHasNoEffect(t *testing.T) {
 	c := connect(t, startNode(t, nil).Addr())
-	const refused = "-ERR the command was not executed"
-	for piece, replies := range [][]string{{"+OK", refused}, {refused, "-EXECABORT ", "+OK"}} {
+	const refused = "-ERR a transaction can have only one key"
+	for piece, replies := range [][]string{{"+OK", "+QUEUED"}, {refused, "-EXECABORT ", "+OK"}} {
 		c.send([]string{
 			encode("MULTI") + encode("SET", "k", "v"),
 			encode("SET", "l", "v") + encode("EXEC") + encode("SET", "other", "v"),

@@ -1,6 +1,9 @@
 package redis
 
-import "github.com/dynamo-kv/dynamo/internal/model/types"
+import (
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+)
 
 func setCommands() []command {
 	return []command{
@@ -11,11 +14,5 @@ func setCommands() []command {
 
 // changeFields does the same with each of the members or fields in the arguments.
 func changeFields(typ types.Type, a types.Action) func(*call, [][]byte) {
-	return func(c *call, args [][]byte) {
-		changes := make([]types.Change, len(args)-2)
-		for i, name := range args[2:] {
-			changes[i] = types.Change{Action: a, Field: name}
-		}
-		c.update(typ, changes)
-	}
+	return func(c *call, args [][]byte) { c.update(typ, syntax.ChangeEach(a, args[2:])) }
 }

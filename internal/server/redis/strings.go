@@ -33,9 +33,6 @@ func (r *request) shown() *version.Version {
 // set replaces a value. Without a need to read, one request is enough.
 func set(c *call, args [][]byte) {
 	o, line := syntax.ParseSet(args[3:], now())
-	if o.NX || o.XX {
-		line = noConditions
-	}
 	if line != "" {
 		c.fail(line)
 		return

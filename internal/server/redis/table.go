@@ -29,7 +29,7 @@ const (
 	quick                        // it has no key, and never takes long
 )
 
-// newTable returns the commands of database 0 by their names.
+// newTable returns the commands of database 0 by their names, with their handlers outside of transactions.
 func newTable() map[string]*command {
 	table := map[string]*command{}
 	for _, cmd := range slices.Concat(

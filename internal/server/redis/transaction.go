@@ -11,29 +11,19 @@ import (
 	"github.com/dynamo-kv/dynamo/internal/server/rules"
 )
 
-// Clients send the commands of a transaction without waiting for the reply to MULTI, in any number of packets. So MULTI also
-// succeeds in database 0. There each command with a key is refused, and EXEC says that none was executed. Redis does
-// the same if it cannot queue a command, so clients know these replies. The other databases have transactions with one key.
-
-const (
-	errInTransaction = "ERR the command was not executed, because it belongs to a transaction; " + noTransactions
-	errSecondKey     = "ERR a transaction can have only one key: " + onekey.TwoKeys +
-		", or send the commands without MULTI (in redis-py: pipeline(transaction=False))"
-)
+const errSecondKey = "ERR a transaction can have only one key: " + onekey.TwoKeys +
+	", or send the commands without MULTI (in redis-py: pipeline(transaction=False))"
 
 func transactionCommands() []command {
-	return []command{
-		{"multi", 1, refused, 0, 0, 0, multi, noTransactions},
-		{"exec", 1, refused, 0, 0, 0, exec, noTransactions},
-		{"discard", 1, refused, 0, 0, 0, discard, noTransactions},
-	}
-}
-
-func guardedTransactionCommands() []command {
 	return []command{
 		{"multi", 1, 0, 0, 0, 0, multi, "begins a transaction, whose commands must have the same key"},
 		{"exec", 1, 0, 0, 0, 0, exec, "executes a transaction in one step"},
 		{"discard", 1, 0, 0, 0, 0, discard, "ends a transaction without executing it"},
+	}
+}
+
+func watchCommands() []command {
+	return []command{
 		{"watch", -2, reads, 1, -1, 1, watchKey, "makes the next transaction fail if its key changes"},
 		{"unwatch", 1, queues, 0, 0, 0, unwatch, "ends WATCH"},
 	}
@@ -69,9 +59,8 @@ func (t *session) checkInTransaction(c *call) string {
 				return refusalOf(err)
 			}
 		}
+		c.writes = true
 	case c.command.flags&queues != 0, slices.Contains([]string{"exec", "discard", "reset", "quit"}, name):
-	case c.database == 0:
-		return errInTransaction
 	case c.command.flags&refused != 0:
 		return refusalFor(name, c.command.about)
 	default:
@@ -169,8 +158,6 @@ func exec(c *call, _ [][]byte) {
 	}
 	c.session.endTransaction()
 	switch {
-	case t.aborted && c.database == 0:
-		c.fail("EXECABORT Transaction discarded because " + noTransactions)
 	case t.aborted:
 		c.fail("EXECABORT Transaction discarded because of previous errors.")
 	default:

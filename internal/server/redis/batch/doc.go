@@ -10,4 +10,6 @@
 // Each command takes effect at one moment between its arrival and its reply. If its batch is written, that is the moment
 // of the write, whose condition proves that the batch began with the right value. So a batch may begin with a guess. If
 // the batch changes nothing, it needs a value that was stored at some moment after the command had arrived.
+//
+// In database 0, an Ordinary takes the place of the Queue, for transactions, conditions and scripts.
 package batch

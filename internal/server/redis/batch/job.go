@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/version"
 	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
 )
 
@@ -11,6 +12,7 @@ import (
 type Job struct {
 	onekey.Command
 	Database uint8
+	Seen     version.Clock // in database 0: the writes that the job must find
 	Patient  bool          // it waits while the node is overloaded
 	Arrived  time.Duration // Mono; Runner.Add sets it
 	// Done is called once, from a method of the Queue. It must not block, nor use the Queue.

@@ -62,9 +62,24 @@ func (r *Runner) ApplyWithoutKey(c onekey.Command) onekey.Reply {
 // Wait waits until all jobs have ended.
 func (r *Runner) Wait() { r.running.Wait() }
 
+// queue is a Queue or an Ordinary.
+type queue interface {
+	Add(jobs ...*Job)
+	Len() int
+	Next(clock func() core.Now) (*core.Request, time.Duration)
+	Finish(now core.Now, r core.Result) time.Duration
+}
+
+func (r *Runner) newQueue(n name) queue {
+	if n.database == 0 {
+		return NewOrdinary(r.options.Limits, core.NewKey(n.key), newRandom())
+	}
+	return NewQueue(r.options.Limits, n.database, core.NewKey(n.key), newRandom())
+}
+
 // run executes the jobs of a key until there are none.
 func (r *Runner) run(n name) {
-	q := NewQueue(r.options.Limits, n.database, core.NewKey(n.key), newRandom())
+	q := r.newQueue(n)
 	for r.take(n, q) {
 		request, timeout := q.Next(r.now)
 		if request == nil {
@@ -78,7 +93,7 @@ func (r *Runner) run(n name) {
 }
 
 // take moves the jobs that have arrived to the queue. It returns false if the key has no jobs. Then its goroutine must end.
-func (r *Runner) take(n name, q *Queue) bool {
+func (r *Runner) take(n name, q queue) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if q.Add(r.waiting[n]...); q.Len() == 0 {

@@ -12,6 +12,9 @@ type Env struct {
 	Now      int64 // Unix nanoseconds
 	MaxBytes int   // largest value
 	Random   *rand.Rand
+	// Recording gets the writes of commands in database 0. It is nil for guarded keys.
+	Recording  *Recording
+	onlyRecord bool // commands do not run
 }
 
 // Apply returns the new value and the reply. It does not judge whether v has ended: the owners of the key do that. A value
@@ -29,6 +32,14 @@ type Command struct {
 	If core.Condition
 	// Versioned says that the command shows the version. So it must get a value that is stored.
 	Versioned bool
+	// Branches says that the value decides which commands run, as in a script.
+	Branches bool
+}
+
+// Record adds the writes of a command without Branches to env.Recording. That needs no value.
+func (c *Command) Record(env Env) {
+	env.onlyRecord = true
+	c.Apply(core.GuardedValue{}, env)
 }
 
 // Same reports whether v still is the stored value, which has a version unless it is missing.
@@ -59,17 +70,19 @@ func Transaction(key []byte, commands []Command, watched *core.GuardedValue) Com
 	t := Command{Key: key, ReadOnly: true, If: core.IfVersion}
 	for _, c := range commands {
 		t.ReadOnly = t.ReadOnly && c.ReadOnly
+		t.Branches = t.Branches || c.Branches
 	}
 	t.Apply = func(before core.GuardedValue, env Env) (core.GuardedValue, Reply) {
 		if watched != nil && !Same(*watched, before) {
 			return before, Reply{Kind: KindNullArray}
 		}
-		v := before
+		v, undo := before, env.Recording.Mark()
 		replies := collect(len(commands), func(i int) (r Reply) {
 			v, r = commands[i].Apply(v, env)
 			return r
 		})
 		if replies.Kind == KindError {
+			undo()
 			return before, replies
 		}
 		return v, replies

@@ -1,7 +1,8 @@
 // Package onekey has the commands of Redis for guarded keys. Each is a pure function of a value and the time, which
 // returns the new value and the reply. So it can run again when another write has come first.
 //
-// The commands that only read serve database 0 too; see Reader.
+// The commands that only read serve database 0 too; see Reader. Transactions and scripts of database 0 run all their
+// commands here, and record their writes; see Recording.
 //
 //	command.go     what a command is, and transactions
 //	table.go       all commands, with a handler for each
@@ -9,6 +10,8 @@
 //	fields.go      how sets and hashes are stored
 //	readers.go     the commands that only read, for all databases
 //	builder.go     runs these commands on a guarded key
+//	record.go      collects the writes for database 0
+//	steps.go       what each command writes there
 //	strings.go …   the other handlers, one file for each group
 //
 // Replies and errors are those of Redis 7.2.

@@ -103,7 +103,7 @@ func on(typ types.Type, h func(collection, [][]byte) Reply) handler {
 // save replaces the fields, and returns the reply unless they are too many. The key ends with its last field.
 func (c collection) save(f fields, reply Reply) Reply {
 	switch {
-	case len(f) > types.MaxFields:
+	case len(f) > max(types.MaxFields, len(c.fields)): // a merged key of database 0 can have more
 		return Error(fmt.Sprintf("ERR a set or hash can have at most %d members or fields; remove some, or use several keys", types.MaxFields))
 	case len(f) == 0:
 		c.remove()

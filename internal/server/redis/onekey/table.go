@@ -9,7 +9,7 @@ import (
 )
 
 // TwoKeys says why nothing can use two keys at once.
-const TwoKeys = "each guarded key has its own owners, so two keys cannot be used in one step; keep what belongs together in one hash"
+const TwoKeys = "each key has its own owners, so two keys cannot be used in one step; keep what belongs together in one hash"
 
 // Access says what a command does with its key.
 type Access uint8
@@ -58,6 +58,14 @@ func (s Spec) Parse(args [][]byte) (Command, string) {
 		}
 	}
 	apply := func(v core.GuardedValue, env Env) (core.GuardedValue, Reply) {
+		if env.Recording != nil && s.Access&Writes != 0 {
+			if line := env.Recording.add(s.Name, args[2:], env.Now); line != "" {
+				return v, Error(line)
+			}
+		}
+		if env.onlyRecord {
+			return v, Reply{}
+		}
 		k := key{GuardedValue: Visible(v), Env: env, command: s.Name}
 		r := s.run(&k, args[2:])
 		switch {

@@ -170,11 +170,13 @@ func (s *Script) Command(key []byte, args [][]byte, readOnly bool) onekey.Comman
 		}
 		defer s.engine.endTurn()
 		r := &run{script: s, key: key, args: args, readOnly: readOnly, value: v, env: env}
+		undo := env.Recording.Mark()
 		reply, ok := r.execute()
 		if !ok {
+			undo()
 			return v, reply
 		}
 		return r.value, reply
 	}
-	return onekey.Command{Key: key, Apply: apply, ReadOnly: readOnly, If: core.IfVersion}
+	return onekey.Command{Key: key, Apply: apply, ReadOnly: readOnly, If: core.IfVersion, Branches: true}
 }

@@ -117,38 +117,27 @@ func ParseGetEx(options [][]byte, now int64) (End, string) {
 	return ParseEnd(options[1], u, "getex", now)
 }
 
-// Conditions says which ends EXPIRE may replace.
-type Conditions struct{ nx, xx, gt, lt bool }
-
 // ParseConditions returns the conditions in the options of EXPIRE, or an error line.
-func ParseConditions(options [][]byte) (c Conditions, line string) {
+func ParseConditions(options [][]byte) (c types.Condition, line string) {
 	for _, option := range options {
 		switch {
 		case Is(option, "nx"):
-			c.nx = true
+			c |= types.IfNoTTL
 		case Is(option, "xx"):
-			c.xx = true
+			c |= types.IfTTL
 		case Is(option, "gt"):
-			c.gt = true
+			c |= types.IfLater
 		case Is(option, "lt"):
-			c.lt = true
+			c |= types.IfEarlier
 		default:
 			return c, "ERR Unsupported option " + string(Shorten(option))
 		}
 	}
 	switch {
-	case c.nx && (c.xx || c.gt || c.lt):
+	case c.Has(types.IfNoTTL) && c != types.IfNoTTL:
 		return c, "ERR NX and XX, GT or LT options at the same time are not compatible"
-	case c.gt && c.lt:
+	case c.Has(types.IfLater) && c.Has(types.IfEarlier):
 		return c, "ERR GT and LT options at the same time are not compatible"
 	}
 	return c, ""
-}
-
-// Allow reports whether a key that ends at ends may get the end at. For GT and LT, a key without an end has the latest one.
-func (c Conditions) Allow(ends, at int64) bool {
-	if ends == 0 {
-		return !c.xx && !c.gt
-	}
-	return !c.nx && (!c.gt || at > ends) && (!c.lt || at < ends)
 }

@@ -1,0 +1,122 @@
+package batch
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+)
+
+const (
+	// maxApplyTime is the time after which no further command joins a batch. The longer a batch computes, the more likely
+	// another write comes first.
+	maxApplyTime = 20 * time.Millisecond
+
+	// lateShare says which part of its timeout a job must have left to begin a request: a tenth. A write ends with the first
+	// deadline of its jobs, and then the outcome is unknown for all of them.
+	lateShare = 10
+
+	// While the node is overloaded, the first pause is firstPause, and each further one twice as long.
+	firstPause = 5 * time.Millisecond
+	lastPause  = 500 * time.Millisecond
+)
+
+// Limits are the same for all keys of a node.
+type Limits struct {
+	Timeout  time.Duration // of a job, from its arrival
+	MaxBytes int           // largest value
+}
+
+// backlog has the jobs of a key, and ends them. Queue and Ordinary share it.
+type backlog struct {
+	limits Limits
+	key    core.Key
+	random *rand.Rand
+
+	jobs  []*Job // in the order of their arrival
+	fresh int    // the number of jobs at the front that can be answered from what the latest request has found
+
+	unanswered bool          // that request has timed out
+	lostAt     time.Duration // Mono at which writes have last kept losing
+	pause      time.Duration // the latest one; 0: the node has accepted the latest request
+}
+
+// Add adds jobs, at any time.
+func (q *backlog) Add(jobs ...*Job) { q.jobs = append(q.jobs, jobs...) }
+
+// Len returns the number of jobs that have not ended.
+func (q *backlog) Len() int { return len(q.jobs) }
+
+// left returns the time until the deadline of a job.
+func (q *backlog) left(now core.Now, j *Job) time.Duration {
+	return j.Arrived + q.limits.Timeout - now.Mono
+}
+
+// isLate reports whether the first job has too little time left.
+func (q *backlog) isLate(now core.Now) bool {
+	return q.left(now, q.jobs[0]) < q.limits.Timeout/lateShare
+}
+
+// noteResult notes how the latest request has ended.
+func (q *backlog) noteResult(code core.Code) {
+	if q.unanswered = code == core.CodeTimeout; code != core.CodeOverloaded {
+		q.pause = 0
+	}
+}
+
+// failRead is fail for a read. A timeout ends only the first job, because the others have later deadlines.
+func (q *backlog) failRead(now core.Now, n int, r core.Result) time.Duration {
+	if r.Outcome = core.NotWritten; r.Code != core.CodeTimeout {
+		return q.fail(now, n, r)
+	}
+	q.endLate(r)
+	return 0
+}
+
+// fail ends the first n jobs after their request has failed. If the node has only refused it because it is overloaded,
+// patient jobs stay for another try, and fail returns the pause before it.
+func (q *backlog) fail(now core.Now, n int, r core.Result) time.Duration {
+	if r.Code != core.CodeOverloaded || r.Outcome != core.NotWritten {
+		q.end(n, Result{Result: r, Delay: q.delay()})
+		return 0
+	}
+	q.pause = min(max(firstPause, 2*q.pause), lastPause)
+	pause := q.pause/2 + time.Duration(q.random.Int64N(int64(q.pause)))
+	var staying []*Job
+	for _, j := range q.jobs[:n] {
+		if j.Patient && q.left(now, j) > pause+q.limits.Timeout/lateShare {
+			staying = append(staying, j)
+		} else {
+			j.Done(Result{Result: r})
+		}
+	}
+	if q.jobs, q.fresh = slices.Replace(q.jobs, 0, n, staying...), 0; len(staying) == 0 {
+		return 0
+	}
+	return pause
+}
+
+// delay returns what has used up the time of the first job. Losses count if they went on for more than half of it.
+func (q *backlog) delay() Delay {
+	switch {
+	case q.lostAt > q.jobs[0].Arrived+q.limits.Timeout/2:
+		return OtherWrites
+	case q.unanswered:
+		return Owners
+	}
+	return SlowCommands
+}
+
+// endLate ends the first job, whose time is over.
+func (q *backlog) endLate(r core.Result) { q.end(1, Result{Result: r, Delay: q.delay()}) }
+
+// end ends the first n jobs.
+func (q *backlog) end(n int, r Result) {
+	for _, j := range q.jobs[:n] {
+		r.Reply = j.reply
+		j.Done(r)
+	}
+	clear(q.jobs[:n])
+	q.jobs, q.fresh = q.jobs[n:], max(0, q.fresh-n)
+}

@@ -1,0 +1,179 @@
+package batch
+
+import (
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+)
+
+const (
+	// Jobs share a write only within these limits, so that its owner is not busy with it for long.
+	maxSharedSteps = 64
+	maxSharedBytes = 1 << 20
+
+	// turnPause is the pause while the owner reserves the key for another node.
+	turnPause = time.Millisecond
+)
+
+// ErrReplyLost is the reply of a job that was written, if its real reply is too large or cannot be computed.
+const ErrReplyLost = "ERR the command was executed, but the node cannot send its reply; do not repeat the command"
+
+// Ordinary is the Queue of a key in database 0. It sends the writes of its jobs as one types.Transaction.
+//
+// The steps of most jobs follow from their arguments. They are sent at once, and the replies are computed from the snapshot
+// that the owner returns. Scripts run on what a read has found, and run again if the owner finds anything else.
+type Ordinary struct {
+	backlog
+	known *types.Snapshot // what the latest request has found; nil: the key must be read
+
+	sent    *types.Transaction // of the latest request; nil: it was a read
+	sentFor int                // the number of jobs at the front that this request serves
+	wall    time.Duration      // from which its expiries were computed
+	alone   int                // the number of further writes that must have only one job
+}
+
+// NewOrdinary returns the queue of a key in database 0.
+func NewOrdinary(l Limits, key core.Key, random *rand.Rand) *Ordinary {
+	return &Ordinary{backlog: backlog{limits: l, key: key, random: random}}
+}
+
+// readsFirst reports whether a job of database 0 needs the key before it can run.
+func (j *Job) readsFirst() bool { return j.Branches || j.ReadOnly }
+
+// Next is as Queue.Next.
+func (q *Ordinary) Next(clock func() core.Now) (*core.Request, time.Duration) {
+	for len(q.jobs) > 0 {
+		now, readsFirst := clock(), q.jobs[0].readsFirst()
+		if q.isLate(now) {
+			q.endLate(core.NotExecuted(core.CodeTimeout))
+			continue
+		}
+		if readsFirst && q.known == nil {
+			return q.send(now, len(q.jobs), nil)
+		}
+		steps, n := q.record(clock, now)
+		switch now = clock(); {
+		case n == 0:
+			q.jobs[0].reply = onekey.TooManyWrites()
+			q.end(1, Result{Result: core.NotExecuted(core.CodeOK)})
+		case readsFirst && len(steps) == 0 && q.fresh > 0:
+			if q.end(min(n, q.fresh), Result{Result: core.NotExecuted(core.CodeOK)}); q.fresh == 0 {
+				q.known = nil
+			}
+		case q.isLate(now):
+		case readsFirst: // also without steps: what a failed write has found may not be durable
+			return q.send(now, n, &types.Transaction{Steps: steps, Expected: q.known.Digest(), Waited: now.Mono - q.jobs[0].Arrived})
+		default:
+			return q.send(now, n, &types.Transaction{Steps: steps})
+		}
+	}
+	return nil, 0
+}
+
+// record runs the jobs at the front that can share a write, and returns their steps and their number. That is 0 if the first
+// job exceeds the limits of a transaction.
+func (q *Ordinary) record(clock func() core.Now, began core.Now) (steps []types.Step, n int) {
+	q.wall = began.Wall
+	env, readsFirst := q.newEnv(), q.jobs[0].readsFirst()
+	var v core.GuardedValue
+	if readsFirst {
+		v = onekey.ValueOf(q.known)
+	}
+	for _, j := range q.jobs {
+		joins := q.alone == 0 && j.readsFirst() == readsFirst && clock().Mono-began.Mono <= maxApplyTime
+		if n > 0 && !joins {
+			break
+		}
+		if readsFirst {
+			v, j.reply = j.Apply(v, env)
+		} else {
+			j.Record(env)
+		}
+		r := env.Recording
+		tooLargeToShare := len(r.Steps) > maxSharedSteps || r.Bytes > maxSharedBytes
+		if r.Full || n > 0 && tooLargeToShare {
+			break
+		}
+		steps = r.Steps
+		n++
+	}
+	return steps, n
+}
+
+// newEnv returns the environment of the latest write. The owner limits the size of the whole key.
+func (q *Ordinary) newEnv() onekey.Env {
+	return onekey.Env{Now: int64(q.wall), MaxBytes: math.MaxInt, Random: q.random, Recording: &onekey.Recording{MaxBytes: q.limits.MaxBytes}}
+}
+
+// send returns the request for the first n jobs: a transaction, or a read if t is nil.
+func (q *Ordinary) send(now core.Now, n int, t *types.Transaction) (*core.Request, time.Duration) {
+	q.sent, q.sentFor = t, n
+	r := &core.Request{Op: core.OpGet, Key: q.key, Options: core.Options{Typed: true, ByClock: true}}
+	if t != nil {
+		r = &core.Request{Op: core.OpUpdate, Key: q.key, Update: &types.Update{Transaction: t}}
+	}
+	for _, j := range q.jobs[:n] {
+		r.Context = r.Context.Join(j.Seen)
+	}
+	return r, q.left(now, q.jobs[0])
+}
+
+// Finish is as Queue.Finish.
+func (q *Ordinary) Finish(now core.Now, r core.Result) time.Duration {
+	q.noteResult(r.Code)
+	q.fresh = 0
+	switch {
+	case q.sent != nil && r.Code == core.CodeConditionFailed && r.Outcome == core.NotWritten:
+		q.lostAt = now.Mono
+		if r.Found == nil {
+			return turnPause
+		}
+		q.known = r.Found
+	case q.sent != nil:
+		return q.finishWrite(now, r)
+	case r.Code == core.CodeOK:
+		q.known, q.fresh = types.SnapshotOf(r.Set, int64(now.Wall)), q.sentFor
+	default:
+		return q.failRead(now, q.sentFor, r)
+	}
+	return 0
+}
+
+// finishWrite takes the result of a transaction that has not lost against another write.
+func (q *Ordinary) finishWrite(now core.Now, r core.Result) time.Duration {
+	q.known = nil
+	q.alone = max(0, q.alone-1)
+	causedByOneJob := r.Code == core.CodeSetTooLarge || r.Code == core.CodeRefused || r.Code == core.CodeWrongType || r.Code == core.CodeNotNumber
+	switch {
+	case r.Code == core.CodeOK:
+		if len(q.sent.Expected) == 0 {
+			q.computeReplies(r.Found)
+		}
+		q.end(q.sentFor, Result{Result: r})
+	case causedByOneJob && r.Outcome == core.NotWritten && q.sentFor > 1:
+		q.alone = q.sentFor
+	default:
+		return q.fail(now, q.sentFor, r)
+	}
+	return 0
+}
+
+// computeReplies runs the jobs that were written on what their owner has found, which may be nil.
+func (q *Ordinary) computeReplies(found *types.Snapshot) {
+	jobs := q.jobs[:q.sentFor]
+	if found != nil {
+		v, env := onekey.ValueOf(found), q.newEnv()
+		for ; len(jobs) > 0; jobs = jobs[1:] {
+			if v, jobs[0].reply = jobs[0].Apply(v, env); jobs[0].reply.Aborts {
+				break // v lacks the changes of this job
+			}
+		}
+	}
+	for _, j := range jobs {
+		j.reply = onekey.Error(ErrReplyLost)
+	}
+}

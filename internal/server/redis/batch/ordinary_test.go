@@ -1,0 +1,77 @@
+package batch
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+)
+
+func TestOrdinary(t *testing.T) {
+	// exchange is a request, as its number of steps or -1 for a read, and its result.
+	type exchange struct {
+		steps  int
+		result core.Result
+	}
+	five := &types.Snapshot{Type: types.Value, Fields: []types.Field{{Value: []byte("5")}}}
+	read, written := exchange{-1, core.Result{Code: core.CodeOK}}, core.Result{Code: core.CodeOK, Outcome: core.Written, Found: five}
+	changed := core.Result{Code: core.CodeConditionFailed, Outcome: core.NotWritten, Found: five}
+	unknown, tooLarge := core.Result{Code: core.CodeTimeout, Outcome: core.Unknown}, core.NotExecuted(core.CodeSetTooLarge)
+	incr, script := parse("incr k"), parse("incr k")
+	script.Branches = true
+	script.Apply = func(v core.GuardedValue, env onekey.Env) (core.GuardedValue, onekey.Reply) {
+		if v.Exists() {
+			return v, onekey.Status("exists")
+		}
+		return incr.Apply(v, env)
+	}
+	for name, tt := range map[string]struct {
+		command   onekey.Command // of two jobs
+		exchanges []exchange
+		want      []string
+	}{
+		"jobs share a write":           {incr, []exchange{{2, written}}, []string{"6", "7"}},
+		"a limit fails only its job":   {incr, []exchange{{2, tooLarge}, {1, tooLarge}, {1, written}}, []string{"set_too_large", "6"}},
+		"no snapshot":                  {incr, []exchange{{2, core.Result{Code: core.CodeOK}}}, []string{ErrReplyLost, ErrReplyLost}},
+		"no retry after unknown":       {script, []exchange{read, {1, unknown}}, []string{"timeout", "timeout"}},
+		"a pending write is confirmed": {script, []exchange{read, {1, changed}, {0, written}}, []string{"exists", "exists"}},
+		"the key is reserved":          {script, []exchange{read, {1, core.NotExecuted(core.CodeConditionFailed)}, {1, written}}, []string{"1", "exists"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			q, expected := NewOrdinary(Limits{Timeout: time.Second, MaxBytes: 100}, core.NewKey("k"), newRandom()), &types.Snapshot{}
+			var got []string
+			done := func(r Result) { got = append(got, describeResult(r)) }
+			q.Add(&Job{Command: tt.command, Done: done}, &Job{Command: tt.command, Done: done})
+			for i, x := range tt.exchanges {
+				r, _ := q.Next(func() core.Now { return core.Now{} })
+				if r == nil || (r.Op == core.OpGet) != (x.steps < 0) {
+					t.Fatalf("request %d is %+v", i, r)
+				}
+				if u := r.Update; u != nil && (len(u.Transaction.Steps) != x.steps || bytes.Equal(u.Transaction.Expected, expected.Digest()) != tt.command.Branches) {
+					t.Fatalf("request %d is %+v", i, u.Transaction)
+				}
+				if q.Finish(core.Now{}, x.result); x.result.Found != nil {
+					expected = x.result.Found
+				}
+			}
+			if !slices.Equal(got, tt.want) {
+				t.Errorf("the results are %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func describeResult(r Result) string {
+	switch {
+	case r.Code != core.CodeOK:
+		return r.Code.String()
+	case r.Reply.Kind == onekey.KindInteger:
+		return strconv.FormatInt(r.Reply.Number, 10)
+	}
+	return string(r.Reply.Data)
+}

@@ -1,0 +1,88 @@
+package redis
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dynamo-kv/dynamo/internal/model/core"
+	"github.com/dynamo-kv/dynamo/internal/model/types"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/batch"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/onekey"
+	"github.com/dynamo-kv/dynamo/internal/server/redis/syntax"
+)
+
+// In database 0, transactions, conditions and scripts are jobs of a batch.Ordinary. Other commands ask the runtime directly.
+
+// newOrdinaryTable returns the commands of database 0. conditions is Options.LocalConditions.
+func newOrdinaryTable(specs onekey.Table, conditions bool) map[string]*command {
+	table := newTable()
+	for name, spec := range specs {
+		if cmd := table[name]; cmd.flags&refused == 0 {
+			cmd.flags |= queues
+			cmd.run = directlyOrAsJob(spec, cmd.run, conditions)
+		}
+	}
+	if conditions {
+		guarded := newGuardedTable(specs)
+		table["set"].about = guarded["set"].about
+		table["setnx"], table["hsetnx"] = guarded["setnx"], guarded["hsetnx"]
+		for _, cmd := range scriptCommands() {
+			table[cmd.name] = &cmd
+		}
+	}
+	return table
+}
+
+// directlyOrAsJob returns a handler that calls directly, unless the command has a condition or is part of a transaction.
+func directlyOrAsJob(spec onekey.Spec, directly func(*call, [][]byte), conditions bool) func(*call, [][]byte) {
+	asJob, isSet := runAsJob(spec), spec.Name == "set"
+	return func(c *call, args [][]byte) {
+		switch conditional := isSet && hasCondition(args[3:]); {
+		case conditional && !conditions:
+			c.refuse(noConditions)
+		case conditional, c.session.transaction != nil:
+			asJob(c, args)
+		default:
+			directly(c, args)
+		}
+	}
+}
+
+// hasCondition reports whether the options of SET have NX or XX.
+func hasCondition(options [][]byte) bool {
+	for _, option := range options {
+		if syntax.Is(option, "nx") || syntax.Is(option, "xx") {
+			return true
+		}
+	}
+	return false
+}
+
+// startOrdinary is startJob for database 0.
+func (c *call) startOrdinary(cmd onekey.Command, size int64, then func(onekey.Reply)) {
+	op := core.OpUpdate
+	if cmd.ReadOnly {
+		op = core.OpGet
+	}
+	if !c.reserve(op, size) || !c.beginKey() {
+		return
+	}
+	began := time.Now()
+	c.addJob(&batch.Job{Command: cmd, Seen: c.session.contextOf(c.key.Position())}, func(r batch.Result) {
+		switch {
+		case r.Code == core.CodeRefused && r.Outcome == core.NotWritten:
+			c.fail(fmt.Sprintf("ERR the number of writes, multiplied by the members or fields of the key, exceeds %d; "+
+				"nothing was written, so send fewer commands at a time", types.MaxWork))
+		case r.Code != core.CodeOK:
+			c.failWith(op, r.Code, failureOfJob(op, &r))
+		case r.Outcome == core.Written && !cmd.ReadOnly:
+			c.session.wrote(c.key, began, &r.Result)
+			if !c.tryReserve(int64(r.Reply.Size())) { // after TRYAGAIN the client would repeat the write
+				r.Reply = onekey.Error(batch.ErrReplyLost)
+			}
+			then(r.Reply)
+		case c.reserve(op, int64(r.Reply.Size())):
+			then(r.Reply)
+		}
+	})
+}
