@@ -3,17 +3,21 @@
 package clients
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/dynamo-kv/dynamo/internal/ops/procs"
 	"github.com/dynamo-kv/dynamo/internal/testkit/tlstest"
+	"github.com/dynamo-kv/dynamo/test/internal/proxy"
 )
 
 // settings tell a driver how to connect.
@@ -27,7 +31,8 @@ type settings struct {
 // cluster has the nodes of a case, and the web server from which drivers get their commands.
 type cluster struct {
 	settings
-	network
+	network *proxy.Network
+	losers  sync.Map // for each losingKey, the node whose answers are lost
 	nodes   procs.Cluster
 	proxies []net.Listener
 	web     *httptest.Server
@@ -38,11 +43,11 @@ func startCluster(t *testing.T, withUsers bool) *cluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	c := &cluster{routes: http.NewServeMux(), network: network{healed: make(chan struct{})}}
+	c := &cluster{routes: http.NewServeMux()}
 	c.routes.Handle("/", http.FileServer(http.Dir(installed)))
 	c.web = httptest.NewServer(c.routes)
 	t.Cleanup(c.web.Close)
-	t.Cleanup(c.running.Wait)
+	c.network = proxy.New(t, c.losesAnswer)
 	// The long peer timeout keeps a busy machine from looking like another fault.
 	shared := []string{"--engine", "memory", "--partitions", "8", "--cors-origins", c.web.URL, "--peer-timeout", "2s", "--request-timeout", "10s"}
 	authority := tlstest.NewAuthority(t)
@@ -52,25 +57,21 @@ func startCluster(t *testing.T, withUsers bool) *cluster {
 		c.User, c.Secret, _ = strings.Cut(strings.TrimSpace(login), ":")
 	}
 	for range 3 {
-		l := listen(t)
+		l := proxy.Listen(t)
 		c.proxies = append(c.proxies, l)
 		c.Addrs = append(c.Addrs, l.Addr().String())
 	}
 	shared = append(shared, "--expect", "3", "--join", strings.Join(c.Addrs, ","))
 	for i, l := range c.proxies {
 		n := &procs.Node{ID: fmt.Sprint("node-", i+1), Program: *dynamo}
-		n.Args = append([]string{"serve", "--id", n.ID, "--advertise-addr", c.Addrs[i]}, shared...)
+		n.Args = append([]string{"serve", "--id", n.ID}, shared...)
 		if withUsers {
 			files := authority.Node(n.ID)
 			c.CA = files.CA
 			n.Args = append(n.Args, "--users", users, "--tls-cert", files.Cert, "--tls-key", files.Key, "--tls-ca", files.CA)
 		}
-		// A node prints only its advertised address. It therefore takes the port of its proxy, at another address of loopback.
-		n.Addr = strings.Replace(c.Addrs[i], "127.0.0.1", "127.0.0.2", 1)
-		must(t, n.Start(ctx, n.Addr))
-		t.Cleanup(n.Close)
+		c.network.Start(ctx, t, l, n)
 		c.nodes = append(c.nodes, n)
-		c.running.Go(func() { c.serve(t.Context(), l, n) })
 	}
 	for _, n := range c.nodes {
 		must(t, n.Serves(ctx))
@@ -80,6 +81,21 @@ func startCluster(t *testing.T, withUsers bool) *cluster {
 	must(t, d.expect(t.Context(), "soon connect"))
 	must(t, d.expect(t.Context(), "soon gappend ann/ready x"))
 	return c
+}
+
+// losingKey matches a path or a request ID. The bare key would also match the Go client's probes of other nodes.
+var losingKey = regexp.MustCompile(`(/|id-)lose-[a-z-]+\.`)
+
+// losesAnswer reports whether a request has a losingKey that this node was the first to get.
+func (c *cluster) losesAnswer(node string, request []byte) (loses bool) {
+	if isPreflight := bytes.HasPrefix(request, []byte("OPTIONS ")); isPreflight {
+		return false
+	}
+	for _, key := range losingKey.FindAll(request, -1) { // the Go client sends several requests at once
+		loser, _ := c.losers.LoadOrStore(string(key), node)
+		loses = loses || loser == node
+	}
+	return loses
 }
 
 // inject causes a fault of the table.
@@ -92,10 +108,10 @@ func (c *cluster) inject(fault string) error {
 	case "freeze":
 		return c.nodes[0].Suspend()
 	case "cut":
-		c.cut.Store(&c.nodes[0].ID)
+		c.network.Cut(c.nodes[0].ID)
 		return nil
 	case "heal":
-		close(c.healed)
+		c.network.Heal()
 		return c.nodes[0].Resume()
 	}
 	return fmt.Errorf("the fault %q is unknown", fault)

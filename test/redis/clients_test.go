@@ -11,10 +11,7 @@ import (
 // TestPrograms runs each program in the folder clients against a cluster of its own. A program gets the cluster's URL.
 // It checks the replies, and fails if one is wrong.
 func TestPrograms(t *testing.T) {
-	modules := os.Getenv("REDIS_CLIENTS") // what the script install has printed
-	if modules == "" {
-		t.Fatal("REDIS_CLIENTS is not set: run make redis-check")
-	}
+	env, modules := clientEnvironment(t), os.Getenv("REDIS_CLIENTS")
 	for name, command := range map[string][]string{
 		"redis_py.py":        {"python3"},
 		"django_throttle.py": {"python3"},
@@ -33,10 +30,19 @@ func TestPrograms(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			args := append(command[1:], "clients/"+name, "redis://"+startCluster(t))
-			run(t, exec.CommandContext(t.Context(), command[0], args...),
-				"PYTHONPATH="+modules+"/python", "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH="+modules+"/node_modules")
+			run(t, exec.CommandContext(t.Context(), command[0], args...), env...)
 		})
 	}
+}
+
+// clientEnvironment returns the variables with which Python and Node.js find the clients.
+func clientEnvironment(t *testing.T) []string {
+	t.Helper()
+	modules := os.Getenv("REDIS_CLIENTS") // what the script install has printed
+	if modules == "" {
+		t.Fatal("REDIS_CLIENTS is not set: run make redis-check")
+	}
+	return []string{"PYTHONPATH=" + modules + "/python", "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH=" + modules + "/node_modules"}
 }
 
 func TestRedisCLI(t *testing.T) {

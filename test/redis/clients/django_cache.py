@@ -63,13 +63,14 @@ for name in "default", "builtin":
         caches[name].add("once", 1)
     with refused("NX and XX are not supported"):
         caches[name].get_or_set("once", 1)
-    with refused("transaction"):
+    with refused("two keys cannot be used"):
         caches[name].set_many({"a": 1, "b": 2})
     with refused("FLUSHDB is not supported"):
         caches[name].clear()
 with refused("NX and XX are not supported"):
     cache.lock("lock").acquire()
-with refused("transaction"):
+cache.set("n2", 0)
+with refused("two keys cannot be used"):
     cache.delete_pattern("n*")
 
 # Django creates a session with add.

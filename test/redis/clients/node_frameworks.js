@@ -14,8 +14,8 @@ async function main() {
   await cache.set("greeting", { text: "hello" }, 60_000);
   assert.deepEqual(await cache.get("greeting"), { text: "hello" });
   assert.equal(await cache.delete("greeting"), true);
-  // setMany sends a transaction, and does not throw its error.
-  await cache.setMany([{ key: "a", value: 1 }]);
+  // setMany sends a transaction with two keys, and does not throw its error.
+  await cache.setMany([{ key: "a", value: 1 }, { key: "b", value: 2 }]);
   assert.equal(await cache.get("a"), undefined);
   await cache.disconnect();
 

@@ -46,9 +46,18 @@ check('hello', $cache->get('greeting'));
 check(1, $cache->increment('n'));
 check(true, $cache->forget('greeting'));
 check(false, $cache->add('once', 1, 60));
-check(false, $cache->putMany(['a' => 1], 60));
-check(null, $cache->get('a'));
+$cache->putMany(['one' => 'key'], 60);
+check('key', $cache->get('one'));
 check(false, $cache->lock('lock', 60)->get());
+
+// After EXECABORT, phpredis still waits for the replies of the commands that were queued.
+$impatient = new Illuminate\Redis\RedisManager($app, 'phpredis', ['default' => ['host' => $host, 'port' => $port, 'read_timeout' => 1]]);
+try {
+    (new Illuminate\Cache\RedisStore($impatient))->putMany(['a' => 1, 'b' => 2], 60);
+    throw new Exception('a transaction with two keys has raised no error');
+} catch (RedisException) {
+    check(null, $cache->get('a'));
+}
 
 $handler = new Illuminate\Session\CacheBasedSessionHandler($cache, 10);
 $session = new Illuminate\Session\Store('app', $handler);

@@ -36,8 +36,8 @@ assert db.ttl(db.keys("session:*")[0]) > 0
 with refused("EVALSHA is not supported"):
     limits.strategies.FixedWindowRateLimiter(limits.storage.storage_from_string(url)).hit(limits.parse("3/hour"), "ann")
 
-with refused("transaction"):
+with refused("RPUSH is not supported"):
     rq.Queue(connection=db).enqueue(print, "hello")
 
-with refused("transaction"):
+with refused("LLEN is not supported"):
     celery.Celery(broker=url).send_task("greet", retry=False)

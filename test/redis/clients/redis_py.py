@@ -30,10 +30,13 @@ assert db.hgetall("user:1") == {"name": "Ann", "logins": "2"}
 db.mset({"user:2": "Bob", "user:3": "Eve"})
 assert set(db.scan_iter("user:*")) == {"user:1", "user:2", "user:3"}
 
-# redis-py sends a pipeline as a transaction unless told otherwise. The error says what to do.
+# redis-py sends a pipeline as a transaction unless told otherwise. That works for one key.
+assert db.pipeline().incr("hits").expire("hits", 60).execute() == [1, True]
+
+# With several keys, the error says what to do.
 try:
-    db.pipeline().incr("visits").execute()
-    sys.exit("a transaction was accepted")
+    db.pipeline().incr("visits").incr("hits").execute()
+    sys.exit("a transaction with two keys was accepted")
 except redis.ResponseError as error:
     assert "pipeline(transaction=False)" in str(error), error
 assert db.get("visits") == "9"
