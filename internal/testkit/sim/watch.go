@@ -148,6 +148,8 @@ func (t *watcher) apply(e *core.Events) {
 		w.emit(watched{t.node, k, it.Set})
 		if it.Set.Hides() { // the watcher is not shown hidden content
 			it.Set = it.Set.ReadAt(int64(epoch + w.now))
+		} else {
+			it.Set = it.Set.Resolved()
 		}
 		if t.has[k.index] = it.Set; !e.Listing {
 			s.Events++
@@ -166,7 +168,7 @@ func (t *watcher) compare(source *process) {
 	t.checked = true
 	w.report.Stats.Rows.Checked++
 	for _, k := range t.keys {
-		has, stored := t.has[k.index].Resolved().Live(), source.latest[k.index].Resolved().Live()
+		has, stored := t.has[k.index].Live(), source.latest[k.index].Resolved().Live()
 		lacks := func(list []version.Version, v version.Version) bool {
 			return !slices.ContainsFunc(list, func(o version.Version) bool { return o.Dot == v.Dot && o.Expires == v.Expires })
 		}
